@@ -36,10 +36,28 @@ function digitOf(code: number): number {
   return (code & 15) + (code > 57 ? 9 : 0);
 }
 
+const POOL_BYTES = 8192;
+let pool = new ArrayBuffer(POOL_BYTES);
+let poolUsed = 0;
+
+/**
+ * New bytes, all zero. Short ones share an `ArrayBuffer`, which stays in memory while one of them does: to allocate and free a
+ * buffer takes longer than to encode a short message.
+ */
+export function allocateBytes(length: number): Uint8Array {
+  if (length > POOL_BYTES / 4) return new Uint8Array(length);
+  if (poolUsed + length > POOL_BYTES) {
+    pool = new ArrayBuffer(POOL_BYTES);
+    poolUsed = 0;
+  }
+  poolUsed += length;
+  return new Uint8Array(pool, poolUsed - length, length);
+}
+
 export function concatBytes(parts: readonly Uint8Array[]): Uint8Array {
   let length = 0;
   for (const part of parts) length += part.length;
-  const joined = new Uint8Array(length);
+  const joined = allocateBytes(length);
   let offset = 0;
   for (const part of parts) {
     joined.set(part, offset);

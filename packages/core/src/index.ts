@@ -1,7 +1,14 @@
 // The public interface of the package.
 
-export { concatBytes, decodeUtf8, encodeUtf8, equalBytes, fromHex, toHex } from "./bytes.ts";
-export { checkCommand, commandBytesMax, decodeCommand, encodeCommand, writeCommand } from "./codec/command.ts";
+export { allocateBytes, concatBytes, decodeUtf8, encodeUtf8, equalBytes, fromHex, toHex } from "./bytes.ts";
+export {
+  checkCommand,
+  commandBytesMax,
+  decodeCommand,
+  decodeCommandWith,
+  encodeCommand,
+  writeCommand,
+} from "./codec/command.ts";
 export { Reader } from "./codec/reader.ts";
 export { Writer } from "./codec/writer.ts";
 export {

@@ -17,7 +17,7 @@ export const DEFAULT_LIMITS: Limits = {
   gcDepth: 512,
   weakDepth: 256,
   payloadBytesMax: 256 * 1024,
-  checkpointCommits: 512,
+  checkpointCommits: 1024,
 };
 
 /** Larger frames are rejected before anything is allocated for them. */

@@ -13,9 +13,9 @@ export interface Crypto {
 export const SIGNATURE_BYTES = 64;
 
 /** A command as the machine applies it. `codec/command.ts` defines its encoding. */
-export interface Command {
+export interface Command<Word = Uint8Array> {
   /** The command's name, then its arguments. */
-  readonly words: readonly Uint8Array[];
+  readonly words: readonly Word[];
   /** If log time is later than this, the command is rejected instead of applied. */
   readonly notAfter: Millis;
   /** Numbers the commands of a session, so that each is applied once. Absent for commands without a session. */

@@ -20,8 +20,8 @@ export interface Script {
 
 export interface RunOptions {
   readonly limits: Limits;
-  /** Seeds `math.random`. */
-  readonly seed: number;
+  /** The seed of `math.random`. Called when the script needs its first random number. */
+  readonly seed: () => number;
   /** Globals of this run, besides the libraries. */
   readonly globals: Readonly<Record<string, LuaValue>>;
   /** The script sees no libraries. */
@@ -31,12 +31,16 @@ export interface RunOptions {
 /** Generates the numbers of `math.random`: a 32-bit generator that is the same on every engine. */
 class Generator32 {
   #state = 0;
+  /** Gives the seed for the next number, if the generator has none yet. */
+  pendingSeed: (() => number) | undefined;
 
   seed(value: number): void {
     this.#state = value | 0;
+    this.pendingSeed = undefined;
   }
 
   next(): number {
+    if (this.pendingSeed !== undefined) this.seed(this.pendingSeed());
     this.#state = (this.#state + 0x9e3779b9) | 0;
     let mixed = this.#state ^ (this.#state >>> 16);
     mixed = Math.imul(mixed, 0x21f0aaad);
@@ -88,13 +92,13 @@ export class LuaEngine {
     runtime.chunk = chunk;
     this.#identities.reset();
     this.#cjson.reset();
-    this.#random.seed(seed);
+    this.#random.pendingSeed = seed;
     const hidden = isBare ? this.#hideLibrary() : [];
-    for (const [name, value] of Object.entries(globals)) this.#library.set(name, value);
+    for (const name in globals) this.#library.set(name, globals[name]);
     try {
       return one(main());
     } finally {
-      for (const name of Object.keys(globals)) this.#library.set(name, undefined);
+      for (const name in globals) this.#library.set(name, undefined);
       for (const [name, value] of hidden) this.#library.set(name, value);
     }
   }

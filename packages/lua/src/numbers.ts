@@ -77,8 +77,9 @@ export function numberText(x: number, precision = 14): string {
   return x < 0 ? `-${text}` : text;
 }
 
+/** Each digit matches only one part of the pattern. Otherwise a long text would take quadratic time. */
 const NUMBER =
-  /^[ \t\n\v\f\r]*([-+]?)(?:(0[xX][0-9a-fA-F]+)|(\d+\.?\d*(?:[eE][-+]?\d+)?|\.\d+(?:[eE][-+]?\d+)?)|(inf(?:inity)?)|(nan))[ \t\n\v\f\r]*$/i;
+  /^[ \t\n\v\f\r]*([-+]?)(?:(0[xX][0-9a-fA-F]+)|(\d+(?:\.\d*)?(?:[eE][-+]?\d+)?|\.\d+(?:[eE][-+]?\d+)?)|(inf(?:inity)?)|(nan))[ \t\n\v\f\r]*$/i;
 
 /** The number that a text stands for; undefined if it is not a number. */
 export function parseNumber(text: string): number | undefined {

@@ -144,7 +144,7 @@ export class LuaTable {
 
 export function tableOf(entries: Readonly<Record<string, LuaValue>>): LuaTable {
   const table = new LuaTable();
-  for (const [key, value] of Object.entries(entries)) table.set(key, value);
+  for (const key in entries) table.set(key, entries[key]);
   return table;
 }
 

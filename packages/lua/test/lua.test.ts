@@ -12,7 +12,7 @@ const LIMITS = { steps: 200_000, memoryBytes: 50_000_000 };
 const engine = new LuaEngine();
 
 function run(source: string, globals: Readonly<Record<string, LuaValue>> = {}, limits = LIMITS): LuaValue {
-  return engine.run(engine.compile(source, "lua"), { limits, seed: 1, globals });
+  return engine.run(engine.compile(source, "lua"), { limits, seed: () => 1, globals });
 }
 
 /** The result of a snippet, or its error. */

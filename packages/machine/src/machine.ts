@@ -9,8 +9,8 @@ import {
   type ApplyContext,
   type CommandGroup,
   type CommitIndex,
+  DEFAULT_LIMITS,
   type Digest,
-  decodeCommand,
   invariant,
   isRejection,
   type Machine,
@@ -19,6 +19,7 @@ import {
   printRejection,
 } from "@quorate/core";
 import { byteString } from "./bytes/byte-string.ts";
+import { decodeLogged } from "./bytes/logged-command.ts";
 import { readU48 } from "./bytes/packing.ts";
 import type { CommandFamily, Message, ScriptObserver } from "./commands/command.ts";
 import { Random } from "./commands/random.ts";
@@ -54,8 +55,11 @@ export interface MachineOptions {
 const CACHE_BYTES = 128 * 1024 * 1024;
 /** Above this number, more commands in a commit do not increase its upkeep: deadlines and deleted collections. */
 const UPKEEP_COMMANDS_MAX = 2000;
-/** Commits that a restart may have to apply again. */
-const COMMITS_MAX = 1024;
+/**
+ * Changes go to the store after each so many commits, so a restart applies no more of them again. By default these commits are
+ * also the checkpoints, whose digests would otherwise write the changes without a pause.
+ */
+const COMMITS_MAX = DEFAULT_LIMITS.checkpointCommits;
 
 /** Counts for monitoring. */
 export interface Census {
@@ -182,7 +186,7 @@ export class KeyValueMachine implements Machine<Reply> {
       const answers: Reply[] = [];
       replies.push(answers);
       for (const envelope of group.payload) {
-        const command = decodeCommand(envelope);
+        const command = decodeLogged(envelope);
         answers.push(
           isRejection(command)
             ? errorReply(`ERR invalid command: ${printRejection(command)}`)
@@ -201,7 +205,7 @@ export class KeyValueMachine implements Machine<Reply> {
     yield* state.garbage.reclaim(reclaimPerCommit + reclaimPerCommand * upkeepCount);
     state.seal(context.index);
     state.ledger.add(context, replies);
-    if (state.isFull || context.index - this.#store.index >= COMMITS_MAX) yield* state.flush(context.index);
+    if (state.isFull || context.index % COMMITS_MAX === 0) yield* state.flush(context.index);
     this.#index = context.index;
     this.messages = runner.messages;
     this.commandCount = commandCount;

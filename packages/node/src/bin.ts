@@ -1,8 +1,12 @@
 #!/usr/bin/env node
 // The `quorate` command: connects `command/` to the process.
 import { fileURLToPath } from "node:url";
+import { setFlagsFromString } from "node:v8";
 import type { HostEvent } from "./command/io.ts";
 import { runCommand } from "./command/program.ts";
+
+// Few young objects survive in a replica. To share their collection among threads takes more CPU time than it saves.
+setFlagsFromString("--no-parallel-scavenge");
 
 // A reader may close the pipe early, as in `quorate plan | head -1`.
 for (const stream of [process.stdout, process.stderr]) {

@@ -98,11 +98,14 @@ function writeSized(bytes: Uint8Array, at: number, word: Uint8Array): number {
 
 /** Decodes a command. Its words are views of `bytes`. */
 export function decodeCommand(bytes: Uint8Array): Command | Rejection {
-  return decodeCommandFrom(new Reader(bytes));
+  return decodeCommandWith(bytes, (_, start, end) => bytes.subarray(start, end));
 }
 
-/** Decodes from a new reader, whose `granted` the fuzzer checks afterwards. */
-export function decodeCommandFrom(reader: Reader): Command | Rejection {
+/** Makes a word from a part of the bytes of its command. `position` is 0 for the command's name. */
+type WordDecoder<Word> = (bytes: Uint8Array, start: number, end: number, position: number) => Word;
+
+export function decodeCommandWith<Word>(bytes: Uint8Array, wordOf: WordDecoder<Word>): Command<Word> | Rejection {
+  const reader = new Reader(bytes);
   const first = reader.byte();
   if (reader.failure === undefined && (first & 0xf0) !== VERSION) reader.fail("bad-version", { version: first >> 4 });
   if ((first & 8) !== 0) reader.fail("bad-tag", { flags: first & 0x0f });
@@ -116,9 +119,11 @@ export function decodeCommandFrom(reader: Reader): Command | Rejection {
   const clientSignature = (first & CLIENT_SIGNATURE) === 0 ? undefined : reader.take(SIGNATURE_BYTES);
   const count = reader.count(WORDS_MAX, 1);
   if (count === 0) reader.fail("bad-number", { words: 0 });
-  const words: Uint8Array[] = [];
+  const words: Word[] = [];
   for (let index = 0; index < count && reader.failure === undefined; index++) {
-    words.push(reader.sized(reader.remaining));
+    const length = reader.count(reader.remaining, 1);
+    words.push(wordOf(bytes, reader.offset, reader.offset + length, index));
+    reader.offset += length;
   }
   reader.end();
   return reader.failure ?? { words, notAfter, session, user, clientSignature };

@@ -1,4 +1,5 @@
 // Writes the canonical encoding of values. Its input is trusted: a value that cannot be encoded is a failed invariant.
+import { allocateBytes, concatBytes } from "../bytes.ts";
 import { invariant } from "../invariant.ts";
 
 const NO_DIGIT = 16;
@@ -14,7 +15,7 @@ export class Writer {
 
   /** `capacity` is an estimate of the size. The exact size saves a copy. */
   constructor(capacity: number = 64) {
-    this.#bytes = new Uint8Array(capacity);
+    this.#bytes = allocateBytes(capacity);
   }
 
   /** Starts again in the same memory, which invalidates earlier results of `written`. */
@@ -83,13 +84,13 @@ export class Writer {
 
   /** The bytes in an array of exactly their size. */
   finish(): Uint8Array {
-    return this.#bytes.length === this.length ? this.#bytes : this.#bytes.slice(0, this.length);
+    return this.#bytes.length === this.length ? this.#bytes : concatBytes([this.#bytes.subarray(0, this.length)]);
   }
 
   #reserve(count: number): void {
     const needed = this.length + count;
     if (needed <= this.#bytes.length) return;
-    const grown = new Uint8Array(Math.max(needed, 2 * this.#bytes.length));
+    const grown = allocateBytes(Math.max(needed, 2 * this.#bytes.length));
     grown.set(this.#bytes);
     this.#bytes = grown;
   }

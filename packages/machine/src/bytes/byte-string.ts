@@ -28,23 +28,27 @@ export function joined(text: ByteString): ByteString {
 }
 
 export function byteString(bytes: Uint8Array): ByteString {
-  if (native?.latin1Slice !== undefined) return native.latin1Slice.call(bytes, 0, bytes.length);
-  if (bytes.length <= CHUNK) return String.fromCharCode.apply(null, bytes as unknown as number[]);
+  return byteStringAt(bytes, 0, bytes.length);
+}
+
+export function byteStringAt(bytes: Uint8Array, start: number, end: number): ByteString {
+  if (native?.latin1Slice !== undefined) return native.latin1Slice.call(bytes, start, end);
   let text = "";
-  for (let start = 0; start < bytes.length; start += CHUNK) {
-    text += String.fromCharCode.apply(null, bytes.subarray(start, start + CHUNK) as unknown as number[]);
-  }
+  for (let at = start; at < end; at += CHUNK)
+    text += String.fromCharCode.apply(null, bytes.subarray(at, Math.min(end, at + CHUNK)) as unknown as number[]);
   return text;
 }
 
 export function bytesOf(text: ByteString): Uint8Array {
   const bytes = new Uint8Array(text.length);
-  if (native?.latin1Write !== undefined) {
-    native.latin1Write.call(bytes, text, 0, text.length);
-    return bytes;
-  }
-  for (let index = 0; index < text.length; index++) bytes[index] = text.charCodeAt(index);
+  writeBytes(text, bytes);
   return bytes;
+}
+
+/** Copies a byte string to the start of `bytes`, which must have room for it. */
+export function writeBytes(text: ByteString, bytes: Uint8Array): void {
+  if (native?.latin1Write !== undefined) native.latin1Write.call(bytes, text, 0, text.length);
+  else for (let index = 0; index < text.length; index++) bytes[index] = text.charCodeAt(index);
 }
 
 /** Encodes text as UTF-8. Lone surrogates become U+FFFD. */

@@ -83,6 +83,11 @@ export class Unpacker {
     return this.#text.slice(this.#offset - length, this.#offset);
   }
 
+  skipSized(): void {
+    const length = this.varint();
+    this.#offset += length;
+  }
+
   rest(): ByteString {
     const start = this.#offset;
     this.#offset = this.#text.length;

@@ -45,6 +45,7 @@ export function rangedInteger(arg: ByteString, min: number, max: number, text?: 
  * and underflow are rejected.
  */
 export function parseDouble(arg: ByteString): number | undefined {
+  if (arg === "0") return 0;
   const value = strtod(arg);
   if (value === 0) return /[1-9a-f]/i.test(mantissaOf(arg)) ? undefined : value;
   return value === undefined || Number.isFinite(value) || /inf/i.test(arg) ? value : undefined;

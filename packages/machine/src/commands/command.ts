@@ -174,6 +174,8 @@ export interface CommandContext {
    * too large, the outermost command fails.
    */
   call(words: readonly ByteString[]): Reply;
+  /** The command with this name, in any case. */
+  find(name: ByteString): CommandDefinition | undefined;
   /** Whether the user may run a command. Servers have checked the commands that they can see. */
   permits(command: CommandDefinition): boolean;
   /** Sends a message to the subscribers, unless the command fails. */

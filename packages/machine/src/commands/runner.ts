@@ -2,16 +2,15 @@
 // failed command is undone and has no effect on the others.
 import {
   type ApplyContext,
-  type Command,
   type CommandGroup,
   type CommitIndex,
-  decodeCommand,
   encodeCommand,
   InvariantError,
   isRejection,
   type Millis,
 } from "@quorate/core";
-import { type ByteString, byteString, bytesOf, utf8 } from "../bytes/byte-string.ts";
+import { type ByteString, bytesOf, utf8 } from "../bytes/byte-string.ts";
+import { decodeLogged, type LoggedCommand } from "../bytes/logged-command.ts";
 import { errorReply, OK, type Reply, replyBytes } from "../reply/reply.ts";
 import type { MachineConfig } from "../state/config.ts";
 import { databaseOf, withoutLocation } from "../state/databases.ts";
@@ -40,8 +39,6 @@ export type VerifyClient = (key: Uint8Array, message: Uint8Array, signature: Uin
 /** A member makes such a command for a part of a client's command; clients cannot run it. */
 export const PART = "PART";
 
-const isPart = ({ words: [name] }: Command): boolean => name?.length === PART.length && byteString(name) === PART;
-
 /** Replies up to this size are returned even if the commit's limit for replies is reached. */
 const SHORT_REPLY_BYTES = 1024;
 
@@ -65,6 +62,8 @@ export class Runner implements CommandContext {
   scriptObserver: ScriptObserver | undefined;
   /** Messages of this commit. */
   messages: Message[] = [];
+  /** The commands by their names in lower case and in upper case. */
+  readonly #spellings: Map<string, CommandDefinition>;
   #chainDigest = "";
   #query = false;
   readonly #verifyClient: VerifyClient | undefined;
@@ -79,6 +78,8 @@ export class Runner implements CommandContext {
 
   constructor(commands: CommandTable, state: State, verifyClient: VerifyClient | undefined) {
     this.commands = commands;
+    this.#spellings = new Map(commands);
+    for (const [name, command] of commands) this.#spellings.set(name.toUpperCase(), command);
     this.#verifyClient = verifyClient;
     this.state = state;
     this.keys = state.keys;
@@ -115,13 +116,13 @@ export class Runner implements CommandContext {
   }
 
   /** Runs a command from the log. */
-  runLogged(command: Command, { author, timestamp }: CommandGroup): Reply {
+  runLogged(command: LoggedCommand, { author, timestamp }: CommandGroup): Reply {
     this.author = author;
     this.user = command.user;
     this.start = Math.max(this.time, timestamp);
     this.now = this.start;
     this.#replyBytesMax = Math.min(this.config.replyBytesMax, Math.max(this.#replyBytesLeft, SHORT_REPLY_BYTES));
-    const reply = isPart(command) ? this.#takePart(command) : this.#answer(command);
+    const reply = command.words[0] === PART ? this.#takePart(command) : this.#answer(command);
     const bytes = replyBytes(reply, this.#replyBytesMax);
     // Only a reply that a session has kept can be so large. The client can request it again.
     if (bytes > this.#replyBytesMax && reply.kind !== "error")
@@ -131,26 +132,26 @@ export class Runner implements CommandContext {
   }
 
   /** Runs a large command when its last part is here. */
-  #takePart({ words }: Command): Reply {
-    const [, id = "", number = "", count = "", bytes = ""] = words.map(byteString);
+  #takePart({ words }: LoggedCommand): Reply {
+    const [, id = "", number = "", count = "", bytes = ""] = words;
     const { parts } = this.state;
     this.state.mark();
     if (!parts.add({ id, number: Number(number), bytes }))
       return errorReply("OVERLOADED too many large commands at once; the command was not applied; send it again later");
     if (Number(number) + 1 < Number(count)) return OK;
     const whole = parts.take(id, Number(count));
-    const command = whole === undefined ? undefined : decodeCommand(bytesOf(whole));
+    const command = whole === undefined ? undefined : decodeLogged(bytesOf(whole));
     if (command === undefined || isRejection(command))
       return errorReply("ERR the parts of the command are incomplete; it was not applied");
     this.user = command.user;
     return this.#answer(command);
   }
 
-  #answer(command: Command): Reply {
+  #answer(command: LoggedCommand): Reply {
     const isLate = command.notAfter < this.time;
-    const run = (): Reply => this.#attempt(command.words.map(byteString));
     if (command.session === undefined)
-      return isLate ? errorReply("REJECTED the command expired before it was applied") : run();
+      return isLate ? errorReply("REJECTED the command expired before it was applied") : this.#attempt(command.words);
+    const run = (): Reply => this.#attempt(command.words);
     // The session's records are written outside the command, so undoing the command does not undo them.
     this.state.mark();
     return this.#checkSession(command) ?? this.state.sessions.run(command.session, this.start, isLate, run);
@@ -192,6 +193,10 @@ export class Runner implements CommandContext {
     return this.#verifyClient !== undefined;
   }
 
+  find(name: ByteString): CommandDefinition | undefined {
+    return this.#spellings.get(name) ?? this.commands.get(name.toLowerCase());
+  }
+
   call(words: readonly ByteString[]): Reply {
     const { budget } = this.state;
     budget.step(CALL_STEPS);
@@ -200,7 +205,7 @@ export class Runner implements CommandContext {
     this.#depth++;
     try {
       if (this.#depth > NESTING_MAX) throw new CommandError("ERR commands are nested too deeply");
-      const command = this.#find(words);
+      const command = this.#checked(words);
       if (command.flags.includes("no-multi")) throw notNestable(command);
       return this.#run(command, words);
     } catch (error) {
@@ -229,7 +234,7 @@ export class Runner implements CommandContext {
   }
 
   check(words: readonly ByteString[]): void {
-    const command = this.#find(words);
+    const command = this.#checked(words);
     if (command.flags.includes("no-multi")) throw notNestable(command);
   }
 
@@ -237,15 +242,15 @@ export class Runner implements CommandContext {
    * The error if the user does not own the session, or if the session is bound to a client key and the command has no
    * valid signature.
    */
-  #checkSession(command: Command): Reply | undefined {
+  #checkSession(command: LoggedCommand): Reply | undefined {
     const session = this.state.sessions.read(utf8(command.session!.id));
     if (session !== undefined && isForeign(session, command.user)) return errorReply(FOREIGN_SESSION);
     const key = session?.clientKey ?? "";
     if (key === "") return undefined;
-    const { clientSignature, ...unsigned } = command;
+    const { clientSignature, words } = command;
+    const unsigned = { ...command, words: words.map(bytesOf), clientSignature: undefined };
     const signed =
-      clientSignature !== undefined &&
-      this.#verifyClient?.(bytesOf(key), encodeCommand({ ...unsigned, clientSignature: undefined }), clientSignature);
+      clientSignature !== undefined && this.#verifyClient?.(bytesOf(key), encodeCommand(unsigned), clientSignature);
     return signed === true
       ? undefined
       : errorReply("NOPERM the command has no valid signature by the session's client key");
@@ -264,7 +269,7 @@ export class Runner implements CommandContext {
     if (database !== 0) this.state.select(database);
     try {
       budget.step(words.length);
-      return this.#run(this.#find(words), words);
+      return this.#run(this.#checked(words), words);
     } catch (error) {
       this.state.rollback(before);
       this.messages.length = messages;
@@ -311,10 +316,10 @@ export class Runner implements CommandContext {
     );
   }
 
-  #find(words: readonly ByteString[]): CommandDefinition {
+  #checked(words: readonly ByteString[]): CommandDefinition {
     const [name] = words;
     if (name === undefined) throw new CommandError("ERR empty command");
-    const command = this.commands.get(name.toLowerCase());
+    const command = this.find(name);
     if (command === undefined) throw unknownCommand(words);
     if (!arityFits(command, words.length)) throw wrongArity(command.name);
     command.validate?.(words.slice(1));

@@ -56,8 +56,8 @@ export function afterScore(score: number): ByteString {
 }
 
 function readU32(text: ByteString, offset: number): number {
-  const [a, b, c, d] = [0, 1, 2, 3].map((at) => text.charCodeAt(offset + at)) as [number, number, number, number];
-  return ((a << 24) | (b << 16) | (c << 8) | d) >>> 0;
+  const high = (text.charCodeAt(offset) << 8) | text.charCodeAt(offset + 1);
+  return high * 0x1_0000 + ((text.charCodeAt(offset + 2) << 8) | text.charCodeAt(offset + 3));
 }
 
 export interface ScoredMember {

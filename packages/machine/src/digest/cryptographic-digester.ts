@@ -4,28 +4,50 @@
 // bits, which are added component by component. A plain sum of 32-byte hashes would be open to a generalised birthday
 // attack. The numbers are the ChaCha20 key stream of the entry's hash, so an entry costs one cryptographic hash, not
 // 64.
-import { type ByteString, byteString, bytesOf } from "../bytes/byte-string.ts";
+import { allocateBytes } from "@quorate/core";
+import { type ByteString, byteString, writeBytes } from "../bytes/byte-string.ts";
 import { sized } from "../bytes/packing.ts";
 import type { ContentHash, Digester, EntryHash } from "./digester.ts";
 
-const LANES = 1024;
-const BLOCKS: number = LANES / 32;
+/** 1,024 numbers of 16 bits, little-endian. */
+const SUM_BYTES = 2048;
+const BLOCK_BYTES = 64;
+/** The highest bit of each of the two numbers in a word of 32 bits. */
+const HIGH_BITS = 0x8000_8000 | 0;
 
-/** `hash` is a collision-resistant hash of 32 bytes, such as `Crypto.hash` of the core. */
-export function cryptographicDigester(hash: (bytes: Uint8Array) => Uint8Array): Digester {
-  const digest = (bytes: ByteString): ByteString => byteString(hash(bytesOf(bytes)));
-  return { digest, content: (value) => new LatticeContent(digest, value) };
+/** Fills `stream` with the ChaCha20 key stream of a key, with nonce 0. */
+type KeyStream = (key: Uint8Array, stream: Uint8Array) => void;
+
+const entryKey = new Uint8Array(32);
+const expanded = new Uint8Array(SUM_BYTES);
+const expandedView = new DataView(expanded.buffer);
+
+/**
+ * `hash` is a collision-resistant hash of 32 bytes, such as `Crypto.hash` of the core. A native `keyStream` gives the same digests
+ * as the default, in less time.
+ */
+export function cryptographicDigester(
+  hash: (bytes: Uint8Array) => Uint8Array,
+  keyStream: KeyStream = chacha20,
+): Digester {
+  const digest = (text: ByteString): ByteString => {
+    const bytes = allocateBytes(text.length);
+    writeBytes(text, bytes);
+    return byteString(hash(bytes));
+  };
+  return { digest, content: (value) => new LatticeContent(digest, keyStream, value) };
 }
 
 class LatticeContent implements ContentHash {
   readonly #digest: (bytes: ByteString) => ByteString;
-  readonly #lanes: Uint16Array = new Uint16Array(LANES);
+  readonly #keyStream: KeyStream;
+  readonly #sum = new Uint8Array(SUM_BYTES);
+  readonly #view = new DataView(this.#sum.buffer);
 
-  constructor(digest: (bytes: ByteString) => ByteString, value: ByteString | undefined) {
+  constructor(digest: (bytes: ByteString) => ByteString, keyStream: KeyStream, value: ByteString | undefined) {
     this.#digest = digest;
-    if (value === undefined) return;
-    for (let lane = 0; lane < LANES; lane++)
-      this.#lanes[lane] = value.charCodeAt(2 * lane) | (value.charCodeAt(2 * lane + 1) << 8);
+    this.#keyStream = keyStream;
+    if (value !== undefined) writeBytes(value.slice(0, SUM_BYTES), this.#sum);
   }
 
   hash(key: ByteString, value: ByteString): EntryHash {
@@ -33,44 +55,43 @@ class LatticeContent implements ContentHash {
   }
 
   add(entry: EntryHash): void {
-    this.#sum(entry as ByteString, 1);
+    this.#combine(entry as ByteString, 0);
   }
 
   remove(entry: EntryHash): void {
-    this.#sum(entry as ByteString, -1);
+    this.#combine(entry as ByteString, ~0);
   }
 
   value(): ByteString {
-    const bytes = new Uint8Array(2 * LANES);
-    for (const [lane, value] of this.#lanes.entries()) {
-      bytes[2 * lane] = value & 0xff;
-      bytes[2 * lane + 1] = value >>> 8;
-    }
-    return byteString(bytes);
+    return byteString(this.#sum);
   }
 
-  #sum(entry: ByteString, sign: 1 | -1): void {
-    const lanes = this.#lanes;
-    const key = keyOf(entry);
-    for (let block = 0; block < BLOCKS; block++) {
-      chachaBlock(key, block);
-      for (let word = 0, lane = 32 * block; word < 16; word++, lane += 2) {
-        const value = keyStream[word]!;
-        lanes[lane]! += sign * (value & 0xffff);
-        lanes[lane + 1]! += sign * (value >>> 16);
-      }
+  /** Adds two numbers at a time, without a carry between them. With all bits of `invert` set, subtracts: a − b = ~(~a + b). */
+  #combine(entry: ByteString, invert: number): void {
+    writeBytes(entry, entryKey);
+    this.#keyStream(entryKey, expanded);
+    const sum = this.#view;
+    const added = expandedView;
+    for (let at = 0; at < SUM_BYTES; at += 4) {
+      const a = sum.getInt32(at, true) ^ invert;
+      const b = added.getInt32(at, true);
+      sum.setInt32(at, ((a & ~HIGH_BITS) + (b & ~HIGH_BITS)) ^ ((a ^ b) & HIGH_BITS) ^ invert, true);
     }
   }
 }
 
-function keyOf(entry: ByteString): Int32Array {
-  const key = new Int32Array(8);
-  for (let at = 0; at < 32; at++) key[at >>> 2]! |= entry.charCodeAt(at) << (8 * (at & 3));
-  return key;
+function chacha20(key: Uint8Array, stream: Uint8Array): void {
+  const words = new Int32Array(8);
+  for (let at = 0; at < 32; at++) words[at >>> 2]! |= key[at]! << (8 * (at & 3));
+  const view = new DataView(stream.buffer, stream.byteOffset, stream.length);
+  for (let at = 0; at < stream.length; at += BLOCK_BYTES) {
+    chachaBlock(words, at / BLOCK_BYTES);
+    for (let word = 0; word < block.length; word++) view.setInt32(at + 4 * word, block[word]!, true);
+  }
 }
 
 /** The result of `chachaBlock`. */
-const keyStream = new Int32Array(16);
+const block = new Int32Array(16);
 
 /**
  * The block function of RFC 8439, section 2.3, with nonce 0. Its state is in local variables, which the compiler keeps in
@@ -159,22 +180,22 @@ function chachaBlock(key: Int32Array, counter: number): void {
     x9 = (x9 + x14) | 0;
     x4 = rotate(x4 ^ x9, 7);
   }
-  keyStream[0] = x0 + 0x61707865;
-  keyStream[1] = x1 + 0x3320646e;
-  keyStream[2] = x2 + 0x79622d32;
-  keyStream[3] = x3 + 0x6b206574;
-  keyStream[4] = x4 + key[0]!;
-  keyStream[5] = x5 + key[1]!;
-  keyStream[6] = x6 + key[2]!;
-  keyStream[7] = x7 + key[3]!;
-  keyStream[8] = x8 + key[4]!;
-  keyStream[9] = x9 + key[5]!;
-  keyStream[10] = x10 + key[6]!;
-  keyStream[11] = x11 + key[7]!;
-  keyStream[12] = x12 + counter;
-  keyStream[13] = x13;
-  keyStream[14] = x14;
-  keyStream[15] = x15;
+  block[0] = x0 + 0x61707865;
+  block[1] = x1 + 0x3320646e;
+  block[2] = x2 + 0x79622d32;
+  block[3] = x3 + 0x6b206574;
+  block[4] = x4 + key[0]!;
+  block[5] = x5 + key[1]!;
+  block[6] = x6 + key[2]!;
+  block[7] = x7 + key[3]!;
+  block[8] = x8 + key[4]!;
+  block[9] = x9 + key[5]!;
+  block[10] = x10 + key[6]!;
+  block[11] = x11 + key[7]!;
+  block[12] = x12 + counter;
+  block[13] = x13;
+  block[14] = x14;
+  block[15] = x15;
 }
 
 function rotate(word: number, by: number): number {

@@ -6,7 +6,7 @@
 // The fast digester detects accidental differences only; it does not prevent forgery. A digest has 8 bytes. The content
 // hash adds 16 bytes per entry, component by component.
 import { toHex } from "@quorate/core";
-import { type ByteString, bytesOf } from "../bytes/byte-string.ts";
+import { type ByteString, bytesOf, writeBytes } from "../bytes/byte-string.ts";
 
 /** The hash of one entry. */
 export type EntryHash = object | string;
@@ -43,8 +43,7 @@ class FastContent implements ContentHash {
   }
 
   hash(key: ByteString, value: ByteString): FastEntry {
-    mix(key, 0x243f6a88 ^ key.length, 0x85a308d3);
-    mix(value, mixed[0]!, mixed[1]! ^ value.length);
+    mix(key + value, 0x243f6a88 ^ key.length, 0x85a308d3 ^ value.length);
     return { left: mixed[0]!, right: mixed[1]! };
   }
 
@@ -82,22 +81,25 @@ export const fastDigester: Digester = {
 /** The result of `mix`. */
 const mixed = new Int32Array(2);
 
-/** Hashes pairs of bytes alternately in two lanes and combines the lanes at the end. */
+/** `mix` copies its text here: to read the characters of a joined string one by one takes several times as long. */
+const CHUNK_BYTES = 8192;
+const chunk = new Uint8Array(CHUNK_BYTES + 8);
+const chunkView = new DataView(chunk.buffer);
+
+/** Hashes words of 32 bits alternately in two lanes, and combines the lanes at the end. The seeds must contain the length. */
 function mix(text: ByteString, left: number, right: number): void {
-  const even = text.length & ~3;
-  for (let index = 0; index < even; index += 4) {
-    const one = text.charCodeAt(index) | (text.charCodeAt(index + 1) << 16);
-    const other = text.charCodeAt(index + 2) | (text.charCodeAt(index + 3) << 16);
-    left = Math.imul(left ^ one, 0xcc9e2d51);
-    left ^= left >>> 15;
-    right = Math.imul(right ^ other ^ left, 0x1b873593);
-    right ^= right >>> 13;
-    left = (left + right) | 0;
-  }
-  for (let index = even; index < text.length; index++) {
-    left = Math.imul(left ^ text.charCodeAt(index), 0x01000193);
-    right = Math.imul(right + left, 0xcc9e2d51);
-    right ^= right >>> 13;
+  for (let start = 0; start < text.length; start += CHUNK_BYTES) {
+    const part = text.length <= CHUNK_BYTES ? text : text.slice(start, start + CHUNK_BYTES);
+    const { length } = part;
+    writeBytes(part, chunk);
+    chunkView.setFloat64(length, 0);
+    for (let at = 0; at < length; at += 8) {
+      left = Math.imul(left ^ chunkView.getInt32(at, true), 0xcc9e2d51);
+      left ^= left >>> 15;
+      right = Math.imul(right ^ chunkView.getInt32(at + 4, true) ^ Math.imul(left, 0x27d4eb2f), 0x1b873593);
+      right ^= right >>> 13;
+      left = (left + right) | 0;
+    }
   }
   mixed[0] = finish(left ^ (right >>> 1));
   mixed[1] = finish(right + Math.imul(left, 0x27d4eb2f));

@@ -22,7 +22,8 @@ const LOG_LEVELS = { LOG_DEBUG: 0, LOG_VERBOSE: 1, LOG_NOTICE: 2, LOG_WARNING: 3
 const REPLICATION = { REPL_NONE: 0, REPL_AOF: 1, REPL_SLAVE: 2, REPL_REPLICA: 2, REPL_ALL: 3 };
 const VERSION = { REDIS_VERSION: "7.0.15", REDIS_VERSION_NUM: 0x07000f };
 
-const FORBIDDEN: readonly CommandFlag[] = ["connection", "no-multi", "no-script"];
+const isForbidden = (flag: CommandFlag): boolean =>
+  flag === "connection" || flag === "no-multi" || flag === "no-script";
 
 /** Redis has commands that scripts cannot call, and that are not commands of the state. */
 const OF_SERVER: ReadonlySet<string> = new Set(
@@ -47,15 +48,15 @@ const checkLog: LuaFunction = (...args) => {
  * the script.
  */
 export function createRedisLibrary(running: () => RunningScript, charged: <T>(run: () => T) => T): LuaTable {
-  const call = (args: readonly LuaValue[]): Reply => {
+  const call = (args: LuaValue[]): Reply => {
     if (args.length === 0) return errorReply("ERR Please specify at least one argument for this redis lib call");
-    const words: ByteString[] = [];
-    for (const arg of args) {
-      if (typeof arg === "string") words.push(arg);
-      else if (typeof arg === "number") words.push(formatDouble(arg));
-      else return errorReply("ERR Lua redis lib command arguments must be strings or integers");
+    for (let at = 0; at < args.length; at++) {
+      const arg = args[at];
+      if (typeof arg === "number") args[at] = formatDouble(arg);
+      else if (typeof arg !== "string")
+        return errorReply("ERR Lua redis lib command arguments must be strings or integers");
     }
-    return charged(() => run(running(), words));
+    return charged(() => run(running(), args as ByteString[]));
   };
   const table = tableOf({
     ...LOG_LEVELS,
@@ -96,7 +97,7 @@ export function createRedisLibrary(running: () => RunningScript, charged: <T>(ru
     breakpoint: () => false,
     debug: () => [],
     acl_check_cmd: (name) => {
-      const command = running().context.commands.get(String(name).toLowerCase());
+      const command = running().context.find(String(name));
       if (command === undefined) throw new LibraryError("ERR Invalid command passed to redis.acl_check_cmd()");
       return running().context.permits(command);
     },
@@ -106,25 +107,25 @@ export function createRedisLibrary(running: () => RunningScript, charged: <T>(ru
 }
 
 function run({ context, isReadonly }: RunningScript, words: readonly ByteString[]): Reply {
-  const name = words[0]!.toLowerCase();
-  const command = context.commands.get(name);
-  if (name === "select") return select(context, words);
-  if (command === undefined)
+  const command = context.find(words[0]!);
+  if (command === undefined) {
+    const name = words[0]!.toLowerCase();
+    if (name === "select") return select(context, words);
     return errorReply(
       OF_SERVER.has(name)
         ? "ERR This Redis command is not allowed from script"
         : "ERR Unknown Redis command called from script",
     );
+  }
   if (!arityFits(command, words.length))
     return errorReply("ERR Wrong number of args calling Redis command from script");
-  if (FORBIDDEN.some((flag) => command.flags.includes(flag)))
-    return errorReply("ERR This Redis command is not allowed from script");
+  if (command.flags.some(isForbidden)) return errorReply("ERR This Redis command is not allowed from script");
   if (isReadonly && !command.flags.includes("readonly"))
     return errorReply("ERR Write commands are not allowed from read-only scripts.");
   if (!context.permits(command))
     return errorReply("ERR The user executing the script can't run this command or subcommand");
-  if (name.startsWith("xread") && command.blocks?.(words.slice(1)) !== undefined)
-    return errorReply(`ERR ${name} command is not allowed with BLOCK option from scripts`);
+  if (command.blocks !== undefined && command.name.startsWith("XREAD") && command.blocks(words.slice(1)) !== undefined)
+    return errorReply(`ERR ${command.name.toLowerCase()} command is not allowed with BLOCK option from scripts`);
   context.reportScriptCall(words);
   return context.call(words);
 }

@@ -132,7 +132,7 @@ export function functionsOf(
   }
   const run = (): void => {
     try {
-      engine.run(script, { limits: limitsOf(context), seed: 0, globals: { redis }, isBare: isNew });
+      engine.run(script, { limits: limitsOf(context), seed: () => 0, globals: { redis }, isBare: isNew });
     } catch (error) {
       if (!(error instanceof LuaError)) throw error;
       const text = textOf(error.value);
@@ -219,7 +219,11 @@ function run(context: CommandContext, script: Script, call: Call, globals: Recor
     running = { context, isReadonly: call.isReadonly, protocol: 2 };
     context.mayExceedMemory = call.mayExceedMemory;
     try {
-      const result = engine.run(script, { limits: limitsOf(context), seed: context.random.below(2 ** 32), globals });
+      const result = engine.run(script, {
+        limits: limitsOf(context),
+        seed: () => context.random.below(2 ** 32),
+        globals,
+      });
       return toReply(result, running.protocol, () => engine.runtime.allocate(ELEMENT_BYTES));
     } catch (error) {
       if (!(error instanceof LuaError)) throw error;
@@ -240,7 +244,7 @@ const limitsOf = ({ state }: CommandContext): { steps: number; memoryBytes: numb
 
 /** A script and the commands that it calls share the steps of one command. */
 function grant(context: CommandContext): void {
-  granted = limitsOf(context).steps;
+  granted = context.state.budget.steps * STEPS_PER_STEP;
   engine.runtime.steps = granted;
 }
 

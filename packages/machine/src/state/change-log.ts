@@ -110,21 +110,28 @@ export class ChangeLog {
       const key = logKey(meta.firstRevision);
       const record = this.#batch.get(key);
       invariant(record !== undefined, "the change log does not begin where it says");
-      const head = unpackHead(new Unpacker(record));
+      const unpacker = new Unpacker(record);
+      const head = unpackHead(unpacker);
       const madeAt = head.time > 0 ? head.time : this.#timeFrom(meta.firstRevision + head.count);
       const tooOld = madeAt < time - this.#config.logAgeMsMax;
       // A record is removed as a whole, and only if the rest still has `logEntriesMax` entries.
       if (!tooOld && meta.logEntries - head.count < this.#config.logEntriesMax) return;
-      const changes = unpackChanges([key, record]);
+      const first = meta.firstRevision;
       this.#batch.delete(key);
-      meta.logEntries -= changes.length;
-      meta.firstRevision = changes.at(-1)!.revision + 1;
-      for (const { removed, key, revision } of changes) {
-        if (!removed) continue;
-        const tombstone = this.#batch.get(tombstoneKey(key));
-        if (tombstone !== undefined && readU48(tombstone, 0) === revision) this.#batch.delete(tombstoneKey(key));
+      meta.logEntries -= head.count;
+      meta.firstRevision += head.count;
+      for (let revision = first; revision < meta.firstRevision; revision++) {
+        const isRemoval = unpacker.byte() === 1;
+        unpacker.skipSized();
+        if (isRemoval) this.#removeTombstone(unpacker.sized(), revision);
+        else unpacker.skipSized();
       }
     }
+  }
+
+  #removeTombstone(key: ByteString, revision: number): void {
+    const tombstone = this.#batch.get(tombstoneKey(key));
+    if (tombstone !== undefined && readU48(tombstone, 0) === revision) this.#batch.delete(tombstoneKey(key));
   }
 
   /** The first known log time at or after a revision. The first commits of a cluster have log time 0. */

@@ -278,8 +278,7 @@ export class CountedIndex {
       this.#plant(key, value);
       return;
     }
-    const last = this.#select(this.#size - 1);
-    this.#insert({ ...last, index: last.index + 1, offset: last.leaf.length }, key, value);
+    this.#insert(this.#select(this.#size), key, value);
   }
 
   /** Adds values at the end. Only for trees ordered by position. */
@@ -371,6 +370,7 @@ export class CountedIndex {
     return position;
   }
 
+  /** With the size of the tree as `rank`, the position after the last entry. */
   #select(rank: number): Position {
     if (this.#lastSearch?.target === rank) return this.#lastSearch.position;
     const path: Step[] = [];
@@ -379,13 +379,14 @@ export class CountedIndex {
     let count = this.#size;
     for (let height = this.#height; height > 0; height--) {
       const record = this.#read(id);
-      const spot = selectInInner(record, rank - before);
+      const spot = selectInInner(record, Math.min(rank, this.#size - 1) - before);
       path.push({ id, record, spot });
       before += spot.before;
       ({ id, count } = spot);
     }
     const leaf = this.#read(id);
-    const { index, offset, found } = spotInLeaf(leaf, rank - before);
+    const { index, offset, found } =
+      rank === this.#size ? { index: count, offset: leaf.length, found: false } : spotInLeaf(leaf, rank - before);
     const position: Position = { path, leafId: id, leaf, count, index, offset, found, before };
     this.#lastSearch = { target: rank, position };
     return position;

@@ -76,6 +76,8 @@ export class Headers {
   #youngBytes = 0;
   #last: Header | undefined;
   #changed: Header[] = [];
+  /** Size of the headers that changed since the last `trim`. */
+  changedBytes = 0;
   /** How often `use` was called. */
   renewals = 0;
   /** The headers changed since the mark, and their previous entries. */
@@ -110,14 +112,14 @@ export class Headers {
     const header = this.#find(key);
     this.#undoHeaders.push(header);
     this.#undoEntries.push(header.entry);
-    this.#youngBytes += bytes - contentBytes(header.entry);
+    const growth = bytes - contentBytes(header.entry);
+    this.#youngBytes += growth;
+    this.changedBytes += header.isChanged ? growth : key.length + bytes;
     this.#replace(header, entry);
   }
 
   mark(): void {
-    if (this.#undoHeaders.length === 0) return;
-    this.#undoHeaders.length = 0;
-    this.#undoEntries.length = 0;
+    while (this.#undoHeaders.pop() !== undefined) this.#undoEntries.pop();
   }
 
   get savepoint(): number {
@@ -173,6 +175,7 @@ export class Headers {
 
   /** Drops headers that were not used lately if there are too many. Call `record` before. */
   trim(): void {
+    this.changedBytes = 0;
     if (this.isFull) this.#renew(this.#young);
   }
 

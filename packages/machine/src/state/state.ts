@@ -4,7 +4,7 @@ import type { CommitIndex } from "@quorate/core";
 import type { Ledger } from "../digest/ledger.ts";
 import type { Batch, BatchSavepoint } from "../store/batch.ts";
 import { RecordCache } from "../store/record-cache.ts";
-import type { Store } from "../store/store.ts";
+import type { Store, Write } from "../store/store.ts";
 import { Budget } from "./budget.ts";
 import { ChangeLog } from "./change-log.ts";
 import type { MachineConfig } from "./config.ts";
@@ -23,7 +23,8 @@ import { Sessions } from "./sessions.ts";
 import { Users } from "./users.ts";
 
 /** Changed records that wait for the store. More would make a flush long; fewer would write the same keys more often. */
-const RECORDS_MAX = 4096;
+const RECORDS_MAX = 16_384;
+const CHANGED_BYTES_MAX = 8 * 1024 * 1024;
 const FLUSHED_PER_STEP = 64;
 
 /** A state up to which changes can be undone. */
@@ -152,21 +153,32 @@ export class State {
 
   /** Whether the changes should go to the store now. */
   get isFull(): boolean {
-    return this.batch.size + this.headers.changes > RECORDS_MAX || this.headers.isFull;
+    const { batch, headers } = this;
+    return (
+      batch.size + headers.changes > RECORDS_MAX ||
+      batch.bytes + headers.changedBytes > CHANGED_BYTES_MAX ||
+      headers.isFull
+    );
   }
 
   /** Writes all changes to the store. */
   *flush(index: CommitIndex): Generator<undefined, void> {
     yield* this.headers.record();
     this.batch.set(META_KEY, packMeta(this.meta));
-    const writes = this.batch.writes();
-    for (const [at, [key, record]] of writes.entries()) {
-      if (at % FLUSHED_PER_STEP === 0) yield;
+    const writes: Write[] = [];
+    let count = 0;
+    for (const write of this.batch.writes()) {
+      if (count++ % FLUSHED_PER_STEP === 0) yield;
+      const [key, record] = write;
       // The ledger already has the headers.
-      if (key[0] === HEADER) continue;
-      const before = this.#records.get(key);
-      if (before !== record) this.ledger.replace(this.ledger.hash(key, before), this.ledger.hash(key, record));
-      this.#records.add(key, record);
+      if (key[0] !== HEADER) {
+        const before = this.#records.peek(key);
+        // For example, a deadline was added and removed again.
+        if (before === record) continue;
+        this.ledger.replace(this.ledger.hash(key, before), this.ledger.hash(key, record));
+        this.#records.add(key, record);
+      }
+      writes.push(write);
     }
     writes.push(this.ledger.record(index));
     this.#store.commit(index, writes);

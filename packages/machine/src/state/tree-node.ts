@@ -72,7 +72,7 @@ export function findInLeaf(record: ByteString, key: ByteString): LeafSpot {
     if (offset >= record.length) return { index, offset, found: false };
     const length = varintAt(record, offset);
     const start = offset + varintBytes(length);
-    if (length === key.length && record.startsWith(key, start)) return { index, offset, found: true };
+    if (length === key.length && compareAt(record, start, length, key) === 0) return { index, offset, found: true };
     offset = sizedEnd(record, start + length);
   }
 }
@@ -118,14 +118,15 @@ export function seekInInner(record: ByteString, key: ByteString): InnerSpot {
   let beforeChosen = 0;
   for (let offset = 0, slot = 0; offset < record.length; slot++) {
     const countAt = varintEnd(record, offset);
-    const lowAt = varintEnd(record, countAt);
+    const count = varintAt(record, countAt);
+    const lowAt = countAt + varintBytes(count);
     const length = varintAt(record, lowAt);
     const start = lowAt + varintBytes(length);
     if (slot > 0 && compareAt(record, start, length, key) > 0) break;
     chosen = offset;
     chosenSlot = slot;
     beforeChosen = before;
-    before += varintAt(record, countAt);
+    before += count;
     offset = start + length;
   }
   return innerSpot(record, chosenSlot, chosen, beforeChosen);
@@ -140,7 +141,7 @@ export function selectInInner(record: ByteString, rank: number): InnerSpot {
     const count = varintAt(record, countAt);
     if (rank < before + count) return innerSpot(record, slot, offset, before);
     before += count;
-    offset = childEnd(record, offset);
+    offset = sizedEnd(record, countAt + varintBytes(count));
   }
 }
 
@@ -263,8 +264,11 @@ function compareAt(record: ByteString, start: number, length: number, key: ByteS
 }
 
 function varintAt(record: ByteString, offset: number): number {
-  let byte = record.charCodeAt(offset);
-  if (byte < 0x80) return byte;
+  const byte = record.charCodeAt(offset);
+  return byte < 0x80 ? byte : longVarintAt(record, offset, byte);
+}
+
+function longVarintAt(record: ByteString, offset: number, byte: number): number {
   let value = byte & 0x7f;
   for (let scale = 0x80; byte >= 0x80; scale *= 0x80) {
     byte = record.charCodeAt(++offset);

@@ -33,6 +33,9 @@ export class Batch implements StoreReader {
    */
   readonly #begins = new Map<ByteString, ByteString>();
 
+  /** By how much `put` and `delete` have grown the written values. */
+  bytes = 0;
+
   constructor(base: StoreReader) {
     this.#base = base;
   }
@@ -82,9 +85,8 @@ export class Batch implements StoreReader {
 
   /** Makes all changes so far permanent. */
   mark(): void {
-    if (this.#undoKeys.length === 0) return;
-    this.#undoKeys.length = 0;
-    this.#undoValues.length = 0;
+    // Setting the length to 0 would free the memory of the arrays, and the next command would allocate it again.
+    while (this.#undoKeys.pop() !== undefined) this.#undoValues.pop();
   }
 
   /** The position for `rollback`, valid until the next mark. */
@@ -119,6 +121,7 @@ export class Batch implements StoreReader {
   clear(): void {
     this.mark();
     this.#pending = new Map();
+    this.bytes = 0;
     this.#ordered.clear();
     this.#begins.clear();
   }
@@ -132,6 +135,7 @@ export class Batch implements StoreReader {
 
   #write(key: ByteString, value: Pending): void {
     const previous = this.#pending.get(key);
+    this.bytes += Math.max(0, (value?.length ?? 0) - (previous?.length ?? 0));
     this.#undoKeys.push(key);
     this.#undoValues.push(previous !== undefined || this.#pending.has(key) ? previous : false);
     this.set(key, value);

@@ -23,12 +23,19 @@ export class RecordCache implements StoreReader {
   get(key: ByteString): ByteString | undefined {
     let record = this.#young.get(key);
     if (record !== undefined || this.#young.has(key)) return record;
-    record = this.#old.get(key);
-    if (record === undefined && !this.#old.has(key)) {
-      record = isGuarded() ? allowGlobals(() => this.#store.get(key)) : this.#store.get(key);
-    }
+    record = this.#load(key);
     if (key[0] !== HEADER) this.add(key, record);
     return record;
+  }
+
+  /** As `get`, but does not keep the record. */
+  peek(key: ByteString): ByteString | undefined {
+    return this.#young.has(key) ? this.#young.get(key) : this.#load(key);
+  }
+
+  #load(key: ByteString): ByteString | undefined {
+    if (this.#old.has(key)) return this.#old.get(key);
+    return isGuarded() ? allowGlobals(() => this.#store.get(key)) : this.#store.get(key);
   }
 
   range(range: Range): Entry[] {

@@ -254,8 +254,6 @@ export class Consensus {
 
   /** Runs every second. */
   #check(): void {
-    // An idle state machine keeps its last changes in memory.
-    this.#guard(() => this.#options.machine.flush());
     if (this.#runtime.availability !== "diverged") return;
     this.#options.observer.diverged();
     this.fail(new DivergenceError());

@@ -329,6 +329,7 @@ export class Connection {
    * answered. Returns false if the command does not wait.
    */
   #sendWaiting(entry: Entry, command: CommandDefinition): boolean {
+    if (command.blocks === undefined) return false;
     const words = entry.words.map(byteString);
     const timeoutMs = waitingTime(command, words);
     if (timeoutMs === undefined) return false;

@@ -133,7 +133,7 @@ type Content = Database<Buffer, Buffer>;
 type Table = Database<unknown, string>;
 type Contents = Readonly<Record<Current["content"], Content>>;
 
-const FORMAT_VERSION = 2;
+const FORMAT_VERSION = 3;
 const CHECKSUM_BYTES = 4;
 const PAGE_BYTES = 4096;
 /** A restart reads the log from the last flush on. More frequent flushes write the same pages again and delay the log. */
@@ -255,10 +255,15 @@ export class LmdbStore implements Store {
   }
 
   /** Flushes the released commits now. */
-  async flush(): Promise<void> {
+  flush(): Promise<void> {
+    return this.#flush(true);
+  }
+
+  /** `collects`: also writes the changes that the state machine still keeps. */
+  async #flush(collects: boolean): Promise<void> {
     while (this.#flushing !== undefined) await this.#flushing;
     if (this.#failure !== undefined) throw this.#failure;
-    if (this.#closing === undefined) this.collect();
+    if (collects && this.#closing === undefined) this.collect();
     const last = this.#waiting.at(-1)?.index ?? 0;
     while (this.#flushing === undefined && this.#mayWrite()) {
       this.#flushing = this.#write().finally(() => {
@@ -438,7 +443,7 @@ export class LmdbStore implements Store {
       () => {
         this.#timer = undefined;
         this.#share = randomShare();
-        this.flush().catch((error: unknown) => this.#options.onFailure?.(error));
+        this.#flush(!full).catch((error: unknown) => this.#options.onFailure?.(error));
       },
       full ? 0 : this.#share * flushEveryMs,
     );

@@ -1,5 +1,6 @@
 // Splits a byte stream into frames: a length of four bytes, big-endian, then the frame. A length above the limit is
 // refused before memory is allocated. Each frame is a copy, because the core keeps views into it.
+import { allocateBytes } from "@quorate/core";
 
 export const LENGTH_BYTES = 4;
 
@@ -53,7 +54,7 @@ export class FrameReader {
         this.#lengthBytes += 1;
       }
       if (this.#length > this.frameBytesMax) return new Oversize(this.#length);
-      this.#frame = new Uint8Array(this.#length);
+      this.#frame = allocateBytes(this.#length);
       this.#filled = 0;
     }
     const frame = this.#frame;
