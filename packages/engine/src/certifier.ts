@@ -5,7 +5,14 @@ import { Block, isBlock, isProposal, withSignatures } from "./block.ts";
 import type { EngineCore } from "./core.ts";
 import { CoveredBlocks } from "./covered-blocks.ts";
 import type { Crypto, Links } from "./ports.ts";
-import { type BlockSignature, decodeSignatures, encodeSignatures, isFor, type Signatures } from "./signatures.ts";
+import {
+  type BlockSignature,
+  decodeSignatures,
+  encodeSignatures,
+  isFor,
+  nameOf,
+  type Signatures,
+} from "./signatures.ts";
 import type { Signer } from "./signer.ts";
 
 const RESEND_MS = 50;
@@ -20,8 +27,6 @@ export class Certifier {
   /** The own block that is proposed, and when to propose it again. */
   #own: Block | undefined;
   #resendAt: Millis = 0;
-  /** Proposals that came since the last turn. Signatures for them may have come before. */
-  #proposals: Block[] = [];
   readonly #covered: CoveredBlocks;
   /** Members that sent a false signature. No honest member does, so nothing of theirs is read any more. */
   readonly isIgnored: boolean[];
@@ -56,7 +61,7 @@ export class Certifier {
     if (isProposal(bytes)) {
       if (block.author !== from) return;
       this.#signer.proposed(block, now);
-      this.#proposals.push(block);
+      this.#signatures.proposed(nameOf(block.digest));
     } else if (block.isCovered) this.#covered.add(from, block);
     else this.#receiveSigned(block, from);
   }
@@ -77,17 +82,18 @@ export class Certifier {
   }
 
   /** Accepts the proposals that a quorum has signed. */
-  turn(): void {
+  turn(now: Millis): void {
     const own = this.#core.proposed;
     if (own !== undefined && own !== this.#own) {
       this.#own = own;
       this.#resendAt = 0;
       this.identify(own);
-      this.#signer.signOwn(own);
+      this.#signer.signOwn(own, now);
     }
-    const signed = [...this.#signatures.takeChanged()].flatMap((name) => this.#signer.proposal(name) ?? []);
-    for (const block of [...this.#proposals.splice(0), ...signed])
-      if (this.#core.intake.isNew(block)) this.#certify(block);
+    for (const name of this.#signatures.takeChanged()) {
+      const block = this.#signer.proposal(name);
+      if (block !== undefined && this.#core.intake.isNew(block)) this.#certify(block, name);
+    }
   }
 
   /** Sends the own block to members that have not signed it, at once and then from time to time. */
@@ -96,15 +102,15 @@ export class Certifier {
     this.wakeAt = block === undefined ? Number.POSITIVE_INFINITY : this.#resendAt;
     if (block === undefined || now < this.#resendAt) return;
     this.wakeAt = this.#resendAt = now + RESEND_MS + 4 * this.#core.pace.messageMs;
-    const signers = this.#signatures.of(block.digest);
+    const signers = this.#signatures.of(nameOf(block.digest));
     for (const [member, isLinked] of this.#core.pace.linked.entries())
       if (isLinked && !signers.has(member)) this.#links.send(member, "blocks", block.bytes!);
   }
 
   /** Accepts a proposal if a quorum signed it. Checks no more signatures than that takes. */
-  #certify(block: Block): void {
+  #certify(block: Block, name: string): void {
     const { stakes, thresholds } = this.#committee;
-    const known = this.#signatures.of(block.digest);
+    const known = this.#signatures.of(name);
     let offeredStake = 0;
     for (const member of known.keys()) if (!this.isIgnored[member]) offeredStake += stakes[member]!;
     if (offeredStake < thresholds.quorum) return;
@@ -117,7 +123,7 @@ export class Certifier {
       if (stake >= thresholds.quorum) break;
       if (!this.#signatures.isValid(member, signed)) {
         this.isIgnored[member] = true;
-        this.#certify(block);
+        this.#certify(block, name);
         return;
       }
       signatures.set(member, signed);

@@ -3,7 +3,15 @@
 //
 // Own blocks count for nobody, this replica included, until they are durable. In Byzantine mode they are then proposed, and
 // count when they come back with a certificate.
-import { type AuthorIndex, type Committee, equalBytes, invariant, type Millis, type Round } from "@quorate/core";
+import {
+  type AuthorIndex,
+  allocateBytes,
+  type Committee,
+  equalBytes,
+  invariant,
+  type Millis,
+  type Round,
+} from "@quorate/core";
 import { Block, headerBytesMax, NO_DIGEST, withSignatures, writeHeader } from "./block.ts";
 import type { CommitPoint, EngineCommit } from "./commit.ts";
 import { CommitLog } from "./commit-log.ts";
@@ -314,7 +322,7 @@ export class EngineCore {
     }
     this.#name(parents);
     const payload = this.#submissions.take();
-    const buffer = payload?.buffer ?? new Uint8Array(this.#headerBytes);
+    const buffer = payload?.buffer ?? allocateBytes(this.#headerBytes);
     const end = payload?.start ?? buffer.length;
     this.#lastTime = Math.max(this.#lastTime, Math.floor(time));
     // Without commits the cursor of the log would stay behind for ever while rounds go on.

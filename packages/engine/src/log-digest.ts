@@ -8,9 +8,9 @@ export class LogDigest {
 
   add(word: number): void {
     const high = Math.imul(this.high ^ word, 0xcc9e2d51);
-    const low = Math.imul(this.low + word, 0x1b873593);
+    const low = Math.imul((this.low + word) | 0, 0x1b873593);
     this.high = ((high << 13) | (high >>> 19)) ^ low;
-    this.low = Math.imul((low << 17) | (low >>> 15), 5) + high;
+    this.low = (Math.imul((low << 17) | (low >>> 15), 5) + high) | 0;
   }
 
   addBytes(bytes: Uint8Array): void {
@@ -27,5 +27,13 @@ export class LogDigest {
 }
 
 export function digestText(high: number, low: number): Digest {
-  return (high >>> 0).toString(16).padStart(8, "0") + (low >>> 0).toString(16).padStart(8, "0");
+  return hexOf(high) + hexOf(low);
 }
+
+const BYTES_IN_HEX = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
+
+const hexOf = (word: number): string =>
+  BYTES_IN_HEX[word >>> 24]! +
+  BYTES_IN_HEX[(word >>> 16) & 0xff]! +
+  BYTES_IN_HEX[(word >>> 8) & 0xff]! +
+  BYTES_IN_HEX[word & 0xff]!;

@@ -21,13 +21,13 @@ export interface PaceInputs {
   readonly isNeeded: boolean;
 }
 
-/** A round costs much more than a command. Between near members, waiting so long lets more commands share one. */
-const WAIT_MS_MIN: Millis = 2;
+/** Bounds of `Pace.batchMs`. */
+const BATCH_MS_MIN: Millis = 2;
+const BATCH_MS_MAX: Millis = 8;
 /**
- * Clients usually send their next command as soon as they are answered. A block waits until this share of them has done so, but no
- * longer than this time. Otherwise most commands would miss the block, and take one round more.
+ * Clients usually send their next command as soon as they are answered. A block waits until this share of them has done so.
+ * Otherwise most commands would miss the block, and take one round more.
  */
-const RETURN_MS_MAX: Millis = 2;
 const RETURNING_SHARE = 0.9;
 /** Rounds back in which a member must have made a block to be waited for. */
 const RECENT_ROUNDS = 3;
@@ -42,6 +42,9 @@ export class Pace {
   /** Usual time of a message to another member, and of a sync. */
   messageMs: Millis = 1;
   syncMs: Millis = 1;
+  /** Time of the turns since the last own block, and the usual time between two blocks. */
+  workMs: Millis = 0;
+  #roundWorkMs: Millis = 0;
   #wantedRound: Round = 0;
   #wantedSince: Millis = 0;
   /** Own commands that were committed since the last block, and when the last of them was. */
@@ -57,6 +60,14 @@ export class Pace {
     this.linked = committee.members.map(() => false);
   }
 
+  /**
+   * How long to wait for commands, blocks or proposals that are about to come, so that they share one round. The wait takes at most
+   * as long as the work for another round would.
+   */
+  get batchMs(): Millis {
+    return Math.min(BATCH_MS_MAX, Math.max(BATCH_MS_MIN, this.#roundWorkMs));
+  }
+
   /** Own commands were committed, and their clients are answered now. */
   committed(commands: number, now: Millis): void {
     this.#committed += commands;
@@ -66,7 +77,10 @@ export class Pace {
   /** The round for which to make a block now; 0 for none. */
   next(now: Millis, inputs: PaceInputs): Round {
     const round = this.#next(now, inputs);
-    if (round > 0) this.#committed = 0;
+    if (round === 0) return 0;
+    this.#committed = 0;
+    this.#roundWorkMs += (Math.min(this.workMs, 2 * BATCH_MS_MAX) - this.#roundWorkMs) / 8;
+    this.workMs = 0;
     return round;
   }
 
@@ -81,7 +95,7 @@ export class Pace {
     if (round < tip) return round;
     const until = Math.max(
       this.#isReady(round) ? now : this.#membersUntil(now, round, isWanted),
-      commands < this.#committed * RETURNING_SHARE ? this.#committedAt + RETURN_MS_MAX : now,
+      commands < this.#committed * RETURNING_SHARE ? this.#committedAt + this.batchMs : now,
     );
     if (now >= until) return round;
     this.wakeAt = until;
@@ -96,7 +110,7 @@ export class Pace {
     }
     // Blocks that are on their way normally end the need by themselves, so it can wait longer.
     const usual = this.messageMs + this.syncMs;
-    return this.#wantedSince + (isWanted ? Math.max(WAIT_MS_MIN, usual / 4) : usual * 3);
+    return this.#wantedSince + (isWanted ? Math.max(this.batchMs, usual / 4) : usual * 3);
   }
 
   /** Whether the blocks worth waiting for are here, or the others have gone on without them. */

@@ -378,7 +378,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     if (this.#core.lostBlocks && !this.#recovery.isActive) this.#recover();
     this.#checkAvailability(time);
     for (let isSynced = true; isSynced && this.#isRunning; ) {
-      this.#certifier?.turn();
+      this.#certifier?.turn(this.#now);
       this.#core.turn(this.#now, time);
       this.#appendRecords();
       this.#signer?.run(this.#now, loop.wall());
@@ -392,6 +392,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     if (this.#reads.isWaiting && this.#progress !== "working") this.#plan();
     this.#runPeriodic();
     links.flush();
+    this.#core.pace.workMs += loop.now() - this.#now;
     this.#isTurning = false;
     this.#setTimer(time);
   }
@@ -419,7 +420,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
       core.pace.syncMs += (loop.now() - startedAt - core.pace.syncMs) / 8;
       keepCheckpoints();
       core.durable(upTo);
-      this.#certifier?.turn();
+      this.#certifier?.turn(this.#now);
       sendSignatures?.();
       if (!this.#isTurning) this.#turn();
     });

@@ -1,6 +1,6 @@
 // Byzantine mode: signatures for blocks. One signature covers all blocks that a member signs at the same time. Under
 // load, a member therefore makes one or two signatures in a round. It checks only as many of the others as it needs.
-import { type AuthorIndex, concatBytes, equalBytes, SIGNATURE_BYTES } from "@quorate/core";
+import { type AuthorIndex, concatBytes, equalBytes, SIGNATURE_BYTES, Writer } from "@quorate/core";
 import { DIGEST_BYTES } from "./block.ts";
 import type { Crypto } from "./ports.ts";
 
@@ -17,6 +17,8 @@ export const SIGNED_TOGETHER_MAX = 4;
 const KEPT_ROUNDS = 2;
 
 export interface KeptSignature extends BlockSignature {
+  /** The names (`nameOf`) of the blocks that the signature covers. */
+  readonly names: readonly string[];
   isValid: boolean;
 }
 
@@ -50,8 +52,13 @@ export class Signatures {
   }
 
   /** The remembered signatures for a block, by member. */
-  of(digest: Uint8Array): ReadonlyMap<AuthorIndex, KeptSignature> {
-    return this.#byBlock.get(nameOf(digest)) ?? NONE;
+  of(name: string): ReadonlyMap<AuthorIndex, KeptSignature> {
+    return this.#byBlock.get(name) ?? NONE;
+  }
+
+  /** A proposal has arrived. Signatures that came before it count as new. */
+  proposed(name: string): void {
+    if (this.#byBlock.has(name)) this.#changed.add(name);
   }
 
   /** The names of the blocks for which signatures came since the last call. */
@@ -78,9 +85,9 @@ export class Signatures {
 
   #keep(member: AuthorIndex, { digests, signature }: BlockSignature, isValid: boolean): BlockSignature {
     const kept = this.#kept[member]!;
-    const signed = { digests, signature, isValid };
+    const signed = { digests, signature, names: namesIn(digests), isValid };
     kept.push(signed);
-    for (const name of blocksIn(signed)) {
+    for (const name of signed.names) {
       this.#changed.add(name);
       const signatures = this.#byBlock.get(name);
       if (signatures === undefined) this.#byBlock.set(name, new Map([[member, signed]]));
@@ -91,7 +98,7 @@ export class Signatures {
   }
 
   #forget(member: AuthorIndex, signed: KeptSignature): void {
-    for (const name of blocksIn(signed)) {
+    for (const name of signed.names) {
       const signatures = this.#byBlock.get(name);
       if (signatures?.get(member) !== signed) continue;
       signatures.delete(member);
@@ -100,13 +107,15 @@ export class Signatures {
   }
 }
 
-/** The names of the blocks that a signature covers. */
-function* blocksIn({ digests }: BlockSignature): Generator<string> {
-  for (let at = 0; at < digests.length; at += DIGEST_BYTES) yield nameOf(digests.subarray(at, at + DIGEST_BYTES));
+function namesIn(digests: Uint8Array): readonly string[] {
+  const names: string[] = [];
+  for (let at = 0; at < digests.length; at += DIGEST_BYTES) names.push(nameOf(digests.subarray(at, at + DIGEST_BYTES)));
+  return names;
 }
 
 /** The digest of a block as a key of a map. */
-export const nameOf = (digest: Uint8Array): string => String.fromCharCode(...digest);
+export const nameOf = (digest: Uint8Array): string =>
+  String.fromCharCode.apply(undefined, digest as unknown as number[]);
 
 export function isFor({ digests }: BlockSignature, digest: Uint8Array): boolean {
   for (let at = 0; at < digests.length; at += DIGEST_BYTES)
@@ -116,15 +125,15 @@ export function isFor({ digests }: BlockSignature, digest: Uint8Array): boolean 
 
 /** The signatures of a certificate, in the order of the members. */
 export function encodeSignatures(signatures: ReadonlyMap<AuthorIndex, BlockSignature>): Uint8Array {
-  return concatBytes(
-    [...signatures]
-      .sort(([a], [b]) => a - b)
-      .flatMap(([member, { digests, signature }]) => [
-        Uint8Array.of(member, digests.length / DIGEST_BYTES),
-        digests,
-        signature,
-      ]),
-  );
+  const writer = new Writer(signatures.size * (2 + SIGNED_TOGETHER_MAX * DIGEST_BYTES + SIGNATURE_BYTES));
+  for (const member of [...signatures.keys()].sort((a, b) => a - b)) {
+    const { digests, signature } = signatures.get(member)!;
+    writer.byte(member);
+    writer.byte(digests.length / DIGEST_BYTES);
+    writer.raw(digests);
+    writer.raw(signature);
+  }
+  return writer.finish();
 }
 
 /** The signatures of a certificate, as far as they are complete. */

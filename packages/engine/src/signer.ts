@@ -52,9 +52,11 @@ export class Signer {
   readonly #byName = new Map<string, Block>();
   #ownName = "";
   readonly #signed: SignedBlock[];
-  /** Signatures whose records are not durable yet. */
+  /** Blocks to sign whose records are not durable yet. */
   #unsent: SignedBlock[] = [];
-  /** Until when the sync waits for more of them; 0 if none waits. */
+  /** The own proposal, until it is signed. */
+  #own: SignedBlock | undefined;
+  /** Until when these wait for more proposals. */
   #holdUntil: Millis = 0;
   /** How often each member proposed another block than the one that was signed in the round. */
   readonly equivocations: number[];
@@ -83,7 +85,7 @@ export class Signer {
 
   /** Whether signatures wait for a sync that should begin now. */
   isWriting(now: Millis): boolean {
-    return this.#unsent.length > 0 && (now >= this.#holdUntil || !this.#expectsMore());
+    return this.#unsent.length > 0 && this.#isDue(now);
   }
 
   /** Takes a block that its author wants signed. */
@@ -120,43 +122,64 @@ export class Signer {
     this.wakeAt = Number.POSITIVE_INFINITY;
     if (this.#core.isMute || this.#core.log.isRestoring) return;
     const latest = Math.max(this.#clock.reached(now, wall) + STAMP_AHEAD_MS_MAX, this.#core.log.point.time);
-    for (const proposal of this.#proposals.flat()) {
-      const { block } = proposal;
-      const last = this.#signed[block.author]!;
-      if (proposal.isSigned || this.#core.isTooOld(block.round) || !this.mayFollow(last.round, block)) continue;
-      const lacking = this.#lackingOf(block);
-      if (
-        lacking.length === 0 &&
-        this.#isTimely(block, latest) &&
-        this.isChained(block) &&
-        this.#core.intake.isValid(block)
-      ) {
-        proposal.isSigned = true;
-        const signed = { author: block.author, round: block.round, digest: block.digest, isDurable: false };
-        this.#write(signed, block.round);
-        // Waiting saves syncs, so it should not take longer than one.
-        if (this.#unsent.length === 0) this.#holdUntil = now + this.#core.pace.syncMs;
-        this.#unsent.push(signed);
-        continue;
+    for (const proposals of this.#proposals)
+      for (const proposal of proposals) {
+        const { block } = proposal;
+        const last = this.#signed[block.author]!;
+        if (proposal.isSigned || this.#core.isTooOld(block.round) || !this.mayFollow(last.round, block)) continue;
+        const lacking = this.#lackingOf(block);
+        if (
+          lacking.length === 0 &&
+          this.#isTimely(block, latest) &&
+          this.isChained(block) &&
+          this.#core.intake.isValid(block)
+        ) {
+          proposal.isSigned = true;
+          const signed = { author: block.author, round: block.round, digest: block.digest, isDurable: false };
+          this.#write(signed, block.round);
+          this.#hold(now);
+          this.#unsent.push(signed);
+          continue;
+        }
+        if (now >= proposal.fetchAt) {
+          proposal.fetchAt = now + 4 * this.#patienceMs;
+          if (lacking.length > 0) this.#send(block.author, { kind: FETCH, blocks: lacking });
+        }
+        this.wakeAt = Math.min(this.wakeAt, proposal.fetchAt);
       }
-      if (now >= proposal.fetchAt) {
-        proposal.fetchAt = now + 4 * this.#patienceMs;
-        if (lacking.length > 0) this.#send(block.author, { kind: FETCH, blocks: lacking });
-      }
-      this.wakeAt = Math.min(this.wakeAt, proposal.fetchAt);
-    }
-    if (this.#unsent.length > 0 && now < this.#holdUntil) this.wakeAt = Math.min(this.wakeAt, this.#holdUntil);
+    if (!this.#hasWaiting) return;
+    if (!this.#isDue(now)) this.wakeAt = Math.min(this.wakeAt, this.#holdUntil);
+    // The own proposal is durable already, so its signature needs no sync.
+    else if (this.#unsent.length === 0) this.#sign([]);
+  }
+
+  get #hasWaiting(): boolean {
+    return this.#unsent.length > 0 || this.#own !== undefined;
+  }
+
+  #isDue(now: Millis): boolean {
+    return now >= this.#holdUntil || !this.#expectsMore();
+  }
+
+  /** Begins to wait for more proposals, which saves syncs and signatures. */
+  #hold(now: Millis): void {
+    if (!this.#hasWaiting) this.#holdUntil = now + this.#core.pace.batchMs;
   }
 
   /**
-   * Under load all members propose their blocks of a round at the same time. One sync then covers the signatures for all of
+   * Under load all members propose their blocks of a round at the same time. One sync and one signature then cover all of
    * them.
    */
   #expectsMore(): boolean {
     const { dag, ownRound, pace } = this.#core;
+    const isLoaded = (member: AuthorIndex) =>
+      [1, 2].some((back) => (dag.get(ownRound - back, member)?.commands ?? 0) > 0);
     return pace.linked.some(
       (isLinked, member) =>
-        isLinked && this.#signed[member]!.round < ownRound && dag.headRound(member) === ownRound - 1,
+        isLinked &&
+        this.#signed[member]!.round < ownRound &&
+        dag.headRound(member) === ownRound - 1 &&
+        isLoaded(member),
     );
   }
 
@@ -166,7 +189,7 @@ export class Signer {
     this.#unsent = [];
     return () => {
       for (const signed of unsent) signed.isDurable = true;
-      this.#sign(unsent);
+      if (unsent.length > 0) this.#sign(unsent);
     };
   }
 
@@ -189,8 +212,10 @@ export class Signer {
       if (round < upTo) this.#write({ author, round: upTo, digest: UNKNOWN, isDurable: true }, upTo);
   }
 
-  /** Signs blocks, and sends the signatures to all members. */
-  #sign(blocks: readonly SignedBlock[]): void {
+  /** Signs blocks and the own proposal, and sends the signatures to all members. */
+  #sign(others: readonly SignedBlock[]): void {
+    const blocks = this.#own === undefined ? others : [this.#own, ...others];
+    this.#own = undefined;
     for (let at = 0; at < blocks.length; at += SIGNED_TOGETHER_MAX) {
       const together = blocks.slice(at, at + SIGNED_TOGETHER_MAX);
       const signature = this.#signatures.sign(together.map(({ digest }) => digest));
@@ -199,12 +224,13 @@ export class Signer {
     }
   }
 
-  /** Signs the block that this member proposes. */
-  signOwn(block: Block): void {
+  /** Signs the block that this member proposes, together with proposals of other members that are about to come. */
+  signOwn(block: Block, now: Millis): void {
     this.#byName.delete(this.#ownName);
     this.#ownName = nameOf(block.digest);
     this.#byName.set(this.#ownName, block);
-    this.#broadcast(this.#signatures.sign([block.digest]));
+    this.#hold(now);
+    this.#own = { author: block.author, round: block.round, digest: block.digest, isDurable: true };
   }
 
   #broadcast(signature: BlockSignature): void {

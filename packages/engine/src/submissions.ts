@@ -1,6 +1,6 @@
 // Commands of local clients, from the server that reads them to the block that carries them. Their bytes are written once,
 // behind the room for a block's header: the same buffer becomes the record, the frame and the state machine's input.
-import type { Millis } from "@quorate/core";
+import { allocateBytes, type Millis } from "@quorate/core";
 import { headerBytesMax, writeWord } from "./block.ts";
 import type { Rules, Tuning } from "./options.ts";
 import { COMMAND_OVERHEAD } from "./payload.ts";
@@ -65,7 +65,7 @@ export class Submissions<T extends Ticket> implements CommandWriter<T>, PayloadS
     this.#commandsMax = Math.ceil(ROUND_COMMANDS_MAX / members);
     this.#start = headerBytesMax(members);
     this.#end = this.#start;
-    this.buffer = new Uint8Array(this.#start + BUFFER_BYTES_MIN);
+    this.buffer = allocateBytes(this.#start + BUFFER_BYTES_MIN);
   }
 
   get count(): number {
@@ -149,7 +149,7 @@ export class Submissions<T extends Ticket> implements CommandWriter<T>, PayloadS
     const used = this.#end - this.#start;
     if (used > 0 && used + bytes > this.bytesMax + COMMAND_OVERHEAD) this.#full.push(this.#close());
     if (this.#end + bytes <= this.buffer.length) return;
-    const grown = new Uint8Array(this.#end + Math.max(bytes, 2 * (this.#end - this.#start)));
+    const grown = allocateBytes(this.#end + Math.max(bytes, 2 * (this.#end - this.#start)));
     grown.set(this.buffer.subarray(0, this.#end));
     this.buffer = grown;
   }
@@ -157,7 +157,7 @@ export class Submissions<T extends Ticket> implements CommandWriter<T>, PayloadS
   #close(): Payload {
     const payload = { buffer: this.buffer, start: this.#start, end: this.#end, tickets: this.#tickets };
     // The next block is probably as large as this one.
-    this.buffer = new Uint8Array(Math.max(this.#start + BUFFER_BYTES_MIN, this.#end));
+    this.buffer = allocateBytes(Math.max(this.#start + BUFFER_BYTES_MIN, this.#end));
     this.#end = this.#start;
     this.#tickets = [];
     return payload;

@@ -46,11 +46,15 @@ export function publicKeyOf(key: KeyObject): Uint8Array {
   return Uint8Array.from(Buffer.from(publicKey.export({ format: "jwk" }).x ?? "", "base64url"));
 }
 
-/** Prepares a public key for `verify`. This costs as much as verifying a signature, so do it once per key. */
-export function importPublicKey(raw: Uint8Array): KeyObject {
+export function checkPublicKey(raw: Uint8Array): void {
   if (raw.length !== PUBLIC_KEY_BYTES) {
     throw new KeyError("key-unreadable", `a public key has ${PUBLIC_KEY_BYTES} bytes, not ${raw.length}`);
   }
+}
+
+/** Prepares a public key for `verify`. This costs as much as verifying a signature, so do it once per key. */
+export function importPublicKey(raw: Uint8Array): KeyObject {
+  checkPublicKey(raw);
   const x = Buffer.from(raw).toString("base64url");
   return createPublicKey({ format: "jwk", key: { kty: "OKP", crv: "Ed25519", x } });
 }

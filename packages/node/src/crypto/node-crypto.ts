@@ -1,11 +1,11 @@
-// The core's cryptography with node:crypto: SHA-256 and Ed25519.
+// The cryptography of replicas: SHA-256 from node:crypto, Ed25519 and ChaCha20 from libsodium.
 //
-// Most inputs are small, so the calls into OpenSSL dominate. Measured with Node 20.20 and 120 bytes: one-shot `hash` to a
-// binary string and a loop 0.4 µs, `hash` to a buffer 0.7 µs, `createHash` 1.0 µs; signing 20 µs, verifying 58 µs. Importing a
-// public key takes as long as verifying, so keys are imported once.
-import { hash as digest, type KeyObject, sign, verify } from "node:crypto";
-import { type Crypto, invariant, SIGNATURE_BYTES } from "@quorate/core";
-import { importPublicKey } from "./keys.ts";
+// Measured with Node 20.20, node:crypto takes twice as long as libsodium to sign and to verify, and three times as long for a key
+// stream of 2 KiB. Only Byzantine mode needs these functions, so libsodium is loaded at their first use.
+import { hash as digest, type KeyObject } from "node:crypto";
+import { createRequire } from "node:module";
+import { allocateBytes, type Crypto, invariant, SIGNATURE_BYTES } from "@quorate/core";
+import { checkPublicKey, PUBLIC_KEY_BYTES, publicKeyOf } from "./keys.ts";
 
 export interface NodeCryptoOptions {
   /** Left out if nothing is signed: with crash faults only, and in tools that only verify. */
@@ -14,31 +14,57 @@ export interface NodeCryptoOptions {
   readonly publicKeys: readonly Uint8Array[];
 }
 
+interface Sodium {
+  crypto_sign_detached(signature: Uint8Array, message: Uint8Array, secretKey: Uint8Array): void;
+  crypto_sign_verify_detached(signature: Uint8Array, message: Uint8Array, publicKey: Uint8Array): boolean;
+  crypto_stream_chacha20(stream: Uint8Array, nonce: Uint8Array, key: Uint8Array): void;
+}
+
 const HASH_BYTES = 32;
+const SEED_BYTES = 32;
+const NONCE = new Uint8Array(8);
+
+const require = createRequire(import.meta.url);
+let loaded: Sodium | undefined;
+const sodium = (): Sodium => (loaded ??= require("sodium-native") as Sodium);
 
 /** Returns plain arrays: `slice` of a Buffer would share its memory. */
 export function createNodeCrypto({ privateKey, publicKeys }: NodeCryptoOptions): Crypto {
-  const keys = importKeys(publicKeys);
+  for (const key of publicKeys) if (key.length > 0) checkPublicKey(key);
+  let secretKey: Uint8Array | undefined;
   return {
     hash: sha256,
     sign(bytes) {
       invariant(privateKey !== undefined, "a replica without a private key cannot sign");
-      return Uint8Array.from(sign(null, bytes, privateKey));
+      secretKey ??= secretKeyOf(privateKey);
+      const signature = allocateBytes(SIGNATURE_BYTES);
+      sodium().crypto_sign_detached(signature, bytes, secretKey);
+      return signature;
     },
     verify(author, bytes, signature) {
-      const key = keys[author];
-      return key !== undefined && signature.length === SIGNATURE_BYTES && verify(null, bytes, key, signature);
+      const key = publicKeys[author];
+      if (key?.length !== PUBLIC_KEY_BYTES || signature.length !== SIGNATURE_BYTES) return false;
+      return sodium().crypto_sign_verify_detached(signature, bytes, key);
     },
   };
 }
 
-export function importKeys(publicKeys: readonly Uint8Array[]): readonly (KeyObject | undefined)[] {
-  return publicKeys.map((raw) => (raw.length === 0 ? undefined : importPublicKey(raw)));
+/** Fills `stream` with the ChaCha20 key stream of a key, with nonce 0. */
+export function keyStream(key: Uint8Array, stream: Uint8Array): void {
+  sodium().crypto_stream_chacha20(stream, NONCE, key);
+}
+
+/** The seed, then the public key. `Buffer.alloc` shares no memory with other buffers. */
+function secretKeyOf(privateKey: KeyObject): Uint8Array {
+  const secretKey = Buffer.alloc(SEED_BYTES + PUBLIC_KEY_BYTES);
+  secretKey.write(privateKey.export({ format: "jwk" }).d!, "base64url");
+  secretKey.set(publicKeyOf(privateKey), SEED_BYTES);
+  return secretKey;
 }
 
 function sha256(bytes: Uint8Array): Uint8Array {
   const text = digest("sha256", bytes, "binary");
-  const out = new Uint8Array(HASH_BYTES);
+  const out = allocateBytes(HASH_BYTES);
   for (let index = 0; index < HASH_BYTES; index++) out[index] = text.charCodeAt(index);
   return out;
 }

@@ -15,6 +15,7 @@ import {
   restoreAsNew,
 } from "@quorate/machine";
 import { backupPieces, checkBackup } from "../backup/backup-file.ts";
+import { keyStream } from "../crypto/node-crypto.ts";
 import { verifyClient } from "../crypto/verify-client.ts";
 import type { InstanceOptions } from "../instance-options.ts";
 import type { DataDirectory } from "../storage/data-directory.ts";
@@ -51,7 +52,7 @@ export async function openState(
     store = openStore(data, options, flushed);
     // Segments of the log are removed when the state holds what they brought.
     await data.syncState();
-    const digester = genesis.fault.byzantine > 0 ? cryptographicDigester(crypto.hash) : fastDigester;
+    const digester = genesis.fault.byzantine > 0 ? cryptographicDigester(crypto.hash, keyStream) : fastDigester;
     if (genesis.initialState !== undefined && store.index === 0 && store.isEmpty)
       await fillState(store, digester, options);
     const cacheBytes = Math.min(CACHE_BYTES_MAX, getHeapStatistics().heap_size_limit * CACHE_SHARE);
