@@ -1,4 +1,5 @@
 // The two clocks of a replica: one to wait by and one to stamp by.
+import { performance } from "node:perf_hooks";
 import type { Millis } from "@quorate/core";
 
 export interface Clock {

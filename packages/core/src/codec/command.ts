@@ -80,8 +80,8 @@ export function writeCommand(bytes: Uint8Array, at: number, command: Command): n
 }
 
 function writeVarint(bytes: Uint8Array, at: number, value: number): number {
-  // Bit operations are exact below 2^31 only.
-  for (; value > 0x7fff_ffff; value = Math.floor(value / 0x80)) bytes[at++] = (value % 0x80) | 0x80;
+  // Shifts are exact below 2^31 only.
+  for (; value > 0x7fff_ffff; value = Math.floor(value / 0x80)) bytes[at++] = value | 0x80;
   for (; value >= 0x80; value >>>= 7) bytes[at++] = value | 0x80;
   bytes[at++] = value;
   return at;

@@ -144,7 +144,7 @@ class MessageReader {
   read(depth: number): LuaValue {
     this.#runtime.work(CODED_STEPS);
     if (depth > 190) throw this.#runtime.error("Too many nested data structures.");
-    const code = Number(this.#unsigned(1));
+    const code = this.#text.charCodeAt(this.#take(1));
     if (code < 0x80) return code;
     if (code >= 0xe0) return code - 256;
     if (code < 0x90) return this.#map(code & 15, depth);

@@ -8,7 +8,7 @@ const U24 = 0x100_0000;
 /** Six bytes, big-endian. */
 export function u48(value: number): ByteString {
   const high = Math.floor(value / U24);
-  const low = value % U24;
+  const low = value - high * U24;
   return String.fromCharCode(high >>> 16, (high >>> 8) & 0xff, high & 0xff, low >>> 16, (low >>> 8) & 0xff, low & 0xff);
 }
 
@@ -26,7 +26,7 @@ export function varint(value: number): ByteString {
   if (value < 0x4000) return String.fromCharCode((value & 0x7f) | 0x80, value >>> 7);
   let text = "";
   while (value >= 0x80) {
-    text += String.fromCharCode((value % 0x80) | 0x80);
+    text += String.fromCharCode((value & 0x7f) | 0x80);
     value = Math.floor(value / 0x80);
   }
   return text + String.fromCharCode(value);

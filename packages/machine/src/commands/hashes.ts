@@ -122,13 +122,11 @@ export const hashCommands: CommandFamily = {
         { run: "HGETALL book", reply: '1) "title"\n2) "Momo"' },
         { run: "HGETALL missing", reply: "(empty array)" },
       ],
-      run: (context, args) => ({
-        kind: "map",
-        entries: Array.from(
-          entriesOf(context, args),
-          ([field, value]) => [bulk(memberOf(field)), bulk(value)] as const,
-        ),
-      }),
+      run(context, args) {
+        const entries: (readonly [Reply, Reply])[] = [];
+        for (const [field, value] of entriesOf(context, args)) entries.push([bulk(memberOf(field)), bulk(value)]);
+        return { kind: "map", entries };
+      },
     },
     {
       name: "HKEYS",

@@ -42,7 +42,7 @@ export class ChangeLog {
 
   /** Adds a change and returns its revision. */
   record(event: string, key: ByteString, removed: boolean): number {
-    this.#lines.push((removed ? "\x01" : "\x00") + sized(event) + sized(key));
+    this.#lines.push((removed ? "\x01" : "\x00") + sized(event) + varint(key.length) + key);
     return ++this.#meta.revision;
   }
 

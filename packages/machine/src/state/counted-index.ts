@@ -352,14 +352,14 @@ export class CountedIndex {
 
   #seek(key: ByteString): Position {
     if (this.#lastSearch?.target === key) return this.#lastSearch.position;
-    const path: Step[] = [];
+    const path = new Array<Step>(this.#height);
     let id = this.#root;
     let before = 0;
     let count = this.#size;
     for (let height = this.#height; height > 0; height--) {
       const record = this.#read(id);
       const spot = seekInInner(record, key);
-      path.push({ id, record, spot });
+      path[this.#height - height] = { id, record, spot };
       before += spot.before;
       ({ id, count } = spot);
     }
@@ -373,14 +373,14 @@ export class CountedIndex {
   /** With the size of the tree as `rank`, the position after the last entry. */
   #select(rank: number): Position {
     if (this.#lastSearch?.target === rank) return this.#lastSearch.position;
-    const path: Step[] = [];
+    const path = new Array<Step>(this.#height);
     let id = this.#root;
     let before = 0;
     let count = this.#size;
     for (let height = this.#height; height > 0; height--) {
       const record = this.#read(id);
       const spot = selectInInner(record, Math.min(rank, this.#size - 1) - before);
-      path.push({ id, record, spot });
+      path[this.#height - height] = { id, record, spot };
       before += spot.before;
       ({ id, count } = spot);
     }
@@ -566,9 +566,8 @@ export class CountedIndex {
       return;
     }
     while (this.#height > 0) {
-      const { ids } = unpackInner(this.#rootRecord);
-      if (ids.length > 1) return;
-      this.#makeRoot(ids[0]!);
+      if (childEnd(this.#rootRecord, 0) < this.#rootRecord.length) return;
+      this.#makeRoot(childAt(this.#rootRecord, 0));
       this.#height--;
     }
   }

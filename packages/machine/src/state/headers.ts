@@ -16,11 +16,7 @@ import { headerKey } from "./layout.ts";
 const TYPES = ["string", "list", "hash", "set", "zset", "lock", "election", "semaphore", "rate", "stream"] as const;
 export type KeyType = (typeof TYPES)[number];
 
-/**
- * The number of trees of a collection. A sorted set has two: members by score, and scores by member. A stream has two: its state
- * with the consumer groups, and its entries.
- */
-const TREES: Partial<Record<KeyType, number>> = { list: 1, hash: 1, set: 1, zset: 2, stream: 2 };
+const COLLECTIONS: ReadonlySet<KeyType> = new Set(["list", "hash", "set", "zset", "stream"]);
 
 /** The trees of a collection. Their nodes are stored under the generation. */
 export interface Trees {
@@ -229,7 +225,7 @@ export function packHeader({ type, revision, expireAt, body, trees }: KeyEntry):
 export function unpackHeader(record: ByteString): KeyEntry {
   const type = TYPES[record.charCodeAt(0)]!;
   const [revision, expireAt] = [readU48(record, 1), readU48(record, 7)];
-  if (TREES[type] === undefined) return { type, revision, expireAt, body: record.slice(BODY_AT), trees: undefined };
+  if (!COLLECTIONS.has(type)) return { type, revision, expireAt, body: record.slice(BODY_AT), trees: undefined };
   return { type, revision, expireAt, body: "", trees: unpackTrees(type, new Unpacker(record, BODY_AT)) };
 }
 
@@ -242,7 +238,10 @@ function unpackTrees(type: KeyType, from: Unpacker): Trees {
   return { generation, index, scores: hasScores(type) ? unpackTree(from) : undefined };
 }
 
-/** Whether collections of this type have two trees. */
+/**
+ * Whether collections of this type have two trees. A sorted set has members by score, and scores by member. A stream has its
+ * state with the consumer groups, and its entries.
+ */
 export function hasScores(type: KeyType): boolean {
-  return TREES[type] === 2;
+  return type === "zset" || type === "stream";
 }

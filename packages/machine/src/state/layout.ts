@@ -15,6 +15,7 @@
 //   a r                            number of changes of users
 //   u ...                          state of user modules
 //   e generation s sha1            script
+//   e generation l sha1            mark of a script that SCRIPT LOAD keeps
 //   e generation q sequence        script that EVAL has run, oldest first
 //   f l name                       function library
 //   p id                           when the parts of a large command expire
@@ -65,6 +66,10 @@ export function scriptsPrefix(generation: number): ByteString {
 
 export function scriptKey(generation: number, sha1: string): ByteString {
   return `${scriptsPrefix(generation)}s${sha1}`;
+}
+
+export function loadedScriptKey(generation: number, sha1: string): ByteString {
+  return `${scriptsPrefix(generation)}l${sha1}`;
 }
 
 export function queuedScriptKey(generation: number, sequence: number): ByteString {

@@ -6,15 +6,20 @@ import type { ByteString } from "../bytes/byte-string.ts";
 import { sha1 } from "../bytes/sha1.ts";
 import type { Batch } from "../store/batch.ts";
 import type { Garbage } from "./garbage.ts";
-import { endOf, functionKey, libraryKey, queuedScriptKey, scriptKey, scriptsPrefix } from "./layout.ts";
+import {
+  endOf,
+  functionKey,
+  libraryKey,
+  loadedScriptKey,
+  queuedScriptKey,
+  scriptKey,
+  scriptsPrefix,
+} from "./layout.ts";
 import type { Meta } from "./meta.ts";
 
 /** Scripts that are kept because EVAL ran them. */
 const RECENT_MAX = 500;
 const LIBRARIES_MAX = 1000;
-
-const LOADED = "l";
-const RECENT = "r";
 
 interface ScriptsParts {
   readonly batch: Batch;
@@ -29,15 +34,17 @@ export class Scripts {
     this.#state = state;
   }
 
-  /** The source of a script. */
+  /** The source of a script. It is a record of its own, so that the cache of compiled scripts finds the same string again. */
   read(name: string): ByteString | undefined {
-    return this.#state.batch.get(scriptKey(this.#state.meta.scripts, name))?.slice(1);
+    return this.#state.batch.get(scriptKey(this.#state.meta.scripts, name));
   }
 
   /** Keeps a script until `flush`, and returns its name. */
   load(source: ByteString): string {
     const name = sha1(source);
-    this.#state.batch.put(scriptKey(this.#state.meta.scripts, name), LOADED + source);
+    const { batch, meta } = this.#state;
+    batch.put(scriptKey(meta.scripts, name), source);
+    batch.put(loadedScriptKey(meta.scripts, name), "");
     return name;
   }
 
@@ -46,13 +53,13 @@ export class Scripts {
     const { batch, meta } = this.#state;
     const key = scriptKey(meta.scripts, name);
     if (batch.get(key) !== undefined) return;
-    batch.put(key, RECENT + source);
+    batch.put(key, source);
     batch.put(queuedScriptKey(meta.scripts, meta.scriptNext++), name);
     if (meta.scriptNext - meta.scriptFirst <= RECENT_MAX) return;
     const queued = queuedScriptKey(meta.scripts, meta.scriptFirst++);
-    const oldest = scriptKey(meta.scripts, batch.get(queued)!);
+    const oldest = batch.get(queued)!;
     batch.delete(queued);
-    if (batch.get(oldest)?.[0] === RECENT) batch.delete(oldest);
+    if (batch.get(loadedScriptKey(meta.scripts, oldest)) === undefined) batch.delete(scriptKey(meta.scripts, oldest));
   }
 
   flush(): void {

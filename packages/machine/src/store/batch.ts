@@ -4,8 +4,8 @@ import { type ByteTree, byteTree, treeRange } from "./byte-tree.ts";
 import type { Entry, Range, StoreReader, Write } from "./store.ts";
 
 type Pending = ByteString | undefined;
-/** As `Pending`, for trees, which cannot contain undefined: null is a deleted key. */
-type Ordered = ByteString | null;
+/** As `Pending`, for maps and trees, in which undefined is a key without a write: null is a deleted key. */
+type Written = ByteString | null;
 
 /** A range that skipped more deleted keys than this remembers its first key. */
 const WALKED_MIN = 8;
@@ -17,15 +17,15 @@ export type BatchSavepoint = number;
 
 export class Batch implements StoreReader {
   readonly #base: StoreReader;
-  #pending = new Map<ByteString, Pending>();
-  /** The keys written since the mark, and their previous values in `#pending`; false if there was none. */
+  #pending = new Map<ByteString, Written>();
+  /** The keys written since the mark, and their previous values in `#pending`. */
   readonly #undoKeys: ByteString[] = [];
-  readonly #undoValues: (Pending | false)[] = [];
+  readonly #undoValues: (Written | undefined)[] = [];
   /**
    * The writes in key order, by the first character of their keys, which is the kind of record. A tree is created by the
    * first read of a range of its kind, because keeping it costs more than the write itself.
    */
-  readonly #ordered = new Map<string, ByteTree<Ordered>>();
+  readonly #ordered = new Map<string, ByteTree<Written>>();
   /**
    * The first existing key of a range, by the start of the range. Lists such as the deadlines lose their first entries
    * one by one, but the store below still contains the deleted keys. Without this map, every read from the start of the
@@ -52,7 +52,7 @@ export class Batch implements StoreReader {
   /** As `get`. Subclasses do not change it. */
   peek(key: ByteString): ByteString | undefined {
     const value = this.#pending.get(key);
-    return value !== undefined || this.#pending.has(key) ? value : this.#base.get(key);
+    return value === undefined ? this.#base.get(key) : (value ?? undefined);
   }
 
   put(key: ByteString, value: ByteString): void {
@@ -98,23 +98,25 @@ export class Batch implements StoreReader {
   rollback(savepoint: BatchSavepoint = 0): void {
     while (this.#undoKeys.length > savepoint) {
       const key = this.#undoKeys.pop()!;
-      const previous = this.#undoValues.pop()!;
+      const previous = this.#undoValues.pop();
       this.#beginAt(key);
-      if (previous === false) {
+      if (previous === undefined) {
         this.#pending.delete(key);
         this.#ordered.get(key[0]!)?.delete(key);
-      } else this.set(key, previous);
+      } else this.set(key, previous ?? undefined);
     }
   }
 
   /** The keys written since a savepoint, with their current values. */
   writesSince(savepoint: BatchSavepoint): Write[] {
-    return [...new Set(this.#undoKeys.slice(savepoint))].map((key) => [key, this.#pending.get(key)]);
+    return [...new Set(this.#undoKeys.slice(savepoint))].map((key) => [key, this.#pending.get(key) ?? undefined]);
   }
 
   /** All writes, one per key, in the order of the first write. */
   writes(): Write[] {
-    return [...this.#pending];
+    const writes: Write[] = [];
+    for (const [key, value] of this.#pending) writes.push([key, value ?? undefined]);
+    return writes;
   }
 
   /** Forgets all writes, because the store has them now. */
@@ -128,7 +130,7 @@ export class Batch implements StoreReader {
 
   /** Writes a value that `rollback` does not undo. */
   set(key: ByteString, value: Pending): void {
-    this.#pending.set(key, value);
+    this.#pending.set(key, value ?? null);
     this.#ordered.get(key[0]!)?.set(key, value ?? null);
     if (value !== undefined) this.#beginAt(key);
   }
@@ -137,7 +139,7 @@ export class Batch implements StoreReader {
     const previous = this.#pending.get(key);
     this.bytes += Math.max(0, (value?.length ?? 0) - (previous?.length ?? 0));
     this.#undoKeys.push(key);
-    this.#undoValues.push(previous !== undefined || this.#pending.has(key) ? previous : false);
+    this.#undoValues.push(previous);
     this.set(key, value);
   }
 
@@ -147,11 +149,11 @@ export class Batch implements StoreReader {
     for (const [from, first] of this.#begins) if (from <= key && key < first) this.#begins.set(from, key);
   }
 
-  #rangeOfWrites(range: Range): [ByteString, Ordered][] {
+  #rangeOfWrites(range: Range): [ByteString, Written][] {
     const { from, to, reverse, limit } = range;
     const kinds = this.#kindsBetween(from[0] ?? "", to);
     if (reverse === true) kinds.reverse();
-    const found: [ByteString, Ordered][] = [];
+    const found: [ByteString, Written][] = [];
     for (const kind of kinds) {
       found.push(...treeRange(this.#order(kind), { ...range, limit: limit - found.length }));
       if (found.length === limit) break;
@@ -168,11 +170,11 @@ export class Batch implements StoreReader {
     return [...kinds].filter((kind) => kind >= first && (to === undefined || kind < to)).sort();
   }
 
-  #order(kind: string): ByteTree<Ordered> {
+  #order(kind: string): ByteTree<Written> {
     let tree = this.#ordered.get(kind);
     if (tree === undefined) {
       tree = byteTree();
-      for (const [key, value] of this.#pending) if (key[0] === kind) tree.set(key, value ?? null);
+      for (const [key, value] of this.#pending) if (key[0] === kind) tree.set(key, value);
       this.#ordered.set(kind, tree);
     }
     return tree;
@@ -223,7 +225,7 @@ interface Merged {
   readonly walked: number;
 }
 
-function merge(base: Pages<ByteString>, pending: Pages<Ordered>, { reverse, limit }: Range): Merged {
+function merge(base: Pages<ByteString>, pending: Pages<Written>, { reverse, limit }: Range): Merged {
   const merged: Entry[] = [];
   let walked = 0;
   while (merged.length < limit) {

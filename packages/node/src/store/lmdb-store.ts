@@ -443,7 +443,8 @@ export class LmdbStore implements Store {
       () => {
         this.#timer = undefined;
         this.#share = randomShare();
-        this.#flush(!full).catch((error: unknown) => this.#options.onFailure?.(error));
+        // A busy state machine hands its changes over by itself.
+        this.#flush(!this.#mayWrite()).catch((error: unknown) => this.#options.onFailure?.(error));
       },
       full ? 0 : this.#share * flushEveryMs,
     );
