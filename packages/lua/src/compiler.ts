@@ -31,10 +31,13 @@ type Target =
 
 interface FunctionState {
   readonly isVariadic: boolean;
-  /** Locals of each open block, by name. */
-  readonly scopes: Map<string, string>[];
-  /** All locals ever declared, and those in scope. */
-  declared: number;
+  /** Names of the locals of each open block. */
+  readonly scopes: string[][];
+  /** Variables of the JavaScript function: all locals ever declared, and intermediate values. */
+  variables: number;
+  /** Depth of the deepest expression. */
+  deepest: number;
+  /** Locals in scope. */
   active: number;
   loops: number;
 }
@@ -42,8 +45,18 @@ interface FunctionState {
 const LEVELS_MAX = 190;
 const DEPTH_MAX = 400;
 const LOCALS_MAX = 200;
-const FRAME_BYTES = 300;
-const LOCAL_BYTES = 12;
+/** Nested brackets in the output. JavaScript parses a function at its first call, which may be the deepest one of the script. */
+const BRACKETS_MAX = 500;
+/** Stack of a call, of each variable, and of the operands that wait at each level of an expression. */
+const FRAME_BYTES = 200;
+const VARIABLE_BYTES = 12;
+const OPERANDS_BYTES = 96;
+/** JavaScript takes the stack of a call before the runtime can count it. */
+const FRAME_BYTES_MAX = 64 * 1024;
+/** Variables of a loop besides its locals. */
+const LOOP_VARIABLES = 8;
+const TOKENS_PER_STEP = 8;
+const TOO_COMPLEX = "function or expression too complex";
 
 /** Left and right priority. */
 const BINARY: Readonly<Record<string, readonly [left: number, right: number]>> = {
@@ -86,6 +99,10 @@ class Compiler {
   readonly #lexer: Lexer;
   readonly #sites: Site[] = [];
   readonly #functions: FunctionState[] = [];
+  /** The locals in scope by name, innermost last. */
+  readonly #locals = new Map<string, { readonly local: string; readonly owner: FunctionState }[]>();
+  /** Tokens whose steps the output counts already. */
+  #meteredTokens = 0;
   #names = 0;
   #level = 0;
 
@@ -99,6 +116,7 @@ class Compiler {
       if (this.#lexer.kind !== "end") throw this.#lexer.error("'<eof>' expected");
       return body;
     });
+    if (bracketDepth(code) > BRACKETS_MAX) throw this.#lexer.error(TOO_COMPLEX);
     return { code: `${PRELUDE}return ${code}`, sites: this.#sites };
   }
 
@@ -137,50 +155,62 @@ class Compiler {
   }
 
   #function(parameters: readonly string[], isVariadic: boolean, body: () => string): string {
-    const state: FunctionState = { isVariadic, scopes: [new Map()], declared: 0, active: 0, loops: 0 };
+    const state: FunctionState = { isVariadic, scopes: [[]], variables: 0, deepest: 0, active: 0, loops: 0 };
     this.#functions.push(state);
     const names = parameters.map((name) => this.#declare(name));
     if (isVariadic) names.push("...V");
-    const code = body();
+    const code = this.#metered(body);
+    this.#closeScope();
     this.#functions.pop();
-    const bytes = FRAME_BYTES + LOCAL_BYTES * state.declared;
+    const bytes = FRAME_BYTES + VARIABLE_BYTES * state.variables + OPERANDS_BYTES * state.deepest;
+    if (bytes > FRAME_BYTES_MAX) throw this.#lexer.error(TOO_COMPLEX);
     return `function(${names.join(",")}){const D=enter(${bytes});let t;${code}R.stack=D;return N}`;
   }
 
   /** Makes a local visible from here to the end of its block. Returns its name in JavaScript. */
   #declare(name: string): string {
     const state = this.#current;
-    state.declared++;
+    state.variables++;
     if (++state.active > LOCALS_MAX) throw this.#lexer.error(`too many local variables (limit is ${LOCALS_MAX})`);
     const local = `L${++this.#names}`;
-    // Two locals of one name in a block are different variables; the key of the first one is kept apart.
-    const scope = state.scopes.at(-1)!;
-    const hidden = scope.get(name);
-    if (hidden !== undefined) scope.set(`${name} ${hidden}`, hidden);
-    scope.set(name, local);
+    state.scopes.at(-1)!.push(name);
+    if (!this.#locals.has(name)) this.#locals.set(name, []);
+    this.#locals.get(name)!.push({ local, owner: state });
     return local;
   }
 
-  #find(name: string): { readonly local: string; readonly isOwn: boolean } | undefined {
-    for (const state of this.#functions.toReversed())
-      for (const scope of state.scopes.toReversed()) {
-        const local = scope.get(name);
-        if (local !== undefined) return { local, isOwn: state === this.#current };
-      }
-    return undefined;
+  /** Parses statements in a new scope. */
+  #scoped(parse: () => string): string {
+    if (++this.#level > LEVELS_MAX) throw this.#lexer.error("chunk has too many syntax levels");
+    this.#current.scopes.push([]);
+    const code = this.#metered(parse);
+    this.#closeScope();
+    this.#level--;
+    return code;
   }
 
-  /** Parses in a new scope. */
-  #scoped<T>(parse: () => T): T {
-    const state = this.#current;
-    if (++this.#level > LEVELS_MAX) throw this.#lexer.error("chunk has too many syntax levels");
-    const scope = new Map<string, string>();
-    state.scopes.push(scope);
-    const result = parse();
-    state.scopes.pop();
-    state.active -= scope.size;
-    this.#level--;
-    return result;
+  #closeScope(): void {
+    const names = this.#current.scopes.pop()!;
+    for (const name of names) this.#locals.get(name)!.pop();
+    this.#current.active -= names.length;
+  }
+
+  /**
+   * Parses statements that count steps for their tokens each time they begin. Inner blocks count their own tokens. Tokens that make
+   * no whole step count for the outer block.
+   */
+  #metered(parse: () => string): string {
+    const before = this.#lexer.count - this.#meteredTokens;
+    const code = parse();
+    const steps = Math.floor((this.#lexer.count - this.#meteredTokens - before) / TOKENS_PER_STEP);
+    this.#meteredTokens += steps * TOKENS_PER_STEP;
+    return steps === 0 ? code : `R.work(${steps});${code}`;
+  }
+
+  /** Refuses an expression that is too deep, and reserves stack for any other. */
+  #checkDepth({ depth }: Expression): void {
+    if (depth > DEPTH_MAX) throw this.#lexer.error(TOO_COMPLEX);
+    this.#current.deepest = Math.max(this.#current.deepest, depth);
   }
 
   /** Registers a place that may fail. Returns the code that refers to it. */
@@ -195,14 +225,14 @@ class Compiler {
 
   /** The statements up to the end of a block, in the present scope. */
   #block(): string {
-    const statements: string[] = [];
+    let code = "";
     while (!this.#isBlockEnd()) {
       const isLast = this.#is("return") || this.#is("break");
-      statements.push(this.#statement());
+      code += this.#statement();
       this.#accept(";");
       if (isLast) break;
     }
-    return statements.join("");
+    return code;
   }
 
   #isBlockEnd(): boolean {
@@ -218,11 +248,13 @@ class Compiler {
         return this.#if(line);
       case "while": {
         this.#lexer.next();
-        const condition = test(this.#expression());
-        this.#expect("do");
-        const body = this.#loop(() => this.#block());
+        const code = this.#loop(() => {
+          const condition = test(this.#expression());
+          this.#expect("do");
+          return `if(!(${condition}))break;${this.#block()}`;
+        });
         this.#expect("end", "while", line);
-        return `while(${condition}){tick();${body}}`;
+        return `for(;;){tick();${code}}`;
       }
       case "do": {
         this.#lexer.next();
@@ -250,7 +282,7 @@ class Compiler {
       case "return": {
         this.#lexer.next();
         const results = this.#isBlockEnd() || this.#is(";") ? [] : this.#expressions();
-        return `{const r=${resultsOf(results)};R.stack=D;return r}`;
+        return `t=${resultsOf(results)};R.stack=D;return t;`;
       }
       case "break":
         if (this.#current.loops === 0) throw this.#lexer.error("no loop to break");
@@ -284,6 +316,7 @@ class Compiler {
 
   #for(line: number): string {
     this.#lexer.next();
+    this.#current.variables += LOOP_VARIABLES;
     const first = this.#name();
     if (this.#is("=")) return this.#numericFor(first, line);
     const names = [first];
@@ -330,6 +363,7 @@ class Compiler {
       isMethod = this.#is(":");
       this.#lexer.next();
       target = this.#field(target, JSON.stringify(this.#name()), line);
+      this.#checkDepth(target);
     }
     return this.#assignment(target, this.#functionBody(isMethod, line));
   }
@@ -369,6 +403,7 @@ class Compiler {
     const fixed = targets.map(({ target }): Target => {
       if (target?.kind !== "field") return target!;
       const id = ++this.#names;
+      this.#current.variables += 2;
       prepared.push(`const o${id}=${target.object},k${id}=${target.key};`);
       return { ...target, object: `o${id}`, key: `k${id}` };
     });
@@ -387,6 +422,7 @@ class Compiler {
     count: number,
   ): { readonly code: string; readonly names: readonly string[] } {
     const id = ++this.#names;
+    this.#current.variables += expressions.length;
     const names: string[] = [];
     const parts = expressions.map((expression, at) => {
       const isOpen = at === expressions.length - 1 && expression.kind === "multi" && at < count - 1;
@@ -413,13 +449,13 @@ class Compiler {
     if (++this.#level > LEVELS_MAX) throw this.#lexer.error("chunk has too many syntax levels");
     let left = this.#unary();
     for (;;) {
+      this.#checkDepth(left);
       const { kind, line, text } = this.#lexer;
       const priorities = kind === "symbol" || kind === "keyword" ? BINARY[text] : undefined;
       if (priorities === undefined || priorities[0] <= priority) break;
       this.#lexer.next();
       const right = this.#expression(priorities[1]);
       left = this.#binary(text, left, right, line);
-      if (left.depth > DEPTH_MAX) throw this.#lexer.error("function or expression too complex");
     }
     this.#level--;
     return left;
@@ -520,15 +556,15 @@ class Compiler {
         const args = this.#arguments();
         expression = this.#call(expression, args, at);
       } else return expression;
-      if (expression.depth > DEPTH_MAX) throw this.#lexer.error("function or expression too complex");
+      this.#checkDepth(expression);
     }
   }
 
   #variable(name: string, line: number): Expression {
-    const found = this.#find(name);
+    const found = this.#locals.get(name)?.at(-1);
     if (found !== undefined) {
-      const { isOwn, local } = found;
-      const what = `${isOwn ? "local" : "upvalue"} '${name}'`;
+      const { local, owner } = found;
+      const what = `${owner === this.#current ? "local" : "upvalue"} '${name}'`;
       return { code: local, kind: "value", depth: 0, name: what, target: { kind: "local", local } };
     }
     return {
@@ -583,7 +619,10 @@ class Compiler {
       const value = this.#expression();
       parts.push(value);
       if (key === undefined) list.push(value);
-      else pairs.push(key, single(value));
+      else {
+        parts.push(key);
+        pairs.push(single(key), single(value));
+      }
       if (!this.#accept(",") && !this.#accept(";")) break;
     }
     this.#expect("}", "{", line);
@@ -592,9 +631,9 @@ class Compiler {
   }
 
   /** The key in front of a value, if there is one. */
-  #tableKey(): string | undefined {
+  #tableKey(): Expression | undefined {
     if (this.#accept("[")) {
-      const key = single(this.#expression());
+      const key = this.#expression();
       this.#expect("]");
       this.#expect("=");
       return key;
@@ -602,7 +641,7 @@ class Compiler {
     if (this.#lexer.kind !== "name" || !this.#lexer.isBeforeAssignment) return undefined;
     const name = this.#name();
     this.#expect("=");
-    return JSON.stringify(name);
+    return { code: JSON.stringify(name), kind: "value", depth: 0 };
   }
 
   #functionBody(isMethod: boolean, line: number): string {
@@ -622,6 +661,18 @@ class Compiler {
     this.#expect("end", "function", line);
     return `made(${code})`;
   }
+}
+
+/** The deepest nesting of brackets outside of string literals. */
+function bracketDepth(code: string): number {
+  let [depth, deepest] = [0, 0];
+  for (let at = 0; at < code.length; at++) {
+    const char = code[at];
+    if (char === "(" || char === "[" || char === "{") deepest = Math.max(deepest, ++depth);
+    else if (char === ")" || char === "]" || char === "}") depth--;
+    else if (char === '"') for (at++; code[at] !== '"'; at++) if (code[at] === "\\") at++;
+  }
+  return deepest;
 }
 
 function single({ code, kind }: Expression): string {

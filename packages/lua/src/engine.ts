@@ -98,7 +98,7 @@ export class LuaEngine {
     try {
       return one(main());
     } finally {
-      for (const name in globals) this.#library.set(name, undefined);
+      for (const name in globals) this.#library.delete(name);
       for (const [name, value] of hidden) this.#library.set(name, value);
     }
   }
@@ -112,7 +112,7 @@ export class LuaEngine {
       entry = this.#library.next(entry[0], none)
     )
       hidden.push(entry);
-    for (const [name] of hidden) this.#library.set(name, undefined);
+    for (const [name] of hidden) this.#library.delete(name as string);
     return hidden;
   }
 

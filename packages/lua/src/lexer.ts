@@ -38,6 +38,8 @@ export class Lexer {
   /** Line on which the token before this one ended. */
   previousLine = 1;
   #nextLine = 1;
+  /** Tokens so far. */
+  count = 0;
 
   /** `chunk` names the source in error messages. */
   constructor(source: string, chunk: string) {
@@ -49,6 +51,7 @@ export class Lexer {
   }
 
   next(): void {
+    this.count++;
     this.previousLine = this.#nextLine;
     this.#skipSpace();
     const source = this.#source;

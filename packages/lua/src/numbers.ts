@@ -69,9 +69,11 @@ export function formatGeneral(x: number, precision: number, keepZeros = false): 
   return point === digits.length ? digits : trim(`${digits.slice(0, point)}.${digits.slice(point)}`);
 }
 
+export const isPrintedWhole = (x: number): boolean => Number.isInteger(x) && Math.abs(x) < 1e14;
+
 /** A number as Lua prints it: `%.14g`. */
 export function numberText(x: number, precision = 14): string {
-  if (Number.isInteger(x) && Math.abs(x) < 1e14) return Object.is(x, -0) ? "-0" : String(x);
+  if (isPrintedWhole(x)) return Object.is(x, -0) ? "-0" : String(x);
   if (Number.isNaN(x)) return "-nan";
   const text = x === Infinity || x === -Infinity ? "inf" : formatGeneral(Math.abs(x), precision);
   return x < 0 ? `-${text}` : text;

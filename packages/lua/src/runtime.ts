@@ -3,12 +3,12 @@
 // Steps and memory are counted at fixed places in the code, so every replica stops a script at the same point. The depth of
 // calls is counted in bytes of stack for the same reason: the JavaScript stack ends at a different depth on each machine.
 import { LimitError, LuaError } from "./errors.ts";
-import { numberText, parseNumber } from "./numbers.ts";
+import { isPrintedWhole, numberText, parseNumber } from "./numbers.ts";
 import { ELEMENT_BYTES, LuaTable } from "./table.ts";
 import { isTrue, type LuaFunction, type LuaResult, type LuaValue, many, one, typeName } from "./value.ts";
 
 export interface Limits {
-  /** Function calls, loop passes, and comparable work of library functions. */
+  /** Function calls, loop passes, a few tokens of executed source, and comparable work of library functions. */
   readonly steps: number;
   /** Bytes of strings and tables that the script creates in total. */
   readonly memoryBytes: number;
@@ -24,7 +24,7 @@ export interface Site {
 const NOWHERE: Site = { line: 0 };
 const STACK_BYTES = 400_000;
 /** Stack of a call from a library function back into the script. */
-const CALLBACK_BYTES = 600;
+const CALLBACK_BYTES = 1200;
 /** Largest number of arguments and results. */
 const VALUES_MAX = 8100;
 /** A table or a function, without its entries. */
@@ -35,6 +35,7 @@ const BYTES_PER_STEP_LOG2 = 3;
 const COMPARED_PER_STEP_LOG2 = 8;
 /** V8 gives all longer strings of one length the same hash, so that a table compares them with each other. */
 const HASHED_LENGTH_MAX = 16_000;
+const PARSE_STEPS = 3;
 const FAILURE_STEPS = 80;
 /** A value that a library encodes or decodes. */
 export const CODED_STEPS = 8;
@@ -42,6 +43,13 @@ export const CODED_STEPS = 8;
 const UNWOUND_BYTES_PER_STEP_LOG2 = 5;
 /** A call or an operation that copies its arguments. */
 const COPIED_PER_STEP_LOG2 = 2;
+
+/** Bytes that a loop or a regular expression reads in a step. */
+const SCANNED_PER_STEP_LOG2 = 2;
+/** To print a fraction with the rounding of C. */
+export const FRACTION_STEPS = 64;
+/** A power, a logarithm or a trigonometric function. */
+export const SERIES_STEPS = 8;
 
 type Arithmetic = (left: number, right: number) => number;
 
@@ -74,6 +82,7 @@ export class Runtime {
     this.steps = limits.steps;
     this.memory = limits.memoryBytes;
     this.stack = STACK_BYTES;
+    this.site = NOWHERE;
   }
 
   // Limits
@@ -97,12 +106,43 @@ export class Runtime {
     return created;
   };
 
-  #compared(a: string, b: string): void {
-    this.work(Math.min(a.length, b.length) >> COMPARED_PER_STEP_LOG2);
+  countComparison(a: LuaValue, b: LuaValue): void {
+    if (typeof a === "string" && typeof b === "string")
+      this.work(Math.min(a.length, b.length) >> COMPARED_PER_STEP_LOG2);
   }
 
-  #hashed(key: LuaValue): void {
-    if (typeof key === "string" && key.length > HASHED_LENGTH_MAX) this.work(key.length);
+  /** Counts the search for a key in a table. */
+  countKey(key: LuaValue): void {
+    if (typeof key === "string")
+      this.work(key.length > HASHED_LENGTH_MAX ? key.length : key.length >> COMPARED_PER_STEP_LOG2);
+  }
+
+  /** Counts a pass over the bytes of a string, and returns it. */
+  scanned(text: string): string {
+    this.work(text.length >> SCANNED_PER_STEP_LOG2);
+    return text;
+  }
+
+  /** Counts values that are copied, and returns them. */
+  copied<Values extends readonly LuaValue[]>(values: Values): Values {
+    this.work(values.length >> COPIED_PER_STEP_LOG2);
+    return values;
+  }
+
+  toNumber(value: LuaValue): number | undefined {
+    if (typeof value !== "string") return typeof value === "number" ? value : undefined;
+    this.work(PARSE_STEPS);
+    return parseNumber(this.scanned(value));
+  }
+
+  toText(value: LuaValue): string | undefined {
+    if (typeof value === "string") return value;
+    return typeof value === "number" ? this.numberText(value) : undefined;
+  }
+
+  numberText(value: number, precision?: number): string {
+    this.work(isPrintedWhole(value) ? 1 : FRACTION_STEPS);
+    return numberText(value, precision);
   }
 
   /** Counts a new string, and returns it. */
@@ -149,7 +189,7 @@ export class Runtime {
 
   readonly index = (object: LuaValue, key: LuaValue, site: Site): LuaValue => {
     if (object instanceof LuaTable) {
-      this.#hashed(key);
+      this.countKey(key);
       const value = object.get(key);
       if (value !== undefined || object.metatable === undefined) return value;
     }
@@ -158,6 +198,8 @@ export class Runtime {
 
   #indexSlowly(object: LuaValue, key: LuaValue, site: Site): LuaValue {
     for (let depth = 0; depth < 100; depth++) {
+      this.tick();
+      this.countKey(key);
       if (object instanceof LuaTable) {
         const value = object.get(key);
         if (value !== undefined) return value;
@@ -183,6 +225,8 @@ export class Runtime {
 
   #assignSlowly(object: LuaValue, key: LuaValue, value: LuaValue, site: Site): void {
     for (let depth = 0; depth < 100; depth++) {
+      this.tick();
+      this.countKey(key);
       const handler = this.metamethod(object, "__newindex");
       if (object instanceof LuaTable && (handler === undefined || object.get(key) !== undefined)) {
         this.rawSet(object, key, value, site);
@@ -202,7 +246,7 @@ export class Runtime {
     if (table.isReadonly) throw this.error("Attempt to modify a readonly table", site);
     if (key === undefined) throw this.error("table index is nil", site);
     if (Number.isNaN(key)) throw this.error("table index is NaN", site);
-    this.#hashed(key);
+    this.countKey(key);
     this.allocate(table.set(key, value));
   }
 
@@ -228,7 +272,7 @@ export class Runtime {
     if (args.length > VALUES_MAX) throw this.error("too many arguments", site);
     this.site = site;
     if (typeof callee === "function" && args.length < 16) return callee(...args);
-    this.work(args.length >> COPIED_PER_STEP_LOG2);
+    this.copied(args);
     const before = this.enter(16 * args.length);
     const result = typeof callee === "function" ? callee(...args) : this.#callTable(callee, site, args);
     this.stack = before;
@@ -283,8 +327,7 @@ export class Runtime {
   readonly spread = (values: readonly LuaValue[], last: LuaResult): readonly LuaValue[] => {
     const rest = many(last);
     if (values.length === 0) return rest;
-    this.work(rest.length >> COPIED_PER_STEP_LOG2);
-    return [...values, ...rest];
+    return [...values, ...this.copied(rest)];
   };
 
   // Operators
@@ -303,10 +346,13 @@ export class Runtime {
 
   readonly mod = (a: LuaValue, b: LuaValue, site: Site): LuaValue => this.arithmetic("__mod", a, b, site);
 
-  readonly pow = (a: LuaValue, b: LuaValue, site: Site): LuaValue => this.arithmetic("__pow", a, b, site);
+  readonly pow = (a: LuaValue, b: LuaValue, site: Site): LuaValue => {
+    this.work(SERIES_STEPS);
+    return this.arithmetic("__pow", a, b, site);
+  };
 
   readonly neg = (a: LuaValue, site: Site): LuaValue => {
-    const value = toNumber(a);
+    const value = this.toNumber(a);
     if (value !== undefined) return -value;
     const handler = this.metamethod(a, "__unm");
     if (handler === undefined) throw this.#misuse("perform arithmetic on", a, site);
@@ -314,7 +360,7 @@ export class Runtime {
   };
 
   arithmetic(event: string, a: LuaValue, b: LuaValue, site: Site): LuaValue {
-    const [left, right] = [toNumber(a), toNumber(b)];
+    const [left, right] = [this.toNumber(a), this.toNumber(b)];
     if (left !== undefined && right !== undefined)
       return event === "__pow" ? this.#power(left, right) : OPERATIONS[event]!(left, right);
     const handler = this.metamethod(a, event) ?? this.metamethod(b, event);
@@ -327,7 +373,7 @@ export class Runtime {
   }
 
   readonly concat = (a: LuaValue, b: LuaValue, site: Site): LuaValue => {
-    const [left, right] = [toText(a), toText(b)];
+    const [left, right] = [this.toText(a), this.toText(b)];
     if (left !== undefined && right !== undefined) {
       this.allocate(left.length + right.length);
       return left + right;
@@ -345,7 +391,7 @@ export class Runtime {
   };
 
   readonly eq = (a: LuaValue, b: LuaValue): boolean => {
-    if (typeof a === "string" && typeof b === "string" && a.length === b.length) this.#compared(a, b);
+    if (typeof a === "string" && typeof b === "string" && a.length === b.length) this.countComparison(a, b);
     return a === b || (a instanceof LuaTable && b instanceof LuaTable && this.#haveEqual(a, b));
   };
 
@@ -367,7 +413,7 @@ export class Runtime {
 
   #compare(event: "__lt" | "__le", a: LuaValue, b: LuaValue, site: Site): boolean {
     if (typeof a === "string" && typeof b === "string") {
-      this.#compared(a, b);
+      this.countComparison(a, b);
       return event === "__lt" ? a < b : a <= b;
     }
     const handler = this.#sharedHandler(event, a, b);
@@ -387,7 +433,7 @@ export class Runtime {
 
   /** Start, limit or step of a numeric loop. */
   readonly loopNumber = (value: LuaValue, what: string, site: Site): number => {
-    const number = toNumber(value);
+    const number = this.toNumber(value);
     if (number === undefined) throw this.error(`'for' ${what} must be a number`, site);
     return number;
   };
@@ -400,7 +446,7 @@ export class Runtime {
     } catch (error) {
       if (!(error instanceof LuaError)) throw error;
       this.work(FAILURE_STEPS + ((stack - this.stack) >> UNWOUND_BYTES_PER_STEP_LOG2));
-      return { error: error.value };
+      return { error: typeof error.value === "string" ? this.string(error.value) : error.value };
     } finally {
       this.stack = stack;
       this.site = site;
@@ -412,14 +458,4 @@ export class Runtime {
 function nameOf({ name }: Site, operand: 0 | 1): { name: string } | undefined {
   const found = name?.split("\n")[operand];
   return found ? { name: found } : undefined;
-}
-
-export function toNumber(value: LuaValue): number | undefined {
-  if (typeof value === "number") return value;
-  return typeof value === "string" ? parseNumber(value) : undefined;
-}
-
-export function toText(value: LuaValue): string | undefined {
-  if (typeof value === "string") return value;
-  return typeof value === "number" ? numberText(value) : undefined;
 }

@@ -67,6 +67,12 @@ export class LuaTable {
     return 0;
   }
 
+  /** Removes a key. Unlike a key that is set to nil, it keeps no place in the order. */
+  delete(key: string): void {
+    this.set(key, undefined);
+    if (this.#map?.delete(key) === true) this.#emptyKeys--;
+  }
+
   /** A border: n such that t[n] is not nil and t[n + 1] is nil. */
   get length(): number {
     return this.array.length;
@@ -97,8 +103,9 @@ export class LuaTable {
   #nextInMap(key: LuaValue, count: () => void): readonly [key: LuaValue, value: LuaValue] | undefined {
     const map = this.#map;
     if (map === undefined) return undefined;
+    // Readonly tables outlive a script. Its steps must not depend on where an earlier script left the iteration.
     if (key === undefined) this.#keys = map.keys();
-    else if (this.#keys === undefined || this.#key !== key) {
+    else if (this.#keys === undefined || this.#key !== key || this.isReadonly) {
       if (!map.has(key)) throw new RangeError("invalid key to 'next'");
       this.#keys = map.keys();
       for (let found = this.#keys.next(); !found.done && found.value !== key; found = this.#keys.next()) count();

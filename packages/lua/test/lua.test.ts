@@ -187,6 +187,21 @@ describe("isolation of scripts", () => {
     },
   );
 
+  it("lists the globals in an order that does not depend on earlier scripts", () => {
+    run("return 1", { second: true, first: true });
+    const names = "local names = '' for name in pairs(_G) do names = names .. ' ' .. name end return names";
+    expect(run(names, { first: true, second: true })).toMatch(/ first second$/);
+  });
+
+  it("counts the same steps wherever an earlier script left the iteration over a library", () => {
+    const left = ["next(string)", "next(string, 'rep')"].map((earlier) => {
+      run(earlier);
+      run("next(string, 'reverse')");
+      return engine.runtime.steps;
+    });
+    expect(left[0]).toBe(left[1]);
+  });
+
   it("leaves nothing behind for the next script", () => {
     for (const source of [
       "x = 1",

@@ -12,7 +12,7 @@ export type {
 } from "./commands/command.ts";
 export { arityFits, NESTING_MAX } from "./commands/command.ts";
 export { CommandError, OUT_OF_MEMORY, unknownCommand, wrongArity } from "./commands/command-error.ts";
-export { globOf } from "./commands/glob.ts";
+export { globOf, PATTERN_BYTES_MAX } from "./commands/glob.ts";
 export { commandReference } from "./commands/reference.ts";
 export { PART } from "./commands/runner.ts";
 export {

@@ -1,9 +1,11 @@
 // Legal commands with the worst arguments: large collections, huge counts, long values, hostile scripts, and many of them in
 // transactions.
+
 import type { CommandTable } from "../src/commands/table.ts";
 import { DEFAULT_CONFIG } from "../src/state/config.ts";
 import { hostileScript } from "./hostile-scripts.ts";
 import type { Chance } from "./redis/chance.ts";
+import { WORST_SCRIPTS } from "./worst-scripts.ts";
 
 export type Words = readonly string[];
 
@@ -31,6 +33,9 @@ const OPTIONS = [
   "RANK",
   "MAXLEN",
 ];
+
+/** A transaction has room for 200 of these. */
+const SHORT_SCRIPTS = Object.values(WORST_SCRIPTS).filter(({ length }) => length < 20_000);
 
 /** Attacks that once stopped replicas. */
 export const KNOWN_ATTACKS: readonly Words[] = [
@@ -91,6 +96,7 @@ export class LegalCommands {
     const kind = chance.below(8);
     if (kind < 2) return chance.pick(KNOWN_ATTACKS);
     if (chance.once(50)) return lengthen(chance.pick(this.#examples), chance.between(1, 2));
+    if (chance.once(30)) return ["EVAL", chance.pick(SHORT_SCRIPTS), "0"];
     if (kind < 3) return ["EVAL", hostileScript(chance), "2", chance.pick(KEYS), chance.pick(KEYS), "x".repeat(1000)];
     return this.#worsen(chance.pick(this.#examples));
   }

@@ -1,5 +1,5 @@
 // Arguments of library functions, checked as Lua's C libraries check them.
-import { type Runtime, toNumber, toText } from "../runtime.ts";
+import type { Runtime } from "../runtime.ts";
 import { LuaTable } from "../table.ts";
 import { type LuaFunction, type LuaResult, type LuaValue, typeName } from "../value.ts";
 
@@ -39,7 +39,7 @@ export class Arguments {
   number(position: number, fallback?: number): number {
     const value = this.values[position - 1];
     if (value === undefined && fallback !== undefined) return fallback;
-    const number = toNumber(value);
+    const number = this.#runtime.toNumber(value);
     if (number === undefined) throw this.#expected(position, "number");
     return number;
   }
@@ -54,7 +54,7 @@ export class Arguments {
   string(position: number, fallback?: string): string {
     const value = this.values[position - 1];
     if (value === undefined && fallback !== undefined) return fallback;
-    const text = toText(value);
+    const text = this.#runtime.toText(value);
     if (text === undefined) throw this.#expected(position, "string");
     return text;
   }
@@ -84,4 +84,26 @@ export function bind(runtime: Runtime, name: string, run: LibraryFunction): LuaF
     runtime.tick();
     return run(new Arguments(runtime, name, values), runtime);
   };
+}
+
+/** Memory of a replaced part, besides its text. */
+const REPLACED_BYTES = 32;
+
+/** As `String.replace` with a global pattern that matches no empty text. Counts each match before it searches the next one. */
+export function replaceEach(
+  runtime: Runtime,
+  text: string,
+  pattern: RegExp,
+  replace: (found: string) => string,
+): string {
+  let result = "";
+  let at = 0;
+  pattern.lastIndex = 0;
+  for (let match = pattern.exec(text); match !== null; match = pattern.exec(text)) {
+    const part = replace(match[0]);
+    runtime.allocate(REPLACED_BYTES + part.length);
+    result += text.slice(at, match.index) + part;
+    at = pattern.lastIndex;
+  }
+  return result + text.slice(at);
 }

@@ -1,6 +1,5 @@
 // The basic functions: pairs, pcall, tostring, and so on.
 import { LuaError } from "../errors.ts";
-import { numberText, parseNumber } from "../numbers.ts";
 import type { Runtime } from "../runtime.ts";
 import { LuaTable } from "../table.ts";
 import { isTrue, type LuaFunction, type LuaResult, type LuaValue, one, typeName } from "../value.ts";
@@ -36,7 +35,7 @@ export function toDisplay(runtime: Runtime, identities: Identities, value: LuaVa
     case "undefined":
       return "nil";
     case "number":
-      return numberText(value);
+      return runtime.numberText(value);
     case "string":
       return value;
     case "boolean":
@@ -46,11 +45,17 @@ export function toDisplay(runtime: Runtime, identities: Identities, value: LuaVa
   }
 }
 
+const COMPILE_STEPS = 2000;
+const COMPILE_STEPS_PER_BYTE = 16;
+/** Lua cuts longer names of chunks off. */
+const CHUNK_BYTES_MAX = 59;
+
 export type CompileFunction = (source: string, chunk: string) => LuaFunction;
 
 export function addBase(runtime: Runtime, identities: Identities, compile: CompileFunction): void {
   const next: LibraryFunction = (args) => {
     const table = args.table(1);
+    runtime.countKey(args.values[1]);
     try {
       return (table.next(args.values[1], runtime.tick) as LuaResult) ?? undefined;
     } catch (error) {
@@ -65,8 +70,9 @@ export function addBase(runtime: Runtime, identities: Identities, compile: Compi
     return value === undefined ? undefined : [at, value];
   });
   const load = (source: string, chunk: string): LuaResult => {
+    runtime.work(COMPILE_STEPS + COMPILE_STEPS_PER_BYTE * source.length);
     try {
-      return compile(source, chunk);
+      return compile(source, chunk.slice(0, CHUNK_BYTES_MAX));
     } catch (error) {
       if ((error as Error).name !== "LuaSyntaxError") throw error;
       return [undefined, (error as Error).message];
@@ -96,14 +102,14 @@ export function addBase(runtime: Runtime, identities: Identities, compile: Compi
         const part = one(runtime.callback(args.function(1), []));
         if (part === undefined || part === "") break;
         if (typeof part !== "string") throw runtime.error("reader function must return a string");
-        parts.push(part);
+        parts.push(runtime.string(part));
       }
       return load(parts.join(""), args.string(2, "=(load)").replace(/^[=@]/, ""));
     },
     loadstring(args) {
       const source = args.string(1);
       const chunk = args.string(2, source);
-      return load(source, /^[=@]/.test(chunk) ? chunk.slice(1) : `[string "${chunk.split("\n")[0]!.slice(0, 40)}"]`);
+      return load(source, /^[=@]/.test(chunk) ? chunk.slice(1) : `[string "${chunk.slice(0, 40).split("\n")[0]}"]`);
     },
     next,
     pairs: (args) => [nextFunction, args.table(1), undefined],
@@ -112,8 +118,15 @@ export function addBase(runtime: Runtime, identities: Identities, compile: Compi
       const outcome = runtime.attempt(() => runtime.callback(callee, rest));
       return "error" in outcome ? [false, outcome.error] : runtime.spread([true], outcome.results);
     },
-    rawequal: (args) => args.any(1) === args.any(2),
-    rawget: (args) => args.table(1).get(args.any(2)),
+    rawequal(args) {
+      runtime.countComparison(args.any(1), args.any(2));
+      return args.any(1) === args.any(2);
+    },
+    rawget(args) {
+      const table = args.table(1);
+      runtime.countKey(args.any(2));
+      return table.get(args.any(2));
+    },
     rawset(args) {
       runtime.rawSet(args.table(1), args.any(2), args.any(3));
       return args.values[0];
@@ -122,7 +135,7 @@ export function addBase(runtime: Runtime, identities: Identities, compile: Compi
       if (args.values[0] === "#") return args.count - 1;
       const at = args.integer(1);
       if (at < 0 ? -at > args.count - 1 : at === 0) throw args.error(1, "index out of range");
-      return at < 0 ? args.values.slice(at) : args.values.slice(at);
+      return args.values.slice(at);
     },
     setmetatable(args) {
       const [table, metatable] = [args.table(1), args.values[1]];
@@ -135,9 +148,9 @@ export function addBase(runtime: Runtime, identities: Identities, compile: Compi
     tonumber(args) {
       const base = args.integer(2, 10);
       const value = args.any(1);
-      if (base === 10)
-        return typeof value === "string" ? parseNumber(value) : typeof value === "number" ? value : undefined;
+      if (base === 10) return runtime.toNumber(value);
       if (base < 2 || base > 36) throw args.error(2, "base out of range");
+      runtime.work(args.string(1).length);
       return parseInteger(args.string(1), base);
     },
     tostring(args) {

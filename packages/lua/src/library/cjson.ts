@@ -1,11 +1,12 @@
 // The `cjson` library.
-import { numberText } from "../numbers.ts";
 import { CODED_STEPS, type Runtime } from "../runtime.ts";
 import { LuaTable } from "../table.ts";
 import { type LuaValue, typeName, Userdata } from "../value.ts";
-import { library } from "./arguments.ts";
+import { library, replaceEach } from "./arguments.ts";
 
 const DEPTH_MAX = 1000;
+/** Stack of each level of nested values. */
+const LEVEL_BYTES = 380;
 const NULL = new Userdata("null");
 
 /** Settings that scripts may change. Each script begins with the defaults. */
@@ -29,7 +30,7 @@ export function createCjson(runtime: Runtime): { readonly table: LuaTable; reset
   let settings = defaults();
   const table = library(runtime, {
     decode(args) {
-      return new Decoder(runtime, args.string(1), settings.decodeDepth).decode();
+      return new Decoder(runtime, runtime.string(args.string(1)), settings.decodeDepth).decode();
     },
     decode_invalid_numbers: () => true,
     decode_max_depth: (args) => (settings.decodeDepth = Math.min(args.integer(1, settings.decodeDepth), DEPTH_MAX)),
@@ -76,8 +77,8 @@ export function createCjson(runtime: Runtime): { readonly table: LuaTable; reset
 /** Characters that JSON escapes: quotes, slashes, DEL, and everything below the space. */
 const ESCAPED = /["\\/\u007f]|[^ -\u00ff]/g;
 
-function quote(text: string): string {
-  const body = text.replace(ESCAPED, (char) => {
+function quote(runtime: Runtime, text: string): string {
+  const body = replaceEach(runtime, text, ESCAPED, (char) => {
     const known = {
       '"': '\\"',
       "\\": "\\\\",
@@ -97,15 +98,16 @@ function encode(runtime: Runtime, settings: Settings, value: LuaValue, parts: st
   runtime.work(CODED_STEPS);
   const add = (text: string): void => void parts.push(runtime.string(text));
   if (value === undefined || value === NULL) add("null");
-  else if (typeof value === "string") add(quote(value));
+  else if (typeof value === "string") add(quote(runtime, value));
   else if (typeof value === "boolean") add(String(value));
   else if (typeof value === "number") {
-    if (Number.isFinite(value)) add(numberText(value, settings.precision));
+    if (Number.isFinite(value)) add(runtime.numberText(value, settings.precision));
     else if (settings.invalidNumbers === "null") add("null");
     else if (settings.invalidNumbers) add(Number.isNaN(value) ? "nan" : value > 0 ? "inf" : "-inf");
     else throw runtime.error("Cannot serialise number: must not be NaN or Inf");
   } else if (value instanceof LuaTable) {
-    if (depth >= settings.encodeDepth) throw runtime.error(`Cannot serialise, excessive depth (${depth + 1})`);
+    if (depth >= settings.encodeDepth || depth * LEVEL_BYTES > runtime.stack)
+      throw runtime.error(`Cannot serialise, excessive depth (${depth + 1})`);
     const length = arrayLength(runtime, settings, value);
     if (length > 0) {
       add("[");
@@ -122,7 +124,9 @@ function encode(runtime: Runtime, settings: Settings, value: LuaValue, parts: st
       const [key, item] = entry;
       if (typeof key !== "string" && typeof key !== "number")
         throw runtime.error("Cannot serialise table: table key must be a number or string");
-      add(`${isFirst ? "" : ","}${typeof key === "string" ? quote(key) : `"${numberText(key, settings.precision)}"`}:`);
+      add(
+        `${isFirst ? "" : ","}${typeof key === "string" ? quote(runtime, key) : `"${runtime.numberText(key, settings.precision)}"`}:`,
+      );
       isFirst = false;
       encode(runtime, settings, item, parts, depth + 1);
     }
@@ -134,6 +138,7 @@ function encode(runtime: Runtime, settings: Settings, value: LuaValue, parts: st
 function arrayLength(runtime: Runtime, { sparse }: Settings, table: LuaTable): number {
   let [largest, count] = [0, 0];
   for (let entry = table.next(undefined, runtime.tick); entry; entry = table.next(entry[0], runtime.tick)) {
+    runtime.tick();
     const [key] = entry;
     if (typeof key !== "number" || key < 1 || !Number.isInteger(key)) return 0;
     largest = Math.max(largest, key);
@@ -189,7 +194,7 @@ class Decoder {
     const char = this.#text[this.#at];
     if (char === '"') return this.#string();
     if (char === "{" || char === "[") {
-      if (depth >= this.#depthMax)
+      if (depth >= this.#depthMax || depth * LEVEL_BYTES > this.#runtime.stack)
         throw this.#runtime.error(`Found too many nested data structures (${depth + 1}) at character ${this.#at + 1}`);
       return char === "{" ? this.#object(depth + 1) : this.#array(depth + 1);
     }
@@ -262,10 +267,11 @@ class Decoder {
       from = this.#at;
     }
     parts.push(text.slice(from, this.#at++));
-    return this.#runtime.string(parts.join(""));
+    return parts.join("");
   }
 
   #escape(): string {
+    this.#runtime.work(2);
     const char = this.#text[this.#at + 1] ?? "";
     this.#at += 2;
     if (char !== "u") {

@@ -1,14 +1,16 @@
 // `string.format`.
 import { formatExponent, formatFixed, formatGeneral } from "../numbers.ts";
-import type { Arguments } from "./arguments.ts";
+import { CODED_STEPS, FRACTION_STEPS, type Runtime } from "../runtime.ts";
+import { type Arguments, replaceEach } from "./arguments.ts";
 
 const DIRECTIVE = /^([-+ #0]*)(\d{0,2})(?:\.(\d{0,2}))?(.)/s;
 
-export function format(args: Arguments, toDisplay: (position: number) => string): string {
-  const template = args.string(1);
+export function format(runtime: Runtime, args: Arguments, toDisplay: (position: number) => string): string {
+  const template = runtime.string(args.string(1));
   const parts: string[] = [];
   let position = 1;
   for (let at = 0; at < template.length; ) {
+    runtime.work(CODED_STEPS);
     const percent = template.indexOf("%", at);
     if (percent < 0) {
       parts.push(template.slice(at));
@@ -26,7 +28,8 @@ export function format(args: Arguments, toDisplay: (position: number) => string)
       throw args.error(1, "invalid option to 'format'");
     position++;
     const digits = precision === undefined ? undefined : Number(precision);
-    parts.push(convert({ args, position, flags, width: Number(width), precision: digits, conversion, toDisplay }));
+    const directive = { args, position, flags, width: Number(width), precision: digits, conversion, toDisplay };
+    parts.push(runtime.string(convert(runtime, directive)));
     at = percent + 1 + whole.length;
   }
   return parts.join("");
@@ -42,7 +45,7 @@ interface Directive {
   readonly toDisplay: (position: number) => string;
 }
 
-function convert(directive: Directive): string {
+function convert(runtime: Runtime, directive: Directive): string {
   const { args, conversion, flags, position, precision, toDisplay } = directive;
   switch (conversion) {
     case "c":
@@ -53,7 +56,7 @@ function convert(directive: Directive): string {
       return pad(precision === undefined ? text : text.slice(0, precision), directive);
     }
     case "q":
-      return `"${args.string(position).replace(/[\\"\n\r\0]/g, (char) => ({ "\r": "\\r", "\0": "\\000" })[char] ?? `\\${char}`)}"`;
+      return `"${replaceEach(runtime, args.string(position), /[\\"\n\r\0]/g, (char) => ({ "\r": "\\r", "\0": "\\000" })[char] ?? `\\${char}`)}"`;
     case "d":
     case "i": {
       const value = toInt64(args.number(position));
@@ -81,6 +84,7 @@ function convert(directive: Directive): string {
     case "g":
     case "G": {
       const value = args.number(position);
+      runtime.work(FRACTION_STEPS);
       const text = formatFloat(Math.abs(value), conversion.toLowerCase(), precision ?? 6, flags.includes("#"));
       const isNegative = value < 0 || Object.is(value, -0) || Number.isNaN(value);
       return numeric(isNegative, conversion < "a" ? text.toUpperCase() : text, Number.isFinite(value), directive);

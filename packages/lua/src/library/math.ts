@@ -1,6 +1,6 @@
 // The `math` library. Engines may differ in the last bit of sin, exp and the like, so these are computed here from basic
 // arithmetic and square roots, which IEEE 754 defines exactly.
-import type { Runtime } from "../runtime.ts";
+import { type Runtime, SERIES_STEPS } from "../runtime.ts";
 import type { LuaTable } from "../table.ts";
 import { type LibraryFunction, library } from "./arguments.ts";
 
@@ -11,6 +11,8 @@ const HALF_PI_LOW = 6.077100506506192e-11;
 
 /** x · 2^exponent, for results in any range. */
 function scale(x: number, exponent: number): number {
+  // Beyond these exponents, every result is 0 or infinite.
+  exponent = Math.max(-3000, Math.min(3000, exponent));
   for (; exponent > 1000; exponent -= 1000) x *= 2 ** 1000;
   for (; exponent < -1000; exponent += 1000) x *= 2 ** -1000;
   return x * powerOfTwo(exponent);
@@ -129,29 +131,38 @@ const of =
   (args) =>
     compute(args.number(1));
 
+const slow =
+  (run: LibraryFunction): LibraryFunction =>
+  (args, runtime) => {
+    runtime.work(SERIES_STEPS);
+    return run(args, runtime);
+  };
+
 /** `random` returns numbers from 0 to 1, the same ones on every replica. */
 export function createMath(runtime: Runtime, random: { next(): number; seed(value: number): void }): LuaTable {
   const table = library(runtime, {
     abs: of(Math.abs),
-    acos: of((x) => atan2(Math.sqrt((1 - x) * (1 + x)), x)),
-    asin: of((x) => atan2(x, Math.sqrt((1 - x) * (1 + x)))),
-    atan: of(atan),
-    atan2: (args) => atan2(args.number(1), args.number(2)),
+    acos: slow(of((x) => atan2(Math.sqrt((1 - x) * (1 + x)), x))),
+    asin: slow(of((x) => atan2(x, Math.sqrt((1 - x) * (1 + x))))),
+    atan: slow(of(atan)),
+    atan2: slow((args) => atan2(args.number(1), args.number(2))),
     ceil: of(Math.ceil),
-    cos: of((x) => circle(x)[1]),
-    cosh: of((x) => (exp(x) + exp(-x)) / 2),
+    cos: slow(of((x) => circle(x)[1])),
+    cosh: slow(of((x) => (exp(x) + exp(-x)) / 2)),
     deg: of((x) => (x * 180) / Math.PI),
-    exp: of(exp),
+    exp: slow(of(exp)),
     floor: of(Math.floor),
-    fmod: (args) => args.number(1) % args.number(2),
-    frexp: (args) => split(args.number(1)),
-    ldexp: (args) => scale(args.number(1), args.integer(2)),
-    log: of(log),
-    log10: of((x) => {
-      const value = log(x) / Math.LN10;
-      const nearest = Math.round(value);
-      return power(10, nearest) === x ? nearest : value;
-    }),
+    fmod: slow((args) => args.number(1) % args.number(2)),
+    frexp: slow((args) => split(args.number(1))),
+    ldexp: slow((args) => scale(args.number(1), args.integer(2))),
+    log: slow(of(log)),
+    log10: slow(
+      of((x) => {
+        const value = log(x) / Math.LN10;
+        const nearest = Math.round(value);
+        return power(10, nearest) === x ? nearest : value;
+      }),
+    ),
     max: (args) => args.values.reduce<number>((most, _, at) => Math.max(most, args.number(at + 1)), args.number(1)),
     min: (args) => args.values.reduce<number>((least, _, at) => Math.min(least, args.number(at + 1)), args.number(1)),
     modf(args) {
@@ -159,7 +170,7 @@ export function createMath(runtime: Runtime, random: { next(): number; seed(valu
       const whole = Math.trunc(value);
       return [whole, Number.isFinite(value) ? value - whole : 0];
     },
-    pow: (args) => power(args.number(1), args.number(2)),
+    pow: slow((args) => power(args.number(1), args.number(2))),
     rad: of((x) => (x * Math.PI) / 180),
     random(args) {
       const value = random.next();
@@ -172,11 +183,11 @@ export function createMath(runtime: Runtime, random: { next(): number; seed(valu
       random.seed(args.integer(1));
       return [];
     },
-    sin: of((x) => circle(x)[0]),
-    sinh: of((x) => (exp(x) - exp(-x)) / 2),
+    sin: slow(of((x) => circle(x)[0])),
+    sinh: slow(of((x) => (exp(x) - exp(-x)) / 2)),
     sqrt: of(Math.sqrt),
-    tan: of((x) => circle(x)[0] / circle(x)[1]),
-    tanh: of((x) => (x > 20 ? 1 : x < -20 ? -1 : (exp(2 * x) - 1) / (exp(2 * x) + 1))),
+    tan: slow(of((x) => circle(x)[0] / circle(x)[1])),
+    tanh: slow(of((x) => (x > 20 ? 1 : x < -20 ? -1 : (exp(2 * x) - 1) / (exp(2 * x) + 1)))),
   });
   table.set("huge", Infinity);
   table.set("pi", Math.PI);

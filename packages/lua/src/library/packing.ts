@@ -55,7 +55,7 @@ export function createCmsgpack(runtime: Runtime): LuaTable {
   const table = library(runtime, {
     pack(args) {
       if (args.count === 0) throw args.error(0, "MessagePack pack needs input.");
-      return runtime.string(args.values.map((value) => pack(runtime, value, 0)).join(""));
+      return args.values.map((value) => pack(runtime, value, 0)).join("");
     },
     unpack: (args) => unpack(args, 0, 0),
     unpack_limit: (args) => unpack(args, args.integer(2), args.integer(3, 0)),
@@ -70,7 +70,7 @@ function pack(runtime: Runtime, value: LuaValue, nesting: number): string {
   runtime.work(CODED_STEPS);
   switch (typeof value) {
     case "string":
-      return lengthText(value.length, { short: [0xa0, 32], one: 0xd9, two: 0xda, four: 0xdb }) + value;
+      return lengthText(value.length, { short: [0xa0, 32], one: 0xd9, two: 0xda, four: 0xdb }) + runtime.string(value);
     case "boolean":
       return value ? "\xc3" : "\xc2";
     case "number":
@@ -115,6 +115,7 @@ function packTable(runtime: Runtime, table: LuaTable, nesting: number): string {
   const entries: (readonly [LuaValue, LuaValue])[] = [];
   for (let entry = table.next(undefined, runtime.tick); entry; entry = table.next(entry[0], runtime.tick))
     entries.push(entry);
+  runtime.work(entries.length);
   const isArray = entries.length === table.length;
   const parts = entries.map(([key, value]) => {
     const packed = pack(runtime, value, nesting + 1);
@@ -239,11 +240,12 @@ interface Field {
 }
 
 /** Reads a format: `<` `>` `=` set the byte order, `!` the alignment. */
-function* fieldsOf(args: Arguments, offset: () => number): Generator<Field> {
+function* fieldsOf(runtime: Runtime, args: Arguments, offset: () => number): Generator<Field> {
   const format = args.string(1);
   let isLittle = true;
   let alignment = 1;
   for (let at = 0; at < format.length; ) {
+    runtime.work(CODED_STEPS);
     const code = format[at++]!;
     const digits = /^\d*/.exec(format.slice(at, at + 10))![0];
     if ("iIc!".includes(code)) at += digits.length;
@@ -270,7 +272,7 @@ export function createStruct(runtime: Runtime): LuaTable {
     pack(args) {
       let text = "";
       let position = 2;
-      for (const { code, isLittle, padding, size } of fieldsOf(args, () => text.length)) {
+      for (const { code, isLittle, padding, size } of fieldsOf(runtime, args, () => text.length)) {
         runtime.allocate(padding + size);
         text += "\0".repeat(padding);
         if (code === "x") text += "\0";
@@ -292,7 +294,7 @@ export function createStruct(runtime: Runtime): LuaTable {
     },
     size(args) {
       let size = 0;
-      for (const field of fieldsOf(args, () => size)) {
+      for (const field of fieldsOf(runtime, args, () => size)) {
         if (field.code === "s") throw args.error(1, "variable-size format in sizeof");
         if (field.code === "c" && field.size === 0) throw args.error(1, "variable-length format");
         size += field.padding + field.size;
@@ -307,15 +309,16 @@ export function createStruct(runtime: Runtime): LuaTable {
       const need = (size: number): void => {
         if (at + size > text.length) throw args.error(2, "data string too short");
       };
-      for (const { code, isLittle, padding, size } of fieldsOf(args, () => at)) {
+      for (const { code, isLittle, padding, size } of fieldsOf(runtime, args, () => at)) {
         at += padding;
         need(size);
         if (code === "f" || code === "d")
           values.push(readFloat(inOrder(text.slice(at, at + size), isLittle), 0, size as 4 | 8));
         else if (code === "s") {
           const end = text.indexOf("\0", at);
+          const value = runtime.string(text.slice(at, end < 0 ? undefined : end));
           if (end < 0) throw args.error(2, "unfinished string in data");
-          values.push(runtime.string(text.slice(at, end)));
+          values.push(value);
           at = end + 1;
         } else if (code === "c") {
           // Without a size, the value before is the length.

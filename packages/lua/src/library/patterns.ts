@@ -5,6 +5,7 @@ import type { LuaValue } from "../value.ts";
 const CAPTURES_MAX = 32;
 /** Nested matches. Each takes a JavaScript stack frame. */
 const DEPTH_MAX = 1000;
+const SET_BYTES_PER_STEP = 8;
 const POSITION = -2;
 const OPEN = -1;
 const PERCENT = 37;
@@ -176,7 +177,9 @@ export class Matcher {
     }
     if (first !== "[") return p;
     if (pattern[p] === "^") p++;
+    let count = 0;
     do {
+      if (++count % SET_BYTES_PER_STEP === 0) this.#runtime.tick();
       if (p >= pattern.length) throw this.#runtime.error("malformed pattern (missing ']')");
       if (pattern[p++] === "%" && p < pattern.length) p++;
     } while (pattern[p] !== "]");
@@ -201,6 +204,7 @@ export class Matcher {
   /** Whether a character is in the set from `[` at `p` to `]` at `end`. */
   #inSet(code: number, p: number, end: number): boolean {
     const pattern = this.#pattern;
+    this.#runtime.work(Math.floor((end - p) / SET_BYTES_PER_STEP));
     const isNegated = pattern[p + 1] === "^";
     for (let at = isNegated ? p + 2 : p + 1; at < end; at++) {
       if (pattern[at] === "%") {

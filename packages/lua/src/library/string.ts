@@ -1,8 +1,8 @@
 // The `string` library. Strings are bytes.
-import { type Runtime, toText } from "../runtime.ts";
+import type { Runtime } from "../runtime.ts";
 import { LuaTable } from "../table.ts";
 import { isTrue, type LuaValue, one, typeName } from "../value.ts";
-import { type Arguments, bind, type LibraryFunction, library } from "./arguments.ts";
+import { type Arguments, bind, type LibraryFunction, library, replaceEach } from "./arguments.ts";
 import { format } from "./format.ts";
 import { Matcher } from "./patterns.ts";
 
@@ -14,8 +14,9 @@ export function createString(runtime: Runtime, toDisplay: (value: LuaValue) => s
   const found = (args: Arguments, isFind: boolean) => {
     const [source, pattern] = [args.string(1), args.string(2)];
     const from = Math.min(Math.max(position(args.integer(3, 1), source.length) - 1, 0), source.length);
-    if (isFind && (isTrue(args.values[3]) || !SPECIALS.test(pattern))) {
-      runtime.work((source.length - from) >> 4);
+    if (isFind && (isTrue(args.values[3]) || !SPECIALS.test(runtime.scanned(pattern)))) {
+      // In the worst case, the search compares most of the pattern at each place.
+      runtime.work(((source.length - from) >> 4) * (1 + (pattern.length >> 6)));
       const at = source.indexOf(pattern, from);
       return at < 0 ? undefined : [at + 1, at + pattern.length];
     }
@@ -53,7 +54,7 @@ export function createString(runtime: Runtime, toDisplay: (value: LuaValue) => s
       if (last - first >= 8000) throw runtime.error("string slice too long");
       const codes: number[] = [];
       for (let at = Math.max(first, 1); at <= last; at++) codes.push(text.charCodeAt(at - 1));
-      return codes;
+      return runtime.copied(codes);
     },
     char: (args) =>
       args.values
@@ -66,29 +67,26 @@ export function createString(runtime: Runtime, toDisplay: (value: LuaValue) => s
     // Binary code cannot be loaded, as in Redis.
     dump: () => "\x1bLua",
     find: (args) => found(args, true),
-    format(args) {
-      const text = format(args, (at) => toDisplay(args.any(at)));
-      return runtime.string(text);
-    },
+    format: (args) => format(runtime, args, (at) => toDisplay(args.any(at))),
     gfind: gmatch,
     gmatch,
     gsub: (args) => substitute(runtime, args),
     len: (args) => args.string(1).length,
-    lower: (args) => runtime.string(args.string(1).replace(/[A-Z]+/g, (text) => text.toLowerCase())),
+    lower: (args) => runtime.string(replaceEach(runtime, args.string(1), /[A-Z]+/g, (text) => text.toLowerCase())),
     match: (args) => found(args, false),
     rep(args) {
       const [text, count] = [args.string(1), args.integer(2)];
       runtime.allocate(text.length * Math.max(count, 0));
       return text.repeat(Math.max(count, 0));
     },
-    reverse: (args) => runtime.string([...args.string(1)].reverse().join("")),
+    reverse: (args) => runtime.string(runtime.scanned(args.string(1)).split("").reverse().join("")),
     sub(args) {
       const text = args.string(1);
       const first = Math.max(position(args.integer(2), text.length), 1);
       const last = Math.min(position(args.integer(3, -1), text.length), text.length);
       return runtime.string(text.slice(first - 1, Math.max(last, first - 1)));
     },
-    upper: (args) => runtime.string(args.string(1).replace(/[a-z]+/g, (text) => text.toUpperCase())),
+    upper: (args) => runtime.string(replaceEach(runtime, args.string(1), /[a-z]+/g, (text) => text.toUpperCase())),
   });
   runtime.strings.set("__index", table);
   runtime.strings.isReadonly = true;
@@ -105,7 +103,7 @@ function substitute(runtime: Runtime, args: Arguments): [string, number] {
   const [source, pattern] = [args.string(1), args.string(2)];
   const replacement = args.values[2];
   const limit = args.integer(4, source.length + 1);
-  const text = toText(replacement);
+  const text = runtime.toText(replacement);
   if (text === undefined && typeof replacement !== "function" && !(replacement instanceof LuaTable))
     throw args.error(3, "string/function/table expected");
   const matcher = new Matcher(runtime, source, pattern);
@@ -127,7 +125,7 @@ function substitute(runtime: Runtime, args: Arguments): [string, number] {
           : typeof replacement === "function"
             ? one(runtime.callback(replacement, matcher.captures(at, end)))
             : runtime.index(replacement, matcher.captures(at, end)[0], runtime.site);
-      const part = value === undefined || value === false ? whole : toText(value);
+      const part = value === undefined || value === false ? whole : runtime.toText(value);
       if (part === undefined) throw runtime.error(`invalid replacement value (a ${typeName(value)})`);
       add(part);
     }
@@ -142,13 +140,9 @@ function substitute(runtime: Runtime, args: Arguments): [string, number] {
 
 /** Puts captures into a replacement text. */
 function expand(runtime: Runtime, matcher: Matcher, text: string, whole: string): string {
-  if (!text.includes("%")) return text;
-  return text.replace(/%(.?)/gs, (_, digit: string) => {
-    if (digit === "0") return whole;
-    if (digit < "1" || digit > "9") return digit;
-    if (digit === "1" && !matcher.hasCaptures) return whole;
-    const value = toText(matcher.capture(Number(digit) - 1));
-    runtime.allocate(value!.length);
-    return value!;
+  return replaceEach(runtime, text, /%.?/gs, (found) => {
+    const digit = found.slice(1);
+    if (digit === "0" || (digit === "1" && !matcher.hasCaptures)) return whole;
+    return digit < "1" || digit > "9" ? digit : runtime.toText(matcher.capture(Number(digit) - 1))!;
   });
 }

@@ -1,5 +1,5 @@
 // The `table` library.
-import { type Runtime, toText } from "../runtime.ts";
+import type { Runtime } from "../runtime.ts";
 import type { LuaTable } from "../table.ts";
 import { isTrue, type LuaValue, one, typeName } from "../value.ts";
 import { library } from "./arguments.ts";
@@ -12,7 +12,7 @@ export function createTable(runtime: Runtime): LuaTable {
       const [first, last] = [args.integer(3, 1), args.integer(4, table.length)];
       const parts: string[] = [];
       for (let at = first; at <= last; at++) {
-        const text = toText(table.get(at));
+        const text = runtime.toText(table.get(at));
         if (text === undefined)
           throw runtime.error(`invalid value (${typeName(table.get(at))}) at index ${at} in table for 'concat'`);
         runtime.allocate(text.length + separator.length);

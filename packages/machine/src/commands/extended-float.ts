@@ -1,6 +1,7 @@
 // The 80-bit floating-point numbers of x86, which Redis uses for INCRBYFLOAT and HINCRBYFLOAT: a 64-bit mantissa, and
 // rounding to nearest, ties to even. They are computed with exact integers, so the results are equal on all machines.
 import type { ByteString } from "../bytes/byte-string.ts";
+import type { Budget } from "../state/budget.ts";
 import { type CommandError, notAFloat } from "./command-error.ts";
 
 /** `mantissa * 2 ** exponent`. The mantissa has at most 64 bits. Zero has exponent 0. */
@@ -17,13 +18,17 @@ const EXPONENT_MAX = 16384 - MANTISSA_BITS;
 const EXPONENT_MIN: number = -16382 - MANTISSA_BITS + 1;
 /** The size of Redis's buffer for parsing and printing numbers. */
 const TEXT_MAX = 5 * 1024;
+const DIGITS_PER_STEP = 4;
 
 /** Parses a number like `strtold`. Trailing characters are an error. */
-export function parseExtended(text: ByteString, refusal: () => CommandError = notAFloat): Extended {
+export function parseExtended(budget: Budget, text: ByteString, refusal: () => CommandError = notAFloat): Extended {
   if (text.length >= TEXT_MAX) throw refusal();
   const infinite = /^([+-]?)(?:inf|infinity)$/i.exec(text);
   if (infinite !== null) return infinite[1] === "-" ? "-inf" : "inf";
   const decimal = /^([+-]?)([0-9]*)(?:\.([0-9]*))?(?:e([+-]?[0-9]+))?$/i.exec(text);
+  // The exact integers have about as many digits as the text and its exponent say.
+  const exponent = Number(/[ep][+-]?([0-9]+)$/i.exec(text)?.[1] ?? 0);
+  budget.step(Math.ceil((text.length + Math.min(exponent, 4 * TEXT_MAX)) / DIGITS_PER_STEP));
   const value = decimal === null ? parseHex(text) : parseDecimal(decimal);
   if (value === undefined) throw refusal();
   return value;

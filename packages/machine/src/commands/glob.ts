@@ -5,27 +5,31 @@
 // the part between two stars has matched, a later match cannot help. The time is at most the length of the text
 // multiplied by the length of the pattern, so pattern lengths are limited.
 import type { ByteString } from "../bytes/byte-string.ts";
+import type { Budget } from "../state/budget.ts";
 import { CommandError } from "./command-error.ts";
 
-const PATTERN_BYTES_MAX = 1024;
+export const PATTERN_BYTES_MAX = 1024;
+const COMPARISONS_PER_STEP = 64;
 
 /** A condition for one character; `star` matches any number of characters. */
 type Symbol = "star" | ((character: string) => boolean);
 
-/** Compiles a pattern. The result tests whether a whole text matches. */
-export function globOf(pattern: ByteString): (text: ByteString) => boolean {
+/** Compiles a pattern. The result tests whether a whole text matches. Commands of the machine must pass their budget. */
+export function globOf(pattern: ByteString, budget?: Budget): (text: ByteString) => boolean {
   if (pattern.length > PATTERN_BYTES_MAX)
     throw new CommandError(`ERR a pattern may have at most ${PATTERN_BYTES_MAX} bytes`);
+  budget?.step(pattern.length);
   const symbols = symbolsOf(pattern);
-  return (text) => matches(symbols, text);
+  return (text) => matches(symbols, text, budget);
 }
 
-function matches(symbols: readonly Symbol[], text: ByteString): boolean {
+function matches(symbols: readonly Symbol[], text: ByteString, budget: Budget | undefined): boolean {
   let at = 0;
   let position = 0;
   let afterStar = -1;
   let starEnd = 0;
-  while (position < text.length) {
+  for (let count = 1; position < text.length; count++) {
+    if (count % COMPARISONS_PER_STEP === 0) budget?.step();
     const symbol = symbols[at];
     if (symbol === "star") {
       afterStar = ++at;
@@ -63,15 +67,15 @@ function symbolsOf(pattern: ByteString): Symbol[] {
 /** Parses a character class after its bracket. An unclosed class extends to the end of the pattern. */
 function classAt(pattern: ByteString, start: number): { readonly symbol: Symbol; readonly end: number } {
   const negated = pattern[start] === "^";
-  const members = new Set<string>();
+  const members = new Uint8Array(256);
   let at = negated ? start + 1 : start;
   for (; at < pattern.length && pattern[at] !== "]"; at++) {
-    if (pattern[at] === "\\" && at + 1 < pattern.length) members.add(pattern[++at]!);
+    if (pattern[at] === "\\" && at + 1 < pattern.length) members[pattern.charCodeAt(++at)] = 1;
     else if (pattern[at + 1] === "-" && at + 2 < pattern.length) {
       const [low, high] = [pattern.charCodeAt(at), pattern.charCodeAt(at + 2)].sort((left, right) => left - right);
-      for (let code = low!; code <= high!; code++) members.add(String.fromCharCode(code));
+      members.fill(1, low, high! + 1);
       at += 2;
-    } else members.add(pattern[at]!);
+    } else members[pattern.charCodeAt(at)] = 1;
   }
-  return { symbol: (character) => members.has(character) !== negated, end: at };
+  return { symbol: (character) => (members[character.charCodeAt(0)] === 1) !== negated, end: at };
 }

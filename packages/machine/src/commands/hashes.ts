@@ -237,12 +237,13 @@ export const hashCommands: CommandFamily = {
         { run: "HINCRBYFLOAT tank litres 0.1", reply: '"10.6"' },
         { run: "HINCRBYFLOAT tank litres -5.0e3", reply: '"-4989.39999999999999991"' },
       ],
-      run({ keys }, [key, field, increment]) {
-        const amount = parseExtended(increment!);
+      run({ keys, state: { budget } }, [key, field, increment]) {
+        const amount = parseExtended(budget, increment!);
         if (typeof amount === "string") throw new CommandError("ERR value is NaN or Infinity");
         const hash = keys.editCollection(key!, "hash");
         const treeKey = memberKey(field!);
         const before = parseExtended(
+          budget,
           hash.index.get(treeKey) ?? "0",
           () => new CommandError("ERR hash value is not a float"),
         );

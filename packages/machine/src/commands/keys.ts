@@ -288,7 +288,7 @@ export const keyCommands: CommandFamily = {
         { run: "KEYS t*", reply: '1) "two"' },
       ],
       run(context, [pattern]) {
-        const matches = globOf(pattern!);
+        const matches = globOf(pattern!, context.state.budget);
         const found: Reply[] = [];
         let position = 0;
         do {
@@ -447,7 +447,7 @@ export const keyCommands: CommandFamily = {
       ],
       run(context, [cursor, ...rest]) {
         const position = parseCursor(cursor!);
-        const { matches, count, type } = parseScanOptions(rest, true);
+        const { matches, count, type } = parseScanOptions(context, rest, true);
         if (position > CURSOR_MAX) return array([bulk("0"), array([])]);
         const page = context.keys.scan(position, count);
         const found = page.keys.filter(

@@ -2,6 +2,7 @@
 // it to its own subscribers when the commit is applied.
 import { integer } from "../reply/reply.ts";
 import { type CommandFamily, FIRST_KEY, NO_KEYS } from "./command.ts";
+import { CommandError } from "./command-error.ts";
 
 export const messageCommands: CommandFamily = {
   name: "pubsub",
@@ -17,6 +18,10 @@ export const messageCommands: CommandFamily = {
       syntax: "PUBLISH channel message",
       examples: [{ run: "PUBLISH news hello", reply: "(integer) 0" }],
       run(context, [channel, message]) {
+        // Every replica compares the channel with the patterns of its subscribers.
+        const { keyBytesMax } = context.config;
+        if (channel!.length > keyBytesMax)
+          throw new CommandError(`ERR channel exceeds the maximum of ${keyBytesMax} bytes`);
         context.publish({ channel: channel!, message: message!, isSharded: false });
         return integer(0);
       },

@@ -230,6 +230,8 @@ export class Runner implements CommandContext {
   }
 
   publish(message: Message): void {
+    // A script can make a long message from a short command. Messages stay in memory until the commit ends.
+    this.state.budget.write(message.channel.length + message.message.length);
     this.messages.push(message);
   }
 

@@ -33,7 +33,7 @@ export function parseCursor(arg: string): number {
   return Number(BigInt.asUintN(64, sign === "-" ? -value : value));
 }
 
-export function parseScanOptions(args: Arguments, withType = false): ScanOptions {
+export function parseScanOptions({ state }: CommandContext, args: Arguments, withType = false): ScanOptions {
   let matches = (_: string): boolean => true;
   let type: string | undefined;
   let count = 10;
@@ -44,7 +44,7 @@ export function parseScanOptions(args: Arguments, withType = false): ScanOptions
     if (option === "count") {
       count = integerArgument(value);
       if (count < 1) throw syntaxError();
-    } else if (option === "match") matches = globOf(value);
+    } else if (option === "match") matches = globOf(value, state.budget);
     else if (option === "type" && withType) type = value;
     else throw syntaxError();
   }
@@ -53,16 +53,16 @@ export function parseScanOptions(args: Arguments, withType = false): ScanOptions
 
 /** One step over a hash, a set or a sorted set. `print` returns the part of the reply for an entry. */
 export function scanMembers(
-  { keys }: CommandContext,
+  context: CommandContext,
   [key, cursor, ...options]: Arguments,
   type: "hash" | "set" | "zset",
   print: (member: ByteString, value: ByteString) => readonly ByteString[],
 ): Reply {
   const position = parseCursor(cursor!);
-  const collection = keys.readCollection(key!, type);
+  const collection = context.keys.readCollection(key!, type);
   // Redis does not parse the options if the key is missing.
   if (collection === undefined) return reply(0, []);
-  const { count, matches } = parseScanOptions(options);
+  const { count, matches } = parseScanOptions(context, options);
   const { entries, next } = step(collection.scores ?? collection.index, position, count);
   const found: ByteString[] = [];
   for (const [treeKey, value] of entries) {

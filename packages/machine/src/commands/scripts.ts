@@ -326,7 +326,7 @@ function listLibraries(context: CommandContext, args: Arguments): Reply {
     if (word(args[at]) === "withcode" && !withCode) withCode = true;
     else if (word(args[at]) === "libraryname" && matches === undefined) {
       if (at + 1 >= args.length) throw new CommandError("ERR library name argument was not given");
-      matches = globOf(args[++at]!);
+      matches = globOf(args[++at]!, context.state.budget);
     } else throw new CommandError(`ERR Unknown argument ${args[at]}`);
   }
   const libraries = context.state.scripts.libraries().filter(([name]) => matches?.(name) !== false);

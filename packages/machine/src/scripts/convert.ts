@@ -9,7 +9,7 @@ import { array, bulk, double, errorReply, integer, NULL, type Reply, simple } fr
 export type Protocol = 2 | 3;
 
 /** Counts the elements of a reply. A table that contains itself, or another one many times, would not end. */
-type Visit = () => void;
+type Visit = (copiedBytes?: number) => void;
 
 const DEPTH_MAX = 100;
 const TOO_DEEP = errorReply("ERR reached lua stack limit");
@@ -87,9 +87,9 @@ export function toReply(value: LuaValue, protocol: Protocol, visit: Visit, depth
 function tableReply(table: LuaTable, protocol: Protocol, visit: Visit, depth: number): Reply {
   const convert = (value: LuaValue): Reply => toReply(value, protocol, visit, depth + 1);
   const failure = table.get("err");
-  if (typeof failure === "string") return errorReply(oneLine(failure));
+  if (typeof failure === "string") return errorReply(oneLine(failure, visit));
   const status = table.get("ok");
-  if (typeof status === "string") return simple(oneLine(status));
+  if (typeof status === "string") return simple(oneLine(status, visit));
   const number = table.get("double");
   if (typeof number === "number") return double(number);
   const map = table.get("map");
@@ -98,7 +98,7 @@ function tableReply(table: LuaTable, protocol: Protocol, visit: Visit, depth: nu
   const set = table.get("set");
   if (set instanceof LuaTable) return { kind: "set", items: entriesOf(set, visit).map(([key]) => convert(key)) };
   const big = table.get("big_number");
-  if (typeof big === "string") return bulk(oneLine(big));
+  if (typeof big === "string") return bulk(oneLine(big, visit));
   const verbatim = table.get("verbatim_string");
   if (verbatim instanceof LuaTable) {
     const text = verbatim.get("string");
@@ -125,6 +125,7 @@ function truncated(value: number): number | bigint {
 }
 
 /** Redis prints these texts as C strings. */
-function oneLine(text: ByteString): ByteString {
+function oneLine(text: ByteString, visit: Visit): ByteString {
+  visit(text.length);
   return untilZero(text).replace(/[\r\n]/g, " ");
 }

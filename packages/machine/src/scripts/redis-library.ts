@@ -1,5 +1,13 @@
 // The table `redis` of scripts. Its functions act for the script that runs now; scripts do not run inside each other.
-import { LuaError, type LuaFunction, type LuaTable, type LuaValue, tableOf } from "@quorate/lua";
+import {
+  FRACTION_STEPS,
+  type LuaEngine,
+  LuaError,
+  type LuaFunction,
+  type LuaTable,
+  type LuaValue,
+  tableOf,
+} from "@quorate/lua";
 import type { ByteString } from "../bytes/byte-string.ts";
 import { sha1 } from "../bytes/sha1.ts";
 import { arityFits, type CommandContext, type CommandFlag } from "../commands/command.ts";
@@ -17,6 +25,10 @@ export interface RunningScript {
 
 /** An error of a library function. Unlike other errors, its text does not begin with a place in the script. */
 export class LibraryError extends LuaError {}
+
+/** A command may read each byte of its arguments. */
+const ARGUMENT_BYTES_PER_STEP = 16;
+const REPLY_TABLE_BYTES = 256;
 
 const LOG_LEVELS = { LOG_DEBUG: 0, LOG_VERBOSE: 1, LOG_NOTICE: 2, LOG_WARNING: 3 };
 const REPLICATION = { REPL_NONE: 0, REPL_AOF: 1, REPL_SLAVE: 2, REPL_REPLICA: 2, REPL_ALL: 3 };
@@ -47,14 +59,22 @@ const checkLog: LuaFunction = (...args) => {
  * `running` returns the script that runs now. `charged` runs something whose steps the machine counts, and not the runtime of
  * the script.
  */
-export function createRedisLibrary(running: () => RunningScript, charged: <T>(run: () => T) => T): LuaTable {
+export function createRedisLibrary(
+  runtime: LuaEngine["runtime"],
+  running: () => RunningScript,
+  charged: <T>(run: () => T) => T,
+): LuaTable {
+  const textOf = (value: number): ByteString => {
+    runtime.work(Number.isSafeInteger(value) ? 1 : FRACTION_STEPS);
+    return formatDouble(value);
+  };
   const call = (args: LuaValue[]): Reply => {
     if (args.length === 0) return errorReply("ERR Please specify at least one argument for this redis lib call");
     for (let at = 0; at < args.length; at++) {
       const arg = args[at];
-      if (typeof arg === "number") args[at] = formatDouble(arg);
-      else if (typeof arg !== "string")
-        return errorReply("ERR Lua redis lib command arguments must be strings or integers");
+      if (typeof arg === "number") args[at] = textOf(arg);
+      else if (typeof arg === "string") runtime.work(1 + Math.floor(arg.length / ARGUMENT_BYTES_PER_STEP));
+      else return errorReply("ERR Lua redis lib command arguments must be strings or integers");
     }
     return charged(() => run(running(), args as ByteString[]));
   };
@@ -67,16 +87,20 @@ export function createRedisLibrary(running: () => RunningScript, charged: <T>(ru
       if (reply.kind === "error") throw new LibraryError(reply.text);
       return toLua(reply, running().protocol);
     },
-    pcall: (...args) => toLua(call(args), running().protocol),
-    error_reply: replyTable("err", (text) => {
-      const message = text.startsWith("-") ? text.slice(1) : text;
+    pcall: (...args) => {
+      const reply = call(args);
+      if (reply.kind === "error") runtime.allocate(REPLY_TABLE_BYTES);
+      return toLua(reply, running().protocol);
+    },
+    error_reply: replyTable(runtime, "err", (text) => {
+      const message = runtime.string(text.startsWith("-") ? text.slice(1) : text);
       return message.includes(" ") ? message : `ERR ${message}`;
     }),
-    status_reply: replyTable("ok", (text) => text),
+    status_reply: replyTable(runtime, "ok", (text) => text),
     sha1hex: (...args) => {
       const [text] = args;
       if (args.length !== 1) throw new LibraryError("ERR wrong number of arguments");
-      const hashed = typeof text === "number" ? formatDouble(text) : typeof text === "string" ? text : "";
+      const hashed = typeof text === "number" ? textOf(text) : typeof text === "string" ? text : "";
       return charged(() => {
         running().context.state.budget.hash(hashed.length);
         return sha1(hashed);
@@ -97,7 +121,7 @@ export function createRedisLibrary(running: () => RunningScript, charged: <T>(ru
     breakpoint: () => false,
     debug: () => [],
     acl_check_cmd: (name) => {
-      const command = running().context.find(String(name));
+      const command = running().context.find(runtime.scanned(String(name)));
       if (command === undefined) throw new LibraryError("ERR Invalid command passed to redis.acl_check_cmd()");
       return running().context.permits(command);
     },
@@ -140,9 +164,14 @@ function select({ state }: CommandContext, [, index, ...rest]: readonly ByteStri
   return OK;
 }
 
-function replyTable(field: "err" | "ok", edit: (text: ByteString) => ByteString): LuaFunction {
+function replyTable(
+  runtime: LuaEngine["runtime"],
+  field: "err" | "ok",
+  edit: (text: ByteString) => ByteString,
+): LuaFunction {
   return (...args) => {
     const [text] = args;
+    runtime.allocate(REPLY_TABLE_BYTES);
     const isValid = args.length === 1 && typeof text === "string";
     return isValid ? tableOf({ [field]: edit(text) }) : tableOf({ err: "ERR wrong number or type of arguments" });
   };

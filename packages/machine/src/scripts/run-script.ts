@@ -18,6 +18,7 @@ import type { ByteString } from "../bytes/byte-string.ts";
 import type { CommandContext } from "../commands/command.ts";
 import { CommandError, OverBudget } from "../commands/command-error.ts";
 import { errorReply, type Reply } from "../reply/reply.ts";
+import { SCRIPT_BYTES_MAX } from "../state/budget.ts";
 import { toReply } from "./convert.ts";
 import { createRedisLibrary, LibraryError, loadingLibrary, type RunningScript } from "./redis-library.ts";
 
@@ -28,7 +29,9 @@ const CALL_STEPS = 2;
 const MEMORY_BYTES = 32 * 1024 * 1024;
 /** Memory of an element of a reply, besides its text. */
 const ELEMENT_BYTES = 128;
+/** Limits for the number of compiled scripts and for the size of their sources. */
 const COMPILED_MAX = 1000;
+const COMPILED_BYTES_MAX = 2 * SCRIPT_BYTES_MAX;
 
 /** The flags of scripts and functions. */
 export const SCRIPT_FLAGS: readonly string[] = [
@@ -41,10 +44,12 @@ export const SCRIPT_FLAGS: readonly string[] = [
 
 const engine = new LuaEngine();
 const compiled = new Map<ByteString, Script>();
+let compiledBytes = 0;
 let running: RunningScript | undefined;
 /** Steps that the running script had when it got its share of the budget. */
 let granted = 0;
 const redis = createRedisLibrary(
+  engine.runtime,
   () => running!,
   (run) => {
     const { context } = running!;
@@ -73,12 +78,17 @@ export function compileScript(source: ByteString, chunk: "user_script" | "user_f
   if (known?.chunk === chunk) return known;
   // The first line can name the engine. The line numbers must not change.
   const script = engine.compile(source.startsWith("#!") ? source.replace(/^[^\n]*/, "") : source, chunk);
-  if (compiled.size >= COMPILED_MAX) compiled.clear();
+  if (compiled.size >= COMPILED_MAX || compiledBytes > COMPILED_BYTES_MAX) {
+    compiled.clear();
+    compiledBytes = 0;
+  }
+  compiledBytes += source.length;
   compiled.set(source, script);
   return script;
 }
 
 export function runScript(context: CommandContext, source: ByteString, call: Call): Reply {
+  context.state.budget.useScript(source);
   let script: Script;
   try {
     script = compileScript(source, "user_script");
@@ -98,6 +108,7 @@ export interface RegisteredFunction {
 
 /** Runs a function of a library. */
 export function runFunction(context: CommandContext, library: ByteString, call: Call): Reply {
+  context.state.budget.useScript(library);
   const { chunk, main } = compileScript(library, "user_function");
   const registration = new Registration();
   const begin = (): LuaValue => {
@@ -122,6 +133,7 @@ export function functionsOf(
   library: ByteString,
   isNew = false,
 ): ReadonlyMap<ByteString, RegisteredFunction> {
+  context.state.budget.useScript(library);
   const { functions, library: redis } = new Registration();
   let script: Script;
   try {
@@ -224,7 +236,7 @@ function run(context: CommandContext, script: Script, call: Call, globals: Recor
         seed: () => context.random.below(2 ** 32),
         globals,
       });
-      return toReply(result, running.protocol, () => engine.runtime.allocate(ELEMENT_BYTES));
+      return toReply(result, running.protocol, (bytes = 0) => engine.runtime.allocate(ELEMENT_BYTES + bytes));
     } catch (error) {
       if (!(error instanceof LuaError)) throw error;
       return errorReply(failureText(error, script.chunk, call.name));
@@ -248,8 +260,10 @@ function grant(context: CommandContext): void {
   engine.runtime.steps = granted;
 }
 
+const usedSteps = (): number => Math.ceil((granted - engine.runtime.steps) / STEPS_PER_STEP);
+
 function charge({ state }: CommandContext): void {
-  state.budget.step(Math.ceil((granted - engine.runtime.steps) / STEPS_PER_STEP));
+  state.budget.step(usedSteps());
 }
 
 function limited<Result>(context: CommandContext, run: () => Result, refusal = exceeded): Result {
@@ -261,6 +275,9 @@ function limited<Result>(context: CommandContext, run: () => Result, refusal = e
     return result;
   } catch (error) {
     if (!(error instanceof LimitError)) throw error;
+    // The commit counts the work too. Otherwise it could contain any number of such scripts.
+    const { budget } = context.state;
+    budget.step(Math.min(budget.steps, usedSteps()));
     throw new OverBudget(refusal(error.limit === "steps" ? `${steps} steps` : `${MEMORY_BYTES} bytes of memory`));
   }
 }

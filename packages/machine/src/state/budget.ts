@@ -23,10 +23,14 @@ const WRITE_STEPS = 12;
 const BYTES_PER_STEP = 128;
 const HASHED_BYTES_PER_STEP = 32;
 
+/** Size of the different scripts that a commit or a query may run. A replica may have to compile them all. */
+export const SCRIPT_BYTES_MAX: number = 1024 * 1024;
+
 /** What the commands of a commit have left together. */
 interface Allowance {
   steps: number;
   bytes: number;
+  scripts?: { readonly sources: Set<ByteString>; bytes: number };
 }
 
 export class Budget {
@@ -104,6 +108,15 @@ export class Budget {
   /** For the SHA-1 hash of a string. */
   hash(bytes: number): void {
     this.step(Math.ceil(bytes / HASHED_BYTES_PER_STEP));
+  }
+
+  /** Counts a script as if no replica had compiled it before this commit. */
+  useScript(source: ByteString): void {
+    const scripts = (this.#shared.scripts ??= { sources: new Set(), bytes: SCRIPT_BYTES_MAX });
+    if (scripts.sources.has(source)) return;
+    if (source.length > scripts.bytes) throw exceeded(true, SCRIPT_BYTES_MAX, SCRIPT_BYTES_MAX, "bytes of scripts");
+    scripts.sources.add(source);
+    scripts.bytes -= source.length;
   }
 
   write(bytes: number): void {

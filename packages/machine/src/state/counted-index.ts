@@ -78,7 +78,7 @@ export interface NodeStore {
   put(key: ByteString, value: ByteString): void;
   delete(key: ByteString): void;
   /** Called for each entry that an iteration visits. */
-  visit(): void;
+  visit(keyBytes?: number): void;
   /** Called for each entry that is sorted into the tree with many others. */
   sort(): void;
   /** Deletes a node of that height and all nodes below it, now or later. */
@@ -233,13 +233,14 @@ export class CountedIndex {
       if (reverse) {
         const { keys, values } = unpackLeaf(leaf.slice(0, entryEnd(leaf, offset)));
         for (let at = index; at >= 0; at--) {
-          this.#nodes.visit();
+          this.#nodes.visit(keys[at]!.length);
           yield [keys[at]!, values[at]!];
         }
       } else {
         for (let at = offset; at < leaf.length; at = entryEnd(leaf, at)) {
-          this.#nodes.visit();
-          yield [keyAt(leaf, at), valueAt(leaf, at)];
+          const key = keyAt(leaf, at);
+          this.#nodes.visit(key.length);
+          yield [key, valueAt(leaf, at)];
         }
       }
     }

@@ -71,6 +71,8 @@ const COPY_PAGE = 256;
 const KEY_BYTES = 64;
 /** A visited entry is usually also copied, compared or returned. */
 const VISIT_STEPS = 3;
+/** Commands hash and compare the members that they visit. */
+const KEY_BYTES_PER_STEP = 128;
 const SORT_STEPS = 6;
 
 /** The latest expiry that records can store, in the year 10889. */
@@ -89,7 +91,7 @@ export class Keyspace {
     get: (key) => this.#batch.get(key),
     put: (key, value) => this.#batch.put(key, value),
     delete: (key) => this.#batch.delete(key),
-    visit: () => this.#budget.step(VISIT_STEPS),
+    visit: (keyBytes = 0) => this.#budget.step(VISIT_STEPS + Math.floor(keyBytes / KEY_BYTES_PER_STEP)),
     sort: () => this.#budget.step(SORT_STEPS),
     drop: (prefix, node, height) => this.#garbage.add({ kind: "subtree", prefix, node, height }),
   };
