@@ -176,8 +176,8 @@ class Clients implements ClientHost {
 
   constructor({ replica, access, log, deadlineMs, observer }: RedisServerOptions, limits: RedisLimits) {
     this.replica = replica;
-    this.subscriptions = new Subscriptions(replica);
-    this.tracking = new Tracking(this);
+    this.subscriptions = new Subscriptions(replica, limits.heldBytesMax / 2);
+    this.tracking = new Tracking(this, limits.heldBytesMax / 2);
     this.monitors = new Monitors(replica);
     this.access = access;
     this.log = log;

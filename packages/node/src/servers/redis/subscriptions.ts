@@ -5,9 +5,11 @@
 import {
   type ByteString,
   bytesOf,
+  CommandError,
   globOf,
   type KeyChange,
   type Message,
+  PATTERN_BYTES_MAX,
   RecentChanges,
   textOf,
   utf8,
@@ -35,15 +37,24 @@ const GREETING_MS = 100;
 const KEY_EVENTS = "__key";
 const ALL_KEY_EVENTS = "AKE";
 
-const countsOfKind = z.record(z.string(), z.number().int().nonnegative());
+const subscribers = z.number().int().nonnegative();
+const countsOfKind = z.record(z.string(), subscribers);
 const countsMessage = z.object({
   member: z.string(),
   /** The replica asks the others for their numbers. */
   asks: z.boolean(),
-  counts: z.object({ channel: countsOfKind, pattern: countsOfKind, shard: countsOfKind }),
+  counts: z.object({
+    channel: countsOfKind,
+    pattern: z.record(z.string().max(PATTERN_BYTES_MAX), subscribers),
+    shard: countsOfKind,
+  }),
 });
 type Counts = z.infer<typeof countsMessage>["counts"];
 type Topics = Map<ByteString, Set<Subscriber>>;
+
+/** Memory of a subscription, roughly. A compiled pattern takes much more than its text. */
+const bytesOfSubscription = (kind: SubscriptionKind, name: ByteString): number =>
+  512 + name.length * (kind === "pattern" ? 256 : 8);
 
 export class Subscriptions {
   readonly #replica: RunningReplica;
@@ -58,11 +69,15 @@ export class Subscriptions {
   readonly #others = new Map<string, Counts>();
   readonly #stopListening: () => void;
   #stopKeyEvents: (() => void) | undefined;
+  readonly #bytesMax: number;
+  #bytes = 0;
   #keyEvents: string | undefined;
   #telling: NodeJS.Timeout | undefined;
   #greeting: Promise<void> | undefined;
 
-  constructor(replica: RunningReplica) {
+  /** `bytesMax` limits the memory of all subscriptions. */
+  constructor(replica: RunningReplica, bytesMax: number) {
+    this.#bytesMax = bytesMax;
     this.#replica = replica;
     this.#stopListening = replica.onMessages((messages) => {
       for (const message of messages) {
@@ -79,6 +94,10 @@ export class Subscriptions {
   }
 
   add(client: Subscriber, kind: SubscriptionKind, name: ByteString): void {
+    if (this.#ofClient.get(client)?.[kind].has(name) === true) return;
+    const bytes = bytesOfSubscription(kind, name);
+    if (this.#bytes + bytes > this.#bytesMax)
+      throw new CommandError(`ERR subscriptions exceed the limit of ${this.#bytesMax} bytes; use another replica`);
     // Throws if the pattern is too long.
     if (kind === "pattern" && !this.#matchers.has(name)) this.#matchers.set(name, globOf(name));
     let own = this.#ofClient.get(client);
@@ -87,6 +106,7 @@ export class Subscriptions {
       this.#ofClient.set(client, own);
     }
     own[kind].add(name);
+    this.#bytes += bytes;
     const clients = this.#topics[kind].get(name);
     if (clients === undefined) this.#topics[kind].set(name, new Set([client]));
     else clients.add(client);
@@ -98,6 +118,7 @@ export class Subscriptions {
     if (this.#ofClient.get(client)?.[kind].delete(name) !== true) return;
     const clients = this.#topics[kind].get(name)!;
     clients.delete(client);
+    this.#bytes -= bytesOfSubscription(kind, name);
     if (clients.size === 0) {
       this.#topics[kind].delete(name);
       if (kind === "pattern") this.#matchers.delete(name);
@@ -222,6 +243,7 @@ export class Subscriptions {
     const parsed = countsMessage.safeParse(parseJson(textOf(text) ?? ""));
     if (!parsed.success || parsed.data.member === this.#replica.name) return;
     const { asks, counts, member } = parsed.data;
+    if (!this.#replica.genesis.members.some(({ name }) => name === member)) return;
     this.#others.set(member, counts);
     if (asks && this.#ofClient.size > 0) this.#tell(false);
   }

@@ -48,6 +48,8 @@ interface ClientState extends Tracker {
 /** Called with the reply after the client has got it. */
 export type Answered = (reply: Reply, index: number) => void;
 
+/** Memory of a remembered read besides its key, roughly. */
+const READ_BYTES = 200;
 const SCRIPTS = /^(EVAL|FCALL)/;
 const CHANNEL = "__redis__:invalidate";
 /** Events that no command of a client causes directly. */
@@ -70,10 +72,14 @@ export class Tracking {
   /** The commit before the last one with a script that read something. */
   #scriptReadAt = -1;
   #keysMax = 0;
+  readonly #bytesMax: number;
+  #bytes = 0;
   #isCurrent = true;
   #stopListening: (() => void) | undefined;
 
-  constructor(host: TrackingHost) {
+  /** `bytesMax` limits the memory for the keys that clients have read. */
+  constructor(host: TrackingHost, bytesMax: number) {
+    this.#bytesMax = bytesMax;
     this.#host = host;
   }
 
@@ -122,7 +128,7 @@ export class Tracking {
     this.#stopListening = undefined;
   }
 
-  /** Beyond this number, the server forgets keys and reports them as changed; 0: never. */
+  /** Beyond this number, the server forgets keys and reports them as changed; 0: only their memory is limited. */
   limit(keysMax: number): void {
     this.#keysMax = keysMax;
     this.#trim();
@@ -172,6 +178,8 @@ export class Tracking {
       return;
     }
     const readers = this.#readers.get(key);
+    if (readers?.has(client) === true) return;
+    this.#bytes += READ_BYTES + key.length;
     if (readers === undefined) this.#readers.set(key, new Set([client]));
     else readers.add(client);
     this.#trim();
@@ -206,12 +214,13 @@ export class Tracking {
   }
 
   #forget(client: ClientView, key: ByteString, readers: Set<ClientView>): void {
-    readers.delete(client);
+    if (readers.delete(client)) this.#bytes -= READ_BYTES + key.length;
     if (readers.size === 0) this.#readers.delete(key);
   }
 
   #dropAll(): void {
     this.#readers.clear();
+    this.#bytes = 0;
     for (const [client, state] of this.#states) {
       for (const key of state.open.keys()) state.late.add(key);
       this.#send(client, state, undefined);
@@ -219,9 +228,8 @@ export class Tracking {
   }
 
   #trim(): void {
-    if (this.#keysMax === 0) return;
     for (const key of this.#readers.keys()) {
-      if (this.#readers.size <= this.#keysMax) return;
+      if (this.#bytes <= this.#bytesMax && (this.#keysMax === 0 || this.#readers.size <= this.#keysMax)) return;
       this.#invalidate(key);
     }
   }

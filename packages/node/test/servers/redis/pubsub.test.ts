@@ -55,6 +55,16 @@ describe("messages", () => {
 });
 
 describe("a client with subscriptions", () => {
+  it("gets an error at the memory limit, until it ends a subscription", async () => {
+    const cluster = await startCluster({ durability: "memory", redis: { limits: { heldBytesMax: 800_000 } } });
+    const client = await RespClient.connect(cluster.redisPort(0));
+    const [first, second] = ["a".repeat(1000), "b".repeat(1000)];
+    expect(await client.run("PSUBSCRIBE", first)).toContain(":1]");
+    expect(await client.run("PSUBSCRIBE", second)).toContain("subscriptions exceed the limit");
+    await client.run("PUNSUBSCRIBE", first);
+    expect(await client.run("PSUBSCRIBE", second)).toContain(":1]");
+  });
+
   it("may run only some commands in RESP2, and all in RESP3", async () => {
     const { clients } = await start(1);
     const [client] = clients as [RespClient];
@@ -75,4 +85,15 @@ describe("a client with subscriptions", () => {
     expect(await received).toBe("hello");
     expect(await client.get("missing")).toBeNull();
   });
+});
+
+it("CLIENT TRACKING refuses too many prefixes, and invalidates the oldest key at the memory limit", async () => {
+  const cluster = await startCluster({ durability: "memory", redis: { limits: { heldBytesMax: 100_000 } } });
+  const client = await RespClient.connect(cluster.redisPort(0));
+  const prefixes = Array.from({ length: 257 }, (_, nth) => ["PREFIX", `${nth}:`]).flat();
+  await client.run("HELLO", "3");
+  expect(await client.run("CLIENT", "TRACKING", "ON", "BCAST", ...prefixes)).toContain("256 prefixes");
+  await client.run("CLIENT", "TRACKING", "ON");
+  await client.run("EXISTS", ...Array.from({ length: 250 }, (_, nth) => `key${nth}`));
+  expect(await client.reply()).toMatch(/invalidate.*"key0"/);
 });

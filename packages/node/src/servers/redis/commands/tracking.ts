@@ -4,6 +4,10 @@ import { array, bulk, integer, map, OK, SYNTAX_ERROR, set, wholeNumber } from ".
 import type { CommandCall } from "../server-command.ts";
 import type { TrackingOptions } from "../tracking.ts";
 
+/** The server compares each change with each prefix. */
+const PREFIXES_MAX = 256;
+const PREFIX_BYTES_MAX = 16 * 1024;
+
 function optionsOf({ server }: CommandCall, words: readonly ByteString[]): TrackingOptions {
   let redirect = 0;
   const prefixes: ByteString[] = [];
@@ -42,6 +46,11 @@ function optionsOf({ server }: CommandCall, words: readonly ByteString[]): Track
 const overlap = (one: ByteString, other: ByteString): boolean => one.startsWith(other) || other.startsWith(one);
 
 function checkPrefixes(prefixes: readonly ByteString[], existing: readonly ByteString[]): void {
+  const all = [...existing, ...prefixes];
+  if (all.length > PREFIXES_MAX || all.reduce((sum, { length }) => sum + length, 0) > PREFIX_BYTES_MAX)
+    throw new CommandError(
+      `ERR a client may track ${PREFIXES_MAX} prefixes with ${PREFIX_BYTES_MAX} bytes in total; use fewer`,
+    );
   for (const [at, prefix] of prefixes.entries()) {
     const old = existing.find((each) => each !== prefix && overlap(each, prefix));
     const other = prefixes.slice(at + 1).find((each) => overlap(each, prefix));
