@@ -10,6 +10,8 @@
 //   npm run bench -- compare           writes and reads beside etcd, three runs (`compare 1`: one run)
 //   npm run bench -- jobs              jobs of BullMQ beside a Redis server, three runs
 //   npm run bench -- byzantine         writes with and without Byzantine tolerance, three runs
+//   npm run bench -- five              writes of five replicas beside three, three runs
+//   npm run bench -- killed            writes of three replicas before and after one is killed, three runs
 //   npm run bench -- failover          pauses of a real cluster during faults, five runs (`failover 1`: one run)
 //   npm run bench -- failover-peer     the same for etcd, if it is installed
 //   npm run bench -- start             starts of a replica with 20 MiB and with 2 GiB of state (`start 200`: 200 MiB)
@@ -19,7 +21,7 @@ import { benchEndurance } from "./cluster/endurance.ts";
 import { benchFailover, benchPeer } from "./cluster/failover.ts";
 import { benchLostDisk } from "./cluster/lost-disk.ts";
 import { benchStart } from "./cluster/start.ts";
-import { benchByzantine } from "./compare/byzantine.ts";
+import { benchByzantine, benchFive, benchKilled } from "./compare/committees.ts";
 import { benchCompare } from "./compare/compare.ts";
 import { benchJobs } from "./compare/jobs.ts";
 import { benchLatency } from "./latency.ts";
@@ -51,7 +53,9 @@ const sections: Readonly<Record<string, (argument: string | undefined) => Promis
   storage: async () => table(await benchStorage()),
   compare: (runs) => benchCompare(runs === undefined ? COMPARE_RUNS : Number(runs)),
   jobs: async (runs) => table(await benchJobs(runs === undefined ? COMPARE_RUNS : Number(runs))),
-  byzantine: (runs) => benchByzantine(runs === undefined ? COMPARE_RUNS : Number(runs)),
+  byzantine: async (runs) => table(await benchByzantine(Number(runs ?? COMPARE_RUNS))),
+  five: async (runs) => table(await benchFive(Number(runs ?? COMPARE_RUNS))),
+  killed: async (runs) => table(await benchKilled(Number(runs ?? COMPARE_RUNS))),
   failover: (runs) => benchFailover(runs === undefined ? FAILOVER_RUNS : Number(runs)),
   "failover-peer": (runs) => benchPeer(runs === undefined ? FAILOVER_RUNS : Number(runs)),
   "lost-disk": (mib) => benchLostDisk(mib === undefined ? LARGE_MIB : Number(mib)),

@@ -8,8 +8,13 @@ import { KEYS, type LoadOptions, VALUE_BYTES } from "./messages.ts";
 export interface Client {
   /** Sends so many commands at once, and calls `done` after the last answer. */
   send(count: number, done: () => void): void;
+  /** Takes received bytes, which are valid only during the call. */
+  read(bytes: Buffer): void;
   close(): void;
 }
+
+/** All sockets read into this buffer. A stream would allocate one for each answer. */
+const INPUT = Buffer.alloc(64 * 1024);
 
 const VALUE = Buffer.alloc(VALUE_BYTES, "v");
 const keyOf = (number: number): string => `key:${String(number).padStart(8, "0")}`;
@@ -19,9 +24,14 @@ export async function openClient(
   operation: LoadOptions["operation"],
   { host, port }: Address,
 ): Promise<Client> {
-  const socket = connect({ host, port, noDelay: true });
+  const callback = (length: number): boolean => {
+    client.read(INPUT.subarray(0, length));
+    return true;
+  };
+  const socket = connect({ host, port, noDelay: true, onread: { buffer: INPUT, callback } });
+  const client: Client = protocol === "redis" ? new RedisClient(socket, operation) : new EtcdClient(socket, operation);
   await new Promise<void>((resolve, reject) => socket.once("connect", resolve).once("error", reject));
-  return protocol === "redis" ? new RedisClient(socket, operation) : new EtcdClient(socket, operation);
+  return client;
 }
 
 let nextKey = 0;
@@ -36,6 +46,7 @@ class RedisClient implements Client {
   readonly #socket: Socket;
   readonly #requests: readonly Buffer[];
   readonly #answerBytes: number;
+  readonly #firstByte: number;
   #missingBytes = 0;
   #done: () => void = () => undefined;
 
@@ -43,22 +54,22 @@ class RedisClient implements Client {
     this.#socket = socket;
     this.#requests = redisRequests[operation]();
     this.#answerBytes = operation === "write" ? "+OK\r\n".length : `$${VALUE_BYTES}\r\n\r\n`.length + VALUE_BYTES;
-    const first = operation === "write" ? "+" : "$";
-    let isFirst = true;
-    socket.on("data", (bytes) => {
-      if (isFirst && bytes.toString("latin1", 0, 1) !== first) throw new Error(`redis: ${bytes.toString()}`);
-      this.#missingBytes -= bytes.length;
-      isFirst = this.#missingBytes === 0;
-      if (this.#missingBytes < 0) throw new Error(`redis: unexpected answer ${bytes.toString("latin1", 0, 200)}`);
-      if (isFirst) this.#done();
-    });
+    this.#firstByte = (operation === "write" ? "+" : "$").charCodeAt(0);
+  }
+
+  read(bytes: Buffer): void {
+    const isFirst = this.#missingBytes % this.#answerBytes === 0;
+    this.#missingBytes -= bytes.length;
+    if ((isFirst && bytes[0] !== this.#firstByte) || this.#missingBytes < 0)
+      throw new Error(`redis: unexpected answer ${bytes.toString("latin1", 0, 200)}`);
+    if (this.#missingBytes === 0) this.#done();
   }
 
   send(count: number, done: () => void): void {
     this.#done = done;
     this.#missingBytes = count * this.#answerBytes;
-    const requests = Array.from({ length: count }, () => nextOf(this.#requests));
-    this.#socket.write(count === 1 ? requests[0]! : Buffer.concat(requests));
+    const next = (): Buffer => nextOf(this.#requests);
+    this.#socket.write(count === 1 ? next() : Buffer.concat(Array.from({ length: count }, next)));
   }
 
   close(): void {
@@ -83,6 +94,7 @@ function respOf(words: readonly string[]): Buffer {
 
 // HTTP/2, as far as gRPC calls need it: all requests have the same headers, which are sent as literals.
 const PREFACE = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
+const NO_BYTES = Buffer.alloc(0);
 const FRAME_BYTES = 9;
 const DATA = 0;
 const HEADERS = 1;
@@ -99,7 +111,7 @@ class EtcdClient implements Client {
   readonly #socket: Socket;
   readonly #requests: readonly Buffer[];
   readonly #headers: Buffer;
-  #rest: Buffer = Buffer.alloc(0);
+  #rest: Buffer = NO_BYTES;
   #stream = 1;
   #missing = 0;
   #consumed = 0;
@@ -110,7 +122,6 @@ class EtcdClient implements Client {
     this.#requests = etcdRequests[operation]();
     this.#headers = headerBlock(operation === "write" ? "/etcdserverpb.KV/Put" : "/etcdserverpb.KV/Range");
     socket.write(Buffer.concat([Buffer.from(PREFACE), frame(SETTINGS, 0, 0, Buffer.alloc(0))]));
-    socket.on("data", (bytes) => this.#read(bytes));
   }
 
   send(count: number, done: () => void): void {
@@ -128,7 +139,7 @@ class EtcdClient implements Client {
     this.#socket.destroy();
   }
 
-  #read(bytes: Buffer): void {
+  read(bytes: Buffer): void {
     const input = this.#rest.length === 0 ? bytes : Buffer.concat([this.#rest, bytes]);
     let at = 0;
     while (at + FRAME_BYTES <= input.length) {
@@ -138,7 +149,7 @@ class EtcdClient implements Client {
       this.#frame(input[at + 3]!, input[at + 4]!, input.subarray(at + FRAME_BYTES, end));
       at = end;
     }
-    this.#rest = input.subarray(at);
+    this.#rest = at === input.length ? NO_BYTES : Buffer.from(input.subarray(at));
   }
 
   #frame(type: number, flags: number, content: Buffer): void {

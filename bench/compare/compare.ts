@@ -24,12 +24,11 @@ const LOADS: readonly Load[] = [
 const WARM_UP_MS = 500;
 const MEASURED_MS = 2_500;
 /** Reads need all keys. */
-export const FILLING: Load = { connections: 64, pipeline: 16, operation: "write" };
+const FILLING: Load = { connections: 64, pipeline: 16, operation: "write" };
 /** The compiler of Node.js optimises what has run often, so the first commands do not count. */
-const WARMING: Load = { connections: 8, pipeline: 1, operation: "write" };
-const WARMING_COMMANDS = 20_000;
-const FIRST_MS = 5_000;
-const WARMING_MS_MAX = 60_000;
+const WARMING: Load = { connections: 64, pipeline: 1, operation: "write" };
+const WARMING_MS = 15_000;
+const FILLING_MS = 4_000;
 
 export interface System {
   readonly name: LoadOptions["protocol"];
@@ -46,13 +45,10 @@ interface Measured extends LoadResult {
 export function benchCompare(runs: number): Promise<string> {
   const exit = (): never => process.exit(130);
   process.once("SIGINT", exit).once("SIGTERM", exit);
-  return withBoth(WARMING_MS_MAX, async (systems) => {
+  return withBoth(async (systems) => {
     const lines: string[] = [];
     for (const load of LOADS) {
-      const measured = systems.map((): Measured[] => []);
-      for (let run = 0; run < runs; run++)
-        for (const [at, system] of systems.entries()) measured[at]!.push(await measure(system, load, MEASURED_MS, run));
-      lines.push(lineOf(load, measured.map(medianOf)));
+      lines.push(lineOf(load, await measureInTurns(systems, load, runs)));
       console.error(lines.at(-1));
     }
     return [...HEAD, ...lines, "", `Beside etcd ${etcdVersion() ?? "(not installed)"}.`].join("\n");
@@ -60,7 +56,7 @@ export function benchCompare(runs: number): Promise<string> {
 }
 
 /** Starts Quorate, and etcd if it is installed, with all keys in both, and ends them afterwards. */
-export async function withBoth<T>(warmingMsMax: number, use: (systems: readonly System[]) => Promise<T>): Promise<T> {
+export async function withBoth<T>(use: (systems: readonly System[]) => Promise<T>): Promise<T> {
   const bundle = await copyBundle();
   process.once("exit", bundle.remove);
   const systems: System[] = [];
@@ -71,7 +67,7 @@ export async function withBoth<T>(warmingMsMax: number, use: (systems: readonly 
       const other = await onLoopback(3);
       systems.push({ name: "etcd", network: other, members: await startEtcd(other) });
     }
-    for (const system of systems) await warmUp(system, warmingMsMax);
+    for (const system of systems) await warmUp(system);
     return await use(systems);
   } finally {
     await Promise.all(systems.map(({ members }) => members.close()));
@@ -80,10 +76,30 @@ export async function withBoth<T>(warmingMsMax: number, use: (systems: readonly 
   }
 }
 
-async function warmUp(system: System, msMax: number): Promise<void> {
-  await measure(system, FILLING, FIRST_MS);
-  for (let commands = 0, ms = 0; commands < WARMING_COMMANDS && ms < msMax; ms += FIRST_MS)
-    commands += ((await measure(system, WARMING, FIRST_MS)).perSecond * FIRST_MS) / 1000;
+export async function warmUp(system: System): Promise<void> {
+  await measure(system, FILLING, FILLING_MS);
+  await measure(system, WARMING, WARMING_MS);
+}
+
+interface Comparison {
+  /** For each system, the median of each figure. */
+  readonly medians: readonly Measured[];
+  /** The rate of the first system to that of the last one: the median of adjacent runs. */
+  readonly ratio: number;
+}
+
+export async function measureInTurns(systems: readonly System[], load: Load, runs: number): Promise<Comparison> {
+  const measured = systems.map((): Measured[] => []);
+  for (let run = 0; run < runs; run++)
+    for (const [at, system] of systems.entries()) measured[at]!.push(await measure(system, load, MEASURED_MS, run));
+  const medians = measured.map((all) => {
+    const of = (figure: keyof Measured): number => medianOf(all.map((one) => one[figure]));
+    return { perSecond: of("perSecond"), median: of("median"), p99: of("p99"), cpu: of("cpu") };
+  });
+  return {
+    medians,
+    ratio: medianOf(measured[0]!.map(({ perSecond }, run) => perSecond / measured.at(-1)![run]!.perSecond)),
+  };
 }
 
 const HEAD = [
@@ -91,22 +107,25 @@ const HEAD = [
   "|---|---:|---:|---:|---:|---:|---:|---:|---:|---:|",
 ];
 
-function lineOf({ connections, operation, pipeline }: Load, [own, peer]: readonly Measured[]): string {
+function lineOf({ connections, operation, pipeline }: Load, { medians: [own, peer], ratio }: Comparison): string {
   const name = `${operation}s, ${connections} connection${connections === 1 ? "" : "s"}${pipeline === 1 ? "" : ` × ${pipeline}`}`;
   const pair = (of: (one: Measured) => number, digits: number): readonly string[] =>
     [own, peer].map((one) => (one === undefined ? "–" : of(one).toFixed(digits)));
-  const ratio = peer === undefined ? "–" : (own!.perSecond / peer.perSecond).toFixed(2);
   const rates = pair(({ perSecond }) => perSecond, 0);
   const cells = [
-    ...[name, ...rates, ratio, ...pair(({ median }) => median, 2), ...pair(({ p99 }) => p99, 2)],
+    ...[
+      name,
+      ...rates,
+      peer === undefined ? "–" : ratio.toFixed(2),
+      ...pair(({ median }) => median, 2),
+      ...pair(({ p99 }) => p99, 2),
+    ],
     ...pair(({ cpu }) => cpu, 0),
   ];
   return `| ${cells.join(" | ")} |`;
 }
 
-export function medianOf(measured: readonly Measured[]): Measured {
-  return measured.toSorted((a, b) => a.perSecond - b.perSecond)[measured.length >> 1]!;
-}
+export const medianOf = (values: readonly number[]): number => values.toSorted((a, b) => a - b)[values.length >> 1]!;
 
 /** A single connection uses another member in each run. Members of etcd that do not lead forward their writes. */
 export async function measure({ members, name, network }: System, load: Load, ms: number, run = 0): Promise<Measured> {

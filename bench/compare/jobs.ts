@@ -4,6 +4,7 @@ import { Queue, Worker } from "bullmq";
 import { copyBundle } from "../cluster/bundle.ts";
 import { Members, startReplicas } from "../cluster/members.ts";
 import { type Network, onLoopback } from "../cluster/network.ts";
+import { medianOf } from "./compare.ts";
 
 /** With fewer jobs, a run of Redis would mostly measure how the worker starts. */
 const JOBS = 5_000;
@@ -32,12 +33,12 @@ export async function benchJobs(runs: number): Promise<object[]> {
       const rates = systems.map((): number[] => []);
       for (let run = 0; run < runs; run++)
         for (const [at, system] of systems.entries()) rates[at]!.push(await jobsPerSecond(system, concurrency));
-      const [own, peer = Number.NaN] = rates.map((each) => each.toSorted((a, b) => a - b)[each.length >> 1]!);
+      const [own, peer = Number.NaN] = rates.map(medianOf);
       rows.push({
         "jobs at once": concurrency,
         "jobs/s": Math.round(own!),
         Redis: Math.round(peer),
-        ratio: (own! / peer).toFixed(2),
+        ratio: medianOf(rates[0]!.map((rate, run) => rate / (rates[1]?.[run] ?? Number.NaN))).toFixed(2),
       });
     }
     return rows;

@@ -1,0 +1,93 @@
+// The rates of writes of different clusters: with Byzantine tolerance, with more members, and with a member that is down.
+import { copyBundle } from "../cluster/bundle.ts";
+import { startReplicas } from "../cluster/members.ts";
+import { onLoopback } from "../cluster/network.ts";
+import { measure, measureInTurns, medianOf, type System, warmUp } from "./compare.ts";
+
+interface Cluster {
+  readonly title: string;
+  readonly size: number;
+  readonly byzantine?: number;
+}
+
+const THREE: Cluster = { title: "three replicas", size: 3 };
+const KILLED_MS = 3_000;
+
+const writes = (connections: number) => ({ connections, pipeline: 1, operation: "write" }) as const;
+
+export const benchByzantine = (runs: number): Promise<object[]> =>
+  compare(
+    [
+      { title: "Byzantine", size: 4, byzantine: 1 },
+      { title: "crash", size: 4 },
+    ],
+    runs,
+  );
+
+export const benchFive = (runs: number): Promise<object[]> =>
+  compare([{ title: "five replicas", size: 5 }, THREE], runs);
+
+/** The rate before `kill -9` of one of three replicas, and from about a second after it. All clients then use the other two. */
+export function benchKilled(runs: number): Promise<object[]> {
+  return withClusters([THREE], async (systems) => {
+    const system = systems[0]!;
+    const { members, network } = system;
+    const others = { ...system, network: { ...network, members: network.members.slice(0, 2) } };
+    const rows: object[] = [];
+    for (const connections of [16, 64]) {
+      const rates: (readonly [before: number, after: number])[] = [];
+      for (let run = 0; run < runs; run++) {
+        const before = await measure(system, writes(connections), KILLED_MS);
+        await members.kill(2);
+        const after = await measure(others, writes(connections), KILLED_MS);
+        rates.push([before.perSecond, after.perSecond]);
+        await members.restart(2);
+        await warmUp(system);
+      }
+      rows.push({
+        connections,
+        "before, writes/s": Math.round(medianOf(rates.map(([before]) => before))),
+        after: Math.round(medianOf(rates.map(([, after]) => after))),
+        ratio: medianOf(rates.map(([before, after]) => after / before)).toFixed(2),
+      });
+    }
+    return rows;
+  });
+}
+
+function compare(clusters: readonly [Cluster, Cluster], runs: number): Promise<object[]> {
+  return withClusters(clusters, async (systems) => {
+    const rows: object[] = [];
+    for (const connections of [64, 1]) {
+      const { medians, ratio } = await measureInTurns(systems, writes(connections), runs);
+      const columns = (unit: string, figure: "perSecond" | "cpu") =>
+        Object.fromEntries(clusters.map(({ title }, at) => [`${title}, ${unit}`, Math.round(medians[at]![figure])]));
+      rows.push({
+        connections,
+        ...columns("writes/s", "perSecond"),
+        ratio: ratio.toFixed(2),
+        ...columns("CPU µs/write", "cpu"),
+      });
+    }
+    return rows;
+  });
+}
+
+async function withClusters<T>(
+  clusters: readonly Cluster[],
+  use: (systems: readonly System[]) => Promise<T>,
+): Promise<T> {
+  const bundle = await copyBundle();
+  const systems: System[] = [];
+  try {
+    for (const { byzantine, size } of clusters) {
+      const network = await onLoopback(size);
+      systems.push({ name: "redis", network, members: await startReplicas(network, bundle, byzantine) });
+    }
+    for (const system of systems) await warmUp(system);
+    return await use(systems);
+  } finally {
+    await Promise.all(systems.map(({ members }) => members.close()));
+    bundle.remove();
+  }
+}
