@@ -22,7 +22,8 @@ const LOADS: readonly Load[] = [
   { connections: 64, pipeline: 1, operation: "read" },
 ];
 const WARM_UP_MS = 500;
-const MEASURED_MS = 2_500;
+/** Replicas write their state every few seconds. A shorter run could leave that work out. */
+const MEASURED_MS = 6_000;
 /** Reads need all keys. */
 const FILLING: Load = { connections: 64, pipeline: 16, operation: "write" };
 /** The compiler of Node.js optimises what has run often, so the first commands do not count. */

@@ -9,7 +9,7 @@ export interface Limits {
   readonly weakDepth: number;
   /** Total size of a block's commands. */
   readonly payloadBytesMax: number;
-  /** Commits between two checkpoints. */
+  /** Commits between two checkpoints, at most. */
   readonly checkpointCommits: number;
 }
 
@@ -17,7 +17,7 @@ export const DEFAULT_LIMITS: Limits = {
   gcDepth: 512,
   weakDepth: 256,
   payloadBytesMax: 256 * 1024,
-  checkpointCommits: 1024,
+  checkpointCommits: 4096,
 };
 
 /** Larger frames are rejected before anything is allocated for them. */

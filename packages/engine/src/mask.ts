@@ -1,10 +1,11 @@
 // Sets of members as bits: one 32-bit word for up to 32 members.
 import type { AuthorIndex } from "@quorate/core";
 
-export type Mask = Int32Array;
+/** Not a typed array, which takes several times the memory. Each block has three masks. */
+export type Mask = number[];
 
 export function makeMask(members: number): Mask {
-  return new Int32Array((members + 31) >>> 5);
+  return members <= 32 ? [0] : Array.from({ length: (members + 31) >>> 5 }, () => 0);
 }
 
 export function hasMember(mask: Mask, member: AuthorIndex): boolean {

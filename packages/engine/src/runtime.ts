@@ -57,6 +57,8 @@ const QUORUM_PATIENCE_MS = 1000;
 const DEADLINE_STAGGER_MS = 5;
 /** Members may ask for checkpoints, but not for more than one in this log time. */
 const CHECKPOINT_MS_MIN = 100;
+/** A restart reads the log from a checkpoint on. After so many bytes of blocks, a member asks for the next one. */
+const CHECKPOINT_BYTES_MAX = 64 * 1024 * 1024;
 /** A turn applies commits for at most this time. Then the loop can read its sockets. */
 const APPLY_MS_MAX = 20;
 /** If more commits wait, a turn applies all of them: they take memory. */
@@ -118,6 +120,8 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
   #progress: Progress = "done";
   /** Log time of the last checkpoint. */
   #checkpointTime: Millis = Number.NEGATIVE_INFINITY;
+  /** Bytes of the blocks that were committed since then. */
+  #checkpointBytes = 0;
   /** A reader wants log time to reach this. */
   #timeAsked: Millis = 0;
 
@@ -471,12 +475,16 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     let isCheckpoint = commit.index % this.#options.rules.checkpointCommits === 0;
     for (const block of commit.blocks) {
       this.counters.commands += block.commands;
+      this.#checkpointBytes += block.size;
       if (block.checkpoint && commit.time >= this.#checkpointTime + CHECKPOINT_MS_MIN) isCheckpoint = true;
       if (block.tickets === undefined) continue;
       this.#submissions.committed(block.payload.length, this.#now);
       block.tickets = undefined;
     }
-    if (!isCheckpoint) return;
+    if (!isCheckpoint) {
+      this.#core.isCheckpointWanted ||= this.#checkpointBytes > CHECKPOINT_BYTES_MAX;
+      return;
+    }
     this.#writeCheckpoint(commit.point);
     const digest = this.#digestOf(commit.point);
     if (digest === undefined) return;
@@ -493,6 +501,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
 
   #writeCheckpoint(point: CommitPoint): void {
     this.#checkpointTime = point.time;
+    this.#checkpointBytes = 0;
     this.#checkpoints.write(point, this.#recovery.isActive);
     this.#signer?.keep(Math.max(0, point.round - this.#options.rules.gcDepth));
   }

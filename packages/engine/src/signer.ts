@@ -233,9 +233,9 @@ export class Signer {
     this.#own = { author: block.author, round: block.round, digest: block.digest, isDurable: true };
   }
 
-  #broadcast(signature: BlockSignature): void {
-    for (const [member, isLinked] of this.#core.pace.linked.entries())
-      if (isLinked) this.#send(member, { kind: SIGNATURE, ...signature });
+  #broadcast({ digests, signature }: BlockSignature): void {
+    const message = { kind: SIGNATURE, digests, signature } as const;
+    for (const [member, isLinked] of this.#core.pace.linked.entries()) if (isLinked) this.#send(member, message);
   }
 
   get #patienceMs(): Millis {

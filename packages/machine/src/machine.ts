@@ -60,6 +60,8 @@ const UPKEEP_COMMANDS_MAX = 2000;
  * also the checkpoints, whose digests would otherwise write the changes without a pause.
  */
 const COMMITS_MAX = DEFAULT_LIMITS.checkpointCommits;
+/** Changes also go to the store after so much log time, because few commits can take long to apply again. */
+const UNWRITTEN_MS_MAX = 10_000;
 
 /** Counts for monitoring. */
 export interface Census {
@@ -87,6 +89,8 @@ export class KeyValueMachine implements Machine<Reply> {
   /** For queries, which may run between two commands of a commit. */
   #reader: Runner;
   #queries = 0;
+  /** Log time of the first commit that is not in the store. */
+  #unwrittenSince: Millis = 0;
   #scriptObserver: ScriptObserver | undefined;
   /** A commit is partly applied. Stays true after an internal error: an incomplete state must not reach the store. */
   isApplying = false;
@@ -205,7 +209,9 @@ export class KeyValueMachine implements Machine<Reply> {
     yield* state.garbage.reclaim(reclaimPerCommit + reclaimPerCommand * upkeepCount);
     state.seal(context.index);
     state.ledger.add(context, replies);
-    if (state.isFull || context.index % COMMITS_MAX === 0) yield* state.flush(context.index);
+    if (this.#store.index === this.#index) this.#unwrittenSince = context.time;
+    if (state.isFull || context.index % COMMITS_MAX === 0 || context.time > this.#unwrittenSince + UNWRITTEN_MS_MAX)
+      yield* state.flush(context.index);
     this.#index = context.index;
     this.messages = runner.messages;
     this.commandCount = commandCount;

@@ -439,12 +439,16 @@ export class LmdbStore implements Store {
     const full = this.#waitingBytes > this.#share * overlayBytesMax;
     if (this.#timer !== undefined && !full) return;
     clearTimeout(this.#timer);
+    const released = this.#released;
     this.#timer = setTimeout(
       () => {
         this.#timer = undefined;
         this.#share = randomShare();
-        // A busy state machine hands its changes over by itself.
-        this.#flush(!this.#mayWrite()).catch((error: unknown) => this.#options.onFailure?.(error));
+        // A busy state machine hands its changes over by itself, and pauses while it does.
+        this.#flush(!full && this.#released === released).then(
+          () => this.#plan(),
+          (error: unknown) => this.#options.onFailure?.(error),
+        );
       },
       full ? 0 : this.#share * flushEveryMs,
     );
