@@ -29,14 +29,12 @@ const REASONS: readonly (readonly [titles: RegExp, reason: string])[] = [
   [/hidden configs|good replicas/, "The parameter has no meaning here."],
   [/PEXPIREAT with big integer/, "The latest expiry is in the year 10889."],
   [/Consistent eval error reporting/, "Commands that a script calls are counted as calls, not as errors."],
-  [/number_of_cached|SCRIPTING FLUSH ASYNC/, "`INFO` does not count scripts."],
-  [
-    /Circular BRPOPLPUSH/,
-    "A command sees the first move of a chain of waiting clients, perhaps not yet the next ones.",
-  ],
   [/new key test/, "There are no events for new keys."],
   [/GETKEYSANDFLAGS/, "The flags of keys say only whether a command writes."],
-  [/key type changed with SET/, "The read and the write travel separately, so that the write can be first."],
+  [
+    /key type changed with SET|WATCH while still blocked/,
+    "The read and the write travel separately, so that the write can be first.",
+  ],
 ];
 
 export function reasonFor(title: string): string {

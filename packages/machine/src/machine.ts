@@ -69,6 +69,7 @@ export interface Census {
   /** Locks, semaphores and elections with holders or waiters. They are also counted as keys. */
   readonly leases: number;
   readonly sessions: number;
+  readonly scripts: number;
 }
 
 /** Opens the machine with the state in `store`. */
@@ -156,7 +157,7 @@ export class KeyValueMachine implements Machine<Reply> {
     const databases = [meta, ...meta.databases.values()];
     const sum = (field: "keyCount" | "leaseCount"): number =>
       databases.reduce((count, database) => count + database[field], 0);
-    return { keys: sum("keyCount"), leases: sum("leaseCount"), sessions: meta.sessionCount };
+    return { keys: sum("keyCount"), leases: sum("leaseCount"), sessions: meta.sessionCount, scripts: meta.scriptCount };
   }
 
   /** Number of changes of users. */

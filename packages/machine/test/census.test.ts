@@ -61,3 +61,16 @@ function text(reply: Reply | { readonly deadline: number }): string {
   if (!("kind" in reply) || reply.kind !== "simple") throw new Error(JSON.stringify(reply));
   return reply.text;
 }
+
+it("the census counts loaded scripts, and the 500 newest of those that only EVAL ran", () => {
+  const driver = new Driver();
+  driver.commit([
+    ["EVAL", "return 0", "0"],
+    ["SCRIPT", "LOAD", "return 0"],
+  ]);
+  expect(driver.machine.census.scripts).toBe(1);
+  driver.commit(Array.from({ length: 600 }, (_, number) => ["EVAL", `return ${number}`, "0"]));
+  expect(driver.machine.census.scripts).toBe(501);
+  driver.run("SCRIPT", "FLUSH");
+  expect(driver.machine.census.scripts).toBe(0);
+});

@@ -82,8 +82,6 @@ export interface ReplicaOptions {
 export interface OpenedReplica extends RunningReplica {
   /** Stops without closing anything, as if the process was killed. The files must be killed first. */
   abandon(): Promise<void>;
-  /** Sizes of the state; undefined while there is none. */
-  census(): Census | undefined;
 }
 
 /** Resolves when the replica takes part in consensus. It may not be ready to serve yet. */

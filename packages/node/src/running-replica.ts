@@ -3,7 +3,7 @@
 
 import type { ExplainReport, GraphRound, StatusReport } from "@quorate/client/api";
 import type { AuthorIndex, BlockRef, CommitIndex, Genesis, MachineSnapshot, Millis } from "@quorate/core";
-import type { ByteString, CommandTable, MachineConfig, Message, Reply } from "@quorate/machine";
+import type { ByteString, Census, CommandTable, MachineConfig, Message, Reply } from "@quorate/machine";
 import type { SpacePressure } from "./storage/block-log.ts";
 
 export type Words = readonly Uint8Array[];
@@ -80,6 +80,8 @@ export interface RunningReplica {
   readonly pressure: SpacePressure;
   /** The data of the cluster exceed `maxmemory`, and nothing can be evicted. */
   readonly isFull: boolean;
+  /** Sizes of the state; undefined while there is none. */
+  census(): Census | undefined;
 
   /** The last rounds of the block graph. */
   graph(): readonly GraphRound[];

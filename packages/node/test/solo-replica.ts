@@ -145,6 +145,10 @@ class Solo implements SoloReplica {
     this.#take({ kind: "read", words, answer });
   }
 
+  census() {
+    return this.machine.census;
+  }
+
   readStale(words: Words): Outcome {
     const answer = this.machine.query(words, this.#logTime);
     if (!("reply" in answer)) return { kind: "indeterminate", why: "a deadline lies before log time" };

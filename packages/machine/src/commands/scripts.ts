@@ -268,10 +268,6 @@ function addLibrary(context: CommandContext, source: ByteString, isReplaced: boo
   return name;
 }
 
-function removeLibraries(context: CommandContext): void {
-  for (const [name] of context.state.scripts.libraries()) removeLibrary(context, name);
-}
-
 /** The byte before a library in a dump. */
 const LIBRARY = "\xf5";
 const POLICIES = ["flush", "append", "replace"];
@@ -281,7 +277,7 @@ function restoreLibraries(context: CommandContext, dump: ByteString, policy: str
     throw new CommandError("ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.");
   context.state.budget.readBytes(dump.length);
   const reader = new DumpReader(unsealed(dump), context);
-  if (policy === "flush") removeLibraries(context);
+  if (policy === "flush") context.state.scripts.removeLibraries();
   while (!reader.done) {
     if (reader.take(1) !== LIBRARY) throw new CommandError("ERR given type is not a function");
     const source = reader.string();
@@ -364,7 +360,7 @@ function runFunctionCommand(context: CommandContext, [subcommand, ...args]: Argu
     case "flush":
       if (args.length > 1) throw subcommandSyntaxError("FUNCTION", subcommand!);
       if (!isFlushOption(args)) throw new CommandError("ERR FUNCTION FLUSH only supports SYNC|ASYNC option");
-      removeLibraries(context);
+      context.state.scripts.removeLibraries();
       return OK;
     case "list":
       return listLibraries(context, args);

@@ -16,6 +16,7 @@ const FIELDS = [
   "sessionCount",
   "sequence",
   "scripts",
+  "scriptCount",
   "scriptFirst",
   "scriptNext",
   "partBytes",
@@ -49,6 +50,7 @@ export interface Meta extends Database {
   sequence: number;
   /** The generation of the scripts. SCRIPT FLUSH assigns a new one. */
   scripts: number;
+  scriptCount: number;
   scriptFirst: number;
   scriptNext: number;
   /** Bytes of the parts of large commands. */
@@ -79,6 +81,7 @@ function newMeta(): Meta {
     sessionCount: 0,
     sequence: 0,
     scripts: 0,
+    scriptCount: 0,
     scriptFirst: 0,
     scriptNext: 0,
     partBytes: 0,

@@ -43,6 +43,7 @@ export class Scripts {
   load(source: ByteString): string {
     const name = sha1(source);
     const { batch, meta } = this.#state;
+    if (this.read(name) === undefined) meta.scriptCount++;
     batch.put(scriptKey(meta.scripts, name), source);
     batch.put(loadedScriptKey(meta.scripts, name), "");
     return name;
@@ -54,19 +55,22 @@ export class Scripts {
     const key = scriptKey(meta.scripts, name);
     if (batch.get(key) !== undefined) return;
     batch.put(key, source);
+    meta.scriptCount++;
     batch.put(queuedScriptKey(meta.scripts, meta.scriptNext++), name);
     if (meta.scriptNext - meta.scriptFirst <= RECENT_MAX) return;
     const queued = queuedScriptKey(meta.scripts, meta.scriptFirst++);
     const oldest = batch.get(queued)!;
     batch.delete(queued);
-    if (batch.get(loadedScriptKey(meta.scripts, oldest)) === undefined) batch.delete(scriptKey(meta.scripts, oldest));
+    if (batch.get(loadedScriptKey(meta.scripts, oldest)) !== undefined) return;
+    batch.delete(scriptKey(meta.scripts, oldest));
+    meta.scriptCount--;
   }
 
   flush(): void {
     const { garbage, meta } = this.#state;
     garbage.add({ kind: "prefix", prefix: scriptsPrefix(meta.scripts) });
     meta.scripts = ++meta.generation;
-    meta.scriptFirst = meta.scriptNext = 0;
+    meta.scriptCount = meta.scriptFirst = meta.scriptNext = 0;
   }
 
   /** The source of a function library. */
@@ -89,6 +93,15 @@ export class Scripts {
   addLibrary(name: ByteString, source: ByteString, functions: readonly ByteString[]): void {
     this.#state.batch.put(libraryKey(name), source);
     for (const each of functions) this.#state.batch.put(functionKey(each), name);
+  }
+
+  removeLibraries(): void {
+    const { batch } = this.#state;
+    for (const prefix of [libraryKey(""), functionKey("")]) {
+      const range = { from: prefix, to: endOf(prefix), limit: LIBRARIES_MAX };
+      for (let page = batch.range(range); page.length > 0; page = batch.range(range))
+        for (const [key] of page) batch.delete(key);
+    }
   }
 
   removeLibrary(name: ByteString, functions: readonly ByteString[]): void {

@@ -36,7 +36,7 @@ function metrics() {
   const made = createMetrics({ members: MEMBERS, commands: commandTable(FAMILIES).keys() });
   made.watch({
     status: () => STATUS,
-    census: () => ({ keys: 7, leases: 2, sessions: 3 }),
+    census: () => ({ keys: 7, leases: 2, sessions: 3, scripts: 0 }),
     transport: facts,
     directory: DIRECTORY,
   });

@@ -1,9 +1,10 @@
 import { createHash } from "node:crypto";
 import { fromHex, toHex } from "@quorate/core";
+import { cryptographicDigester } from "@quorate/machine";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { makeKeyPair } from "../../src/crypto/keys.ts";
-import { createNodeCrypto } from "../../src/crypto/node-crypto.ts";
+import { createNodeCrypto, keyStream } from "../../src/crypto/node-crypto.ts";
 
 const members = Array.from({ length: 3 }, () => makeKeyPair());
 const publicKeys = members.map(({ publicKey }) => publicKey);
@@ -75,4 +76,15 @@ describe("createNodeCrypto", () => {
     expect(() => createNodeCrypto({ publicKeys }).sign(text("a"))).toThrow("without a private key");
     expect(() => createNodeCrypto({ publicKeys: [new Uint8Array(31)] })).toThrow("32 bytes, not 31");
   });
+});
+
+it("the key stream of libsodium gives the same content hash as the portable one", () => {
+  const { hash } = createNodeCrypto({ publicKeys: [] });
+  const [portable, native] = [cryptographicDigester(hash), cryptographicDigester(hash, keyStream)].map((digester) => {
+    const content = digester.content();
+    content.add(content.hash("key", "new"));
+    content.remove(content.hash("key", "old"));
+    return content.value();
+  });
+  expect(native).toBe(portable);
 });
