@@ -17,6 +17,8 @@ export class CatchUp {
   /** Newest round by author that each member reported. */
   readonly #reported: (readonly Round[])[];
   /** Some member may have more. Saves the comparison in most turns. */
+  /** The highest round that each linked member reported, also if it cannot supply the blocks. */
+  readonly #highest: Round[];
   #isBehind = false;
   #source: AuthorIndex | undefined;
   /** Where to go on in the log of the source; 0 for the first block that is needed. */
@@ -36,10 +38,12 @@ export class CatchUp {
     this.#core = core;
     this.#send = send;
     this.#reported = core.committee.members.map(() => []);
+    this.#highest = core.committee.members.map(() => 0);
   }
 
   reported(from: AuthorIndex, rounds: readonly Round[]): void {
     this.#reported[from] = rounds;
+    this.#highest[from] = Math.max(0, ...rounds);
     this.#isBehind = true;
   }
 
@@ -50,7 +54,7 @@ export class CatchUp {
   /** Rounds above the newest one here that an honest member has. */
   get roundsBehind(): Round {
     const { committee, dag, log } = this.#core;
-    const reported = this.#reported.map((rounds, member) => ({ round: Math.max(0, ...rounds), member }));
+    const reported = this.#highest.map((round, member) => ({ round, member }));
     let stake = 0;
     for (const { member, round } of reported.toSorted((a, b) => b.round - a.round)) {
       stake += committee.stakes[member]!;
@@ -61,6 +65,7 @@ export class CatchUp {
 
   linkDown(member: AuthorIndex): void {
     this.#reported[member] = [];
+    this.#highest[member] = 0;
     if (this.#source === member) this.#source = undefined;
   }
 

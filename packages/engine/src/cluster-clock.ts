@@ -27,13 +27,16 @@ export class ClusterClock {
   /**
    * The member's clock showed `wall` when it sent a message, at some time within the last round trip. After a slow round trip the
    * estimate from before is better. It is replaced only if the message contradicts it, because then a clock was changed.
+   *
+   * One direction may have taken most of the round trip. So if the message allows it, both clocks count as equal.
    */
-  measured(member: AuthorIndex, wall: Millis, now: Millis, trip: RoundTrip | undefined): void {
+  measured(member: AuthorIndex, wall: Millis, now: Millis, trip: RoundTrip | undefined, ownWall?: Millis): void {
     const { isUsual, ms } = trip ?? { isUsual: true, ms: 0 };
     const known = this.#offsets[member];
     const least = wall - now;
     if (!isUsual && known !== undefined && known >= least && known <= least + ms) return;
-    this.#offsets[member] = least + ms / 2;
+    const mayBeEqual = ownWall !== undefined && ownWall >= wall && ownWall <= wall + ms;
+    this.#offsets[member] = mayBeEqual ? ownWall - now : least + ms / 2;
     const { stakes } = this.#committee;
     this.#known = this.#offsets.flatMap((offset, other) =>
       offset === undefined ? [] : { offset, stake: stakes[other]! },

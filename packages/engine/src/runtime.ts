@@ -542,7 +542,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
         const trip = this.#roundTrips.received(from, { echo, heldMs, sentAt }, now);
         // In Byzantine mode a block counts after a proposal and signatures.
         core.pace.messageMs = this.#roundTrips.messageMs * (this.#certifier === undefined ? 1 : 2);
-        this.#clock.measured(from, wall, now, trip);
+        this.#clock.measured(from, wall, now, trip, this.#ports.loop.wall());
         // No block is made before a quorum's heads are here, so a lost end of the log is noticed before it can do harm. In
         // Byzantine mode the block itself is needed; no member signs another one of its round.
         if (this.#certifier === undefined && rounds[core.self]! > core.ownRound) core.lostBlocks = true;

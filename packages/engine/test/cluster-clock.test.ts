@@ -37,3 +37,9 @@ it("a slow message changes the time only if a clock was changed", () => {
   heard(200, 5160, 80, false);
   expect(clock.time(200, 1200)).toBe(5200);
 });
+
+it("a round trip that was slow in one direction does not move the time of right clocks", () => {
+  const clock = new ClusterClock(committeeOf(3, 1), 0);
+  for (const member of [1, 2]) clock.measured(member, 4999, 0, { ms: 2000, isUsual: true }, 5000);
+  expect(clock.time(0, 5000)).toBe(5000);
+});
