@@ -62,8 +62,8 @@ export class Runner implements CommandContext {
   scriptObserver: ScriptObserver | undefined;
   /** Messages of this commit. */
   messages: Message[] = [];
-  /** The commands by their names in lower case and in upper case. */
-  readonly #spellings: Map<string, CommandDefinition>;
+  /** The keys of `commands` by their usual spellings. `toLowerCase` makes a new string, which a map must hash. */
+  readonly #spellings = new Map<string, string>();
   #chainDigest = "";
   #query = false;
   readonly #verifyClient: VerifyClient | undefined;
@@ -78,8 +78,7 @@ export class Runner implements CommandContext {
 
   constructor(commands: CommandTable, state: State, verifyClient: VerifyClient | undefined) {
     this.commands = commands;
-    this.#spellings = new Map(commands);
-    for (const [name, command] of commands) this.#spellings.set(name.toUpperCase(), command);
+    for (const name of commands.keys()) this.#spellings.set(name, name).set(name.toUpperCase(), name);
     this.#verifyClient = verifyClient;
     this.state = state;
     this.keys = state.keys;
@@ -194,7 +193,7 @@ export class Runner implements CommandContext {
   }
 
   find(name: ByteString): CommandDefinition | undefined {
-    return this.#spellings.get(name) ?? this.commands.get(name.toLowerCase());
+    return this.commands.get(this.#spellings.get(name) ?? name.toLowerCase());
   }
 
   call(words: readonly ByteString[]): Reply {

@@ -143,6 +143,8 @@ const FLUSH_EVERY_MS = 5000;
  * they would otherwise flush together, and those on one machine would all wait for its disk.
  */
 const SHARE_MIN = 0.5;
+/** The state machine counts as idle after this share of the time between flushes without a commit. */
+const IDLE_SHARE = 0.1;
 /** Bytes that a restore writes in one transaction. Each one is synced: more of them are slow, and larger ones block for long. */
 const RESTORE_BYTES = 1024 * 1024;
 /** A flush of more takes several transactions. After each one there is room for more commits in memory. */
@@ -171,6 +173,7 @@ export class LmdbStore implements Store {
   /** Databases that are being emptied. */
   readonly #clearing = new Set<Current["content"]>();
   #released: CommitIndex = 0;
+  #releasedAt = 0;
   #flushed: CommitIndex;
   #timer: NodeJS.Timeout | undefined;
   /** The share of the usual time and size after which the next flush begins. */
@@ -251,6 +254,7 @@ export class LmdbStore implements Store {
   release(upTo: CommitIndex): void {
     if (upTo <= this.#released) return;
     this.#released = upTo;
+    this.#releasedAt = performance.now();
     this.#plan();
   }
 
@@ -439,13 +443,12 @@ export class LmdbStore implements Store {
     const full = this.#waitingBytes > this.#share * overlayBytesMax;
     if (this.#timer !== undefined && !full) return;
     clearTimeout(this.#timer);
-    const released = this.#released;
     this.#timer = setTimeout(
       () => {
         this.#timer = undefined;
         this.#share = randomShare();
         // A busy state machine hands its changes over by itself, and pauses while it does.
-        this.#flush(!full && this.#released === released).then(
+        this.#flush(!full && performance.now() - this.#releasedAt >= IDLE_SHARE * flushEveryMs).then(
           () => this.#plan(),
           (error: unknown) => this.#options.onFailure?.(error),
         );

@@ -57,7 +57,7 @@ describe("a disk that confirms syncs that it did not do", () => {
     disk.ignoreSyncs = true;
     await underLoad(load, 60);
     // The state is complete, because LMDB wrote it; the log is not.
-    await within(5_000, () => cluster.replica(1).status().storage.flushedIndex > 0);
+    expect(await within(60_000, () => cluster.replica(1).status().storage.flushedIndex > 0)).toBe(true);
     disk.losePower(() => 0, cluster.directoryOf(1));
     await cluster.kill(1);
     disk.ignoreSyncs = false;
