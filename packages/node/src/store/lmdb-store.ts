@@ -4,8 +4,10 @@
 // The file contains the state together with the index of its commit. A commit is flushed only after the log holds
 // everything that it depends on (`release`). LMDB always syncs, and never writes through a memory map, so after a
 // crash the file holds an earlier state.
+
 import { closeSync, fsyncSync, mkdirSync, openSync, renameSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { performance } from "node:perf_hooks";
 import { setImmediate } from "node:timers/promises";
 import { crc32 } from "node:zlib";
 import { type CommitIndex, invariant, toHex } from "@quorate/core";
@@ -30,6 +32,7 @@ import {
   TransactionFlags,
 } from "lmdb";
 import { StorageError } from "../storage/storage-error.ts";
+import { corruptRecord, RECORD_ENCODING, seal, unseal } from "./stored-record.ts";
 
 export interface LmdbStoreOptions {
   /** A folder that nothing else uses. */
@@ -102,8 +105,7 @@ async function listFreePages(path: string): Promise<void> {
 const metaOf = (root: RootDatabase): Table => root.openDB<unknown, string>({ name: "meta", encoding: "json" });
 
 function contentsOf(root: RootDatabase): Contents {
-  const content = (name: string): Content =>
-    root.openDB<Buffer, Buffer>({ name, encoding: "binary", keyEncoding: "binary" });
+  const content = (name: string): Content => root.openDB<Buffer, ByteString>({ name, ...RECORD_ENCODING });
   return { a: content("a"), b: content("b"), c: content("c") };
 }
 
@@ -129,12 +131,11 @@ interface Current {
   readonly index: CommitIndex;
 }
 
-type Content = Database<Buffer, Buffer>;
+type Content = Database<Buffer, ByteString>;
 type Table = Database<unknown, string>;
 type Contents = Readonly<Record<Current["content"], Content>>;
 
-const FORMAT_VERSION = 3;
-const CHECKSUM_BYTES = 4;
+const FORMAT_VERSION = 4;
 const PAGE_BYTES = 4096;
 /** A restart reads the log from the last flush on. More frequent flushes write the same pages again and delay the log. */
 const FLUSH_EVERY_MS = 5000;
@@ -288,19 +289,17 @@ export class LmdbStore implements Store {
    */
   scrub(from: ByteString, limit: number): ByteString | undefined {
     const content = this.#contents[this.#current.content];
-    const start = from === "" ? {} : { start: toBuffer(from) };
-    let last: Buffer | undefined;
+    const start = from === "" ? {} : { start: from };
+    let last: ByteString | undefined;
     let count = 0;
     for (const { key, value } of content.getRange({ ...start, limit })) {
       unseal(key, value);
-      const isInOrder = last === undefined ? toText(key) >= from : Buffer.compare(last, key) < 0;
-      if (!isInOrder || !content.doesExist(key)) {
-        throw new StorageError("corruption", `the record ${key.toString("hex")} of the state is out of order`);
-      }
-      last = Buffer.from(key);
+      const isInOrder = last === undefined ? key >= from : last < key;
+      if (!isInOrder || !content.doesExist(key)) throw corruptRecord(key);
+      last = key;
       count += 1;
     }
-    return last === undefined || count < limit ? undefined : `${toText(last)}\0`;
+    return last === undefined || count < limit ? undefined : `${last}\0`;
   }
 
   /** Readers see the new state at once. A restart finds it after its commit is released. */
@@ -319,11 +318,10 @@ export class LmdbStore implements Store {
     const write = (): void => {
       this.#root.transactionSync(() => {
         for (const [key, value] of waiting) {
-          const bytes = toBuffer(key);
           // Snapshots are in order. Without this option LMDB leaves half of each page empty.
           const append = key > highest;
           if (append) highest = key;
-          content.putSync(bytes, seal(bytes, value), { append });
+          content.putSync(key, seal(key, value), { append });
         }
       }, TransactionFlags.ABORTABLE);
       waiting = [];
@@ -584,20 +582,19 @@ class ContentReader implements StoreReader {
   get(key: ByteString): ByteString | undefined {
     // The empty string is a range bound, not a key.
     if (key === "") return undefined;
-    const bytes = toBuffer(key);
-    const record = reading(() => this.#content.get(bytes, this.#options));
-    return record === undefined ? undefined : unseal(bytes, record);
+    const record = reading(() => this.#content.get(key, this.#options));
+    return record === undefined ? undefined : unseal(key, record);
   }
 
   range({ from, to, reverse, limit }: Range): Entry[] {
     if (to !== undefined && from >= to) return [];
-    const low = from === "" ? {} : { [reverse === true ? "end" : "start"]: toBuffer(from) };
-    const high = to === undefined ? {} : { [reverse === true ? "start" : "end"]: toBuffer(to) };
+    const low = from === "" ? {} : { [reverse === true ? "end" : "start"]: from };
+    const high = to === undefined ? {} : { [reverse === true ? "start" : "end"]: to };
     const options: RangeOptions = { ...this.#options, ...low, ...high, limit };
     if (reverse === true) Object.assign(options, { reverse, inclusiveEnd: true, exclusiveStart: to !== undefined });
     return reading(() => {
       const found: Entry[] = [];
-      for (const { key, value } of this.#content.getRange(options)) found.push([toText(key), unseal(key, value)]);
+      for (const { key, value } of this.#content.getRange(options)) found.push([key, unseal(key, value)]);
       return found;
     });
   }
@@ -617,45 +614,14 @@ function applyWrites(overlay: Batch, { writes }: WaitingCommit): void {
   for (const [key, value] of writes) overlay.set(key, value);
 }
 
-/** The last value of each key, as it is stored. Other work goes on meanwhile. */
-async function recordsOf(commits: readonly WaitingCommit[]): Promise<readonly [Buffer, Buffer | undefined][]> {
-  const writes = new Map<ByteString, ByteString | undefined>();
-  let count = 0;
-  for (const commit of commits) {
-    for (const [key, value] of commit.writes) {
-      writes.set(key, value);
-      if (++count % SLICE === 0) await setImmediate();
+/** The writes of commits in order, as they are stored. Other work goes on meanwhile. */
+async function recordsOf(commits: readonly WaitingCommit[]): Promise<readonly [ByteString, Buffer | undefined][]> {
+  const records: [ByteString, Buffer | undefined][] = [];
+  for (const { writes } of commits) {
+    for (const [key, value] of writes) {
+      records.push([key, value === undefined ? undefined : seal(key, value)]);
+      if (records.length % SLICE === 0) await setImmediate();
     }
   }
-  const records: [Buffer, Buffer | undefined][] = [];
-  for (const [key, value] of writes) {
-    const bytes = toBuffer(key);
-    records.push([bytes, value === undefined ? undefined : seal(bytes, value)]);
-    if (records.length % SLICE === 0) await setImmediate();
-  }
   return records;
-}
-
-/** A stored record is a checksum of key and value, then the value. LMDB itself does not detect corrupt pages. */
-function seal(key: Buffer, value: ByteString): Buffer {
-  const record = Buffer.allocUnsafe(CHECKSUM_BYTES + value.length);
-  record.write(value, CHECKSUM_BYTES, "latin1");
-  record.writeUInt32LE(crc32(record.subarray(CHECKSUM_BYTES), crc32(key)), 0);
-  return record;
-}
-
-function unseal(key: Buffer, record: Buffer): ByteString {
-  const isWhole = record.length >= CHECKSUM_BYTES;
-  if (!isWhole || record.readUInt32LE(0) !== crc32(record.subarray(CHECKSUM_BYTES), crc32(key))) {
-    throw new StorageError("corruption", `the record ${key.toString("hex")} of the state is corrupt`);
-  }
-  return record.toString("latin1", CHECKSUM_BYTES);
-}
-
-function toBuffer(text: ByteString): Buffer {
-  return Buffer.from(text, "latin1");
-}
-
-function toText(bytes: Buffer): ByteString {
-  return bytes.toString("latin1");
 }
