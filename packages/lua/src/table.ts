@@ -55,7 +55,7 @@ export class LuaTable {
       return 0;
     }
     if (before !== undefined) map.set(key, value);
-    else if (map.has(key)) {
+    else if (this.#emptyKeys > 0 && map.has(key)) {
       this.#emptyKeys--;
       map.set(key, value);
     } else {

@@ -5,6 +5,7 @@ import { CommandError, notAFloat, notAnInteger, syntaxError } from "./command-er
 
 export const INT64_MAX = 9223372036854775807n;
 export const INT64_MIN: bigint = -9223372036854775808n;
+const ZERO = 0x30;
 
 /** An option in lower case, for comparisons. */
 export function word(arg: ByteString | undefined): string {
@@ -13,6 +14,8 @@ export function word(arg: ByteString | undefined): string {
 
 /** A signed 64-bit integer in canonical form (no plus sign, leading zeros or spaces), or undefined. */
 export function parseInt64(arg: ByteString): bigint | undefined {
+  const natural = shortNatural(arg);
+  if (natural !== undefined) return BigInt(natural);
   if (arg.length > 20 || !/^(?:0|-?[1-9][0-9]*)$/.test(arg)) return undefined;
   const value = BigInt(arg);
   return value < INT64_MIN || value > INT64_MAX ? undefined : value;
@@ -26,8 +29,19 @@ export function int64(arg: ByteString, refusal: () => CommandError = notAnIntege
 
 /** A 64-bit integer as a number, for counts and positions. Above 2^53 it is rounded, which has no effect there. */
 export function integerArgument(arg: ByteString, refusal: () => CommandError = notAnInteger): number {
-  if (arg.length <= 15 && /^(?:0|-?[1-9][0-9]*)$/.test(arg)) return Number(arg);
-  return Number(int64(arg, refusal));
+  return arg === "-1" ? -1 : (shortNatural(arg) ?? Number(int64(arg, refusal)));
+}
+
+/** The value of up to 15 digits without leading zeros; otherwise undefined. Most numbers in commands have this form. */
+function shortNatural(arg: ByteString): number | undefined {
+  if (arg.length === 0 || arg.length > 15 || (arg.length > 1 && arg[0] === "0")) return undefined;
+  let value = 0;
+  for (let at = 0; at < arg.length; at++) {
+    const digit = arg.charCodeAt(at) - ZERO;
+    if (digit < 0 || digit > 9) return undefined;
+    value = 10 * value + digit;
+  }
+  return value;
 }
 
 /** An integer from `min` to `max`. Redis has two error texts for values out of range. */
@@ -45,7 +59,8 @@ export function rangedInteger(arg: ByteString, min: number, max: number, text?: 
  * and underflow are rejected.
  */
 export function parseDouble(arg: ByteString): number | undefined {
-  if (arg === "0") return 0;
+  const natural = shortNatural(arg);
+  if (natural !== undefined) return natural;
   const value = strtod(arg);
   if (value === 0) return /[1-9a-f]/i.test(mantissaOf(arg)) ? undefined : value;
   return value === undefined || Number.isFinite(value) || /inf/i.test(arg) ? value : undefined;

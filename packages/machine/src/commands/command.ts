@@ -171,9 +171,9 @@ export interface CommandContext {
   innerReplyBytes: number;
   /**
    * Runs a nested command. If it fails, its changes are undone and the error is returned. If the replies together are
-   * too large, the outermost command fails.
+   * too large, the outermost command fails. `found` is the result of `find`, if the caller has it.
    */
-  call(words: readonly ByteString[]): Reply;
+  call(words: readonly ByteString[], found?: CommandDefinition): Reply;
   /** The command with this name, in any case. */
   find(name: ByteString): CommandDefinition | undefined;
   /** Whether the user may run a command. Servers have checked the commands that they can see. */

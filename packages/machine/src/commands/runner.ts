@@ -196,19 +196,19 @@ export class Runner implements CommandContext {
     return this.commands.get(this.#spellings.get(name) ?? name.toLowerCase());
   }
 
-  call(words: readonly ByteString[]): Reply {
+  call(words: readonly ByteString[], found: CommandDefinition | undefined = this.find(words[0] ?? "")): Reply {
     const { budget } = this.state;
     budget.step(CALL_STEPS);
-    const before = this.state.savepoint();
+    const before = isPlainRead(found) ? undefined : this.state.savepoint();
     const messages = this.messages.length;
     this.#depth++;
     try {
       if (this.#depth > NESTING_MAX) throw new CommandError("ERR commands are nested too deeply");
-      const command = this.#checked(words);
+      const command = this.#checked(words, found);
       if (command.flags.includes("no-multi")) throw notNestable(command);
       return this.#run(command, words);
     } catch (error) {
-      this.state.rollback(before);
+      if (before !== undefined) this.state.rollback(before);
       this.messages.length = messages;
       if (error instanceof OverBudget) throw error;
       budget.step(FAILURE_STEPS);
@@ -317,10 +317,8 @@ export class Runner implements CommandContext {
     );
   }
 
-  #checked(words: readonly ByteString[]): CommandDefinition {
-    const [name] = words;
-    if (name === undefined) throw new CommandError("ERR empty command");
-    const command = this.find(name);
+  #checked(words: readonly ByteString[], command = this.find(words[0] ?? "")): CommandDefinition {
+    if (words.length === 0) throw new CommandError("ERR empty command");
     if (command === undefined) throw unknownCommand(words);
     if (!arityFits(command, words.length)) throw wrongArity(command.name);
     command.validate?.(words.slice(1));
@@ -355,6 +353,10 @@ export class Runner implements CommandContext {
  */
 const isStackOverflow = (error: unknown): boolean =>
   error instanceof RangeError && error.message.startsWith("Maximum call stack size exceeded");
+
+/** Such a command has nothing to undo. Other reads may call commands that write. */
+const isPlainRead = (command: CommandDefinition | undefined): boolean =>
+  command?.flags.includes("readonly") === true && command.flags.includes("fast");
 
 const notNestable = ({ name }: CommandDefinition): CommandError =>
   new CommandError(`ERR '${name.toLowerCase()}' cannot be run inside of another command`);

@@ -11,7 +11,7 @@
 //
 // The first record always exists, so an empty stream keeps its key.
 import type { Millis } from "@quorate/core";
-import { afterPrefix, type ByteString } from "../bytes/byte-string.ts";
+import { afterPrefix, type ByteString, joined } from "../bytes/byte-string.ts";
 import { sized, Unpacker, u48, varint } from "../bytes/packing.ts";
 import { array, bulk, NULL_ARRAY, type Reply, VALUE_BYTES } from "../reply/reply.ts";
 import type { CountedIndex } from "../state/counted-index.ts";
@@ -103,7 +103,9 @@ export class Stream {
 
   /** Adds an entry. Its ID must be above `lastId`. */
   append(id: StreamId, words: readonly ByteString[]): void {
-    this.#entries.putLast(id, words.map(sized).join(""));
+    let record = "";
+    for (const word of words) record += sized(word);
+    this.#entries.putLast(id, joined(record));
     this.entriesAdded++;
     this.lastId = id;
   }

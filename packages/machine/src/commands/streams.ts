@@ -102,10 +102,12 @@ function trimStream(context: CommandContext, key: ByteString, stream: Stream, tr
 function newId({ time }: CommandContext, { lastId }: Stream, arg: ByteString): StreamId {
   if (lastId === HIGHEST_ID)
     throw new CommandError("ERR The stream has exhausted the last possible ID, unable to add more items");
-  const next = nextId(lastId)!;
-  if (arg === "*") return isSameTime(lastId, idAt(time)) || idAt(time) < lastId ? next : idAt(time);
+  if (arg === "*") {
+    const first = idAt(time);
+    return first > lastId ? first : nextId(lastId)!;
+  }
   const given = parseNewId(arg);
-  const id = !given.isComplete && isSameTime(given.id, lastId) ? next : given.id;
+  const id = !given.isComplete && isSameTime(given.id, lastId) ? nextId(lastId)! : given.id;
   if (id <= lastId || !isSameTime(id, given.id))
     throw new CommandError("ERR The ID specified in XADD is equal or smaller than the target stream top item");
   return id;

@@ -22,7 +22,7 @@ import { zsetAlgebra } from "./zset-algebra.ts";
 import { zsetRanges } from "./zset-ranges.ts";
 
 type AddOption = "nx" | "xx" | "gt" | "lt" | "ch" | "incr";
-type AddOptions = ReadonlySet<AddOption>;
+type AddOptions = Readonly<Record<AddOption, boolean>>;
 
 const OPTIONS: readonly string[] = ["nx", "xx", "gt", "lt", "ch", "incr"] satisfies AddOption[];
 
@@ -37,34 +37,36 @@ const PAIR_STEPS = 4;
 
 /** Implements ZADD, and ZINCRBY with `increment`. */
 export function addMembers(context: CommandContext, [key, ...args]: Arguments, increment: boolean): Reply {
-  const options = new Set<AddOption>(increment ? ["incr"] : []);
+  const options = { nx: false, xx: false, gt: false, lt: false, ch: false, incr: increment };
   let at = 0;
-  for (; at < args.length && OPTIONS.includes(word(args[at])); at++) options.add(word(args[at]) as AddOption);
+  for (; at < args.length && OPTIONS.includes(word(args[at])); at++) options[word(args[at]) as AddOption] = true;
   const pairs = parsePairs(args.slice(at), options);
   context.state.budget.step(PAIR_STEPS * pairs.length);
-  if (options.has("xx") && context.keys.readAs(key!, "zset") === undefined)
-    return options.has("incr") ? NULL : integer(0);
+  if (options.xx && context.keys.readAs(key!, "zset") === undefined) return options.incr ? NULL : integer(0);
   const set = editSortedSet(context, key!);
   const changes = isBulk(pairs.length, set.size) ? new ScoreChanges(set) : undefined;
-  const outcomes = pairs.map((pair) => add(changes ?? set, pair, options));
-  const added = outcomes.filter(({ kind }) => kind === "added").length;
-  const updated = outcomes.filter(({ kind }) => kind === "updated").length;
+  let added = 0;
+  let updated = 0;
+  let outcome: Outcome | undefined;
+  for (const pair of pairs) {
+    outcome = add(changes ?? set, pair, options);
+    if (outcome.kind === "added") added++;
+    else if (outcome.kind === "updated") updated++;
+  }
   if (added + updated > 0) {
     changes?.save();
-    context.keys.saveCollection(key!, set.collection, options.has("incr") ? "zincr" : "zadd");
+    context.keys.saveCollection(key!, set.collection, options.incr ? "zincr" : "zadd");
   }
-  if (!options.has("incr")) return integer(options.has("ch") ? added + updated : added);
-  const [outcome] = outcomes;
+  if (!options.incr) return integer(options.ch ? added + updated : added);
   return outcome === undefined || outcome.kind === "skipped" ? NULL : double(outcome.score);
 }
 
 function parsePairs(args: Arguments, options: AddOptions): readonly ScoredMember[] {
   if (args.length === 0 || args.length % 2 === 1) throw syntaxError();
-  if (options.has("nx") && options.has("xx"))
-    throw new CommandError("ERR XX and NX options at the same time are not compatible");
-  if (["gt", "lt", "nx"].filter((option) => options.has(option as AddOption)).length > 1)
+  if (options.nx && options.xx) throw new CommandError("ERR XX and NX options at the same time are not compatible");
+  if (Number(options.gt) + Number(options.lt) + Number(options.nx) > 1)
     throw new CommandError("ERR GT, LT, and/or NX options at the same time are not compatible");
-  if (options.has("incr") && args.length > 2)
+  if (options.incr && args.length > 2)
     throw new CommandError("ERR INCR option supports a single increment-element pair");
   const pairs: { member: ByteString; score: number }[] = [];
   for (let at = 0; at < args.length; at += 2) {
@@ -76,15 +78,14 @@ function parsePairs(args: Arguments, options: AddOptions): readonly ScoredMember
 function add(set: Pick<SortedSet, "score" | "set">, { member, score }: ScoredMember, options: AddOptions): Outcome {
   const before = set.score(member);
   if (before === undefined) {
-    if (options.has("xx")) return { kind: "skipped", score };
+    if (options.xx) return { kind: "skipped", score };
     set.set(member, score, undefined);
     return { kind: "added", score };
   }
-  if (options.has("nx")) return { kind: "skipped", score };
-  const wanted = options.has("incr") ? before + score : score;
+  if (options.nx) return { kind: "skipped", score };
+  const wanted = options.incr ? before + score : score;
   if (Number.isNaN(wanted)) throw new CommandError("ERR resulting score is not a number (NaN)");
-  if ((options.has("lt") && wanted >= before) || (options.has("gt") && wanted <= before))
-    return { kind: "skipped", score };
+  if ((options.lt && wanted >= before) || (options.gt && wanted <= before)) return { kind: "skipped", score };
   if (wanted === before) return { kind: "same", score: wanted };
   set.set(member, wanted, before);
   return { kind: "updated", score: wanted };

@@ -151,7 +151,7 @@ function run({ context, isReadonly }: RunningScript, words: readonly ByteString[
   if (command.blocks !== undefined && command.name.startsWith("XREAD") && command.blocks(words.slice(1)) !== undefined)
     return errorReply(`ERR ${command.name.toLowerCase()} command is not allowed with BLOCK option from scripts`);
   context.reportScriptCall(words);
-  return context.call(words);
+  return context.call(words, command);
 }
 
 /** For the rest of the script. */

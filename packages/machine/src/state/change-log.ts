@@ -7,7 +7,7 @@ import type { ByteString } from "../bytes/byte-string.ts";
 import { readU48, sized, Unpacker, varint } from "../bytes/packing.ts";
 import type { Batch } from "../store/batch.ts";
 import type { MachineConfig } from "./config.ts";
-import { endOf, logKey, tombstoneKey } from "./layout.ts";
+import { logKey, tombstoneKey } from "./layout.ts";
 import type { Meta } from "./meta.ts";
 
 interface Change {
@@ -23,9 +23,7 @@ interface Change {
 }
 
 const RECORD_BYTES_MAX = 32 * 1024;
-const PAGE = 16;
 const COMPACTED_RECORDS = 8;
-const LOG_END = endOf("l");
 
 /** Buffers the changes of the current commit until `seal`. */
 export class ChangeLog {
@@ -66,17 +64,23 @@ export class ChangeLog {
     if (from > this.#meta.revision + 1) return { kind: "gap", last: this.#meta.revision };
     const changes: Change[] = [];
     if (from > last) return { kind: "changes", changes, next: from };
-    const [covering] = this.#batch.range({ from: "l", to: logKey(from + 1), reverse: true, limit: 1 });
-    let cursor = covering?.[0];
-    while (cursor !== undefined && changes.length < limit) {
-      const records = this.#batch.range({ from: cursor, to: LOG_END, limit: PAGE });
-      for (const change of records.flatMap(unpackChanges)) {
+    for (let first = this.#recordOf(from); first <= last && changes.length < limit; ) {
+      const record = this.#batch.get(logKey(first));
+      invariant(record !== undefined, "the change log has a hole");
+      for (const change of unpackChanges(first, record)) {
+        first++;
         if (change.revision >= from && changes.length < limit) changes.push(change);
       }
-      cursor = records.length < PAGE ? undefined : `${records.at(-1)![0]}\0`;
     }
-    invariant(changes[0]?.revision === from, "the change log has a hole");
     return { kind: "changes", changes, next: from + changes.length };
+  }
+
+  /** The first revision of the record that contains this one. A reader that follows the commits needs no search. */
+  #recordOf(revision: number): number {
+    if (this.#batch.peek(logKey(revision)) !== undefined) return revision;
+    const [covering] = this.#batch.range({ from: "l", to: logKey(revision), reverse: true, limit: 1 });
+    invariant(covering !== undefined, "the change log has a hole");
+    return readU48(covering[0], 1);
   }
 
   /** Writes the changes of the commit and removes old ones. */
@@ -153,8 +157,7 @@ type LogPage =
   /** The cursor is ahead of this state, so it belongs to another history. */
   | { readonly kind: "gap"; readonly last: number };
 
-function unpackChanges([key, record]: readonly [ByteString, ByteString]): Change[] {
-  const first = readU48(key, 1);
+function unpackChanges(first: number, record: ByteString): Change[] {
   const unpacker = new Unpacker(record);
   const { count, index, time } = unpackHead(unpacker);
   const changes: Change[] = [];

@@ -36,6 +36,7 @@ import {
   selectInInner,
   separator,
   spotInLeaf,
+  totalsOf,
   unpackInner,
   unpackLeaf,
   valueAt,
@@ -472,7 +473,7 @@ export class CountedIndex {
   }
 
   /** Writes the new content of a leaf, split into several leaves if necessary, and updates the nodes above it. */
-  #restore({ path, leafId }: Position, content: Leaf, inserted?: number): void {
+  #restore({ path, leafId, count }: Position, content: Leaf, inserted?: number): void {
     const parent = path.at(-1);
     if (this.isUnsorted && content.keys.length > 1) [content, inserted] = [sorted(content), undefined];
     const { keys, values } = content;
@@ -490,21 +491,24 @@ export class CountedIndex {
       });
     } else this.#delete(leafId);
     for (let depth = path.length - 1; depth >= 0; depth--) {
-      children = this.#replaceChild(path[depth]!, children, this.#height - depth, path[depth - 1]);
+      children = this.#replaceChild(path[depth]!, children, this.#height - depth, path[depth - 1], keys.length < count);
     }
     this.#setRoot(children);
   }
 
   /** Replaces one child of a node by others. Returns the nodes that replace the parent. */
-  #replaceChild(step: Step, children: Child[], height: number, above: Step | undefined): Child[] {
+  #replaceChild(step: Step, children: Child[], height: number, above: Step | undefined, isShrinking: boolean): Child[] {
     const { id, record, spot } = step;
     const { slot } = spot;
-    const inner = unpackInner(record);
-    const ids = inner.ids.toSpliced(slot, 1, ...children.map((child) => child.id));
-    const counts = inner.counts.toSpliced(slot, 1, ...children.map((child) => child.count));
-    const lows = inner.lows.toSpliced(slot, 1, ...children.map((child) => child.low));
-    if (children.length === 1 && ids.length > 1) this.#tryMerge({ ids, counts, lows }, slot, height - 1);
     const low = above === undefined ? "" : lowAt(above.record, above.spot);
+    const edited =
+      record.slice(0, spot.offset) + packInner(innerOf(children)) + record.slice(childEnd(record, spot.offset));
+    const { count, slots } = totalsOf(edited);
+    const mayMerge = isShrinking && children.length === 1 && slots > 1;
+    if (!mayMerge && slots > 0 && slots <= ENTRIES_MAX && edited.length <= BYTES_MAX / 2)
+      return [{ id: this.#write(id, edited), count, low }];
+    const { ids, counts, lows } = unpackInner(edited);
+    if (mayMerge) this.#tryMerge({ ids, counts, lows }, slot, height - 1);
     if (ids.length === 0) {
       this.#delete(id);
       return [];

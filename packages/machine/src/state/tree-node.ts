@@ -145,6 +145,15 @@ export function selectInInner(record: ByteString, rank: number): InnerSpot {
   }
 }
 
+/** The number of children of an inner node, and of the entries below them. */
+export function totalsOf(record: ByteString): { readonly slots: number; readonly count: number } {
+  let slots = 0;
+  let count = 0;
+  for (let offset = 0; offset < record.length; offset = childEnd(record, offset), slots++)
+    count += varintAt(record, varintEnd(record, offset));
+  return { slots, count };
+}
+
 export function childAt(record: ByteString, offset: number): number {
   return varintAt(record, offset);
 }
