@@ -1,4 +1,5 @@
 // The engine's log, on disk or in memory.
+import { performance } from "node:perf_hooks";
 import type { Log, LogRecord } from "@quorate/engine";
 import type { BlockLog } from "../storage/block-log.ts";
 

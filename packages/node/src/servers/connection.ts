@@ -7,6 +7,7 @@
 //   blocking command which another write of this connection has woken.
 // - A write that follows an unanswered read is submitted after the read was answered.
 // - If it is unknown whether a command was applied, and later ones were already submitted, the connection ends after the error.
+import { performance } from "node:perf_hooks";
 import { getHeapStatistics } from "node:v8";
 import type { BlockRef, CommitIndex } from "@quorate/core";
 import {

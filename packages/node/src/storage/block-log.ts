@@ -4,6 +4,7 @@
 // `sync` returns a sequence only when that record and all before it are durable: on the device, or in the operating
 // system with durability `os`. After a crash, the log is a prefix of the appended records that contains every durable
 // one. After a failed write or sync, the log accepts nothing more, because the content of the device is unknown.
+import { performance } from "node:perf_hooks";
 import { invariant, type Round } from "@quorate/core";
 import { ENTRY_HEADER_BYTES, type Entry, type EntryKind, type LogRecord, SEQUENCE_MAX, writeEntry } from "./entry.ts";
 import type { LogScan } from "./scan.ts";

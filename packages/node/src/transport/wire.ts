@@ -2,8 +2,11 @@
 //
 // Frames are queued until `flush`, which writes one buffer; the next one follows when the socket has taken it. So a
 // turn costs one write, and the data that waits for a slow peer is counted here.
+
 import type { Socket } from "node:net";
+import { performance } from "node:perf_hooks";
 import type { TLSSocket } from "node:tls";
+import { onInput } from "../socket-input.ts";
 import type { LinkEnd } from "./facts.ts";
 import { FrameReader, LENGTH_BYTES, Oversize } from "./frame-reader.ts";
 
@@ -43,7 +46,7 @@ export class Wire {
     this.#socket = socket;
     this.#reader = new FrameReader(frameBytesMax);
     this.owner = owner;
-    socket.on("data", (chunk: Uint8Array) => {
+    onInput(socket, (chunk) => {
       if (this.#ended) return;
       this.receivedAt = performance.now();
       this.#reader.feed(chunk);

@@ -3,7 +3,9 @@
 //
 // The server stops reading from a client that has too many unanswered commands or unread replies. In one turn of the event
 // loop a client may run a limited number of commands, so that it cannot block the others.
+
 import type { Socket } from "node:net";
+import { performance } from "node:perf_hooks";
 import {
   type ByteString,
   byteString,
@@ -15,6 +17,7 @@ import {
 } from "@quorate/machine";
 import type { Access } from "../../access/access.ts";
 import type { Words } from "../../running-replica.ts";
+import { onInput } from "../../socket-input.ts";
 import type { Log } from "../../telemetry/log.ts";
 import { type Audit, auditTo } from "../audit.ts";
 import { Connection } from "../connection.ts";
@@ -155,7 +158,7 @@ export class RedisClient implements ClientView {
       onRested: () => this.resume(),
       onDefect: (error) => this.#reportDefect(error),
     });
-    socket.on("data", (bytes: Buffer) => this.#receive(bytes));
+    onInput(socket, (bytes) => this.#receive(bytes));
     socket.on("end", () => {
       this.#isHalfClosed = true;
       this.connection.leave();
@@ -220,6 +223,7 @@ export class RedisClient implements ClientView {
   }
 
   #receive(bytes: Buffer): void {
+    if (this.#isFinished) return;
     this.activeAt = this.#host.coarseNow;
     this.#host.statistics.inputBytes += bytes.length;
     this.#parser.push(bytes);
@@ -484,7 +488,6 @@ export class RedisClient implements ClientView {
     this.#isEnding = true;
     this.#host.removeClient(this);
     this.#socket.end();
-    this.#socket.removeAllListeners("data");
     this.#socket.resume();
     setTimeout(() => this.kill(), LINGER_MS).unref();
   }

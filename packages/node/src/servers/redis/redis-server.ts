@@ -1,5 +1,7 @@
 // The Redis server: accepts clients, bounds their number and memory, and closes. redis-client.ts handles each client.
+
 import { createServer, type Server, type Socket } from "node:net";
+import { performance } from "node:perf_hooks";
 import { createServer as createTlsServer, type TlsOptions } from "node:tls";
 import type { ClientsReport } from "@quorate/client/api";
 import type { Access } from "../../access/access.ts";

@@ -1,0 +1,35 @@
+// Reads sockets through one shared buffer. A stream allocates 64 KiB for each read, which takes longer than a small command.
+//
+// Node.js offers this as the option `onread`, but only for sockets that a program dials. This module sets the same fields on any
+// socket. If a version of Node.js lacks them, the socket stays a plain stream.
+import { Socket } from "node:net";
+import { Readable } from "node:stream";
+
+interface SocketInternals {
+  readonly _handle?: { useUserBuffer?(buffer: Uint8Array): void } | null;
+  [field: symbol]: unknown;
+}
+
+const shared = Buffer.allocUnsafeSlow(64 * 1024);
+const fields = Object.getOwnPropertySymbols(new Socket());
+const [BUFFER, CALLBACK] = ["kBuffer", "kBufferCb"].map((name) => fields.find((field) => field.description === name));
+
+/** As `socket.on("data", listener)`. Other listeners of this event do not get all data. */
+export function onInput(socket: Socket, listener: (bytes: Buffer) => void): void {
+  socket.on("data", listener);
+  const internals = socket as unknown as SocketInternals;
+  if (BUFFER === undefined || CALLBACK === undefined || internals._handle?.useUserBuffer === undefined) return;
+  // With `onread`, a paused socket stops reading at once. As a stream, it still notices the end of the connection.
+  const { pause, read, resume } = Readable.prototype;
+  Object.assign(socket, { pause, read, resume });
+  internals[BUFFER] = shared;
+  internals[CALLBACK] = (length: number): boolean => {
+    const bytes = Buffer.allocUnsafe(length);
+    shared.copy(bytes, 0, 0, length);
+    // During a pause, the stream keeps the data in order and limits their size.
+    if (socket.readableFlowing !== true || socket.readableLength > 0) return socket.push(bytes);
+    listener(bytes);
+    return true;
+  };
+  internals._handle.useUserBuffer(shared);
+}
