@@ -14,11 +14,12 @@
 //   npm run bench -- killed            writes of three replicas before and after one is killed, three runs
 //   npm run bench -- failover          pauses of a real cluster during faults, five runs (`failover 1`: one run)
 //   npm run bench -- failover-peer     the same for etcd, if it is installed
+//   npm run bench -- pauses            the same for three replicas instead of five
 //   npm run bench -- start             starts of a replica with 20 MiB and with 2 GiB of state (`start 200`: 200 MiB)
 //   npm run bench -- lost-disk         a member copies 2 GiB of state after it lost its disk (`lost-disk 200`: 200 MiB)
 //   npm run bench -- endurance         CPU, memory and disk during an hour of load (`endurance 10`: ten minutes)
 import { benchEndurance } from "./cluster/endurance.ts";
-import { benchFailover, benchPeer } from "./cluster/failover.ts";
+import { benchFailover, benchPauses, benchPeer } from "./cluster/failover.ts";
 import { benchLostDisk } from "./cluster/lost-disk.ts";
 import { benchStart } from "./cluster/start.ts";
 import { benchByzantine, benchFive, benchKilled } from "./compare/committees.ts";
@@ -58,6 +59,7 @@ const sections: Readonly<Record<string, (argument: string | undefined) => Promis
   killed: async (runs) => table(await benchKilled(Number(runs ?? COMPARE_RUNS))),
   failover: (runs) => benchFailover(runs === undefined ? FAILOVER_RUNS : Number(runs)),
   "failover-peer": (runs) => benchPeer(runs === undefined ? FAILOVER_RUNS : Number(runs)),
+  pauses: (runs) => benchPauses(Number(runs ?? FAILOVER_RUNS)),
   "lost-disk": (mib) => benchLostDisk(mib === undefined ? LARGE_MIB : Number(mib)),
   start: (mib) => benchStart(mib === undefined ? LARGE_MIB : Number(mib)),
   endurance: (minutes) => benchEndurance(minutes === undefined ? HOUR_MIN : Number(minutes)),

@@ -14,12 +14,14 @@ import type { Network } from "./network.ts";
 
 export interface FailoverOptions extends Durations {
   readonly faults: readonly Fault[];
+  readonly size: number;
   readonly share: number;
   readonly first: number;
 }
 
 export const WHOLE: Omit<FailoverOptions, "first"> = {
   faults: ["none", "kill two", "freeze", "both ways", "sending", "receiving"],
+  size: 5,
   floodMs: 24_000,
   share: 0.5,
   calmMs: 3_000,
@@ -61,6 +63,20 @@ export async function benchFailover(runs: number): Promise<string> {
     ...[failoverTable(reports), "", ...commonNotes(reports, runs), ...quorateNotes(reports), ""],
     version === undefined ? NOT_INSTALLED : etcdSection(etcdReports, runs, version),
   ].join("\n");
+}
+
+/** Three replicas, of which the two healthy ones are needed for every write. */
+export async function benchPauses(runs: number): Promise<string> {
+  const bundle = await copyBundle();
+  process.once("exit", bundle.remove);
+  const faults = ["none", "kill", "freeze", "both ways"] as const;
+  const reports: RunReport[] = [];
+  await repeat(runs, TOTAL_MS_MAX, async (run) => {
+    const report = await runFailover({ ...WHOLE, size: 3, faults, frozenMs: WHOLE.cutMs, first: run }, bundle);
+    reports.push(report);
+    console.error(`run ${run + 1}: ${printRun(report)}`);
+  });
+  return [failoverTable(reports), "", ...commonNotes(reports, runs), ...quorateNotes(reports)].join("\n");
 }
 
 export async function benchPeer(runs: number): Promise<string> {

@@ -1,4 +1,4 @@
-// One run: a cluster of five members gets writes on a fixed schedule while one fault after another is injected. The same code
+// One run: a cluster gets writes on a fixed schedule while one fault after another is injected. The same code
 // measures Quorate and etcd.
 //
 // A member is unhealthy from the start of its fault until its clients are served again. The report covers the clients of all
@@ -38,6 +38,8 @@ export interface Durations {
 }
 
 export interface FaultRunOptions extends Durations {
+  /** Number of members. */
+  readonly size: number;
   readonly injections: readonly Injection[];
   /** The scheduled load as a share of the maximum throughput. */
   readonly share: number;
@@ -66,7 +68,6 @@ export interface FaultRunReport {
   readonly machineLoad: number;
 }
 
-const MEMBERS = 5;
 export const CONNECTIONS = 64;
 const SETTLE_MS = 1_000;
 /** Separates the faults, so that a pause does not count for two of them. */
@@ -78,7 +79,7 @@ export async function runWithFaults(system: System, options: FaultRunOptions): P
   const machineLoad = loadavg()[0]!;
   const cuts = options.injections.map(({ fault }) => fault).filter(isCut);
   const problem = cuts.length > 0 ? namespacesProblem() : undefined;
-  const network = cuts.length > 0 && problem === undefined ? inNamespaces(MEMBERS) : await onLoopback(MEMBERS);
+  const network = cuts.length > 0 && problem === undefined ? inNamespaces(options.size) : await onLoopback(options.size);
   let members: Members | undefined;
   let generator: LoadGenerator | undefined;
   try {
@@ -171,7 +172,7 @@ class Injector {
   }
 
   #inTurn(turn: number): number {
-    return (this.#options.first + turn) % MEMBERS;
+    return (this.#options.first + turn) % this.#options.size;
   }
 
   async #select(target: Target, turn: number): Promise<number> {

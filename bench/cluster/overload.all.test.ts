@@ -8,7 +8,6 @@ import { now, pause } from "./clock.ts";
 import { startReplicas } from "./members.ts";
 import { type Address, onLoopback } from "./network.ts";
 
-const MEMBERS = 3;
 const CONNECTIONS = 48;
 const FLOOD_MS = 15_000;
 const VALUE = "v".repeat(32 * 1024);
@@ -42,9 +41,9 @@ async function flood({ host, port }: Address, name: string): Promise<ReadonlyMap
   return replies;
 }
 
-it("replicas answer every write of a flood, refuse what they cannot take, and bound their memory", async () => {
+it.each([3, 5])("%i replicas answer every write of a flood, refuse what they cannot take, and bound their memory", async (size) => {
   const bundle = await copyBundle();
-  const network = await onLoopback(MEMBERS);
+  const network = await onLoopback(size);
   const replicas = await startReplicas(network, bundle);
   let highest = 0;
   const sampling = setInterval(() => {
@@ -55,13 +54,14 @@ it("replicas answer every write of a flood, refuse what they cannot take, and bo
   }, 100);
   try {
     const clients = Array.from({ length: CONNECTIONS }, (_, nth) =>
-      flood(network.members[nth % MEMBERS]!.redis, `client${nth}`),
+      flood(network.members[nth % size]!.redis, `client${nth}`),
     );
     const texts = new Map<string, number>();
     for (const replies of await Promise.all(clients))
       for (const [text, count] of replies) texts.set(text, (texts.get(text) ?? 0) + count);
     expect(texts.get("+OK")).toBeGreaterThan(CONNECTIONS);
     expect([...texts.keys()].filter((text) => text !== "+OK" && !text.startsWith("-OVERLOADED "))).toEqual([]);
+    console.log(`${size} replicas: at most ${Math.round(highest)} MiB each`);
     expect(highest).toBeLessThan(MEMORY_MIB_MAX);
   } finally {
     clearInterval(sampling);
