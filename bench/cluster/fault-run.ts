@@ -79,7 +79,8 @@ export async function runWithFaults(system: System, options: FaultRunOptions): P
   const machineLoad = loadavg()[0]!;
   const cuts = options.injections.map(({ fault }) => fault).filter(isCut);
   const problem = cuts.length > 0 ? namespacesProblem() : undefined;
-  const network = cuts.length > 0 && problem === undefined ? inNamespaces(options.size) : await onLoopback(options.size);
+  const network =
+    cuts.length > 0 && problem === undefined ? inNamespaces(options.size) : await onLoopback(options.size);
   let members: Members | undefined;
   let generator: LoadGenerator | undefined;
   try {

@@ -41,31 +41,35 @@ async function flood({ host, port }: Address, name: string): Promise<ReadonlyMap
   return replies;
 }
 
-it.each([3, 5])("%i replicas answer every write of a flood, refuse what they cannot take, and bound their memory", async (size) => {
-  const bundle = await copyBundle();
-  const network = await onLoopback(size);
-  const replicas = await startReplicas(network, bundle);
-  let highest = 0;
-  const sampling = setInterval(() => {
-    for (const member of network.members.keys()) {
-      const status = readFileSync(`/proc/${replicas.pidOf(member)}/status`, "latin1");
-      highest = Math.max(highest, Number(/RssAnon:\s+(\d+)/.exec(status)![1]) / 1024);
+it.each([3, 5])(
+  "%i replicas answer every write of a flood, refuse what they cannot take, and bound their memory",
+  async (size) => {
+    const bundle = await copyBundle();
+    const network = await onLoopback(size);
+    const replicas = await startReplicas(network, bundle);
+    let highest = 0;
+    const sampling = setInterval(() => {
+      for (const member of network.members.keys()) {
+        const status = readFileSync(`/proc/${replicas.pidOf(member)}/status`, "latin1");
+        highest = Math.max(highest, Number(/RssAnon:\s+(\d+)/.exec(status)![1]) / 1024);
+      }
+    }, 100);
+    try {
+      const clients = Array.from({ length: CONNECTIONS }, (_, nth) =>
+        flood(network.members[nth % size]!.redis, `client${nth}`),
+      );
+      const texts = new Map<string, number>();
+      for (const replies of await Promise.all(clients))
+        for (const [text, count] of replies) texts.set(text, (texts.get(text) ?? 0) + count);
+      expect(texts.get("+OK")).toBeGreaterThan(CONNECTIONS);
+      expect([...texts.keys()].filter((text) => text !== "+OK" && !text.startsWith("-OVERLOADED "))).toEqual([]);
+      console.log(`${size} replicas: at most ${Math.round(highest)} MiB each`);
+      expect(highest).toBeLessThan(MEMORY_MIB_MAX);
+    } finally {
+      clearInterval(sampling);
+      await replicas.close();
+      bundle.remove();
     }
-  }, 100);
-  try {
-    const clients = Array.from({ length: CONNECTIONS }, (_, nth) =>
-      flood(network.members[nth % size]!.redis, `client${nth}`),
-    );
-    const texts = new Map<string, number>();
-    for (const replies of await Promise.all(clients))
-      for (const [text, count] of replies) texts.set(text, (texts.get(text) ?? 0) + count);
-    expect(texts.get("+OK")).toBeGreaterThan(CONNECTIONS);
-    expect([...texts.keys()].filter((text) => text !== "+OK" && !text.startsWith("-OVERLOADED "))).toEqual([]);
-    console.log(`${size} replicas: at most ${Math.round(highest)} MiB each`);
-    expect(highest).toBeLessThan(MEMORY_MIB_MAX);
-  } finally {
-    clearInterval(sampling);
-    await replicas.close();
-    bundle.remove();
-  }
-}, 240_000);
+  },
+  240_000,
+);

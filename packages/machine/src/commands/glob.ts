@@ -11,11 +11,13 @@ import { CommandError } from "./command-error.ts";
 export const PATTERN_BYTES_MAX = 1024;
 const COMPARISONS_PER_STEP = 64;
 
+type StepCounter = Pick<Budget, "step">;
+
 /** A condition for one character; `star` matches any number of characters. */
 type Symbol = "star" | ((character: string) => boolean);
 
 /** Compiles a pattern. The result tests whether a whole text matches. Commands of the machine must pass their budget. */
-export function globOf(pattern: ByteString, budget?: Budget): (text: ByteString) => boolean {
+export function globOf(pattern: ByteString, budget?: StepCounter): (text: ByteString) => boolean {
   if (pattern.length > PATTERN_BYTES_MAX)
     throw new CommandError(`ERR a pattern may have at most ${PATTERN_BYTES_MAX} bytes`);
   budget?.step(pattern.length);
@@ -23,7 +25,7 @@ export function globOf(pattern: ByteString, budget?: Budget): (text: ByteString)
   return (text) => matches(symbols, text, budget);
 }
 
-function matches(symbols: readonly Symbol[], text: ByteString, budget: Budget | undefined): boolean {
+function matches(symbols: readonly Symbol[], text: ByteString, budget: StepCounter | undefined): boolean {
   let at = 0;
   let position = 0;
   let afterStar = -1;

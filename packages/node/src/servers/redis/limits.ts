@@ -14,6 +14,8 @@ export interface RedisLimits extends RequestLimits, ConnectionLimits {
   readonly idleMs: number;
   /** A client that reads no replies, or does not finish a request, for so long is disconnected. */
   readonly stallMs: number;
+  /** If messages wait for their delivery for so long without interruption, the subscribers are disconnected. */
+  readonly deliveryMs: number;
   /**
    * For so long after its start, the server lets commands wait for a quorum instead of refusing them, so that clients see no
    * errors when a replica restarts. Must be less than the timeouts of client libraries.
@@ -32,6 +34,7 @@ export const DEFAULT_REDIS_LIMITS: RedisLimits = {
   heldBytesMax: HELD_BYTES_MAX,
   idleMs: 0,
   stallMs: 60_000,
+  deliveryMs: 10_000,
   openingMs: 3000,
   drainMs: 1000,
 };

@@ -22,6 +22,7 @@ import type { Log } from "../../telemetry/log.ts";
 import { type Audit, auditTo } from "../audit.ts";
 import { Connection } from "../connection.ts";
 import type { Answer } from "../connection-entry.ts";
+import type { PushQueue } from "./push-queue.ts";
 import { error, OK, wrongArity } from "./replies.ts";
 import { RequestParser } from "./request-parser.ts";
 import { type Protocol, writeReply } from "./resp-writer.ts";
@@ -38,6 +39,7 @@ import {
 export interface ClientHost extends ServerView {
   readonly access: Access;
   readonly router: Router;
+  readonly pushes: PushQueue;
   readonly log: Log;
   readonly deadlineMs: number | undefined;
   /** Monotonic time, updated every second. */
@@ -67,6 +69,9 @@ export interface AnsweredCall {
 const TURN_COMMANDS_MAX = 2048;
 /** After so many commands, the client schedules the reset of its counter. Clients with few commands need no timer. */
 const TURN_COMMANDS_FEW = 256;
+
+/** More bytes of messages go to the socket at once, so that the push queue measures the time to copy them. */
+const PUSHED_BYTES_MAX = 64 * 1024;
 
 /** After the server has closed its side, the client has this long to close the other. */
 const LINGER_MS = 1000;
@@ -131,7 +136,7 @@ export class RedisClient implements ClientView {
   #isFinished = false;
   #isMute = false;
   readonly #replyMode = new ReplyMode();
-  /** A request that waits for the end of CLIENT PAUSE. */
+  /** A request that waits for the end of CLIENT PAUSE, or until earlier messages are delivered. */
   #postponed: Words | undefined;
   #turnCommands = 0;
   #accountedBytes = 0;
@@ -188,6 +193,9 @@ export class RedisClient implements ClientView {
 
   push(text: ByteString): void {
     this.#write(text);
+    if (this.#out.length < PUSHED_BYTES_MAX) return;
+    this.#send();
+    this.#accountMemory();
   }
 
   end(): void {
@@ -196,6 +204,7 @@ export class RedisClient implements ClientView {
   }
 
   kill(): void {
+    this.#isMute = true;
     this.#isEnding = true;
     this.#socket.destroy();
     this.#releaseMemory();
@@ -243,7 +252,7 @@ export class RedisClient implements ClientView {
         return;
       }
       const route = this.#host.router.find(words[0]);
-      if (this.#host.pause.holds(route)) {
+      if (this.#host.pause.holds(route) || (this.#host.pushes.isBehind && concernsMessages(route))) {
         this.#postponed = words;
         break;
       }
@@ -330,11 +339,11 @@ export class RedisClient implements ClientView {
   /** Fills in the number of subscribers, which is not part of the replicated state. */
   #publish(words: Words, answer: Answer, command: CommandDefinition): void {
     const { subscriptions } = this.#host;
-    void subscriptions.greet();
+    void subscriptions.counts.exchange();
     const isQueued = this.connection.isInTransaction;
     const fill = (reply: Reply): Reply =>
       reply.kind === "integer" && !isQueued
-        ? { kind: "integer", value: subscriptions.receivers(byteString(words[1]!), command.name === "SPUBLISH") }
+        ? { kind: "integer", value: subscriptions.counts.receivers(byteString(words[1]!), command.name === "SPUBLISH") }
         : reply;
     this.connection.run(words, (reply, ending, index) => answer(fill(reply), ending, index), undefined, command);
   }
@@ -456,23 +465,23 @@ export class RedisClient implements ClientView {
 
   readonly #flush = (): void => {
     this.#isFlushScheduled = false;
+    this.#send();
     if (this.#socket.destroyed) return;
-    if (this.#out !== "" && this.#socket.writable) {
-      const out = this.#out;
-      this.#out = "";
-      this.#host.statistics.outputBytes += out.length;
-      if (this.#openWrites++ === 0) this.#writtenAt = this.#host.coarseNow;
-      this.#socket.write(out, "latin1", this.#onWritten);
-      if (this.unsentBytes > this.#host.limits.unsentBytesMax) {
-        this.#disconnect("unread-answers");
-        return;
-      }
-    }
     if (this.#isPaused) this.#process();
     const isIdle = this.connection.pendingCount === 0 && this.#out === "" && !this.#isPaused;
     if ((this.#isEnding && this.#out === "") || (this.#isHalfClosed && isIdle)) this.#finish();
     this.#accountMemory();
   };
+
+  #send(): void {
+    if (this.#out === "" || !this.#socket.writable) return;
+    const out = this.#out;
+    this.#out = "";
+    this.#host.statistics.outputBytes += out.length;
+    if (this.#openWrites++ === 0) this.#writtenAt = this.#host.coarseNow;
+    this.#socket.write(out, "latin1", this.#onWritten);
+    if (this.unsentBytes > this.#host.limits.unsentBytesMax) this.#disconnect("unread-answers");
+  }
 
   readonly #onWritten = (): void => {
     this.#openWrites--;
@@ -517,7 +526,6 @@ export class RedisClient implements ClientView {
 
   /** Closes the connection at once, without the remaining replies. */
   #disconnect(reason: string): void {
-    this.#isMute = true;
     this.#out = "";
     this.#host.logRefusal(reason, this);
     this.kill();
@@ -546,6 +554,9 @@ export class RedisClient implements ClientView {
     this.#host.closed(this);
   }
 }
+
+/** Publishers wait for a server that is behind. Subscriptions must not change before earlier messages are delivered. */
+const concernsMessages = (route: Route | undefined): boolean => /(publish|subscribe)$/.test(route?.name ?? "");
 
 const subscribedError = (route: Route | undefined): Reply =>
   error(

@@ -16,6 +16,7 @@ import { DEFAULT_REDIS_LIMITS, type RedisLimits } from "./limits.ts";
 import { readLimit } from "./memory-limit.ts";
 import { Monitors } from "./monitors.ts";
 import { Parameters } from "./parameters.ts";
+import { PushQueue } from "./push-queue.ts";
 import { type AnsweredCall, type ClientHost, RedisClient } from "./redis-client.ts";
 import { createRouter, type Route, SERVER_COMMANDS } from "./router.ts";
 import { withoutSecrets } from "./secret-words.ts";
@@ -156,6 +157,7 @@ class Clients implements ClientHost {
   readonly open = new Set<RedisClient>();
   readonly router: ClientHost["router"];
   readonly serverCommands = SERVER_COMMANDS;
+  readonly pushes: PushQueue;
   readonly subscriptions: Subscriptions;
   readonly tracking: Tracking;
   readonly monitors: Monitors;
@@ -178,7 +180,16 @@ class Clients implements ClientHost {
 
   constructor({ replica, access, log, deadlineMs, observer }: RedisServerOptions, limits: RedisLimits) {
     this.replica = replica;
-    this.subscriptions = new Subscriptions(replica, limits.heldBytesMax / 2);
+    this.pushes = new PushQueue({
+      bytesMax: limits.heldBytesMax / 2,
+      behindMsMax: limits.deliveryMs,
+      overflowed: () => {
+        this.#disconnectSubscribers();
+        this.subscriptions.counts.forgetOthers();
+      },
+      drained: () => this.#resumeAll(),
+    });
+    this.subscriptions = new Subscriptions(replica, this.pushes, limits.heldBytesMax / 2);
     this.tracking = new Tracking(this, limits.heldBytesMax / 2);
     this.monitors = new Monitors(replica);
     this.access = access;
@@ -237,6 +248,8 @@ class Clients implements ClientHost {
     if (!this.isOpening) return;
     this.isOpening = false;
     clearInterval(this.#readyCheck);
+    const isNewCluster = this.replica.appliedIndex === 0 && this.replica.ready().ready;
+    if (!isNewCluster) void this.subscriptions.counts.exchange();
     this.#resumeAll();
   }
 
@@ -248,6 +261,7 @@ class Clients implements ClientHost {
     clearInterval(this.#sweep);
     this.#stopCounting();
     this.subscriptions.close();
+    this.pushes.clear();
     this.#reportCalls();
   }
 
@@ -290,6 +304,16 @@ class Clients implements ClientHost {
   logRefusal(reason: string, { id, address }: RedisClient): void {
     this.#observer?.requestRefused(NAME, reason);
     this.log.info({ server: NAME, client: id, address, reason }, "disconnected a client");
+  }
+
+  /** These clients may have missed messages. They learn it from the end of their connection. */
+  #disconnectSubscribers(): void {
+    for (const client of this.clients.values()) {
+      if (!this.subscriptions.has(client) && this.tracking.of(client)?.prefixes === undefined) continue;
+      this.logRefusal("undelivered-messages", client);
+      client.kill();
+      this.removeClient(client);
+    }
   }
 
   disconnectLargest(): void {
@@ -335,6 +359,7 @@ class Clients implements ClientHost {
   #checkClients(): void {
     this.coarseNow = performance.now();
     this.tracking.check();
+    this.subscriptions.counts.refill();
     for (const client of this.open) client.checkTimeouts(this.coarseNow);
     this.#reportCalls();
   }

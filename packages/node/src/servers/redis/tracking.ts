@@ -11,10 +11,11 @@ import {
   type Reply,
 } from "@quorate/machine";
 import type { RunningReplica, Words } from "../../running-replica.ts";
+import type { PushQueue } from "./push-queue.ts";
 import { array, bulk, integer } from "./replies.ts";
 import { writePush } from "./resp-writer.ts";
 import type { ClientView } from "./server-command.ts";
-import type { Subscriptions } from "./subscriptions.ts";
+import { bytesOfChanges, type Subscriptions } from "./subscriptions.ts";
 
 export interface TrackingOptions {
   /** The client that gets the messages; 0: the same one. */
@@ -58,6 +59,7 @@ const ENDS_TRANSACTION: ReadonlySet<string> = new Set(["EXEC", "DISCARD"]);
 
 export interface TrackingHost {
   readonly replica: RunningReplica;
+  readonly pushes: PushQueue;
   readonly subscriptions: Subscriptions;
   readonly clients: ReadonlyMap<number, ClientView>;
 }
@@ -191,11 +193,20 @@ export class Tracking {
       const isOwn = (state: ClientState, { event, index }: KeyChange): boolean =>
         state.noLoop && isOneCommand && state.writtenAt === index && !TIMED_EVENTS.has(event);
       for (const change of changes) this.#invalidate(change.key, (state) => isOwn(state, change));
-      for (const [client, state] of this.#states) {
-        for (const prefix of state.prefixes ?? []) {
-          const own = changes.filter((change) => change.key.startsWith(prefix) && !isOwn(state, change));
-          if (own.length > 0) this.#send(client, state, [...new Set(own.map(({ key }) => key))]);
-        }
+      this.#host.pushes.add(this.#broadcast(changes, isOwn), bytesOfChanges(changes));
+    }
+  }
+
+  *#broadcast(
+    changes: readonly KeyChange[],
+    isOwn: (state: ClientState, change: KeyChange) => boolean,
+  ): Generator<undefined, void> {
+    for (const [client, state] of this.#states) {
+      for (const prefix of state.prefixes ?? []) {
+        if (!this.#states.has(client)) break;
+        const matching = changes.filter((change) => change.key.startsWith(prefix) && !isOwn(state, change));
+        if (matching.length > 0) this.#send(client, state, [...new Set(matching.map(({ key }) => key))]);
+        yield;
       }
     }
   }

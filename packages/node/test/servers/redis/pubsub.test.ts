@@ -2,6 +2,7 @@ import { RespClient, waitUntil } from "@quorate/test-kit";
 import { startCluster } from "@quorate/test-kit/cluster";
 import { createClient } from "redis";
 import { describe, expect, it, onTestFinished } from "vitest";
+import { openTestServer } from "./open-server.ts";
 
 async function start(clients: number) {
   const cluster = await startCluster({ durability: "memory", redis: {} });
@@ -51,6 +52,67 @@ describe("messages", () => {
     expect(await subscriber.reply()).toBe('["pmessage" "__key*__:*" "__keyspace@0__:a" "set"]');
     expect(await subscriber.reply()).toBe('["pmessage" "__key*__:*" "__keyevent@0__:set" "a"]');
     expect(await subscriber.reply()).toContain('"expired"');
+  });
+});
+
+describe("the numbers of subscribers", () => {
+  const untilCounted = (client: RespClient, channel: string, count: number) =>
+    waitUntil(async () => (await client.run("PUBSUB", "NUMSUB", channel)).endsWith(` :${count}]`));
+
+  it("do not include the earlier clients of a restarted replica, which learns those of the others", async () => {
+    const { clients, cluster } = await start(3);
+    const [lost, kept, observer] = clients as [RespClient, RespClient, RespClient];
+    for (const client of [lost, kept]) await client.run("SUBSCRIBE", "news");
+    await untilCounted(observer, "news", 2);
+    await cluster.stop(0);
+    await cluster.start(0);
+    await waitUntil(() => cluster.replicas.every((replica) => replica!.status().members.every(({ up }) => up)));
+    await untilCounted(observer, "news", 1);
+    await untilCounted(await RespClient.connect(cluster.redisPort(0)), "news", 1);
+  });
+
+  it("arrive for more channels than one report holds, and recover from a forged report", async () => {
+    const [subscriber, observer] = (await start(2)).clients as [RespClient, RespClient];
+    const names = Array.from({ length: 200 }, (_, nth) => `${nth}`.padEnd(1000, "x"));
+    subscriber.send(["SUBSCRIBE", ...names, "__proto__"]);
+    await untilCounted(observer, "__proto__", 1);
+    const forged = { member: 0, sequence: 1000, asks: false, counts: [["channel", "forged", 7]] };
+    await observer.run("PUBLISH", "\0quorate:subscribers", JSON.stringify(forged));
+    await untilCounted(observer, "forged", 0);
+    await untilCounted(observer, "__proto__", 1);
+    subscriber.close();
+    await waitUntil(async () => (await observer.run("PUBSUB", "CHANNELS")) === "[]");
+  });
+});
+
+describe("a replica with expensive patterns", () => {
+  /** Each pattern takes 250,000 comparisons for this channel. */
+  const CHANNEL = "a".repeat(1000);
+  const FLOOD = "for n = 1, ARGV[2] do redis.call('PUBLISH', ARGV[1], n) end";
+
+  async function subscribe(count: number, deliveryMs: number) {
+    const { connect, refusals } = await openTestServer({ limits: { deliveryMs } });
+    const [subscriber, other] = [await connect(), await connect()];
+    subscriber.send(["PSUBSCRIBE", "*", ...Array.from({ length: count }, (_, nth) => `*${"a".repeat(500)}${nth}`)]);
+    await subscriber.replies(count + 1);
+    return { subscriber, other, refusals };
+  }
+
+  it("delivers all messages in order before it ends a subscription", async () => {
+    const { subscriber, other } = await subscribe(10, 600_000);
+    await other.run("EVAL", FLOOD, "0", CHANNEL, "20");
+    subscriber.send(["PUNSUBSCRIBE", "*"]);
+    for (let nth = 1; nth <= 20; nth++) expect(await subscriber.reply()).toContain(` "${nth}"]`);
+    expect(await subscriber.reply()).toContain("punsubscribe");
+  });
+
+  it("serves other clients, and disconnects the subscribers when it cannot deliver", async () => {
+    const { other, refusals } = await subscribe(1000, 200);
+    // The delivery would take half an hour.
+    expect(await other.run("EVAL", FLOOD, "0", CHANNEL, "1000")).toBe("nil");
+    expect(await other.run("SET", "a", "1")).toBe("OK");
+    expect(await other.run("PUBLISH", CHANNEL, "waits")).toBe(":0");
+    expect(refusals).toEqual(["undelivered-messages"]);
   });
 });
 

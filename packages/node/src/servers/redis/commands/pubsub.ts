@@ -1,9 +1,9 @@
 // SUBSCRIBE, PUBSUB and their relatives. PUBLISH is a command of the machine.
-import { CommandError, globOf, type Reply } from "@quorate/machine";
+import { CommandError, type Reply } from "@quorate/machine";
 import { array, bulk, error, help, integer, NULL, unknownSubcommand, wrongArity } from "../replies.ts";
 import { writePush } from "../resp-writer.ts";
 import { type CommandCall, PUSHED, type ServerCommand } from "../server-command.ts";
-import type { SubscriptionKind } from "../subscriptions.ts";
+import type { SubscriptionKind } from "../subscriber-counts.ts";
 
 const WORDS: Readonly<Record<SubscriptionKind, string>> = { channel: "", pattern: "p", shard: "s" };
 
@@ -68,22 +68,20 @@ const pubsub: ServerCommand = {
   async run({ args: [word, ...args], server: { subscriptions } }) {
     const subcommand = word!.toLowerCase();
     const kind = subcommand.startsWith("shard") ? "shard" : "channel";
-    await subscriptions.greet();
+    const { counts } = subscriptions;
+    await counts.exchange();
     switch (subcommand) {
       case "channels":
       case "shardchannels": {
         if (args.length > 1) return wrongArity(`pubsub|${subcommand}`);
-        const matches = args[0] === undefined ? () => true : globOf(args[0]);
-        return array([...subscriptions.counts(kind).keys()].filter(matches).map(bulk));
+        return array(counts.names(kind, args[0]).map(bulk));
       }
       case "numsub":
-      case "shardnumsub": {
-        const counts = subscriptions.counts(kind);
-        return array(args.flatMap((name) => [bulk(name), integer(counts.get(name) ?? 0)]));
-      }
+      case "shardnumsub":
+        return array(args.flatMap((name) => [bulk(name), integer(counts.of(kind, name))]));
       case "numpat":
         if (args.length > 0) return wrongArity("pubsub|numpat");
-        return integer(subscriptions.counts("pattern").size);
+        return integer(counts.names("pattern").length);
       case "help":
         return help("PUBSUB", {
           "CHANNELS [<pattern>]": "Return the channels with subscribers.",
