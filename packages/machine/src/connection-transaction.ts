@@ -6,6 +6,9 @@ import { CommandError, unknownCommand, wrongArity } from "./commands/command-err
 import type { CommandTable } from "./commands/table.ts";
 import { errorReply, OK, type Reply, simple } from "./reply/reply.ts";
 
+/** Further keys of one WATCH count as existing, without a read. The only effect is that FLUSHALL counts as their change. */
+const LOOKUPS_MAX = 4096;
+
 /** What the server must do with a command. */
 export type ConnectionStep =
   /** Return this reply. */
@@ -74,7 +77,8 @@ export class ConnectionTransaction {
 
   /** Stores the revision at which keys are watched. Keys that are already watched keep their revision. */
   watched(keys: readonly ByteString[], revision: number, isMissing: (key: ByteString) => boolean): void {
-    for (const key of keys) if (!this.#watched.has(key)) this.#watched.set(key, isMissing(key) ? -revision : revision);
+    for (const [at, key] of keys.entries())
+      if (!this.#watched.has(key)) this.#watched.set(key, at < LOOKUPS_MAX && isMissing(key) ? -revision : revision);
   }
 
   /** Ends the transaction, for example when the connection closes. */

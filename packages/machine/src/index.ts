@@ -41,7 +41,7 @@ export { guardModules } from "./modules/guard.ts";
 export { type EntriesOptions, type Json, type ModuleState, Refusal } from "./modules/module-state.ts";
 export { packReply, unpackReply } from "./reply/pack-reply.ts";
 export { formatDouble, printReply, quote } from "./reply/print-reply.ts";
-export type { Reply } from "./reply/reply.ts";
+export { type Reply, replyBytes } from "./reply/reply.ts";
 export { DEFAULT_CONFIG, type MachineConfig } from "./state/config.ts";
 export { DATABASES, databaseOf, databasePrefix, locatedWords } from "./state/databases.ts";
 export { EVICTION_POLICIES } from "./state/eviction.ts";

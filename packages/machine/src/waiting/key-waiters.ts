@@ -16,6 +16,9 @@ import { type ObservedState, queryState } from "./observed-state.ts";
 import { RecentChanges } from "./recent-changes.ts";
 
 const COUNTS: Readonly<Record<string, string>> = { list: "LLEN", zset: "ZCARD" };
+/** Limits for different keys, and for the keys of all commands together. After FLUSHALL the replica reads each key. */
+const KEYS_MAX = 65_536;
+const WAITS_MAX = 1_000_000;
 const STREAM_LOST = errorReply("UNBLOCKED the stream key no longer exists");
 
 export interface WaitingCommand {
@@ -169,6 +172,7 @@ export class KeyWaiters {
   readonly #byKey = new Map<ByteString, Set<KeyWaiter>>();
   #stopListening: (() => void) | undefined;
   #numbered = 0;
+  #waits = 0;
   /** Commands that were woken and have no reply yet. */
   running = 0;
 
@@ -182,6 +186,10 @@ export class KeyWaiters {
     return waiters;
   }
 
+  hasRoomFor(keys: number): boolean {
+    return this.#byKey.size + keys <= KEYS_MAX && this.#waits + keys <= WAITS_MAX;
+  }
+
   /** Call it before the command runs for the first time. Then no change is missed. */
   add(command: WaitingCommand): KeyWaiter {
     this.#stopListening ??= RecentChanges.of(this.#state).listen((changes) =>
@@ -193,6 +201,7 @@ export class KeyWaiters {
     );
     const waiter = new KeyWaiter(command, this);
     if (waiter.isNumbered) this.#numbered += 1;
+    this.#waits += waiter.names.length;
     for (const name of waiter.names) {
       const waiting = this.#byKey.get(name);
       if (waiting === undefined) this.#byKey.set(name, new Set([waiter]));
@@ -203,6 +212,7 @@ export class KeyWaiters {
 
   remove(waiter: KeyWaiter): void {
     if (waiter.isNumbered) this.#numbered -= 1;
+    this.#waits -= waiter.names.length;
     for (const name of waiter.names) {
       const waiting = this.#byKey.get(name);
       waiting?.delete(waiter);

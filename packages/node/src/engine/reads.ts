@@ -47,7 +47,8 @@ export class Reads {
     const { clock, failed, runtime } = this.#options;
     let outcome: Outcome | Millis | undefined;
     try {
-      if (!this.#isStopped) outcome = this.#query(read.words, clock.wall());
+      read.wall = Math.min(read.wall, clock.wall());
+      if (!this.#isStopped) outcome = this.#query(read.words, read.wall);
     } catch (error) {
       failed(error);
     }
@@ -69,7 +70,8 @@ export class Reads {
     if (this.#overdue.length === 0) return;
     const overdue = this.#overdue;
     this.#overdue = [];
-    for (const read of overdue) this.run(read);
+    // The engine limits the time for reads in each turn.
+    for (const read of overdue) this.#options.runtime.read(read);
   }
 
   stop(): void {
@@ -93,6 +95,8 @@ class ClientRead implements Read {
   readonly words: Words;
   readonly answer: (outcome: Outcome) => void;
   readonly since: Millis;
+  /** Time of the first attempt. Later attempts do not wait for later deadlines. */
+  wall: Millis = Number.POSITIVE_INFINITY;
 
   constructor(reads: Reads, words: Words, answer: (outcome: Outcome) => void, since: Millis) {
     this.#reads = reads;

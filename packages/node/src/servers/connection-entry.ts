@@ -53,6 +53,8 @@ export function payloadBytes(words: readonly { readonly length: number }[]): num
 }
 
 export class Entry {
+  /** For EXEC: the queued commands of the server. */
+  locals: readonly QueuedLocal[] = NO_LOCALS;
   next: Entry | undefined;
   words: Words;
   /** Undefined for unknown commands and for commands of the server. */
@@ -92,3 +94,12 @@ export class Entry {
     this.bytes = heldBytes(words);
   }
 }
+
+/** A command of the server in a transaction. */
+export interface QueuedLocal {
+  /** Position among all queued commands. */
+  readonly at: number;
+  readonly make: Make;
+}
+
+const NO_LOCALS: readonly QueuedLocal[] = [];

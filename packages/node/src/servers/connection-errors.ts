@@ -65,3 +65,9 @@ export const watchesTooLarge = ({ commandBytesMax }: CommandLimit): string =>
   `ERR the watched keys are larger than the maximum of ${commandBytesMax} bytes, and EXEC has to send them; none of these is watched; watch fewer`;
 
 export const NOT_IN_TRANSACTION = "ERR Command not allowed inside a transaction";
+
+export const LOCAL_REPLIES_TOO_LARGE =
+  "ERR the replies about the server are too large; run this command outside of the transaction";
+
+export const TOO_MANY_WAITING =
+  "ERR the clients of this replica wait for too many keys; use fewer keys or another replica";

@@ -2,21 +2,10 @@
 // replies get their places in the reply of EXEC, and commands that were refused, after which EXEC fails.
 //
 // The size of queued commands and watched keys is limited to that of one command, because EXEC sends them as one.
-import {
-  type ByteString,
-  type CommandTable,
-  ConnectionTransaction as MachineTransaction,
-  type Reply,
-} from "@quorate/machine";
+import { type ByteString, type CommandTable, ConnectionTransaction as MachineTransaction } from "@quorate/machine";
 import type { Words } from "../running-replica.ts";
-import { heldBytes, type Make, payloadBytes } from "./connection-entry.ts";
-import { type CommandLimit, NOT_IN_TRANSACTION, watchesTooLarge } from "./connection-errors.ts";
-
-interface QueuedLocal {
-  /** Position among all queued commands. */
-  readonly at: number;
-  readonly make: Make;
-}
+import { heldBytes, type Make, payloadBytes, type QueuedLocal } from "./connection-entry.ts";
+import { type CommandLimit, watchesTooLarge } from "./connection-errors.ts";
 
 /** Each command and each watched key has a number beside it. */
 const NUMBER_BYTES = 2;
@@ -94,12 +83,11 @@ export class ConnectionTransaction {
     this.bytes += LOCAL_BYTES;
   }
 
-  /** EXEC was submitted. Returns a function that completes its reply, if commands of the server were queued. */
-  finish(): ((reply: Reply) => Reply) | undefined {
-    const locals = this.#locals;
+  /** EXEC was submitted. Returns the queued commands of the server. */
+  finish(): readonly QueuedLocal[] {
+    const locals = [...this.#locals];
     this.#forget();
-    if (locals.length === 0) return undefined;
-    return (reply) => (reply.kind === "array" ? { kind: "array", items: merge(reply.items, locals) } : reply);
+    return locals;
   }
 
   /** Discards the transaction and the watched keys. */
@@ -135,13 +123,3 @@ export class ConnectionTransaction {
 const queuedBytes = (words: readonly { readonly length: number }[]): number => NUMBER_BYTES + payloadBytes(words);
 
 const watchBytes = (key: ByteString): number => queuedBytes([key]);
-
-/** Inserts the replies of the server's commands. */
-function merge(items: readonly Reply[], locals: readonly QueuedLocal[]): Reply[] {
-  const merged = [...items];
-  for (const { at, make } of locals) {
-    const made = make();
-    merged.splice(at, 0, made instanceof Promise ? { kind: "error", text: NOT_IN_TRANSACTION } : made);
-  }
-  return merged;
-}

@@ -21,6 +21,7 @@ import {
   mayGrow,
   OUT_OF_MEMORY,
   type Reply,
+  replyBytes,
   unknownCommand,
   waitingTime,
 } from "@quorate/machine";
@@ -32,6 +33,7 @@ import {
   EXEC_ABORTED,
   indeterminateText,
   isPassing,
+  LOCAL_REPLIES_TOO_LARGE,
   NO_AUTH,
   NOT_IN_TRANSACTION,
   neverSent,
@@ -39,12 +41,14 @@ import {
   OUT_OF_SPACE,
   readFailed,
   refusalText,
+  TOO_MANY_WAITING,
   transactionTooLarge,
 } from "./connection-errors.ts";
 import { NameTable } from "./connection-names.ts";
 import { EntryQueue } from "./connection-queue.ts";
 import { ConnectionTransaction } from "./connection-transaction.ts";
 import { waitForWitnesses } from "./connection-wait.ts";
+import { WorkQueue } from "./work-queue.ts";
 
 export interface ConnectionLimits {
   /** Limits for unanswered commands and their bytes. Above them, `isFull` is true, and the server reads no more commands. */
@@ -62,6 +66,9 @@ export const DEFAULT_DEADLINE_MS = 10_000;
 /** An overloaded replica reads no more commands of the connection for so long, and longer while it stays overloaded. */
 const REST_MS_MIN = 20;
 const REST_MS_MAX = 1000;
+
+/** Replies to the commands of the server in one transaction. */
+const LOCAL_REPLY_BYTES_MAX = 2 * 1024 * 1024;
 
 /** The longest time that a timer can take. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
@@ -115,6 +122,9 @@ export class Connection {
   readonly #commands: NameTable<CommandDefinition>;
   readonly #transaction: ConnectionTransaction;
   readonly #queue = new EntryQueue();
+  readonly #work: WorkQueue;
+  /** Tasks of this connection in `#work`. */
+  #tasks = 0;
   readonly #waiters: KeyWaiters;
   /** A command that waits for something. Later commands are not processed before it goes on. */
   #blocked: { readonly entry: Entry; readonly until: "read" | "answered" | "settled"; go(): void } | undefined;
@@ -141,7 +151,7 @@ export class Connection {
     this.#onRested = onRested ?? (() => undefined);
     this.#audit = audit;
     this.#onDefect = onDefect ?? (() => undefined);
-    this.#commands = namesOf(replica);
+    ({ names: this.#commands, work: this.#work } = sharedOf(replica));
     this.#waiters = KeyWaiters.of(replica);
     this.#transaction = new ConnectionTransaction(replica.commands, replica.machineConfig);
   }
@@ -183,13 +193,13 @@ export class Connection {
 
   /** Whether the server should stop reading from this client. */
   get isFull(): boolean {
-    if (this.#resting !== undefined) return true;
+    if (this.#resting !== undefined || this.#tasks > 0) return true;
     return this.pendingCount >= this.#limits.pendingMax || this.pendingBytes >= this.#limits.pendingBytesMax;
   }
 
   /** Whether the server should read again. Half of the limits, so that reading does not stop and start with every command. */
   get hasRoom(): boolean {
-    if (this.#resting !== undefined) return false;
+    if (this.#resting !== undefined || this.#tasks > 0) return false;
     return this.pendingCount * 2 <= this.#limits.pendingMax && this.pendingBytes * 2 <= this.#limits.pendingBytesMax;
   }
 
@@ -264,6 +274,7 @@ export class Connection {
   }
 
   #advance(): boolean {
+    if (this.#tasks > 0) return false;
     const blocked = this.#blocked;
     if (blocked !== undefined) {
       if (blocked.until === "settled") return false;
@@ -335,6 +346,10 @@ export class Connection {
     const timeoutMs = waitingTime(command, words);
     if (timeoutMs === undefined) return false;
     const begin = (): void => {
+      if (!this.#waiters.hasRoomFor(words.length)) {
+        this.#refuse(entry, TOO_MANY_WAITING);
+        return;
+      }
       this.#blocked = { entry, until: "settled", go() {} };
       entry.dueAt = Infinity;
       const waiter = this.#waiters.add({
@@ -425,7 +440,7 @@ export class Connection {
       this.#settle(entry, { kind: "null-array" }, "done");
       return;
     }
-    const finish = this.#transaction.finish();
+    const locals = this.#transaction.finish();
     const command = this.#commands.find(words[0])!;
     // Users and the free space may have changed since the commands were queued.
     const refused = this.#access.refusal(this.user ?? "", command, words) ?? this.#roomRefusal(command, words);
@@ -434,7 +449,7 @@ export class Connection {
       return;
     }
     entry.words = words;
-    entry.finish = finish;
+    entry.locals = locals;
     this.#send(entry, command);
   }
 
@@ -447,7 +462,8 @@ export class Connection {
     else if (entry.writes && this.#openReads > 0)
       this.#blocked = { entry, until: "read", go: () => this.#submit(entry) };
     else if (entry.writes || this.#openWrites > 0 || (!stale && this.#waiters.running > 0)) this.#submit(entry);
-    else if (stale) this.#receive(entry, this.#replica.readStale(this.#located(entry.words)));
+    else if (stale)
+      this.#schedule(entry, [() => this.#receive(entry, this.#replica.readStale(this.#located(entry.words)))]);
     else {
       entry.way = "barrier";
       this.#openReads++;
@@ -486,8 +502,54 @@ export class Connection {
         this.#transaction.queueLocal(make, entry.words);
         this.#settle(entry, QUEUED, "done");
       }
-    } else if (when === "now" || this.#queue.head === entry) this.#make(entry, make);
-    else this.#blocked = { entry, until: "answered", go: () => this.#make(entry, make) };
+      return;
+    }
+    const go = (): void => this.#schedule(entry, [() => this.#make(entry, make)]);
+    if (when === "now" || this.#queue.head === entry) go();
+    else this.#blocked = { entry, until: "answered", go };
+  }
+
+  /** Runs the steps of a command now, or in later turns if the replica is busy with such work. Later commands wait for them. */
+  #schedule(entry: Entry, steps: readonly (() => void)[]): void {
+    let at = 0;
+    let isLate = false;
+    const next = (): IteratorResult<undefined, void> => {
+      if (entry.reply === undefined) steps[at++]!();
+      if (entry.reply === undefined && at < steps.length) return { done: false, value: undefined };
+      this.#tasks--;
+      if (isLate) {
+        this.#turn();
+        this.#onRested();
+      }
+      return { done: true, value: undefined };
+    };
+    this.#tasks++;
+    this.#work.add({ next });
+    isLate = true;
+  }
+
+  /** Runs the server's commands of an applied transaction, and inserts their replies. */
+  #completeExec(entry: Entry, replies: readonly Reply[]): void {
+    const items = [...replies];
+    let bytesLeft = LOCAL_REPLY_BYTES_MAX;
+    const steps = entry.locals.map(({ at, make }) => () => {
+      const reply = bytesLeft < 0 ? failed(LOCAL_REPLIES_TOO_LARGE) : this.#makeQueued(make);
+      bytesLeft -= replyBytes(reply, bytesLeft);
+      items.splice(at, 0, reply);
+    });
+    entry.dueAt = Infinity;
+    this.#schedule(entry, [...steps, () => this.#settle(entry, { kind: "array", items }, "done")]);
+  }
+
+  #makeQueued(make: Make): Reply {
+    try {
+      const made = make();
+      if (!(made instanceof Promise)) return made;
+      made.catch((error: unknown) => this.#failureText(error));
+      return failed(NOT_IN_TRANSACTION);
+    } catch (error) {
+      return failed(this.#failureText(error));
+    }
   }
 
   #make(entry: Entry, make: Make): void {
@@ -534,6 +596,10 @@ export class Connection {
         entry.index = outcome.index;
         this.#restMs = REST_MS_MIN;
         if (entry.writes && outcome.block !== undefined) this.#lastWrite = outcome.block;
+        if (entry.locals.length > 0 && outcome.reply.kind === "array") {
+          this.#completeExec(entry, outcome.reply.items);
+          break;
+        }
         const answer = entry.finish === undefined ? outcome.reply : entry.finish(outcome.reply);
         const reply = entry.waiter === undefined ? answer : entry.waiter.receive(answer);
         if (reply !== undefined) this.#settle(entry, reply, reply.kind === "error" ? "refused" : "done");
@@ -682,14 +748,16 @@ function attempt<T>(run: () => T): T | CommandError {
   }
 }
 
-const NAMES = new WeakMap<RunningReplica, NameTable<CommandDefinition>>();
+/** The parts that all connections of a replica use. */
+interface Shared {
+  readonly names: NameTable<CommandDefinition>;
+  /** For commands that the engine does not run: those of the server, and stale reads. */
+  readonly work: WorkQueue;
+}
 
-/** One table serves all connections of a replica. */
-function namesOf(replica: RunningReplica): NameTable<CommandDefinition> {
-  let names = NAMES.get(replica);
-  if (names === undefined) {
-    names = new NameTable(replica.commands);
-    NAMES.set(replica, names);
-  }
-  return names;
+const SHARED = new WeakMap<RunningReplica, Shared>();
+
+function sharedOf(replica: RunningReplica): Shared {
+  if (!SHARED.has(replica)) SHARED.set(replica, { names: new NameTable(replica.commands), work: new WorkQueue() });
+  return SHARED.get(replica)!;
 }

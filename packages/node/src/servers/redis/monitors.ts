@@ -1,15 +1,23 @@
 // MONITOR: shows some clients the commands of the others, and those that their scripts run.
 import { type ByteString, byteString, quote } from "@quorate/machine";
 import type { RunningReplica, Words } from "../../running-replica.ts";
+import type { WorkQueue } from "../work-queue.ts";
 import { withoutSecrets } from "./secret-words.ts";
 import type { ClientView } from "./server-command.ts";
 
+/** A line shows so many bytes of a command. */
+const SHOWN_BYTES_MAX = 64 * 1024;
+/** Memory of a word besides its bytes. */
+const WORD_BYTES = 32;
+
 export class Monitors {
   readonly #replica: RunningReplica;
+  readonly #queue: WorkQueue;
   readonly #clients = new Set<ClientView>();
   #stopListening: (() => void) | undefined;
 
-  constructor(replica: RunningReplica) {
+  constructor(replica: RunningReplica, queue: WorkQueue) {
+    this.#queue = queue;
     this.#replica = replica;
   }
 
@@ -36,7 +44,22 @@ export class Monitors {
 
   #show(from: string, words: readonly ByteString[]): void {
     const now = (this.#replica.now() / 1000).toFixed(6);
-    const line = `+${now} [${from}] ${words.map(quote).join(" ")}\r\n`;
-    for (const client of [...this.#clients]) client.push(line);
+    const shown: ByteString[] = [];
+    let left = SHOWN_BYTES_MAX;
+    for (const word of words) {
+      shown.push(word.length > left ? `${word.slice(0, Math.max(0, left))}...` : word);
+      if (word.length > left) break;
+      left -= word.length + 1;
+    }
+    const bytes = words.reduce((sum, { length }) => sum + WORD_BYTES + length, 0);
+    this.#queue.add(this.#send(`+${now} [${from}]`, shown), bytes);
+  }
+
+  *#send(head: string, words: readonly ByteString[]): Generator<undefined, void> {
+    const line = `${head} ${words.map(quote).join(" ")}\r\n`;
+    for (const client of this.#clients) {
+      client.push(line);
+      yield;
+    }
   }
 }

@@ -22,7 +22,7 @@ import type { Log } from "../../telemetry/log.ts";
 import { type Audit, auditTo } from "../audit.ts";
 import { Connection } from "../connection.ts";
 import type { Answer } from "../connection-entry.ts";
-import type { PushQueue } from "./push-queue.ts";
+import type { WorkQueue } from "../work-queue.ts";
 import { error, OK, wrongArity } from "./replies.ts";
 import { RequestParser } from "./request-parser.ts";
 import { type Protocol, writeReply } from "./resp-writer.ts";
@@ -39,7 +39,7 @@ import {
 export interface ClientHost extends ServerView {
   readonly access: Access;
   readonly router: Router;
-  readonly pushes: PushQueue;
+  readonly pushes: WorkQueue;
   readonly log: Log;
   readonly deadlineMs: number | undefined;
   /** Monotonic time, updated every second. */
@@ -70,7 +70,9 @@ const TURN_COMMANDS_MAX = 2048;
 /** After so many commands, the client schedules the reset of its counter. Clients with few commands need no timer. */
 const TURN_COMMANDS_FEW = 256;
 
-/** More bytes of messages go to the socket at once, so that the push queue measures the time to copy them. */
+/** A command about the server can do much work for each word, and has no limit of steps. */
+const SERVER_WORDS_MAX = 2048;
+/** More bytes of messages go to the socket at once, so that the work queue measures the time to copy them. */
 const PUSHED_BYTES_MAX = 64 * 1024;
 
 /** After the server has closed its side, the client has this long to close the other. */
@@ -368,7 +370,8 @@ export class RedisClient implements ClientView {
       this.connection.local(() => subscribedError(route), this.#reply, { inTransaction: "run" });
       return;
     }
-    if (command.translate !== undefined && this.#runTranslated(route, command, args, words)) return;
+    const mayTranslate = command.translate !== undefined && words.length <= SERVER_WORDS_MAX;
+    if (mayTranslate && this.#runTranslated(route, command, args, words)) return;
     if (command.name === "RESET") this.#replyMode.reset();
     if (command.name === "CLIENT") {
       this.lastCommand = `client|${args[0]?.slice(0, 32).toLowerCase() ?? ""}`;
@@ -430,6 +433,8 @@ export class RedisClient implements ClientView {
     const { connection } = this;
     const count = args.length + 1;
     if (command.arity >= 0 ? count !== command.arity : count < -command.arity) return wrongArity(command.name);
+    if (count > SERVER_WORDS_MAX && command.group !== "pubsub")
+      return error(`ERR '${route.name}' may have at most ${SERVER_WORDS_MAX} words`);
     const notSignedIn = command.isPublic === true ? undefined : connection.signInRefusal;
     if (notSignedIn !== undefined) return error(notSignedIn);
     const permission =

@@ -10,13 +10,13 @@ import type { RunningReplica } from "../../running-replica.ts";
 import type { Log } from "../../telemetry/log.ts";
 import { type ServerTls, showCertificate } from "../certificates.ts";
 import { type ClientControls, type ClientServer, type Listen, listenAt } from "../server.ts";
+import { WorkQueue } from "../work-queue.ts";
 import { ClientPause } from "./client-pause.ts";
 import { LatencyHistogram, LatencySpikes } from "./latency.ts";
 import { DEFAULT_REDIS_LIMITS, type RedisLimits } from "./limits.ts";
 import { readLimit } from "./memory-limit.ts";
 import { Monitors } from "./monitors.ts";
 import { Parameters } from "./parameters.ts";
-import { PushQueue } from "./push-queue.ts";
 import { type AnsweredCall, type ClientHost, RedisClient } from "./redis-client.ts";
 import { createRouter, type Route, SERVER_COMMANDS } from "./router.ts";
 import { withoutSecrets } from "./secret-words.ts";
@@ -157,7 +157,7 @@ class Clients implements ClientHost {
   readonly open = new Set<RedisClient>();
   readonly router: ClientHost["router"];
   readonly serverCommands = SERVER_COMMANDS;
-  readonly pushes: PushQueue;
+  readonly pushes: WorkQueue;
   readonly subscriptions: Subscriptions;
   readonly tracking: Tracking;
   readonly monitors: Monitors;
@@ -180,7 +180,7 @@ class Clients implements ClientHost {
 
   constructor({ replica, access, log, deadlineMs, observer }: RedisServerOptions, limits: RedisLimits) {
     this.replica = replica;
-    this.pushes = new PushQueue({
+    this.pushes = new WorkQueue({
       bytesMax: limits.heldBytesMax / 2,
       behindMsMax: limits.deliveryMs,
       overflowed: () => {
@@ -191,7 +191,7 @@ class Clients implements ClientHost {
     });
     this.subscriptions = new Subscriptions(replica, this.pushes, limits.heldBytesMax / 2);
     this.tracking = new Tracking(this, limits.heldBytesMax / 2);
-    this.monitors = new Monitors(replica);
+    this.monitors = new Monitors(replica, this.pushes);
     this.access = access;
     this.log = log;
     this.deadlineMs = deadlineMs;
@@ -309,7 +309,8 @@ class Clients implements ClientHost {
   /** These clients may have missed messages. They learn it from the end of their connection. */
   #disconnectSubscribers(): void {
     for (const client of this.clients.values()) {
-      if (!this.subscriptions.has(client) && this.tracking.of(client)?.prefixes === undefined) continue;
+      const isBroadcast = this.tracking.of(client)?.prefixes !== undefined;
+      if (!isBroadcast && !this.subscriptions.has(client) && !this.monitors.has(client)) continue;
       this.logRefusal("undelivered-messages", client);
       client.kill();
       this.removeClient(client);

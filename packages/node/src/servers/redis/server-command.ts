@@ -162,10 +162,12 @@ export function resetStatistics({ routes, statistics }: Pick<ServerView, "routes
 
 /** Scripts can return any code. */
 const ERROR_CODES_MAX = 128;
+const ERROR_CODE_BYTES_MAX = 64;
 
 export function countError(statistics: ServerStatistics, text: ByteString): void {
   statistics.errorReplies++;
-  const code = text.split(" ", 1)[0]!;
+  // A copy: a part of a string would keep all of it in memory.
+  const code = [...text.slice(0, ERROR_CODE_BYTES_MAX).split(" ", 1)[0]!].join("");
   const count = statistics.errors.get(code) ?? 0;
   if (count > 0 || statistics.errors.size < ERROR_CODES_MAX) statistics.errors.set(code, count + 1);
 }

@@ -3,8 +3,8 @@
 // Every replica delivers the messages of each commit to its own clients, so all clients see them in the same order.
 import { type ByteString, CommandError, globOf, type KeyChange, type Message, RecentChanges } from "@quorate/machine";
 import type { RunningReplica } from "../../running-replica.ts";
+import type { WorkQueue } from "../work-queue.ts";
 import { keyEventsOf } from "./key-events.ts";
-import type { PushQueue } from "./push-queue.ts";
 import { bulk } from "./replies.ts";
 import { type Protocol, writePush } from "./resp-writer.ts";
 import {
@@ -35,7 +35,7 @@ type Steps = Generator<undefined, void>;
 export class Subscriptions {
   readonly counts: SubscriberCounts;
   readonly #replica: RunningReplica;
-  readonly #queue: PushQueue;
+  readonly #queue: WorkQueue;
   readonly #topics = byKind(() => new Map<ByteString, Set<Subscriber>>());
   readonly #ofClient = new Map<Subscriber, Record<SubscriptionKind, Set<ByteString>>>();
   readonly #matchers = new Map<ByteString, (text: ByteString) => boolean>();
@@ -46,7 +46,7 @@ export class Subscriptions {
   #keyEvents: string | undefined;
 
   /** `bytesMax` limits the memory of all subscriptions. */
-  constructor(replica: RunningReplica, queue: PushQueue, bytesMax: number) {
+  constructor(replica: RunningReplica, queue: WorkQueue, bytesMax: number) {
     this.#bytesMax = bytesMax;
     this.#replica = replica;
     this.#queue = queue;

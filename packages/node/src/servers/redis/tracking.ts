@@ -11,7 +11,7 @@ import {
   type Reply,
 } from "@quorate/machine";
 import type { RunningReplica, Words } from "../../running-replica.ts";
-import type { PushQueue } from "./push-queue.ts";
+import type { WorkQueue } from "../work-queue.ts";
 import { array, bulk, integer } from "./replies.ts";
 import { writePush } from "./resp-writer.ts";
 import type { ClientView } from "./server-command.ts";
@@ -36,6 +36,8 @@ export interface Tracker extends TrackingOptions {
 }
 
 interface ClientState extends Tracker {
+  /** Keys that the client has read since their last change. */
+  readonly cached: Set<ByteString>;
   /** Keys of unanswered reads, and how many read them. */
   readonly open: Map<ByteString, number>;
   /** Those of them that have changed. */
@@ -59,7 +61,7 @@ const ENDS_TRANSACTION: ReadonlySet<string> = new Set(["EXEC", "DISCARD"]);
 
 export interface TrackingHost {
   readonly replica: RunningReplica;
-  readonly pushes: PushQueue;
+  readonly pushes: WorkQueue;
   readonly subscriptions: Subscriptions;
   readonly clients: ReadonlyMap<number, ClientView>;
 }
@@ -92,14 +94,20 @@ export class Tracking {
   /** For INFO. */
   get counts(): { readonly clients: number; readonly keys: number; readonly items: number; readonly prefixes: number } {
     const prefixes = new Set([...this.#states.values()].flatMap((state) => state.prefixes ?? []));
-    const items = [...this.#readers.values()].reduce((sum, { size }) => sum + size, 0);
+    const items = [...this.#states.values()].reduce((sum, { cached }) => sum + cached.size, 0);
     return { clients: this.#states.size, keys: this.#readers.size, items, prefixes: prefixes.size };
   }
 
   start(client: ClientView, options: TrackingOptions): void {
     this.#stopListening ??= this.#listen();
     const before = this.#states.get(client);
-    const fresh = { open: new Map<ByteString, number>(), late: new Set<ByteString>(), queued: [], writtenAt: 0 };
+    const fresh = {
+      cached: new Set<ByteString>(),
+      open: new Map<ByteString, number>(),
+      late: new Set<ByteString>(),
+      queued: [],
+      writtenAt: 0,
+    };
     // Unanswered reads hold the state of their client.
     this.#states.set(client, Object.assign(before ?? fresh, { ...options, caching: undefined, isBroken: false }));
   }
@@ -123,8 +131,10 @@ export class Tracking {
   }
 
   stop(client: ClientView): void {
-    if (!this.#states.delete(client)) return;
-    for (const [key, readers] of this.#readers) this.#forget(client, key, readers);
+    const state = this.#states.get(client);
+    if (state === undefined) return;
+    for (const key of state.cached) this.#forget(client, key, this.#readers.get(key)!);
+    this.#states.delete(client);
     if (this.#states.size > 0) return;
     this.#stopListening?.();
     this.#stopListening = undefined;
@@ -181,6 +191,7 @@ export class Tracking {
     }
     const readers = this.#readers.get(key);
     if (readers?.has(client) === true) return;
+    state.cached.add(key);
     this.#bytes += READ_BYTES + key.length;
     if (readers === undefined) this.#readers.set(key, new Set([client]));
     else readers.add(client);
@@ -225,6 +236,7 @@ export class Tracking {
   }
 
   #forget(client: ClientView, key: ByteString, readers: Set<ClientView>): void {
+    this.#states.get(client)!.cached.delete(key);
     if (readers.delete(client)) this.#bytes -= READ_BYTES + key.length;
     if (readers.size === 0) this.#readers.delete(key);
   }
@@ -233,6 +245,7 @@ export class Tracking {
     this.#readers.clear();
     this.#bytes = 0;
     for (const [client, state] of this.#states) {
+      state.cached.clear();
       for (const key of state.open.keys()) state.late.add(key);
       this.#send(client, state, undefined);
     }

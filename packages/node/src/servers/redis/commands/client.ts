@@ -16,10 +16,15 @@ import {
 import type { ClientView, CommandCall, ServerCommand, ServerView } from "../server-command.ts";
 import { describeTracking, getRedirect, setCaching, setTracking } from "./tracking.ts";
 
-export const NAME_ERROR: Reply = error("ERR Client names cannot contain spaces, newlines or special characters.");
+const NAME_BYTES_MAX = 1024;
 
-/** Printable ASCII without spaces. */
-export const isClientName = (name: ByteString): boolean => /^[!-~]*$/.test(name);
+/** The error for a name that is not short, printable ASCII without spaces. */
+export function nameRefusal(name: ByteString, subject = "Client names"): Reply | undefined {
+  if (name.length > NAME_BYTES_MAX) return error(`ERR ${subject} cannot have more than ${NAME_BYTES_MAX} bytes.`);
+  return /^[!-~]*$/.test(name)
+    ? undefined
+    : error(`ERR ${subject} cannot contain spaces, newlines or special characters.`);
+}
 
 const CLIENT_TYPES: ReadonlySet<string> = new Set(["normal", "master", "slave", "replica", "pubsub"]);
 
@@ -169,7 +174,8 @@ function kill({ client, server, onAnswered }: CommandCall, args: readonly ByteSt
 function setInfo({ client }: CommandCall, [attribute, value]: readonly ByteString[]): Reply {
   const word = attribute!.toLowerCase();
   if (word !== "lib-name" && word !== "lib-ver") return error(`ERR Unrecognized option '${attribute!.slice(0, 128)}'`);
-  if (!isClientName(value!)) return error(`ERR ${word} cannot contain spaces, newlines or special characters.`);
+  const refusal = nameRefusal(value!, word);
+  if (refusal !== undefined) return refusal;
   if (word === "lib-name") client.libraryName = value!;
   else client.libraryVersion = value!;
   return OK;
@@ -204,7 +210,8 @@ const SUBCOMMANDS: ReadonlyMap<string, readonly [words: number, run: Subcommand]
     setname: [
       1,
       ({ client }, [name]) => {
-        if (!isClientName(name!)) return NAME_ERROR;
+        const refusal = nameRefusal(name!);
+        if (refusal !== undefined) return refusal;
         client.name = name!;
         return OK;
       },

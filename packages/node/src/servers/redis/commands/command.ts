@@ -159,20 +159,21 @@ function keySpecs(keys: KeySpec, flags: readonly string[]): Reply {
   ]);
 }
 
-function document({ replica }: ServerView, { summary, group, syntax }: CommandInfo): Reply {
+function document(version: string, { summary, group, syntax }: CommandInfo): Reply {
   return map({
     summary: bulk(utf8(summary)),
-    since: bulk(replica.status().version),
+    since: bulk(version),
     group: bulk(group),
     arguments: argumentsOf(syntax),
   });
 }
 
 function docs(server: ServerView, names: readonly ByteString[]): Reply {
+  const { version } = server.replica.status();
   const chosen = names.length === 0 ? all(server) : names.flatMap((name) => find(server, name) ?? []);
   return {
     kind: "map",
-    entries: chosen.map((command) => [bulk(command.name.toLowerCase()), document(server, command)] as const),
+    entries: chosen.map((command) => [bulk(command.name.toLowerCase()), document(version, command)] as const),
   };
 }
 
@@ -218,6 +219,8 @@ export const command: ServerCommand = {
   arity: -1,
   group: "server",
   summary: "Describes all commands, their arguments and the positions of their keys.",
+  // The replies are large, so they must not pile up behind an unanswered command.
+  when: "answered",
   syntax: "COMMAND [subcommand [argument ...]]",
   run(call) {
     const { server } = call;

@@ -17,7 +17,7 @@ import {
 } from "../replies.ts";
 import type { ClientView, CommandCall, ServerCommand, ServerView } from "../server-command.ts";
 import { DEFAULT_USER } from "./acl.ts";
-import { isClientName, NAME_ERROR } from "./client.ts";
+import { nameRefusal } from "./client.ts";
 import { REDIS_VERSION } from "./info.ts";
 
 const ping: ServerCommand = {
@@ -251,7 +251,8 @@ function parseHello(args: readonly ByteString[]): HelloOptions | Reply {
       parsed = { ...parsed, credentials: [first, second] };
       at += 3;
     } else if (word === "setname" && first !== undefined) {
-      if (!isClientName(first)) return NAME_ERROR;
+      const refusal = nameRefusal(first);
+      if (refusal !== undefined) return refusal;
       parsed = { ...parsed, name: first };
       at += 2;
     } else return error(`ERR Syntax error in HELLO option '${option!.slice(0, 128)}'`);

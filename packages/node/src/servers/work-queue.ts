@@ -1,9 +1,9 @@
-// Runs the work of sending messages and invalidations to clients, in order, for a limited time in each turn of the event loop.
-//
-// The work is the product of messages, patterns and clients, so no limit of a single command bounds it. Normally it is done at once.
+// Runs work of a server for a limited time in each turn of the event loop, so that clients cannot keep a replica from consensus.
+// Normally a task runs at once, and ends before `add` returns.
 import { performance } from "node:perf_hooks";
 
-export interface PushQueueOptions {
+/** For tasks that must run in order. Their sources do not wait for them, so the queue needs limits. */
+export interface OrderedOptions {
   /** Size of the waiting work. */
   readonly bytesMax: number;
   /** How long work may wait without interruption. */
@@ -23,8 +23,8 @@ const TURN_MS_MAX = 50;
 /** Memory of a task besides its data, roughly. */
 const TASK_BYTES = 256;
 
-export class PushQueue {
-  readonly #options: PushQueueOptions;
+export class WorkQueue {
+  readonly #ordered: OrderedOptions | undefined;
   /** Oldest first. */
   readonly #tasks = new Set<Task>();
   #bytes = 0;
@@ -32,8 +32,9 @@ export class PushQueue {
   #behindSince = 0;
   #nextTurn: NodeJS.Immediate | undefined;
 
-  constructor(options: PushQueueOptions) {
-    this.#options = options;
+  /** Without `ordered`, long tasks take turns. */
+  constructor(ordered?: OrderedOptions) {
+    this.#ordered = ordered;
   }
 
   get isBehind(): boolean {
@@ -41,7 +42,7 @@ export class PushQueue {
   }
 
   /** Each step must be short. `bytes` is the memory that the steps hold. */
-  add(steps: Iterator<undefined, void>, bytes: number): void {
+  add(steps: Iterator<undefined, void>, bytes = 0): void {
     this.#nextTurn ??= setImmediate(this.#continue);
     if (!this.isBehind) {
       if (this.#run(steps)) return;
@@ -49,7 +50,7 @@ export class PushQueue {
     }
     this.#tasks.add({ steps, bytes });
     this.#bytes += TASK_BYTES + bytes;
-    if (this.#bytes > this.#options.bytesMax) this.#overflow();
+    if (this.#bytes > (this.#ordered?.bytesMax ?? Infinity)) this.#overflow();
   }
 
   clear(): void {
@@ -63,12 +64,16 @@ export class PushQueue {
     if (!this.isBehind) return;
     this.#nextTurn = setImmediate(this.#continue);
     for (const task of this.#tasks) {
-      if (!this.#run(task.steps)) break;
+      if (this.#usedMs >= TURN_MS_MAX) break;
+      if (!this.#run(task.steps)) {
+        if (this.#ordered === undefined && this.#tasks.delete(task)) this.#tasks.add(task);
+        break;
+      }
       this.#tasks.delete(task);
       this.#bytes -= TASK_BYTES + task.bytes;
     }
-    if (!this.isBehind) this.#options.drained();
-    else if (performance.now() - this.#behindSince > this.#options.behindMsMax) this.#overflow();
+    if (!this.isBehind) this.#ordered?.drained();
+    else if (performance.now() - this.#behindSince > (this.#ordered?.behindMsMax ?? Infinity)) this.#overflow();
   };
 
   /** Returns whether the steps ended within the time of this turn. */
@@ -84,7 +89,7 @@ export class PushQueue {
 
   #overflow(): void {
     this.clear();
-    this.#options.overflowed();
-    this.#options.drained();
+    this.#ordered?.overflowed();
+    this.#ordered?.drained();
   }
 }
