@@ -29,7 +29,6 @@ const REASONS: readonly (readonly [titles: RegExp, reason: string])[] = [
   [/hidden configs|good replicas/, "The parameter has no meaning here."],
   [/PEXPIREAT with big integer/, "The latest expiry is in the year 10889."],
   [/Consistent eval error reporting/, "Commands that a script calls are counted as calls, not as errors."],
-  [/new key test/, "There are no events for new keys."],
   [/GETKEYSANDFLAGS/, "The flags of keys say only whether a command writes."],
   [
     /key type changed with SET|WATCH while still blocked/,

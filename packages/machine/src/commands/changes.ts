@@ -30,8 +30,8 @@ export const changeCommands: CommandFamily = {
       flags: ["readonly"],
       keys: NO_KEYS,
       summary:
-        "Returns changes from a revision on. The reply starts with the revision for the next call. Each change has a revision, event, key, commit index and log time. The error is COMPACTED if the revision is no longer in the log, and GAP if it is in the future.",
-      syntax: "CHANGES.READ revision [COUNT count]",
+        "Returns changes from a revision on. The reply starts with the revision for the next call. Each change has a revision, event, key, commit index and log time. WITHEFFECTS adds `created`, `changed` or `removed`. The error is COMPACTED if the revision is no longer in the log, and GAP if it is in the future.",
+      syntax: "CHANGES.READ revision [COUNT count] [WITHEFFECTS]",
       examples: [
         { run: "SET a 1", reply: "OK" },
         {
@@ -43,6 +43,8 @@ export const changeCommands: CommandFamily = {
       ],
       run({ state }, [from, ...rest]) {
         const revision = rangedInteger(from!, 1, 2 ** 48 - 1, "ERR a revision must be a positive integer");
+        const withEffects = word(rest.at(-1)) === "witheffects";
+        if (withEffects) rest.pop();
         let limit = 100;
         if (rest.length > 0) {
           if (rest.length !== 2 || word(rest[0]) !== "count") throw syntaxError();
@@ -59,6 +61,7 @@ export const changeCommands: CommandFamily = {
             bulk(change.key),
             integer(change.index),
             integer(change.time),
+            ...(withEffects ? [bulk(change.effect)] : []),
           ]),
         );
         return array([integer(page.next), array(changes)]);

@@ -10,6 +10,10 @@ import type { MachineConfig } from "./config.ts";
 import { logKey, tombstoneKey } from "./layout.ts";
 import type { Meta } from "./meta.ts";
 
+/** Whether the key existed before and after the change. The index of an effect is its code in records. */
+const EFFECTS = ["changed", "removed", "created"] as const;
+type Effect = (typeof EFFECTS)[number];
+
 interface Change {
   readonly revision: number;
   readonly index: CommitIndex;
@@ -18,8 +22,7 @@ interface Change {
   readonly event: string;
   /** Empty for `flushall`. */
   readonly key: ByteString;
-  /** The change removed the key. */
-  readonly removed: boolean;
+  readonly effect: Effect;
 }
 
 const RECORD_BYTES_MAX = 32 * 1024;
@@ -39,8 +42,8 @@ export class ChangeLog {
   }
 
   /** Adds a change and returns its revision. */
-  record(event: string, key: ByteString, removed: boolean): number {
-    this.#lines.push((removed ? "\x01" : "\x00") + sized(event) + varint(key.length) + key);
+  record(event: string, key: ByteString, effect: Effect): number {
+    this.#lines.push(varint(EFFECTS.indexOf(effect)) + sized(event) + varint(key.length) + key);
     return ++this.#meta.revision;
   }
 
@@ -125,7 +128,7 @@ export class ChangeLog {
       meta.logEntries -= head.count;
       meta.firstRevision += head.count;
       for (let revision = first; revision < meta.firstRevision; revision++) {
-        const isRemoval = unpacker.byte() === 1;
+        const isRemoval = EFFECTS[unpacker.byte()] === "removed";
         unpacker.skipSized();
         if (isRemoval) this.#removeTombstone(unpacker.sized(), revision);
         else unpacker.skipSized();
@@ -162,9 +165,9 @@ function unpackChanges(first: number, record: ByteString): Change[] {
   const { count, index, time } = unpackHead(unpacker);
   const changes: Change[] = [];
   for (let offset = 0; offset < count; offset++) {
-    const removed = unpacker.byte() === 1;
+    const effect = EFFECTS[unpacker.byte()]!;
     const event = unpacker.sized();
-    changes.push({ revision: first + offset, index, time, event, key: unpacker.sized(), removed });
+    changes.push({ revision: first + offset, index, time, event, key: unpacker.sized(), effect });
   }
   return changes;
 }

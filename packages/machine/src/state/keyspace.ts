@@ -167,7 +167,7 @@ export class Keyspace {
     if (index.size === 0) {
       // Redis also emits two events: the change, and the removal of the key.
       if (this.read(key) === undefined) return this.#meta.revision;
-      this.#log.record(event, this.#nameOf(key), false);
+      this.#log.record(event, this.#nameOf(key), "changed");
       return this.remove(key, emptied);
     }
     const trees = { generation, index: index.state, scores: scores?.state };
@@ -177,7 +177,7 @@ export class Keyspace {
   /** Sets the content of a key and logs the change. The previous collection is deleted, unless it is the same one. */
   write(key: ByteString, now: Content, event: string): number {
     const before = this.#headers.get(key);
-    const revision = this.#log.record(event, this.#nameOf(key), false);
+    const revision = this.#log.record(event, this.#nameOf(key), before === undefined ? "created" : "changed");
     const { type, expireAt, body, trees } = now;
     if (before === undefined) this.#count(type, 1);
     else if (before.type !== type || before.type !== "string") {
@@ -204,7 +204,7 @@ export class Keyspace {
   remove(key: ByteString, event: string): number {
     const before = this.#headers.get(key);
     invariant(before !== undefined, "a key that is not there was removed");
-    const revision = this.#log.record(event, this.#nameOf(key), true);
+    const revision = this.#log.record(event, this.#nameOf(key), "removed");
     this.#release(before);
     this.#meta.dataBytes -= valueBytes(before) + KEY_BYTES + key.length;
     this.#moveDeadline(key, before.expireAt, 0);
@@ -221,7 +221,7 @@ export class Keyspace {
 
   /** Removes a key but not its content, which becomes that of another key. */
   detach(key: ByteString, entry: KeyEntry, event: string): Content {
-    const revision = this.#log.record(event, this.#nameOf(key), true);
+    const revision = this.#log.record(event, this.#nameOf(key), "removed");
     this.#meta.dataBytes -= valueBytes(entry) + KEY_BYTES + key.length;
     this.#moveDeadline(key, entry.expireAt, 0);
     this.#headers.set(key, undefined);
@@ -257,7 +257,7 @@ export class Keyspace {
     this.#meta.keyCount = 0;
     this.#meta.leaseCount = 0;
     this.#meta.dataBytes = 0;
-    this.#meta.flushRevision = this.#log.record(event, this.#nameOf(""), true);
+    this.#meta.flushRevision = this.#log.record(event, this.#nameOf(""), "removed");
   }
 
   /** In the change log. */

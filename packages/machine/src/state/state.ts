@@ -125,7 +125,7 @@ export class State {
   /** Exchanges the keys of two databases. */
   swap(one: number, other: number): void {
     const current = this.meta.database;
-    const revision = this.log.record("swapdb", "", true);
+    const revision = this.log.record("swapdb", "", "removed");
     this.select(one);
     const first = { ...databaseFields(this.meta), swapRevision: revision };
     this.select(other);

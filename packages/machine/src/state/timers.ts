@@ -64,5 +64,5 @@ export function processTimerDeadline(state: State, run: RunTimer, name: ByteStri
   state.batch.delete(`i${name}`);
   state.quotas.add("timer", timer.user, -1);
   const reply = run(timer.words, timer.user);
-  state.log.record(reply.kind === "error" ? "timer_failed" : "timer", name, false);
+  state.log.record(reply.kind === "error" ? "timer_failed" : "timer", name, "changed");
 }

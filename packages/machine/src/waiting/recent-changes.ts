@@ -14,6 +14,8 @@ export interface KeyChange {
   readonly database: number;
   /** Empty if all keys were removed. */
   readonly key: ByteString;
+  /** The key did not exist before. */
+  readonly isNew: boolean;
   readonly index: CommitIndex;
 }
 
@@ -58,17 +60,14 @@ export class RecentChanges {
 
   #read(isOneCommand: boolean): void {
     for (let count = PAGE_SIZE; count === PAGE_SIZE; ) {
-      const [next, page] = itemsOf(this.#query("CHANGES.READ", this.#next, "COUNT", PAGE_SIZE));
+      const [next, page] = itemsOf(this.#query("CHANGES.READ", this.#next, "COUNT", PAGE_SIZE, "WITHEFFECTS"));
       if (next?.kind !== "integer") {
         this.#skipToEnd();
         this.#tell(undefined, false);
         return;
       }
       this.#next = Number(next.value);
-      const changes = itemsOf(page).map((change) => {
-        const [, event, key, index] = itemsOf(change);
-        return keyChange(bytesIn(event), bytesIn(key), index?.kind === "integer" ? Number(index.value) : 0);
-      });
+      const changes = itemsOf(page).map(keyChange);
       count = changes.length;
       if (count > 0) this.#tell(changes, isOneCommand);
     }
@@ -94,7 +93,16 @@ export class RecentChanges {
 const itemsOf = (reply: Reply | undefined): readonly Reply[] => (reply?.kind === "array" ? reply.items : []);
 const bytesIn = (reply: Reply | undefined): ByteString => (reply?.kind === "bulk" ? reply.value : "");
 
-function keyChange(event: ByteString, name: ByteString, index: CommitIndex): KeyChange {
+function keyChange(change: Reply): KeyChange {
+  const [, event, key, index, , effect] = itemsOf(change);
+  const name = bytesIn(key);
   const database = databaseOf(name);
-  return { event, name, database, key: name.slice(databasePrefix(database).length), index };
+  return {
+    event: bytesIn(event),
+    name,
+    database,
+    key: name.slice(databasePrefix(database).length),
+    isNew: bytesIn(effect) === "created",
+    index: index?.kind === "integer" ? Number(index.value) : 0,
+  };
 }

@@ -22,12 +22,13 @@ const classOf = (event: string): string => CLASSES.find(([, events]) => events.t
 
 /** The channels and messages of a change. `flags` is the value of `notify-keyspace-events`. */
 export function keyEventsOf(
-  { database, event, key }: KeyChange,
+  { database, event, isNew, key }: KeyChange,
   flags: string,
 ): readonly (readonly [ByteString, ByteString])[] {
-  if (NOT_OF_REDIS.test(event) || (!flags.includes("A") && !flags.includes(classOf(event)))) return [];
-  return [
-    ...(flags.includes("K") ? [[`__keyspace@${database}__:${key}`, event] as const] : []),
-    ...(flags.includes("E") ? [[`__keyevent@${database}__:${event}`, key] as const] : []),
-  ];
+  const isWanted = !NOT_OF_REDIS.test(event) && (flags.includes("A") || flags.includes(classOf(event)));
+  // As in Redis, `A` does not include `n`.
+  return [...(isNew && flags.includes("n") ? ["new"] : []), ...(isWanted ? [event] : [])].flatMap((name) => [
+    ...(flags.includes("K") ? [[`__keyspace@${database}__:${key}`, name] as const] : []),
+    ...(flags.includes("E") ? [[`__keyevent@${database}__:${name}`, key] as const] : []),
+  ]);
 }

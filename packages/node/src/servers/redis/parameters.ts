@@ -92,10 +92,10 @@ const EVENT_CLASSES = "g$lshzxetd";
 const KEY_EVENTS: Parameter = {
   value: "AKE",
   parse(text) {
-    if (!/^[KEAg$lshzxetd]*$/.test(text)) return refusal("Invalid event class character. Use 'Ag$lshzxeKEtd'.");
+    if (!/^[KEAg$lshzxetdn]*$/.test(text)) return refusal("Invalid event class character. Use 'Ag$lshzxeKEtdn'.");
     const isAll = text.includes("A") || [...EVENT_CLASSES].every((each) => text.includes(each));
     const classes = isAll ? "A" : [...EVENT_CLASSES].filter((each) => text.includes(each)).join("");
-    return classes + [..."KE"].filter((each) => text.includes(each)).join("");
+    return classes + [..."nKE"].filter((each) => text.includes(each)).join("");
   },
 };
 

@@ -43,6 +43,15 @@ describe("messages", () => {
     expect(await subscriber.reply()).toBe('["message" "a" "once"]');
   });
 
+  it("tell about new keys on request", async () => {
+    const { connect } = await openTestServer();
+    const [subscriber, writer] = [await connect(), await connect()];
+    await writer.run("CONFIG", "SET", "notify-keyspace-events", "En");
+    await subscriber.run("SUBSCRIBE", "__keyevent@0__:new");
+    writer.send(["SET", "a", "1"], ["SET", "a", "2"], ["RPUSH", "b", "1"]);
+    expect((await subscriber.replies(2)).map((message) => message.slice(-4))).toEqual(['"a"]', '"b"]']);
+  });
+
   it("tell about changes of keys", async () => {
     const { clients } = await start(2);
     const [subscriber, writer] = clients as [RespClient, RespClient];
