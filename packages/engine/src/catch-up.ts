@@ -16,9 +16,9 @@ export class CatchUp {
   readonly #send: (to: AuthorIndex, message: Message) => void;
   /** Newest round by author that each member reported. */
   readonly #reported: (readonly Round[])[];
-  /** Some member may have more. Saves the comparison in most turns. */
   /** The highest round that each linked member reported, also if it cannot supply the blocks. */
   readonly #highest: Round[];
+  /** Some member may have more. Saves the comparison in most turns. */
   #isBehind = false;
   #source: AuthorIndex | undefined;
   /** Where to go on in the log of the source; 0 for the first block that is needed. */

@@ -1,6 +1,7 @@
 // The order in which the runtime may act, on ports that are driven by hand.
 import { expect, it } from "vitest";
-import { decodeMessage, END, encodeMessage, HEADS, MORE, WANT } from "../src/messages.ts";
+import { firstCheckpoint } from "../src/checkpoints.ts";
+import { decodeMessage, END, encodeMessage, GONE, HEADS, MORE, WANT } from "../src/messages.ts";
 import { ManualReplica } from "./manual-replica.ts";
 
 it("a single member applies a command when its block is durable, not before", () => {
@@ -36,6 +37,17 @@ it("a block waits for the next commands of clients that were just answered, but 
   expect(replica.records).toHaveLength(3);
 });
 
+it("a member makes a checkpoint after 64 MiB of blocks", () => {
+  const replica = new ManualReplica(0, 1);
+  const command = "x".repeat(250 * 1024);
+  for (let count = 0; count < 270; count++) {
+    replica.submit(command);
+    replica.turn();
+    replica.finishSync();
+  }
+  expect(Math.floor((firstCheckpoint(replica.records, 1) * command.length) / 2 ** 20)).toBe(64);
+});
+
 /** Two of three members, which are linked and ready. */
 function linkedPair() {
   const [first, second] = [new ManualReplica(0, 3), new ManualReplica(1, 3)];
@@ -53,6 +65,18 @@ function linkedPair() {
   expect(first.runtime.availability).toBe("ready");
   return { first, second, deliver };
 }
+
+it("a member counts as behind when the other member no longer has the missing blocks", () => {
+  const { first } = linkedPair();
+  const times = { wall: 1010, sentAt: 1, echo: 0, heldMs: 0 };
+  first.runtime.receive(
+    1,
+    encodeMessage({ kind: HEADS, rounds: [0, 5000, 5000], ...times, checkpoint: 0, digest: "" }),
+  );
+  first.turn();
+  first.runtime.receive(1, encodeMessage({ kind: END, outcome: GONE, position: 0 }));
+  expect(first.runtime.status().roundsBehind).toBe(5000);
+});
 
 it("an own block leaves when it is durable, not before", () => {
   const { deliver, first, second } = linkedPair();

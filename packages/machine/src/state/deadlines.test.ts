@@ -1,0 +1,43 @@
+import fc from "fast-check";
+import { assert, it } from "vitest";
+import { Batch } from "../store/batch.ts";
+import { MemoryStore } from "../store/memory-store.ts";
+import { Deadlines } from "./deadlines.ts";
+
+/** Several deadlines have the same time. */
+const deadlineOf = (number: number) => ({ at: 1 + Math.floor(number / 5), kind: "k", ident: String(number) });
+
+const change = fc.record({
+  isAdded: fc.boolean(),
+  from: fc.nat(200),
+  count: fc.nat(200),
+  isUndone: fc.nat(7).map((n) => n === 0),
+});
+
+it("the next deadline is the earliest one after any additions, removals and rollbacks", () => {
+  fc.assert(
+    fc.property(fc.array(change), (changes) => {
+      const batch = new Batch(new MemoryStore());
+      const deadlines = new Deadlines(batch);
+      let model = new Set<number>();
+      const check = (): void => assert.equal(deadlines.next, deadlineOf(Math.min(...model)).at);
+      const apply = (number: number, isAdded: boolean): void => {
+        deadlines[isAdded ? "add" : "remove"](deadlineOf(number));
+        model[isAdded ? "add" : "delete"](number);
+        check();
+      };
+      for (const { count, from, isAdded, isUndone } of changes) {
+        const before = new Set(model);
+        batch.mark();
+        for (let number = from; number < from + count; number++) apply(number, isAdded);
+        if (!isUndone) continue;
+        batch.rollback();
+        deadlines.rollback();
+        model = before;
+        check();
+      }
+      for (const number of [...model].sort((a, b) => a - b)) apply(number, false);
+    }),
+    { numRuns: 40 },
+  );
+});
