@@ -12,14 +12,15 @@ import type { ContentHash, Digester, EntryHash } from "./digester.ts";
 /** 1,024 numbers of 16 bits, little-endian. */
 const SUM_BYTES = 2048;
 const BLOCK_BYTES = 64;
-/** The highest bit of each of the two numbers in a word of 32 bits. */
-const HIGH_BITS = 0x8000_8000 | 0;
+/** Entries that one pass over the sum adds. */
+const GROUP = 4;
 
 /** Fills `stream` with the ChaCha20 key stream of a key, with nonce 0. */
 type KeyStream = (key: Uint8Array, stream: Uint8Array) => void;
 
 const entryKey = new Uint8Array(32);
-const expanded = new Uint8Array(SUM_BYTES);
+const expanded = new Uint8Array(GROUP * SUM_BYTES);
+const streams = Array.from({ length: GROUP }, (_, nth) => expanded.subarray(nth * SUM_BYTES, (nth + 1) * SUM_BYTES));
 const expandedView = new DataView(expanded.buffer);
 
 /**
@@ -43,6 +44,9 @@ class LatticeContent implements ContentHash {
   readonly #keyStream: KeyStream;
   readonly #sum = new Uint8Array(SUM_BYTES);
   readonly #view = new DataView(this.#sum.buffer);
+  /** Entries that the sum does not reflect yet. */
+  readonly #added: ByteString[] = [];
+  readonly #removed: ByteString[] = [];
 
   constructor(digest: (bytes: ByteString) => ByteString, keyStream: KeyStream, value: ByteString | undefined) {
     this.#digest = digest;
@@ -55,28 +59,45 @@ class LatticeContent implements ContentHash {
   }
 
   add(entry: EntryHash): void {
-    this.#combine(entry as ByteString, 0);
+    if (this.#added.push(entry as ByteString) === GROUP) this.#combine(this.#added, 1);
   }
 
   remove(entry: EntryHash): void {
-    this.#combine(entry as ByteString, ~0);
+    if (this.#removed.push(entry as ByteString) === GROUP) this.#combine(this.#removed, -1);
   }
 
   value(): ByteString {
+    this.#combine(this.#added, 1);
+    this.#combine(this.#removed, -1);
     return byteString(this.#sum);
   }
 
-  /** Adds two numbers at a time, without a carry between them. With all bits of `invert` set, subtracts: a − b = ~(~a + b). */
-  #combine(entry: ByteString, invert: number): void {
-    writeBytes(entry, entryKey);
-    this.#keyStream(entryKey, expanded);
-    const sum = this.#view;
-    const added = expandedView;
-    for (let at = 0; at < SUM_BYTES; at += 4) {
-      const a = sum.getInt32(at, true) ^ invert;
-      const b = added.getInt32(at, true);
-      sum.setInt32(at, ((a & ~HIGH_BITS) + (b & ~HIGH_BITS)) ^ ((a ^ b) & HIGH_BITS) ^ invert, true);
+  /** Moves entries into the sum. */
+  #combine(entries: ByteString[], sign: 1 | -1): void {
+    for (const stream of streams) {
+      const entry = entries.pop();
+      if (entry === undefined) stream.fill(0);
+      else {
+        writeBytes(entry, entryKey);
+        this.#keyStream(entryKey, stream);
+      }
     }
+    addGroup(this.#view, expandedView, sign);
+  }
+}
+
+/** Each word of 32 bits holds two numbers. They are added separately, so that no carry passes between them. */
+function addGroup(sum: DataView, group: DataView, sign: 1 | -1): void {
+  const size = SUM_BYTES;
+  for (let at = 0; at < size; at += 4) {
+    const a = group.getInt32(at, true);
+    const b = group.getInt32((at + size) | 0, true);
+    const c = group.getInt32((at + size + size) | 0, true);
+    const d = group.getInt32((at + size + size + size) | 0, true);
+    const before = sum.getInt32(at, true);
+    const low = (before + Math.imul(sign, (a + b + c + d) | 0)) & 0xffff;
+    const high = (before >> 16) + Math.imul(sign, (a >> 16) + (b >> 16) + (c >> 16) + (d >> 16));
+    sum.setInt32(at, (high << 16) | low, true);
   }
 }
 
