@@ -97,7 +97,7 @@ export class KeyValueMachine implements Machine<Reply> {
   isApplying = false;
   /** Messages of the last commit for subscribers. */
   messages: readonly Message[] = [];
-  /** Number of commands in the last commit. */
+  /** Number of commands in the last commit that may have changed keys. PUBLISH, as servers send it, does not count. */
   commandCount = 0;
 
   constructor(options: MachineOptions) {
@@ -187,11 +187,13 @@ export class KeyValueMachine implements Machine<Reply> {
     const upkeepCount = Math.min(commandCount, UPKEEP_COMMANDS_MAX);
     yield* processDeadlines(state, deadlinesPerCommit + deadlinesPerCommand * upkeepCount, runner);
     const replies: Reply[][] = [];
+    let published = 0;
     for (const group of groups) {
       const answers: Reply[] = [];
       replies.push(answers);
       for (const envelope of group.payload) {
         const command = decodeLogged(envelope);
+        if (!isRejection(command) && command.words[0] === "PUBLISH") published++;
         answers.push(
           isRejection(command)
             ? errorReply(`ERR invalid command: ${printRejection(command)}`)
@@ -215,7 +217,7 @@ export class KeyValueMachine implements Machine<Reply> {
       yield* state.flush(context.index);
     this.#index = context.index;
     this.messages = runner.messages;
-    this.commandCount = commandCount;
+    this.commandCount = commandCount - published;
     this.isApplying = false;
     return { replies, nextDeadline: this.nextDeadline };
   }

@@ -44,7 +44,7 @@ export type Outcome =
   /** The outcome is not known. */
   | { readonly kind: "indeterminate"; readonly why: string };
 
-/** `commandCount` is the number of commands in the commit. */
+/** `commandCount` is the number of commands in the commit that may have changed keys. */
 export type CommitListener = (index: CommitIndex, commandCount: number) => void;
 
 export interface RunningReplica {

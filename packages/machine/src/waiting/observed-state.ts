@@ -9,7 +9,7 @@ export interface ObservedState {
   ): { readonly kind: "reply"; readonly reply: Reply } | { readonly kind: "refused" | "indeterminate" };
   /**
    * Called after each applied commit, and after the replies to its commands. Returns a function that removes the listener.
-   * `commandCount` is the number of commands in the commit.
+   * `commandCount` is the number of commands in the commit that may have changed keys.
    */
   onCommit(listener: (index: CommitIndex, commandCount: number) => void): () => void;
 }

@@ -165,7 +165,8 @@ export class Tracking {
     if (!client.connection.isInTransaction || ENDS_TRANSACTION.has(command.name)) state.caching = undefined;
     for (const key of keys) this.#open(state, key);
     return (reply, index) => {
-      if (command.flags.includes("write") || command.name === "EXEC") state.writtenAt = index;
+      const mayChangeKeys = command.flags.includes("write") ? command.name !== "PUBLISH" : command.name === "EXEC";
+      if (mayChangeKeys) state.writtenAt = index;
       if (reply.kind === "simple" && reply.text === "QUEUED") for (const key of keys) state.queued.push(key);
       // Other scripts of the same commit may have been the ones that read. That costs a message, and does no harm.
       else for (const key of keys) this.#close(client, state, key, !isScript || this.#scriptReadAt >= index - 1);
