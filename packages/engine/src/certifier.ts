@@ -88,8 +88,10 @@ export class Certifier {
       this.#own = own;
       this.#resendAt = 0;
       this.identify(own);
-      this.#signer.signOwn(own, now);
     }
+    // A proposal that waits for long needs a new own signature: signatures for later blocks of others displace the first one.
+    if (own !== undefined && now >= this.#resendAt && !this.#signatures.of(nameOf(own.digest)).has(this.#core.self))
+      this.#signer.signOwn(own, now);
     for (const name of this.#signatures.takeChanged()) {
       const block = this.#signer.proposal(name);
       if (block !== undefined && this.#core.intake.isNew(block)) this.#certify(block, name);

@@ -87,3 +87,27 @@ it("a member that was away gets most blocks without signatures", () => {
   expect(away.runtime!.status().round).toBeGreaterThan(present.runtime!.status().round - 5);
   expect(blocks.covered).toBeGreaterThan(10 * blocks.signed);
 });
+
+// Found by seed 1997.
+it("a proposal that waited for many rounds is certified when the quorum needs its author's signature", () => {
+  const world = new World({ seed: 1, committee: committeeOf(4, 0, 1) });
+  let isCut = true;
+  for (const replica of world.replicas) {
+    const receive = replica.receive.bind(replica);
+    replica.receive = (from, frame) => {
+      if (!isCut || from !== 3 || frame[0] !== BLOCK_KIND) receive(from, frame);
+    };
+  }
+  world.events.runUntil(50);
+  let writes = 0;
+  const write = (): void => {
+    if (++writes === 20) {
+      world.replicas[2]!.crash();
+      isCut = false;
+    }
+    if (writes < 30) world.replicas[0]!.submit(new Uint8Array(8), write);
+  };
+  write();
+  world.events.runUntil(5000);
+  expect(writes).toBe(30);
+});
