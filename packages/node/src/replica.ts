@@ -45,6 +45,7 @@ import { StorageError } from "./storage/storage-error.ts";
 import { eventLoopLag } from "./telemetry/event-loop-lag.ts";
 import { type Log, SILENT } from "./telemetry/log.ts";
 import { NO_OBSERVER, type ReplicaObserver } from "./telemetry/observer.ts";
+import { LinkedPeers } from "./transport/peers.ts";
 import type { Transport } from "./transport/transport.ts";
 
 export interface ReplicaOptions {
@@ -105,6 +106,7 @@ class OpenReplica implements OpenedReplica {
   readonly genesis: Genesis;
   readonly machineConfig = DEFAULT_CONFIG;
   readonly commands: CommandTable;
+  readonly peers = new LinkedPeers();
   readonly stopped: Promise<{ readonly failure: Error | undefined }>;
   readonly #options: ReplicaOptions;
   readonly #committee: Committee;
@@ -365,7 +367,7 @@ class OpenReplica implements OpenedReplica {
       skip: new Set(this.#options.skip),
       onLocked: () => this.#openServers(),
       families: guard ? guardModules(modules) : modules,
-      createTransport,
+      createTransport: (boot) => this.peers.share(createTransport(boot)),
       clock: this.#clock,
       log: this.#log,
       observer: observer ?? NO_OBSERVER,

@@ -47,6 +47,25 @@ export type Outcome =
 /** `commandCount` is the number of commands in the commit that may have changed keys. */
 export type CommitListener = (index: CommitIndex, commandCount: number) => void;
 
+/** A larger request or answer arrives as undefined. */
+export const PEER_BYTES_MAX: number = 256 * 1024;
+
+/** Requests to the servers of the other replicas. Requests and answers are JSON values, which the receiver must validate. */
+export interface Peers {
+  /** The members whose link is up. */
+  readonly linked: readonly AuthorIndex[];
+  /** Sets the one server that answers requests. Returns a function that removes it. */
+  serve(server: PeerServer): () => void;
+  /** Resolves with undefined if the member has no link or no server. Without `waitsIfSlow`, also if it is silent for a second. */
+  request(member: AuthorIndex, body: unknown, options?: { readonly waitsIfSlow?: boolean }): Promise<unknown>;
+}
+
+export interface PeerServer {
+  up(member: AuthorIndex): void;
+  down(member: AuthorIndex): void;
+  answer(member: AuthorIndex, request: unknown): unknown;
+}
+
 export interface RunningReplica {
   readonly name: string;
   readonly index: AuthorIndex;
@@ -54,6 +73,7 @@ export interface RunningReplica {
   readonly machineConfig: MachineConfig;
   /** Built-in commands and those of modules, by lower-case name. */
   readonly commands: CommandTable;
+  readonly peers: Peers;
 
   submit(submission: Submission, answer: (outcome: Outcome) => void): void;
   /** Runs a read-only command on a state that includes every write acknowledged before this call. */

@@ -29,6 +29,7 @@ import {
   type Reply,
 } from "@quorate/machine";
 import type { CommitListener, Outcome, RunningReplica, Submission, Words } from "../src/running-replica.ts";
+import { LinkedPeers } from "../src/transport/peers.ts";
 
 export interface SoloOptions {
   readonly name?: string;
@@ -78,6 +79,7 @@ type Job = { readonly answer: (outcome: Outcome) => void } & (
 );
 
 class Solo implements SoloReplica {
+  readonly peers = new LinkedPeers();
   readonly name: string;
   readonly index = 0;
   readonly genesis: Genesis;

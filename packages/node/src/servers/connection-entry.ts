@@ -30,7 +30,7 @@ export type Make = () => Reply | Promise<Reply>;
 export interface LocalOptions {
   /** `answered`: run it after all earlier commands were answered, and before later ones start. */
   readonly when?: "now" | "answered";
-  /** What to do after MULTI. A queued command must answer at once during EXEC. */
+  /** What to do after MULTI. A queued command runs after the transaction was applied. */
   readonly inTransaction?: "run" | "queue" | "refuse";
 }
 

@@ -509,12 +509,19 @@ export class Connection {
     else this.#blocked = { entry, until: "answered", go };
   }
 
-  /** Runs the steps of a command now, or in later turns if the replica is busy with such work. Later commands wait for them. */
-  #schedule(entry: Entry, steps: readonly (() => void)[]): void {
+  /**
+   * Runs the steps of a command now, or in later turns if the replica is busy with such work. Later commands wait for them.
+   * If a step returns a promise, the next step waits for it.
+   */
+  #schedule(entry: Entry, steps: readonly (() => unknown)[]): void {
     let at = 0;
     let isLate = false;
     const next = (): IteratorResult<undefined, void> => {
-      if (entry.reply === undefined) steps[at++]!();
+      const result = entry.reply === undefined ? steps[at++]?.() : undefined;
+      if (result instanceof Promise) {
+        void result.then(() => this.#work.add({ next }));
+        return { done: true, value: undefined };
+      }
       if (entry.reply === undefined && at < steps.length) return { done: false, value: undefined };
       this.#tasks--;
       if (isLate) {
@@ -533,22 +540,24 @@ export class Connection {
     const items = [...replies];
     let bytesLeft = LOCAL_REPLY_BYTES_MAX;
     const steps = entry.locals.map(({ at, make }) => () => {
-      const reply = bytesLeft < 0 ? failed(LOCAL_REPLIES_TOO_LARGE) : this.#makeQueued(make);
-      bytesLeft -= replyBytes(reply, bytesLeft);
-      items.splice(at, 0, reply);
+      const insert = (reply: Reply): void => {
+        bytesLeft -= replyBytes(reply, bytesLeft);
+        items.splice(at, 0, reply);
+      };
+      const made = bytesLeft < 0 ? failed(LOCAL_REPLIES_TOO_LARGE) : this.#makeQueued(make);
+      return made instanceof Promise ? made.then(insert) : insert(made);
     });
     entry.dueAt = Infinity;
     this.#schedule(entry, [...steps, () => this.#settle(entry, { kind: "array", items }, "done")]);
   }
 
-  #makeQueued(make: Make): Reply {
+  #makeQueued(make: Make): ReturnType<Make> {
+    const replyTo = (error: unknown): Reply => failed(this.#failureText(error));
     try {
       const made = make();
-      if (!(made instanceof Promise)) return made;
-      made.catch((error: unknown) => this.#failureText(error));
-      return failed(NOT_IN_TRANSACTION);
+      return made instanceof Promise ? made.catch(replyTo) : made;
     } catch (error) {
-      return failed(this.#failureText(error));
+      return replyTo(error);
     }
   }
 

@@ -341,7 +341,6 @@ export class RedisClient implements ClientView {
   /** Fills in the number of subscribers, which is not part of the replicated state. */
   #publish(words: Words, answer: Answer, command: CommandDefinition): void {
     const { subscriptions } = this.#host;
-    void subscriptions.counts.exchange();
     const isQueued = this.connection.isInTransaction;
     const fill = (reply: Reply): Reply =>
       reply.kind === "integer" && !isQueued
@@ -411,7 +410,7 @@ export class RedisClient implements ClientView {
         onAnswered();
         if (isAnswered && reply !== PUSHED) this.#reply(reply);
       },
-      command.isSlow?.(args) === true ? { ...command, inTransaction: "refuse" } : command,
+      command,
       words,
     );
   }

@@ -12,6 +12,7 @@ import { type ServerTls, showCertificate } from "../certificates.ts";
 import { type ClientControls, type ClientServer, type Listen, listenAt } from "../server.ts";
 import { WorkQueue } from "../work-queue.ts";
 import { ClientPause } from "./client-pause.ts";
+import { ClusterClients } from "./cluster-clients.ts";
 import { LatencyHistogram, LatencySpikes } from "./latency.ts";
 import { DEFAULT_REDIS_LIMITS, type RedisLimits } from "./limits.ts";
 import { readLimit } from "./memory-limit.ts";
@@ -161,6 +162,7 @@ class Clients implements ClientHost {
   readonly subscriptions: Subscriptions;
   readonly tracking: Tracking;
   readonly monitors: Monitors;
+  readonly cluster: ClusterClients = new ClusterClients(this);
   readonly slowLog = new SlowLog();
   readonly latencySpikes = new LatencySpikes();
   readonly pause = new ClientPause(() => this.#resumeAll());
@@ -173,7 +175,7 @@ class Clients implements ClientHost {
   readonly #observer: RedisServerObserver | undefined;
   readonly #reportedCalls = new Map<string, number>();
   readonly #stopCounting: () => void;
-  #lastId = 0;
+  #stopServing = (): void => {};
   #onAllRemoved = (): void => {};
   #sweep: NodeJS.Timeout | undefined;
   #readyCheck: NodeJS.Timeout | undefined;
@@ -183,10 +185,7 @@ class Clients implements ClientHost {
     this.pushes = new WorkQueue({
       bytesMax: limits.heldBytesMax / 2,
       behindMsMax: limits.deliveryMs,
-      overflowed: () => {
-        this.#disconnectSubscribers();
-        this.subscriptions.counts.forgetOthers();
-      },
+      overflowed: () => this.#disconnectSubscribers(),
       drained: () => this.#resumeAll(),
     });
     this.subscriptions = new Subscriptions(replica, this.pushes, limits.heldBytesMax / 2);
@@ -212,6 +211,12 @@ class Clients implements ClientHost {
 
   begin(port: number): void {
     this.port = port;
+    const { counts } = this.subscriptions;
+    this.#stopServing = this.replica.peers.serve({
+      up: (member) => counts.up(member),
+      down: (member) => counts.down(member),
+      answer: (member, request) => this.cluster.answer(request) ?? counts.receive(member, request),
+    });
     this.parameters = this.#createParameters();
     this.#sweep = setInterval(() => this.#checkClients(), SWEEP_MS).unref();
     const until = performance.now() + this.limits.openingMs;
@@ -248,8 +253,6 @@ class Clients implements ClientHost {
     if (!this.isOpening) return;
     this.isOpening = false;
     clearInterval(this.#readyCheck);
-    const isNewCluster = this.replica.appliedIndex === 0 && this.replica.ready().ready;
-    if (!isNewCluster) void this.subscriptions.counts.exchange();
     this.#resumeAll();
   }
 
@@ -260,6 +263,7 @@ class Clients implements ClientHost {
   close(): void {
     clearInterval(this.#sweep);
     this.#stopCounting();
+    this.#stopServing();
     this.subscriptions.close();
     this.pushes.clear();
     this.#reportCalls();
@@ -276,7 +280,7 @@ class Clients implements ClientHost {
       socket.setTimeout(SWEEP_MS, () => socket.destroy());
       return;
     }
-    const client = new RedisClient(++this.#lastId, socket, this);
+    const client = new RedisClient(this.cluster.nextId(), socket, this);
     this.clients.set(client.id, client);
     this.open.add(client);
   }

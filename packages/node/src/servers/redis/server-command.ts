@@ -5,6 +5,7 @@ import type { RunningReplica } from "../../running-replica.ts";
 import type { Connection } from "../connection.ts";
 import type { LocalOptions } from "../connection-entry.ts";
 import type { ClientPause } from "./client-pause.ts";
+import type { ClusterClients } from "./cluster-clients.ts";
 import type { LatencyHistogram, LatencySpikes } from "./latency.ts";
 import type { RedisLimits } from "./limits.ts";
 import type { Monitors } from "./monitors.ts";
@@ -30,8 +31,6 @@ export interface ServerCommand extends LocalOptions {
   isAdmin?(args: readonly ByteString[]): boolean;
   /** Whether these arguments need the permission `read`. */
   isRead?(args: readonly ByteString[]): boolean;
-  /** Whether these arguments are refused in a transaction, because the answer takes longer than EXEC may wait. */
-  isSlow?(args: readonly ByteString[]): boolean;
   /** Clients may run it before they sign in. */
   readonly isPublic?: boolean;
   /** In RESP2, a client with subscriptions may run only these. */
@@ -94,6 +93,7 @@ export interface ServerView {
   readonly subscriptions: Subscriptions;
   readonly tracking: Tracking;
   readonly clients: ReadonlyMap<number, ClientView>;
+  readonly cluster: ClusterClients;
   readonly monitors: Monitors;
   readonly slowLog: SlowLog;
   readonly latencySpikes: LatencySpikes;

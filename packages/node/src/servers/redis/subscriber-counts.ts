@@ -1,21 +1,20 @@
 // The numbers of subscribers on all replicas, for the replies of PUBLISH and PUBSUB.
 //
-// Each replica reports its changed numbers in numbered messages on a reserved channel. A replica that has missed a report asks for
-// all numbers again. Clients can publish on that channel too, so reports are checked, and their size and memory are limited.
-import { type ByteString, bytesOf, CommandError, globOf, PATTERN_BYTES_MAX } from "@quorate/machine";
+// When a link comes up, both replicas report all their numbers, and from then on the changes. A replica forgets the numbers of a
+// member when its link ends. The member may be Byzantine, so the memory for its numbers is limited.
+import type { AuthorIndex } from "@quorate/core";
+import { type ByteString, CommandError, globOf, PATTERN_BYTES_MAX } from "@quorate/machine";
 import { z } from "zod";
-import type { RunningReplica } from "../../running-replica.ts";
+import type { Peers, RunningReplica } from "../../running-replica.ts";
 
 export const KINDS = ["channel", "pattern", "shard"] as const;
 export type SubscriptionKind = (typeof KINDS)[number];
 
-export const byKind = <T>(create: () => T): Record<SubscriptionKind, T> => ({
-  channel: create(),
-  pattern: create(),
-  shard: create(),
+export const byKind = <T>(create: (kind: SubscriptionKind) => T): Record<SubscriptionKind, T> => ({
+  channel: create("channel"),
+  pattern: create("pattern"),
+  shard: create("shard"),
 });
-
-export const COUNTS_CHANNEL = "\0quorate:subscribers";
 
 /** The channel of a keyspace notification contains a key. */
 export const nameBytesMax = (kind: SubscriptionKind): number => (kind === "pattern" ? PATTERN_BYTES_MAX : 2048);
@@ -24,27 +23,23 @@ export const nameBytesMax = (kind: SubscriptionKind): number => (kind === "patte
 export const bytesOfSubscription = (kind: SubscriptionKind, name: ByteString): number =>
   512 + name.length * (kind === "pattern" ? 256 : 8);
 
-const REPORT_DELAY_MS = 20;
 /** A report ends with the name that exceeds this size. */
 const REPORT_BYTES = 32 * 1024;
-const RETRY_MS = 1000;
-/** A replica answers a request in about two commits. */
-const REQUEST_MS = 100;
 /** Steps for comparisons with patterns, as the machine counts them. They take about a quarter of a second. */
 const STEPS_PER_SECOND = 500_000;
 /** A comparison counts its own steps only if it is long. */
 const COMPARISON_STEPS = 0.25;
 
-const natural = z.number().int().nonnegative();
+interface Report {
+  /** The receiver forgets earlier numbers of the sender, and reports its own again: the sender's server may be new. */
+  readonly isFirst: boolean;
+  readonly counts: [kind: SubscriptionKind, name: ByteString, count: number][];
+}
+
 const reportSchema = z.object({
-  member: natural,
-  /** 0 after each start of the replica. */
-  sequence: natural,
-  /** The replica asks the others for all their numbers. */
-  asks: z.boolean(),
-  counts: z.array(z.tuple([z.enum(KINDS), z.string().regex(/^[^\u0100-\uffff]*$/), natural.max(2 ** 32)])),
+  isFirst: z.boolean(),
+  counts: z.array(z.tuple([z.enum(KINDS), z.string().regex(/^[^\u0100-\uffff]*$/), z.uint32()])),
 });
-type Report = z.infer<typeof reportSchema>;
 
 interface Topic {
   count: number;
@@ -55,27 +50,24 @@ interface Topic {
 interface MemberCounts {
   readonly topics: Record<SubscriptionKind, Map<ByteString, Topic>>;
   bytes: number;
-  /** Of the next report. */
-  sequence: number;
 }
 
-const noCounts = (): MemberCounts => ({ topics: byKind(() => new Map()), bytes: 0, sequence: 0 });
+interface Member {
+  counts: MemberCounts;
+  /** Names for the next reports to the member, and names with subscribers in earlier reports. */
+  readonly changed: Record<SubscriptionKind, Set<ByteString>>;
+  readonly reported: Record<SubscriptionKind, Set<ByteString>>;
+  isFirst: boolean;
+  isReporting: boolean;
+}
+
+const noCounts = (): MemberCounts => ({ topics: byKind(() => new Map()), bytes: 0 });
 
 export class SubscriberCounts {
-  readonly #replica: RunningReplica;
+  readonly #peers: Peers;
   readonly #memberBytesMax: number;
   readonly #own = noCounts();
-  readonly #others = new Map<number, MemberCounts>();
-  /** Names for the next reports, and names with subscribers in earlier reports. */
-  readonly #changed = byKind(() => new Set<ByteString>());
-  readonly #reported = byKind(() => new Set<ByteString>());
-  #asks = false;
-  /** Set until the report is committed. */
-  #reporting: NodeJS.Timeout | undefined;
-  #request: Promise<void> | undefined;
-  #isClosed = false;
-  /** The members that are up, until the end of this tick. */
-  #up: readonly MemberCounts[] | undefined;
+  readonly #others = new Map<AuthorIndex, Member>();
   #steps = STEPS_PER_SECOND;
   readonly #budget = {
     step: (count = 1): void => {
@@ -85,13 +77,24 @@ export class SubscriberCounts {
 
   /** `bytesMax` limits the memory for the numbers of other replicas. */
   constructor(replica: RunningReplica, bytesMax: number) {
-    this.#replica = replica;
+    this.#peers = replica.peers;
     this.#memberBytesMax = bytesMax / replica.genesis.members.length;
   }
 
-  close(): void {
-    this.#isClosed = true;
-    clearTimeout(this.#reporting);
+  up(index: AuthorIndex): void {
+    const member: Member = {
+      counts: noCounts(),
+      changed: byKind((kind) => new Set(this.#own.topics[kind].keys())),
+      reported: byKind(() => new Set()),
+      isFirst: true,
+      isReporting: false,
+    };
+    this.#others.set(index, member);
+    void this.#report(index, member);
+  }
+
+  down(index: AuthorIndex): void {
+    this.#others.delete(index);
   }
 
   /** Call it every second. */
@@ -102,32 +105,11 @@ export class SubscriberCounts {
   /** The number of subscribers of this replica has changed. */
   set(kind: SubscriptionKind, name: ByteString, count: number): void {
     this.#store(this.#own, kind, name, count);
-    if (count === 0 && !this.#reported[kind].has(name)) this.#changed[kind].delete(name);
-    else this.#changed[kind].add(name);
-    this.#reportLater();
-  }
-
-  /**
-   * Exchanges numbers with the other replicas, once. They then forget the subscribers that this replica had before its start.
-   * Resolves when their answers are usually here.
-   */
-  exchange(): Promise<void> {
-    this.#request ??= new Promise((resolve) => {
-      this.#ask();
-      setTimeout(resolve, REQUEST_MS);
-    });
-    return this.#request;
-  }
-
-  /** Reports may have been lost. */
-  forgetOthers(): void {
-    this.#others.clear();
-    this.#ask();
-  }
-
-  #ask(): void {
-    this.#asks = true;
-    this.#reportLater(0);
+    for (const [index, member] of this.#others) {
+      if (count === 0 && !member.reported[kind].has(name)) member.changed[kind].delete(name);
+      else member.changed[kind].add(name);
+      void this.#report(index, member);
+    }
   }
 
   of(kind: SubscriptionKind, name: ByteString): number {
@@ -166,25 +148,21 @@ export class SubscriberCounts {
     return sum;
   }
 
-  /** Takes a message of `COUNTS_CHANNEL`. */
-  receive(text: ByteString): void {
-    const report = parseReport(text);
-    const { genesis, index } = this.#replica;
-    if (report === undefined || report.member === index || report.member >= genesis.members.length) return;
-    let member = this.#others.get(report.member);
-    if (report.sequence !== member?.sequence) {
-      member = noCounts();
-      this.#others.set(report.member, member);
-      this.#up = undefined;
-      this.#asks ||= report.sequence > 0;
+  /** Ignores a request that is not a report. */
+  receive(index: AuthorIndex, request: unknown): void {
+    const report: Report | undefined = reportSchema.safeParse(request).data;
+    const member = this.#others.get(index);
+    if (report === undefined || member === undefined) return;
+    if (report.isFirst) {
+      member.counts = noCounts();
+      for (const kind of KINDS) for (const name of member.reported[kind]) member.changed[kind].add(name);
+      void this.#report(index, member);
     }
-    member.sequence = report.sequence + 1;
+    const { counts } = member;
     for (const [kind, name, count] of report.counts) {
-      const hasRoom = member.bytes < this.#memberBytesMax || member.topics[kind].has(name);
-      if (hasRoom && name.length <= nameBytesMax(kind)) this.#store(member, kind, name, count);
+      const hasRoom = counts.bytes < this.#memberBytesMax || counts.topics[kind].has(name);
+      if (hasRoom && name.length <= nameBytesMax(kind)) this.#store(counts, kind, name, count);
     }
-    if (report.asks) for (const kind of KINDS) for (const name of this.#reported[kind]) this.#changed[kind].add(name);
-    this.#reportLater();
   }
 
   #store(member: MemberCounts, kind: SubscriptionKind, name: ByteString, count: number): void {
@@ -199,58 +177,36 @@ export class SubscriberCounts {
   }
 
   #members(): readonly MemberCounts[] {
-    if (this.#up === undefined) {
-      const { members } = this.#replica.status();
-      this.#up = [this.#own, ...[...this.#others].flatMap(([index, counts]) => (members[index]!.up ? counts : []))];
-      process.nextTick(() => {
-        this.#up = undefined;
-      });
+    return [this.#own, ...Array.from(this.#others.values(), ({ counts }) => counts)];
+  }
+
+  /** The first report leaves at once, before the client has the confirmation of its subscription. */
+  async #report(index: AuthorIndex, member: Member): Promise<void> {
+    if (member.isReporting) return;
+    member.isReporting = true;
+    while (this.#others.get(index) === member) {
+      const report = this.#nextReport(member);
+      if (!report.isFirst && report.counts.length === 0) break;
+      member.isFirst = false;
+      await this.#peers.request(index, report, { waitsIfSlow: true });
     }
-    return this.#up;
+    member.isReporting = false;
   }
 
-  #reportLater(delayMs = REPORT_DELAY_MS): void {
-    if (this.#isClosed || !(this.#asks || KINDS.some((kind) => this.#changed[kind].size > 0))) return;
-    this.#reporting ??= setTimeout(() => this.#submit(this.#nextReport()), delayMs).unref();
-  }
-
-  #nextReport(): Report {
-    const report: Report = {
-      member: this.#replica.index,
-      sequence: this.#own.sequence++,
-      asks: this.#asks,
-      counts: [],
-    };
-    this.#asks = false;
+  #nextReport({ changed, isFirst, reported }: Member): Report {
+    const report: Report = { isFirst, counts: [] };
     let bytes = 0;
     for (const kind of KINDS) {
-      for (const name of this.#changed[kind]) {
+      for (const name of changed[kind]) {
         if (bytes > REPORT_BYTES) return report;
         const count = this.#own.topics[kind].get(name)?.count ?? 0;
-        this.#changed[kind].delete(name);
-        if (count > 0) this.#reported[kind].add(name);
-        else this.#reported[kind].delete(name);
+        changed[kind].delete(name);
+        if (count > 0) reported[kind].add(name);
+        else reported[kind].delete(name);
         report.counts.push([kind, name, count]);
         bytes += JSON.stringify(report.counts.at(-1)).length;
       }
     }
     return report;
-  }
-
-  #submit(report: Report): void {
-    const words = ["PUBLISH", COUNTS_CHANNEL, JSON.stringify(report)].map(bytesOf);
-    this.#replica.submit({ words, user: "", notAfter: this.#replica.now() + RETRY_MS }, (outcome) => {
-      this.#reporting = undefined;
-      if (outcome.kind === "reply" && outcome.reply.kind !== "error") this.#reportLater();
-      else if (!this.#isClosed) this.#reporting = setTimeout(() => this.#submit(report), RETRY_MS).unref();
-    });
-  }
-}
-
-function parseReport(text: ByteString): Report | undefined {
-  try {
-    return text.length > 2 * REPORT_BYTES ? undefined : reportSchema.parse(JSON.parse(text));
-  } catch {
-    return undefined;
   }
 }

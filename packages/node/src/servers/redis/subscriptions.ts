@@ -10,7 +10,6 @@ import { type Protocol, writePush } from "./resp-writer.ts";
 import {
   byKind,
   bytesOfSubscription,
-  COUNTS_CHANNEL,
   KINDS,
   nameBytesMax,
   SubscriberCounts,
@@ -63,7 +62,6 @@ export class Subscriptions {
   close(): void {
     this.#stopListening();
     this.#stopKeyEvents?.();
-    this.counts.close();
   }
 
   add(client: Subscriber, kind: SubscriptionKind, name: ByteString): void {
@@ -127,8 +125,7 @@ export class Subscriptions {
 
   *#receive(messages: readonly Message[]): Steps {
     for (const message of messages) {
-      if (message.channel === COUNTS_CHANNEL) this.counts.receive(message.message);
-      else yield* this.#deliver(message);
+      yield* this.#deliver(message);
       yield;
     }
   }

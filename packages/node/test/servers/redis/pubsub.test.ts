@@ -80,14 +80,25 @@ describe("the numbers of subscribers", () => {
     await untilCounted(await RespClient.connect(cluster.redisPort(0)), "news", 1);
   });
 
-  it("arrive for more channels than one report holds, and recover from a forged report", async () => {
+  it("leave out a replica without links, and include its changes when it returns", async () => {
+    const { clients, cluster } = await start(2);
+    const [subscriber, observer] = clients as [RespClient, RespClient];
+    await subscriber.run("SUBSCRIBE", "old");
+    await untilCounted(observer, "old", 1);
+    cluster.links.isolate(0);
+    await untilCounted(observer, "old", 0);
+    await subscriber.run("UNSUBSCRIBE", "old");
+    await subscriber.run("SUBSCRIBE", "new");
+    cluster.links.rejoin(0);
+    await untilCounted(observer, "new", 1);
+    observer.send(["MULTI"], ["PUBSUB", "CHANNELS"], ["EXEC"]);
+    expect((await observer.replies(3))[2]).toBe('[["new"]]');
+  });
+
+  it("arrive for more channels than one report holds", async () => {
     const [subscriber, observer] = (await start(2)).clients as [RespClient, RespClient];
     const names = Array.from({ length: 200 }, (_, nth) => `${nth}`.padEnd(1000, "x"));
     subscriber.send(["SUBSCRIBE", ...names, "__proto__"]);
-    await untilCounted(observer, "__proto__", 1);
-    const forged = { member: 0, sequence: 1000, asks: false, counts: [["channel", "forged", 7]] };
-    await observer.run("PUBLISH", "\0quorate:subscribers", JSON.stringify(forged));
-    await untilCounted(observer, "forged", 0);
     await untilCounted(observer, "__proto__", 1);
     subscriber.close();
     await waitUntil(async () => (await observer.run("PUBSUB", "CHANNELS")) === "[]");

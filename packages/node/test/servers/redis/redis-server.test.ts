@@ -524,8 +524,8 @@ describe("Redis server", () => {
     const info = await client.run("INFO");
     expect(Number(/used_memory_dataset:(\d+)/.exec(info)![1])).toBeLessThanOrEqual(20_480);
     expect(Number(/evicted_keys:(\d+)/.exec(info)![1])).toBeGreaterThan(100);
-    client.send(["MULTI"], ["CONFIG", "SET", "maxmemory", "0"], ["EXEC"]);
-    expect((await client.replies(3))[1]).toContain("not allowed inside a transaction");
+    client.send(["MULTI"], ["CONFIG", "SET", "maxmemory", "0"], ["CONFIG", "GET", "maxmemory"], ["EXEC"]);
+    expect((await client.replies(4))[3]).toBe('[OK ["maxmemory" "0"]]');
     expect(await client.run("CONFIG", "SET", "maxmemory", "1", "maxmemory-policy", "noeviction")).toBe("OK");
     expect(await client.run("SET", "a", "1")).toMatch(/^-OOM/);
   });

@@ -1,5 +1,7 @@
-// CLIENT: names, lists and disconnects the clients of this replica.
-import { type ByteString, bytesOf, type Reply, utf8 } from "@quorate/machine";
+// CLIENT: names, lists and disconnects the clients of all replicas.
+import { type ByteString, bytesOf, CommandError, type Reply } from "@quorate/machine";
+import type { ClientFilter } from "../cluster-clients.ts";
+import { describeClient } from "../describe-client.ts";
 import {
   attempt,
   bulk,
@@ -13,7 +15,7 @@ import {
   wholeNumber,
   wrongArity,
 } from "../replies.ts";
-import type { ClientView, CommandCall, ServerCommand, ServerView } from "../server-command.ts";
+import type { CommandCall, ServerCommand, ServerView } from "../server-command.ts";
 import { describeTracking, getRedirect, setCaching, setTracking } from "./tracking.ts";
 
 const NAME_BYTES_MAX = 1024;
@@ -31,89 +33,30 @@ const CLIENT_TYPES: ReadonlySet<string> = new Set(["normal", "master", "slave", 
 /** The longest timer of Node.js. */
 const PAUSE_MS_MAX = 2 ** 31 - 1;
 
-type Subcommand = (call: CommandCall, args: readonly ByteString[]) => Reply;
+type Subcommand = (call: CommandCall, args: readonly ByteString[]) => Reply | Promise<Reply>;
 
-function flagsOf(client: ClientView, { monitors, subscriptions, tracking }: ServerView): string {
-  const tracker = tracking.of(client);
-  const flags = [
-    client.connection.isWaiting ? "b" : "",
-    client.connection.isInTransaction ? "x" : "",
-    subscriptions.has(client) ? "P" : "",
-    monitors.has(client) ? "O" : "",
-    tracker === undefined ? "" : "t",
-    tracker?.isBroken === true ? "R" : "",
-    tracker?.prefixes === undefined ? "" : "B",
-  ].join("");
-  return flags === "" ? "N" : flags;
+/** A longer word matches no address, and another replica need not receive all of it. */
+const addressOf = (word: ByteString): ByteString => word.slice(0, 128);
+
+function typeOf(word: ByteString): string {
+  if (CLIENT_TYPES.has(word.toLowerCase())) return word.toLowerCase();
+  throw new CommandError(`ERR Unknown client type '${word.slice(0, 128)}'`);
 }
 
-/** The size of the request that runs now. */
-const requestBytes = ({ args }: CommandCall): number =>
-  ["client", ...args].reduce(
-    (sum, { length }) => sum + length + `$${length}\r\n\r\n`.length,
-    `*${args.length + 1}\r\n`.length,
-  );
-
-/** A client in the format of CLIENT LIST. */
-function describeClient(client: ClientView, call: CommandCall): ByteString {
-  const now = performance.now();
-  const { connection } = client;
-  const { server } = call;
-  const { subscriptions, tracking } = server;
-  const fields = {
-    id: client.id,
-    addr: client.address,
-    laddr: client.localAddress,
-    fd: -1,
-    name: client.name,
-    age: Math.floor((now - client.connectedAt) / 1000),
-    idle: Math.floor((now - client.activeAt) / 1000),
-    flags: flagsOf(client, server),
-    db: connection.database,
-    sub: subscriptions.of(client, "channel").length,
-    psub: subscriptions.of(client, "pattern").length,
-    ssub: subscriptions.of(client, "shard").length,
-    multi: connection.isInTransaction ? connection.queuedCount : -1,
-    qbuf: client.heldBytes + (client === call.client ? requestBytes(call) : 0),
-    "qbuf-free": 0,
-    "argv-mem": connection.pendingBytes,
-    "multi-mem": connection.transactionBytes,
-    rbs: 0,
-    rbp: 0,
-    obl: 0,
-    oll: 0,
-    omem: client.unsentBytes,
-    "tot-mem": client.heldBytes + connection.pendingBytes + connection.transactionBytes + client.unsentBytes,
-    events: "r",
-    cmd: client.lastCommand,
-    user: utf8(connection.user ?? "default"),
-    redir: tracking.of(client)?.redirect ?? -1,
-    resp: client.protocol,
-    "lib-name": client.libraryName,
-    "lib-ver": client.libraryVersion,
-  };
-  return Object.entries(fields)
-    .map(([name, value]) => `${name}=${value}`)
-    .join(" ");
+function idOf(word: ByteString, refusal: string): number {
+  const id = wholeNumber(word) ?? 0;
+  if (id === 0) throw new CommandError(refusal);
+  return id;
 }
 
-function list(call: CommandCall, args: readonly ByteString[]): Reply {
-  let clients = [...call.server.clients.values()];
-  const [option, first, ...rest] = args;
+async function list(call: CommandCall, [option, ...values]: readonly ByteString[]): Promise<Reply> {
+  const filter: ClientFilter = {};
   const word = option?.toLowerCase();
-  if (word === "type" && first !== undefined && rest.length === 0) {
-    if (!CLIENT_TYPES.has(first.toLowerCase())) return error(`ERR Unknown client type '${first.slice(0, 128)}'`);
-    if (first.toLowerCase() !== "normal") clients = [];
-  } else if (word === "id" && first !== undefined) {
-    const ids = [first, ...rest].map(wholeNumber);
-    if (ids.includes(undefined) || ids.includes(0)) return error("ERR Invalid client ID");
-    clients = clients.filter(({ id }) => ids.includes(id));
-  } else if (option !== undefined) return SYNTAX_ERROR;
-  return {
-    kind: "verbatim",
-    format: "txt",
-    text: clients.map((client) => `${describeClient(client, call)}\n`).join(""),
-  };
+  if (word === "type" && values.length === 1) filter.type = typeOf(values[0]!);
+  else if (word === "id" && values.length > 0) filter.ids = values.map((id) => idOf(id, "ERR Invalid client ID"));
+  else if (option !== undefined) return SYNTAX_ERROR;
+  const { lines } = await call.server.cluster.run("list", filter, call);
+  return { kind: "verbatim", format: "txt", text: lines };
 }
 
 function isUser({ replica }: ServerView, name: ByteString): boolean {
@@ -121,54 +64,31 @@ function isUser({ replica }: ServerView, name: ByteString): boolean {
   return name === "default" || (outcome.kind === "reply" && outcome.reply.kind === "map");
 }
 
-type Filter = (client: ClientView) => boolean;
-
-/** The clients that CLIENT KILL selects, or an error reply. */
-function parseKillOptions(
-  server: ServerView,
-  args: readonly ByteString[],
-): { matches: Filter; skipsCaller: boolean } | Reply {
-  const filters: Filter[] = [];
-  let skipsCaller = true;
-  if (args.length % 2 === 1) return SYNTAX_ERROR;
+function killFilterOf({ client, server }: CommandCall, args: readonly ByteString[]): ClientFilter {
+  const filter: ClientFilter = { except: client.id };
+  if (args.length % 2 === 1) throw new CommandError("ERR syntax error");
   for (let at = 0; at < args.length; at += 2) {
     const [option, value] = [args[at]!.toLowerCase(), args[at + 1]!];
-    if (option === "id") {
-      const id = wholeNumber(value);
-      if (id === undefined || id === 0) return error("ERR client-id should be greater than 0");
-      filters.push((client) => client.id === id);
-    } else if (option === "addr") filters.push(({ address }) => address === value);
-    else if (option === "laddr") filters.push(({ localAddress }) => localAddress === value);
+    if (option === "id") filter.ids = [idOf(value, "ERR client-id should be greater than 0")];
+    else if (option === "addr") filter.address = addressOf(value);
+    else if (option === "laddr") filter.localAddress = addressOf(value);
+    else if (option === "type") filter.type = typeOf(value);
     else if (option === "user") {
-      if (!isUser(server, value)) return error(`ERR No such user '${value.slice(0, 128)}'`);
-      filters.push(({ connection }) => utf8(connection.user ?? "default") === value);
-    } else if (option === "type") {
-      if (!CLIENT_TYPES.has(value.toLowerCase())) return error(`ERR Unknown client type '${value.slice(0, 128)}'`);
-      filters.push(() => value.toLowerCase() === "normal");
-    } else if (option === "skipme" && /^(yes|no)$/i.test(value)) skipsCaller = value.toLowerCase() === "yes";
-    else return SYNTAX_ERROR;
+      if (!isUser(server, value)) throw new CommandError(`ERR No such user '${value.slice(0, 128)}'`);
+      filter.user = value;
+    } else if (option === "skipme" && /^(yes|no)$/i.test(value))
+      filter.except = value.toLowerCase() === "yes" ? client.id : undefined;
+    else throw new CommandError("ERR syntax error");
   }
-  return { matches: (client) => filters.every((filter) => filter(client)), skipsCaller };
+  return filter;
 }
 
-function kill({ client, server, onAnswered }: CommandCall, args: readonly ByteString[]): Reply {
-  const disconnect = (target: ClientView): void => {
-    if (target === client) onAnswered(() => client.end());
-    else target.kill();
-  };
-  if (args.length === 1) {
-    const target = [...server.clients.values()].find(({ address }) => address === args[0]);
-    if (target === undefined) return error("ERR No such client");
-    disconnect(target);
-    return OK;
-  }
-  const options = parseKillOptions(server, args);
-  if ("kind" in options) return options;
-  const targets = [...server.clients.values()].filter(
-    (other) => options.matches(other) && !(options.skipsCaller && other === client),
-  );
-  targets.forEach(disconnect);
-  return integer(targets.length);
+async function kill(call: CommandCall, args: readonly ByteString[]): Promise<Reply> {
+  const isOldForm = args.length === 1;
+  const filter = isOldForm ? { address: addressOf(args[0]!) } : killFilterOf(call, args);
+  const { count } = await call.server.cluster.run("kill", filter, call);
+  if (isOldForm) return count > 0 ? OK : error("ERR No such client");
+  return integer(count);
 }
 
 function setInfo({ client }: CommandCall, [attribute, value]: readonly ByteString[]): Reply {
@@ -183,14 +103,14 @@ function setInfo({ client }: CommandCall, [attribute, value]: readonly ByteStrin
 
 const acceptSwitch: Subcommand = (_, [word]) => (/^(on|off)$/i.test(word!) ? OK : SYNTAX_ERROR);
 
-function unblock({ server }: CommandCall, [id, mode = "timeout", ...rest]: readonly ByteString[]): Reply {
+async function unblock(call: CommandCall, [id, mode = "timeout", ...rest]: readonly ByteString[]): Promise<Reply> {
   const number = wholeNumber(id);
   if (number === undefined) return error("ERR value is not an integer or out of range");
   const isError = mode.toLowerCase() === "error";
   if (rest.length > 0 || !(isError || mode.toLowerCase() === "timeout"))
     return error("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
-  const text = isError ? "UNBLOCKED client unblocked via CLIENT UNBLOCK" : undefined;
-  return integer(server.clients.get(number)?.connection.unblock(text) === true ? 1 : 0);
+  const { count } = await call.server.cluster.run(isError ? "unblock-with-error" : "unblock", { ids: [number] }, call);
+  return integer(count);
 }
 
 function pause({ server, onAnswered }: CommandCall, [timeout, mode = "all", ...rest]: readonly ByteString[]): Reply {
@@ -217,7 +137,7 @@ const SUBCOMMANDS: ReadonlyMap<string, readonly [words: number, run: Subcommand]
       },
     ],
     setinfo: [2, setInfo],
-    info: [0, (call) => ({ kind: "verbatim", format: "txt", text: `${describeClient(call.client, call)}\n` })],
+    info: [0, (call) => ({ kind: "verbatim", format: "txt", text: describeClient(call.client, call.server, call) })],
     list: [-1, list],
     kill: [-2, kill],
     // redis-client.ts handles the valid modes.
@@ -244,9 +164,9 @@ const SUBCOMMANDS: ReadonlyMap<string, readonly [words: number, run: Subcommand]
           "GETNAME | SETNAME <name>": "Get or set the name of this connection.",
           "SETINFO (LIB-NAME|LIB-VER) <value>": "Set the client library of this connection.",
           "ID | INFO": "Describe this connection.",
-          "LIST [TYPE <type> | ID <id> ...]": "List the connections to this replica.",
+          "LIST [TYPE <type> | ID <id> ...]": "List the connections to all replicas.",
           "KILL <address> | KILL <option> <value> ...":
-            "Close connections to this replica, selected by ID, ADDR, LADDR, TYPE and USER; SKIPME.",
+            "Close connections to any replica, selected by ID, ADDR, LADDR, TYPE and USER; SKIPME.",
           "UNBLOCK <id> [TIMEOUT|ERROR]": "End the wait of a connection for a key.",
           "REPLY (ON|OFF|SKIP)": "Control whether commands of this connection are answered.",
           "TRACKING (ON|OFF) [REDIRECT <id>] [BCAST] [PREFIX <prefix> ...] [OPTIN] [OPTOUT] [NOLOOP]":
@@ -268,7 +188,7 @@ export const client: ServerCommand = {
   name: "CLIENT",
   arity: -2,
   group: "connection",
-  summary: "Names, lists and disconnects the clients of this replica.",
+  summary: "Names, lists and disconnects clients.",
   syntax: "CLIENT subcommand [argument ...]",
   subcommands: [...SUBCOMMANDS.keys()],
   isAdmin: ([subcommand]) => ADMIN_SUBCOMMANDS.has(subcommand?.toLowerCase() ?? ""),

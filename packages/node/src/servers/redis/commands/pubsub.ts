@@ -65,11 +65,10 @@ const pubsub: ServerCommand = {
   summary: "Returns channels with subscribers, and their numbers, on all replicas.",
   syntax: "PUBSUB subcommand [argument ...]",
   isRead: () => true,
-  async run({ args: [word, ...args], server: { subscriptions } }) {
+  run({ args: [word, ...args], server: { subscriptions } }) {
     const subcommand = word!.toLowerCase();
     const kind = subcommand.startsWith("shard") ? "shard" : "channel";
     const { counts } = subscriptions;
-    await counts.exchange();
     switch (subcommand) {
       case "channels":
       case "shardchannels": {

@@ -1,6 +1,6 @@
 // Commands about the server: CONFIG, SAVE, ROLE, SLOWLOG, LATENCY, MEMORY, CLUSTER, and those that are not supported.
 import { type ByteString, bytesOf, CommandError, locatedWords, type Reply } from "@quorate/machine";
-import { isReplicated, setLimit } from "../memory-limit.ts";
+import { setLimit } from "../memory-limit.ts";
 import {
   array,
   attempt,
@@ -276,8 +276,6 @@ const config: ServerCommand = {
   syntax: "CONFIG subcommand [argument ...]",
   subcommands: ["get", "set", "resetstat", "rewrite", "help"],
   isAdmin: ([subcommand]) => subcommand?.toLowerCase() !== "get",
-  isSlow: ([subcommand, ...pairs]) =>
-    subcommand?.toLowerCase() === "set" && pairs.some((name, at) => at % 2 === 0 && isReplicated(name.toLowerCase())),
   run(call) {
     const { server } = call;
     const [word, ...args] = call.args;

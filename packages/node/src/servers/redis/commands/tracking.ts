@@ -19,6 +19,10 @@ function optionsOf({ server }: CommandCall, words: readonly ByteString[]): Track
       if (redirect !== 0) throw new CommandError("ERR A client can only redirect to a single other client");
       redirect = wholeNumber(value) ?? -1;
       if (redirect < 0) throw new CommandError("ERR value is not an integer or out of range");
+      if (redirect > 0 && server.cluster.memberOf(redirect) !== server.replica.index)
+        throw new CommandError(
+          "ERR The client ID you want redirect to does not exist on this replica; connect both clients to one replica, or use RESP3",
+        );
       if (!server.clients.has(redirect))
         throw new CommandError("ERR The client ID you want redirect to does not exist");
       at++;

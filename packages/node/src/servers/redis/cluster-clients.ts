@@ -1,0 +1,155 @@
+// Lists, disconnects and unblocks the clients of all replicas. Behind a proxy, the connections of a program reach different ones.
+//
+// If members may be Byzantine, a replica neither shows its clients to them nor lets them disconnect any.
+import { setImmediate as nextTurn } from "node:timers/promises";
+import type { AuthorIndex } from "@quorate/core";
+import { type ByteString, CommandError, utf8 } from "@quorate/machine";
+import { z } from "zod";
+import { PEER_BYTES_MAX } from "../../running-replica.ts";
+import { describeClient } from "./describe-client.ts";
+import type { ClientView, CommandCall, ServerView } from "./server-command.ts";
+
+/** JSON can double the size of a line. */
+const PAGE_BYTES = PEER_BYTES_MAX / 4;
+/** For each member. Its 10,000 clients need about half of this, unless their names are very long. */
+const LIST_BYTES_MAX = 8 * 1024 * 1024;
+const WAITING_MAX = 1024;
+const UNBLOCKED = "UNBLOCKED client unblocked via CLIENT UNBLOCK";
+
+/** A client must match all fields that are set. */
+export interface ClientFilter {
+  ids?: readonly number[] | undefined;
+  except?: number | undefined;
+  address?: ByteString | undefined;
+  localAddress?: ByteString | undefined;
+  user?: ByteString | undefined;
+  type?: string | undefined;
+}
+
+const ACTIONS = ["list", "kill", "unblock", "unblock-with-error"] as const;
+type Action = (typeof ACTIONS)[number];
+
+interface Result {
+  /** Clients that were disconnected or unblocked. */
+  count: number;
+  lines: ByteString;
+  /** The ID at which the next page begins, if there is one. */
+  next?: number | undefined;
+}
+
+const requestSchema = z.object({
+  action: z.enum(ACTIONS),
+  filter: z
+    .object({
+      ids: z.array(z.int()),
+      address: z.string(),
+      localAddress: z.string(),
+      user: z.string(),
+      type: z.string(),
+    })
+    .partial(),
+  from: z.int(),
+});
+const resultSchema = z.object({ count: z.int(), lines: z.string(), next: z.int().optional() });
+
+export class ClusterClients {
+  readonly #server: ServerView;
+  #connections = 0;
+  /** Commands run one after the other, because a list can have many megabytes. */
+  #last: Promise<unknown> = Promise.resolve();
+  #waiting = 0;
+
+  constructor(server: ServerView) {
+    this.#server = server;
+  }
+
+  /** No other replica uses this ID. */
+  nextId(): number {
+    const { genesis, index } = this.#server.replica;
+    return this.#connections++ * genesis.members.length + index + 1;
+  }
+
+  memberOf(id: number): AuthorIndex {
+    return (id - 1) % this.#server.replica.genesis.members.length;
+  }
+
+  /** Members without a link, and slow ones, are missing in the result. */
+  run(action: Action, filter: ClientFilter, call: CommandCall): Promise<Result> {
+    if (this.#waiting >= WAITING_MAX)
+      throw new CommandError(`ERR ${WAITING_MAX} CLIENT commands wait for other replicas; retry`);
+    this.#waiting++;
+    const result = this.#last.then(() => this.#runOnAll(action, filter, call));
+    const end = (): Promise<void> => {
+      this.#waiting--;
+      return nextTurn();
+    };
+    this.#last = result.then(end, end);
+    return result;
+  }
+
+  /** Undefined if the request of another replica is not about clients, or not allowed. */
+  answer(body: unknown): Result | undefined {
+    const request = this.#trustsMembers ? requestSchema.safeParse(body).data : undefined;
+    return request && this.#runHere(request.action, request.filter, request.from);
+  }
+
+  get #trustsMembers(): boolean {
+    return this.#server.replica.genesis.fault.byzantine === 0;
+  }
+
+  async #runOnAll(action: Action, filter: ClientFilter, call: CommandCall): Promise<Result> {
+    const { index, peers } = this.#server.replica;
+    const members = [index, ...(this.#trustsMembers ? peers.linked : [])].filter(
+      (member) => filter.ids?.some((id) => this.memberOf(id) === member) ?? true,
+    );
+    const results = await Promise.all(members.map((member) => this.#runOn(member, action, filter, call)));
+    return results.reduce(sumOf, { count: 0, lines: "" });
+  }
+
+  async #runOn(member: AuthorIndex, action: Action, filter: ClientFilter, call: CommandCall): Promise<Result> {
+    const { index, peers } = this.#server.replica;
+    let sum: Result = { count: 0, lines: "" };
+    for (let from = 0; ; await nextTurn()) {
+      const page: Result | undefined =
+        member === index
+          ? this.#runHere(action, filter, from, call)
+          : resultSchema.safeParse(await peers.request(member, { action, filter, from })).data;
+      if (page !== undefined) sum = sumOf(sum, page);
+      if (page?.next === undefined || call.client.isEnding) return sum;
+      if (sum.lines.length > LIST_BYTES_MAX)
+        throw new CommandError(`ERR the list of a replica exceeds ${LIST_BYTES_MAX} bytes; select by TYPE or ID`);
+      from = page.next;
+    }
+  }
+
+  #runHere(action: Action, filter: ClientFilter, from: number, call?: CommandCall): Result {
+    const result: Result = { count: 0, lines: "" };
+    const ids = filter.ids && new Set(filter.ids);
+    for (const client of this.#server.clients.values()) {
+      if (client.id < from || ids?.has(client.id) === false || !this.#matches(client, filter)) continue;
+      if (result.lines.length > PAGE_BYTES) return { ...result, next: client.id };
+      if (action === "list") result.lines += describeClient(client, this.#server, call);
+      else if (action === "kill") {
+        if (client === call?.client) call.onAnswered(() => client.end());
+        else client.kill();
+        result.count++;
+      } else if (client.connection.unblock(action === "unblock" ? undefined : UNBLOCKED)) result.count++;
+    }
+    return result;
+  }
+
+  #matches(client: ClientView, { address, except, localAddress, type, user }: ClientFilter): boolean {
+    return (
+      client.id !== except &&
+      (address === undefined || address === client.address) &&
+      (localAddress === undefined || localAddress === client.localAddress) &&
+      (user === undefined || user === utf8(client.connection.user ?? "default")) &&
+      (type === undefined || type === (this.#server.subscriptions.has(client) ? "pubsub" : "normal"))
+    );
+  }
+}
+
+const sumOf = (one: Result, other: Result): Result => ({
+  count: one.count + other.count,
+  lines: one.lines + other.lines,
+});
