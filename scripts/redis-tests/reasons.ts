@@ -20,7 +20,6 @@ const REASONS: readonly (readonly [titles: RegExp, reason: string])[] = [
   ],
   [/XRANGE|XREVRANGE|XREAD with non empty/, "The test reads the entries that `XADD mass insertion` did not add."],
   [/cmsgpack pack/, "The script of the test needs more than the 200,000 steps that a command may use."],
-  [/MULTI with config error/, "Quorate refuses `CONFIG SET` in a transaction."],
   [/last access time/, "Reads leave no trace in the state."],
   [/PFDEBUG|HyperLogLog self test|sparse to dense|cache invalidation/, "It examines the internal form of the value."],
   [/trim on SET with big value/, "It runs only with the allocator jemalloc."],

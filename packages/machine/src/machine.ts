@@ -97,7 +97,7 @@ export class KeyValueMachine implements Machine<Reply> {
   isApplying = false;
   /** Messages of the last commit for subscribers. */
   messages: readonly Message[] = [];
-  /** Number of commands in the last commit that may have changed keys. PUBLISH, as servers send it, does not count. */
+  /** Number of commands in the last commit that may have changed keys. PUBLISH in upper case does not count. */
   commandCount = 0;
 
   constructor(options: MachineOptions) {

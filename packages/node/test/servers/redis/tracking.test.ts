@@ -1,9 +1,9 @@
 import type { RespClient } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
-import { openTestServer } from "./open-server.ts";
+import { openTestServer, type TestServerOptions } from "./open-server.ts";
 
-async function openClients() {
-  const { connect, replica } = await openTestServer();
+async function openClients(options?: TestServerOptions) {
+  const { connect, replica } = await openTestServer(options);
   const [cache, writer] = [await connect(), await connect()];
   await cache.run("HELLO", "3");
   /** The messages that came before the reply to PING. */
@@ -38,6 +38,13 @@ describe("CLIENT TRACKING", () => {
     expect(await cache.reply()).toBe('["queue" "x"]');
     expect(await cache.reply()).toBe('"1"');
     expect(replica.appliedIndex).toBeGreaterThan(0);
+  });
+
+  it("does not report an own change with NOLOOP when its commit also contains PUBLISH", async () => {
+    const { cache, messages, replica } = await openClients({ solo: { grouped: true } });
+    await cache.run("CLIENT", "TRACKING", "ON", "BCAST", "NOLOOP");
+    cache.send(["SET", "a", "1"], ["PUBLISH", "news", "x"]);
+    expect([await messages(), await messages(), replica.appliedIndex]).toEqual([["OK", ":0"], [], 1]);
   });
 
   it("discards all caches when the replica loses its quorum", async () => {
