@@ -38,7 +38,7 @@ export async function benchJobs(runs: number): Promise<object[]> {
         "jobs at once": concurrency,
         "jobs/s": Math.round(own!),
         Redis: Math.round(peer),
-        ratio: medianOf(rates[0]!.map((rate, run) => rate / (rates[1]?.[run] ?? Number.NaN))).toFixed(2),
+        ratio: medianOf(rates[0]!.map((rate, run) => rate / (rates[1]?.[run] ?? Number.NaN))).toFixed(3),
       });
     }
     return rows;

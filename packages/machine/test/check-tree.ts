@@ -50,13 +50,14 @@ function checkNode(
     const count = unpacker.varint();
     const low = unpacker.sized();
     const below = checkNode(reader, prefix, { id: child, height: height - 1 });
-    assert.equal(below.checked.entries, count);
+    // The parent, or the size of the tree, determines the count of the last child.
+    if (!unpacker.done) assert.equal(below.checked.entries, count);
     if (slot > 0) {
       assert(low <= below.first);
       assert(last <= low && (last < low || last === ""));
     }
     records.push(...below.checked.records);
-    entries += count;
+    entries += below.checked.entries;
     first ??= below.first;
     last = below.last;
   }

@@ -62,8 +62,8 @@ export class Runner implements CommandContext {
   scriptObserver: ScriptObserver | undefined;
   /** Messages of this commit. */
   messages: Message[] = [];
-  /** The keys of `commands` by their usual spellings. `toLowerCase` makes a new string, which a map must hash. */
-  readonly #spellings = new Map<string, string>();
+  /** The commands in use, in lower and upper case. `toLowerCase` makes a new string, which a map must hash. */
+  readonly #used = new Map<string, CommandDefinition>();
   #chainDigest = "";
   #query = false;
   readonly #verifyClient: VerifyClient | undefined;
@@ -78,7 +78,6 @@ export class Runner implements CommandContext {
 
   constructor(commands: CommandTable, state: State, verifyClient: VerifyClient | undefined) {
     this.commands = commands;
-    for (const name of commands.keys()) this.#spellings.set(name, name).set(name.toUpperCase(), name);
     this.#verifyClient = verifyClient;
     this.state = state;
     this.keys = state.keys;
@@ -193,7 +192,11 @@ export class Runner implements CommandContext {
   }
 
   find(name: ByteString): CommandDefinition | undefined {
-    return this.commands.get(this.#spellings.get(name) ?? name.toLowerCase());
+    let command = this.#used.get(name);
+    if (command !== undefined) return command;
+    command = this.commands.get(name.toLowerCase());
+    if (command !== undefined) this.#used.set(command.name, command).set(command.name.toLowerCase(), command);
+    return command;
   }
 
   call(words: readonly ByteString[], found: CommandDefinition | undefined = this.find(words[0] ?? "")): Reply {

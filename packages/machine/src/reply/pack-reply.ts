@@ -1,6 +1,6 @@
 // The binary encoding of replies, for digests and for the replies that sessions keep.
 import { unreachable } from "@quorate/core";
-import type { ByteString } from "../bytes/byte-string.ts";
+import { type ByteString, joined } from "../bytes/byte-string.ts";
 import { sized, Unpacker, varint } from "../bytes/packing.ts";
 import type { Reply } from "./reply.ts";
 
@@ -41,8 +41,11 @@ export function packReply(reply: Reply): ByteString {
     case "null-array":
       return code;
     case "array":
-    case "set":
-      return code + varint(reply.items.length) + reply.items.map(packReply).join("");
+    case "set": {
+      let packed = code + varint(reply.items.length);
+      for (const item of reply.items) packed += packReply(item);
+      return joined(packed);
+    }
     case "map":
     case "pairs":
     case "named":

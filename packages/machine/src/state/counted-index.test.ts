@@ -263,6 +263,22 @@ describe("a counted index ordered by position", () => {
     expect(records.length).toBeLessThan((size * 4) / (3 * ENTRIES_MAX));
   });
 
+  it("keeps its ranks while a tree of three levels shrinks by single entries and ranges", () => {
+    const { tree, batch } = newTree();
+    const model = Array.from({ length: 4000 }, (_, n) => `${n}`);
+    for (const value of model) tree.putLast("", value);
+    expect(tree.state.height).toBe(2);
+    for (let turn = 0; model.length > 40; turn++) {
+      const count = turn % 200 === 0 ? 40 : 1;
+      const rank = turn % 400 === 0 ? model.length - count : (turn * 7919) % (model.length - count);
+      tree.removeRange(rank, count);
+      model.splice(rank, count);
+      assert.equal(tree.at(rank)?.[1], model[rank]);
+      if (turn % 50 === 0) check(tree, batch);
+    }
+    expect([...tree.walk()].map(([, value]) => value)).toEqual(model);
+  });
+
   it("has no records after all entries are removed", () => {
     const { tree, batch } = newTree();
     for (let n = 0; n < 5000; n++) tree.insertAt(n % 7 === 0 ? 0 : n, `v${n}`);

@@ -40,6 +40,7 @@ import {
   unpackInner,
   unpackLeaf,
   valueAt,
+  withAllCounts,
   withCount,
 } from "./tree-node.ts";
 
@@ -97,6 +98,8 @@ interface Child {
 interface Step {
   readonly id: number;
   readonly record: ByteString;
+  /** Entries below the node. */
+  readonly total: number;
   readonly spot: InnerSpot;
 }
 
@@ -360,8 +363,8 @@ export class CountedIndex {
     let count = this.#size;
     for (let height = this.#height; height > 0; height--) {
       const record = this.#read(id);
-      const spot = seekInInner(record, key);
-      path[this.#height - height] = { id, record, spot };
+      const spot = seekInInner(record, count, key);
+      path[this.#height - height] = { id, record, total: count, spot };
       before += spot.before;
       ({ id, count } = spot);
     }
@@ -381,8 +384,8 @@ export class CountedIndex {
     let count = this.#size;
     for (let height = this.#height; height > 0; height--) {
       const record = this.#read(id);
-      const spot = selectInInner(record, Math.min(rank, this.#size - 1) - before);
-      path[this.#height - height] = { id, record, spot };
+      const spot = selectInInner(record, count, rank - before);
+      path[this.#height - height] = { id, record, total: count, spot };
       before += spot.before;
       ({ id, count } = spot);
     }
@@ -429,16 +432,26 @@ export class CountedIndex {
     const { path, leafId, leaf, count, index, offset } = position;
     const entry = packEntry(key, value);
     this.#bytes += entry.length;
-    if (count >= ENTRIES_MAX || leaf.length + entry.length > BYTES_MAX) {
-      const { keys, values } = unpackLeaf(leaf);
-      keys.splice(index, 0, key);
-      values.splice(index, 0, value);
-      this.#restore(position, { keys, values }, index);
-    } else {
+    if (count < ENTRIES_MAX && leaf.length + entry.length <= BYTES_MAX) {
       this.#write(leafId, leaf.slice(0, offset) + entry + leaf.slice(offset));
       this.#recount(path, 1);
+    } else if (!this.isUnsorted && (index === 0 || index === count)) this.#addLeaf(position, entry);
+    else {
+      const { keys, values } = unpackLeaf(leaf);
+      this.#restore(position, { keys: keys.toSpliced(index, 0, key), values: values.toSpliced(index, 0, value) });
     }
     this.#size++;
+  }
+
+  /** Gives an entry at an end of a full leaf its own leaf. Appending or prepending one by one then leaves full nodes. */
+  #addLeaf({ path, leafId, leaf, count, index }: Position, entry: ByteString): void {
+    const [left, leftCount, right] = index === 0 ? [entry, 1, leaf] : [leaf, count, entry];
+    const low = separator(keyAt(left, spotInLeaf(left, leftCount - 1).offset), keyAt(right, 0));
+    const children = [
+      { id: this.#write(leafId, left), count: leftCount, low: lowOf(path.at(-1)) },
+      { id: this.#write(this.#nextNode++, right), count: count + 1 - leftCount, low },
+    ];
+    this.#replaceLeaf(path, children, false);
   }
 
   #set(position: Position, value: ByteString): void {
@@ -457,7 +470,9 @@ export class CountedIndex {
     const { path, leafId, leaf, count, index, offset } = position;
     const end = entryEnd(leaf, offset);
     this.#bytes -= end - offset;
-    if (count === 1 || (path.length > 0 && isMergeDue(count - 1, leaf.length + offset - end))) {
+    // A queue empties the leaf at its end soon. To merge that leaf would be wasted work.
+    const isAtEdge = position.before === 0 || position.before + count === this.#size;
+    if (count === 1 || (!isAtEdge && isMergeDue(count - 1, leaf.length + offset - end))) {
       const { keys, values } = unpackLeaf(leaf);
       this.#restore(position, { keys: keys.toSpliced(index, 1), values: values.toSpliced(index, 1) });
     } else {
@@ -469,19 +484,17 @@ export class CountedIndex {
 
   /** Adds `change` to the entry counts of all nodes above a leaf. */
   #recount(path: readonly Step[], change: number): void {
-    for (const { id, record, spot } of path) this.#write(id, withCount(record, spot, change));
+    for (const { id, record, spot } of path) if (!spot.isLast) this.#write(id, withCount(record, spot, change));
   }
 
   /** Writes the new content of a leaf, split into several leaves if necessary, and updates the nodes above it. */
-  #restore({ path, leafId, count }: Position, content: Leaf, inserted?: number): void {
-    const parent = path.at(-1);
-    if (this.isUnsorted && content.keys.length > 1) [content, inserted] = [sorted(content), undefined];
-    const { keys, values } = content;
-    const low = parent === undefined ? "" : lowAt(parent.record, parent.spot);
+  #restore({ path, leafId, count }: Position, content: Leaf): void {
+    const { keys, values } = this.isUnsorted && content.keys.length > 1 ? sorted(content) : content;
+    const low = lowOf(path.at(-1));
     let children: Child[] = [];
     if (keys.length > 0) {
       const sizes = keys.map((key, index) => key.length + values[index]!.length + 4);
-      const cuts = cutsOf(sizes, inserted);
+      const cuts = cutsOf(sizes, undefined);
       children = cuts.map((start, piece) => {
         const end = cuts[piece + 1] ?? keys.length;
         const id = piece === 0 ? leafId : this.#nextNode++;
@@ -490,17 +503,22 @@ export class CountedIndex {
         return { id, count: end - start, low: pieceLow };
       });
     } else this.#delete(leafId);
+    this.#replaceLeaf(path, children, keys.length < count);
+  }
+
+  #replaceLeaf(path: readonly Step[], children: Child[], isShrinking: boolean): void {
     for (let depth = path.length - 1; depth >= 0; depth--) {
-      children = this.#replaceChild(path[depth]!, children, this.#height - depth, path[depth - 1], keys.length < count);
+      children = this.#replaceChild(path[depth]!, children, this.#height - depth, path[depth - 1], isShrinking);
     }
     this.#setRoot(children);
   }
 
   /** Replaces one child of a node by others. Returns the nodes that replace the parent. */
   #replaceChild(step: Step, children: Child[], height: number, above: Step | undefined, isShrinking: boolean): Child[] {
-    const { id, record, spot } = step;
+    const { id, spot } = step;
+    const record = withAllCounts(step.record, step.total);
     const { slot } = spot;
-    const low = above === undefined ? "" : lowAt(above.record, above.spot);
+    const low = lowOf(above);
     const edited =
       record.slice(0, spot.offset) + packInner(innerOf(children)) + record.slice(childEnd(record, spot.offset));
     const { count, slots } = totalsOf(edited);
@@ -552,7 +570,7 @@ export class CountedIndex {
     if (!fitsWell(unpackInner(leftRecord).ids.length + other.ids.length, bytes)) return undefined;
     // The first child may contain keys below its own low. It is no longer the first child, so its low must be exact.
     other.lows[0] = parent.lows[left + 1]!;
-    return leftRecord + packInner(other);
+    return withAllCounts(leftRecord, parent.counts[left]!) + packInner(other);
   }
 
   /** The nodes that replace the root. The first one still has its id. */
@@ -601,7 +619,7 @@ export class CountedIndex {
       this.#write(child.id, leaf.slice(0, first) + leaf.slice(next));
       this.#bytes -= next - first;
     } else {
-      const inner = unpackInner(this.#read(child.id));
+      const inner = unpackInner(withAllCounts(this.#read(child.id), child.count));
       const left: Child[] = [];
       let before = 0;
       for (let slot = 0; slot < inner.ids.length; slot++) {
@@ -698,7 +716,7 @@ export class CountedIndex {
 
 /** Whether rewriting the other entries with `replaceAll` is faster than removing `count` scattered entries. */
 export function isLargePart(count: number, size: number): boolean {
-  return 8 * count > size;
+  return count > 1 && 8 * count > size;
 }
 
 /** Whether to try to merge a node. If that fails, it is tried again when half of the entries are left. */
@@ -787,6 +805,9 @@ export function childNodes(record: ByteString): readonly number[] {
 export function nodeKey(prefix: ByteString, node: number): ByteString {
   return prefix + varint(node);
 }
+
+/** The low of the child that a step leads to; that of the root without a step. */
+const lowOf = (step: Step | undefined): ByteString => (step === undefined ? "" : lowAt(step.record, step.spot));
 
 function innerOf(children: readonly Child[]): Inner {
   return {

@@ -22,10 +22,12 @@ const EARLIEST_MAX = 128;
 export class Deadlines {
   readonly #batch: Batch;
   /**
-   * The start of the list, by time. Locks add and remove the earliest deadline all the time, and to read the list takes longer than
+   * The times at the start of the list, by key. Locks add and remove the earliest deadline all the time, and to read the list takes longer than
    * such a command. A deadline that is missing here is not before `#restFrom`.
    */
-  #earliest: Deadline[] = [];
+  readonly #earliest = new Map<ByteString, Millis>();
+  /** Undefined after the earliest deadline was removed. */
+  #next: Millis | undefined;
   #restFrom: Millis = 0;
 
   constructor(batch: Batch) {
@@ -33,35 +35,43 @@ export class Deadlines {
   }
 
   add(deadline: Deadline): void {
-    this.#batch.put(keyOf(deadline), "");
-    if (deadline.at >= this.#restFrom || this.#indexOf(deadline) >= 0) return;
-    const earliest = this.#earliest;
-    earliest.splice(earliest.findLastIndex(({ at }) => at <= deadline.at) + 1, 0, deadline);
-    if (earliest.length > EARLIEST_MAX) this.#restFrom = earliest.pop()!.at;
+    const { at } = deadline;
+    const key = keyOf(deadline);
+    this.#batch.put(key, "");
+    if (this.#next !== undefined && at < this.#next) this.#next = at;
+    if (at >= this.#restFrom) return;
+    if (this.#earliest.size < EARLIEST_MAX) this.#earliest.set(key, at);
+    else this.#restFrom = at;
   }
 
   remove(deadline: Deadline): void {
-    this.#batch.delete(keyOf(deadline));
-    const index = deadline.at > this.#restFrom ? -1 : this.#indexOf(deadline);
-    if (index >= 0) this.#earliest.splice(index, 1);
-  }
-
-  #indexOf({ at, kind, ident }: Deadline): number {
-    return this.#earliest.findIndex((other) => other.at === at && other.kind === kind && other.ident === ident);
+    const key = keyOf(deadline);
+    this.#batch.delete(key);
+    this.#earliest.delete(key);
+    if (deadline.at === this.#next) this.#next = undefined;
   }
 
   /** Log time of the earliest deadline; `Infinity` if there is none. */
   get next(): Millis {
-    if (this.#earliest.length === 0 && this.#restFrom < Number.POSITIVE_INFINITY) {
-      this.#earliest = this.#read(END, PAGE);
-      this.#restFrom = this.#earliest[PAGE - 1]?.at ?? Number.POSITIVE_INFINITY;
-    }
-    return this.#earliest[0]?.at ?? Number.POSITIVE_INFINITY;
+    this.#next ??= this.#findNext();
+    return this.#next;
+  }
+
+  #findNext(): Millis {
+    let next = Number.POSITIVE_INFINITY;
+    for (const at of this.#earliest.values()) if (at < next) next = at;
+    if (next <= this.#restFrom) return next;
+    const page = this.#read(END, PAGE);
+    this.#earliest.clear();
+    for (const deadline of page) this.#earliest.set(keyOf(deadline), deadline.at);
+    this.#restFrom = page[PAGE - 1]?.at ?? Number.POSITIVE_INFINITY;
+    return page[0]?.at ?? Number.POSITIVE_INFINITY;
   }
 
   /** A command was undone. */
   rollback(): void {
-    this.#earliest = [];
+    this.#earliest.clear();
+    this.#next = undefined;
     this.#restFrom = 0;
   }
 

@@ -92,6 +92,39 @@ function newMeta(): Meta {
   };
 }
 
+/** Each write of a script takes a copy. A spread of so many fields is several times slower. */
+export function copyMeta(meta: Meta): Meta {
+  return {
+    database: meta.database,
+    databases: meta.databases,
+    keyspace: meta.keyspace,
+    keyCount: meta.keyCount,
+    leaseCount: meta.leaseCount,
+    dataBytes: meta.dataBytes,
+    flushRevision: meta.flushRevision,
+    swapRevision: meta.swapRevision,
+    time: meta.time,
+    revision: meta.revision,
+    firstRevision: meta.firstRevision,
+    logEntries: meta.logEntries,
+    generation: meta.generation,
+    garbageFirst: meta.garbageFirst,
+    garbageNext: meta.garbageNext,
+    fence: meta.fence,
+    sessionCount: meta.sessionCount,
+    sequence: meta.sequence,
+    scripts: meta.scripts,
+    scriptCount: meta.scriptCount,
+    scriptFirst: meta.scriptFirst,
+    scriptNext: meta.scriptNext,
+    partBytes: meta.partBytes,
+    dataBytesMax: meta.dataBytesMax,
+    evictionPolicy: meta.evictionPolicy,
+    evictedCount: meta.evictedCount,
+    isFull: meta.isFull,
+  };
+}
+
 /** Only between commands. */
 export function packMeta(meta: Meta): ByteString {
   const others = [...meta.databases].map(

@@ -15,11 +15,12 @@ import { Headers } from "./headers.ts";
 import { Keyspace } from "./keyspace.ts";
 import { HEADER, META_KEY } from "./layout.ts";
 import { LimitedBatch } from "./limited-batch.ts";
-import { type Meta, packMeta, unpackMeta } from "./meta.ts";
+import { copyMeta, type Meta, packMeta, unpackMeta } from "./meta.ts";
 import { Parts } from "./parts.ts";
 import { Quotas } from "./quotas.ts";
 import { Scripts } from "./scripts.ts";
 import { Sessions } from "./sessions.ts";
+import { forgetSearchedNodes } from "./tree-node.ts";
 import { Users } from "./users.ts";
 
 /** Changed records that wait for the store. More would make a flush long; fewer would write the same keys more often. */
@@ -89,7 +90,7 @@ export class State {
       batch: this.batch.savepoint,
       headers: this.headers.savepoint,
       log: this.log.savepoint,
-      meta: { ...this.meta },
+      meta: copyMeta(this.meta),
       renewals: this.headers.renewals,
     };
   }
@@ -185,5 +186,6 @@ export class State {
     this.batch.clear();
     this.headers.mark();
     this.headers.trim();
+    forgetSearchedNodes();
   }
 }

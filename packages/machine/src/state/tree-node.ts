@@ -1,5 +1,6 @@
 // The record of a node of a counted index. A leaf is a list of entries: key and value, each with its length. An inner
-// node is a list of children: id, number of entries, and low.
+// node is a list of children: id, number of entries, and low. The number of the last child may be out of date: it follows from
+// the total of the node. So changes at the end of a tree, as in streams and queues, write no inner node.
 //
 // Records are searched and changed in place, without unpacking, so that a search allocates nothing. Only splitting and
 // merging unpack a node.
@@ -50,6 +51,7 @@ export interface InnerSpot {
   readonly count: number;
   /** Number of entries below the previous children. */
   readonly before: number;
+  readonly isLast: boolean;
 }
 
 /** The first entry whose key is at least `key`, or the end. */
@@ -111,7 +113,7 @@ export function matchesIn(record: ByteString, value: ByteString): { matches: num
 }
 
 /** The child that contains `key`. The first child also contains the keys below its own low. */
-export function seekInInner(record: ByteString, key: ByteString): InnerSpot {
+export function seekInInner(record: ByteString, total: number, key: ByteString): InnerSpot {
   let chosen = 0;
   let chosenSlot = 0;
   let before = 0;
@@ -129,20 +131,44 @@ export function seekInInner(record: ByteString, key: ByteString): InnerSpot {
     before += count;
     offset = start + length;
   }
-  return innerSpot(record, chosenSlot, chosen, beforeChosen);
+  return innerSpot(record, total, chosenSlot, chosen, beforeChosen);
 }
 
-/** The child that contains the entry with this rank. */
-export function selectInInner(record: ByteString, rank: number): InnerSpot {
+/** The last children of recently searched nodes, by the length of the record. Appends search the same nodes again and again. */
+const lastChildren = new Array<{ readonly record: ByteString; readonly spot: InnerSpot } | undefined>(64);
+
+/** A short record can be a part of a large string, which it keeps in memory. */
+export function forgetSearchedNodes(): void {
+  lastChildren.fill(undefined);
+}
+
+/** The child that contains the entry with this rank; the last child for a higher rank. */
+export function selectInInner(record: ByteString, total: number, rank: number): InnerSpot {
+  const place = record.length % lastChildren.length;
+  const known = lastChildren[place];
+  if (known?.record === record && rank >= known.spot.before) {
+    const { slot, offset, id, before } = known.spot;
+    return { slot, offset, id, count: total - before, before, isLast: true };
+  }
   let before = 0;
   for (let offset = 0, slot = 0; ; slot++) {
-    invariant(offset < record.length, "a node has fewer entries than its parent counts");
     const countAt = varintEnd(record, offset);
     const count = varintAt(record, countAt);
-    if (rank < before + count) return innerSpot(record, slot, offset, before);
-    before += count;
-    offset = sizedEnd(record, countAt + varintBytes(count));
+    const next = sizedEnd(record, countAt + varintBytes(count));
+    if (next < record.length && rank >= before + count) {
+      before += count;
+      offset = next;
+      continue;
+    }
+    const spot = innerSpot(record, total, slot, offset, before);
+    if (spot.isLast && record.length <= BYTES_MAX) lastChildren[place] = { record, spot };
+    return spot;
   }
+}
+
+/** The record with the present entry count of its last child. */
+export function withAllCounts(record: ByteString, total: number): ByteString {
+  return withCount(record, selectInInner(record, total, total), 0);
 }
 
 /** The number of children of an inner node, and of the entries below them. */
@@ -170,7 +196,7 @@ export function lowAt(record: ByteString, { offset }: InnerSpot): ByteString {
 /** The record with another entry count of one child. */
 export function withCount(record: ByteString, { offset, count }: InnerSpot, change: number): ByteString {
   const at = varintEnd(record, offset);
-  return record.slice(0, at) + varint(count + change) + record.slice(at + varintBytes(count));
+  return record.slice(0, at) + varint(count + change) + record.slice(varintEnd(record, at));
 }
 
 export function packEntry(key: ByteString, value: ByteString): ByteString {
@@ -257,9 +283,12 @@ function split(sizes: readonly number[], middle: number, least: number): number[
 
 const sum = (total: number, value: number): number => total + value;
 
-function innerSpot(record: ByteString, slot: number, offset: number, before: number): InnerSpot {
+function innerSpot(record: ByteString, total: number, slot: number, offset: number, before: number): InnerSpot {
+  invariant(before < total, "a node has more entries than its parent counts");
   const id = varintAt(record, offset);
-  return { slot, offset, id, count: varintAt(record, offset + varintBytes(id)), before };
+  const isLast = childEnd(record, offset) === record.length;
+  const count = isLast ? total - before : varintAt(record, offset + varintBytes(id));
+  return { slot, offset, id, count, before, isLast };
 }
 
 /** Compares a part of a record with a key. */
