@@ -125,8 +125,11 @@ it("a replica that is closed during a recovery closes the new instance too", asy
       return new Promise((opened) => (open = opened));
     };
   });
-  own.syncing = () => {
+  // A single failure could hit the preparation of a spare segment, and the write would succeed.
+  own.failed = () => {
     own.syncing = () => undefined;
+  };
+  own.syncing = () => {
     throw new StorageError("corruption", "rotten");
   };
   void write(own.cluster.replica(0), "SET k 1");
