@@ -9,7 +9,7 @@ import { copyCommand } from "../../../scripts/bundle.mjs";
 import { atEnd } from "./clean-up.ts";
 import { redisServes } from "./cluster.ts";
 import { freePorts } from "./ports.ts";
-import { endProcess, startProcess } from "./process.ts";
+import { endProcess, spawnGuarded, startProcess } from "./process.ts";
 import { temporaryDirectory } from "./temporary-directory.ts";
 
 const LOG_LINES = 8;
@@ -87,10 +87,13 @@ export class ProcessCluster {
   readonly size: number;
   readonly #parts: Parts;
   readonly #running = new Map<number, ChildProcess>();
+  readonly #started: ChildProcess[] = [];
 
   constructor(parts: Parts) {
     this.#parts = parts;
     this.size = parts.ports.length / 3;
+    // A restarted replica must also outlive the clients that connected before its restart.
+    atEnd(() => Promise.all(this.#started.map((child) => endProcess(child, "SIGKILL"))));
   }
 
   redisPort(index: number): number {
@@ -121,7 +124,7 @@ export class ProcessCluster {
     const { command, flags, readyMs } = this.#parts;
     const path = join(this.directoryOf(index), "log.jsonl");
     const log = openSync(path, "a");
-    const child = startProcess(
+    const child = spawnGuarded(
       [
         ...[...command, "start", "--config", join(this.directoryOf(index), "quorate.yaml")],
         ...["--redis-listen", `127.0.0.1:${this.redisPort(index)}`],
@@ -131,6 +134,7 @@ export class ProcessCluster {
     );
     closeSync(log);
     this.#running.set(index, child);
+    this.#started.push(child);
     await new Promise<void>((resolve, reject) => {
       const fail = (problem: string): void => {
         const lines = readFileSync(path, "utf8").split("\n").slice(-LOG_LINES).join("\n");

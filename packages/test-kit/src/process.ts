@@ -14,10 +14,16 @@ export interface ProcessOptions {
 }
 
 export function startProcess(command: readonly string[], options: ProcessOptions = {}): ChildProcess {
+  const child = spawnGuarded(command, options);
+  atEnd(() => endProcess(child, "SIGKILL"));
+  return child;
+}
+
+/** Starts a process that the caller must end. It never outlives this process. */
+export function spawnGuarded(command: readonly string[], options: ProcessOptions = {}): ChildProcess {
   const [program = "", ...args] = command;
   const child = spawn(program, args, { stdio: "ignore", env: environment(), ...options });
   if (child.pid !== undefined) guard(child, child.pid);
-  atEnd(() => endProcess(child, "SIGKILL"));
   return child;
 }
 
