@@ -38,6 +38,8 @@ export class Dialer {
   #attempt = 0;
   #failures = 0;
   #upAt: number | undefined;
+  #skippedAt = Number.NEGATIVE_INFINITY;
+  /** Set during a pause. */
   #timer: NodeJS.Timeout | undefined;
   #cancels: (() => void)[] = [];
   #closed = false;
@@ -71,6 +73,15 @@ export class Dialer {
     if (!this.#closed) this.#schedule();
   }
 
+  /** Dials now if it pauses. At most once in `redialMsMax`, because another member can cause this call. */
+  skipPause(): void {
+    const now = performance.now();
+    if (this.#closed || this.#timer === undefined || now - this.#skippedAt < this.#options.tuning.redialMsMax) return;
+    this.#skippedAt = now;
+    clearTimeout(this.#timer);
+    this.#dial();
+  }
+
   close(): void {
     this.#closed = true;
     clearTimeout(this.#timer);
@@ -85,6 +96,7 @@ export class Dialer {
 
   #dial(): void {
     const { addressOf, begin, boot, cluster, identity, peer, refusals, self, tuning } = this.#options;
+    this.#timer = undefined;
     const address = addressOf(peer);
     const attempt = ++this.#attempt;
     const link = begin(attempt);

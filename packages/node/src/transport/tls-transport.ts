@@ -264,6 +264,8 @@ class Links implements TlsTransport {
       counters.ended[end] += 1;
       this.#log.warn({ peer: this.#name(peer), end, detail }, "link lost");
       this.#reportDown(link);
+      // In a rolling restart, the quorum now needs the member that has just started.
+      for (const dialer of this.#dialers) dialer?.skipPause();
     } else if (counters.problem !== problem) {
       this.#log.info({ peer: this.#name(peer), end, detail }, "connection failed");
     }
