@@ -29,6 +29,16 @@ function addInteger({ keys }: CommandContext, key: string, amount: bigint): Repl
   return integer(sum);
 }
 
+function getRange({ keys }: CommandContext, [key, from, to]: Arguments): Reply {
+  let start = integerArgument(from!);
+  let end = integerArgument(to!);
+  const value = keys.readString(key!) ?? "";
+  if (start < 0 && end < 0 && start > end) return bulk("");
+  if (start < 0) start = Math.max(0, value.length + start);
+  if (end < 0) end = Math.max(0, value.length + end);
+  return bulk(value.slice(start, Math.min(end, value.length - 1) + 1));
+}
+
 const PAIRED_KEYS: KeySpec = { first: 1, last: -1, step: 2 };
 
 function pairsOf(name: string, args: Arguments): [key: string, value: string][] {
@@ -191,15 +201,20 @@ export const stringCommands: CommandFamily = {
         { run: "GETRANGE city 1 3", reply: '"tre"' },
         { run: "GETRANGE city -3 -1", reply: '"cht"' },
       ],
-      run({ keys }, [key, from, to]) {
-        let start = integerArgument(from!);
-        let end = integerArgument(to!);
-        const value = keys.readString(key!) ?? "";
-        if (start < 0 && end < 0 && start > end) return bulk("");
-        if (start < 0) start = Math.max(0, value.length + start);
-        if (end < 0) end = Math.max(0, value.length + end);
-        return bulk(value.slice(start, Math.min(end, value.length - 1) + 1));
-      },
+      run: getRange,
+    },
+    {
+      name: "SUBSTR",
+      arity: 4,
+      flags: ["readonly"],
+      keys: FIRST_KEY,
+      summary: "The older name of GETRANGE.",
+      syntax: "SUBSTR key start end",
+      examples: [
+        { run: "SET city Utrecht", reply: "OK" },
+        { run: "SUBSTR city 1 3", reply: '"tre"' },
+      ],
+      run: getRange,
     },
     {
       name: "GETSET",

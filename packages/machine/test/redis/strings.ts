@@ -79,6 +79,7 @@ export const strings: Generator = (chance) => {
     [2, () => ["PSETEX", key, milliseconds(chance), chance.value()]],
     [3, () => ["APPEND", key, chance.value()]],
     [2, () => ["STRLEN", key]],
+    [1, () => ["SUBSTR", key, chance.index(), chance.index()]],
     [3, () => ["GETRANGE", key, chance.index(), chance.index()]],
     [3, () => ["SETRANGE", key, chance.once(9) ? "536870912" : chance.index(), chance.value()]],
     [3, () => ["INCR", key]],

@@ -27,6 +27,17 @@ async function both() {
 }
 
 describe.runIf(atScale("all") && isRedisInstalled)("Redis server compared with Redis", () => {
+  it.runIf(redisVersion()?.startsWith("7.0."))(
+    "has all commands of Redis 7.0, except for MIGRATE and those that programs do not use",
+    async () => {
+      const { pair } = await both();
+      const lists = await Promise.all((await pair()).map((client) => client.run("COMMAND", "LIST")));
+      const [ours, theirs] = lists.map((list) => Array.from(list.matchAll(/"([\w-]+)"/g), ([, name]) => name));
+      const missing = theirs!.filter((name) => !ours!.includes(name));
+      expect(missing.sort()).toEqual(["lolwut", "migrate", "pfdebug", "pfselftest", "restore-asking"]);
+    },
+  );
+
   it("returns the same replies to connection commands", async () => {
     const { pair } = await both();
     const clients = await pair();

@@ -405,6 +405,8 @@ describe("Redis server", () => {
     expect(await mute.run("MEMORY", "USAGE", "secret")).toBe(noPermission);
     mute.send(["MULTI"], ["memory", "usage", "secret"], ["EXEC"]);
     expect((await mute.replies(3))[2]).toBe(`[${noPermission}]`);
+    expect(await mute.run("MEMORY", "STATS")).toBe(noPermission);
+    expect(await ann.run("MEMORY", "STATS")).toMatch(/"keys.count" :1 "dataset.bytes" :1\d{3}]/);
     expect(await mute.run("MEMORY", "DOCTOR")).toMatch(/metrics/);
     expect(await mute.run("INFO")).toMatch(/redis_version:.*# Keyspace\\r\\n\\r\\n# Quorate/);
     expect(await ann.run("MEMORY", "USAGE", "secret")).toMatch(/^:1[01]\d\d$/);

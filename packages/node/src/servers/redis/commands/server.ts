@@ -1,6 +1,6 @@
 // Commands about the server: CONFIG, SAVE, ROLE, SLOWLOG, LATENCY, MEMORY, CLUSTER, and those that are not supported.
 import { type ByteString, bytesOf, CommandError, locatedWords, type Reply } from "@quorate/machine";
-import { setLimit } from "../memory-limit.ts";
+import { readLimit, setLimit } from "../memory-limit.ts";
 import {
   array,
   attempt,
@@ -213,6 +213,18 @@ function memoryUsage({ client, server }: CommandCall, key: ByteString): Reply {
   return integer(Math.round(KEY_OVERHEAD + key.length + count * (ELEMENT_OVERHEAD + bytes / sampled)));
 }
 
+/** The fields of Redis that have a meaning here, with the values of INFO. */
+function memoryStats({ replica, statistics }: ServerView): Reply {
+  const { heapUsed, rss } = process.memoryUsage();
+  return map({
+    "peak.allocated": integer(rss),
+    "total.allocated": integer(heapUsed),
+    "clients.normal": integer(statistics.heldBytes),
+    "keys.count": integer(replica.census()?.keys ?? 0),
+    "dataset.bytes": integer(readLimit(replica).dataBytes),
+  });
+}
+
 const memory: ServerCommand = {
   name: "MEMORY",
   arity: -2,
@@ -221,7 +233,7 @@ const memory: ServerCommand = {
   syntax: "MEMORY subcommand [argument ...]",
   subcommands: ["usage", "doctor", "purge", "stats", "malloc-stats", "help"],
   keys: { first: 2, last: 2, step: 1 },
-  isRead: ([subcommand]) => subcommand?.toLowerCase() === "usage",
+  isRead: ([subcommand]) => /^(usage|stats)$/i.test(subcommand ?? ""),
   when: "answered",
   run(call) {
     const [word, ...args] = call.args;
@@ -239,10 +251,15 @@ const memory: ServerCommand = {
       case "purge":
         return OK;
       case "stats":
+        return args.length > 0 ? wrongArity("memory|stats") : memoryStats(call.server);
       case "malloc-stats":
-        return error(`ERR MEMORY ${word!.toUpperCase()} is not supported; see the metrics of the process`);
+        return text("The allocator has no statistics. See the metrics of the process.\n");
       case "help":
-        return help("MEMORY", { "USAGE <key>": "Estimate the bytes of a key.", PURGE: "Accepted. No effect." });
+        return help("MEMORY", {
+          "USAGE <key>": "Estimate the bytes of a key.",
+          STATS: "Return the sizes of the process and of the data.",
+          PURGE: "Accepted. No effect.",
+        });
       default:
         return unknownSubcommand("MEMORY", word!);
     }
