@@ -21,6 +21,7 @@ import { Parameters } from "./parameters.ts";
 import { type AnsweredCall, type ClientHost, RedisClient } from "./redis-client.ts";
 import { createRouter, type Route, SERVER_COMMANDS } from "./router.ts";
 import { withoutSecrets } from "./secret-words.ts";
+import { SentinelEvents } from "./sentinel-events.ts";
 import { newStatistics } from "./server-command.ts";
 import { printable, SlowLog } from "./slow-log.ts";
 import { Subscriptions } from "./subscriptions.ts";
@@ -163,6 +164,7 @@ class Clients implements ClientHost {
   readonly tracking: Tracking;
   readonly monitors: Monitors;
   readonly cluster: ClusterClients = new ClusterClients(this);
+  readonly sentinelEvents: SentinelEvents = new SentinelEvents(this);
   readonly slowLog = new SlowLog();
   readonly latencySpikes = new LatencySpikes();
   readonly pause = new ClientPause(() => this.#resumeAll());
@@ -214,7 +216,10 @@ class Clients implements ClientHost {
     const { counts } = this.subscriptions;
     this.#stopServing = this.replica.peers.serve({
       up: (member) => counts.up(member),
-      down: (member) => counts.down(member),
+      down: (member) => {
+        counts.down(member);
+        this.sentinelEvents.linkLost();
+      },
       answer: (member, request) => this.cluster.answer(request) ?? counts.receive(member, request),
     });
     this.parameters = this.#createParameters();
@@ -364,6 +369,7 @@ class Clients implements ClientHost {
   #checkClients(): void {
     this.coarseNow = performance.now();
     this.tracking.check();
+    this.sentinelEvents.check();
     this.subscriptions.counts.refill();
     for (const client of this.open) client.checkTimeouts(this.coarseNow);
     this.#reportCalls();

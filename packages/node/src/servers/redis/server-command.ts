@@ -12,6 +12,7 @@ import type { Monitors } from "./monitors.ts";
 import type { Parameters } from "./parameters.ts";
 import type { Protocol } from "./resp-writer.ts";
 import type { Route } from "./router.ts";
+import type { SentinelEvents } from "./sentinel-events.ts";
 import type { SlowLog } from "./slow-log.ts";
 import type { Subscriptions } from "./subscriptions.ts";
 import type { Tracking } from "./tracking.ts";
@@ -94,6 +95,7 @@ export interface ServerView {
   readonly tracking: Tracking;
   readonly clients: ReadonlyMap<number, ClientView>;
   readonly cluster: ClusterClients;
+  readonly sentinelEvents: SentinelEvents;
   readonly monitors: Monitors;
   readonly slowLog: SlowLog;
   readonly latencySpikes: LatencySpikes;

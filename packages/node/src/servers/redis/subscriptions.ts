@@ -108,6 +108,10 @@ export class Subscriptions {
     return this.countOf(client, "channel") + this.countOf(client, "shard") > 0;
   }
 
+  hasChannel(client: Subscriber, channel: ByteString): boolean {
+    return this.#topics.channel.get(channel)?.has(client) === true;
+  }
+
   get isEmpty(): boolean {
     return this.#ofClient.size === 0;
   }

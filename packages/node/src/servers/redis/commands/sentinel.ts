@@ -2,19 +2,8 @@
 // master if it serves. So such a client finds a live replica, and another one when that dies.
 import { utf8 } from "@quorate/machine";
 import { array, bulk, EMPTY, error, help, map, NULL_ARRAY, simple, unknownSubcommand, wrongArity } from "../replies.ts";
+import { type Address, addressFor, DEFAULT_MASTER_NAME } from "../sentinel-events.ts";
 import type { CommandCall, ServerCommand } from "../server-command.ts";
-
-interface Address {
-  readonly host: string;
-  readonly port: string;
-}
-
-/** This replica's address as the client sees it; undefined if it serves no commands now. */
-function liveAddress({ client, server }: CommandCall): Address | undefined {
-  if (!server.replica.ready().ready) return undefined;
-  const [, host = "", port = ""] = /^\[?(.*?)\]?:(\d+)$/.exec(client.localAddress) ?? [];
-  return { host, port };
-}
 
 /** The fields that clients read. */
 function describeMaster(call: CommandCall, name: string, { host, port }: Address) {
@@ -43,7 +32,6 @@ function describeMaster(call: CommandCall, name: string, { host, port }: Address
   });
 }
 
-const DEFAULT_NAME = "quorate";
 const NOT_SERVING = error("ERR No such master with that name");
 /** Subcommands with the name of a master. */
 const NAMED: ReadonlySet<string> = new Set(
@@ -59,12 +47,13 @@ export const sentinel: ServerCommand = {
   syntax: "SENTINEL subcommand [argument ...]",
   subcommands: [...NAMED, "masters", "myid", "help"],
   run(call) {
-    const [word, name = DEFAULT_NAME, ...rest] = call.args;
+    const [word, name = DEFAULT_MASTER_NAME, ...rest] = call.args;
     const subcommand = word!.toLowerCase();
-    const address = liveAddress(call);
+    const address = call.server.replica.ready().ready ? addressFor(call.client) : undefined;
     if (NAMED.has(subcommand) && (call.args.length < 2 || rest.length > 0)) return wrongArity(`sentinel|${subcommand}`);
     switch (subcommand) {
       case "get-master-addr-by-name":
+        call.server.sentinelEvents.setName(call.client, name);
         return address === undefined ? NULL_ARRAY : array([bulk(address.host), bulk(address.port)]);
       case "master":
         return address === undefined ? NOT_SERVING : describeMaster(call, name, address);
