@@ -1,0 +1,56 @@
+// A client with the options of docs/redis.md must continue on another replica while its own stays dead.
+//
+// The arguments of a client are `proxy` and one port, or `sentinel` and the ports of all replicas. It passes each line of its input
+// through a transaction, a script and BLPOP, and prints the result.
+import { createInterface } from "node:readline";
+import { fileURLToPath } from "node:url";
+import type { StatusReport } from "@quorate/client/api";
+import { pause, RespClient, startProcess, waitUntil } from "@quorate/test-kit";
+import { type ProcessCluster, startProcessCluster } from "@quorate/test-kit/process-cluster";
+import { expect } from "vitest";
+import { hasHaproxy, startHaproxy } from "./haproxy.ts";
+
+export const CLIENTS: string = fileURLToPath(new URL("clients/", import.meta.url));
+export const MODES: readonly string[] = hasHaproxy ? ["sentinel", "proxy"] : ["sentinel"];
+
+const REPLICAS = [0, 1, 2];
+const HANGS_MS = 60_000;
+
+export async function expectFailover(command: readonly string[], mode: string): Promise<void> {
+  const cluster = await startProcessCluster();
+  const ports = mode === "proxy" ? [await startHaproxy(cluster)] : REPLICAS.map((index) => cluster.redisPort(index));
+  const child = startProcess([...command, mode, ...ports.map(String)], { cwd: CLIENTS, stdio: "pipe" });
+  let errors = "";
+  child.stderr!.on("data", (text) => (errors = `${errors}${text}`.slice(-2000)));
+  child.stdin!.on("error", () => undefined);
+  const lines = createInterface(child.stdout!)[Symbol.asyncIterator]();
+  const echo = async (word: string): Promise<void> => {
+    child.stdin!.write(`${word}\n`);
+    const line = await Promise.race([lines.next().then(({ value }) => value), pause(HANGS_MS)]);
+    expect(line, errors).toBe(word);
+  };
+  for (let kills = 0; kills < 3; kills++) {
+    await waitUntil(() => areLinked(cluster), "the links between all replicas");
+    const index = await replicaOfClient(cluster, echo);
+    await cluster.kill(index);
+    await echo(`without r${index + 1}`);
+    await cluster.start(index);
+  }
+}
+
+async function areLinked(cluster: ProcessCluster): Promise<boolean> {
+  for (const index of REPLICAS) {
+    const { members } = (await (await fetch(`${cluster.httpUrl(index)}/v1/status`)).json()) as StatusReport;
+    if (!members.every(({ up }) => up)) return false;
+  }
+  return true;
+}
+
+async function replicaOfClient(cluster: ProcessCluster, echo: (word: string) => Promise<void>): Promise<number> {
+  const observers = await Promise.all(REPLICAS.map((index) => RespClient.connect(cluster.redisPort(index))));
+  await Promise.all(observers.map((observer) => observer.run("CONFIG", "RESETSTAT")));
+  await echo("quiet");
+  const statistics = await Promise.all(observers.map((observer) => observer.run("INFO", "commandstats")));
+  for (const observer of observers) observer.close();
+  return statistics.findIndex((text) => text.includes("cmdstat_blpop:"));
+}
