@@ -19,8 +19,14 @@ export class ClientPause {
   begin(milliseconds: number, mode: PauseMode): void {
     this.#endsAt = Math.max(this.#endsAt, performance.now() + milliseconds);
     this.#mode = this.#mode === "all" ? "all" : mode;
+    this.#setTimer();
+  }
+
+  #setTimer(): void {
     clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => this.end(), this.#endsAt - performance.now()).unref();
+    // A timer of Node.js can fire up to 2 ms early.
+    const onTimer = (): void => (performance.now() < this.#endsAt ? this.#setTimer() : this.end());
+    this.#timer = setTimeout(onTimer, Math.max(0, this.#endsAt - performance.now())).unref();
   }
 
   end(): void {

@@ -59,7 +59,7 @@ describe("CLIENT PAUSE", () => {
     const start = performance.now();
     client.send(["CLIENT", "PAUSE", "100"], ["PING"]);
     expect(await client.replies(2)).toEqual(["OK", "PONG"]);
-    expect(performance.now() - start).toBeGreaterThanOrEqual(99);
+    expect(performance.now() - start).toBeGreaterThanOrEqual(100);
   });
 });
 
