@@ -14,6 +14,8 @@ export interface Loop {
   defer(run: () => void): void;
   /** Calls `run` at this time of `now()` or soon after it. Replaces the previous call; `Infinity` cancels it. */
   wakeAt(time: Millis, run: () => void): void;
+  /** Lets other processes that wait for this processor run first. No input arrives meanwhile. */
+  yieldProcessor?(): void;
 }
 
 /** One record of the log. */

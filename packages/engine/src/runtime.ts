@@ -450,6 +450,8 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     const { commits, dag } = this.#core;
     if (commits.length === 0) return;
     const { loop, machine } = this.#ports;
+    // No own command waits for these commits. A client of another member does, and that member may share this processor.
+    if (this.#submissions.waitingBytes === 0 && this.#progress === "done" && this.#isRunning) loop.yieldProcessor?.();
     const { blockBytesMax } = this.#options.tuning;
     const mayWait = dag.bytes <= blockBytesMax && commits.length <= WAITING_COMMITS_MAX;
     const until = mayWait ? loop.now() + APPLY_MS_MAX : Number.POSITIVE_INFINITY;

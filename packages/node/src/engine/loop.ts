@@ -5,6 +5,10 @@ import type { Clock } from "../clock.ts";
 /** Longer waits would overflow a timer. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
+/** Long enough that the system switches to another process. */
+const YIELD_MS = 0.05;
+const NEVER_NOTIFIED = new Int32Array(new SharedArrayBuffer(4));
+
 export class NodeLoop implements Loop {
   readonly now: () => number;
   readonly wall: () => number;
@@ -34,6 +38,14 @@ export class NodeLoop implements Loop {
     this.#time = time;
     this.#run = run;
     if (time < this.#timerAt) this.#arm(time);
+  }
+
+  /**
+   * Linux usually wakes the reader of a local socket on the writer's processor, where the reader waits until the writer sleeps.
+   * Node.js has no `sched_yield`, so this is a short sleep.
+   */
+  yieldProcessor(): void {
+    Atomics.wait(NEVER_NOTIFIED, 0, 0, YIELD_MS);
   }
 
   stop(): void {
