@@ -360,7 +360,12 @@ function compareRanges(
   const reverse = random.below(2) === 0;
   const inside = [...model].filter(([each]) => each >= from && (to === undefined || each < to));
   inside.sort(([left], [right]) => compareByteStrings(left, right) * (reverse ? -1 : 1));
-  same(reader.range({ from, to, limit, reverse }), inside.slice(0, limit), "a range");
+  const page = inside.slice(0, limit);
+  same(reader.range({ from, to, limit, reverse }), page, "a range");
+  const bytesMax = 1 + random.below(20);
+  let bytes = 0;
+  const short = page.filter(([, { length }]) => (bytes += length) - length < bytesMax);
+  same(reader.range({ from, to, limit, reverse, bytesMax }), short, "a range with a limit for its size");
   const one = key();
   same(reader.get(one), model.get(one), "a value");
 }

@@ -8,10 +8,9 @@ import type { ContentHash, Digester } from "./digest/digester.ts";
 import { LEDGER_KEY, packLedger, readLedger, stateDigest } from "./digest/ledger.ts";
 import { META_KEY } from "./state/layout.ts";
 import { packMeta, unpackMeta } from "./state/meta.ts";
-import type { Entry, Store, StoreReplacement, StoreSnapshot } from "./store/store.ts";
+import { type Entry, pagesOf, type Store, type StoreReplacement, type StoreSnapshot } from "./store/store.ts";
 
 const PIECE_BYTES = 64 * 1024;
-const PAGE = 256;
 
 /** The snapshot is corrupt or does not match the expected digest. */
 export class SnapshotError extends Error {
@@ -37,11 +36,8 @@ export function snapshotOf(store: Store, digest: Digest): MachineSnapshot {
 /** Verifies a snapshot of the store against its content hash, page by page. Does not block writers. */
 export function* verify(snapshot: StoreSnapshot, digester: Digester): Generator<undefined, boolean> {
   const content = digester.content();
-  for (let from = ""; ; ) {
-    const page = snapshot.range({ from, limit: PAGE });
+  for (const page of pagesOf(snapshot, "")) {
     for (const [key, value] of page) if (key !== LEDGER_KEY) content.add(content.hash(key, value));
-    if (page.length < PAGE) break;
-    from = `${page.at(-1)![0]}\0`;
     yield;
   }
   const ledger = readLedger(snapshot.get(LEDGER_KEY), digester);
@@ -51,18 +47,14 @@ export function* verify(snapshot: StoreSnapshot, digester: Digester): Generator<
 
 /** Joins entries until a piece is full. An entry is never split, so a large value makes a large piece. */
 function* pieces(snapshot: StoreSnapshot): Generator<Uint8Array> {
-  let from = "";
   let piece = "";
-  for (;;) {
-    const page = snapshot.range({ from, limit: PAGE });
+  for (const page of pagesOf(snapshot, "")) {
     for (const [key, value] of page) {
       piece += sized(key) + sized(value);
       if (piece.length < PIECE_BYTES) continue;
       yield bytesOf(piece);
       piece = "";
     }
-    if (page.length < PAGE) break;
-    from = `${page.at(-1)![0]}\0`;
   }
   if (piece !== "") yield bytesOf(piece);
 }
@@ -137,12 +129,17 @@ export function restoreAsNew(store: Store, digester: Digester, from: Iterable<Ui
 class EntryReader {
   #last = "";
   #rest = "";
+  /** The next entry is not complete before `#rest` has this size. */
+  #neededBytes = 0;
 
   /** The entries that are complete with this piece. */
   read(piece: Uint8Array): readonly Entry[] {
-    const bytes = this.#rest + byteString(piece);
-    const { entries, end } = completeEntries(bytes);
-    this.#rest = bytes.slice(end);
+    this.#rest += byteString(piece);
+    // To read a character would copy all pieces of a large entry again.
+    if (this.#rest.length < this.#neededBytes) return [];
+    const { entries, end, nextEnd } = completeEntries(this.#rest);
+    this.#rest = this.#rest.slice(end);
+    this.#neededBytes = nextEnd - end;
     for (const [key] of entries) {
       // An entry that is added 2^n times would not change the sum of the content hash, so duplicate keys are rejected.
       if (key <= this.#last) throw new SnapshotError("snapshot-malformed", "the keys of the snapshot are not in order");
@@ -157,31 +154,34 @@ class EntryReader {
   }
 }
 
-/** The complete entries, and the position of the first incomplete one. */
-function completeEntries(bytes: ByteString): { readonly entries: Entry[]; readonly end: number } {
+/** The complete entries, their end, and the earliest end of the next one. */
+function completeEntries(bytes: ByteString): {
+  readonly entries: Entry[];
+  readonly end: number;
+  readonly nextEnd: number;
+} {
   const entries: Entry[] = [];
   let end = 0;
   for (;;) {
     const value = sizedEnd(bytes, sizedEnd(bytes, end));
-    if (value === undefined) return { entries, end };
+    if (value > bytes.length) return { entries, end, nextEnd: value };
     const unpacker = new Unpacker(bytes, end);
     entries.push([unpacker.sized(), unpacker.sized()]);
     end = value;
   }
 }
 
-/** The end of the string at this position, or undefined if it is incomplete. */
-function sizedEnd(bytes: ByteString, from: number | undefined): number | undefined {
-  if (from === undefined) return undefined;
+/** The earliest end of the string at this position. If the string is incomplete, this is beyond the end of `bytes`. */
+function sizedEnd(bytes: ByteString, from: number): number {
   let length = 0;
   for (let at = from, scale = 1; at < bytes.length; at++, scale *= 0x80) {
     const byte = bytes.charCodeAt(at);
     length += (byte & 0x7f) * scale;
     if (length > Number.MAX_SAFE_INTEGER)
       throw new SnapshotError("snapshot-malformed", "an entry of the snapshot has an invalid length");
-    if (byte < 0x80) return at + 1 + length <= bytes.length ? at + 1 + length : undefined;
+    if (byte < 0x80) return at + 1 + length;
   }
-  return undefined;
+  return Math.max(from, bytes.length) + 1;
 }
 
 /** In the store, a truncated record is an internal error. In a snapshot, the sender may have caused it. */

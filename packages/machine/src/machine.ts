@@ -139,10 +139,10 @@ export class KeyValueMachine implements Machine<Reply> {
     return this.#state.ledger.digest(this.#index);
   }
 
-  /** The earliest deadline in log time. If due deadlines or keys over the limit remain, this is the next millisecond. */
+  /** The earliest deadline in log time. If due deadlines, keys over the limit or garbage remain, this is the next millisecond. */
   get nextDeadline(): Millis | undefined {
-    const { deadlines, meta } = this.#state;
-    if (isEvicting(meta)) return meta.time + 1;
+    const { deadlines, garbage, meta } = this.#state;
+    if (isEvicting(meta) || !garbage.empty) return meta.time + 1;
     const { next } = deadlines;
     return next === Number.POSITIVE_INFINITY ? undefined : Math.max(next, meta.time + 1);
   }
@@ -183,6 +183,7 @@ export class KeyValueMachine implements Machine<Reply> {
     state.meta.time = context.time;
     runner.beginCommit(context);
     const { deadlinesPerCommit, deadlinesPerCommand, reclaimPerCommit, reclaimPerCommand } = this.config;
+    const { garbageNext } = state.meta;
     const commandCount = groups.reduce((count, { payload }) => count + payload.length, 0);
     const upkeepCount = Math.min(commandCount, UPKEEP_COMMANDS_MAX);
     yield* processDeadlines(state, deadlinesPerCommit + deadlinesPerCommand * upkeepCount, runner);
@@ -209,7 +210,10 @@ export class KeyValueMachine implements Machine<Reply> {
       yield* evict(state, new Random(`${context.chainDigest}/eviction`), limit);
       state.mark();
     }
-    yield* state.garbage.reclaim(reclaimPerCommit + reclaimPerCommand * upkeepCount);
+    // One command can remove many large values. Each of them is one entry of the garbage list.
+    const added = state.meta.garbageNext - garbageNext;
+    const records = reclaimPerCommit + reclaimPerCommand * upkeepCount + added;
+    yield* state.garbage.reclaim(records, this.config.writtenBytesPerCommit);
     state.seal(context.index);
     state.ledger.add(context, replies);
     if (this.#store.index === this.#index) this.#unwrittenSince = context.time;

@@ -16,7 +16,7 @@ export function checkTree(
   { root, height, record }: { readonly root: number; readonly height: number; readonly record?: string },
 ): Checked {
   if (root === 0) return { records: [], entries: 0 };
-  return checkNode(reader, prefix, { id: root, height, record }).checked;
+  return checkNode(reader, prefix, { id: root, height, record: record || undefined }).checked;
 }
 
 function checkNode(
@@ -29,7 +29,7 @@ function checkNode(
   const record = node.record ?? reader.get(key);
   if (record === undefined) throw new Error(`node ${id} is missing`);
   const unpacker = new Unpacker(record);
-  // The root is not a record of its own.
+  // A small root is not a record of its own.
   const records = node.record === undefined ? [key] : [];
   if (height === 0) {
     const keys: string[] = [];

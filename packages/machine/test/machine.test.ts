@@ -35,9 +35,10 @@ class ArrayStore extends MemoryStore {
     return this.#entries.find(([each]) => each === key)?.[1];
   }
 
-  override range({ from, to, reverse, limit }: Range): (readonly [string, string])[] {
+  override range({ from, to, reverse, limit, bytesMax = Infinity }: Range): (readonly [string, string])[] {
     const inside = this.#entries.filter(([key]) => key >= from && (to === undefined || key < to));
-    return (reverse === true ? inside.reverse() : inside).slice(0, limit);
+    const page = (reverse === true ? inside.reverse() : inside).slice(0, limit);
+    return page.filter(([, { length }]) => (bytesMax -= length) + length > 0);
   }
 
   override commit(index: number, writes: readonly (readonly [string, string | undefined])[]): void {

@@ -44,7 +44,7 @@ function expireKey(context: CommandContext, name: string, form: TimeForm, [key, 
   const entry = keys.read(key!);
   if (entry === undefined || !conditions.every((condition) => isMet(condition, entry.expireAt, at))) return integer(0);
   if (hasPassed(context, form, at)) keys.remove(key!, "del");
-  else keys.expire(key!, entry, at, "expire");
+  else keys.expire(key!, at, "expire");
   return integer(1);
 }
 
@@ -315,7 +315,7 @@ export const keyCommands: CommandFamily = {
       run({ keys }, [key]) {
         const entry = keys.read(key!);
         if (entry === undefined || entry.expireAt === 0) return integer(0);
-        keys.expire(key!, entry, 0, "persist");
+        keys.expire(key!, 0, "persist");
         return integer(1);
       },
     },

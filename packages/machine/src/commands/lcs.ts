@@ -86,7 +86,7 @@ function stringOf({ keys }: CommandContext, key: ByteString): ByteString {
   const entry = keys.read(key);
   if (entry !== undefined && entry.type !== "string")
     throw new CommandError("ERR The specified keys must contain string values");
-  return entry?.body ?? "";
+  return entry === undefined ? "" : keys.bodyOf(entry);
 }
 
 export const lcsCommand: CommandDefinition = {

@@ -19,8 +19,8 @@ const EMBEDDED_BYTES_MAX = 44;
 function encodingOf(keys: Keyspace, entry: KeyEntry): string {
   switch (entry.type) {
     case "string":
-      if (parseInt64(entry.body) !== undefined) return "int";
-      return entry.body.length <= EMBEDDED_BYTES_MAX ? "embstr" : "raw";
+      if (entry.body.length > EMBEDDED_BYTES_MAX) return "raw";
+      return parseInt64(keys.bodyOf(entry)) === undefined ? "embstr" : "int";
     case "list":
       return "quicklist";
     case "set": {

@@ -55,7 +55,7 @@ function lookUp({ keys, config }: CommandContext, pattern: ByteString, element: 
   const key = pattern.slice(0, star) + element + pattern.slice(star + 1, hasField ? arrow : undefined);
   const entry = key.length > config.keyBytesMax ? undefined : keys.read(key);
   if (entry?.type !== (hasField ? "hash" : "string")) return undefined;
-  return hasField ? keys.open(entry).index.get(memberKey(pattern.slice(arrow + 2))) : entry.body;
+  return hasField ? keys.open(entry).index.get(memberKey(pattern.slice(arrow + 2))) : keys.bodyOf(entry);
 }
 
 /** The elements in the order of the collection, from `offset` on. Sets are in no useful order. */

@@ -65,13 +65,14 @@ function setString(
 ): Reply {
   const { keys } = context;
   let expireAt: Millis = time === undefined ? 0 : positiveTime(context, name, time.form, time.argument);
-  const before = get ? keys.readAs(key, "string") : condition || keepTtl ? keys.read(key) : undefined;
+  const old = get ? keys.readString(key) : undefined;
+  const before = condition || keepTtl ? keys.read(key) : undefined;
   const skipped = (condition === "nx" && before !== undefined) || (condition === "xx" && before === undefined);
   if (!skipped) {
     if (keepTtl) expireAt = before?.expireAt ?? 0;
     keys.writeString(key, value, "set", expireAt);
   }
-  if (get) return bulkOrNull(before?.body);
+  if (get) return bulkOrNull(old);
   return skipped ? NULL : OK;
 }
 
@@ -183,8 +184,8 @@ export const stringCommands: CommandFamily = {
         if (time !== undefined) {
           const at = positiveTime(context, "GETEX", time.form, time.argument);
           if (hasPassed(context, time.form, at)) keys.remove(key!, "del");
-          else keys.expire(key!, entry, at, "expire");
-        } else if (persist && entry.expireAt !== 0) keys.expire(key!, entry, 0, "persist");
+          else keys.expire(key!, at, "expire");
+        } else if (persist && entry.expireAt !== 0) keys.expire(key!, 0, "persist");
         return bulk(entry.body);
       },
     },
@@ -296,7 +297,7 @@ export const stringCommands: CommandFamily = {
         array(
           args.map((key) => {
             const entry = keys.read(key);
-            return entry?.type === "string" ? bulk(entry.body) : NULL;
+            return entry?.type === "string" ? bulk(keys.bodyOf(entry)) : NULL;
           }),
         ),
     },

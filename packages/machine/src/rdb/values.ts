@@ -35,7 +35,7 @@ const TYPE = {
 
 export function writeValue(context: CommandContext, entry: KeyEntry): ByteString {
   const { keys, config } = context;
-  if (entry.type === "string") return String.fromCharCode(TYPE.string) + dumpString(entry.body);
+  if (entry.type === "string") return String.fromCharCode(TYPE.string) + dumpString(keys.bodyOf(entry));
   const collection = keys.open(entry);
   const { index } = collection;
   const all = (type: number, parts: Iterable<ByteString>): ByteString => {

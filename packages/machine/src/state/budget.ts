@@ -10,6 +10,7 @@ import type { MachineConfig } from "./config.ts";
  */
 const STEPS_MIN = 1024;
 const BYTES_MIN = 16 * 1024;
+const READ_BYTES_MIN = 128 * 1024;
 /** More steps for each byte of a command, so that clients that load data at the same time do not exceed the limit together. */
 const STEPS_PER_OWN_BYTE = 2;
 const STEPS_PER_OWN_WORD = 4;
@@ -30,20 +31,25 @@ export const SCRIPT_BYTES_MAX: number = 1024 * 1024;
 interface Allowance {
   steps: number;
   bytes: number;
+  readBytes: number;
+  /** The sizes of the large records that were read, by key. */
+  records?: Map<ByteString, number>;
   scripts?: { readonly sources: Set<ByteString>; bytes: number };
 }
 
 export class Budget {
   readonly #config: MachineConfig;
   /** Of the current commit or query. */
-  #shared: Allowance = { steps: 0, bytes: 0 };
+  #shared: Allowance = { steps: 0, bytes: 0, readBytes: 0 };
   #stepsMax = 0;
   /** For the current command. The machine's own work has other limits. */
   #steps: number = Number.POSITIVE_INFINITY;
   #bytes: number = Number.POSITIVE_INFINITY;
+  #readBytes: number = Number.POSITIVE_INFINITY;
   /** What the current command had when it began. */
   #stepsGranted = 0;
   #bytesGranted = 0;
+  #readBytesGranted = 0;
 
   constructor(config: MachineConfig) {
     this.#config = config;
@@ -54,17 +60,23 @@ export class Budget {
     return this.#steps;
   }
 
+  /** Bytes of large records that the current command may still read. */
+  get readBytesLeft(): number {
+    return this.#readBytes;
+  }
+
   beginCommit(): void {
-    this.#stepsMax = this.#config.stepsPerCommand;
-    this.#shared = { steps: this.#config.stepsPerCommit, bytes: this.#config.writtenBytesPerCommit };
+    const { readBytesPerCommit, stepsPerCommand, stepsPerCommit, writtenBytesPerCommit } = this.#config;
+    this.#stepsMax = stepsPerCommand;
+    this.#shared = { steps: stepsPerCommit, bytes: writtenBytesPerCommit, readBytes: readBytesPerCommit };
   }
 
   /** Runs a query, which may happen between two commands of a commit. */
   query<T>(run: () => T): T {
     const [stepsMax, shared] = [this.#stepsMax, this.#shared];
-    const { stepsPerQuery, writtenBytesPerCommit } = this.#config;
+    const { readBytesPerCommit, stepsPerQuery, writtenBytesPerCommit } = this.#config;
     this.#stepsMax = stepsPerQuery;
-    this.#shared = { steps: stepsPerQuery, bytes: writtenBytesPerCommit };
+    this.#shared = { steps: stepsPerQuery, bytes: writtenBytesPerCommit, readBytes: readBytesPerCommit };
     try {
       return run();
     } finally {
@@ -82,6 +94,8 @@ export class Budget {
     const ownBytes = 2 * bytes + RECORD_BYTES * words.length;
     const isExhausted = this.#shared.bytes < (1 - OVERDRAFT) * this.#config.writtenBytesPerCommit;
     this.#bytes = Math.max(this.#shared.bytes, BYTES_MIN + (isExhausted ? 0 : ownBytes));
+    this.#readBytes = Math.max(this.#shared.readBytes, READ_BYTES_MIN);
+    this.#readBytesGranted = this.#readBytes;
     this.#stepsGranted = this.#steps;
     this.#bytesGranted = this.#bytes;
   }
@@ -89,6 +103,8 @@ export class Budget {
   endCommand(): void {
     this.#shared.steps -= this.#stepsGranted - this.#steps;
     this.#shared.bytes -= this.#bytesGranted - this.#bytes;
+    this.#shared.readBytes -= this.#readBytesGranted - this.#readBytes;
+    this.#readBytes = Number.POSITIVE_INFINITY;
     this.#steps = Number.POSITIVE_INFINITY;
     this.#bytes = Number.POSITIVE_INFINITY;
   }
@@ -103,6 +119,24 @@ export class Budget {
   /** For loops over the bytes of strings. */
   readBytes(bytes: number): void {
     this.step(Math.ceil(bytes / BYTES_PER_STEP));
+  }
+
+  /** Counts a large record as if it came from the disk. */
+  read(key: ByteString, bytes: number): void {
+    this.#readBytes -= bytes;
+    const max = this.#config.readBytesPerCommit;
+    if (this.#readBytes < 0) throw exceeded(this.#readBytesGranted < max, max, max, "read bytes");
+    (this.#shared.records ??= new Map()).set(key, bytes);
+  }
+
+  /** As `read`, unless this commit or query has read the record before: then it is in the cache. */
+  readOnce(key: ByteString, bytes: number): void {
+    if (this.bytesRead(key) === 0) this.read(key, bytes);
+  }
+
+  /** The size of a large record that this commit or query has read; 0 for others. */
+  bytesRead(key: ByteString): number {
+    return this.#shared.records?.get(key) ?? 0;
   }
 
   /** For the SHA-1 hash of a string. */

@@ -29,6 +29,8 @@ export interface MachineConfig {
   readonly stepsPerQuery: number;
   /** Size of the records that the commands of one commit write. */
   readonly writtenBytesPerCommit: number;
+  /** Size of the different large records that the commands of one commit, or one query, read. */
+  readonly readBytesPerCommit: number;
   /** Records of deleted collections that one commit removes. */
   readonly reclaimPerCommit: number;
   /** Additional records per command in the commit. */
@@ -71,6 +73,7 @@ export const DEFAULT_CONFIG: MachineConfig = {
   stepsPerCommit: 1_000_000,
   stepsPerQuery: 1_000_000,
   writtenBytesPerCommit: 16 * 1024 * 1024,
+  readBytesPerCommit: 64 * 1024 * 1024,
   reclaimPerCommit: 128,
   reclaimPerCommand: 8,
   deadlinesPerCommit: 1024,

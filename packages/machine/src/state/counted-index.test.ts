@@ -31,7 +31,7 @@ const newTree = (): { tree: CountedIndex; batch: Batch } => {
 };
 
 const check = (tree: CountedIndex, batch: Batch): void => {
-  const { records, entries } = checkTree(batch, PREFIX, tree.state);
+  const { records, entries } = checkTree(batch, PREFIX, tree.save());
   assert.equal(entries, tree.size);
   const kept = batch.range({ from: PREFIX, limit: 1e9 }).map(([key]) => key);
   assert.deepEqual(kept, records.toSorted());
@@ -64,6 +64,7 @@ describe("a counted index ordered by key", () => {
         const { tree, batch } = newTree();
         const model = new Map<string, string>();
         for (const { op, key, value } of steps) {
+          if (salt % 2 === 0) tree.save();
           if (op === "put") {
             expect(tree.put(key, value)).toBe(!model.has(key));
             model.set(key, value);
@@ -158,7 +159,7 @@ describe("a counted index of keys with a long common prefix", () => {
     const { tree, batch } = newTree();
     for (let n = 0; n < count; n++) tree.put(longKey(orders[order]!(n)));
     check(tree, batch);
-    expect(tree.state.height).toBeLessThanOrEqual(10);
+    expect(tree.save().height).toBeLessThanOrEqual(10);
     expect(batch.range({ from: PREFIX, limit: 1e9 }).length).toBeLessThan(2 * count);
     for (let n = 0; n < count; n += 2) tree.delete(longKey(n));
     check(tree, batch);
@@ -187,7 +188,7 @@ describe("a counted index of keys with a long common prefix", () => {
     expect(tree.at(0)).toEqual([middle, ""]);
     for (let n = 0; n < count; n++) tree.put(longKey(n));
     check(tree, batch);
-    expect(tree.state.height).toBeLessThanOrEqual(10);
+    expect(tree.save().height).toBeLessThanOrEqual(10);
     for (let n = count - 1; n >= 0; n--) assert(tree.delete(longKey(n)));
     expect(batch.range({ from: "", limit: 1 })).toEqual([]);
   });
@@ -258,8 +259,8 @@ describe("a counted index ordered by position", () => {
     const { tree, batch } = newTree();
     const size = scaled({ small: 20_000, all: 200_000 });
     for (let n = 0; n < size; n++) tree.insertAt(n, "v");
-    expect(tree.state.height).toBeLessThanOrEqual(3);
-    const { records } = checkTree(batch, PREFIX, tree.state);
+    expect(tree.save().height).toBeLessThanOrEqual(3);
+    const { records } = checkTree(batch, PREFIX, tree.save());
     expect(records.length).toBeLessThan((size * 4) / (3 * ENTRIES_MAX));
   });
 
@@ -267,7 +268,7 @@ describe("a counted index ordered by position", () => {
     const { tree, batch } = newTree();
     const model = Array.from({ length: 4000 }, (_, n) => `${n}`);
     for (const value of model) tree.putLast("", value);
-    expect(tree.state.height).toBe(2);
+    expect(tree.save().height).toBe(2);
     for (let turn = 0; model.length > 40; turn++) {
       const count = turn % 200 === 0 ? 40 : 1;
       const rank = turn % 400 === 0 ? model.length - count : (turn * 7919) % (model.length - count);
@@ -284,6 +285,6 @@ describe("a counted index ordered by position", () => {
     for (let n = 0; n < 5000; n++) tree.insertAt(n % 7 === 0 ? 0 : n, `v${n}`);
     while (tree.size > 0) tree.removeAt((tree.size * 31) % tree.size);
     expect(batch.range({ from: "", limit: 1 })).toEqual([]);
-    expect(tree.state.height).toBe(0);
+    expect(tree.save().height).toBe(0);
   });
 });

@@ -1,7 +1,7 @@
 // The tree of all collections: a B+ tree whose nodes know the number of entries below them. Finding an entry by key, an
 // entry by rank, and the rank of a key take O(log n). Sets, hashes and sorted sets are ordered by key, lists by
-// position. The root is part of its owner's record, so that a small collection is a single record. The other nodes are
-// records of their own.
+// position. The root is part of its owner's record, so that a small collection is a single record. The other nodes, and
+// a root with a large entry, are records of their own.
 //
 // The entries of a hash are in the order in which they were added, as in Redis, as long as a single node has room for them.
 //
@@ -53,11 +53,19 @@ export interface TreeState {
   readonly height: number;
   readonly size: number;
   readonly nextNode: number;
-  /** The content of the root. */
+  /** The content of the root; empty if the root is a record of its own. */
   readonly record: ByteString;
 }
 
 export const EMPTY_TREE: TreeState = { bytes: 0, root: 0, height: 0, size: 0, nextNode: 1, record: "" };
+
+/** A longer root is a record of its own. */
+const ROOT_BYTES_MAX = 2000;
+
+/** Whether the tree has records besides that of its owner. */
+export function hasRecords({ height, size, record }: TreeState): boolean {
+  return height > 0 || (size > 0 && record === "");
+}
 
 export function packTree({ bytes, root, height, size, nextNode, record }: TreeState): ByteString {
   return varint(bytes) + varint(root) + varint(height) + varint(size) + varint(nextNode) + sized(record);
@@ -126,6 +134,8 @@ export class CountedIndex {
   #size: number;
   #nextNode: number;
   #rootRecord: ByteString;
+  /** The root is a record of its own, and has not changed since. */
+  #isRootStored: boolean;
   #bytes: number;
   /** The result of the last search, by key or by rank. Most changes follow a read of the same entry. Every write clears it. */
   #lastSearch: { readonly target: ByteString | number; readonly position: Position } | undefined;
@@ -143,6 +153,7 @@ export class CountedIndex {
     this.#size = state.size;
     this.#nextNode = state.nextNode;
     this.#rootRecord = state.record;
+    this.#isRootStored = state.size > 0 && state.record === "";
     this.#bytes = state.bytes;
   }
 
@@ -155,7 +166,13 @@ export class CountedIndex {
     return this.#startsUnsorted && this.#height === 0;
   }
 
-  get state(): TreeState {
+  /** Writes a large root, and returns the fields for the record of the owner. */
+  save(): TreeState {
+    if (this.#size > 0 && this.#rootRecord.length > ROOT_BYTES_MAX) {
+      this.#nodes.put(this.#prefix + varint(this.#root), this.#rootRecord);
+      this.#rootRecord = "";
+      this.#isRootStored = true;
+    }
     return {
       // Approximate after `removeRange`, which does not read all that it removes.
       bytes: this.#size === 0 ? 0 : Math.max(0, this.#bytes),
@@ -605,7 +622,9 @@ export class CountedIndex {
   /** Removes the entries from `from` to `to`, relative to the child's first entry. Returns the rest of the child. */
   #cut(child: Child, height: number, from: number, to: number, entryBytes: number): Child | undefined {
     if (from <= 0 && to >= child.count) {
-      this.#dropNode(child.id, height);
+      // A leaf with one entry may be large. To delete it, the state has to read it.
+      if (child.count === 1 && height === 0) this.#nodes.drop(this.#prefix, child.id, 0);
+      else this.#dropNode(child.id, height);
       this.#bytes -= Math.floor(child.count * entryBytes);
       return undefined;
     }
@@ -684,7 +703,7 @@ export class CountedIndex {
   }
 
   #read(id: number): ByteString {
-    if (id === this.#root) return this.#rootRecord;
+    if (id === this.#root && !this.#isRootStored) return this.#rootRecord;
     const record = this.#nodes.get(this.#prefix + varint(id));
     invariant(record !== undefined, "a tree names a node that is not there");
     return record;
@@ -692,25 +711,36 @@ export class CountedIndex {
 
   #write(id: number, record: ByteString): number {
     this.#lastSearch = undefined;
-    if (id === this.#root) this.#rootRecord = record;
+    if (id === this.#root) this.#setRootRecord(record);
     else this.#nodes.put(this.#prefix + varint(id), record);
     return id;
   }
 
   #delete(id: number): void {
     this.#lastSearch = undefined;
-    if (id === this.#root) this.#rootRecord = "";
+    if (id === this.#root) this.#setRootRecord("");
     else this.#nodes.delete(this.#prefix + varint(id));
+  }
+
+  #setRootRecord(record: ByteString): void {
+    if (this.#isRootStored) this.#nodes.delete(this.#prefix + varint(this.#root));
+    this.#isRootStored = false;
+    this.#rootRecord = record;
   }
 
   /** Removes a node and all nodes below it. */
   #dropNode(id: number, height: number): void {
     this.#lastSearch = undefined;
-    if (height === 0) this.#delete(id);
-    else {
-      if (id === this.#root) this.#nodes.put(this.#prefix + varint(id), this.#rootRecord);
-      this.#nodes.drop(this.#prefix, id, height);
+    if (height === 0) {
+      this.#delete(id);
+      return;
     }
+    if (id === this.#root) {
+      if (!this.#isRootStored) this.#nodes.put(this.#prefix + varint(id), this.#rootRecord);
+      this.#isRootStored = false;
+      this.#rootRecord = "";
+    }
+    this.#nodes.drop(this.#prefix, id, height);
   }
 }
 
@@ -795,11 +825,6 @@ export function* filtered(
 ): Generator<TreeEntry> {
   let rank = 0;
   for (const entry of entries) if (keep(entry, rank++)) yield entry;
-}
-
-/** The ids of the children in the record of an inner node. */
-export function childNodes(record: ByteString): readonly number[] {
-  return unpackInner(record).ids;
 }
 
 export function nodeKey(prefix: ByteString, node: number): ByteString {

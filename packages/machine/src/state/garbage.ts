@@ -1,22 +1,41 @@
-// Deletes large collections in steps. A command adds one entry to the garbage list. Each commit then deletes a limited
+// Deletes large collections and values in steps. A command adds one entry to the garbage list. Each commit then deletes a limited
 // number of records. The limit depends only on the log, so all replicas delete the same records in the same commit.
 import { invariant } from "@quorate/core";
 import type { ByteString } from "../bytes/byte-string.ts";
 import { sized, Unpacker, varint } from "../bytes/packing.ts";
 import type { Batch } from "../store/batch.ts";
-import { childNodes, nodeKey } from "./counted-index.ts";
+import { isFullPage } from "../store/store.ts";
+import { nodeKey } from "./counted-index.ts";
 import { endOf, garbageKey } from "./layout.ts";
 import type { Meta } from "./meta.ts";
+import { unpackInner } from "./tree-node.ts";
 
-type Note =
-  /** All records with this prefix. */
-  | { readonly kind: "prefix"; readonly prefix: ByteString }
-  /** All key headers with this prefix, and what they own. */
-  | { readonly kind: "keyspace"; readonly prefix: ByteString }
-  /** A subtree of a counted index. */
-  | { readonly kind: "subtree"; readonly prefix: ByteString; readonly node: number; readonly height: number };
+interface PrefixNote {
+  /** All records with the prefix; or all headers with the prefix, and what they own. */
+  readonly kind: "prefix" | "keyspace";
+  readonly prefix: ByteString;
+  /** The records before this key are deleted. */
+  readonly from?: ByteString;
+}
+
+/** A subtree of a counted index, or a large value. */
+interface SubtreeNote {
+  readonly kind: "subtree";
+  readonly prefix: ByteString;
+  readonly node: number;
+  readonly height: number;
+}
+
+type Note = PrefixNote | SubtreeNote;
+
+/** What the current commit may still delete. */
+interface Allowance {
+  records: number;
+  bytes: number;
+}
 
 const PAGE = 64;
+const PAGE_BYTES = 1024 * 1024;
 
 export class Garbage {
   readonly #batch: Batch;
@@ -38,69 +57,70 @@ export class Garbage {
     return this.#meta.garbageFirst === this.#meta.garbageNext;
   }
 
-  /** Deletes up to `budget` records. */
-  *reclaim(budget: number): Generator<undefined, void> {
-    while (budget > 0 && !this.empty) {
+  /** Deletes up to about so many records and bytes. A flush has to read and hash each deleted record. */
+  *reclaim(records: number, bytes: number): Generator<undefined, void> {
+    const left = { records, bytes };
+    while (left.records > 0 && left.bytes > 0 && !this.empty) {
       const key = garbageKey(this.#meta.garbageFirst);
       const record = this.#batch.get(key);
       invariant(record !== undefined, "the garbage list has a hole");
-      const left = yield* this.#work(unpackNote(record), budget);
-      if (left < 0) return;
-      this.#batch.delete(key);
-      this.#meta.garbageFirst++;
+      const note = unpackNote(record);
+      const rest = note.kind === "subtree" ? this.#unfold(note, left) : this.#deletePage(note, left);
+      if (rest !== undefined) this.#batch.put(key, packNote(rest));
+      else {
+        this.#batch.delete(key);
+        this.#meta.garbageFirst++;
+        left.records--;
+      }
       yield;
-      budget = left - 1;
     }
   }
 
-  /** Processes one entry. Returns the remaining budget, or -1 if the entry needs another commit. */
-  *#work(note: Note, budget: number): Generator<undefined, number> {
-    if (note.kind === "subtree") return this.#unfold(note, budget);
-    const to = endOf(note.prefix);
-    while (budget > 0) {
-      const limit = Math.min(PAGE, budget);
-      const page = this.#batch.range({ from: note.prefix, to, limit });
-      for (const [key, record] of page) {
-        if (note.kind === "keyspace") this.#dropHeader(key, record);
-        else this.#batch.delete(key);
-      }
-      yield;
-      budget -= page.length;
-      if (page.length < limit) return Math.max(budget, 0);
+  /** Returns the entry for the remaining records, if there may be some. */
+  #deletePage(note: PrefixNote, left: Allowance): Note | undefined {
+    const { kind, prefix, from = prefix } = note;
+    const range = { from, to: endOf(prefix), limit: Math.min(PAGE, left.records), bytesMax: PAGE_BYTES };
+    const page = this.#batch.range(range);
+    for (const [key, record] of page) {
+      if (kind === "keyspace") this.#dropHeader(key, record);
+      else this.#batch.delete(key);
+      left.bytes -= record.length;
     }
-    return -1;
+    left.records -= page.length;
+    return isFullPage(page, range) ? { kind, prefix, from: `${page.at(-1)![0]}\0` } : undefined;
   }
 
   /**
    * Deletes one node and adds its children to the list. The node may be missing, because its whole generation may have
    * been deleted before.
    */
-  #unfold({ prefix, node, height }: Note & { kind: "subtree" }, budget: number): number {
+  #unfold({ prefix, node, height }: SubtreeNote, left: Allowance): undefined {
     const key = nodeKey(prefix, node);
     const record = this.#batch.get(key);
-    if (record === undefined) return budget;
+    if (record === undefined) return;
     this.#batch.delete(key);
-    for (const child of height > 0 ? childNodes(record) : []) {
-      if (height === 1) {
+    left.bytes -= record.length;
+    if (height === 0) return;
+    const { ids, counts } = unpackInner(record);
+    for (const [slot, child] of ids.entries()) {
+      // A leaf with several entries is small. The count of the last child may be out of date.
+      if (height === 1 && counts[slot]! > 1 && slot < ids.length - 1) {
         this.#batch.delete(nodeKey(prefix, child));
-        budget--;
+        left.records--;
       } else this.add({ kind: "subtree", prefix, node: child, height: height - 1 });
     }
-    return Math.max(budget - 1, 0);
   }
 }
 
 function packNote(note: Note): ByteString {
-  if (note.kind === "prefix") return `p${sized(note.prefix)}`;
-  if (note.kind === "keyspace") return `k${sized(note.prefix)}`;
-  return `s${sized(note.prefix)}${varint(note.node)}${varint(note.height)}`;
+  if (note.kind === "subtree") return `s${sized(note.prefix)}${varint(note.node)}${varint(note.height)}`;
+  return (note.kind === "prefix" ? "p" : "k") + sized(note.prefix) + (note.from ?? "");
 }
 
 function unpackNote(record: ByteString): Note {
   const unpacker = new Unpacker(record, 1);
   const prefix = unpacker.sized();
   const tag = record[0];
-  if (tag === "p") return { kind: "prefix", prefix };
-  if (tag === "k") return { kind: "keyspace", prefix };
-  return { kind: "subtree", prefix, node: unpacker.varint(), height: unpacker.varint() };
+  if (tag === "s") return { kind: "subtree", prefix, node: unpacker.varint(), height: unpacker.varint() };
+  return { kind: tag === "p" ? "prefix" : "keyspace", prefix, from: unpacker.rest() || prefix };
 }

@@ -1,6 +1,8 @@
 // The headers of keys: type, revision of the last change, expiry, and the value or the roots of the collection. Headers in
 // use are kept decoded. A changed header becomes a record only when a batch goes to the store, or when the headers are
 // read in order.
+//
+// A header is always small. Large values and large roots are records of their own, which only their readers load.
 import type { Millis } from "@quorate/core";
 import type { ByteString } from "../bytes/byte-string.ts";
 import { readU48, Unpacker, u48 } from "../bytes/packing.ts";
@@ -26,14 +28,20 @@ export interface Trees {
   readonly scores: TreeState | undefined;
 }
 
+/** A value that is too large for the header. Its record is stored under the generation. */
+export interface LargeBody {
+  readonly generation: number;
+  readonly length: number;
+}
+
 export interface KeyEntry {
   readonly type: KeyType;
   /** Revision of the last change. */
   readonly revision: number;
   /** Log time; 0: never. */
   readonly expireAt: Millis;
-  /** The value; empty for collections. */
-  readonly body: ByteString;
+  /** The value; empty for collections. `Keyspace.bodyOf` loads a large one. */
+  readonly body: ByteString | LargeBody;
   readonly trees: Trees | undefined;
 }
 
@@ -51,6 +59,9 @@ interface Header {
 }
 
 const BODY_AT = 13;
+/** Added to the code of the type if the header refers to a large body. */
+const LARGE = 0x80;
+const LARGE_BODY_BYTES = 12;
 /** Size of the fields of the trees besides their roots, roughly. */
 const TREES_BYTES = 40;
 /** Above all characters of keys. */
@@ -214,17 +225,24 @@ export class Headers {
 function contentBytes(entry: KeyEntry | undefined): number {
   if (entry === undefined) return 0;
   const { body, trees } = entry;
-  if (trees === undefined) return body.length;
+  if (trees === undefined) return typeof body === "string" ? body.length : LARGE_BODY_BYTES;
   return TREES_BYTES + trees.index.record.length + (trees.scores?.record.length ?? 0);
 }
 
 export function packHeader({ type, revision, expireAt, body, trees }: KeyEntry): ByteString {
-  return String.fromCharCode(TYPES.indexOf(type)) + u48(revision) + u48(expireAt) + (trees ? packTrees(trees) : body);
+  const code = TYPES.indexOf(type);
+  const times = u48(revision) + u48(expireAt);
+  if (typeof body === "string") return String.fromCharCode(code) + times + (trees ? packTrees(trees) : body);
+  return String.fromCharCode(code + LARGE) + times + u48(body.generation) + u48(body.length);
 }
 
 export function unpackHeader(record: ByteString): KeyEntry {
-  const type = TYPES[record.charCodeAt(0)]!;
+  const type = TYPES[record.charCodeAt(0) % LARGE]!;
   const [revision, expireAt] = [readU48(record, 1), readU48(record, 7)];
+  if (record.charCodeAt(0) >= LARGE) {
+    const body = { generation: readU48(record, BODY_AT), length: readU48(record, BODY_AT + 6) };
+    return { type, revision, expireAt, body, trees: undefined };
+  }
   if (!COLLECTIONS.has(type)) return { type, revision, expireAt, body: record.slice(BODY_AT), trees: undefined };
   return { type, revision, expireAt, body: "", trees: unpackTrees(type, new Unpacker(record, BODY_AT)) };
 }

@@ -1,9 +1,9 @@
 // The keys: type, expiry, revision of the last change, and content. Every change of a key goes through this module,
 // which updates its revision, the change log, the deadlines and the key count.
 //
-// A key has a header record. The header of a string contains its value. The header of a collection contains its
-// generation and the roots of its trees. The tree nodes are stored under the generation, so deleting a collection is
-// one entry in the garbage list.
+// A key has a header record. The header of a string contains its value, unless that is large. The header of a collection
+// contains its generation and the roots of its trees. Tree nodes and large values are stored under a generation, so
+// deleting them is one entry in the garbage list.
 //
 // A key is invisible to commands from the commit in which log time reaches its expiry, even if its records still exist.
 import { invariant, type Millis } from "@quorate/core";
@@ -12,13 +12,22 @@ import { readU48, U48_MAX, u48 } from "../bytes/packing.ts";
 import { wrongType } from "../commands/command-error.ts";
 import { runSteps } from "../steps.ts";
 import type { Batch } from "../store/batch.ts";
+import { pagesOf } from "../store/store.ts";
 import type { Budget } from "./budget.ts";
 import type { ChangeLog } from "./change-log.ts";
-import { CountedIndex, type NodeStore } from "./counted-index.ts";
+import { CountedIndex, hasRecords, type NodeStore, nodeKey } from "./counted-index.ts";
 import { databasePrefix } from "./databases.ts";
 import type { Deadlines } from "./deadlines.ts";
 import type { Garbage } from "./garbage.ts";
-import { type Headers, hasScores, type KeyEntry, type KeyType, type Trees, unpackHeader } from "./headers.ts";
+import {
+  type Headers,
+  hasScores,
+  type KeyEntry,
+  type KeyType,
+  type LargeBody,
+  type Trees,
+  unpackHeader,
+} from "./headers.ts";
 import { endOf, generationPrefix, HEADER_KEY_PREFIX_BYTES, headerKey, keyspacePrefix, tombstoneKey } from "./layout.ts";
 import type { Meta } from "./meta.ts";
 
@@ -53,6 +62,9 @@ export interface Collection {
   readonly scores: CountedIndex | undefined;
 }
 
+/** An entry with its value. */
+type LoadedEntry = KeyEntry & { readonly body: ByteString };
+
 /** What a key contains, without the revision of its last change. */
 type Content = Omit<KeyEntry, "revision">;
 
@@ -66,7 +78,10 @@ interface KeyspaceParts {
   readonly garbage: Garbage;
 }
 
-const COPY_PAGE = 256;
+/** A longer value is a record of its own. */
+const BODY_BYTES_MAX = 4000;
+/** Such a record is deleted as the only node of a tree. */
+const BODY_NODE = 0;
 /** Bytes that each key adds to the size of the data, besides its name and value. */
 const KEY_BYTES = 64;
 /** A visited entry is usually also copied, compared or returned. */
@@ -125,11 +140,23 @@ export class Keyspace {
     return entry === undefined || entry.expireAt === 0 ? entry : this.#live(key, entry);
   }
 
-  /** As `read`. Throws if the key has another type. */
-  readAs(key: ByteString, type: KeyType): KeyEntry | undefined {
+  /** As `read`, with the value. Throws if the key has another type. */
+  readAs(key: ByteString, type: KeyType): LoadedEntry | undefined {
     const entry = this.read(key);
-    if (entry !== undefined && entry.type !== type) throw wrongType();
-    return entry;
+    if (entry === undefined) return undefined;
+    if (entry.type !== type) throw wrongType();
+    return typeof entry.body === "string" ? (entry as LoadedEntry) : { ...entry, body: this.bodyOf(entry) };
+  }
+
+  /** The value of an entry. The key must not have changed since `read`. */
+  bodyOf({ body }: KeyEntry): ByteString {
+    if (typeof body === "string") return body;
+    const key = bodyKey(body);
+    // The size is known, so a command that exceeds its budget reads nothing.
+    this.#budget.readOnce(key, body.length);
+    const record = this.#batch.get(key);
+    invariant(record !== undefined, "the record of a large value is missing");
+    return record;
   }
 
   readString(key: ByteString): ByteString | undefined {
@@ -170,7 +197,7 @@ export class Keyspace {
       this.#log.record(event, this.#nameOf(key), "changed");
       return this.remove(key, emptied);
     }
-    const trees = { generation, index: index.state, scores: scores?.state };
+    const trees = { generation, index: index.save(), scores: scores?.save() };
     return this.write(key, { type, body: "", trees, expireAt }, event);
   }
 
@@ -178,12 +205,12 @@ export class Keyspace {
   write(key: ByteString, now: Content, event: string): number {
     const before = this.#headers.get(key);
     const revision = this.#log.record(event, this.#nameOf(key), before === undefined ? "created" : "changed");
-    const { type, expireAt, body, trees } = now;
-    if (before === undefined) this.#count(type, 1);
-    else if (before.type !== type || before.type !== "string") {
-      this.#count(type, 1);
+    const { type, expireAt, trees } = now;
+    const body = this.#place(now.body, before?.body);
+    this.#count(type, 1);
+    if (before !== undefined) {
       this.#count(before.type, -1);
-      this.#release(before, trees?.generation);
+      this.#release(before, typeof body === "string" ? trees?.generation : body.generation);
     }
     this.#meta.dataBytes += valueBytes(now) - (before === undefined ? -KEY_BYTES - key.length : valueBytes(before));
     this.#moveDeadline(key, before === undefined ? 0 : before.expireAt, expireAt);
@@ -191,12 +218,25 @@ export class Keyspace {
     return revision;
   }
 
+  /** Writes the record of a large value. Returns the body for the header. */
+  #place(body: KeyEntry["body"], before: KeyEntry["body"] = ""): KeyEntry["body"] {
+    const { length } = body;
+    if (typeof body !== "string" || length <= BODY_BYTES_MAX) return body;
+    // A flush reads the record that it replaces. If that is much larger, the garbage list removes it.
+    const isReplaced = typeof before !== "string" && before.length <= 2 * length;
+    const large = { generation: isReplaced ? before.generation : ++this.#meta.generation, length };
+    this.#batch.put(bodyKey(large), body);
+    return large;
+  }
+
   writeString(key: ByteString, value: ByteString, event: string, expireAt: Millis = 0): number {
     return this.write(key, { type: "string", body: value, trees: undefined, expireAt }, event);
   }
 
-  /** Sets the expiry of a key; 0: never. */
-  expire(key: ByteString, entry: KeyEntry, at: Millis, event: string): number {
+  /** Sets the expiry of an existing key; 0: never. */
+  expire(key: ByteString, at: Millis, event: string): number {
+    const entry = this.#headers.get(key);
+    invariant(entry !== undefined, "a key that is not there got an expiry");
     return this.write(key, { ...entry, expireAt: at }, event);
   }
 
@@ -233,18 +273,13 @@ export class Keyspace {
   /** A copy of the entry. The nodes of a collection are copied to a new generation. */
   duplicate(entry: KeyEntry): KeyEntry {
     const { trees } = entry;
-    if (trees === undefined) return entry;
+    if (trees === undefined) return { ...entry, body: this.bodyOf(entry) };
     const from = generationPrefix(trees.generation);
     const generation = ++this.#meta.generation;
     const prefix = generationPrefix(generation);
-    const to = endOf(from);
-    let position = from;
-    for (;;) {
-      const page = this.#batch.range({ from: position, to, limit: COPY_PAGE });
+    for (const page of pagesOf(this.#batch, from, endOf(from)))
       for (const [key, record] of page) this.#batch.put(prefix + key.slice(from.length), record);
-      if (page.length < COPY_PAGE) return { ...entry, trees: { ...trees, generation } };
-      position = `${page.at(-1)![0]}\0`;
-    }
+    return { ...entry, trees: { ...trees, generation } };
   }
 
   /** Removes all keys in constant time. */
@@ -356,10 +391,12 @@ export class Keyspace {
     return entry;
   }
 
-  /** Deletes the nodes of a collection, unless its generation is `kept`. */
-  #release({ trees }: KeyEntry, kept?: number): void {
+  /** Deletes a large value or the nodes of a collection, unless their generation is `kept`. */
+  #release({ body, trees }: KeyEntry, kept?: number): void {
+    if (typeof body !== "string" && body.generation !== kept)
+      this.#nodes.drop(generationPrefix(body.generation), BODY_NODE, 0);
     if (trees === undefined || trees.generation === kept) return;
-    if (trees.index.height === 0 && (trees.scores?.height ?? 0) === 0) return;
+    if (!hasRecords(trees.index) && (trees.scores === undefined || !hasRecords(trees.scores))) return;
     this.#garbage.add({ kind: "prefix", prefix: generationPrefix(trees.generation) });
   }
 
@@ -370,6 +407,8 @@ export class Keyspace {
     if (to !== 0) this.#deadlines.add({ at: to, kind: "k", ident });
   }
 }
+
+const bodyKey = ({ generation }: LargeBody): ByteString => nodeKey(generationPrefix(generation), BODY_NODE);
 
 /** Size of a value: that of a string, or of all entries of a collection. */
 function valueBytes({ body, trees }: Content): number {

@@ -3,6 +3,7 @@
 //   m                              counters of the machine (meta.ts)
 //   k keyspace hash48 key          header of a key: type, revision, expiry, body
 //   n generation tree node         node of a collection's counted index
+//   n generation 0                 value that is too large for its header
 //   t key                          revision at which a missing key was removed
 //   x time kind ident              deadline
 //   l revision                     changes of one commit, starting at this revision

@@ -64,7 +64,8 @@ export function queryLease(state: State, key: ByteString, type: KeyType): Lease 
 export function holds(state: State, key: ByteString, token: number): boolean {
   const entry = state.keys.read(key);
   if (entry === undefined || !isLease(entry)) return false;
-  return unpackLease(entry.body).holders.some((holder) => holder.token === token && holder.endsAt > state.meta.time);
+  const { holders } = unpackLease(state.keys.bodyOf(entry));
+  return holders.some((holder) => holder.token === token && holder.endsAt > state.meta.time);
 }
 
 export function isLease({ type }: KeyEntry): boolean {
@@ -125,7 +126,7 @@ export function processLeaseDeadline(state: State, ident: ByteString, at: Millis
   if (readU48(ident, 0) !== state.meta.keyspace) return;
   const entry = state.keys.read(key);
   if (entry === undefined || !isLease(entry)) return;
-  const lease = unpackLease(entry.body);
+  const lease = unpackLease(state.keys.bodyOf(entry));
   if (lease.deadline !== at) return;
   const next = expireAndGrant(state, { ...lease, deadline: 0 }, state.meta.time);
   const lastToken = lease.holders.at(-1)?.token ?? 0;

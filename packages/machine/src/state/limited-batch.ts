@@ -1,7 +1,7 @@
 // A batch that counts the reads and writes of commands, so that none does too much.
 import type { ByteString } from "../bytes/byte-string.ts";
 import { Batch } from "../store/batch.ts";
-import type { Entry, Range, StoreReader } from "../store/store.ts";
+import { type Entry, type Range, SMALL_RECORD_BYTES, type StoreReader } from "../store/store.ts";
 import type { Budget } from "./budget.ts";
 
 const READ_STEPS = 3;
@@ -19,12 +19,17 @@ export class LimitedBatch extends Batch {
 
   override get(key: ByteString): ByteString | undefined {
     this.#budget.step(READ_STEPS);
-    return super.get(key);
+    const record = super.get(key);
+    if (record !== undefined && record.length > SMALL_RECORD_BYTES) this.#budget.readOnce(key, record.length);
+    return record;
   }
 
   override range(range: Range): Entry[] {
-    const entries = super.range(range);
+    // If this limit ends the page, its large records exceed the budget. So the caller never gets such a page.
+    const bytesMax = range.bytesMax ?? this.#budget.readBytesLeft + SMALL_RECORD_BYTES * range.limit + 1;
+    const entries = super.range({ ...range, bytesMax });
     this.#budget.step(READ_STEPS + RANGE_STEPS * entries.length);
+    for (const [key, { length }] of entries) if (length > SMALL_RECORD_BYTES) this.#budget.read(key, length);
     return entries;
   }
 
@@ -36,5 +41,9 @@ export class LimitedBatch extends Batch {
   override delete(key: ByteString): void {
     this.#budget.step(DELETE_STEPS);
     super.delete(key);
+  }
+
+  protected override replacedBytes(key: ByteString): number {
+    return this.#budget.bytesRead(key);
   }
 }

@@ -27,6 +27,7 @@ import { Users } from "./users.ts";
 const RECORDS_MAX = 16_384;
 const CHANGED_BYTES_MAX = 8 * 1024 * 1024;
 const FLUSHED_PER_STEP = 64;
+const FLUSHED_BYTES_PER_STEP = 1024 * 1024;
 
 /** A state up to which changes can be undone. */
 export interface Savepoint {
@@ -61,7 +62,7 @@ export class State {
     this.config = config;
     this.#store = store;
     this.ledger = ledger;
-    this.#records = new RecordCache(store, cacheBytes / 4);
+    this.#records = new RecordCache(store, cacheBytes / 4, config.readBytesPerCommit);
     this.budget = new Budget(config);
     this.batch = new LimitedBatch(this.#records, this.budget);
     this.meta = unpackMeta(store.get(META_KEY));
@@ -168,8 +169,12 @@ export class State {
     this.batch.set(META_KEY, packMeta(this.meta));
     const writes: Write[] = [];
     let count = 0;
+    let bytes = 0;
     for (const write of this.batch.writes()) {
-      if (count++ % FLUSHED_PER_STEP === 0) yield;
+      if (count++ % FLUSHED_PER_STEP === 0 || bytes > FLUSHED_BYTES_PER_STEP) {
+        bytes = 0;
+        yield;
+      }
       const [key, record] = write;
       // The ledger already has the headers.
       if (key[0] !== HEADER) {
@@ -178,6 +183,7 @@ export class State {
         if (before === record) continue;
         this.ledger.replace(this.ledger.hash(key, before), this.ledger.hash(key, record));
         this.#records.add(key, record);
+        bytes += (before?.length ?? 0) + (record?.length ?? 0);
       }
       writes.push(write);
     }

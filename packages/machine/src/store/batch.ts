@@ -1,7 +1,7 @@
 // Writes that are not in the store yet. Reads see the writes. Savepoints allow the machine to undo a single command.
 import type { ByteString } from "../bytes/byte-string.ts";
 import { type ByteTree, byteTree, treeRange } from "./byte-tree.ts";
-import type { Entry, Range, StoreReader, Write } from "./store.ts";
+import { type Entry, isFullPage, type Range, type StoreReader, type Write } from "./store.ts";
 
 type Pending = ByteString | undefined;
 /** As `Pending`, for maps and trees, in which undefined is a key without a write: null is a deleted key. */
@@ -33,7 +33,7 @@ export class Batch implements StoreReader {
    */
   readonly #begins = new Map<ByteString, ByteString>();
 
-  /** By how much `put` and `delete` have grown the written values. */
+  /** By how much `put` and `delete` have grown the written values, and the size of the large values that they replaced. */
   bytes = 0;
 
   constructor(base: StoreReader) {
@@ -79,7 +79,7 @@ export class Batch implements StoreReader {
 
   #merge(range: Range): Merged {
     const base = new Pages((page) => this.#base.range(page), range);
-    const pending = new Pages((page) => this.#rangeOfWrites(page), range);
+    const pending = new Pages((page) => this.#rangeOfWrites(page), { ...range, bytesMax: undefined });
     return merge(base, pending, range);
   }
 
@@ -138,9 +138,15 @@ export class Batch implements StoreReader {
   #write(key: ByteString, value: Pending): void {
     const previous = this.#pending.get(key);
     this.bytes += Math.max(0, (value?.length ?? 0) - (previous?.length ?? 0));
+    if (previous === undefined) this.bytes += this.replacedBytes(key);
     this.#undoKeys.push(key);
     this.#undoValues.push(previous);
     this.set(key, value);
+  }
+
+  /** The size of a record of the base, if it is known to be large. */
+  protected replacedBytes(_key: ByteString): number {
+    return 0;
   }
 
   /** Corrects the remembered first keys: `key` may exist now. */
@@ -185,7 +191,7 @@ export class Batch implements StoreReader {
  * Reads a range in pages. The first page has the size of the requested limit, each further page has twice the size of
  * the previous one.
  */
-class Pages<Value> {
+class Pages<Value extends Written> {
   readonly #read: (range: Range) => (readonly [ByteString, Value])[];
   #rest: Range;
   #page: (readonly [ByteString, Value])[] = [];
@@ -211,7 +217,7 @@ class Pages<Value> {
     const { limit, reverse } = this.#rest;
     this.#page = this.#read(this.#rest);
     this.#position = 0;
-    this.#last = this.#page.length < limit;
+    this.#last = !isFullPage(this.#page, this.#rest);
     const end = this.#page.at(-1)?.[0];
     if (end === undefined) return;
     const bound = reverse === true ? { to: end } : { from: `${end}\0` };
@@ -225,23 +231,22 @@ interface Merged {
   readonly walked: number;
 }
 
-function merge(base: Pages<ByteString>, pending: Pages<Written>, { reverse, limit }: Range): Merged {
+function merge(base: Pages<ByteString>, pending: Pages<Written>, range: Range): Merged {
+  const { reverse, limit, bytesMax = Number.POSITIVE_INFINITY } = range;
   const merged: Entry[] = [];
+  let bytes = 0;
   let walked = 0;
-  while (merged.length < limit) {
+  while (merged.length < limit && bytes < bytesMax) {
     const old = base.peek();
     const now = pending.peek();
-    if (now === undefined) {
-      if (old === undefined) break;
+    if (old !== undefined && (now === undefined || (reverse === true ? old[0] > now[0] : old[0] < now[0]))) {
       merged.push(old);
+      bytes += old[1].length;
       base.next();
       continue;
     }
-    if (old !== undefined && (reverse === true ? old[0] > now[0] : old[0] < now[0])) {
-      merged.push(old);
-      base.next();
-      continue;
-    }
+    if (now === undefined) break;
+    bytes += now[1]?.length ?? 0;
     if (old !== undefined && old[0] === now[0]) base.next();
     if (now[1] !== null) merged.push(now as Entry);
     else if (merged.length === 0) walked += 1;

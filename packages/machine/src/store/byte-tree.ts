@@ -21,7 +21,7 @@ export function byteTree<Value extends TreeValue>(): ByteTree<Value> {
 
 export function treeRange<Value extends TreeValue>(
   tree: ByteTree<Value>,
-  { from, to, reverse, limit }: Range,
+  { from, to, reverse, limit, bytesMax = Number.POSITIVE_INFINITY }: Range,
 ): [ByteString, Value][] {
   const found: [ByteString, Value][] = [];
   // A limit of 1 is frequent, and is faster without an iterator.
@@ -33,6 +33,7 @@ export function treeRange<Value extends TreeValue>(
       pair = next.value;
       if (to !== undefined && pair[0] >= to) break;
       found.push(pair);
+      if ((bytesMax -= pair[1]?.length ?? 0) <= 0) break;
     }
     return found;
   }
@@ -44,6 +45,7 @@ export function treeRange<Value extends TreeValue>(
   for (let next = entries.next(); !next.done && found.length < limit; next = entries.next()) {
     if (next.value[0] < from) break;
     found.push(next.value);
+    if ((bytesMax -= next.value[1]?.length ?? 0) <= 0) break;
   }
   return found;
 }

@@ -1,9 +1,11 @@
 // Keeps records of the store that were used recently. The oldest half is dropped when the cache is full. Headers of keys
 // have a cache of their own.
+//
+// Large records have their own limit. It is the size that a commit may read, so that a command reads each of them only once.
 import type { ByteString } from "../bytes/byte-string.ts";
 import { allowGlobals, isGuarded } from "../modules/forbidden-globals.ts";
 import { HEADER } from "../state/layout.ts";
-import type { Entry, Range, StoreReader } from "./store.ts";
+import { type Entry, type Range, SMALL_RECORD_BYTES, type StoreReader } from "./store.ts";
 
 /** Memory of a cached record besides its bytes, roughly. */
 const OVERHEAD_BYTES = 100;
@@ -14,8 +16,12 @@ export class RecordCache implements StoreReader {
   #young = new Map<ByteString, ByteString | undefined>();
   #old = new Map<ByteString, ByteString | undefined>();
   #youngBytes = 0;
+  /** Oldest first. */
+  readonly #large = new Map<ByteString, ByteString>();
+  #largeBytesLeft: number;
 
-  constructor(store: StoreReader, bytesMax: number) {
+  constructor(store: StoreReader, bytesMax: number, largeBytesMax: number) {
+    this.#largeBytesLeft = largeBytesMax;
     this.#store = store;
     this.#bytesMax = bytesMax;
   }
@@ -23,6 +29,8 @@ export class RecordCache implements StoreReader {
   get(key: ByteString): ByteString | undefined {
     let record = this.#young.get(key);
     if (record !== undefined || this.#young.has(key)) return record;
+    record = this.#large.get(key);
+    if (record !== undefined) return record;
     record = this.#load(key);
     if (key[0] !== HEADER) this.add(key, record);
     return record;
@@ -30,7 +38,7 @@ export class RecordCache implements StoreReader {
 
   /** As `get`, but does not keep the record. */
   peek(key: ByteString): ByteString | undefined {
-    return this.#young.has(key) ? this.#young.get(key) : this.#load(key);
+    return this.#young.has(key) ? this.#young.get(key) : (this.#large.get(key) ?? this.#load(key));
   }
 
   #load(key: ByteString): ByteString | undefined {
@@ -44,6 +52,31 @@ export class RecordCache implements StoreReader {
 
   /** Adds a record that the store has, or will have before the next read of it. */
   add(key: ByteString, record: ByteString | undefined): void {
+    this.#dropLarge(key);
+    if (record !== undefined && record.length > SMALL_RECORD_BYTES) this.#addLarge(key, record);
+    else this.#addSmall(key, record);
+  }
+
+  #addLarge(key: ByteString, record: ByteString): void {
+    this.#young.delete(key);
+    this.#old.delete(key);
+    this.#large.set(key, record);
+    this.#largeBytesLeft -= record.length;
+    if (this.#largeBytesLeft >= 0) return;
+    for (const oldest of this.#large.keys()) {
+      this.#dropLarge(oldest);
+      if (this.#largeBytesLeft >= 0) return;
+    }
+  }
+
+  #dropLarge(key: ByteString): void {
+    const record = this.#large.get(key);
+    if (record === undefined) return;
+    this.#large.delete(key);
+    this.#largeBytesLeft += record.length;
+  }
+
+  #addSmall(key: ByteString, record: ByteString | undefined): void {
     this.#young.set(key, record);
     this.#youngBytes += key.length + (record?.length ?? 0) + OVERHEAD_BYTES;
     if (2 * this.#youngBytes < this.#bytesMax) return;

@@ -17,7 +17,34 @@ export interface Range {
   readonly reverse?: boolean;
   /** Maximum number of entries, at least 1. */
   readonly limit: number;
+  /** The entry with which the values reach this size is the last one. */
+  readonly bytesMax?: number | undefined;
 }
+
+/** Whether a limit of the range ended this page, so that more entries may follow. */
+export function isFullPage(
+  page: readonly (readonly [ByteString, ByteString | null])[],
+  { limit, bytesMax }: Range,
+): boolean {
+  if (page.length >= limit) return true;
+  return bytesMax !== undefined && page.reduce((bytes, [, value]) => bytes + (value?.length ?? 0), 0) >= bytesMax;
+}
+
+/** Entries, and bytes, that a walk over many records reads at once. */
+const PAGE = { limit: 256, bytesMax: 1024 * 1024 };
+
+/** All entries from `from` to `to` in ascending order, in pages of limited size. */
+export function* pagesOf(reader: StoreReader, from: ByteString, to?: ByteString): Generator<readonly Entry[]> {
+  for (let range: Range = { ...PAGE, from, to }; ; ) {
+    const page = reader.range(range);
+    yield page;
+    if (!isFullPage(page, range)) return;
+    range = { ...range, from: `${page.at(-1)![0]}\0` };
+  }
+}
+
+/** Longer records contain a large value. The header of a key is never longer. */
+export const SMALL_RECORD_BYTES = 4096;
 
 /**
  * Thrown by a store that cannot read its data, for example because it is corrupt. Other replicas can still execute the

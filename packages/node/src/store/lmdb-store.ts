@@ -135,7 +135,7 @@ type Content = Database<Buffer, ByteString>;
 type Table = Database<unknown, string>;
 type Contents = Readonly<Record<Current["content"], Content>>;
 
-const FORMAT_VERSION = 5;
+const FORMAT_VERSION = 6;
 const PAGE_BYTES = 4096;
 /** A restart reads the log from the last flush on. More frequent flushes write the same pages again and delay the log. */
 const FLUSH_EVERY_MS = 5000;
@@ -152,6 +152,7 @@ const RESTORE_BYTES = 1024 * 1024;
 const TRANSACTION_BYTES = 8 * 1024 * 1024;
 /** Records that one turn of the event loop prepares for a flush. */
 const SLICE = 500;
+const SCRUB_BYTES = 1024 * 1024;
 
 const randomShare = (): number => SHARE_MIN + (1 - SHARE_MIN) * Math.random();
 
@@ -284,7 +285,7 @@ export class LmdbStore implements Store {
   }
 
   /**
-   * Checks up to `limit` records from a key on, and looks each one up, which finds corrupt index pages. Throws a
+   * Checks up to `limit` records, or about a MiB, from a key on, and looks each one up, which finds corrupt index pages. Throws a
    * `StorageError` for a corrupt record. Returns the next key, or undefined at the end.
    */
   scrub(from: ByteString, limit: number): ByteString | undefined {
@@ -292,14 +293,15 @@ export class LmdbStore implements Store {
     const start = from === "" ? {} : { start: from };
     let last: ByteString | undefined;
     let count = 0;
+    let bytes = 0;
     for (const { key, value } of content.getRange({ ...start, limit })) {
       unseal(key, value);
       const isInOrder = last === undefined ? key >= from : last < key;
       if (!isInOrder || !content.doesExist(key)) throw corruptRecord(key);
       last = key;
-      count += 1;
+      if (++count === limit || (bytes += value.length) >= SCRUB_BYTES) return `${key}\0`;
     }
-    return last === undefined || count < limit ? undefined : `${last}\0`;
+    return undefined;
   }
 
   /** Readers see the new state at once. A restart finds it after its commit is released. */
@@ -586,7 +588,7 @@ class ContentReader implements StoreReader {
     return record === undefined ? undefined : unseal(key, record);
   }
 
-  range({ from, to, reverse, limit }: Range): Entry[] {
+  range({ from, to, reverse, limit, bytesMax = Number.POSITIVE_INFINITY }: Range): Entry[] {
     if (to !== undefined && from >= to) return [];
     const low = from === "" ? {} : { [reverse === true ? "end" : "start"]: from };
     const high = to === undefined ? {} : { [reverse === true ? "start" : "end"]: to };
@@ -594,7 +596,12 @@ class ContentReader implements StoreReader {
     if (reverse === true) Object.assign(options, { reverse, inclusiveEnd: true, exclusiveStart: to !== undefined });
     return reading(() => {
       const found: Entry[] = [];
-      for (const { key, value } of this.#content.getRange(options)) found.push([key, unseal(key, value)]);
+      let bytes = 0;
+      for (const { key, value } of this.#content.getRange(options)) {
+        const record = unseal(key, value);
+        found.push([key, record]);
+        if ((bytes += record.length) >= bytesMax) break;
+      }
       return found;
     });
   }
