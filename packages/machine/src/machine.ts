@@ -55,6 +55,8 @@ export interface MachineOptions {
 const CACHE_BYTES = 128 * 1024 * 1024;
 /** Above this number, more commands in a commit do not increase its upkeep: deadlines and deleted collections. */
 const UPKEEP_COMMANDS_MAX = 2000;
+/** Size of the garbage that a commit deletes, besides the size that it wrote. */
+const RECLAIMED_BYTES = 1024 * 1024;
 /**
  * Changes go to the store after each so many commits, so a restart applies no more of them again. By default these commits are
  * also the checkpoints, whose digests would otherwise write the changes without a pause.
@@ -213,7 +215,7 @@ export class KeyValueMachine implements Machine<Reply> {
     // One command can remove many large values. Each of them is one entry of the garbage list.
     const added = state.meta.garbageNext - garbageNext;
     const records = reclaimPerCommit + reclaimPerCommand * upkeepCount + added;
-    yield* state.garbage.reclaim(records, this.config.writtenBytesPerCommit);
+    yield* state.garbage.reclaim(records, RECLAIMED_BYTES + state.budget.writtenBytes);
     state.seal(context.index);
     state.ledger.add(context, replies);
     if (this.#store.index === this.#index) this.#unwrittenSince = context.time;

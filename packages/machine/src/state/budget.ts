@@ -65,6 +65,11 @@ export class Budget {
     return this.#readBytes;
   }
 
+  /** Size of the records that the commands of this commit have written. */
+  get writtenBytes(): number {
+    return this.#config.writtenBytesPerCommit - this.#shared.bytes;
+  }
+
   beginCommit(): void {
     const { readBytesPerCommit, stepsPerCommand, stepsPerCommit, writtenBytesPerCommit } = this.#config;
     this.#stepsMax = stepsPerCommand;
