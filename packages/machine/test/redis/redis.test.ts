@@ -19,6 +19,17 @@ import { transactions } from "./transactions.ts";
 import type { Protocol } from "./wire.ts";
 import { zsets } from "./zsets.ts";
 
+/** Values around the sizes from which strings and the roots of trees get their own record. */
+const largeValues: Generator = (chance) => {
+  const family = chance.pick([strings, bits, keys, lists, hashes, sets, zsets, streams]);
+  const longer = (word: string): string =>
+    /^y+$/.test(word) ? word + "y".repeat(word.length % 2 ? 1850 : 3850) : word;
+  // LCS has a lower limit than in Redis.
+  return family(chance)
+    .filter(([name]) => name?.toUpperCase() !== "LCS")
+    .map((words) => words.map(longer));
+};
+
 const GENERATORS: Readonly<Record<string, Generator>> = {
   strings,
   bits,
@@ -35,7 +46,7 @@ const GENERATORS: Readonly<Record<string, Generator>> = {
 };
 
 const SEED = Number(process.env["QUORATE_REDIS_SEED"] ?? 20_261);
-const COMMANDS = Number(process.env["QUORATE_REDIS_COMMANDS"] ?? scaled({ small: 3_000, all: 120_000 }));
+const COMMANDS = Number(process.env["QUORATE_REDIS_COMMANDS"] ?? scaled({ small: 4_000, all: 128_000 }));
 
 const version = redisVersion();
 const usable = version?.startsWith("7.0.") === true;
@@ -60,6 +71,7 @@ describe.skipIf(!usable)(`the machine and Redis ${version ?? ""}`, () => {
   const runs: [string, Protocol, readonly Generator[]][] = [
     ["all families", 2, all],
     ["all families", 3, all],
+    ["large values", 2, [largeValues]],
     ["transactions of all families", 2, [transactions(all)]],
     ...(atScale("all") ? families : []),
   ];
