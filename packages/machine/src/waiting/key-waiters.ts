@@ -28,8 +28,11 @@ export interface WaitingCommand {
   readonly database: number;
   /** The number of the command in a session. */
   readonly session: { readonly id: string; readonly sequence: number } | undefined;
-  /** Submits the command. `KeyWaiter.receive` gets its reply. */
-  run(words: readonly ByteString[]): void;
+  /**
+   * Submits the command. `KeyWaiter.receive` gets its reply. `isLocal`: the command is a read, and the state of this replica is
+   * new enough for it, because an earlier attempt saw all writes before the command.
+   */
+  run(words: readonly ByteString[], isLocal: boolean): void;
   /** The wait has ended while the command did not run. */
   answer(reply: Reply): void;
 }
@@ -52,7 +55,8 @@ export class KeyWaiter {
   /** The keys as the change log names them. */
   readonly names: readonly ByteString[];
   #words: readonly ByteString[];
-  #state: "first" | "asleep" | "woken" | "ended" = "first";
+  /** `woken`: the command may take elements. `reading`: it runs again, but changes nothing. */
+  #state: "first" | "asleep" | "woken" | "reading" | "ended" = "first";
   /** The reply of the first attempt if it found nothing. */
   #nothing: Reply | undefined;
   /** Set if the wait has ended while the command runs: the reply if it finds nothing. */
@@ -77,7 +81,7 @@ export class KeyWaiter {
   /** Runs the command for the first time. */
   start(): void {
     if (this.isNumbered && !this.#isApplied && this.#keys.every((key) => this.#isMissing(key))) this.#state = "asleep";
-    else this.#command.run(this.#words);
+    else this.#command.run(this.#words, false);
   }
 
   /** Takes the reply to the command. Returns the reply for the client, or undefined if the command waits again. */
@@ -95,9 +99,10 @@ export class KeyWaiter {
   /** Has no effect while the command runs. */
   wake(): void {
     if (this.#state !== "asleep") return;
-    this.#state = "woken";
-    this.#waiters.running += 1;
-    this.#command.run(this.#words);
+    const isRead = !this.isNumbered && !this.#command.command.flags.includes("write");
+    this.#state = isRead ? "reading" : "woken";
+    if (!isRead) this.#waiters.running += 1;
+    this.#command.run(this.#words, isRead);
   }
 
   /** An earlier attempt of a numbered command may have taken an element from one of the keys. */
@@ -173,7 +178,7 @@ export class KeyWaiters {
   #stopListening: (() => void) | undefined;
   #numbered = 0;
   #waits = 0;
-  /** Commands that were woken and have no reply yet. */
+  /** Writes that were woken and have no reply yet. */
   running = 0;
 
   private constructor(state: ObservedState) {

@@ -357,10 +357,12 @@ export class Connection {
         words,
         database: this.database,
         session: entry.options.session,
-        run: (repeated) => {
+        run: (repeated, isLocal) => {
           if (repeated !== words) entry.words = repeated.map(bytesOf);
           this.#startDeadline(entry);
-          this.#send(entry, command);
+          if (isLocal) this.#readLocally(entry);
+          else this.#send(entry, command);
+          this.#turn();
         },
         answer: (reply) => {
           this.#settle(entry, reply, "done");
@@ -462,13 +464,16 @@ export class Connection {
     else if (entry.writes && this.#openReads > 0)
       this.#blocked = { entry, until: "read", go: () => this.#submit(entry) };
     else if (entry.writes || this.#openWrites > 0 || (!stale && this.#waiters.running > 0)) this.#submit(entry);
-    else if (stale)
-      this.#schedule(entry, [() => this.#receive(entry, this.#replica.readStale(this.#located(entry.words)))]);
+    else if (stale) this.#readLocally(entry);
     else {
       entry.way = "barrier";
       this.#openReads++;
       this.#replica.read(this.#located(entry.words), (outcome) => this.#receive(entry, outcome));
     }
+  }
+
+  #readLocally(entry: Entry): void {
+    this.#schedule(entry, [() => this.#receive(entry, this.#replica.readStale(this.#located(entry.words)))]);
   }
 
   #located(words: Words): Words {

@@ -35,6 +35,17 @@ describe("a command that waits for a key", () => {
     for (const reply of entries) expect(reply).toMatch(/^\[\["s" \[\["2-\d+" \["n" "2"\]\]/);
   });
 
+  it("needs no commit of its own to return new entries of a stream, and lets later commands run", async () => {
+    const { clients, cluster } = await start(4);
+    const [reader, writer, , admin] = clients as [RespClient, RespClient, RespClient, RespClient];
+    reader.send(["XREAD", "BLOCK", "0", "STREAMS", "s", "$"], ["XLEN", "s"]);
+    await waitUntil(async () => (await admin.run("INFO", "clients")).includes("blocked_clients:1"));
+    const before = cluster.replica(0).appliedIndex;
+    await writer.run("XADD", "s", "1-1", "n", "1");
+    expect(await reader.replies(2)).toEqual(['[["s" [["1-1" ["n" "1"]]]]]', ":1"]);
+    expect(cluster.replica(0).appliedIndex).toBe(before + 1);
+  });
+
   it("waits for the key of its own database", async () => {
     const { clients } = await start(2);
     const [waiter, pusher] = clients as [RespClient, RespClient];
