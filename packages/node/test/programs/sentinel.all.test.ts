@@ -1,5 +1,5 @@
 // Clients that are configured for Sentinel find a replica, and another one when that stops.
-import { atEnd } from "@quorate/test-kit";
+import { atEnd, waitUntil } from "@quorate/test-kit";
 import { type Cluster, startCluster } from "@quorate/test-kit/cluster";
 import { Redis } from "ioredis";
 import { createSentinel } from "redis";
@@ -26,6 +26,23 @@ describe("clients that are configured for Sentinel", () => {
     await expect.poll(() => redis.get("a"), { timeout: 20_000 }).toBe("1");
     await cluster.start(0);
     await cluster.serves(0);
+  });
+
+  it("ioredis leaves an isolated replica while it waits for an element", async () => {
+    const worker = new Redis({ sentinels: sentinels(), name: "any", sentinelRetryStrategy: () => 50 });
+    const producer = new Redis(at(1));
+    atEnd(() => [worker, producer].forEach((client) => void client.disconnect()));
+    worker.on("error", ignore);
+    await worker.ping();
+    expect(worker.stream.remotePort).toBe(cluster.redisPort(0));
+    const before = cluster.replica(0).appliedIndex;
+    const popped = worker.blpop("jobs", 0);
+    await waitUntil(() => cluster.replica(0).appliedIndex > before);
+    cluster.links.isolate(0);
+    await producer.rpush("jobs", "one");
+    expect(await popped).toEqual(["jobs", "one"]);
+    cluster.links.rejoin(0);
+    await cluster.ready();
   });
 
   it("redis finds a replica", async () => {

@@ -22,7 +22,7 @@ import { type AnsweredCall, type ClientHost, RedisClient } from "./redis-client.
 import { createRouter, type Route, SERVER_COMMANDS } from "./router.ts";
 import { withoutSecrets } from "./secret-words.ts";
 import { SentinelEvents } from "./sentinel-events.ts";
-import { newStatistics } from "./server-command.ts";
+import { type ClientView, newStatistics } from "./server-command.ts";
 import { printable, SlowLog } from "./slow-log.ts";
 import { Subscriptions } from "./subscriptions.ts";
 import { Tracking } from "./tracking.ts";
@@ -59,7 +59,8 @@ const EXTRA_CONNECTIONS = 256;
 
 /** Resolves when the server listens. Rejects with a `ServerError` if it cannot. */
 export async function startRedisServer(options: RedisServerOptions): Promise<ClientServer & ClientControls> {
-  const limits = { ...DEFAULT_REDIS_LIMITS, ...options.limits };
+  const requestBytesMax = options.replica.machineConfig.commandBytesMax;
+  const limits = { ...DEFAULT_REDIS_LIMITS, requestBytesMax, ...options.limits };
   const clients = new Clients(options, limits);
   const socketOptions = { allowHalfOpen: true, noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS };
   const accept = (socket: Socket): void => clients.accept(socket);
@@ -164,7 +165,10 @@ class Clients implements ClientHost {
   readonly tracking: Tracking;
   readonly monitors: Monitors;
   readonly cluster: ClusterClients = new ClusterClients(this);
-  readonly sentinelEvents: SentinelEvents = new SentinelEvents(this);
+  readonly sentinelEvents: SentinelEvents = new SentinelEvents(this, (client) => {
+    this.logRefusal("unavailable", client);
+    client.kill();
+  });
   readonly slowLog = new SlowLog();
   readonly latencySpikes = new LatencySpikes();
   readonly pause = new ClientPause(() => this.#resumeAll());
@@ -310,7 +314,7 @@ class Clients implements ClientHost {
     });
   }
 
-  logRefusal(reason: string, { id, address }: RedisClient): void {
+  logRefusal(reason: string, { id, address }: ClientView): void {
     this.#observer?.requestRefused(NAME, reason);
     this.log.info({ server: NAME, client: id, address, reason }, "disconnected a client");
   }

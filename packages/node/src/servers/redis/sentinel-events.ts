@@ -1,5 +1,8 @@
 // Tells Sentinel clients to use this replica after it lost the link to another one. Jedis, for example, keeps the address of a
 // dead replica until it gets such a message.
+//
+// Most Sentinel clients ask again only when their connection ends. So a replica that named itself as the master disconnects its
+// clients when it cannot serve them any more, as Sentinel does with a former master.
 import { type ByteString, bytesOf } from "@quorate/machine";
 import { bulk } from "./replies.ts";
 import { writePush } from "./resp-writer.ts";
@@ -11,30 +14,45 @@ const CHANNEL = "+switch-master";
 /** A replica does not know which address the client used before. */
 const OLD_ADDRESS = "0.0.0.0 0";
 
+/** Shorter interruptions, such as the restart of another replica, end no connections. */
+const UNAVAILABLE_CHECKS_MAX = 3;
+
 export interface Address {
   readonly host: string;
   readonly port: string;
 }
 
 /** The address of this replica that the client has connected to. */
-export function addressFor({ localAddress }: ClientView): Address {
+function addressFor({ localAddress }: ClientView): Address {
   const [, host = "", port = ""] = /^\[?(.*?)\]?:(\d+)$/.exec(localAddress) ?? [];
   return { host, port };
 }
 
 export class SentinelEvents {
   readonly #server: ServerView;
+  readonly #disconnect: (client: ClientView) => void;
   /** Copies, because a string can keep its whole request in memory. */
   readonly #names = new WeakMap<ClientView, Buffer>();
   #isDue = false;
+  /** This replica has named itself as the master since it last disconnected its clients. */
+  #isMaster = false;
+  #unavailableChecks = 0;
 
-  constructor(server: ServerView) {
+  constructor(server: ServerView, disconnect: (client: ClientView) => void) {
     this.#server = server;
+    this.#disconnect = disconnect;
   }
 
   /** A client ignores messages about other names than the one that it asked for. */
   setName(client: ClientView, name: ByteString): void {
     this.#names.set(client, Buffer.from(name.slice(0, NAME_BYTES_MAX), "latin1"));
+  }
+
+  /** The address at which this replica serves the client; undefined if it cannot serve. */
+  masterFor(client: ClientView): Address | undefined {
+    if (!this.#server.replica.ready().ready) return undefined;
+    this.#isMaster = true;
+    return addressFor(client);
   }
 
   linkLost(): void {
@@ -43,6 +61,7 @@ export class SentinelEvents {
 
   /** Call it every second. */
   check(): void {
+    if (this.#isMaster) this.#checkAvailability();
     if (!this.#isDue) return;
     this.#isDue = false;
     // An isolated replica reports a quorum until its other links end too. A read proves the quorum.
@@ -52,12 +71,25 @@ export class SentinelEvents {
     });
   }
 
+  #checkAvailability(): void {
+    const { clients, replica } = this.#server;
+    this.#unavailableChecks = replica.ready().ready ? 0 : this.#unavailableChecks + 1;
+    if (this.#unavailableChecks <= UNAVAILABLE_CHECKS_MAX) return;
+    this.#isMaster = false;
+    this.#unavailableChecks = 0;
+    const subscribers = new Set(this.#subscribers());
+    // Stale reads work without a quorum.
+    for (const client of clients.values())
+      if (!subscribers.has(client) && !client.connection.stale) this.#disconnect(client);
+  }
+
   #subscribers(): readonly ClientView[] {
     const { clients, subscriptions } = this.#server;
     return [...clients.values()].filter((client) => subscriptions.hasChannel(client, CHANNEL));
   }
 
   #announce(client: ClientView): void {
+    this.#isMaster = true;
     const { host, port } = addressFor(client);
     const name = this.#names.get(client)?.toString("latin1") ?? DEFAULT_MASTER_NAME;
     client.push(writePush(["message", CHANNEL, `${name} ${OLD_ADDRESS} ${host} ${port}`].map(bulk), client.protocol));

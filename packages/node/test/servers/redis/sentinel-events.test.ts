@@ -1,4 +1,4 @@
-import { RespClient } from "@quorate/test-kit";
+import { RespClient, waitUntil } from "@quorate/test-kit";
 import { startCluster } from "@quorate/test-kit/cluster";
 import { expect, it } from "vitest";
 
@@ -23,4 +23,20 @@ it("a replica that lost a link announces itself to Sentinel clients when it has 
   cluster.links.heal({ from: 0, to: 1 });
   cluster.links.heal({ from: 1, to: 0 });
   expect(await isolated.reply()).toBe(message(0, "quorate"));
+});
+
+it("a replica without a quorum disconnects its clients if it has named itself as the master", async () => {
+  const cluster = await startCluster({ durability: "memory", redis: {} });
+  const connect = (index: number) => RespClient.connect(cluster.redisPort(index));
+  const [worker, stale, direct] = [await connect(0), await connect(0), await connect(1)];
+  await worker.run("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "quorate");
+  await stale.run("READ.MODE", "STALE");
+  worker.send(["BLPOP", "jobs", "0"]);
+  await waitUntil(async () => (await stale.run("INFO", "clients")).includes("blocked_clients:1"));
+
+  cluster.links.isolate(1);
+  cluster.links.isolate(0);
+  expect(await worker.end()).toBe("");
+  expect(await stale.run("GET", "a")).toBe("nil");
+  expect(await direct.run("PING")).toBe("PONG");
 });

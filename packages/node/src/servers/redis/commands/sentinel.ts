@@ -2,7 +2,7 @@
 // master if it serves. So such a client finds a live replica, and another one when that dies.
 import { utf8 } from "@quorate/machine";
 import { array, bulk, EMPTY, error, help, map, NULL_ARRAY, simple, unknownSubcommand, wrongArity } from "../replies.ts";
-import { type Address, addressFor, DEFAULT_MASTER_NAME } from "../sentinel-events.ts";
+import { type Address, DEFAULT_MASTER_NAME } from "../sentinel-events.ts";
 import type { CommandCall, ServerCommand } from "../server-command.ts";
 
 /** The fields that clients read. */
@@ -49,7 +49,7 @@ export const sentinel: ServerCommand = {
   run(call) {
     const [word, name = DEFAULT_MASTER_NAME, ...rest] = call.args;
     const subcommand = word!.toLowerCase();
-    const address = call.server.replica.ready().ready ? addressFor(call.client) : undefined;
+    const address = call.server.sentinelEvents.masterFor(call.client);
     if (NAMED.has(subcommand) && (call.args.length < 2 || rest.length > 0)) return wrongArity(`sentinel|${subcommand}`);
     switch (subcommand) {
       case "get-master-addr-by-name":
