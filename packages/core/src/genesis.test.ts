@@ -47,9 +47,9 @@ describe("a genesis", () => {
 
   it("has an encoding that does not depend on the order of the object's properties", () => {
     const { limits, fault, members, machineVersion, formatVersion, clusterId } = genesis;
-    const { checkpointCommits, payloadBytesMax, weakDepth, gcDepth } = limits;
+    const { valueBytesMax, checkpointCommits, payloadBytesMax, weakDepth, gcDepth } = limits;
     const reordered: Genesis = {
-      limits: { checkpointCommits, payloadBytesMax, weakDepth, gcDepth },
+      limits: { valueBytesMax, checkpointCommits, payloadBytesMax, weakDepth, gcDepth },
       fault: { byzantine: fault.byzantine, crash: fault.crash },
       members,
       machineVersion,

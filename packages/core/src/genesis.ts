@@ -12,7 +12,7 @@ import type { Crypto } from "./ports.ts";
 import { type Rejection, reject } from "./rejection.ts";
 
 /** One version for the formats of blocks, messages, cursors, commands and the block log. */
-export const FORMAT_VERSION = 2;
+export const FORMAT_VERSION = 3;
 
 export interface Genesis {
   /** Random, chosen when the cluster is created. 16 bytes as hex. */
@@ -40,6 +40,7 @@ const LIMITS = Object.keys({
   weakDepth: 0,
   payloadBytesMax: 0,
   checkpointCommits: 0,
+  valueBytesMax: 0,
 } satisfies Record<keyof Limits, 0>) as (keyof Limits)[];
 
 /** The canonical encoding. */

@@ -42,7 +42,7 @@ export { FORMAT_VERSION, type Genesis, genesisHash } from "./genesis.ts";
 export type { AuthorIndex, BlockRef, CommitIndex, Digest, Millis, Round } from "./ids.ts";
 export { authorName } from "./ids.ts";
 export { InvariantError, invariant, unreachable } from "./invariant.ts";
-export { checkLimits, DEFAULT_LIMITS, FRAME_BYTES_MAX, type Limits } from "./limits.ts";
+export { checkLimits, DEFAULT_LIMITS, FRAME_BYTES_MAX, type Limits, VALUE_BYTES_MAX } from "./limits.ts";
 export type {
   AppliedCommit,
   ApplyContext,

@@ -11,6 +11,8 @@ export interface Limits {
   readonly payloadBytesMax: number;
   /** Commits between two checkpoints, at most. */
   readonly checkpointCommits: number;
+  /** Size of a value. The limits for commands, replies and work grow with it. */
+  readonly valueBytesMax: number;
 }
 
 export const DEFAULT_LIMITS: Limits = {
@@ -18,7 +20,11 @@ export const DEFAULT_LIMITS: Limits = {
   weakDepth: 256,
   payloadBytesMax: 256 * 1024,
   checkpointCommits: 4096,
+  valueBytesMax: 8 * 1024 * 1024,
 };
+
+/** The highest `valueBytesMax`. A replica holds a value in memory several times, and does nothing else while it copies one. */
+export const VALUE_BYTES_MAX: number = 32 * 1024 * 1024;
 
 /** Larger frames are rejected before anything is allocated for them. */
 export const FRAME_BYTES_MAX: number = 4 * 1024 * 1024;
@@ -30,4 +36,8 @@ export function checkLimits(limits: Limits): void {
   }
   invariant(limits.weakDepth >= 2, "weakDepth must be at least 2: a parent in the round below is not late");
   invariant(2 * limits.weakDepth <= limits.gcDepth, "weakDepth must be at most half of gcDepth");
+  invariant(
+    limits.valueBytesMax >= DEFAULT_LIMITS.valueBytesMax && limits.valueBytesMax <= VALUE_BYTES_MAX,
+    `valueBytesMax must be from ${DEFAULT_LIMITS.valueBytesMax} to ${VALUE_BYTES_MAX}`,
+  );
 }

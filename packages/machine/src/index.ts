@@ -42,7 +42,7 @@ export { type EntriesOptions, type Json, type ModuleState, Refusal } from "./mod
 export { packReply, unpackReply } from "./reply/pack-reply.ts";
 export { formatDouble, printReply, quote } from "./reply/print-reply.ts";
 export { type Reply, replyBytes } from "./reply/reply.ts";
-export { DEFAULT_CONFIG, type MachineConfig } from "./state/config.ts";
+export { configOf, DEFAULT_CONFIG, type MachineConfig } from "./state/config.ts";
 export { DATABASES, databaseOf, databasePrefix, locatedWords } from "./state/databases.ts";
 export { EVICTION_POLICIES } from "./state/eviction.ts";
 export { PARTS_MAX } from "./state/parts.ts";

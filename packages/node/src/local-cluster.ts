@@ -71,8 +71,7 @@ export async function createLocalCluster(options: LocalClusterOptions = {}): Pro
   const crash = options.crash ?? defaultCrash(count, byzantine);
   const keys = Array.from({ length: count }, makeKeyPair);
   const members = keys.map(({ publicKey }, index) => ({ name: `r${index + 1}`, stake: 1, publicKey }));
-  const made = newGenesis({ members, fault: { crash, byzantine } });
-  const genesis = { ...made, limits: { ...made.limits, ...options.limits } };
+  const genesis = newGenesis({ members, fault: { crash, byzantine }, limits: options.limits });
   const isTemporary = options.directory === undefined;
   const directory = options.directory ?? (await mkdtemp(join(tmpdir(), "quorate-")));
   const cluster = new InProcessCluster({ genesis, keys, directory, isTemporary, options });

@@ -4,6 +4,7 @@
 // instance recovers from the other members, and servers see a recovering replica. Any other error stops the replica.
 
 import type { KeyObject } from "node:crypto";
+import { getHeapStatistics } from "node:v8";
 import type { ExplainReport, GraphRound, StatusReport } from "@quorate/client/api";
 import {
   type AuthorIndex,
@@ -12,8 +13,10 @@ import {
   type Committee,
   ConfigurationError,
   createCommittee,
+  DEFAULT_LIMITS,
   type Genesis,
   genesisHash,
+  type Limits,
   type MachineSnapshot,
   type Millis,
 } from "@quorate/core";
@@ -23,9 +26,10 @@ import {
   type CommandFamily,
   type CommandTable,
   commandTable,
-  DEFAULT_CONFIG,
+  configOf,
   FAMILIES,
   guardModules,
+  type MachineConfig,
   type Message,
 } from "@quorate/machine";
 import { type Clock, SYSTEM_CLOCK } from "./clock.ts";
@@ -100,11 +104,24 @@ export async function openReplica(options: ReplicaOptions): Promise<OpenedReplic
 /** Time that `close` waits for pending commands. */
 const DRAIN_MS = 2_000;
 
+/** The heap must hold so many of the largest values: 256 MiB for those of the default size. */
+const HEAP_VALUES = 32;
+
+/** With a heap that is too small, one legal command would end the process. */
+function checkHeap({ valueBytesMax }: Limits): void {
+  const heapBytes = getHeapStatistics().heap_size_limit;
+  if (valueBytesMax === DEFAULT_LIMITS.valueBytesMax || heapBytes >= HEAP_VALUES * valueBytesMax) return;
+  const [value, heap] = [valueBytesMax, heapBytes].map((bytes) => Math.ceil(bytes / 2 ** 20)) as [number, number];
+  throw new ConfigurationError(`the cluster allows values of ${value} MiB, but the heap has only ${heap} MiB`, [
+    `start the replica with NODE_OPTIONS=--max-old-space-size=${HEAP_VALUES * value}`,
+  ]);
+}
+
 class OpenReplica implements OpenedReplica {
   readonly name: string;
   readonly index: AuthorIndex;
   readonly genesis: Genesis;
-  readonly machineConfig = DEFAULT_CONFIG;
+  readonly machineConfig: MachineConfig;
   readonly commands: CommandTable;
   readonly peers = new LinkedPeers();
   readonly stopped: Promise<{ readonly failure: Error | undefined }>;
@@ -142,7 +159,9 @@ class OpenReplica implements OpenedReplica {
       const names = genesis.members.map(({ name }) => name).join(", ");
       throw new ConfigurationError(`the genesis has no member ${member}`, [`name one of ${names}`]);
     }
+    checkHeap(genesis.limits);
     this.genesis = genesis;
+    this.machineConfig = configOf(genesis.limits);
     this.commands = commandTable([...FAMILIES, ...modules]);
     this.stopped = new Promise((resolve) => {
       this.#resolveStopped = resolve;

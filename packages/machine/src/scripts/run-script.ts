@@ -26,7 +26,8 @@ import { createRedisLibrary, LibraryError, loadingLibrary, type RunningScript } 
 const STEPS_PER_STEP = 10;
 /** Steps of a `redis.call`, besides those of the command that it runs. */
 const CALL_STEPS = 2;
-const MEMORY_BYTES = 32 * 1024 * 1024;
+/** A script may create strings and tables of so many times the size of the largest value. */
+const MEMORY_VALUES = 4;
 /** Memory of an element of a reply, besides its text. */
 const ELEMENT_BYTES = 128;
 /** Limits for the number of compiled scripts and for the size of their sources. */
@@ -249,9 +250,9 @@ function run(context: CommandContext, script: Script, call: Call, globals: Recor
   });
 }
 
-const limitsOf = ({ state }: CommandContext): { steps: number; memoryBytes: number } => ({
+const limitsOf = ({ config, state }: CommandContext): { steps: number; memoryBytes: number } => ({
   steps: state.budget.steps * STEPS_PER_STEP,
-  memoryBytes: MEMORY_BYTES,
+  memoryBytes: MEMORY_VALUES * config.valueBytesMax,
 });
 
 /** A script and the commands that it calls share the steps of one command. */
@@ -267,7 +268,7 @@ function charge({ state }: CommandContext): void {
 }
 
 function limited<Result>(context: CommandContext, run: () => Result, refusal = exceeded): Result {
-  const { steps } = limitsOf(context);
+  const { memoryBytes, steps } = limitsOf(context);
   granted = steps;
   try {
     const result = run();
@@ -278,7 +279,7 @@ function limited<Result>(context: CommandContext, run: () => Result, refusal = e
     // The commit counts the work too. Otherwise it could contain any number of such scripts.
     const { budget } = context.state;
     budget.step(Math.min(budget.steps, usedSteps()));
-    throw new OverBudget(refusal(error.limit === "steps" ? `${steps} steps` : `${MEMORY_BYTES} bytes of memory`));
+    throw new OverBudget(refusal(error.limit === "steps" ? `${steps} steps` : `${memoryBytes} bytes of memory`));
   }
 }
 

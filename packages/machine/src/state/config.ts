@@ -1,6 +1,6 @@
 // Limits of the machine. They decide which commands are rejected, so they must be equal on all replicas. They are part
 // of the committed configuration.
-import { invariant } from "@quorate/core";
+import { DEFAULT_LIMITS, invariant, type Limits } from "@quorate/core";
 
 export interface MachineConfig {
   /** Size of one command in the log. Commands that are larger than a block arrive in parts. */
@@ -64,7 +64,7 @@ export const DEFAULT_CONFIG: MachineConfig = {
   commandBytesMax: 16 * 1024 * 1024,
   partBytesMax: 64 * 1024 * 1024,
   keyBytesMax: 1024,
-  valueBytesMax: 8 * 1024 * 1024,
+  valueBytesMax: DEFAULT_LIMITS.valueBytesMax,
   argumentsMax: 128 * 1024,
   transactionCommandsMax: 65_536,
   replyBytesMax: 64 * 1024 * 1024,
@@ -88,6 +88,26 @@ export const DEFAULT_CONFIG: MachineConfig = {
   sessionTimeoutMs: 600_000,
   sessionReplyBytesMax: 4 * 1024 * 1024,
 };
+
+/** The limits of a cluster. Commands can write, read and return its largest values as they can those of the default size. */
+export function configOf({ valueBytesMax }: Pick<Limits, "valueBytesMax">): MachineConfig {
+  const base = DEFAULT_CONFIG;
+  const scaled = (limit: number): number => Math.ceil((limit * valueBytesMax) / base.valueBytesMax);
+  const extraBytes = valueBytesMax - base.valueBytesMax;
+  return {
+    ...base,
+    valueBytesMax,
+    commandBytesMax: scaled(base.commandBytesMax),
+    partBytesMax: scaled(base.partBytesMax),
+    writtenBytesPerCommit: scaled(base.writtenBytesPerCommit),
+    stepsPerCommand: scaled(base.stepsPerCommand),
+    stepsPerCommit: scaled(base.stepsPerCommit),
+    stepsPerQuery: scaled(base.stepsPerQuery),
+    readBytesPerCommit: base.readBytesPerCommit + extraBytes,
+    replyBytesMax: base.replyBytesMax + extraBytes,
+    replyBytesPerCommit: base.replyBytesPerCommit + extraBytes,
+  };
+}
 
 export function checkConfig(config: MachineConfig): void {
   for (const [name, value] of Object.entries(config)) {

@@ -9,7 +9,7 @@ import { CONFIG_FILE, makeCluster, type NewClusterOptions, type NewMember } from
 import { isMemberName } from "../config/settings.ts";
 import { UsageError } from "./exit-code.ts";
 import type { Context } from "./io.ts";
-import { JSON_HELP, list, text, wholeNumber } from "./options.ts";
+import { JSON_HELP, list, text, VALUE_MIB_HELP, valueMib, wholeNumber } from "./options.ts";
 import { columns } from "./text.ts";
 
 const REDIS_PORT = 7_000;
@@ -79,6 +79,7 @@ function withClusterOptions<Args extends unknown[]>(command: Command<Args>) {
         .choices(["fsync", "os", "memory"] as const)
         .default("fsync" as const),
     )
+    .option("--value-mib <MiB>", VALUE_MIB_HELP, valueMib)
     .option("--json", JSON_HELP);
 }
 
@@ -92,7 +93,15 @@ async function createCluster(
   const directory = resolve(dir);
   const members = readMembers(words, stakes);
   const crash = options.crash ?? defaultCrash(totalStake(members.map(({ stake }) => stake)), byzantine);
-  const { clusterId } = await makeCluster({ directory, members, fault: { crash, byzantine }, durability, backup });
+  const fault = { crash, byzantine };
+  const { clusterId } = await makeCluster({
+    directory,
+    members,
+    fault,
+    durability,
+    valueMib: options.valueMib,
+    backup,
+  });
   const written = members.map(({ name, stake, peer, redis, http }) => ({
     name,
     stake,

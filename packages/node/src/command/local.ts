@@ -12,7 +12,7 @@ import { createLogger, type Logger } from "../telemetry/logger.ts";
 import { type Context, commandName, type Io } from "./io.ts";
 import { checkPorts, type LocalClusterFiles, openLocalCluster } from "./local/cluster-files.ts";
 import { type StopRequests, Supervisor } from "./local/supervisor.ts";
-import { JSON_HELP, text, wholeNumber } from "./options.ts";
+import { JSON_HELP, text, VALUE_MIB_HELP, valueMib, wholeNumber } from "./options.ts";
 import { columns } from "./text.ts";
 
 const PORT_OFFSET_MAX = 50_000;
@@ -42,6 +42,7 @@ export function addLocal(program: Command, context: Context): void {
         "memory",
       ] as const),
     )
+    .option("--value-mib <MiB>", VALUE_MIB_HELP, valueMib)
     .option("--port-offset <n>", "add this to every port, for a second cluster", wholeNumber(0, PORT_OFFSET_MAX))
     .addOption(new Option("--no-restart", "do not restart a replica whose process ended").conflicts("inProcess"))
     .option("--in-process", "run all replicas in this process: faster to start, but none can be killed alone")

@@ -1,5 +1,6 @@
 // Parsers of option values, shared by the verbs.
 import { InvalidArgumentError } from "@commander-js/extra-typings";
+import { DEFAULT_LIMITS, VALUE_BYTES_MAX } from "@quorate/core";
 
 export const JSON_HELP = "print JSON to standard output";
 
@@ -16,6 +17,10 @@ export function wholeNumber(min: number, max: number): (value: string) => number
     throw new InvalidArgumentError(`Give a whole number from ${min} to ${max}.`);
   };
 }
+
+const [VALUE_MIB_MIN, VALUE_MIB_MAX] = [DEFAULT_LIMITS.valueBytesMax / 2 ** 20, VALUE_BYTES_MAX / 2 ** 20];
+export const VALUE_MIB_HELP: string = `size of the largest value, up to ${VALUE_MIB_MAX}; the limits of commands grow with it (default: ${VALUE_MIB_MIN})`;
+export const valueMib: (value: string) => number = wholeNumber(VALUE_MIB_MIN, VALUE_MIB_MAX);
 
 /** Values between commas. */
 export function list<Item>(parse: (value: string) => Item): (value: string) => readonly Item[] {

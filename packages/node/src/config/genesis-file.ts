@@ -20,17 +20,23 @@ export const MACHINE_VERSION = 1;
 
 /** Creates the genesis of a new cluster. Throws a `ConfigurationError` if the fault bounds are impossible. */
 export function newGenesis(
-  { members, fault }: Pick<CommitteeOptions, "members" | "fault">,
+  {
+    members,
+    fault,
+    limits: chosen,
+  }: Pick<CommitteeOptions, "members" | "fault"> & { readonly limits?: Partial<Limits> | undefined },
   initialState?: string,
 ): Genesis {
   createCommittee({ members, fault });
+  const limits = { ...DEFAULT_LIMITS, ...chosen };
+  checkLimits(limits);
   return {
     clusterId: toHex(randomBytes(16)),
     formatVersion: FORMAT_VERSION,
     machineVersion: MACHINE_VERSION,
     members,
     fault,
-    limits: DEFAULT_LIMITS,
+    limits,
     ...(initialState === undefined ? {} : { initialState }),
   };
 }

@@ -26,13 +26,15 @@ export interface NewClusterOptions {
   readonly members: readonly NewMember[];
   readonly fault: FaultBounds;
   readonly durability: Durability;
+  /** Size of the largest value; default: 8 MiB. */
+  readonly valueMib?: number | undefined;
   /** The content to start with. */
   readonly backup?: { readonly path: string; readonly hash: string } | undefined;
 }
 
 /** Throws `ConfigProblems` if the directory is not empty. */
 export async function makeCluster(options: NewClusterOptions): Promise<Genesis> {
-  const { directory, members, fault } = options;
+  const { directory, members, fault, valueMib } = options;
   const keyed = members.map((member) => ({ ...member, key: makeKeyPair() }));
   // Throws if the fault bounds are impossible, before anything is written.
   const committee: Pick<CommitteeOptions, "members" | "fault"> = {
@@ -46,7 +48,8 @@ export async function makeCluster(options: NewClusterOptions): Promise<Genesis> 
     const what = `the directory contains ${found.slice(0, 3).join(", ")}${found.length > 3 ? " and more" : ""}; name a new one with --dir`;
     throw new ConfigProblems([{ key: "", where: directory, what }]);
   }
-  const genesis = newGenesis(committee, options.backup?.hash);
+  const limits = valueMib === undefined ? {} : { valueBytesMax: valueMib * 2 ** 20 };
+  const genesis = newGenesis({ ...committee, limits }, options.backup?.hash);
   for (const member of keyed) await writeMember(member, genesis, options);
   await writeFile(join(directory, GENESIS_FILE), printGenesis(genesis), { flag: "wx" });
   return genesis;

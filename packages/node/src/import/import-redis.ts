@@ -2,7 +2,7 @@
 //
 // A key appears in the cluster as a whole: small values are written by one transaction, large ones under another name that is
 // renamed at the end. So an import that was interrupted can be repeated.
-import { type ByteString, DATABASES, DEFAULT_CONFIG, quote } from "@quorate/machine";
+import { type ByteString, configOf, DATABASES, DEFAULT_CONFIG, type MachineConfig, quote } from "@quorate/machine";
 import { PART_BYTES, READERS, type Step } from "./read-value.ts";
 import { ConnectionLost, type RespAddress, RespClient, RespError, type RespReply } from "./resp-client.ts";
 
@@ -47,11 +47,12 @@ export async function importRedis(options: ImportOptions, counts: ImportCounts):
     try {
       if ((await target.send(["CHANGES.RANGE"])) instanceof RespError)
         throw new ConnectionLost(`${options.target.host}:${options.target.port} is not a replica of Quorate`);
+      const config = await findLimits(target);
       const databases = await findDatabases(source, options);
       for (const { keys } of databases) counts.total += keys;
       for (const { database } of databases) {
         await Promise.all([source, target].map((client) => client.run("SELECT", String(database))));
-        await new DatabaseImport({ source, target, database, options, counts }).run();
+        await new DatabaseImport({ source, target, config, database, options, counts }).run();
       }
     } finally {
       target.close();
@@ -59,6 +60,13 @@ export async function importRedis(options: ImportOptions, counts: ImportCounts):
   } finally {
     source.close();
   }
+}
+
+/** A user that may not read the parameters gets the default limits. */
+async function findLimits(target: RespClient): Promise<MachineConfig> {
+  const reply = await target.send(["CONFIG", "GET", "proto-max-bulk-len"]);
+  if (reply instanceof RespError) return DEFAULT_CONFIG;
+  return configOf({ valueBytesMax: Number((reply as readonly RespReply[])[1]) });
 }
 
 /** The databases of the source that have keys. Reports those that the cluster does not have. */
@@ -83,6 +91,7 @@ async function findDatabases(
 interface DatabaseParts {
   readonly source: RespClient;
   readonly target: RespClient;
+  readonly config: MachineConfig;
   readonly database: number;
   readonly options: ImportOptions;
   readonly counts: ImportCounts;
@@ -132,7 +141,7 @@ class DatabaseImport {
   }
 
   async #copyValue(key: ByteString, type: string, partial: ByteString): Promise<void> {
-    const { source, options, counts } = this.#parts;
+    const { source, config, options, counts } = this.#parts;
     const reader = READERS[type];
     if (reader === undefined) throw new NotCopied(`Quorate has no type ${type}`);
     const lost: string[] = [];
@@ -141,7 +150,7 @@ class DatabaseImport {
     let [bytes, count, total] = [0, 0, 0];
     for await (const step of reader(source, key, (what) => lost.push(what))) {
       const words = step(key);
-      const size = sizeOf(words);
+      const size = sizeOf(words, config);
       if (steps.length > 0 && (bytes + size > PART_BYTES || count + words.length > PART_WORDS)) {
         await this.#write(isPartial ? steps : [(name) => ["DEL", name], ...steps], partial);
         [isPartial, steps, bytes, count] = [true, [], 0, 0];
@@ -195,8 +204,7 @@ function millis(time: RespReply): number {
 
 const partialName = (worker: number): ByteString => `quorate:import:${worker}`;
 
-function sizeOf(words: readonly ByteString[]): number {
-  const { commandBytesMax, valueBytesMax } = DEFAULT_CONFIG;
+function sizeOf(words: readonly ByteString[], { commandBytesMax, valueBytesMax }: MachineConfig): number {
   const largest = words.reduce((max, { length }) => Math.max(max, length), 0);
   if (largest > valueBytesMax) throw new NotCopied(`a value has ${largest} bytes, and the limit is ${valueBytesMax}`);
   const bytes = words.reduce((sum, { length }) => sum + length, 0);

@@ -7,6 +7,7 @@ import { existsSync } from "node:fs";
 import { setImmediate } from "node:timers/promises";
 import { getHeapStatistics } from "node:v8";
 import {
+  configOf,
   createMachine,
   cryptographicDigester,
   type Digester,
@@ -56,7 +57,14 @@ export async function openState(
     if (genesis.initialState !== undefined && store.index === 0 && store.isEmpty)
       await fillState(store, digester, options);
     const cacheBytes = Math.min(CACHE_BYTES_MAX, getHeapStatistics().heap_size_limit * CACHE_SHARE);
-    const machine = createMachine({ store, digester, families, verifyClient, cacheBytes });
+    const machine = createMachine({
+      store,
+      config: configOf(genesis.limits),
+      digester,
+      families,
+      verifyClient,
+      cacheBytes,
+    });
     if (data.start.kind === "restart" && (wasInterrupted || !data.start.isSameBoot))
       await verifyState(store, machine, data.statePath);
     return { store, machine };

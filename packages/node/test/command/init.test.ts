@@ -22,6 +22,16 @@ const load = (dir: string, name: string, flags: Record<string, string> = {}) =>
 const THREE = "a=10.0.0.1:9001,b=10.0.0.2:9001,c=c.example:9005";
 
 describe("quorate init", () => {
+  it("writes the size of the largest value to the genesis, and refuses sizes that replicas cannot handle", async () => {
+    const dir = join(fresh(), "cluster");
+    const init = (mib: string) => run("init", "--members", THREE, "--dir", dir, "--value-mib", mib);
+    for (const mib of ["7", "33"])
+      expect(await init(mib)).toMatchObject({ code: 2, stderr: expect.stringContaining("from 8 to 32") });
+    expect((await init("32")).code).toBe(0);
+    const { genesis } = await readReplicaFiles(await load(dir, "a"));
+    expect(genesis.limits.valueBytesMax).toBe(32 * 1024 * 1024);
+  });
+
   it("creates a complete folder for each member", async () => {
     const dir = join(fresh(), "cluster");
     const { code, stdout } = await run("init", "--members", THREE, "--stakes", "2,1,1", "--dir", dir, "--json");

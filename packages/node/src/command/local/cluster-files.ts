@@ -35,6 +35,7 @@ export interface LocalClusterRequest {
   readonly byzantine?: number | undefined;
   readonly crash?: number | undefined;
   readonly durability?: Durability | undefined;
+  readonly valueMib?: number | undefined;
   readonly portOffset?: number | undefined;
 }
 
@@ -64,12 +65,12 @@ export async function openLocalCluster(request: LocalClusterRequest): Promise<Lo
 }
 
 function createCluster(request: LocalClusterRequest): Promise<Genesis> {
-  const { directory, durability = "fsync", portOffset = 0, replicas = 5, byzantine = 0 } = request;
+  const { directory, durability = "fsync", portOffset = 0, replicas = 5, byzantine = 0, valueMib } = request;
   const members = Array.from({ length: replicas }, (_, index) => {
     return { name: `r${index + 1}`, stake: 1, ...portsOf(index, portOffset) };
   });
   const fault = { byzantine, crash: request.crash ?? defaultCrash(replicas, byzantine) };
-  return makeCluster({ directory, members, fault, durability });
+  return makeCluster({ directory, members, fault, durability, valueMib });
 }
 
 function portsOf(index: number, offset: number): Record<"redis" | "http" | "peer", Address> {
@@ -77,12 +78,16 @@ function portsOf(index: number, offset: number): Record<"redis" | "http" | "peer
   return { redis: at(7_000), http: at(8_000), peer: at(9_000) };
 }
 
-function checkRequest({ members, fault }: Genesis, { directory, ...request }: LocalClusterRequest): void {
-  const existing = { replicas: members.length, byzantine: fault.byzantine, crash: fault.crash };
-  const problems = (["replicas", "byzantine", "crash"] as const).flatMap((key) => {
-    const requested = request[key];
-    if (requested === undefined || requested === existing[key]) return [];
-    const what = `${requested}, but the cluster in ${directory} has ${existing[key]}; omit the flag to continue that cluster, or name another --dir`;
+function checkRequest({ members, fault, limits }: Genesis, { directory, ...request }: LocalClusterRequest): void {
+  const flags = [
+    ["replicas", request.replicas, members.length],
+    ["byzantine", request.byzantine, fault.byzantine],
+    ["crash", request.crash, fault.crash],
+    ["value-mib", request.valueMib, limits.valueBytesMax / 2 ** 20],
+  ] as const;
+  const problems = flags.flatMap(([key, requested, existing]) => {
+    if (requested === undefined || requested === existing) return [];
+    const what = `${requested}, but the cluster in ${directory} has ${existing}; omit the flag to continue that cluster, or name another --dir`;
     return [{ key, where: `--${key}`, what }];
   });
   if (problems.length > 0) throw new ConfigProblems(problems);

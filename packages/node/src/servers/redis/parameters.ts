@@ -158,7 +158,13 @@ function parametersOf(server: ServerValues): Readonly<Record<string, Parameter>>
     "min-replicas-to-write": fixed(0, "every write needs a quorum"),
     "notify-keyspace-events": KEY_EVENTS,
     port: fixed(server.port, "Unable to listen on this port. Check the configuration of the replica"),
-    "proto-max-bulk-len": bytes(server.valueBytesMax),
+    "proto-max-bulk-len": {
+      value: String(server.valueBytesMax),
+      parse: (text) =>
+        Number(parseBytes(text)) > server.valueBytesMax
+          ? refusal("the genesis sets this limit; see --value-mib of quorate init and quorate restore")
+          : String(server.valueBytesMax),
+    },
     "repl-backlog-size": bytes(1_048_576),
     "repl-ping-replica-period": whole(10, 1),
     "replica-read-only": yesOrNo("no"),

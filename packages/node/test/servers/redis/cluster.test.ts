@@ -36,6 +36,21 @@ describe("Redis servers of a cluster", () => {
     expect(await reader.run("STRLEN", "b")).toBe(`:${value.length}`);
   });
 
+  it.runIf(atScale("all"))("take values up to the limit of their genesis", async () => {
+    const valueBytesMax = 32 * 1024 * 1024;
+    const { cluster, connect } = await start({ limits: { valueBytesMax } });
+    const [writer, reader] = [await connect(0), new Redis(cluster.redisPort(1))];
+    atEnd(() => reader.disconnect());
+    const value = "x".repeat(valueBytesMax);
+    expect(await writer.run("CONFIG", "GET", "proto-max-bulk-len")).toContain(`"${valueBytesMax}"`);
+    expect(await writer.run("CONFIG", "SET", "proto-max-bulk-len", "512mb")).toContain("--value-mib");
+    expect(await writer.run("SET", "a", value)).toBe("OK");
+    expect(await writer.run("APPEND", "a", "x")).toMatch(/^-ERR string exceeds/);
+    const script = "return redis.call('RPUSH', 'list', redis.call('GET', 'a'))";
+    expect(await writer.run("EVAL", script, "0")).toBe(":1");
+    expect((await reader.lpop("list")) === value).toBe(true);
+  });
+
   it.runIf(atScale("all"))("apply the commands of each connection in order during concurrent writes", async () => {
     const { connect } = await start();
     const clients = [await connect(0), await connect(1), await connect(2)];
