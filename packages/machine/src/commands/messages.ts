@@ -14,7 +14,7 @@ export const messageCommands: CommandFamily = {
       flags: ["write", "fast"],
       keys: NO_KEYS,
       summary:
-        "Sends a message to the subscribers of a channel on all replicas. Returns their number; 0 in transactions and scripts.",
+        "Sends a message to the subscribers of a channel on all replicas. Returns their number; 0 in scripts and `TXN`.",
       syntax: "PUBLISH channel message",
       examples: [{ run: "PUBLISH news hello", reply: "(integer) 0" }],
       run(context, [channel, message]) {

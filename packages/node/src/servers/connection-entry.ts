@@ -13,7 +13,9 @@ export type Ending = "done" | "refused" | "indeterminate";
 /** Called once. `index` is the commit that the reply reflects; 0 if there is none. */
 export type Answer = (reply: Reply, ending: Ending, index: CommitIndex) => void;
 
-/** Redis clients use none of these options. */
+/** Converts the reply of the machine. */
+export type Finish = (reply: Reply) => Reply;
+
 export interface RunOptions {
   /** The number of the command in a session. It is applied at most once, and always goes through the log. */
   readonly session?: NonNullable<Submission["session"]>;
@@ -22,6 +24,8 @@ export interface RunOptions {
   readonly notAfter?: Millis;
   /** Read the local state, which may be out of date. Default: the setting of the connection. */
   readonly stale?: boolean;
+  /** Also applies if the command is part of a transaction. */
+  readonly finish?: Finish;
 }
 
 /** Runs a command of the server. */
@@ -82,24 +86,22 @@ export class Entry {
   /** For a command that waits for a key. */
   waiter: KeyWaiter | undefined;
   waitTimer: NodeJS.Timeout | undefined;
-  /** Converts the reply of the machine. EXEC adds the replies of the server's commands, and WATCH returns OK. */
-  finish: ((reply: Reply) => Reply) | undefined;
+  finish: Finish | undefined;
 
   constructor(words: Words, answer: Answer, options: RunOptions, make?: Make, local?: LocalOptions) {
     this.words = words;
     this.answer = answer;
     this.options = options;
+    this.finish = options.finish;
     this.make = make;
     this.local = local;
     this.bytes = heldBytes(words);
   }
 }
 
-/** A command of the server in a transaction. */
-export interface QueuedLocal {
-  /** Position among all queued commands. */
-  readonly at: number;
-  readonly make: Make;
-}
+/** A command of a transaction whose reply the server makes or converts. `at` is its position among all queued commands. */
+export type QueuedLocal =
+  | { readonly kind: "make"; readonly at: number; readonly make: Make }
+  | { readonly kind: "finish"; readonly at: number; readonly finish: Finish };
 
 const NO_LOCALS: readonly QueuedLocal[] = [];

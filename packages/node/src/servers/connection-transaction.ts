@@ -4,7 +4,7 @@
 // The size of queued commands and watched keys is limited to that of one command, because EXEC sends them as one.
 import { type ByteString, type CommandTable, ConnectionTransaction as MachineTransaction } from "@quorate/machine";
 import type { Words } from "../running-replica.ts";
-import { heldBytes, type Make, payloadBytes, type QueuedLocal } from "./connection-entry.ts";
+import { type Finish, heldBytes, type Make, payloadBytes, type QueuedLocal } from "./connection-entry.ts";
 import { type CommandLimit, watchesTooLarge } from "./connection-errors.ts";
 
 /** Each command and each watched key has a number beside it. */
@@ -35,8 +35,8 @@ export class ConnectionTransaction {
     return this.#transaction.isOpen;
   }
 
-  /** Processes a command and returns what the connection must do. */
-  take(words: readonly ByteString[]): ReturnType<MachineTransaction["take"]> {
+  /** Processes a command and returns what the connection must do. `finish` converts its reply in the reply of EXEC. */
+  take(words: readonly ByteString[], finish?: Finish): ReturnType<MachineTransaction["take"]> {
     const wasOpen = this.isOpen;
     const step = this.#transaction.take(words);
     if (step.kind === "watch") {
@@ -48,6 +48,7 @@ export class ConnectionTransaction {
       this.#forget();
     } else if (step.kind === "reply") {
       if (step.reply.kind === "simple" && step.reply.text === "QUEUED") {
+        if (finish !== undefined) this.#locals.push({ kind: "finish", at: this.queuedCount, finish });
         this.queuedCount++;
         this.#count(words, queuedBytes(words));
       } else if (wasOpen && !this.isOpen) this.#forget();
@@ -78,7 +79,7 @@ export class ConnectionTransaction {
   }
 
   queueLocal(make: Make, words: Words): void {
-    this.#locals.push({ at: this.queuedCount++, make });
+    this.#locals.push({ kind: "make", at: this.queuedCount++, make });
     this.#count(words, LOCAL_BYTES + queuedBytes(words));
     this.bytes += LOCAL_BYTES;
   }

@@ -405,7 +405,7 @@ export class Connection {
       this.#settle(entry, failed(EXEC_ABORTED), "refused");
       return;
     }
-    const step = this.#transaction.take(entry.words.map(byteString));
+    const step = this.#transaction.take(entry.words.map(byteString), entry.finish);
     switch (step.kind) {
       case "reply":
         this.#settle(entry, step.reply, step.reply.kind === "error" ? "refused" : "done");
@@ -544,12 +544,14 @@ export class Connection {
   #completeExec(entry: Entry, replies: readonly Reply[]): void {
     const items = [...replies];
     let bytesLeft = LOCAL_REPLY_BYTES_MAX;
-    const steps = entry.locals.map(({ at, make }) => () => {
+    const steps = entry.locals.map((local) => () => {
+      const { at } = local;
+      if (local.kind === "finish") return void (items[at] = local.finish(items[at]!));
       const insert = (reply: Reply): void => {
         bytesLeft -= replyBytes(reply, bytesLeft);
         items.splice(at, 0, reply);
       };
-      const made = bytesLeft < 0 ? failed(LOCAL_REPLIES_TOO_LARGE) : this.#makeQueued(make);
+      const made = bytesLeft < 0 ? failed(LOCAL_REPLIES_TOO_LARGE) : this.#makeQueued(local.make);
       return made instanceof Promise ? made.then(insert) : insert(made);
     });
     entry.dueAt = Infinity;

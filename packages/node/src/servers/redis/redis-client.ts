@@ -341,12 +341,11 @@ export class RedisClient implements ClientView {
   /** Fills in the number of subscribers, which is not part of the replicated state. */
   #publish(words: Words, answer: Answer, command: CommandDefinition): void {
     const { subscriptions } = this.#host;
-    const isQueued = this.connection.isInTransaction;
-    const fill = (reply: Reply): Reply =>
-      reply.kind === "integer" && !isQueued
+    const finish = (reply: Reply): Reply =>
+      reply.kind === "integer"
         ? { kind: "integer", value: subscriptions.counts.receivers(byteString(words[1]!), command.name === "SPUBLISH") }
         : reply;
-    this.connection.run(words, (reply, ending, index) => answer(fill(reply), ending, index), undefined, command);
+    this.connection.run(words, answer, { finish }, command);
   }
 
   #runServerCommand(route: Route, command: ServerCommand, words: Words): void {

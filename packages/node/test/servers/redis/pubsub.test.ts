@@ -38,8 +38,11 @@ describe("messages", () => {
     const { clients } = await start(2);
     const [subscriber, publisher] = clients as [RespClient, RespClient];
     await subscriber.run("SUBSCRIBE", "a");
-    publisher.send(["MULTI"], ["PUBLISH", "a", "never"], ["DISCARD"], ["MULTI"], ["PUBLISH", "a", "once"], ["EXEC"]);
-    expect((await publisher.replies(6)).at(-1)).toBe("[:0]");
+    publisher.send(["MULTI"], ["PUBLISH", "a", "never"], ["DISCARD"]);
+    await publisher.replies(3);
+    await waitUntil(async () => (await publisher.run("PUBSUB", "NUMSUB", "a")) === '["a" :1]');
+    publisher.send(["MULTI"], ["PING"], ["PUBLISH", "a", "once"], ["PUBLISH", "b", "x"], ["INCR", "n"], ["EXEC"]);
+    expect((await publisher.replies(6)).at(-1)).toBe("[PONG :1 :0 :1]");
     expect(await subscriber.reply()).toBe('["message" "a" "once"]');
   });
 
