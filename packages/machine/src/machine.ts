@@ -55,8 +55,6 @@ export interface MachineOptions {
 const CACHE_BYTES = 128 * 1024 * 1024;
 /** Above this number, more commands in a commit do not increase its upkeep: deadlines and deleted collections. */
 const UPKEEP_COMMANDS_MAX = 2000;
-/** Size of the garbage that a commit deletes, besides the size that it wrote. */
-const RECLAIMED_BYTES = 1024 * 1024;
 /**
  * Changes go to the store after each so many commits, so a restart applies no more of them again. By default these commits are
  * also the checkpoints, whose digests would otherwise write the changes without a pause.
@@ -141,11 +139,11 @@ export class KeyValueMachine implements Machine<Reply> {
     return this.#state.ledger.digest(this.#index);
   }
 
-  /** The earliest deadline in log time. If due deadlines, keys over the limit or garbage remain, this is the next millisecond. */
+  /** Log time at which a commit has work without commands: deadlines, garbage or keys over the limit. At least the next millisecond. */
   get nextDeadline(): Millis | undefined {
     const { deadlines, garbage, meta } = this.#state;
-    if (isEvicting(meta) || !garbage.empty) return meta.time + 1;
-    const { next } = deadlines;
+    if (isEvicting(meta)) return meta.time + 1;
+    const next = Math.min(deadlines.next, garbage.dueAt);
     return next === Number.POSITIVE_INFINITY ? undefined : Math.max(next, meta.time + 1);
   }
 
@@ -215,7 +213,7 @@ export class KeyValueMachine implements Machine<Reply> {
     // One command can remove many large values. Each of them is one entry of the garbage list.
     const added = state.meta.garbageNext - garbageNext;
     const records = reclaimPerCommit + reclaimPerCommand * upkeepCount + added;
-    yield* state.garbage.reclaim(records, RECLAIMED_BYTES + state.budget.writtenBytes);
+    yield* state.garbage.reclaim(records, state.budget.writtenBytes);
     state.seal(context.index);
     state.ledger.add(context, replies);
     if (this.#store.index === this.#index) this.#unwrittenSince = context.time;

@@ -87,6 +87,25 @@ describe.each(Object.entries(FILLS))("large values in %s", (_, fill) => {
   );
 });
 
+it("the garbage list pauses after a value of several MiB, unless commands write as much", () => {
+  const driver = new Driver();
+  const write = (key: string): Words => ["SETRANGE", key, "4000000", "x"];
+  const stored = (): number => driver.entries().filter(([name]) => name.startsWith("n")).length;
+  for (const key of "abcde") driver.run(...write(key));
+  driver.run("DEL", ..."abcde");
+  driver.run("INCR", "small");
+  expect(stored()).toBe(4);
+  expect(driver.nextDeadline).toBeGreaterThan(driver.time + 50);
+  driver.run(...write("new"));
+  expect(stored()).toBe(3);
+  while (driver.nextDeadline !== undefined) {
+    driver.time = driver.nextDeadline;
+    driver.commit([]);
+  }
+  expect(stored()).toBe(1);
+  expect(driver.entries().filter(([name]) => name.startsWith("g"))).toEqual([]);
+});
+
 describe("the limit for read bytes", () => {
   it.each([
     ["strings", ["MGET", ...NAMES]],

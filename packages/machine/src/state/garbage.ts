@@ -1,12 +1,12 @@
 // Deletes large collections and values in steps. A command adds one entry to the garbage list. Each commit then deletes a limited
 // number of records. The limit depends only on the log, so all replicas delete the same records in the same commit.
-import { invariant } from "@quorate/core";
+import { invariant, type Millis } from "@quorate/core";
 import type { ByteString } from "../bytes/byte-string.ts";
-import { sized, Unpacker, varint } from "../bytes/packing.ts";
+import { readU48, sized, Unpacker, u48, varint } from "../bytes/packing.ts";
 import type { Batch } from "../store/batch.ts";
 import { isFullPage } from "../store/store.ts";
 import { nodeKey } from "./counted-index.ts";
-import { endOf, garbageKey } from "./layout.ts";
+import { endOf, GARBAGE_PAUSE_KEY, garbageKey } from "./layout.ts";
 import type { Meta } from "./meta.ts";
 import { unpackInner } from "./tree-node.ts";
 
@@ -36,6 +36,11 @@ interface Allowance {
 
 const PAGE = 64;
 const PAGE_BYTES = 1024 * 1024;
+/** Size of the garbage that a commit deletes, besides the size that its commands wrote. */
+const COMMIT_BYTES = 1024 * 1024;
+/** A large record exceeds that size. The list then pauses, so that commands do not wait behind one such commit after the other. */
+const EXCESS_BYTES_MAX = 2 * 1024 * 1024;
+const PAUSED_BYTES_PER_MS = 32 * 1024;
 
 export class Garbage {
   readonly #batch: Batch;
@@ -57,9 +62,20 @@ export class Garbage {
     return this.#meta.garbageFirst === this.#meta.garbageNext;
   }
 
-  /** Deletes up to about so many records and bytes. A flush has to read and hash each deleted record. */
-  *reclaim(records: number, bytes: number): Generator<undefined, void> {
-    const left = { records, bytes };
+  /** Log time from which a commit without commands deletes garbage; `Infinity` if there is none. */
+  get dueAt(): Millis {
+    if (this.empty) return Number.POSITIVE_INFINITY;
+    const pause = this.#batch.peek(GARBAGE_PAUSE_KEY);
+    return pause === undefined ? 0 : readU48(pause, 0);
+  }
+
+  /** Deletes up to about so many records. Their size has a limit too, because a flush has to read and hash them. */
+  *reclaim(records: number, writtenBytes: number): Generator<undefined, void> {
+    const { dueAt } = this;
+    const { time } = this.#meta;
+    if (this.empty || (dueAt > time && writtenBytes < COMMIT_BYTES)) return;
+    if (dueAt > 0) this.#batch.delete(GARBAGE_PAUSE_KEY);
+    const left = { records, bytes: COMMIT_BYTES + writtenBytes };
     while (left.records > 0 && left.bytes > 0 && !this.empty) {
       const key = garbageKey(this.#meta.garbageFirst);
       const record = this.#batch.get(key);
@@ -74,6 +90,8 @@ export class Garbage {
       }
       yield;
     }
+    if (-left.bytes > EXCESS_BYTES_MAX && !this.empty)
+      this.#batch.put(GARBAGE_PAUSE_KEY, u48(time + Math.ceil(-left.bytes / PAUSED_BYTES_PER_MS)));
   }
 
   /** Returns the entry for the remaining records, if there may be some. */

@@ -8,6 +8,7 @@
 //   x time kind ident              deadline
 //   l revision                     changes of one commit, starting at this revision
 //   g sequence                     entry of the garbage list
+//   g                              log time until which the garbage list pauses
 //   s session                      session
 //   r session sequence             outcome of a numbered command
 //   i name                         timer
@@ -60,6 +61,8 @@ export function logKey(revision: number): ByteString {
 export function garbageKey(sequence: number): ByteString {
   return `g${u48(sequence)}`;
 }
+
+export const GARBAGE_PAUSE_KEY = "g";
 
 export function scriptsPrefix(generation: number): ByteString {
   return `e${u48(generation)}`;

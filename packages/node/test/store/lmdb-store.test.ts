@@ -41,6 +41,19 @@ describe("LmdbStore", () => {
   };
   for (const { name, run } of storeConformance(subject)) it(name, run);
 
+  it("scrubs about a MiB at once, and reaches every record", async () => {
+    const store = openNew();
+    const value = "v".repeat(600_000);
+    store.commit(
+      1,
+      [..."abcde"].map((key) => [key, value] as const),
+    );
+    store.release(1);
+    await store.flush();
+    expect(["", "b\0", "d\0"].map((from) => store.scrub(from, 250))).toEqual(["b\0", "d\0", undefined]);
+    await store.close();
+  });
+
   it("returns the same as MemoryStore during flushes, releases and restores", async () => {
     const key = fc.constantFrom("a", "a\x00", "b", "b\xff", "c".repeat(1500), "\x00", "\xff");
     const writes = fc.uniqueArray(
