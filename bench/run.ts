@@ -9,6 +9,7 @@
 //   npm run bench -- storage           the block log
 //   npm run bench -- compare           writes and reads beside etcd, three runs (`compare 1`: one run)
 //   npm run bench -- jobs              jobs of BullMQ beside a Redis server, three runs
+//   npm run bench -- large             commands on 1,600 MiB in values of 8 MiB, beside Redis (`large 32`: 32 MiB)
 //   npm run bench -- byzantine         writes with and without Byzantine tolerance, three runs
 //   npm run bench -- five              writes of five replicas beside three, three runs
 //   npm run bench -- killed            writes of three replicas before and after one is killed, three runs
@@ -25,6 +26,7 @@ import { benchStart } from "./cluster/start.ts";
 import { benchByzantine, benchFive, benchKilled } from "./compare/committees.ts";
 import { benchCompare } from "./compare/compare.ts";
 import { benchJobs } from "./compare/jobs.ts";
+import { benchLargeValues } from "./compare/large-values.ts";
 import { benchLatency } from "./latency.ts";
 import { benchKeySpace } from "./micro/key-space.ts";
 import { benchCollections, benchKeys, benchLongest, benchMap } from "./micro/machine.ts";
@@ -36,6 +38,7 @@ const FAILOVER_RUNS = 5;
 const COMPARE_RUNS = 3;
 const HOUR_MIN = 60;
 const LARGE_MIB = 2048;
+const VALUE_MIB = 8;
 const LONGEST_ENTRIES = 100_000;
 
 const sections: Readonly<Record<string, (argument: string | undefined) => Promise<string> | string>> = {
@@ -54,6 +57,7 @@ const sections: Readonly<Record<string, (argument: string | undefined) => Promis
   storage: async () => table(await benchStorage()),
   compare: (runs) => benchCompare(runs === undefined ? COMPARE_RUNS : Number(runs)),
   jobs: async (runs) => table(await benchJobs(runs === undefined ? COMPARE_RUNS : Number(runs))),
+  large: async (mib) => table(await benchLargeValues(Number(mib ?? VALUE_MIB))),
   byzantine: async (runs) => table(await benchByzantine(Number(runs ?? COMPARE_RUNS))),
   five: async (runs) => table(await benchFive(Number(runs ?? COMPARE_RUNS))),
   killed: async (runs) => table(await benchKilled(Number(runs ?? COMPARE_RUNS))),

@@ -136,7 +136,12 @@ export function nameOf(index: number): string {
 }
 
 /** Starts a new cluster of replicas. Resolves when all serve. */
-export async function startReplicas(network: Network, bundle: Bundle, byzantine = 0): Promise<Members> {
+export async function startReplicas(
+  network: Network,
+  bundle: Bundle,
+  byzantine = 0,
+  valueMib?: number,
+): Promise<Members> {
   const replicas = new Members(network, {
     name: "quorate",
     command: (_, folder) => [
@@ -151,6 +156,7 @@ export async function startReplicas(network: Network, bundle: Bundle, byzantine 
       members: network.members.map((addresses, index) => ({ name: nameOf(index), stake: 1, ...addresses })),
       fault: { byzantine, crash: defaultCrash(network.members.length, byzantine) },
       durability: "fsync",
+      valueMib,
     });
   } catch (error) {
     await replicas.close();

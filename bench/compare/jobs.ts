@@ -14,7 +14,7 @@ const PRODUCERS = 4;
 const WARMING_RUNS = 4;
 const CONCURRENCIES = [1, 10, 50];
 
-interface System {
+export interface System {
   readonly name: string;
   readonly network: Network;
   readonly members: Members;
@@ -47,7 +47,7 @@ export async function benchJobs(runs: number): Promise<object[]> {
   }
 }
 
-async function startRedis(): Promise<System> {
+export async function startRedis(): Promise<System> {
   const network = await onLoopback(1);
   const { port } = network.members[0]!.redis;
   const members = new Members(network, {
