@@ -2,6 +2,7 @@
 // code.
 
 import { readFileSync } from "node:fs";
+import { VALUE_BYTES_MAX } from "@quorate/core";
 import { DEFAULT_CONFIG } from "@quorate/machine";
 import { atEnd, waitUntil } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
@@ -112,6 +113,8 @@ describe("docs/redis.md", () => {
     const mebi = (bytes: number): string => `${bytes / 1024 / 1024} MiB`;
     const count = (value: number): string => value.toLocaleString("en-US");
     for (const row of [
+      `| a value | ${mebi(DEFAULT_CONFIG.valueBytesMax)}, or [up to ${mebi(VALUE_BYTES_MAX)}](#larger-values) |`,
+      `| different large values that one command reads | ${mebi(DEFAULT_CONFIG.readBytesPerCommit)} |`,
       `| one command, transactions whole | ${mebi(DEFAULT_CONFIG.commandBytesMax)} |`,
       `| a request as it is received | ${mebi(limits.requestBytesMax)}, ${count(limits.wordsMax)} words |`,
       `| a line typed | ${kibi(limits.inlineBytesMax)} |`,
