@@ -139,7 +139,7 @@ export class KeyValueMachine implements Machine<Reply> {
     return this.#state.ledger.digest(this.#index);
   }
 
-  /** Log time at which a commit has work without commands: deadlines, garbage or keys over the limit. At least the next millisecond. */
+  /** Log time at which deadlines, garbage or keys over the limit need a commit. If that time has come: the next millisecond. */
   get nextDeadline(): Millis | undefined {
     const { deadlines, garbage, meta } = this.#state;
     if (isEvicting(meta)) return meta.time + 1;
