@@ -6,6 +6,7 @@
 export type ByteString = string;
 
 const CHUNK = 8192;
+const NOT_ASCII = /[\u0080-\uffff]/;
 
 /** Node.js converts latin1 natively, about five times faster. Browsers have no such function. */
 const native = (globalThis as { Buffer?: { prototype: NativeLatin1 } }).Buffer?.prototype;
@@ -53,6 +54,7 @@ export function writeBytes(text: ByteString, bytes: Uint8Array): void {
 
 /** Encodes text as UTF-8. Lone surrogates become U+FFFD. */
 export function utf8(text: string): ByteString {
+  if (!NOT_ASCII.test(text)) return text;
   let bytes = "";
   for (const character of text) {
     const point = character.codePointAt(0)!;

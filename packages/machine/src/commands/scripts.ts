@@ -1,12 +1,11 @@
 // Scripts and functions in Lua. They are part of the replicated state: what is loaded on one replica is known to all.
 
 import type { ByteString } from "../bytes/byte-string.ts";
-import { sha1 } from "../bytes/sha1.ts";
 import { DumpReader } from "../rdb/reader.ts";
 import { sealed, unsealed } from "../rdb/seal.ts";
 import { dumpString } from "../rdb/writer.ts";
 import { array, bulk, integer, NULL, OK, type Reply } from "../reply/reply.ts";
-import { type Call, compileScript, functionsOf, runFunction, runScript, SCRIPT_FLAGS } from "../scripts/run-script.ts";
+import { type Call, compileScript, functionsOf, runFunction, runScript, SCRIPT_FLAGS, shaOfScript } from "../scripts/run-script.ts";
 import { integerArgument, word } from "./arguments.ts";
 import {
   type Arguments,
@@ -117,7 +116,7 @@ function evalCommand(name: "EVAL" | "EVAL_RO", flags: CommandDefinition["flags"]
       { run: `${name} "return redis.call('GET', KEYS[1])" 1 city`, reply: "(nil)" },
     ],
     run(context, [source, ...args]) {
-      const sha = sha1(source!);
+      const sha = shaOfScript(source!);
       prepare(context, source!, context.state.scripts.read(sha) !== undefined);
       const reply = evaluate(context, source!, callOf(sha, args, isReadonly));
       context.state.scripts.remember(sha, source!);

@@ -15,6 +15,7 @@ import {
   type Script,
 } from "@quorate/lua";
 import type { ByteString } from "../bytes/byte-string.ts";
+import { sha1 } from "../bytes/sha1.ts";
 import type { CommandContext } from "../commands/command.ts";
 import { CommandError, OverBudget } from "../commands/command-error.ts";
 import { errorReply, type Reply } from "../reply/reply.ts";
@@ -44,7 +45,8 @@ export const SCRIPT_FLAGS: readonly string[] = [
 ];
 
 const engine = new LuaEngine();
-const compiled = new Map<ByteString, Script>();
+/** By source. */
+const compiled = new Map<ByteString, { readonly script: Script; sha?: string }>();
 let compiledBytes = 0;
 let running: RunningScript | undefined;
 /** Steps that the running script had when it got its share of the budget. */
@@ -75,7 +77,7 @@ export interface Call {
 
 /** Compiles the text of a script. Throws a `LuaSyntaxError`. */
 export function compileScript(source: ByteString, chunk: "user_script" | "user_function"): Script {
-  const known = compiled.get(source);
+  const known = compiled.get(source)?.script;
   if (known?.chunk === chunk) return known;
   // The first line can name the engine. The line numbers must not change.
   const script = engine.compile(source.startsWith("#!") ? source.replace(/^[^\n]*/, "") : source, chunk);
@@ -84,8 +86,14 @@ export function compileScript(source: ByteString, chunk: "user_script" | "user_f
     compiledBytes = 0;
   }
   compiledBytes += source.length;
-  compiled.set(source, script);
+  compiled.set(source, { script });
   return script;
+}
+
+/** The SHA-1 of a script. Clients send the whole text on each new connection, and some with each call. */
+export function shaOfScript(source: ByteString): string {
+  const known = compiled.get(source);
+  return known === undefined ? sha1(source) : (known.sha ??= sha1(source));
 }
 
 export function runScript(context: CommandContext, source: ByteString, call: Call): Reply {

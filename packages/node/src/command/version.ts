@@ -1,9 +1,9 @@
-// The version, from the package's own manifest: one place, whether run from source or from `dist`.
+// The version in the manifest of the package. Each status contains it, so the file is read only once.
 import { readFileSync } from "node:fs";
 
+let version: string | undefined;
+
 export function readVersion(): string {
-  const manifest = JSON.parse(readFileSync(new URL("../../package.json", import.meta.url), "utf8")) as {
-    readonly version: string;
-  };
-  return manifest.version;
+  version ??= String(JSON.parse(readFileSync(new URL("../../package.json", import.meta.url), "utf8")).version);
+  return version;
 }
