@@ -2,7 +2,7 @@
 // again when one of its keys has changed. So in transactions and scripts these commands return at once, as in Redis.
 import type { Millis } from "@quorate/core";
 import { array, bulk, NULL_ARRAY, type Reply } from "../reply/reply.ts";
-import { parseDouble } from "./arguments.ts";
+import { multiPopArguments, parseDouble } from "./arguments.ts";
 import {
   type Arguments,
   type CommandContext,
@@ -12,8 +12,8 @@ import {
   TWO_KEYS,
 } from "./command.ts";
 import { CommandError } from "./command-error.ts";
-import { listCommands } from "./lists.ts";
-import { sortedSetCommands } from "./zsets.ts";
+import { endArgument, listCommands } from "./lists.ts";
+import { sortedEndArgument, sortedSetCommands } from "./zsets.ts";
 
 /** All words but the last one, which is the timeout. */
 const KEYS_BEFORE_TIMEOUT = { first: 1, last: -2, step: 1 };
@@ -47,7 +47,17 @@ function popFirst(context: CommandContext, type: "list" | "zset", name: string, 
 }
 
 const blocksForLast = (args: Arguments): Millis => timeoutOf(args.at(-1));
-const blocksForFirst = (args: Arguments): Millis => timeoutOf(args[0]);
+
+/** A command may wait before it runs for the first time, so `blocks` checks all arguments. */
+function blocksForMove(args: Arguments): Millis {
+  for (const end of args.slice(2, 4)) endArgument(end);
+  return blocksForLast(args);
+}
+
+function blocksForMultiPop([timeout, ...args]: Arguments, parseEnd: (arg: string) => string): Millis {
+  multiPopArguments(args, parseEnd);
+  return timeoutOf(timeout);
+}
 
 export const blockingListCommands: readonly CommandDefinition[] = [
   {
@@ -90,7 +100,7 @@ export const blockingListCommands: readonly CommandDefinition[] = [
       { run: "RPUSH low a b c", reply: "(integer) 3" },
       { run: "BLMPOP 5 2 high low LEFT COUNT 2", reply: '1) "low"\n2) 1) "a"\n   2) "b"' },
     ],
-    blocks: blocksForFirst,
+    blocks: (args) => blocksForMultiPop(args, endArgument),
     run(context, [timeout, ...args]) {
       timeoutOf(timeout);
       return run(context, "LMPOP", args);
@@ -108,7 +118,7 @@ export const blockingListCommands: readonly CommandDefinition[] = [
       { run: "RPUSH waiting a b", reply: "(integer) 2" },
       { run: "BLMOVE waiting running LEFT RIGHT 5", reply: '"a"' },
     ],
-    blocks: blocksForLast,
+    blocks: blocksForMove,
     run(context, args) {
       timeoutOf(args.at(-1));
       return run(context, "LMOVE", args.slice(0, -1));
@@ -175,7 +185,7 @@ export const blockingSortedSetCommands: readonly CommandDefinition[] = [
       { run: "ZADD board 10 ann 20 bob", reply: "(integer) 2" },
       { run: "BZMPOP 5 2 other board MIN", reply: '1) "board"\n2) 1) 1) "ann"\n      2) "10"' },
     ],
-    blocks: blocksForFirst,
+    blocks: (args) => blocksForMultiPop(args, sortedEndArgument),
     run(context, [timeout, ...args]) {
       timeoutOf(timeout);
       return run(context, "ZMPOP", args);

@@ -26,7 +26,7 @@ import { CommandError, indexOutOfRange, noSuchKey, syntaxError, wrongArity } fro
 
 type ListEnd = "left" | "right";
 
-function endArgument(arg: ByteString): ListEnd {
+export function endArgument(arg: ByteString): ListEnd {
   const end = word(arg);
   if (end === "left" || end === "right") return end;
   throw syntaxError();

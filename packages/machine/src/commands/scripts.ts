@@ -5,7 +5,15 @@ import { DumpReader } from "../rdb/reader.ts";
 import { sealed, unsealed } from "../rdb/seal.ts";
 import { dumpString } from "../rdb/writer.ts";
 import { array, bulk, integer, NULL, OK, type Reply } from "../reply/reply.ts";
-import { type Call, compileScript, functionsOf, runFunction, runScript, SCRIPT_FLAGS, shaOfScript } from "../scripts/run-script.ts";
+import {
+  type Call,
+  compileScript,
+  functionsOf,
+  runFunction,
+  runScript,
+  SCRIPT_FLAGS,
+  shaOfScript,
+} from "../scripts/run-script.ts";
 import { integerArgument, word } from "./arguments.ts";
 import {
   type Arguments,

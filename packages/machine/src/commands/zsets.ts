@@ -93,7 +93,7 @@ function add(set: Pick<SortedSet, "score" | "set">, { member, score }: ScoredMem
 
 type SortedEnd = "min" | "max";
 
-function sortedEndArgument(arg: ByteString): SortedEnd {
+export function sortedEndArgument(arg: ByteString): SortedEnd {
   const end = word(arg);
   if (end === "min" || end === "max") return end;
   throw syntaxError();

@@ -3,14 +3,17 @@
 // A change of a key wakes as many commands as the key has elements, those first that have waited longest. If a command finds
 // nothing, because another replica's client was faster, it keeps its place.
 //
+// Two rules save commits for the pops of lists and sorted sets. If the keys are missing on an idle replica, a linearizable read
+// replaces the first attempt. If a client of this replica adds to one of the keys, the pop enters the log right behind that write.
+//
 // The reply to a numbered command of a session is final. So it runs once: when one of its keys exists, when the wait ends, or
 // when an earlier attempt was applied, perhaps through another replica.
 import type { Millis } from "@quorate/core";
-import { type ByteString, bytesOf } from "../bytes/byte-string.ts";
+import { type ByteString, byteString, bytesOf } from "../bytes/byte-string.ts";
 import type { CommandDefinition } from "../commands/command.ts";
 import { CommandError } from "../commands/command-error.ts";
 import { keysOf } from "../commands/table.ts";
-import { errorReply, type Reply } from "../reply/reply.ts";
+import { errorReply, NULL_ARRAY, type Reply } from "../reply/reply.ts";
 import { databaseOf, databasePrefix, locatedWords } from "../state/databases.ts";
 import { type ObservedState, queryState } from "./observed-state.ts";
 import { RecentChanges } from "./recent-changes.ts";
@@ -19,6 +22,9 @@ const COUNTS: Readonly<Record<string, string>> = { list: "LLEN", zset: "ZCARD" }
 /** Limits for different keys, and for the keys of all commands together. After FLUSHALL the replica reads each key. */
 const KEYS_MAX = 65_536;
 const WAITS_MAX = 1_000_000;
+/** `claimAfter` searches so many words of a write, and only short ones. For other keys, the commit wakes the commands. */
+const SEARCHED_WORDS_MAX = 256;
+const SEARCHED_BYTES_MAX = 256;
 const STREAM_LOST = errorReply("UNBLOCKED the stream key no longer exists");
 
 export interface WaitingCommand {
@@ -33,6 +39,8 @@ export interface WaitingCommand {
    * new enough for it, because an earlier attempt saw all writes before the command.
    */
   run(words: readonly ByteString[], isLocal: boolean): void;
+  /** Runs another command as a linearizable read. The reply is undefined if the read failed. */
+  read(words: readonly ByteString[], answer: (reply: Reply | undefined) => void): void;
   /** The wait has ended while the command did not run. */
   answer(reply: Reply): void;
 }
@@ -55,12 +63,16 @@ export class KeyWaiter {
   /** The keys as the change log names them. */
   readonly names: readonly ByteString[];
   #words: readonly ByteString[];
-  /** `woken`: the command may take elements. `reading`: it runs again, but changes nothing. */
-  #state: "first" | "asleep" | "woken" | "reading" | "ended" = "first";
-  /** The reply of the first attempt if it found nothing. */
-  #nothing: Reply | undefined;
+  /**
+   * - `claiming`: the command follows a write that may add elements.
+   * - `woken`: a key has elements, and the command may take them.
+   * - `reading`: the command runs again, but changes nothing.
+   */
+  #state: "first" | "asleep" | "claiming" | "woken" | "reading" | "ended" = "first";
+  /** An attempt or a linearizable read found nothing. Until then, the client must not get null. */
+  #foundNothing = false;
   /** Set if the wait has ended while the command runs: the reply if it finds nothing. */
-  #last: Reply | "nothing" | undefined;
+  #last: Reply | undefined;
 
   constructor(command: WaitingCommand, waiters: KeyWaiters) {
     this.#command = command;
@@ -74,35 +86,63 @@ export class KeyWaiter {
     return this.#state === "asleep";
   }
 
+  /** Whether the command sleeps, and is known to have found nothing. */
+  get isBlocked(): boolean {
+    return this.isAsleep && (this.#foundNothing || this.isNumbered);
+  }
+
   get isNumbered(): boolean {
     return this.#command.session !== undefined;
   }
 
-  /** Runs the command for the first time. */
-  start(): void {
-    if (this.isNumbered && !this.#isApplied && this.#keys.every((key) => this.#isMissing(key))) this.#state = "asleep";
-    else this.#command.run(this.#words, false);
+  /** A pop of a list or a sorted set that may run several times. */
+  get #isPlainPop(): boolean {
+    const { flags, needsStreams } = this.#command.command;
+    return !this.isNumbered && flags.includes("write") && needsStreams !== true;
+  }
+
+  /** `isWriting`: writes of this replica are under way. They may add elements, and the first attempt needs no round of its own. */
+  start(isWriting: boolean): void {
+    const exists = ["EXISTS", ...this.#keys];
+    const maySleep = this.isNumbered ? !this.#isApplied : this.#isPlainPop && !isWriting;
+    if (!maySleep || !isZero(this.#waiters.query(this.#command.database, exists))) {
+      this.#command.run(this.#words, false);
+      return;
+    }
+    this.#state = "asleep";
+    if (this.isNumbered) return;
+    // The state of this replica may be out of date.
+    this.#command.read(exists, (reply) => {
+      if (isZero(reply)) this.#foundNothing = true;
+      else if (!this.#foundNothing) this.wake();
+    });
   }
 
   /** Takes the reply to the command. Returns the reply for the client, or undefined if the command waits again. */
   receive(reply: Reply): Reply | undefined {
     if (this.isNumbered || !this.#isNothing(reply)) return reply;
-    if (this.#nothing === undefined) {
-      this.#nothing = reply;
-      this.#words = this.#repeatedWords(reply);
-    }
-    if (this.#last !== undefined) return this.#last === "nothing" ? this.#nothing : this.#last;
+    if (!this.#foundNothing) this.#words = this.#repeatedWords();
+    this.#foundNothing = true;
+    if (this.#last !== undefined) return this.#last;
     this.#leave("asleep");
     return undefined;
   }
 
-  /** Has no effect while the command runs. */
+  /** A command that runs already does not run again. */
   wake(): void {
-    if (this.#state !== "asleep") return;
+    const { isAsleep } = this;
+    if (!isAsleep && this.#state !== "claiming") return;
     const isRead = !this.isNumbered && !this.#command.command.flags.includes("write");
     this.#state = isRead ? "reading" : "woken";
     if (!isRead) this.#waiters.running += 1;
-    this.#command.run(this.#words, isRead);
+    if (isAsleep) this.#command.run(this.#words, isRead);
+  }
+
+  /** Runs a pop before its keys have changed. */
+  claim(): void {
+    if (!this.isAsleep || !this.#isPlainPop) return;
+    this.#state = "claiming";
+    this.#command.run(this.#words, false);
   }
 
   /** An earlier attempt of a numbered command may have taken an element from one of the keys. */
@@ -117,9 +157,9 @@ export class KeyWaiter {
 
   /** Ends the wait, with this reply or that for nothing found. If the command runs, what it finds has precedence. */
   unblock(reply?: Reply): void {
-    const last = reply ?? this.#nothing;
-    if (this.#state !== "asleep") this.#last = reply ?? "nothing";
-    else if (last !== undefined) this.#command.answer(last);
+    this.#last = reply ?? NULL_ARRAY;
+    if (!this.isAsleep) return;
+    if (reply !== undefined || this.#foundNothing) this.#command.answer(this.#last);
     else this.wake();
   }
 
@@ -144,11 +184,6 @@ export class KeyWaiter {
     return outcome !== undefined && !(state?.kind === "bulk" && state.value === "pending");
   }
 
-  #isMissing(key: ByteString): boolean {
-    const count = this.#waiters.query(this.#command.database, ["EXISTS", key]);
-    return count?.kind === "integer" && Number(count.value) === 0;
-  }
-
   /**
    * Whether the command found nothing. A waited key of another type counts only for the first attempt, as in Redis. If the
    * command also uses other keys, the error concerns one of those.
@@ -156,18 +191,20 @@ export class KeyWaiter {
   #isNothing(reply: Reply): boolean {
     if (reply.kind === "error") {
       const { waitsFor } = this.#command.command;
-      return this.#nothing !== undefined && waitsFor === undefined && reply.text.startsWith("WRONGTYPE");
+      return this.#foundNothing && waitsFor === undefined && reply.text.startsWith("WRONGTYPE");
     }
     return reply.kind === "null" || reply.kind === "null-array";
   }
 
-  #repeatedWords(nothing: Reply): readonly ByteString[] {
+  #repeatedWords(): readonly ByteString[] {
     const { command, database, words } = this.#command;
     const [name, ...args] = words;
-    const repeated = command.repeatedArguments?.(args, (query) => this.#waiters.query(database, query) ?? nothing);
+    const repeated = command.repeatedArguments?.(args, (query) => this.#waiters.query(database, query) ?? NULL_ARRAY);
     return repeated === undefined ? words : [name!, ...repeated];
   }
 }
+
+const isZero = (reply: Reply | undefined): boolean => reply?.kind === "integer" && Number(reply.value) === 0;
 
 const SHARED = new WeakMap<ObservedState, KeyWaiters>();
 
@@ -228,6 +265,19 @@ export class KeyWaiters {
     this.#stopListening = undefined;
   }
 
+  /**
+   * Call it after a write of a client was submitted. For each key that the write may fill, the command that has slept longest
+   * follows the write. Any word may be such a key, because scripts and transactions name keys in many places.
+   */
+  claimAfter(command: CommandDefinition, words: readonly Uint8Array[], database: number): void {
+    if (this.#byKey.size === 0 || !(command.flags.includes("grows") || command.within !== undefined)) return;
+    const prefix = databasePrefix(database);
+    const named = new Set<Set<KeyWaiter> | undefined>();
+    for (const word of words.slice(1, SEARCHED_WORDS_MAX))
+      if (word.length <= SEARCHED_BYTES_MAX) named.add(this.#byKey.get(prefix + byteString(word)));
+    for (const waiting of named) oldestAsleep(waiting ?? [])?.claim();
+  }
+
   /** These keys may have elements. */
   wakeFor(names: Iterable<ByteString>): void {
     for (const name of names) {
@@ -262,4 +312,9 @@ export class KeyWaiters {
     const database = databaseOf(name);
     return this.query(database, [command, name.slice(databasePrefix(database).length)]);
   }
+}
+
+function oldestAsleep(waiting: Iterable<KeyWaiter>): KeyWaiter | undefined {
+  for (const waiter of waiting) if (waiter.isAsleep) return waiter;
+  return undefined;
 }

@@ -119,11 +119,10 @@ export class Connection {
   readonly #onBroken: (reason: string) => void;
   readonly #audit: Audit | undefined;
   readonly #onDefect: (error: unknown) => void;
-  readonly #commands: NameTable<CommandDefinition>;
+  readonly #shared: Shared;
   readonly #transaction: ConnectionTransaction;
   readonly #queue = new EntryQueue();
-  readonly #work: WorkQueue;
-  /** Tasks of this connection in `#work`. */
+  /** Tasks of this connection in the shared `WorkQueue`. */
   #tasks = 0;
   readonly #waiters: KeyWaiters;
   /** A command that waits for something. Later commands are not processed before it goes on. */
@@ -151,7 +150,7 @@ export class Connection {
     this.#onRested = onRested ?? (() => undefined);
     this.#audit = audit;
     this.#onDefect = onDefect ?? (() => undefined);
-    ({ names: this.#commands, work: this.#work } = sharedOf(replica));
+    this.#shared = sharedOf(replica);
     this.#waiters = KeyWaiters.of(replica);
     this.#transaction = new ConnectionTransaction(replica.commands, replica.machineConfig);
   }
@@ -206,7 +205,7 @@ export class Connection {
   /** Runs a command of the machine. Its words must not change any more. `command` saves a look-up. */
   run(words: Words, answer: Answer, options: RunOptions = NO_OPTIONS, command?: CommandDefinition): void {
     const entry = new Entry(words, answer, options);
-    entry.command = command ?? this.#commands.find(words[0]);
+    entry.command = command ?? this.#shared.names.find(words[0]);
     this.#add(entry);
   }
 
@@ -364,6 +363,11 @@ export class Connection {
           else this.#send(entry, command);
           this.#turn();
         },
+        read: (query, answer) =>
+          this.#replica.read(this.#located(query.map(bytesOf)), (outcome) => {
+            if (outcome.kind === "reply") entry.index = Math.max(entry.index, outcome.index);
+            answer(outcome.kind === "reply" ? outcome.reply : undefined);
+          }),
         answer: (reply) => {
           this.#settle(entry, reply, "done");
           this.#turn();
@@ -371,7 +375,7 @@ export class Connection {
       });
       entry.waiter = waiter;
       if (timeoutMs > 0) entry.waitTimer = setTimeout(() => waiter.unblock(), Math.min(timeoutMs, TIMER_MS_MAX));
-      waiter.start();
+      waiter.start(this.#shared.openWrites > 0);
       if (this.#isLeaving) waiter.unblock();
     };
     this.#blocked = { entry, until: "answered", go: begin };
@@ -380,7 +384,7 @@ export class Connection {
 
   /** Whether a command waits for a key. */
   get isWaiting(): boolean {
-    return this.#blocked?.entry.waiter?.isAsleep === true;
+    return this.#blocked?.entry.waiter?.isBlocked === true;
   }
 
   /** Ends the wait of a command for a key, with its reply for nothing found or with an error. Returns false if none waits. */
@@ -443,7 +447,7 @@ export class Connection {
       return;
     }
     const locals = this.#transaction.finish();
-    const command = this.#commands.find(words[0])!;
+    const command = this.#shared.names.find(words[0])!;
     // Users and the free space may have changed since the commands were queued.
     const refused = this.#access.refusal(this.user ?? "", command, words) ?? this.#roomRefusal(command, words);
     if (refused !== undefined) {
@@ -451,6 +455,7 @@ export class Connection {
       return;
     }
     entry.words = words;
+    entry.command = command;
     entry.locals = locals;
     this.#send(entry, command);
   }
@@ -483,7 +488,7 @@ export class Connection {
   #submit(entry: Entry): void {
     const { session, clientSignature, notAfter } = entry.options;
     entry.way = "log";
-    if (entry.writes) this.#openWrites++;
+    if (entry.writes) this.#countWrite(1);
     // A large command goes into the log in parts. The next command must not overtake it.
     if (payloadBytes(entry.words) > this.#replica.genesis.limits.payloadBytesMax / 2)
       this.#blocked = { entry, until: "settled", go() {} };
@@ -497,6 +502,8 @@ export class Connection {
       },
       (outcome) => this.#receive(entry, outcome),
     );
+    if (entry.waiter === undefined && entry.reply === undefined)
+      this.#waiters.claimAfter(entry.command!, entry.words, this.database);
   }
 
   #takeLocal(entry: Entry, make: Make, { when = "now", inTransaction = "queue" }: LocalOptions): void {
@@ -524,7 +531,7 @@ export class Connection {
     const next = (): IteratorResult<undefined, void> => {
       const result = entry.reply === undefined ? steps[at++]?.() : undefined;
       if (result instanceof Promise) {
-        void result.then(() => this.#work.add({ next }));
+        void result.then(() => this.#shared.work.add({ next }));
         return { done: true, value: undefined };
       }
       if (entry.reply === undefined && at < steps.length) return { done: false, value: undefined };
@@ -536,7 +543,7 @@ export class Connection {
       return { done: true, value: undefined };
     };
     this.#tasks++;
-    this.#work.add({ next });
+    this.#shared.work.add({ next });
     isLate = true;
   }
 
@@ -674,7 +681,12 @@ export class Connection {
 
   #countAnswered(entry: Entry): void {
     if (entry.way === "barrier") this.#openReads--;
-    else if (entry.way === "log" && entry.writes) this.#openWrites--;
+    else if (entry.way === "log" && entry.writes) this.#countWrite(-1);
+  }
+
+  #countWrite(change: 1 | -1): void {
+    this.#openWrites += change;
+    this.#shared.openWrites += change;
   }
 
   #deliver(): boolean {
@@ -769,11 +781,14 @@ interface Shared {
   readonly names: NameTable<CommandDefinition>;
   /** For commands that the engine does not run: those of the server, and stale reads. */
   readonly work: WorkQueue;
+  /** Writes without an answer. */
+  openWrites: number;
 }
 
 const SHARED = new WeakMap<RunningReplica, Shared>();
 
 function sharedOf(replica: RunningReplica): Shared {
-  if (!SHARED.has(replica)) SHARED.set(replica, { names: new NameTable(replica.commands), work: new WorkQueue() });
+  if (!SHARED.has(replica))
+    SHARED.set(replica, { names: new NameTable(replica.commands), work: new WorkQueue(), openWrites: 0 });
   return SHARED.get(replica)!;
 }

@@ -211,7 +211,7 @@ export class Replica implements Endpoint {
         reply: (reply) => once({ kind: "reply", reply }),
         fail: (outcome) => once({ kind: outcome === "unknown" ? "unknown" : "failed" }),
       };
-      this.#enter(() => this.#runtime!.submit(command, ticket));
+      this.#enter(() => this.#server.submit(command, ticket));
     }
   }
 
@@ -238,10 +238,12 @@ export class Replica implements Endpoint {
   /** A linearizable read. `answer` is called once, after this returns. */
   read(words: readonly Uint8Array[], answer: (answer: Answer) => void): void {
     const once = this.#expect(answer);
-    const read = { words, answer: once };
     if (!this.isUp) once({ kind: "failed" });
-    else
-      this.#enter(() => this.#runtime!.read({ ready: () => this.#query(read), fail: () => once({ kind: "failed" }) }));
+    else this.#enter(() => this.#read({ words, answer: once }));
+  }
+
+  #read(read: PendingRead): void {
+    this.#runtime!.read({ ready: () => this.#query(read), fail: () => read.answer({ kind: "failed" }) });
   }
 
   /** Whether the log follows the state. */
@@ -321,6 +323,8 @@ export class Replica implements Endpoint {
     return new Server({
       machine: this.machine,
       submit: (command, ticket) => this.#runtime!.submit(command, ticket),
+      read: (words, answer) => this.#read({ words, answer }),
+      isWriting: () => this.#runtime!.status().waitingBytes > 0,
       after: (delay, run) => events.at(clock.virtualAt(clock.monotonic + delay), this.#later(run)),
     });
   }

@@ -1,6 +1,6 @@
 // The server of a simulated replica: it repeats the commands that wait for a key, by the rules of the real servers.
 
-import type { CommitIndex, Millis } from "@quorate/core";
+import { type CommitIndex, decodeCommand, isRejection, type Millis } from "@quorate/core";
 import {
   byteString,
   bytesOf,
@@ -25,6 +25,9 @@ export interface WaitingRequest {
 export interface ServerOptions {
   readonly machine: KeyValueMachine;
   submit(command: Uint8Array, ticket: CommandTicket): void;
+  read(words: Words, answer: (answer: Answer) => void): void;
+  /** Whether commands of this replica wait for their commit. */
+  isWriting(): boolean;
   after(delay: Millis, run: () => void): void;
 }
 
@@ -38,9 +41,19 @@ export class Server implements ObservedState {
     this.#options = options;
   }
 
+  /** Submits an encoded command that does not wait. */
+  submit(bytes: Uint8Array, ticket: CommandTicket): void {
+    const { machine, submit } = this.#options;
+    submit(bytes, ticket);
+    const decoded = this.#listeners.size === 0 ? undefined : decodeCommand(bytes);
+    if (decoded === undefined || isRejection(decoded)) return;
+    const command = machine.commands.get(byteString(decoded.words[0]!).toLowerCase());
+    if (command !== undefined) KeyWaiters.of(this).claimAfter(command, decoded.words, 0);
+  }
+
   /** Calls `answer` once at most. Returns a function that closes the connection of the client. */
   wait({ encode, session, words }: WaitingRequest, answer: (answer: Answer) => void): () => void {
-    const { after, machine, submit } = this.#options;
+    const { after, isWriting, machine, read, submit } = this.#options;
     const texts = words.map(byteString);
     const command = machine.commands.get(texts[0]!.toLowerCase())!;
     let isOpen = true;
@@ -65,11 +78,13 @@ export class Server implements ObservedState {
           },
           fail: (outcome) => isOpen && end({ kind: outcome === "unknown" ? "unknown" : "failed" }),
         }),
+      read: (query, take) =>
+        read(query.map(bytesOf), (result) => take(result.kind === "reply" ? result.reply : undefined)),
       answer: (reply) => end({ kind: "reply", reply }),
     });
     const timeoutMs = waitingTime(command, texts) ?? 0;
     if (timeoutMs > 0) after(timeoutMs, () => waiter.unblock());
-    waiter.start();
+    waiter.start(isWriting());
     return close;
   }
 

@@ -1,12 +1,17 @@
+import { bytesOf } from "@quorate/machine";
 import { RespClient, waitUntil } from "@quorate/test-kit";
 import { startCluster } from "@quorate/test-kit/cluster";
 import { describe, expect, it } from "vitest";
+import { openTestServer } from "./open-server.ts";
 
 async function start(clients: number) {
   const cluster = await startCluster({ durability: "memory", redis: {} });
   const connections = Array.from({ length: clients }, (_, nth) => RespClient.connect(cluster.redisPort(nth % 3)));
   return { cluster, clients: await Promise.all(connections) };
 }
+
+const untilBlocked = (client: RespClient, count: number): Promise<unknown> =>
+  waitUntil(async () => (await client.run("INFO", "clients")).includes(`blocked_clients:${count}`));
 
 describe("a command that waits for a key", () => {
   it("returns an element that is added through another replica", async () => {
@@ -39,7 +44,7 @@ describe("a command that waits for a key", () => {
     const { clients, cluster } = await start(4);
     const [reader, writer, , admin] = clients as [RespClient, RespClient, RespClient, RespClient];
     reader.send(["XREAD", "BLOCK", "0", "STREAMS", "s", "$"], ["XLEN", "s"]);
-    await waitUntil(async () => (await admin.run("INFO", "clients")).includes("blocked_clients:1"));
+    await untilBlocked(admin, 1);
     const before = cluster.replica(0).appliedIndex;
     await writer.run("XADD", "s", "1-1", "n", "1");
     expect(await reader.replies(2)).toEqual(['[["s" [["1-1" ["n" "1"]]]]]', ":1"]);
@@ -94,7 +99,7 @@ describe("a command that waits for a key", () => {
   });
 
   it("gives each element to one client, first come, first served on a replica", async () => {
-    const { clients, cluster } = await start(6);
+    const { clients } = await start(6);
     const [pusher, ...workers] = clients as [RespClient, ...RespClient[]];
     const order: number[] = [];
     // Workers 2 and 5 are on the same replica.
@@ -103,7 +108,7 @@ describe("a command that waits for a key", () => {
       order.push(nth);
       return reply;
     });
-    await waitUntil(() => cluster.replica(0).appliedIndex > 0);
+    await untilBlocked(pusher, 1);
     for (let job = 0; job < workers.length; job++) await pusher.run("LPUSH", "jobs", `job ${job}`);
     const expected = workers.map((_, job) => `["jobs" "job ${job}"]`);
     expect((await Promise.all(popped)).sort()).toEqual(expected);
@@ -120,5 +125,83 @@ describe("a command that waits for a key", () => {
     const [blocked, later] = await waiter.replies(2);
     expect(blocked).toContain("UNBLOCKED");
     expect(later).toBe("OK");
+  });
+});
+
+describe("a pop that waits for missing keys", () => {
+  it("needs no commit to return null", async () => {
+    const { connect, replica } = await openTestServer();
+    const client = await connect();
+    const id = (await client.run("CLIENT", "ID")).slice(1);
+    const popped = client.run("BLMOVE", "missing", "done", "LEFT", "RIGHT", "0");
+    const admin = await connect();
+    await untilBlocked(admin, 1);
+    expect(await admin.run("CLIENT", "UNBLOCK", id)).toBe(":1");
+    expect(await popped).toBe("nil");
+    expect(replica.submissions).toEqual([]);
+  });
+
+  it.each([
+    ["BLMOVE missing done LEFT UP 0", "-ERR syntax error"],
+    ["BLMPOP 0 1 missing LEFT COUNT 0", "-ERR count should be greater than 0"],
+    ["BZMPOP 0 1 missing LEFT", "-ERR syntax error"],
+    [`BLPOP ${"k".repeat(1025)} 0`, "-ERR key exceeds the maximum of 1024 bytes"],
+  ])("refuses invalid arguments at once: %.40s", async (line, error) => {
+    const client = await (await openTestServer()).connect();
+    expect(await client.run(...line.split(" "))).toBe(error);
+  });
+
+  it.each([
+    ["RPUSH queue a", "0", '["queue" "a"]'],
+    ["RPUSH queue a", "0.001", '["queue" "a"]'],
+    ["SET queue a", "0", "-WRONGTYPE Operation against a key holding the wrong kind of value"],
+  ])("sees %s although its replica had not applied it, with the timeout %s", async (write, timeout, reply) => {
+    const { connect, replica } = await openTestServer();
+    replica.hold();
+    replica.submit(
+      { words: write.split(" ").map(bytesOf), user: "", notAfter: replica.now() + 600_000 },
+      () => undefined,
+    );
+    const popped = (await connect()).run("BLPOP", "queue", timeout);
+    await waitUntil(() => (timeout === "0" ? replica.reads.length === 1 : replica.submissions.length === 2));
+    replica.release();
+    expect(await popped).toBe(reply);
+  });
+
+  it("fails on a replica without a quorum", async () => {
+    const { connect, replica } = await openTestServer();
+    replica.refuse("no-quorum");
+    expect(await (await connect()).run("BLPOP", "missing", "0")).toMatch(/^-NOQUORUM/);
+  });
+
+  it.each([
+    ["a command", [["RPUSH", "queue", "a"]]],
+    ["a transaction", [["MULTI"], ["RPUSH", "queue", "a"], ["EXEC"]]],
+    ["a script", [["EVAL", "return redis.call('RPUSH', ARGV[1], 'a')", "0", "queue"]]],
+  ])("takes an element in the commit in which %s of its replica adds it", async (_, commands) => {
+    const { clients, cluster } = await start(7);
+    const [first, second, pusher] = [clients[0]!, clients[3]!, clients[6]!];
+    for (const client of [first, second, pusher]) await client.run("SELECT", "2");
+    const popped = first.run("BLPOP", "queue", "0");
+    await untilBlocked(pusher, 1);
+    second.send(["BLPOP", "queue", "0"]);
+    await untilBlocked(pusher, 2);
+    const before = cluster.replica(0).appliedIndex;
+    pusher.send(...commands);
+    expect(await popped).toBe('["queue" "a"]');
+    expect(cluster.replica(0).appliedIndex).toBe(before + 1);
+  });
+
+  it("keeps its place if a write names its key and adds nothing", async () => {
+    const { connect } = await openTestServer();
+    const [first, second, writer] = [await connect(), await connect(), await connect()];
+    const popped = first.run("BLPOP", "queue", "0");
+    await untilBlocked(writer, 1);
+    second.send(["BLPOP", "queue", "0"]);
+    await untilBlocked(writer, 2);
+    expect([await writer.run("SET", "queue", "text"), await writer.run("DEL", "queue")]).toEqual(["OK", ":1"]);
+    await untilBlocked(writer, 2);
+    expect(await writer.run("RPUSH", "queue", "a")).toBe(":1");
+    expect(await popped).toBe('["queue" "a"]');
   });
 });
