@@ -2,6 +2,7 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
+import { atScale } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 import { EXIT } from "../packages/node/src/command/exit-code.ts";
 import { createProgram, runCommand } from "../packages/node/src/command/program.ts";
@@ -85,7 +86,8 @@ describe("documentation", () => {
     expect(runnable.length).toBeGreaterThan(4);
   });
 
-  it.each(runnable)("$path: $line", async ({ argv, run }) => {
+  // The simulations do not depend on the scale, and take a tenth of the time of all quick tests.
+  it.each(runnable.filter(({ run }) => run !== runSim || atScale("all")))("$path: $line", async ({ argv, run }) => {
     let output = "";
     const write = (text: string): void => void (output += text);
     const code = await run(argv, { stdout: write, stderr: write });

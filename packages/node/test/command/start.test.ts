@@ -9,9 +9,9 @@ import { afterEach, describe, expect, it, onTestFinished } from "vitest";
 import { type Run, run, start } from "./run.ts";
 
 /** Creates a cluster of one member. */
-async function initialize(): Promise<{ readonly dir: string; readonly config: string }> {
+async function initialize(...flags: readonly string[]): Promise<{ readonly dir: string; readonly config: string }> {
   const dir = temporaryDirectory("start");
-  expect((await run("init", "--members", "a=127.0.0.1:1", "--dir", dir)).code).toBe(0);
+  expect((await run("init", "--members", "a=127.0.0.1:1", "--dir", dir, ...flags)).code).toBe(0);
   return { dir, config: join(dir, "a", "quorate.yaml") };
 }
 
@@ -118,6 +118,18 @@ describe("start", () => {
     const [code] = await once(child, "close");
     expect(code).toBe(1);
     expect(stderr).toContain("EADDRINUSE");
+  });
+
+  it("exits 7 if the heap is too small for the largest value, and names the option of Node.js", async () => {
+    const { config } = await initialize("--value-mib", "32");
+    const [program = "", ...words] = await quorateCommand();
+    const child = spawn(program, ["--max-old-space-size=256", ...words, "start", "--config", config, ...FREE_PORTS]);
+    onTestFinished(() => void child.kill("SIGKILL"));
+    let stderr = "";
+    child.stderr.on("data", (text) => (stderr += text));
+    const [code] = await once(child, "close");
+    expect(code).toBe(7);
+    expect(stderr).toContain("--max-old-space-size=1024");
   });
 
   it("exits 8 if the log is corrupt, and recovers with --rebuild", async () => {

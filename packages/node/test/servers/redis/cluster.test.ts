@@ -49,6 +49,9 @@ describe("Redis servers of a cluster", () => {
     const script = "return redis.call('RPUSH', 'list', redis.call('GET', 'a'))";
     expect(await writer.run("EVAL", script, "0")).toBe(":1");
     expect((await reader.lpop("list")) === value).toBe(true);
+    const keys = Array.from({ length: 26_000 }, (_, key) => `key:${key}`);
+    await reader.multi(keys.map((key) => ["set", key, "1"])).exec();
+    expect(await writer.run("DBSIZE")).toBe(`:${keys.length + 1}`);
   });
 
   it.runIf(atScale("all"))("apply the commands of each connection in order during concurrent writes", async () => {
