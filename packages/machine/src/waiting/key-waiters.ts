@@ -186,12 +186,14 @@ export class KeyWaiter {
 
   /**
    * Whether the command found nothing. A waited key of another type counts only for the first attempt, as in Redis. If the
-   * command also uses other keys, the error concerns one of those.
+   * command also uses other keys, the error concerns one of those. No error ends a claim: if the key has elements, its change
+   * wakes the command, and the error occurs again.
    */
   #isNothing(reply: Reply): boolean {
     if (reply.kind === "error") {
       const { waitsFor } = this.#command.command;
-      return this.#foundNothing && waitsFor === undefined && reply.text.startsWith("WRONGTYPE");
+      const isOtherType = waitsFor === undefined && reply.text.startsWith("WRONGTYPE");
+      return this.#foundNothing && (isOtherType || this.#state === "claiming");
     }
     return reply.kind === "null" || reply.kind === "null-array";
   }

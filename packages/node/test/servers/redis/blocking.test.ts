@@ -192,16 +192,30 @@ describe("a pop that waits for missing keys", () => {
     expect(cluster.replica(0).appliedIndex).toBe(before + 1);
   });
 
-  it("keeps its place if a write names its key and adds nothing", async () => {
+  it.each([
+    ["BLPOP queue 0", '["queue" "a"]'],
+    ["BLMOVE queue done LEFT RIGHT 0", '"a"'],
+  ])("keeps its place if a write names its key and adds no element: %s", async (line, reply) => {
     const { connect } = await openTestServer();
     const [first, second, writer] = [await connect(), await connect(), await connect()];
-    const popped = first.run("BLPOP", "queue", "0");
+    const popped = first.run(...line.split(" "));
     await untilBlocked(writer, 1);
     second.send(["BLPOP", "queue", "0"]);
     await untilBlocked(writer, 2);
     expect([await writer.run("SET", "queue", "text"), await writer.run("DEL", "queue")]).toEqual(["OK", ":1"]);
     await untilBlocked(writer, 2);
     expect(await writer.run("RPUSH", "queue", "a")).toBe(":1");
-    expect(await popped).toBe('["queue" "a"]');
+    expect(await popped).toBe(reply);
+  });
+
+  it("fails as soon as it has an element to move to a key of another type", async () => {
+    const { connect } = await openTestServer();
+    const [mover, writer] = [await connect(), await connect()];
+    await writer.run("SET", "done", "text");
+    const moved = mover.run("BLMOVE", "queue", "done", "LEFT", "RIGHT", "0");
+    await untilBlocked(writer, 1);
+    await writer.run("RPUSH", "queue", "a");
+    expect(await moved).toMatch(/^-WRONGTYPE/);
+    expect(await writer.run("LLEN", "queue")).toBe(":1");
   });
 });
