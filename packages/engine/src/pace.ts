@@ -90,6 +90,8 @@ export class Pace {
     // Rounds below the front may be left out: no slot there needs a vote.
     const round = Math.max(ownRound + 1, Math.min(tip, front), this.roundMin);
     if (round > tip || (round === tip && isWriting)) return 0;
+    // After a snapshot the DAG begins above the horizon. A block of its first round would have no parents, and members refuse it.
+    if (round > 1 && (this.#dag.at(round - 1)?.stake ?? 0) < this.#committee.thresholds.quorum) return 0;
     const isWanted = top >= round || commands > 0 || isTicking;
     if (!isWanted && !isNeeded) return 0;
     if (round < tip) return round;
