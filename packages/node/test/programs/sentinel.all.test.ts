@@ -30,14 +30,14 @@ describe("clients that are configured for Sentinel", () => {
 
   it("ioredis leaves an isolated replica while it waits for an element", async () => {
     const worker = new Redis({ sentinels: sentinels(), name: "any", sentinelRetryStrategy: () => 50 });
-    const producer = new Redis(at(1));
-    atEnd(() => [worker, producer].forEach((client) => void client.disconnect()));
+    const [observer, producer] = [new Redis(at(0)), new Redis(at(1))];
+    atEnd(() => [worker, observer, producer].forEach((client) => void client.disconnect()));
     worker.on("error", ignore);
     await worker.ping();
     expect(worker.stream.remotePort).toBe(cluster.redisPort(0));
-    const before = cluster.replica(0).appliedIndex;
     const popped = worker.blpop("jobs", 0);
-    await waitUntil(() => cluster.replica(0).appliedIndex > before);
+    await waitUntil(async () => (await observer.info("clients")).includes("blocked_clients:1"), "the worker to block");
+    observer.disconnect();
     cluster.links.isolate(0);
     await producer.rpush("jobs", "one");
     expect(await popped).toEqual(["jobs", "one"]);
