@@ -22,7 +22,7 @@ const COUNTS: Readonly<Record<string, string>> = { list: "LLEN", zset: "ZCARD" }
 /** Limits for different keys, and for the keys of all commands together. After FLUSHALL the replica reads each key. */
 const KEYS_MAX = 65_536;
 const WAITS_MAX = 1_000_000;
-/** `claimAfter` searches so many words of a write, and only short ones. For other keys, the commit wakes the commands. */
+/** `popAfter` searches so many words of a write, and only short ones. For other keys, the commit wakes the commands. */
 const SEARCHED_WORDS_MAX = 256;
 const SEARCHED_BYTES_MAX = 256;
 const STREAM_LOST = errorReply("UNBLOCKED the stream key no longer exists");
@@ -64,11 +64,11 @@ export class KeyWaiter {
   readonly names: readonly ByteString[];
   #words: readonly ByteString[];
   /**
-   * - `claiming`: the command follows a write that may add elements.
+   * - `early`: the pop follows a write that may add elements, before that write is committed.
    * - `woken`: a key has elements, and the command may take them.
    * - `reading`: the command runs again, but changes nothing.
    */
-  #state: "first" | "asleep" | "claiming" | "woken" | "reading" | "ended" = "first";
+  #state: "first" | "asleep" | "early" | "woken" | "reading" | "ended" = "first";
   /** An attempt or a linearizable read found nothing. Until then, the client must not get null. */
   #foundNothing = false;
   /** Set if the wait has ended while the command runs: the reply if it finds nothing. */
@@ -131,7 +131,7 @@ export class KeyWaiter {
   /** A command that runs already does not run again. */
   wake(): void {
     const { isAsleep } = this;
-    if (!isAsleep && this.#state !== "claiming") return;
+    if (!isAsleep && this.#state !== "early") return;
     const isRead = !this.isNumbered && !this.#command.command.flags.includes("write");
     this.#state = isRead ? "reading" : "woken";
     if (!isRead) this.#waiters.running += 1;
@@ -139,9 +139,9 @@ export class KeyWaiter {
   }
 
   /** Runs a pop before its keys have changed. */
-  claim(): void {
+  popEarly(): void {
     if (!this.isAsleep || !this.#isPlainPop) return;
-    this.#state = "claiming";
+    this.#state = "early";
     this.#command.run(this.#words, false);
   }
 
@@ -186,14 +186,14 @@ export class KeyWaiter {
 
   /**
    * Whether the command found nothing. A waited key of another type counts only for the first attempt, as in Redis. If the
-   * command also uses other keys, the error concerns one of those. No error ends a claim: if the key has elements, its change
-   * wakes the command, and the error occurs again.
+   * command also uses other keys, the error concerns one of those. No error ends an early pop: if the key has elements, its
+   * change wakes the command, and the error occurs again.
    */
   #isNothing(reply: Reply): boolean {
     if (reply.kind === "error") {
       const { waitsFor } = this.#command.command;
       const isOtherType = waitsFor === undefined && reply.text.startsWith("WRONGTYPE");
-      return this.#foundNothing && (isOtherType || this.#state === "claiming");
+      return this.#foundNothing && (isOtherType || this.#state === "early");
     }
     return reply.kind === "null" || reply.kind === "null-array";
   }
@@ -271,13 +271,13 @@ export class KeyWaiters {
    * Call it after a write of a client was submitted. For each key that the write may fill, the command that has slept longest
    * follows the write. Any word may be such a key, because scripts and transactions name keys in many places.
    */
-  claimAfter(command: CommandDefinition, words: readonly Uint8Array[], database: number): void {
+  popAfter(command: CommandDefinition, words: readonly Uint8Array[], database: number): void {
     if (this.#byKey.size === 0 || !(command.flags.includes("grows") || command.within !== undefined)) return;
     const prefix = databasePrefix(database);
     const named = new Set<Set<KeyWaiter> | undefined>();
     for (const word of words.slice(1, SEARCHED_WORDS_MAX))
       if (word.length <= SEARCHED_BYTES_MAX) named.add(this.#byKey.get(prefix + byteString(word)));
-    for (const waiting of named) oldestAsleep(waiting ?? [])?.claim();
+    for (const waiting of named) oldestAsleep(waiting ?? [])?.popEarly();
   }
 
   /** These keys may have elements. */

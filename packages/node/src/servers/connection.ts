@@ -503,7 +503,7 @@ export class Connection {
       (outcome) => this.#receive(entry, outcome),
     );
     if (entry.waiter === undefined && entry.reply === undefined)
-      this.#waiters.claimAfter(entry.command!, entry.words, this.database);
+      this.#waiters.popAfter(entry.command!, entry.words, this.database);
   }
 
   #takeLocal(entry: Entry, make: Make, { when = "now", inTransaction = "queue" }: LocalOptions): void {

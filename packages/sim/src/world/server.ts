@@ -48,7 +48,7 @@ export class Server implements ObservedState {
     const decoded = this.#listeners.size === 0 ? undefined : decodeCommand(bytes);
     if (decoded === undefined || isRejection(decoded)) return;
     const command = machine.commands.get(byteString(decoded.words[0]!).toLowerCase());
-    if (command !== undefined) KeyWaiters.of(this).claimAfter(command, decoded.words, 0);
+    if (command !== undefined) KeyWaiters.of(this).popAfter(command, decoded.words, 0);
   }
 
   /** Calls `answer` once at most. Returns a function that closes the connection of the client. */
