@@ -52,13 +52,6 @@ describe("random scenarios with programs that hand elements to workers", () => {
     expect({ verdict, reasons, undecided }).toEqual({ verdict: "held", reasons: [], undecided: [] });
     for (const name of ["jobs", "events", "tasks"]) expect(stats.counts[`${name}: processed`]).toBeGreaterThan(0);
   });
-
-  it("the cluster continues when one member takes a snapshot and another loses its disk", () => {
-    // With this seed, the first member made a block without parents, and all its later blocks waited for that one.
-    const { reasons, stats } = runScenario(randomWorkerScenario(625, { rounds: 100 }), { seed: 625 });
-    expect(reasons).toEqual([]);
-    expect(stats.settledMs).toBeDefined();
-  });
 });
 
 const COVERED = [

@@ -10,6 +10,7 @@ const SAMPLE = [
   "skewed-readers",
   "bounds-refused",
   "lost-disk-of-three",
+  "snapshot-during-recovery",
   "fence-paused",
   "not-after",
   "timer-in-partition",

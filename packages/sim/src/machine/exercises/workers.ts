@@ -189,8 +189,11 @@ class HandOver implements Exercise {
   /** Returns whether the element was certainly added. */
   *#add(client: MachineClient): Step<boolean> {
     const element = this.#context.unique();
+    // The run may end before the command returns.
+    this.#added.set(element, false);
     const result = yield* client.command(this.#program.add(element), { raw: client.drawRaw() });
-    if (result.kind !== "failed") this.#added.set(element, result.kind === "reply");
+    if (result.kind === "failed") this.#added.delete(element);
+    else this.#added.set(element, result.kind === "reply");
     return result.kind === "reply";
   }
 

@@ -137,6 +137,29 @@ const lostDiskThenFull: Scenario = defineScenario({
   ],
 });
 
+/**
+ * The disk is lost while the last round is still open. So the horizon of the snapshot is the horizon of all members, and they
+ * check the first block after it. The number of writes selects a round in which that happens.
+ */
+const snapshotDuringRecovery: Scenario = defineScenario({
+  name: "snapshot-during-recovery",
+  about: "a key is due when a member takes a snapshot, and another member has lost its disk: the cluster continues",
+  rules: { gcDepth: 24, weakDepth: 12, checkpointCommits: 8, slotDrop: 1_000 },
+  workload: { ...DEFAULT_WORKLOAD, clients: 0 },
+  faults: [
+    { at: 200, fault: { verb: "partition", groups: [[0], [1, 2]] } },
+    { at: 2_500, fault: { verb: "wipe", member: 1, restartMs: 50 } },
+    { at: 3_000, fault: { verb: "heal" } },
+  ],
+  chaosMs: [7_000, 7_000],
+  script: (run) => {
+    run.submit(1, ["SET", "due", 1, "PX", 2_700]);
+    for (let nth = 0; nth < 62; nth++) run.after(2_495 - 20 * nth, () => run.submit(2, ["SET", "x", nth]));
+    run.after(6_000, () => run.submit(2, ["SET", "y", 1], () => run.note("snapshots", run.recorder.restores)));
+  },
+  check: (run) => expectNote(run, "snapshots", { least: 2 }),
+});
+
 const lostLogEnd: Scenario = defineScenario({
   name: "lost-log-end",
   about: "members in turn lose the end of their logs although it was synced: they ask the others before they go on",
@@ -223,6 +246,7 @@ export const DURABILITY: readonly Scenario[] = [
   lostDiskThenFull,
   lostDiskOfLargeStateCrash,
   lostDiskOfLargeStateByzantine,
+  snapshotDuringRecovery,
   lostLogEnd,
   quorumNeedsLateMember,
 ];
