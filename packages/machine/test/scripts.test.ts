@@ -33,6 +33,14 @@ describe("a script", () => {
     }
   });
 
+  it("has the same SHA-1 on a replica that has compiled it before", () => {
+    const source = "return 'compiled before'";
+    for (const replica of [new Driver(), new Driver(), new Driver()]) {
+      replica.run("EVAL", source, "0");
+      expect(replica.cli(`EVALSHA ${sha1(source)} 0`)).toBe('"compiled before"');
+    }
+  });
+
   it("that only EVAL has run is forgotten after 500 others, and a loaded one is not", () => {
     const driver = new Driver();
     const loaded = driver.cli('SCRIPT LOAD "return 0"').replaceAll('"', "");

@@ -24,6 +24,17 @@ function begin(config: string, ...more: readonly string[]): Run {
   return one;
 }
 
+/** Runs `quorate start` in a process of its own, until that process ends. */
+async function runProcess(nodeFlags: readonly string[], flags: readonly string[]) {
+  const [program = "", ...words] = await quorateCommand();
+  const child = spawn(program, [...nodeFlags, ...words, "start", ...flags]);
+  onTestFinished(() => void child.kill("SIGKILL"));
+  let stderr = "";
+  child.stderr.on("data", (text) => (stderr += text));
+  const [code] = await once(child, "close");
+  return { code, stderr };
+}
+
 afterEach(async () => {
   for (const one of running.splice(0)) {
     one.signal("SIGTERM");
@@ -109,25 +120,14 @@ describe("start", () => {
     onTestFinished(() => void taken.close());
     const { port } = taken.address() as AddressInfo;
     // A process, because a handle that is left open would keep it alive.
-    const [program = "", ...words] = await quorateCommand();
-    const ports = FREE_PORTS.with(1, `127.0.0.1:${port}`);
-    const child = spawn(program, [...words, "start", "--config", config, ...ports]);
-    onTestFinished(() => void child.kill("SIGKILL"));
-    let stderr = "";
-    child.stderr.on("data", (text) => (stderr += text));
-    const [code] = await once(child, "close");
+    const { code, stderr } = await runProcess([], ["--config", config, ...FREE_PORTS.with(1, `127.0.0.1:${port}`)]);
     expect(code).toBe(1);
     expect(stderr).toContain("EADDRINUSE");
   });
 
   it("exits 7 if the heap is too small for the largest value, and names the option of Node.js", async () => {
     const { config } = await initialize("--value-mib", "32");
-    const [program = "", ...words] = await quorateCommand();
-    const child = spawn(program, ["--max-old-space-size=256", ...words, "start", "--config", config, ...FREE_PORTS]);
-    onTestFinished(() => void child.kill("SIGKILL"));
-    let stderr = "";
-    child.stderr.on("data", (text) => (stderr += text));
-    const [code] = await once(child, "close");
+    const { code, stderr } = await runProcess(["--max-old-space-size=256"], ["--config", config, ...FREE_PORTS]);
     expect(code).toBe(7);
     expect(stderr).toContain("--max-old-space-size=1024");
   });
