@@ -23,6 +23,7 @@ const tasks = {
   },
   "test:long": () => [node(join(root, "scripts/campaigns/run.ts"), ...rest)],
   "test:redis": () => [node(join(root, "scripts/redis-tests/run.ts"), ...rest)],
+  "test:bullmq": () => [node(join(root, "scripts/bullmq-tests.ts"), ...rest)],
   build: () => [node(join(root, "scripts/build.ts"))],
   screenshots: () => [node(join(root, "scripts/screenshots.ts"))],
   docs: () => [node(join(root, "scripts/command-reference.ts"))],

@@ -41,7 +41,7 @@ function searchRange(): { readonly from: number; readonly to: number } {
   return { from, to: from + width };
 }
 
-async function isFree(port: number): Promise<boolean> {
+export async function isFree(port: number): Promise<boolean> {
   const server = createServer();
   const isListening = await new Promise<boolean>((resolve) => {
     server.once("error", () => resolve(false));

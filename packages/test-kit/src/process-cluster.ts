@@ -20,6 +20,8 @@ export interface ProcessClusterOptions {
   readonly durability?: "fsync" | "os" | "memory";
   /** Start with the content of this backup. */
   readonly backup?: string;
+  /** The Redis port of the first replica. Default: a free one. */
+  readonly firstRedisPort?: number;
   /** Flags of `quorate start`, for every replica. */
   readonly flags?: readonly string[];
   /** Flags of Node.js, for every replica. */
@@ -44,13 +46,15 @@ export async function startProcessCluster({
   backup,
   byzantine = 0,
   durability = "fsync",
+  firstRedisPort,
   flags = [],
   nodeFlags = [],
   readyMs = 60_000,
 }: ProcessClusterOptions = {}): Promise<ProcessCluster> {
   const [node = "", entry = ""] = await quorateCommand();
   const command = [node, ...nodeFlags, entry];
-  const ports = await freePorts(3 * replicas);
+  const free = await freePorts(3 * replicas);
+  const ports = firstRedisPort === undefined ? free : free.with(1, firstRedisPort);
   const directory = join(temporaryDirectory("cluster"), "cluster");
   const members = Array.from({ length: replicas }, (_, index) => `r${index + 1}=127.0.0.1:${ports[3 * index]}`);
   const init = startProcess(

@@ -12,9 +12,9 @@ const SERVER = /^ +server r(\d) 127\.0\.0\.1:700\1 port 800\1\n/gm;
 export const hasHaproxy: boolean = spawnSync("haproxy", ["-v"]).status === 0;
 
 /** Resolves with the port for clients when HAProxy has found a replica. */
-export async function startHaproxy(cluster: ProcessCluster): Promise<number> {
+export async function startHaproxy(cluster: ProcessCluster, fixedPort?: number): Promise<number> {
   const [, documented = ""] = BLOCK.exec(readFileSync(PAGE, "utf8")) ?? [];
-  const [port] = (await freePorts(1)) as [number];
+  const port = fixedPort ?? (await freePorts(1))[0]!;
   const servers = Array.from(
     { length: cluster.size },
     (_, at) => `  server r${at + 1} 127.0.0.1:${cluster.redisPort(at)} port ${cluster.httpPort(at)}\n`,

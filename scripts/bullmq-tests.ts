@@ -1,0 +1,75 @@
+// Runs BullMQ's own tests against a cluster. Its npm package does not contain them, so they come from a clone of its repository.
+//
+//   npm run test:bullmq -- CLONE [--replicas N] [--kills] [FILE ...]
+import { once } from "node:events";
+import { existsSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { parseArgs } from "node:util";
+import { endScope, isFree, startProcess } from "@quorate/test-kit";
+import { startProcessCluster } from "@quorate/test-kit/process-cluster";
+import { hasHaproxy, startHaproxy } from "../packages/node/test/programs/haproxy.ts";
+import { RollingKills } from "../packages/node/test/programs/rolling-kills.ts";
+
+const USAGE = "use: npm run test:bullmq -- CLONE [--replicas N] [--kills] [FILE ...]";
+/** Most of the tests cannot use another port. */
+const PORT = 6379;
+/** The tests of child processes use no server. Vitest's cache would change the order of the files between runs. */
+const FLAGS = ["--no-file-parallelism", "--no-cache", "--exclude", "tests/child*"];
+/**
+ * A kill also fails tests on Redis, so each test gets three attempts. Some tests replace the timers that the client needs to
+ * connect again, and are left out.
+ */
+const FLAGS_WITH_KILLS = [
+  ...["--retry", "2", "--exclude", "tests/job_scheduler.*"],
+  ...["--testNamePattern", "^(?!.*auto job removal)"],
+];
+
+function refuse(problem: string): never {
+  console.error(`test:bullmq: ${problem}`);
+  process.exit(2);
+}
+
+function readArguments() {
+  try {
+    const options = { replicas: { type: "string", default: "3" }, kills: { type: "boolean", default: false } } as const;
+    return parseArgs({ options, allowPositionals: true });
+  } catch (error) {
+    return refuse(`${(error as Error).message}; ${USAGE}`);
+  }
+}
+
+const { positionals, values } = readArguments();
+const [given = refuse(`the clone of BullMQ is missing; ${USAGE}`), ...files] = positionals;
+const clone = resolve(process.env["INIT_CWD"] ?? ".", given);
+const vitest = join(clone, "node_modules/vitest/vitest.mjs");
+const replicas = Number(values.replicas);
+const replicasMin = values.kills ? 3 : 1;
+if (!Number.isInteger(replicas) || replicas < replicasMin)
+  refuse(`--replicas is ${values.replicas}; use a whole number from ${replicasMin}`);
+if (!existsSync(vitest) || !existsSync(join(clone, "src/scripts/index.ts")))
+  refuse(`${clone} is not a prepared clone of BullMQ; install its dependencies and run its script "pretest"`);
+if (values.kills && !hasHaproxy) refuse("--kills needs HAProxy; install it");
+if (!(await isFree(PORT))) refuse(`port ${PORT} is in use; stop that server, because the tests would change its data`);
+
+try {
+  const cluster = await startProcessCluster({ replicas, ...(!values.kills && { firstRedisPort: PORT }) });
+  const kills = new RollingKills(cluster, [...Array(replicas).keys()]);
+  if (values.kills) {
+    await startHaproxy(cluster, PORT);
+    kills.start();
+  }
+  const flags = values.kills ? [...FLAGS, ...FLAGS_WITH_KILLS] : FLAGS;
+  const env = { ...process.env, REDIS_HOST: "127.0.0.1", REDIS_PORT: String(PORT) };
+  const tests = startProcess([process.execPath, vitest, "run", ...flags, ...files], {
+    cwd: clone,
+    env,
+    stdio: "inherit",
+  });
+  const [code] = await once(tests, "exit");
+  await kills.stop();
+  console.log(`replicas: ${replicas}, kills: ${kills.count}`);
+  process.exitCode = code ?? 1;
+} finally {
+  await endScope();
+}
+process.exit();
