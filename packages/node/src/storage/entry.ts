@@ -100,13 +100,15 @@ export function findStrayEntries(
 ): { readonly end: number; readonly durable: number } {
   let end = from;
   let durable = 0;
-  for (let offset = from; offset <= source.length - ENTRY_HEADER_BYTES; offset++) {
-    const kind = source[offset + 22]!;
-    if (kind === 0 || kind > KINDS.length || source[offset + 23] !== 0) continue;
-    const header = readEntryHeader(source, offset, salt);
-    if (header === undefined) continue;
-    end = offset + ENTRY_HEADER_BYTES;
-    durable = Math.max(durable, header.durable);
+  // Each start searches all spare segments. `indexOf` does that many times faster than a loop over the bytes.
+  for (let kind = 1; kind <= KINDS.length; kind++) {
+    const wanted = Uint8Array.of(kind, 0);
+    for (let at = source.indexOf(wanted, from + 22); at >= 0; at = source.indexOf(wanted, at + 1)) {
+      const header = readEntryHeader(source, at - 22, salt);
+      if (header === undefined) continue;
+      end = Math.max(end, at - 22 + ENTRY_HEADER_BYTES);
+      durable = Math.max(durable, header.durable);
+    }
   }
   return { end, durable };
 }

@@ -1,0 +1,37 @@
+import fc from "fast-check";
+import { expect, it } from "vitest";
+import { ENTRY_HEADER_BYTES, type EntryKind, findStrayEntries, readEntryHeader, writeEntry } from "./entry.ts";
+
+const BYTES = 200;
+const SALT = 7;
+const LAST_OFFSET = BYTES - ENTRY_HEADER_BYTES;
+
+const entries = fc.array(
+  fc.record({
+    offset: fc.nat(LAST_OFFSET),
+    kind: fc.constantFrom<EntryKind>("record", "mark", "instance", "stop"),
+    durable: fc.nat(100),
+    salt: fc.constantFrom(SALT, SALT + 1),
+  }),
+  { maxLength: 5 },
+);
+/** These bytes look like the kinds of entries. */
+const noise = fc.uint8Array({ minLength: BYTES, maxLength: BYTES, max: 5 });
+
+it("findStrayEntries finds the same headers as a check of each offset", () => {
+  fc.assert(
+    fc.property(noise, entries, fc.nat(BYTES), (bytes, written, from) => {
+      const segment = Buffer.from(bytes);
+      for (const { durable, kind, offset, salt } of written)
+        writeEntry(segment, offset, salt, { kind, durable, sequence: 100, round: 1, bytes: new Uint8Array(0) });
+      let expected = { end: from, durable: 0 };
+      for (let offset = from; offset <= LAST_OFFSET; offset++) {
+        const header = readEntryHeader(segment, offset, SALT);
+        if (header === undefined) continue;
+        expected = { end: offset + ENTRY_HEADER_BYTES, durable: Math.max(expected.durable, header.durable) };
+      }
+      expect(findStrayEntries(segment, from, SALT)).toEqual(expected);
+    }),
+    { numRuns: 1_000 },
+  );
+});
