@@ -1,6 +1,7 @@
 // How many messages and syncs a command takes. A message and a sync take one delay each.
 import { BEHAVIOURS, type Behaviour } from "@quorate/sim";
-import { describe, expect, it } from "vitest";
+import { scaled } from "@quorate/test-kit";
+import { beforeAll, describe, expect, it } from "vitest";
 import { idleLatencies, loadedLatencies, mean } from "./latency.ts";
 
 const three = { members: 3, fault: { crash: 1, byzantine: 0 }, sync: 1 };
@@ -32,12 +33,20 @@ describe("with one Byzantine member of four", () => {
     expect(mean(idleLatencies(four))).toBeLessThan(8.5);
   });
 
-  it.each(BEHAVIOURS)("a member that does this at most doubles the latency of a silent member: %s", (behaviour) => {
-    const median = (of: typeof idleLatencies, which: Behaviour): number => {
-      const latencies = of({ ...four, adversaries: { members: [3], behaviours: [which] } });
+  const medians = (behaviour: Behaviour): readonly number[] =>
+    [idleLatencies, loadedLatencies].map((latenciesOf) => {
+      const latencies = latenciesOf({ ...four, adversaries: { members: [3], behaviours: [behaviour] } });
       return latencies.toSorted((a, b) => a - b)[latencies.length >> 1]!;
-    };
-    for (const of of [idleLatencies, loadedLatencies])
-      expect(median(of, behaviour)).toBeLessThanOrEqual(2 * median(of, "silent"));
+    });
+  let silent: readonly number[];
+  beforeAll(() => {
+    silent = medians("silent");
   });
+
+  it.each(scaled<readonly Behaviour[]>({ small: ["equivocate"], all: BEHAVIOURS }))(
+    "a member that does this at most doubles the latency of a silent member: %s",
+    (behaviour) => {
+      for (const [at, median] of medians(behaviour).entries()) expect(median).toBeLessThanOrEqual(2 * silent[at]!);
+    },
+  );
 });
