@@ -186,14 +186,13 @@ export class KeyWaiter {
 
   /**
    * Whether the command found nothing. A waited key of another type counts only for the first attempt, as in Redis. If the
-   * command also uses other keys, the error concerns one of those. No error ends an early pop: if the key has elements, its
-   * change wakes the command, and the error occurs again.
+   * command also uses other keys, the error concerns one of those. An early pop ignores that error too: if its key has
+   * elements, the change wakes the command, and the error occurs again.
    */
   #isNothing(reply: Reply): boolean {
     if (reply.kind === "error") {
-      const { waitsFor } = this.#command.command;
-      const isOtherType = waitsFor === undefined && reply.text.startsWith("WRONGTYPE");
-      return this.#foundNothing && (isOtherType || this.#state === "early");
+      const mayIgnore = this.#command.command.waitsFor === undefined || this.#state === "early";
+      return this.#foundNothing && mayIgnore && reply.text.startsWith("WRONGTYPE");
     }
     return reply.kind === "null" || reply.kind === "null-array";
   }

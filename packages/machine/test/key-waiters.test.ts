@@ -1,0 +1,29 @@
+import { expect, it } from "vitest";
+import { bytesOf } from "../src/bytes/byte-string.ts";
+import { errorReply, NULL_ARRAY } from "../src/reply/reply.ts";
+import { KeyWaiters } from "../src/waiting/key-waiters.ts";
+import { Driver } from "./drive.ts";
+
+it.each([
+  ["keeps waiting", "WRONGTYPE Operation against a key holding the wrong kind of value", false],
+  // A rejected command must never be applied.
+  ["ends", "REJECTED the command expired before it was applied", true],
+])("BLMOVE %s if its early pop gets the error %s", (_, text, ends) => {
+  const { commands } = new Driver().machine;
+  const waiters = KeyWaiters.of({ readStale: () => ({ kind: "refused" }), onCommit: () => () => {} });
+  let runs = 0;
+  const waiter = waiters.add({
+    command: commands.get("blmove")!,
+    words: ["BLMOVE", "jobs", "taken", "LEFT", "RIGHT", "0"],
+    database: 0,
+    session: undefined,
+    run: () => void (runs += 1),
+    read: () => expect.unreachable(),
+    answer: () => expect.unreachable(),
+  });
+  waiter.start(true);
+  expect(waiter.receive(NULL_ARRAY)).toBeUndefined();
+  waiters.popAfter(commands.get("rpush")!, ["RPUSH", "jobs", "a"].map(bytesOf), 0);
+  expect(runs).toBe(2);
+  expect(waiter.receive(errorReply(text))).toEqual(ends ? errorReply(text) : undefined);
+});
