@@ -97,6 +97,8 @@ it("a local cluster keeps its data when a replica is killed, restarts it, and co
   const again = await second.shown();
   expect(again.clusterId).toBe(clusterId);
   expect(await redis(again.members[1]!, "GET", "a")).toBe('"2"');
+  // After a kill of the parent, its replicas would still write while the directory is removed.
+  await endProcess(second.process);
 });
 
 describe("quorate local", () => {
