@@ -44,7 +44,7 @@ describe("test:bullmq", () => {
   });
 
   it("does not run the tests against another server", async () => {
-    // If the port is in use already, that server does as well.
+    // If another program has the port already, the test uses that program as the server.
     const other = createServer();
     await new Promise((resolve) => other.once("error", resolve).listen(PORT, "127.0.0.1", () => resolve(undefined)));
     atEnd(() => other.close());
