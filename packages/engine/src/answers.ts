@@ -1,59 +1,127 @@
 // Sends blocks that other members ask for: from memory, or from the log.
-import type { AuthorIndex, Round } from "@quorate/core";
+//
+// Each member has one queue of limited size, at most one read of the log at a time, and a budget of bytes.
+import type { AuthorIndex, Millis, Round } from "@quorate/core";
 import { BLOCK_KIND, Block, isProposal, readWord, withoutSignatures } from "./block.ts";
+import type { Budgets } from "./budgets.ts";
 import type { BlockName } from "./commit.ts";
 import type { EngineCore } from "./core.ts";
 import { isCoveredBy, lastRoundOfChain } from "./covered-blocks.ts";
-import { ALL, END, GONE, type Message, MORE, type Outcome } from "./messages.ts";
-import type { Links, Log } from "./ports.ts";
+import { ALL, END, FETCH_MAX, GONE, type Message, MORE, type Outcome } from "./messages.ts";
+import type { LogRecord, Ports } from "./ports.ts";
+
+/** The search for an answer costs as much as so many bytes, also if it finds no block. */
+const SEARCH_BYTES = 4096;
+
+/** What one member waits for. */
+interface Requests {
+  /** A newer request replaces an older one. */
+  want: { readonly rounds: readonly Round[]; readonly position: number } | undefined;
+  /** Single blocks, in order. */
+  blocks: Block[];
+  isReading: boolean;
+}
 
 export class Answers {
   readonly #core: EngineCore;
-  readonly #log: Log;
-  readonly #links: Links;
+  readonly #ports: Pick<Ports, "links" | "log" | "loop">;
+  readonly #budgets: Budgets;
   readonly #bytesMax: number;
   readonly #send: (to: AuthorIndex, message: Message) => void;
+  readonly #requests: readonly Requests[];
+  readonly #readDone: () => void;
+  wakeAt: Millis = Number.POSITIVE_INFINITY;
 
+  /** `readDone` is called after each read of the log: `run` can then serve the next request. */
   constructor(
     core: EngineCore,
-    { links, log }: { readonly links: Links; readonly log: Log },
-    bytesMax: number,
+    ports: Pick<Ports, "links" | "log" | "loop">,
+    { budgets, bytesMax, readDone }: { readonly budgets: Budgets; readonly bytesMax: number; readDone(): void },
     send: (to: AuthorIndex, message: Message) => void,
   ) {
     this.#core = core;
-    this.#log = log;
-    this.#links = links;
+    this.#ports = ports;
+    this.#budgets = budgets;
     this.#bytesMax = bytesMax;
+    this.#readDone = readDone;
     this.#send = send;
+    this.#requests = core.committee.members.map(() => ({ want: undefined, blocks: [], isReading: false }));
   }
 
+  /** A member asks for single blocks. If its queue is full, it must ask again. */
   fetch(from: AuthorIndex, names: readonly BlockName[]): void {
+    const { blocks } = this.#requests[from]!;
     for (const { author, round } of names) {
       const named = this.#core.dag.get(round, author);
-      if (named === undefined) continue;
-      this.#sendBlock(from, named);
-      this.#sendProof(from, named);
+      if (named !== undefined && blocks.length < FETCH_MAX) blocks.push(named, ...this.#proofOf(named));
     }
   }
 
-  /** Sends the blocks above these rounds, by author, oldest first. */
+  /** A member asks for the blocks above these rounds, by author, oldest first. */
   want(from: AuthorIndex, rounds: readonly Round[], position: number): void {
-    if (position > 0) this.#sendFromLog(from, rounds, position);
-    else {
-      const { dag } = this.#core;
-      const lacking = rounds.filter((round, author) => dag.headRound(author) > round);
-      const above = Math.min(...lacking);
-      if (lacking.length === 0) this.#send(from, { kind: END, outcome: ALL, position: 0 });
-      else if (above < dag.floor || !this.#sendFromMemory(from, rounds, above)) {
-        const found = this.#log.find(above);
-        if (found === undefined) this.#send(from, { kind: END, outcome: GONE, position: 0 });
-        else this.#sendFromLog(from, rounds, found);
+    this.#requests[from]!.want = { rounds, position };
+  }
+
+  linkDown(member: AuthorIndex): void {
+    const requests = this.#requests[member]!;
+    requests.want = undefined;
+    requests.blocks = [];
+  }
+
+  run(now: Millis): void {
+    this.wakeAt = Number.POSITIVE_INFINITY;
+    for (let member = 0; member < this.#requests.length; member++) {
+      const requests = this.#requests[member]!;
+      while (!requests.isReading && (requests.blocks.length > 0 || requests.want !== undefined)) {
+        if (this.#budgets.allows(member, "bytes", now)) this.#serveNext(member, requests);
+        else {
+          this.wakeAt = Math.min(this.wakeAt, this.#budgets.allowedAt(member, "bytes"));
+          break;
+        }
       }
     }
   }
 
+  #serveNext(to: AuthorIndex, requests: Requests): void {
+    const block = requests.blocks.shift();
+    if (block !== undefined) {
+      this.#sendBlock(to, block);
+      return;
+    }
+    const { position, rounds } = requests.want!;
+    requests.want = undefined;
+    this.#charge(to, SEARCH_BYTES);
+    if (position > 0) this.#sendFromLog(to, rounds, position);
+    else this.#sendAbove(to, rounds);
+  }
+
+  #sendAbove(to: AuthorIndex, rounds: readonly Round[]): void {
+    const { dag, mark } = this.#core;
+    const above = Math.min(...rounds.map((round, author) => this.lacksAbove(round, author)));
+    if (above === Number.POSITIVE_INFINITY) this.#send(to, { kind: END, outcome: ALL, position: 0 });
+    else if (above < dag.floor || !this.#sendFromMemory(to, rounds, above)) {
+      const found = this.#ports.log.find(above);
+      mark(found === undefined ? "blocks-deleted" : "blocks-from-log", { member: to, round: above });
+      if (found === undefined) this.#send(to, { kind: END, outcome: GONE, position: 0 });
+      else this.#sendFromLog(to, rounds, found);
+    }
+  }
+
+  /**
+   * A member has the author's blocks up to a round. Returns the round above which it lacks blocks; `Infinity` if it lacks none. The
+   * result is higher if the author was away: then the forgotten rounds contain none of its blocks.
+   */
+  lacksAbove(round: Round, author: AuthorIndex): Round {
+    const { dag } = this.#core;
+    let block = dag.heads[author];
+    if (block === undefined || block.round <= round) return Number.POSITIVE_INFINITY;
+    if (round >= dag.floor) return round;
+    while (block !== undefined && block.previous > round) block = dag.get(block.previous, author);
+    return block === undefined || block.recovered ? round : block.round - 1;
+  }
+
   /** Returns false, and sends nothing, if the oldest block is not in memory. */
-  #sendFromMemory(from: AuthorIndex, rounds: readonly Round[], above: Round): boolean {
+  #sendFromMemory(to: AuthorIndex, rounds: readonly Round[], above: Round): boolean {
     const { dag } = this.#core;
     const blocks: Block[] = [];
     let outcome: Outcome = ALL;
@@ -69,32 +137,31 @@ export class Answers {
         blocks.push(block);
       }
     }
-    this.#sendBlocks(from, blocks);
-    for (const author of rounds.keys()) {
-      const last = blocks.findLast((block) => block.author === author);
-      if (last !== undefined) this.#sendProof(from, last);
-    }
-    this.#send(from, { kind: END, outcome, position: 0 });
+    const lastBlocks = [...new Map(blocks.map((block) => [block.author, block])).values()];
+    const proofs = lastBlocks.flatMap((block) => this.#proofOf(block));
+    if (proofs.some(({ bytes }) => bytes === undefined)) return false;
+    this.#sendBlocks(to, blocks);
+    for (const block of proofs) this.#sendBlock(to, block);
+    this.#send(to, { kind: END, outcome, position: 0 });
     return true;
   }
 
-  #sendFromLog(from: AuthorIndex, rounds: readonly Round[], position: number): void {
-    this.#log.read(position, this.#bytesMax, (records) => {
-      const { dag, durableRound, self } = this.#core;
+  #sendFromLog(to: AuthorIndex, rounds: readonly Round[], position: number): void {
+    this.#read(to, position, this.#bytesMax, (records) => {
+      const { dag, own, self } = this.#core;
       const blocks: Block[] = [];
       for (const { bytes } of records) {
-        if (bytes[0] !== BLOCK_KIND || isProposal(bytes)) continue;
         const author = bytes[2]!;
         const round = readWord(bytes, 8);
         // Own blocks that are not durable are in the log already, and must not leave.
-        if (round > rounds[author]! && (author !== self || round <= durableRound))
-          blocks.push(new Block(bytes, dag.members));
+        const isWanted = round > rounds[author]! && (author !== self || round <= own.durableRound);
+        if (bytes[0] === BLOCK_KIND && !isProposal(bytes) && isWanted) blocks.push(new Block(bytes, dag.members));
+        else this.#charge(to, bytes.length);
       }
-      this.#sendBlocks(from, blocks);
+      this.#sendBlocks(to, blocks);
       const last = records.at(-1);
-      if (last === undefined) this.#send(from, { kind: END, outcome: ALL, position: 0 });
-      else this.#send(from, { kind: END, outcome: MORE, position: last.position + 1 });
-      this.#links.flush();
+      if (last === undefined) this.#send(to, { kind: END, outcome: ALL, position: 0 });
+      else this.#send(to, { kind: END, outcome: MORE, position: last.position + 1 });
     });
   }
 
@@ -109,21 +176,47 @@ export class Answers {
         if (above !== undefined && isCoveredBy(block, above)) frames[at] = withoutSignatures(block);
         next.set(block.author, block);
       }
-    for (const frame of frames) this.#links.send(to, "bulk", frame);
+    for (const frame of frames) this.#sendFrame(to, frame);
   }
 
-  /** If a block has no signatures here, sends the author's next ones, up to the one whose signatures prove it. */
-  #sendProof(to: AuthorIndex, { author, isCovered, round }: Block): void {
+  /** If a block has no signatures here: the author's next blocks, up to the one whose signatures prove it. */
+  #proofOf({ author, isCovered, round }: Block): readonly Block[] {
+    const proof: Block[] = [];
     for (let above = round + 1; isCovered && above <= lastRoundOfChain(round); above++) {
       const block = this.#core.dag.get(above, author);
       if (block === undefined) continue;
-      this.#sendBlock(to, block);
-      if (!block.isCovered) return;
+      proof.push(block);
+      if (!block.isCovered) break;
     }
+    return proof;
   }
 
   #sendBlock(to: AuthorIndex, { bytes, position }: Block): void {
-    if (bytes !== undefined) this.#links.send(to, "bulk", bytes);
-    else this.#log.read(position, 1, ([record]) => record && this.#links.send(to, "bulk", record.bytes));
+    if (bytes !== undefined) this.#sendFrame(to, bytes);
+    else
+      this.#read(to, position, 1, ([record]) => {
+        // If the log has forgotten the block meanwhile, it returns a later record.
+        if (record?.position === position) this.#sendFrame(to, record.bytes);
+      });
+  }
+
+  #sendFrame(to: AuthorIndex, frame: Uint8Array): void {
+    this.#charge(to, frame.length);
+    this.#ports.links.send(to, "bulk", frame);
+  }
+
+  #read(to: AuthorIndex, position: number, bytesMax: number, done: (records: readonly LogRecord[]) => void): void {
+    const requests = this.#requests[to]!;
+    requests.isReading = true;
+    this.#charge(to, SEARCH_BYTES);
+    this.#ports.log.read(position, bytesMax, (records) => {
+      requests.isReading = false;
+      done(records);
+      this.#readDone();
+    });
+  }
+
+  #charge(member: AuthorIndex, bytes: number): void {
+    this.#budgets.charge(member, "bytes", bytes, this.#ports.loop.now());
   }
 }

@@ -14,7 +14,7 @@ import type { CommittedBlock, Ticket } from "./ports.ts";
 /** First byte of a block's bytes. Other frames and records begin with other values. */
 export const BLOCK_KIND = 1;
 
-/** The first block after a lost disk: blocks that the author made before may be missing in its history. */
+/** Blocks that the author made before may be missing in this block's history: after a lost disk, a withdrawal or an absence. */
 const RECOVERED = 1;
 /** Lets log time go on although the block has no commands. */
 const TICK = 2;
@@ -22,6 +22,7 @@ const TICK = 2;
 const SIGNED = 4;
 /** The commit that orders the block is a checkpoint. */
 const CHECKPOINT = 8;
+const ALL_FLAGS = RECOVERED | TICK | SIGNED | CHECKPOINT;
 
 const FIXED_BYTES = 28;
 const LATE_BYTES = 5;
@@ -126,13 +127,18 @@ export class Block implements CommittedBlock {
   }
 }
 
+/** Whether a block has the format of Byzantine mode. */
+export function isSigned(bytes: Uint8Array): boolean {
+  return (bytes[1]! & SIGNED) !== 0;
+}
+
 function digestSize(bytes: Uint8Array): number {
-  return (bytes[1]! & SIGNED) === 0 ? 0 : DIGEST_BYTES;
+  return isSigned(bytes) ? DIGEST_BYTES : 0;
 }
 
 /** Bytes behind the payload. */
 function signaturesSize(bytes: Uint8Array): number {
-  if ((bytes[1]! & SIGNED) === 0) return 0;
+  if (!isSigned(bytes)) return 0;
   const size = sizeAtEnd(bytes);
   return SIZE_BYTES + (size === COVERED ? 0 : size);
 }
@@ -219,6 +225,7 @@ export function isBlock(bytes: Uint8Array, epoch: number, members: number): bool
   if (
     bytes.length < lateEnd + digestSize(bytes) + signaturesSize(bytes) ||
     bytes[0] !== BLOCK_KIND ||
+    (bytes[1]! & ~ALL_FLAGS) !== 0 ||
     readWord(bytes, 4) !== epoch
   )
     return false;

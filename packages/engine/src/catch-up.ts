@@ -69,9 +69,13 @@ export class CatchUp {
     if (this.#source === member) this.#source = undefined;
   }
 
+  /** Whether this replica waits for an answer of the member. Members become the source in turn, whatever they send. */
+  isSource(member: AuthorIndex): boolean {
+    return member === this.#source;
+  }
+
   /** The source's answer is complete. */
   ended(from: AuthorIndex, outcome: Outcome, position: number, now: Millis): void {
-    if (from !== this.#source) return;
     // A slow source was asked twice. To go on after both answers would double the traffic.
     if (outcome === MORE && position > 0 && position <= this.#position) return;
     this.#source = undefined;

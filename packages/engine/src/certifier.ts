@@ -1,7 +1,8 @@
 // Byzantine mode: blocks count by certificates, which are the signatures of a quorum. Every member sends its signatures to all,
 // so each one makes the certificates itself.
-import { type AuthorIndex, type Committee, equalBytes, type Millis } from "@quorate/core";
-import { Block, isBlock, isProposal, withSignatures } from "./block.ts";
+import { type AuthorIndex, type Committee, equalBytes, type Millis, type Round } from "@quorate/core";
+import { Block, isProposal, withSignatures } from "./block.ts";
+import type { Budgets } from "./budgets.ts";
 import type { EngineCore } from "./core.ts";
 import { CoveredBlocks } from "./covered-blocks.ts";
 import type { Crypto, Links } from "./ports.ts";
@@ -16,27 +17,41 @@ import {
 import type { Signer } from "./signer.ts";
 
 const RESEND_MS = 50;
+/**
+ * After a refusal, the other members have so long to certify the proposal. A Byzantine member can refuse every proposal, so each
+ * withdrawal in a row doubles the time.
+ */
+const REFUSED_MS = 250;
+const REFUSED_DOUBLINGS_MAX = 6;
+
+interface CertifierPorts {
+  readonly budgets: Budgets;
+  readonly crypto: Crypto;
+  readonly links: Links;
+  readonly signatures: Signatures;
+}
 
 export class Certifier {
   readonly #core: EngineCore;
   readonly #committee: Committee;
   readonly #signer: Signer;
+  readonly #budgets: Budgets;
   readonly #crypto: Crypto;
   readonly #links: Links;
   readonly #signatures: Signatures;
   /** The own block that is proposed, and when to propose it again. */
   #own: Block | undefined;
   #resendAt: Millis = 0;
+  /** When to withdraw the own proposal; `Infinity` while no member has refused it. */
+  #withdrawAt: Millis = Number.POSITIVE_INFINITY;
+  #withdrawalsInRow = 0;
   readonly #covered: CoveredBlocks;
   /** Members that sent a false signature. No honest member does, so nothing of theirs is read any more. */
   readonly isIgnored: boolean[];
   wakeAt: Millis = Number.POSITIVE_INFINITY;
 
-  constructor(
-    core: EngineCore,
-    signer: Signer,
-    { crypto, links, signatures }: { readonly crypto: Crypto; readonly links: Links; readonly signatures: Signatures },
-  ) {
+  constructor(core: EngineCore, signer: Signer, { budgets, crypto, links, signatures }: CertifierPorts) {
+    this.#budgets = budgets;
     this.#core = core;
     this.#committee = core.committee;
     this.#signer = signer;
@@ -53,27 +68,46 @@ export class Certifier {
   }
 
   /** Takes a block from another member: one that it proposes, or any one that a certificate proves. */
-  receive(bytes: Uint8Array, from: AuthorIndex, now: Millis): void {
-    const { epoch, members } = this.#committee;
-    if (!isBlock(bytes, epoch, members.length)) return;
-    const block = new Block(bytes, members.length);
+  receive(block: Block, from: AuthorIndex, now: Millis): void {
+    // A certificate proves only its block and older ones.
+    if (block.round <= this.#core.log.horizon) return;
     this.identify(block);
-    if (isProposal(bytes)) {
+    if (isProposal(block.bytes!)) {
       if (block.author !== from) return;
       this.#signer.proposed(block, now);
       this.#signatures.proposed(nameOf(block.digest));
     } else if (block.isCovered) this.#covered.add(from, block);
-    else this.#receiveSigned(block, from);
+    else this.#receiveSigned(block, from, now);
   }
 
-  #receiveSigned(block: Block, from: AuthorIndex): void {
+  /** Checks a certificate only if it proves a block that the intake takes. */
+  #receiveSigned(block: Block, from: AuthorIndex, now: Millis): void {
     const { dag, intake } = this.#core;
-    const covered = this.#covered.take(from, block);
-    if (covered.length === 0 && !intake.isNew(block)) return;
+    const chain = [...this.#covered.take(from, block), block];
+    const needed = chain.find((proved) => intake.admits(proved, from));
+    if (needed === undefined || !this.#budgets.allows(from, "certificates", now)) return;
     const accepted = dag.get(block.round, block.author);
-    if (accepted !== undefined ? equalBytes(accepted.digest, block.digest) : this.#isCertified(block))
-      for (const proved of [...covered, block]) intake.offer(proved, from);
-    else this.isIgnored[from] = true;
+    if (!(accepted !== undefined ? equalBytes(accepted.digest, block.digest) : this.#isCertified(block))) {
+      this.#ignore(from);
+      return;
+    }
+    for (const proved of chain) intake.offer(proved, from);
+    // The intake had no room, so the sender could repeat the certificate.
+    if (intake.isNew(needed)) this.#budgets.charge(from, "certificates", 1, now);
+  }
+
+  #ignore(member: AuthorIndex): void {
+    this.isIgnored[member] = true;
+    this.#core.mark("member-ignored", { member });
+  }
+
+  /** A member can never sign the own proposal of this round. */
+  refused(from: AuthorIndex, round: Round, now: Millis): void {
+    const { mark, own, pace } = this.#core;
+    if (own.proposed !== this.#own || round !== this.#own?.round || Number.isFinite(this.#withdrawAt)) return;
+    const doublings = Math.min(REFUSED_DOUBLINGS_MAX, this.#withdrawalsInRow);
+    this.#withdrawAt = now + (REFUSED_MS + 4 * pace.messageMs) * 2 ** doublings;
+    mark("proposal-refused", { member: from, round });
   }
 
   /** A member signed blocks. */
@@ -83,10 +117,12 @@ export class Certifier {
 
   /** Accepts the proposals that a quorum has signed. */
   turn(now: Millis): void {
-    const own = this.#core.proposed;
+    const own = this.#core.own.proposed;
     if (own !== undefined && own !== this.#own) {
+      if (!own.recovered) this.#withdrawalsInRow = 0;
       this.#own = own;
       this.#resendAt = 0;
+      this.#withdrawAt = Number.POSITIVE_INFINITY;
       this.identify(own);
     }
     // A proposal that waits for long needs a new own signature: signatures for later blocks of others displace the first one.
@@ -96,11 +132,20 @@ export class Certifier {
       const block = this.#signer.proposal(name);
       if (block !== undefined && this.#core.intake.isNew(block)) this.#certify(block, name);
     }
+    if (now >= this.#withdrawAt) this.#withdraw(now);
+  }
+
+  /** Withdraws a refused proposal, as soon as a round is open in which members sign the next block. */
+  #withdraw(now: Millis): void {
+    const { dag, own } = this.#core;
+    if (own.proposed === undefined || dag.tip < own.proposed.round + 2) return;
+    this.#withdrawalsInRow += 1;
+    own.withdraw(dag.tip, now);
   }
 
   /** Sends the own block to members that have not signed it, at once and then from time to time. */
   run(now: Millis): void {
-    const block = this.#core.proposed;
+    const block = this.#core.own.proposed;
     this.wakeAt = block === undefined ? Number.POSITIVE_INFINITY : this.#resendAt;
     if (block === undefined || now < this.#resendAt) return;
     this.wakeAt = this.#resendAt = now + RESEND_MS + 4 * this.#core.pace.messageMs;
@@ -124,7 +169,7 @@ export class Certifier {
     for (const [member, signed] of offered) {
       if (stake >= thresholds.quorum) break;
       if (!this.#signatures.isValid(member, signed)) {
-        this.isIgnored[member] = true;
+        this.#ignore(member);
         this.#certify(block, name);
         return;
       }
@@ -136,18 +181,14 @@ export class Certifier {
     this.#core.intake.offer(certified, block.author);
   }
 
-  /** Whether a quorum signed the block. Signatures beyond a quorum are not read. */
+  /** Whether a quorum signed the block. All signatures must be valid, because this replica passes them on. */
   #isCertified({ digest, signatures }: Block): boolean {
     const { stakes, thresholds } = this.#committee;
     let stake = 0;
-    let last = -1;
-    for (const [member, signed] of decodeSignatures(signatures)) {
-      if (member <= last || member >= stakes.length) return false;
+    for (const [member, signed] of decodeSignatures(signatures, stakes.length) ?? []) {
       if (!isFor(signed, digest) || !this.#signatures.isValid(member, signed)) return false;
-      last = member;
       stake += stakes[member]!;
-      if (stake >= thresholds.quorum) return true;
     }
-    return false;
+    return stake >= thresholds.quorum;
   }
 }

@@ -8,8 +8,6 @@ import type { Crypto, Log, LogRecord } from "./ports.ts";
 
 /** First byte of a checkpoint's record. */
 export const CHECKPOINT_KIND = 32;
-/** First byte of the record that begins a log after a lost disk. */
-export const LOST_DISK_KIND = 33;
 
 /** Digests that are kept to compare them. */
 const DIGESTS_KEPT = 64;
@@ -18,15 +16,12 @@ export interface Checkpoint {
   readonly point: CommitPoint;
   /** Newest own round at that time. */
   readonly ownRound: Round;
-  /** The replica had not recovered from a lost disk yet. */
-  readonly isRecovering: boolean;
 }
 
-export function encodeCheckpoint({ isRecovering, ownRound, point }: Checkpoint): Uint8Array {
+export function encodeCheckpoint({ ownRound, point }: Checkpoint): Uint8Array {
   const writer = new Writer(128);
   writer.byte(CHECKPOINT_KIND);
   writer.varint(ownRound);
-  writer.flag(isRecovering);
   writePoint(writer, point);
   return writer.finish();
 }
@@ -35,7 +30,7 @@ export function encodeCheckpoint({ isRecovering, ownRound, point }: Checkpoint):
 export function decodeCheckpoint(bytes: Uint8Array, members: number): Checkpoint | undefined {
   const reader = new Reader(bytes);
   if (reader.byte() !== CHECKPOINT_KIND) return undefined;
-  const checkpoint = { ownRound: reader.round(), isRecovering: reader.flag(), point: readPoint(reader, members) };
+  const checkpoint = { ownRound: reader.round(), point: readPoint(reader, members) };
   reader.end();
   return reader.failure === undefined ? checkpoint : undefined;
 }
@@ -65,8 +60,6 @@ export class Checkpoints {
   /** Members by whether their digest is equal or differs at the newest checkpoint that both know. */
   readonly #equal = new Set<AuthorIndex>();
   readonly #different = new Set<AuthorIndex>();
-  /** While a snapshot is served: what its receiver needs stays in the log. */
-  servedHorizon: Round = Number.POSITIVE_INFINITY;
   newest: { readonly index: CommitIndex; readonly digest: Digest } = { index: 0, digest: "" };
 
   /** `crypto` in Byzantine mode: members then rely on the digests. */
@@ -103,9 +96,9 @@ export class Checkpoints {
   }
 
   /** Writes a checkpoint down after this commit is applied. */
-  write(point: CommitPoint, isRecovering: boolean): void {
+  write(point: CommitPoint): void {
     const horizon = Math.max(0, point.round - this.#core.rules.gcDepth);
-    this.#log.append(horizon + 1, encodeCheckpoint({ point, ownRound: this.#core.ownRound, isRecovering }));
+    this.#log.append(horizon + 1, encodeCheckpoint({ point, ownRound: this.#core.own.round }));
     this.#kept.push({ index: point.index, horizon, isDurable: false });
   }
 
@@ -136,11 +129,14 @@ export class Checkpoints {
     };
   }
 
-  /** The state is durable up to a commit: the log before the newest checkpoint up to there can go. */
-  stateDurable(index: CommitIndex): void {
+  /**
+   * The state is durable up to a commit: the log before the newest checkpoint up to there can go. Rounds above `servedHorizon` stay
+   * for the receivers of snapshots.
+   */
+  stateDurable(index: CommitIndex, servedHorizon: Round): void {
     const safe = this.#kept.findLastIndex((kept) => kept.isDurable && kept.index <= index);
     if (safe < 0) return;
     this.#kept = this.#kept.slice(safe);
-    this.#log.forget(Math.min(this.#kept[0]!.horizon, this.servedHorizon));
+    this.#log.forget(Math.min(this.#kept[0]!.horizon, servedHorizon));
   }
 }

@@ -93,13 +93,10 @@ export class CommitLog {
     this.isRestoring = true;
   }
 
-  /** Removes and returns marked blocks that can never be ordered any more. */
-  expire(): readonly Block[] {
+  /** Removes marked blocks that can never be ordered any more. */
+  expire(): void {
     const { horizon } = this;
-    if (horizon === 0 || !this.open.some(({ round }) => round <= horizon)) return [];
-    const expired = this.open.filter(({ round }) => round <= horizon);
-    this.open = this.open.filter(({ round }) => round > horizon);
-    return expired;
+    if (this.open.some(({ round }) => round <= horizon)) this.open = this.open.filter(({ round }) => round > horizon);
   }
 
   /** After a restore: learns what is ordered, if the covering anchors are here. */

@@ -1,35 +1,20 @@
-// The protocol of one replica and one epoch, without I/O. Inputs are pushed in; `turn` then works once and leaves what is to
-// be done in `records`, `commits` and `outgoing`. The runtime empties them.
-//
-// Own blocks count for nobody, this replica included, until they are durable. In Byzantine mode they are then proposed, and
-// count when they come back with a certificate.
-import {
-  type AuthorIndex,
-  allocateBytes,
-  type Committee,
-  equalBytes,
-  invariant,
-  type Millis,
-  type Round,
-} from "@quorate/core";
+// The protocol of one replica and one epoch, without I/O. Inputs are pushed in; `turn` then works once. The runtime takes what is
+// to be done: records for the log, own blocks for the other members, and commits for the state machine.
+import { type AuthorIndex, allocateBytes, type Committee, type Millis, type Round } from "@quorate/core";
 import { Block, headerBytesMax, NO_DIGEST, withSignatures, writeHeader } from "./block.ts";
 import type { CommitPoint, EngineCommit } from "./commit.ts";
 import { CommitLog } from "./commit-log.ts";
 import { Dag } from "./dag.ts";
 import { Intake } from "./intake.ts";
+import type { MarkListener } from "./marks.ts";
 import { addMember, hasMember, makeMask } from "./mask.ts";
 import type { EngineOptions, Rules } from "./options.ts";
+import { OwnBlocks } from "./own-blocks.ts";
 import { Pace } from "./pace.ts";
 import type { PayloadSource } from "./submissions.ts";
 
 const NO_SIGNATURES = new Uint8Array(0);
-
-/** An own block that is not durable yet. */
-interface WrittenBlock {
-  readonly block: Block;
-  /** Undefined if the DAG began anew in the meantime. */
-  parents: readonly Block[] | undefined;
-}
+const NO_BLOCKS: readonly Block[] = [];
 
 export class EngineCore {
   readonly committee: Committee;
@@ -38,80 +23,82 @@ export class EngineCore {
   readonly dag: Dag;
   readonly log: CommitLog;
   readonly intake: Intake;
+  readonly own: OwnBlocks;
   readonly pace: Pace;
+  readonly mark: MarkListener;
   readonly #submissions: PayloadSource;
   readonly #headerBytes: number;
-
-  /** Blocks to append to the log, in order. */
-  records: Block[] = [];
-  commits: EngineCommit[] = [];
-  /** Own blocks that became durable: to be sent to all members. */
-  outgoing: Block[] = [];
-  /** Byzantine mode: the durable own block that has no certificate yet. */
-  proposed: Block | undefined;
   readonly #isCertified: boolean;
-
-  /** Round of the newest own block, durable or not. */
-  ownRound: Round = 0;
-  /** The newest own block as far as it is known here. */
-  #newest: Block | undefined;
-  /** Newest own block that is durable. */
-  durableRound: Round = 0;
-  /** Oldest first. */
-  #written: WrittenBlock[] = [];
-  #lastTime: Millis = 0;
-  /** While true the replica makes no blocks. */
-  isMute = false;
-  /** The next own block is the first one after a lost disk. */
-  isRecovered = false;
+  /** Blocks to append to the log, in order. */
+  readonly #records: Block[] = [];
+  readonly #commits: EngineCommit[] = [];
+  /** Own blocks that became durable. */
+  readonly #outgoing: Block[] = [];
   /** Log time should reach this. */
-  timeWanted: Millis = Number.NEGATIVE_INFINITY;
-  /** Another member needs rounds to go on. */
-  isAsked = false;
-  /** The next own block makes a checkpoint. */
-  isCheckpointWanted = false;
-  /** Another member has a block of this one that the log does not hold: the end of the log was lost. */
-  lostBlocks = false;
+  #timeWanted: Millis = Number.NEGATIVE_INFINITY;
+  #areRoundsWanted = false;
+  #isCheckpointWanted = false;
 
-  constructor({ committee, rules, self }: EngineOptions, submissions: PayloadSource) {
+  constructor({ committee, rules, self }: EngineOptions, submissions: PayloadSource, mark: MarkListener) {
     this.committee = committee;
     this.self = self;
     this.rules = rules;
+    this.mark = mark;
     this.#isCertified = committee.fault.byzantine > 0;
     this.#submissions = submissions;
     this.#headerBytes = headerBytesMax(committee.members.length);
     this.dag = new Dag(committee);
     this.log = new CommitLog(committee, rules, this.dag);
+    this.own = new OwnBlocks(submissions, mark);
     this.pace = new Pace(committee, self, this.dag);
-    this.intake = new Intake(committee, this.dag, {
+    this.intake = new Intake(committee, self, this.dag, {
       horizon: () => this.log.horizon,
       accepted: (block) => this.#accepted(block),
     });
   }
 
-  /** Whether own blocks wait for a sync. */
-  get isWriting(): boolean {
-    return this.#written.length > 0;
+  /** The commits that are not applied, oldest first. */
+  get commits(): readonly EngineCommit[] {
+    return this.#commits;
+  }
+
+  /** The oldest commits are applied. */
+  applied(count: number): void {
+    this.#commits.splice(0, count);
+  }
+
+  /** Gives the new blocks to `append`, which returns the position in the log. */
+  writeRecords(append: (round: Round, bytes: Uint8Array) => number): void {
+    for (const block of this.#records) block.position = append(block.round, block.bytes!);
+    this.#records.length = 0;
+  }
+
+  /** The own blocks that became durable since the last call. */
+  takeOutgoing(): readonly Block[] {
+    return this.#outgoing.length === 0 ? NO_BLOCKS : this.#outgoing.splice(0);
+  }
+
+  /** Log time should reach this time as soon as the clocks do. */
+  wantTime(time: Millis): void {
+    this.#timeWanted = time;
+  }
+
+  /** Sets whether another member needs rounds to go on. */
+  wantRounds(areWanted: boolean): void {
+    this.#areRoundsWanted = areWanted;
+  }
+
+  /** The next own block makes a checkpoint. */
+  wantCheckpoint(): void {
+    this.#isCheckpointWanted = true;
   }
 
   /** Own blocks up to this round are durable: they count from now on, and may leave. */
   durable(upTo: Round): void {
-    for (let next = this.#written[0]; next !== undefined && next.block.round <= upTo; next = this.#written[0]) {
-      const { block, parents } = next;
-      this.#written.shift();
-      this.outgoing.push(block);
-      // In Byzantine mode, other members may get the certificate first, and count on the block before this member does.
-      this.durableRound = block.round;
-      if (this.#isCertified) {
-        this.proposed = block;
-        continue;
-      }
-      if (block.round <= this.log.horizon) this.#submitAgain(block);
-      else if (parents === undefined) this.#offerAgain(block);
-      else {
-        this.dag.add(block, parents);
-        this.log.accepted(block);
-      }
+    for (const block of this.own.synced(upTo)) {
+      this.#outgoing.push(block);
+      if (this.#isCertified) this.own.propose(block);
+      else this.intake.offer(block, this.self);
     }
   }
 
@@ -120,27 +107,38 @@ export class EngineCore {
    * it is not known, and then no block is made.
    */
   turn(now: Millis, time: Millis | undefined): void {
-    const { front } = this.log;
-    const known = this.commits.length;
-    this.log.advance(this.commits);
-    for (const { blocks } of this.commits.slice(known))
-      for (const { tickets } of blocks) if (tickets !== undefined) this.pace.committed(tickets.length, now);
-    if (this.log.front !== front) this.#frontRose();
-    if (this.proposed !== undefined && this.isTooOld(this.proposed.round)) this.#withdraw(this.proposed);
-    if (time === undefined || this.isMute) return;
+    const { own } = this;
+    this.#advance(now);
+    if (own.proposed !== undefined && this.isTooOld(own.proposed.round)) own.withdraw(0, now);
+    // While the rounds below a snapshot's commit arrive, a block would only vote for slots that are decided.
+    if (time === undefined || own.chain.kind === "unknown" || own.isLogShort || this.log.isRestoring) return;
     while (!this.#isCertified || !this.#isBusy) {
       const isTicking = this.#needsTick(time);
       const round = this.pace.next(now, {
-        ownRound: this.ownRound,
+        ownRound: own.round,
+        roundMin: own.chain.kind === "broken" ? own.chain.roundMin : 0,
         isWriting: this.#isBusy,
         front: this.log.front,
         commands: this.#submissions.count,
         isTicking,
-        isNeeded: this.isAsked || this.#hasOpen(),
+        isNeeded: this.#areRoundsWanted || own.needsRounds || this.#hasOpen(),
       });
       if (round === 0 || !this.#holdsVotes(round)) return;
       this.#makeBlock(round, time, isTicking);
     }
+  }
+
+  #advance(now: Millis): void {
+    const { intake, log } = this;
+    const { front } = log;
+    const known = this.#commits.length;
+    log.advance(this.#commits);
+    for (const { blocks } of this.#commits.slice(known))
+      for (const { tickets } of blocks) if (tickets !== undefined) this.pace.committed(tickets.length, now);
+    this.own.advanced(log.horizon, now);
+    if (log.front === front) return;
+    log.expire();
+    if (intake.isWaiting || intake.missing.size > 0) intake.horizonRose();
   }
 
   /** Byzantine mode: a block names no older ones than this many rounds below it. */
@@ -167,71 +165,39 @@ export class EngineCore {
     if (dag.bytes <= bytesMax) return;
     const waiting = [...log.open, ...commits.flatMap(({ blocks }) => blocks)];
     const oldest = waiting.reduce((least, { round }) => Math.min(least, round), log.front);
-    dag.releaseBytes(oldest, bytesMax);
+    dag.releaseBytes(oldest, bytesMax, this.self);
   }
 
   /** Fails the commands that own blocks carry: this replica will not learn what becomes of them. */
   abandon(): void {
-    const ordered = this.commits.flatMap(({ blocks }) => blocks);
-    const written = this.#written.map(({ block }) => block);
-    for (const block of [...ordered, ...this.log.open, ...written, this.proposed]) {
-      if (block?.tickets === undefined) continue;
-      for (const ticket of block.tickets) ticket.fail("unknown");
-      this.#submissions.abandoned(block.payload.length);
-      block.tickets = undefined;
-    }
+    this.own.abandon(this.#commits.flatMap(({ blocks }) => blocks));
   }
 
-  /** Goes on after a commit. All blocks must be received again, except for own ones that other members may not have. */
+  /** Goes on after a commit. All blocks must be received again, except for own ones: other members may not have these. */
   restore(point: CommitPoint): void {
+    const { dag, intake, log, self } = this;
     this.abandon();
-    this.commits.length = 0;
-    const own: Block[] = [];
-    for (let block = this.dag.heads[this.self]; block !== undefined; block = this.dag.get(block.previous, this.self))
-      own.push(block);
-    for (const written of this.#written) written.parents = undefined;
-    this.intake.clear();
-    this.log.restore(point);
-    this.dag.restart(this.log.horizon);
-    for (const block of own.reverse()) this.#offerAgain(block);
-  }
-
-  /** Gives an own block to the new DAG. */
-  #offerAgain({ bytes, digest, position }: Block): void {
-    if (bytes === undefined) return;
-    const block = new Block(bytes, this.committee.members.length);
-    block.digest = digest;
-    block.position = position;
-    this.intake.offer(block, this.self);
+    this.#commits.length = 0;
+    const own = [...dag.blocksOf(self), ...intake.clear().filter(({ author }) => author === self)];
+    log.restore(point);
+    dag.restart(log.horizon);
+    const kept = own.filter(({ bytes, round }) => bytes !== undefined && round > log.horizon);
+    if (kept.length > 0) this.mark("own-blocks-kept", { blocks: kept.length });
+    for (const { bytes, digest, position } of kept) {
+      // The old object has the votes and parents of the old DAG.
+      const block = new Block(bytes!, dag.members);
+      block.digest = digest;
+      block.position = position;
+      intake.offer(block, self);
+    }
   }
 
   #accepted(block: Block): void {
-    if (block.position < 0) this.records.push(block);
+    if (block.position < 0) this.#records.push(block);
     this.log.accepted(block);
     if (block.author !== this.self) return;
-    const { proposed } = this;
-    if (block.round === proposed?.round) {
-      if (equalBytes(block.digest, proposed.digest)) {
-        block.tickets = proposed.tickets;
-        proposed.tickets = undefined;
-      }
-      // Otherwise the end of the log was lost, and the block is an earlier one.
-      this.#submitAgain(proposed);
-      this.proposed = undefined;
-    }
-    // Made before this start, or before the disk was lost.
     this.#name(block.parents);
-    if (block.round > this.ownRound) this.lostBlocks = true;
-    this.durableRound = Math.max(this.durableRound, block.round);
-    this.adopt(block);
-  }
-
-  /** An own block that another start of this member made. */
-  adopt(block: Block): void {
-    if (block.round < this.ownRound) return;
-    this.ownRound = block.round;
-    this.#newest = block;
-    this.#lastTime = Math.max(this.#lastTime, block.time);
+    this.own.accepted(block);
   }
 
   /**
@@ -239,7 +205,7 @@ export class EngineCore {
    * counted on these votes. After a restore they may have to arrive again.
    */
   #holdsVotes(round: Round): boolean {
-    const newest = this.#newest;
+    const { newest } = this.own;
     if (newest === undefined || newest.round !== round - 1 || newest.round <= this.log.horizon) return true;
     return this.committee.members.every(
       (_, member) =>
@@ -251,59 +217,35 @@ export class EngineCore {
 
   /** An own block waits for a sync or a certificate. */
   get #isBusy(): boolean {
-    return this.isWriting || this.proposed !== undefined;
-  }
-
-  #frontRose(): void {
-    const { log } = this;
-    for (const block of log.expire()) this.#submitAgain(block);
-    if (this.intake.isWaiting || this.intake.missing.size > 0) this.intake.horizonRose();
+    return this.own.isWriting || this.own.proposed !== undefined;
   }
 
   /** Whether a marked block is open that the next own block helps to order. */
   #hasOpen(): boolean {
-    const oldest = this.ownRound + 1 - this.rules.weakDepth;
+    const oldest = this.own.round + 1 - this.rules.weakDepth;
     for (const { author, named, round } of this.log.open)
       if (author === this.self || named || round >= oldest) return true;
     return false;
   }
 
-  /** Gives up an own block that is too old to be signed. Members may have signed it, so the next one leaves it out openly. */
-  #withdraw(block: Block): void {
-    this.proposed = undefined;
-    this.#submitAgain(block);
-    this.isRecovered = true;
-    this.pace.roundMin = Math.max(this.pace.roundMin, block.round + 2);
-  }
-
-  /** Proposes the commands of an own block again that no commit can order any more. */
-  #submitAgain(block: Block): void {
-    if (block.tickets === undefined) return;
-    this.#submissions.again(block.payload, block.tickets);
-    block.tickets = undefined;
-  }
-
   /** A tick is wanted, because log time is behind a deadline that has passed, and no own block is under way that brings one. */
   #needsTick(time: Millis): boolean {
-    const isLate = this.log.point.time < this.timeWanted && time >= this.timeWanted;
-    if (!isLate && !this.isCheckpointWanted) return false;
+    const isLate = this.log.point.time < this.#timeWanted && time >= this.#timeWanted;
+    if (!isLate && !this.#isCheckpointWanted) return false;
     return !this.#isBusy && !this.log.open.some(({ author }) => author === this.self);
   }
 
   #makeBlock(round: Round, time: Millis, isTicking: boolean): void {
-    const { committee, dag, log, rules, self } = this;
+    const { committee, dag, log, own, rules, self } = this;
     const members = committee.members.length;
-    invariant(round > this.ownRound, "own rounds must increase");
     const strong = makeMask(members);
     const same = makeMask(members);
     const parents: Block[] = [];
     const late: Block[] = [];
-    const previous = this.#written.at(-1)?.block ?? dag.get(this.ownRound, self);
-    // Members sign a block only if they hold the one before. After a long absence they do not.
-    const isCut =
-      this.#isCertified && this.ownRound > 0 && !(previous !== undefined && this.isInReach(round, previous.round));
-    const previousRound = isCut ? 0 : this.ownRound;
-    if (previous !== undefined && !isCut) parents.push(previous);
+    // Members sign a block only if they hold the one before. After a long absence or a withdrawal they do not.
+    const previous = this.#isCertified ? dag.get(own.round, self) : undefined;
+    const isCut = this.#isCertified && !(previous !== undefined && this.isInReach(round, previous.round));
+    const previousRound = isCut ? 0 : own.round;
     if (previousRound > 0 && previousRound === round - 1) addMember(strong, self);
     addMember(same, self);
     for (let member = 0; member < members; member++) {
@@ -324,9 +266,8 @@ export class EngineCore {
     const payload = this.#submissions.take();
     const buffer = payload?.buffer ?? allocateBytes(this.#headerBytes);
     const end = payload?.start ?? buffer.length;
-    this.#lastTime = Math.max(this.#lastTime, Math.floor(time));
     // Without commits the cursor of the log would stay behind for ever while rounds go on.
-    const tick = isTicking || this.isCheckpointWanted || log.front - log.point.round > rules.gcDepth / 4;
+    const tick = isTicking || this.#isCheckpointWanted || log.front - log.point.round > rules.gcDepth / 4;
     const start = writeHeader(
       buffer,
       end,
@@ -335,12 +276,12 @@ export class EngineCore {
         epoch: committee.epoch,
         round,
         previous: previousRound,
-        time: this.#lastTime,
+        time: Math.max(own.time, Math.floor(time)),
         commands: payload?.tickets.length ?? 0,
-        recovered: this.isRecovered || isCut,
+        recovered: own.chain.kind === "broken" || (isCut && own.round > 0) || this.leavesOutRounds(round),
         tick,
-        checkpoint: this.isCheckpointWanted,
-        ...(this.#isCertified && { previousDigest: previousRound === 0 ? NO_DIGEST : previous!.digest }),
+        checkpoint: this.#isCheckpointWanted,
+        ...(this.#isCertified && { previousDigest: isCut ? NO_DIGEST : previous!.digest }),
         strong,
         same,
         late,
@@ -350,12 +291,17 @@ export class EngineCore {
     const content = buffer.subarray(start, payload?.end ?? end);
     const block = new Block(this.#isCertified ? withSignatures(content, NO_SIGNATURES) : content, members);
     block.tickets = payload?.tickets;
-    this.isRecovered = false;
-    this.isCheckpointWanted = false;
-    this.ownRound = round;
-    this.#newest = block;
-    this.#written.push({ block, parents });
-    this.records.push(block);
+    this.#isCheckpointWanted = false;
+    own.made(block);
+    this.#records.push(block);
+  }
+
+  /**
+   * Byzantine mode: whether a block of this round needs the flag `recovered` for a member that lost its disk in the rounds
+   * between. That member may have signed own blocks of these rounds, as far as it knows.
+   */
+  leavesOutRounds(round: Round): boolean {
+    return this.#isCertified && round > this.own.round + 2;
   }
 
   #newestBelow(round: Round, author: AuthorIndex): Block | undefined {

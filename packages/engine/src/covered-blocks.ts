@@ -9,7 +9,7 @@ import type { Block } from "./block.ts";
 /** The last block of each author in so many rounds keeps its signatures. */
 const CHAIN_ROUNDS = 32;
 /** Beside a larger payload, signatures cost little. */
-const PAYLOAD_BYTES_MAX = 16 * 1024;
+export const COVERED_PAYLOAD_BYTES_MAX: number = 16 * 1024;
 
 /** The round in which the signatures of a block are at the latest. */
 export function lastRoundOfChain(round: Round): Round {
@@ -18,7 +18,9 @@ export function lastRoundOfChain(round: Round): Round {
 
 /** Whether a block needs no signatures beside the author's next one. */
 export function isCoveredBy({ payload, round }: Block, next: Block): boolean {
-  return next.previous === round && next.round <= lastRoundOfChain(round) && payload.length <= PAYLOAD_BYTES_MAX;
+  return (
+    next.previous === round && next.round <= lastRoundOfChain(round) && payload.length <= COVERED_PAYLOAD_BYTES_MAX
+  );
 }
 
 /** Blocks that were received without signatures, until a signed one proves them. */

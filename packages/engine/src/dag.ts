@@ -46,7 +46,7 @@ export class Dag {
   additions = 0;
   /** Bytes of blocks in memory. */
   bytes = 0;
-  /** No block of this round and below has its bytes in memory. */
+  /** `releaseBytes` has passed this round. */
   #released: Round = 0;
   #searches = 0;
 
@@ -69,6 +69,16 @@ export class Dag {
   /** Round of the author's newest block; 0 if none is known. */
   headRound(author: AuthorIndex): Round {
     return this.heads[author]?.round ?? 0;
+  }
+
+  /** The blocks of an author, oldest first. */
+  blocksOf(author: AuthorIndex): readonly Block[] {
+    const blocks: Block[] = [];
+    for (let round = this.floor + 1; round <= this.top; round++) {
+      const block = this.get(round, author);
+      if (block !== undefined) blocks.push(block);
+    }
+    return blocks;
   }
 
   /** Adds a block and counts its votes. */
@@ -139,11 +149,15 @@ export class Dag {
     this.#released = Math.max(this.#released, this.floor);
   }
 
-  /** Drops the bytes of old blocks below a round while there are more than `bytesMax`. They remain in the log. */
-  releaseBytes(below: Round, bytesMax: number): void {
+  /**
+   * Drops the bytes of old blocks below a round while there are more than `bytesMax`. They remain in the log. Blocks of `self` outside
+   * the history of all commits keep their bytes: no other member may have them, so they must outlast a restore.
+   */
+  releaseBytes(below: Round, bytesMax: number, self: AuthorIndex): void {
     while (this.bytes > bytesMax && this.#released + 1 < below) {
       this.#released += 1;
-      for (const block of this.at(this.#released)?.blocks ?? []) if (block !== undefined) this.#release(block);
+      for (const block of this.at(this.#released)?.blocks ?? [])
+        if (block !== undefined && (block.covered || block.author !== self)) this.#release(block);
     }
   }
 

@@ -11,6 +11,7 @@ interface Attempt {
 }
 
 const BLOCKS_PER_REQUEST = 256;
+const RETRY_MS_MAX = 2000;
 
 export class Fetcher {
   readonly #core: EngineCore;
@@ -44,7 +45,7 @@ export class Fetcher {
       if (attempt.at <= now) {
         const peer = this.#peerFor(missing, attempt.count);
         attempt.count += 1;
-        attempt.at = now + patience * 2 ** Math.min(6, attempt.count);
+        attempt.at = now + Math.min(RETRY_MS_MAX, patience * 2 ** Math.min(6, attempt.count));
         const names = peer === undefined ? undefined : requests.get(peer);
         if (names !== undefined) names.push(missing);
         else if (peer !== undefined) requests.set(peer, [missing]);

@@ -2,6 +2,7 @@
 export { BLOCK_KIND, Block, DIGEST_BYTES, isProposal } from "./block.ts";
 export { firstCheckpoint } from "./checkpoints.ts";
 export type { GraphBlock, GraphRound, SlotState } from "./graph.ts";
+export { MARKS, type Mark, type MarkFacts, type MarkListener } from "./marks.ts";
 export { decodeMessage, encodeMessage, FRONTIER, HEADS, type Message, RECOVERY, SIGNATURE } from "./messages.ts";
 export {
   DEFAULT_RULES,

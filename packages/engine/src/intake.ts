@@ -1,6 +1,7 @@
-// Takes blocks of other members into the DAG as soon as their parents are there, and knows which blocks are missing.
+// Takes blocks into the DAG as soon as their parents are there, and knows which blocks are missing. No other code adds a block to
+// the DAG. Own blocks are never dropped for lack of room, because no other member may have them.
 import type { AuthorIndex, Committee, Round } from "@quorate/core";
-import { Block, isBlock } from "./block.ts";
+import type { Block } from "./block.ts";
 import type { Dag } from "./dag.ts";
 import { hasMember } from "./mask.ts";
 
@@ -28,6 +29,7 @@ const keyOf = (round: Round, author: AuthorIndex): number => round * 128 + autho
 
 export class Intake {
   readonly #committee: Committee;
+  readonly #self: AuthorIndex;
   readonly #dag: Dag;
   readonly #events: IntakeEvents;
   /** Blocks that wait, by the key of one parent that each of them lacks. */
@@ -37,10 +39,9 @@ export class Intake {
   readonly missing: Map<number, MissingBlock> = new Map();
   /** A member that sent a block of a round far above the DAG. */
   farAhead: AuthorIndex | undefined;
-  /** Blocks that broke a rule. */
-  rejected = 0;
 
-  constructor(committee: Committee, dag: Dag, events: IntakeEvents) {
+  constructor(committee: Committee, self: AuthorIndex, dag: Dag, events: IntakeEvents) {
+    this.#self = self;
     this.#committee = committee;
     this.#dag = dag;
     this.#events = events;
@@ -50,25 +51,28 @@ export class Intake {
     return this.#waiting.size > 0;
   }
 
-  /** Takes a block's bytes. Accepts the block and all that waited for it, or remembers it. */
-  receive(bytes: Uint8Array, from: AuthorIndex): void {
-    const { epoch, members } = this.#committee;
-    if (!isBlock(bytes, epoch, members.length)) this.rejected += 1;
-    else this.offer(new Block(bytes, members.length), from);
-  }
-
   /** Whether the block is neither here nor too old. */
   isNew({ author, round }: Block): boolean {
     if (round <= this.#events.horizon() || this.#waitingKeys.has(keyOf(round, author))) return false;
     return this.#dag.get(round, author) === undefined;
   }
 
+  /** Whether `offer` would take the block. If the block is too far ahead, its sender counts as a source of missing rounds. */
+  admits(block: Block, from: AuthorIndex): boolean {
+    if (!this.isNew(block)) return false;
+    if (block.round <= this.#dag.tip + ROUNDS_AHEAD_MAX || this.mustKeep(block)) return true;
+    this.farAhead = from;
+    return false;
+  }
+
+  /** Whether the block is an own one from the log. */
+  mustKeep({ author, position }: Block): boolean {
+    return author === this.#self && position >= 0;
+  }
+
+  /** Accepts the block and all that waited for it, or remembers it. */
   offer(block: Block, from: AuthorIndex): void {
-    if (!this.isNew(block)) return;
-    if (block.round > this.#dag.tip + ROUNDS_AHEAD_MAX) {
-      this.farAhead = from;
-      return;
-    }
+    if (!this.admits(block, from)) return;
     this.#place(block, from);
     if (this.#waiting.size > 0) this.#wake(keyOf(block.round, block.author));
   }
@@ -80,11 +84,14 @@ export class Intake {
     for (const key of [...this.#waiting.keys()]) if (Math.floor(key / 128) <= horizon) this.#wake(key);
   }
 
-  clear(): void {
+  /** Removes the blocks that wait, and returns them. */
+  clear(): readonly Block[] {
+    const waiting = [...this.#waiting.values()].flat();
     this.#waiting.clear();
     this.#waitingKeys.clear();
     this.missing.clear();
     this.#waitingBytes = 0;
+    return waiting;
   }
 
   /** Places the blocks that waited for a key, and those that waited for them. */
@@ -123,7 +130,7 @@ export class Intake {
     block.forEachLate(this.#dag.members, reach);
     const key = keyOf(round, author);
     if (lacking >= 0) {
-      if (this.#waitingBytes + block.size > WAITING_BYTES_MAX) return false;
+      if (this.#waitingBytes + block.size > WAITING_BYTES_MAX && !this.mustKeep(block)) return false;
       const others = this.#waiting.get(lacking);
       if (others === undefined) this.#waiting.set(lacking, [block]);
       else others.push(block);
@@ -132,10 +139,7 @@ export class Intake {
       this.missing.delete(key);
       return false;
     }
-    if (!this.isValid(block)) {
-      this.rejected += 1;
-      return false;
-    }
+    if (!this.isValid(block)) return false;
     this.missing.delete(key);
     this.#dag.add(block, parents);
     // The author voted for these blocks. Nothing waits for them, but an idle member would not learn of them otherwise.

@@ -11,7 +11,7 @@ import {
 } from "@quorate/core";
 import { DIGEST_BYTES } from "./block.ts";
 import type { BlockName, CommitPoint } from "./commit.ts";
-import { type BlockSignature, SIGNED_TOGETHER_MAX } from "./signatures.ts";
+import { type BlockSignature, SIGNED_TOGETHER_MAX, Signatures } from "./signatures.ts";
 
 export const HEADS = 2;
 export const WANT = 3;
@@ -26,6 +26,7 @@ export const STATE = 11;
 export const SIGNATURE = 12;
 export const DIGEST_REQUEST = 13;
 export const DIGEST = 14;
+export const REFUSAL = 15;
 
 /** How an answer to `want` ends: with all that the sender has, with a part of it, or without blocks that are forgotten. */
 export type Outcome = typeof ALL | typeof MORE | typeof GONE;
@@ -67,18 +68,21 @@ export type Message =
       readonly piece: number;
       readonly isLast: boolean;
       readonly digest: Digest;
-      /** The encoded commit point; only in piece 0. */
-      readonly point: Uint8Array;
+      /** In piece 0, and in no other. */
+      readonly point: CommitPoint | undefined;
       readonly bytes: Uint8Array;
     }
   /** Byzantine mode: the sender signed blocks. */
   | ({ readonly kind: typeof SIGNATURE } & BlockSignature)
+  /** Byzantine mode: the sender can never sign the receiver's proposal of this round. */
+  | { readonly kind: typeof REFUSAL; readonly round: Round }
   /** Byzantine mode: what is the digest of your log and state at this checkpoint? */
   | { readonly kind: typeof DIGEST_REQUEST; readonly checkpoint: CommitIndex }
   | { readonly kind: typeof DIGEST; readonly checkpoint: CommitIndex; readonly digest: Digest };
 
 const PIECE_BYTES_MAX = 2 * 1024 * 1024;
-const FETCH_MAX = 1024;
+/** Blocks that one request may name. */
+export const FETCH_MAX = 1024;
 
 export function encodeMessage(message: Message): Uint8Array {
   const writer = new Writer(64);
@@ -123,12 +127,15 @@ export function encodeMessage(message: Message): Uint8Array {
       writer.varint(message.piece);
       writer.flag(message.isLast);
       writer.sizedHex(message.digest);
-      writer.sized(message.point);
+      if (message.point !== undefined) writePoint(writer, message.point);
       writer.sized(message.bytes);
       break;
     case SIGNATURE:
       writer.sized(message.digests);
       writer.sized(message.signature);
+      break;
+    case REFUSAL:
+      writer.varint(message.round);
       break;
     case DIGEST_REQUEST:
       writer.varint(message.checkpoint);
@@ -181,21 +188,24 @@ function readMessage(reader: Reader, members: number): Message | undefined {
       return { kind, round: reader.round(), rounds: readRounds(reader, members) };
     case STATE_REQUEST:
       return { kind, piece: reader.varint() };
-    case STATE:
+    case STATE: {
+      const piece = reader.varint();
       return {
         kind,
-        piece: reader.varint(),
+        piece,
         isLast: reader.flag(),
         digest: reader.sizedHex(64),
-        point: reader.sized(PIECE_BYTES_MAX),
+        point: piece === 0 ? readPoint(reader, members) : undefined,
         bytes: reader.sized(PIECE_BYTES_MAX),
       };
-    case SIGNATURE:
-      return {
-        kind,
-        digests: reader.sized(SIGNED_TOGETHER_MAX * DIGEST_BYTES),
-        signature: reader.sized(SIGNATURE_BYTES),
-      };
+    }
+    case SIGNATURE: {
+      const digests = reader.sized(SIGNED_TOGETHER_MAX * DIGEST_BYTES);
+      const signed = { kind, digests, signature: reader.sized(SIGNATURE_BYTES) } as const;
+      return Signatures.isWellFormed(signed) ? signed : undefined;
+    }
+    case REFUSAL:
+      return { kind, round: reader.round() };
     case DIGEST_REQUEST:
       return { kind, checkpoint: reader.varint() };
     case DIGEST:
@@ -230,8 +240,8 @@ export function readPoint(reader: Reader, members: number): CommitPoint {
     author,
     round,
     time: reader.varint(),
-    digestHigh: reader.varint() | 0,
-    digestLow: reader.varint() | 0,
+    digestHigh: reader.varintUpTo(0xffff_ffff, "too-large") | 0,
+    digestLow: reader.varintUpTo(0xffff_ffff, "too-large") | 0,
     covering: Array.from({ length: reader.count(65_536, 2) }, () => readName(reader, members)),
     credits: Array.from({ length: members }, () => (reader.flag() ? 1 : -1) * reader.varint()),
     ownersChanged: reader.flag(),

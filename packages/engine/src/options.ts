@@ -39,6 +39,10 @@ export interface Tuning {
   readonly keepAliveMs: Millis;
   /** Bytes of one answer to a member that is behind. */
   readonly bulkBytesMax: number;
+  /** Bytes of blocks that this replica reads and sends in a second for one member that is behind. */
+  readonly answerBytesPerSecond: number;
+  /** Bytes that the log retains for a member that takes a snapshot, besides twice the bytes of the snapshot that were sent. */
+  readonly retainedBytesMax: number;
 }
 
 export const DEFAULT_TUNING: Tuning = {
@@ -46,6 +50,8 @@ export const DEFAULT_TUNING: Tuning = {
   blockBytesMax: 64 * 1024 * 1024,
   keepAliveMs: 1000,
   bulkBytesMax: 1024 * 1024,
+  answerBytesPerSecond: 128 * 1024 * 1024,
+  retainedBytesMax: 1024 * 1024 * 1024,
 };
 
 export interface EngineOptions {

@@ -9,6 +9,8 @@ import type { Dag } from "./dag.ts";
 export interface PaceInputs {
   /** Newest own block, durable or not. */
   readonly ownRound: Round;
+  /** Least round that is allowed after a lost disk or a withdrawal. */
+  readonly roundMin: Round;
   /** An own block is not durable yet. */
   readonly isWriting: boolean;
   /** Round of the first slot that is not passed. */
@@ -36,14 +38,12 @@ export class Pace {
   readonly #committee: Committee;
   readonly #self: AuthorIndex;
   readonly #dag: Dag;
-  readonly linked: boolean[];
-  /** Least round that is allowed after a lost disk. */
-  roundMin: Round = 0;
+  readonly #linked: boolean[];
   /** Usual time of a message to another member, and of a sync. */
-  messageMs: Millis = 1;
-  syncMs: Millis = 1;
+  #messageMs: Millis = 1;
+  #syncMs: Millis = 1;
   /** Time of the turns since the last own block, and the usual time between two blocks. */
-  workMs: Millis = 0;
+  #workMs: Millis = 0;
   #roundWorkMs: Millis = 0;
   #wantedRound: Round = 0;
   #wantedSince: Millis = 0;
@@ -57,7 +57,34 @@ export class Pace {
     this.#committee = committee;
     this.#self = self;
     this.#dag = dag;
-    this.linked = committee.members.map(() => false);
+    this.#linked = committee.members.map(() => false);
+  }
+
+  /** By member: whether its link is up. */
+  get linked(): readonly boolean[] {
+    return this.#linked;
+  }
+
+  /** Usual time until a block counts at another member. */
+  get messageMs(): Millis {
+    return this.#messageMs;
+  }
+
+  setLinked(member: AuthorIndex, isLinked: boolean): void {
+    this.#linked[member] = isLinked;
+  }
+
+  /** Sets the usual time of one message. In Byzantine mode a block counts after two: a proposal and signatures. */
+  measuredMessage(ms: Millis): void {
+    this.#messageMs = this.#committee.fault.byzantine > 0 ? 2 * ms : ms;
+  }
+
+  measuredSync(ms: Millis): void {
+    this.#syncMs += (ms - this.#syncMs) / 8;
+  }
+
+  measuredTurn(ms: Millis): void {
+    this.#workMs += ms;
   }
 
   /**
@@ -79,16 +106,16 @@ export class Pace {
     const round = this.#next(now, inputs);
     if (round === 0) return 0;
     this.#committed = 0;
-    this.#roundWorkMs += (Math.min(this.workMs, 2 * BATCH_MS_MAX) - this.#roundWorkMs) / 8;
-    this.workMs = 0;
+    this.#roundWorkMs += (Math.min(this.#workMs, 2 * BATCH_MS_MAX) - this.#roundWorkMs) / 8;
+    this.#workMs = 0;
     return round;
   }
 
-  #next(now: Millis, { commands, front, isNeeded, isTicking, isWriting, ownRound }: PaceInputs): Round {
+  #next(now: Millis, { commands, front, isNeeded, isTicking, isWriting, ownRound, roundMin }: PaceInputs): Round {
     const { tip, top } = this.#dag;
     this.wakeAt = Number.POSITIVE_INFINITY;
     // Rounds below the front may be left out: no slot there needs a vote.
-    const round = Math.max(ownRound + 1, Math.min(tip, front), this.roundMin);
+    const round = Math.max(ownRound + 1, Math.min(tip, front), roundMin);
     if (round > tip || (round === tip && isWriting)) return 0;
     // After a snapshot the DAG begins above the horizon. A block of its first round would have no parents, and members refuse it.
     if (round > 1 && (this.#dag.at(round - 1)?.stake ?? 0) < this.#committee.thresholds.quorum) return 0;
@@ -111,7 +138,7 @@ export class Pace {
       this.#wantedSince = now;
     }
     // Blocks that are on their way normally end the need by themselves, so it can wait longer.
-    const usual = this.messageMs + this.syncMs;
+    const usual = this.#messageMs + this.#syncMs;
     return this.#wantedSince + (isWanted ? Math.max(this.batchMs, usual / 4) : usual * 3);
   }
 

@@ -3,6 +3,7 @@
 // Production, the simulator and tests implement these interfaces; the runtime is the same in all of them. No port may call
 // the runtime back from inside one of these methods, except where the method says so.
 import type { AuthorIndex, CommitIndex, Digest, Millis, Round } from "@quorate/core";
+import type { MarkListener } from "./marks.ts";
 
 /** The event loop and its clocks. */
 export interface Loop {
@@ -151,4 +152,6 @@ export interface Ports<T extends Ticket = Ticket> {
   readonly machine: StateMachine<T>;
   /** Required if members may be Byzantine, and not used otherwise. */
   readonly crypto?: Crypto;
+  /** Called each time that the engine takes a rare path. */
+  readonly mark?: MarkListener;
 }

@@ -3,6 +3,9 @@
 // A write that was acknowledged is known to some member of every read quorum: it is in the history of the member's newest
 // block, or of a block of the same round that this one votes for. So a barrier asks a read quorum for its newest rounds, and
 // waits until those blocks are here and all marked blocks in their histories are applied.
+//
+// Each answer is judged by itself, and any answers with enough stake pass the barrier. A Byzantine member can report a block that
+// no commit will order.
 import type { AuthorIndex, CommitIndex, Millis, Round } from "@quorate/core";
 import type { Block } from "./block.ts";
 import type { EngineCore } from "./core.ts";
@@ -15,9 +18,9 @@ interface Barrier {
   readonly reads: readonly Read[];
   /** Newest round by member, as far as it answered. */
   readonly rounds: (Round | undefined)[];
-  /** Set when a read quorum's blocks are here: what must be ordered. */
-  open: readonly Block[] | undefined;
-  /** Set when all of it is ordered: the commit that must be applied. */
+  /** By member, as soon as its block is here: the blocks that must be ordered. */
+  readonly open: (readonly Block[] | undefined)[];
+  /** Set when the blocks of a read quorum are ordered: the commit that must be applied. */
   commit: CommitIndex | undefined;
   resendAt: Millis;
 }
@@ -87,38 +90,35 @@ export class Reads {
   }
 
   #begin(now: Millis): void {
-    const rounds = this.#core.committee.members.map(() => undefined);
-    const barrier = { id: ++this.#lastId, reads: this.#reads, rounds, open: undefined, commit: undefined, resendAt: 0 };
+    const { members } = this.#core.committee;
+    const [rounds, open] = [members.map(() => undefined), members.map(() => undefined)];
+    const barrier = { id: ++this.#lastId, reads: this.#reads, rounds, open, commit: undefined, resendAt: 0 };
     this.#reads = [];
     this.#barriers.push(barrier);
     this.#ask(barrier, now);
   }
 
   #ask(barrier: Barrier, now: Millis): void {
-    const { durableRound, pace, self } = this.#core;
+    const { own, pace, self } = this.#core;
     barrier.resendAt = now + RESEND_MS;
-    barrier.rounds[self] = durableRound;
-    for (const [member, round] of barrier.rounds.entries())
-      if (pace.linked[member] && (round === undefined || !this.#isHere(member, round)))
-        this.#send(member, { kind: FRONTIER_REQUEST, id: barrier.id });
+    barrier.rounds[self] = own.durableRound;
+    for (const [member, open] of barrier.open.entries())
+      if (pace.linked[member] && open === undefined) this.#send(member, { kind: FRONTIER_REQUEST, id: barrier.id });
   }
 
   #isOrdered(barrier: Barrier): boolean {
     if (barrier.commit !== undefined) return true;
     const { committee, dag, log } = this.#core;
-    if (barrier.open === undefined) {
-      let stake = 0;
-      const newest: Block[] = [];
-      for (const [member, round] of barrier.rounds.entries()) {
-        if (round === undefined || !this.#isHere(member, round)) continue;
-        stake += committee.stakes[member]!;
+    let stake = 0;
+    for (const [member, round] of barrier.rounds.entries()) {
+      if (barrier.open[member] === undefined && round !== undefined && this.#isHere(member, round)) {
         const block = dag.get(round, member);
-        if (block !== undefined) newest.push(block, ...this.#votedFor(block));
+        barrier.open[member] = block === undefined ? [] : this.#openIn([block, ...this.#votedFor(block)]);
       }
-      if (stake < committee.thresholds.overlap) return false;
-      barrier.open = this.#openIn(newest);
+      if (barrier.open[member]?.every((block) => block.covered || block.round <= log.horizon))
+        stake += committee.stakes[member]!;
     }
-    if (barrier.open.every((block) => block.covered || block.round <= log.horizon)) barrier.commit = log.point.index;
+    if (stake >= committee.thresholds.overlap) barrier.commit = log.point.index;
     return barrier.commit !== undefined;
   }
 

@@ -1,30 +1,59 @@
 // The way back after a lost disk. The replica does not know which blocks it made, so it makes none until it knows enough.
 //
+//   none ──► asking ──► rejoining ──► writing ──► none
+//              ▲            │
+//              └─ restart ──┘
+//
+// The log has a record where `asking` begins, and one directly behind the first new block. Only these records tell a restart
+// whether the recovery is over. Blocks do not: the replica fetches its own old blocks, whatever their flags.
+//
 // Its last block, of round x, needed a parent quorum in round x - 1. Of the members that reply, more than may crash, one was in
 // that quorum. So x is at most M + 1, with M the highest round of a replier's own block, and M + 2 is a new round.
 //
 // The replica leaves that round out too. Its own block of round x may get votes after the replies, and be committed. In round
 // x + 1 the replica would have to vote for it, but does not know it. In Byzantine mode, members that signed x also demand this.
+//
+// In Byzantine mode it leaves out one round more. It cannot sign some proposals up to round M + 2. Their authors withdraw them, and
+// then need a parent quorum in round M + 3.
 import type { AuthorIndex, Millis, Round } from "@quorate/core";
 import type { EngineCore } from "./core.ts";
 import { type Message, RECOVERY_REQUEST } from "./messages.ts";
+import type { Log } from "./ports.ts";
+
+/** First byte of a record of the recovery. The second byte is `BEGUN` or `ENDED`. */
+export const RECOVERY_KIND = 33;
+const BEGUN = 1;
+const ENDED = 0;
 
 interface Reply {
   readonly round: Round;
   readonly rounds: readonly Round[];
 }
 
+type State =
+  | { readonly kind: "none" }
+  /** Collects the replies of the other members, and the blocks that these report. */
+  | { readonly kind: "asking"; readonly replies: Map<AuthorIndex, Reply> }
+  /** Waits until rounds reach that of the first own block. */
+  | { readonly kind: "rejoining" }
+  /** The first own block and the end of the recovery wait for a sync. */
+  | { readonly kind: "writing"; readonly round: Round };
+
 const RESEND_MS = 200;
 /** Another member's request counts for so long. */
 const REQUEST_MS = 5 * RESEND_MS;
 /** Rounds between the newest block of a member that replied and the first block after a lost disk. */
 const MARGIN = 3;
+const BYZANTINE_MARGIN = 4;
 
 export class Recovery {
   readonly #core: EngineCore;
+  readonly #log: Log;
   readonly #send: (to: AuthorIndex, message: Message) => void;
   readonly #known: (lastRound: Round) => void;
-  #replies: Map<AuthorIndex, Reply> | undefined;
+  #state: State = { kind: "none" };
+  /** What the newest record of the recovery in the log says. */
+  #isBegunInLog = false;
   #askAt: Millis = 0;
   /** Until when each other member's request for rounds counts. */
   readonly #requests = new Map<AuthorIndex, Millis>();
@@ -32,15 +61,21 @@ export class Recovery {
   readonly #recovering = new Map<AuthorIndex, Millis>();
 
   /** `known` is called with the highest round that this member can have taken part in. */
-  constructor(core: EngineCore, send: (to: AuthorIndex, message: Message) => void, known: (lastRound: Round) => void) {
+  constructor(
+    core: EngineCore,
+    log: Log,
+    send: (to: AuthorIndex, message: Message) => void,
+    known: (lastRound: Round) => void,
+  ) {
     this.#core = core;
+    this.#log = log;
     this.#send = send;
     this.#known = known;
   }
 
   /** From a lost disk until the first own block after it is durable. */
   get isActive(): boolean {
-    return this.#replies !== undefined;
+    return this.#state.kind !== "none";
   }
 
   get wakeAt(): Millis {
@@ -49,11 +84,33 @@ export class Recovery {
     return least;
   }
 
+  /** The log may lack own blocks. */
   begin(): void {
-    this.#replies = new Map();
-    this.#core.isMute = true;
-    this.#core.lostBlocks = false;
-    this.#core.isRecovered = true;
+    this.#write(BEGUN, 1);
+    this.#becomeAsking();
+    this.#core.mark("recovery-started", {});
+  }
+
+  /** Takes a record of the recovery from the log. */
+  found(bytes: Uint8Array): void {
+    this.#isBegunInLog = bytes[1] === BEGUN;
+  }
+
+  /** The log has been read. Continues a recovery that an earlier start did not end. */
+  resume(): void {
+    if (this.isActive || !this.#isBegunInLog) return;
+    this.#becomeAsking();
+    this.#core.mark("recovery-resumed", {});
+  }
+
+  /** Records up to a round will be forgotten: writes down again that the recovery has begun. */
+  keep(upTo: Round): void {
+    if (this.#isBegunInLog) this.#write(BEGUN, upTo + 1);
+  }
+
+  /** All own blocks are appended to the log, and their sync has not begun. */
+  appended(): void {
+    if (this.#state.kind === "rejoining" && this.#core.own.chain.kind === "intact") this.#becomeWriting();
   }
 
   /** Another member recovers. It may need rounds to go on until it has made its first block. */
@@ -71,29 +128,51 @@ export class Recovery {
   }
 
   replied(from: AuthorIndex, reply: Reply): void {
-    if (this.#core.isMute && this.#replies !== undefined && !this.#replies.has(from)) this.#replies.set(from, reply);
+    if (this.#state.kind === "asking" && !this.#state.replies.has(from)) this.#state.replies.set(from, reply);
   }
 
   run(now: Millis): void {
     for (const [member, until] of this.#requests) if (until <= now) this.#requests.delete(member);
-    this.#core.isAsked = this.#requests.size > 0 || this.isActive;
-    if (this.#replies === undefined) return;
-    const highest = this.#core.isMute ? this.#highestRound(this.#replies) : undefined;
-    if (highest !== undefined) {
-      this.#known(highest + 1);
-      this.#core.pace.roundMin = highest + MARGIN;
-      this.#core.isMute = false;
-      this.#askAt = now;
-    }
-    if (!this.#core.isMute && this.#core.durableRound >= this.#core.pace.roundMin) {
-      this.#replies = undefined;
-      this.#core.lostBlocks = false;
-      return;
-    }
-    if (now < this.#askAt) return;
+    this.#core.wantRounds(this.#requests.size > 0);
+    const state = this.#state;
+    if (state.kind === "asking") {
+      const highest = this.#highestRound(state.replies);
+      if (highest !== undefined) this.#becomeRejoining(highest);
+    } else if (state.kind === "writing" && this.#core.own.durableRound >= state.round) this.#end(state.round);
+    if (!this.isActive || now < this.#askAt) return;
     this.#askAt = now + RESEND_MS;
     for (const [member, isLinked] of this.#core.pace.linked.entries())
-      if (isLinked) this.#send(member, { kind: RECOVERY_REQUEST, needsRounds: !this.#core.isMute });
+      if (isLinked) this.#send(member, { kind: RECOVERY_REQUEST, needsRounds: this.#state.kind !== "asking" });
+  }
+
+  #becomeAsking(): void {
+    this.#state = { kind: "asking", replies: new Map() };
+    this.#core.own.becomeUnknown();
+  }
+
+  #becomeRejoining(highest: Round): void {
+    const round = highest + (this.#core.committee.fault.byzantine > 0 ? BYZANTINE_MARGIN : MARGIN);
+    this.#state = { kind: "rejoining" };
+    this.#askAt = 0;
+    this.#known(highest + 1);
+    this.#core.own.becomeBroken(round);
+    this.#core.mark("recovery-rejoining", { round });
+  }
+
+  #becomeWriting(): void {
+    const { round } = this.#core.own;
+    this.#state = { kind: "writing", round };
+    this.#write(ENDED, round);
+  }
+
+  #end(round: Round): void {
+    this.#state = { kind: "none" };
+    this.#core.mark("recovery-ended", { round });
+  }
+
+  #write(state: typeof BEGUN | typeof ENDED, round: Round): void {
+    this.#isBegunInLog = state === BEGUN;
+    this.#log.append(round, Uint8Array.of(RECOVERY_KIND, state));
   }
 
   /** The highest own round of the members that replied, if all blocks that enough of them reported are here. */

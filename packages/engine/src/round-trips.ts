@@ -14,6 +14,12 @@ export interface RoundTrip {
   readonly isUsual: boolean;
 }
 
+/**
+ * Timers for repeated requests are multiples of the usual time of a message. After a pause of the process, keep-alives seem to have
+ * taken as long as the pause, and the timers would run for minutes.
+ */
+const MESSAGE_MS_MAX = 250;
+
 export class RoundTrips {
   readonly #committee: Committee;
   readonly #self: AuthorIndex;
@@ -58,7 +64,7 @@ export class RoundTrips {
     );
     let stake = stakes[this.#self]!;
     for (const peer of measured.toSorted((a, b) => a.trip - b.trip)) {
-      this.messageMs = peer.trip / 2;
+      this.messageMs = Math.min(MESSAGE_MS_MAX, peer.trip / 2);
       stake += peer.stake;
       if (stake >= thresholds.quorum) return;
     }

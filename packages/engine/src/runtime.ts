@@ -12,12 +12,14 @@ import {
 } from "@quorate/core";
 import { Answers } from "./answers.ts";
 import { BLOCK_KIND, Block, isBlock, isProposal } from "./block.ts";
+import { Budgets } from "./budgets.ts";
 import { CatchUp } from "./catch-up.ts";
 import { Certifier } from "./certifier.ts";
-import { type Checkpoint, Checkpoints, decodeCheckpoint, LOST_DISK_KIND } from "./checkpoints.ts";
+import { type Checkpoint, Checkpoints, decodeCheckpoint } from "./checkpoints.ts";
 import { ClusterClock } from "./cluster-clock.ts";
 import type { CommitPoint, EngineCommit } from "./commit.ts";
 import { EngineCore } from "./core.ts";
+import { decodeBlock } from "./decode-block.ts";
 import { Fetcher } from "./fetcher.ts";
 import { type GraphRound, graphOf } from "./graph.ts";
 import { hasMember } from "./mask.ts";
@@ -35,6 +37,7 @@ import {
   type Message,
   RECOVERY,
   RECOVERY_REQUEST,
+  REFUSAL,
   SIGNATURE,
   STATE,
   STATE_REQUEST,
@@ -43,7 +46,7 @@ import {
 import type { EngineOptions } from "./options.ts";
 import type { Commit, LogRecord, Ports, Progress, Read, Ticket } from "./ports.ts";
 import { Reads } from "./reads.ts";
-import { Recovery } from "./recovery.ts";
+import { RECOVERY_KIND, Recovery } from "./recovery.ts";
 import { RoundTrips } from "./round-trips.ts";
 import type { Availability, CommandWriter, Counters, Runtime, RuntimeStatus, Start } from "./runtime-interface.ts";
 import { Signatures } from "./signatures.ts";
@@ -130,7 +133,8 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     this.#options = options;
     this.#ports = ports;
     this.#submissions = new Submissions<T>(committee.members.length, rules, tuning, () => this.#plan());
-    this.#core = new EngineCore(options, this.#submissions);
+    const { links, log, machine, mark = () => undefined } = ports;
+    this.#core = new EngineCore(options, this.#submissions, mark);
     this.#clock = new ClusterClock(committee, self);
     const core = this.#core;
     const send = (to: AuthorIndex, message: Message) => this.#send(to, message);
@@ -138,18 +142,21 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     this.#reads = new Reads(core, send);
     this.#fetcher = new Fetcher(core, send);
     this.#catchUp = new CatchUp(core, send);
-    this.#answers = new Answers(core, ports, tuning.bulkBytesMax, send);
-    this.#recovery = new Recovery(core, send, (lastRound) => this.#signer?.mayHaveSigned(lastRound));
-    const { links, log, machine } = ports;
+    const budgets = new Budgets(committee.members.length, tuning, mark);
+    const readDone = () => this.#plan();
+    this.#answers = new Answers(core, ports, { budgets, bytesMax: tuning.bulkBytesMax, readDone }, send);
+    this.#recovery = new Recovery(core, log, send, (lastRound) => this.#signer?.mayHaveSigned(lastRound));
     const crypto = committee.fault.byzantine === 0 ? undefined : ports.crypto;
     const checkpoints = new Checkpoints(core, log, crypto);
     this.#checkpoints = checkpoints;
-    this.#source = new StateSource(machine, crypto !== undefined, send);
+    const { retainedBytesMax } = tuning;
+    const onlyAtCheckpoints = crypto !== undefined;
+    this.#source = new StateSource({ budgets, machine, mark, onlyAtCheckpoints, retainedBytesMax }, send);
     this.#receiver = new StateReceiver(core, machine, (point, state) => checkpoints.digestOf(point, state), send);
     if (crypto === undefined) return;
     const signatures = new Signatures(committee.members.length, self, crypto);
     this.#signer = new Signer(core, this.#clock, { log, signatures }, send);
-    this.#certifier = new Certifier(core, this.#signer, { crypto, links, signatures });
+    this.#certifier = new Certifier(core, this.#signer, { budgets, crypto, links, signatures });
   }
 
   get #isRestoring(): boolean {
@@ -164,12 +171,12 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     return this.#submissions;
   }
 
-  start(start: Start): void {
-    if (start.lostDisk) this.#ports.log.append(1, Uint8Array.of(LOST_DISK_KIND));
+  start({ lostDisk, records }: Start): void {
+    if (lostDisk) this.#recovery.begin();
     // A process that was killed may have written records that only the page cache holds. Own blocks among them must not count
     // before they are durable.
     this.#ports.log.sync(() => {
-      if (!this.#isStopped) this.#begin(start);
+      if (!this.#isStopped) this.#begin(records);
     });
   }
 
@@ -210,13 +217,14 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
   }
 
   linkUp(member: AuthorIndex): void {
-    this.#core.pace.linked[member] = true;
+    this.#core.pace.setLinked(member, true);
     if (this.#isRunning) this.#sendHeads(member);
     this.#plan();
   }
 
   linkDown(member: AuthorIndex): void {
-    this.#core.pace.linked[member] = false;
+    this.#core.pace.setLinked(member, false);
+    this.#answers.linkDown(member);
     this.#catchUp.linkDown(member);
     this.#recovery.linkDown(member);
     this.#plan();
@@ -224,18 +232,25 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
 
   receive(from: AuthorIndex, frame: Uint8Array): void {
     if (!this.#isRunning || this.#certifier?.isIgnored[from] === true) return;
-    if (frame[0] === BLOCK_KIND) {
-      // It is fetched again as soon as there is room.
-      if (this.#isFull) return;
-      this.counters.blocks += 1;
-      this.#catchUp.progress(from, this.#now);
-      if (this.#certifier === undefined) this.#core.intake.receive(frame, from);
-      else this.#certifier.receive(frame, from, this.#now);
-    } else {
-      const message = decodeMessage(frame, this.#options.committee.members.length);
-      if (message !== undefined) this.#handle(from, message);
+    // A block is fetched again as soon as there is room.
+    if (frame[0] === BLOCK_KIND && this.#isFull) return;
+    const { committee, rules } = this.#options;
+    const decoded =
+      frame[0] === BLOCK_KIND ? decodeBlock(frame, committee, rules) : decodeMessage(frame, committee.members.length);
+    if (decoded === undefined) {
+      this.#core.mark("frame-malformed", { member: from, kind: frame[0] ?? 0, bytes: frame.length });
+      return;
     }
+    if (decoded instanceof Block) this.#receiveBlock(from, decoded);
+    else this.#handle(from, decoded);
     this.#plan();
+  }
+
+  #receiveBlock(from: AuthorIndex, block: Block): void {
+    this.counters.blocks += 1;
+    this.#catchUp.progress(from, this.#now);
+    if (this.#certifier === undefined) this.#core.intake.offer(block, from);
+    else this.#certifier.receive(block, from, this.#now);
   }
 
   /** Whether blocks wait for the disk of the state, and no more should come. */
@@ -244,8 +259,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
   }
 
   stateDurable(index: CommitIndex): void {
-    this.#checkpoints.servedHorizon = this.#source.round - this.#options.rules.gcDepth;
-    this.#checkpoints.stateDurable(index);
+    this.#checkpoints.stateDurable(index, this.#source.round - this.#options.rules.gcDepth);
     if (this.#progress === "waiting") this.#plan();
   }
 
@@ -255,13 +269,13 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
   }
 
   status(): RuntimeStatus {
-    const { dag, durableRound, log, pace } = this.#core;
+    const { dag, log, own, pace } = this.#core;
     const { loop } = this.#ports;
     const now = loop.now();
     return {
       availability: this.availability,
       isRestoring: this.#isRestoring,
-      round: durableRound,
+      round: own.durableRound,
       front: log.front,
       roundsBehind: this.#catchUp.roundsBehind,
       commitIndex: log.point.index,
@@ -298,50 +312,44 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     return count;
   }
 
-  #begin({ lostDisk, records }: Start): void {
+  #begin(records: Iterable<LogRecord>): void {
     this.#now = this.#ports.loop.now();
-    const isRecovering = this.#load(records);
-    if (lostDisk || isRecovering) this.#recovery.begin();
+    this.#load(records);
+    const { log, mark, own } = this.#core;
+    if (log.isRestoring) mark("snapshot-resumed", { commit: log.point.index });
+    if (own.proposed !== undefined) mark("proposal-resumed", { round: own.proposed.round });
     this.#isRunning = true;
     this.#sendKeepAlives();
     this.#plan();
   }
 
-  #recover(): void {
-    this.#ports.log.append(1, Uint8Array.of(LOST_DISK_KIND));
-    this.#recovery.begin();
-  }
-
-  /** Reads the log. Returns whether a recovery from a lost disk was under way. */
-  #load(records: Iterable<LogRecord>): boolean {
+  /** Reads the log, and makes its commits again. */
+  #load(records: Iterable<LogRecord>): void {
     const { committee, rules, self } = this.#options;
     const core = this.#core;
     let blocks: Block[] = [];
     let base: Checkpoint | undefined;
-    let isRecovering = false;
     for (const { bytes, position } of records) {
-      if (bytes[0] === LOST_DISK_KIND) isRecovering = true;
+      if (bytes[0] === RECOVERY_KIND) this.#recovery.found(bytes);
       else if (bytes[0] === SIGNED_KIND) this.#signer?.found(bytes);
       else if (isBlock(bytes, committee.epoch, committee.members.length)) {
         const block = new Block(bytes, committee.members.length);
         block.position = position;
         this.#certifier?.identify(block);
-        if (isProposal(bytes)) core.proposed = block;
-        else blocks.push(block);
-        if (block.author !== self) continue;
-        core.adopt(block);
-        if (block.recovered) isRecovering = false;
+        if (!isProposal(bytes)) blocks.push(block);
+        if (block.author === self) core.own.found(block.round, block);
       } else {
         const checkpoint = decodeCheckpoint(bytes, committee.members.length);
+        if (checkpoint !== undefined) core.own.found(checkpoint.ownRound);
         if (checkpoint === undefined || checkpoint.point.index > this.#ports.machine.index) continue;
         base = checkpoint;
-        isRecovering = checkpoint.isRecovering;
-        core.ownRound = Math.max(core.ownRound, checkpoint.ownRound);
         this.#checkpoints.found(checkpoint.point);
         const horizon = checkpoint.point.round - rules.gcDepth;
         blocks = blocks.filter(({ round }) => round > horizon);
       }
     }
+    core.own.resume();
+    this.#recovery.resume();
     if (base !== undefined) {
       core.restore(base.point);
       this.#checkpointTime = base.point.time;
@@ -351,8 +359,6 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
       if (at % START_BATCH === 0) this.#catchUpWithLog();
     }
     this.#catchUpWithLog();
-    core.durableRound = core.ownRound;
-    return isRecovering;
   }
 
   /** Commits that the log holds are made again; the state may reflect them already. */
@@ -379,7 +385,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     this.counters.turns += 1;
     this.#now = loop.now();
     const time = this.#clock.time(this.#now, loop.wall());
-    if (this.#core.lostBlocks && !this.#recovery.isActive) this.#recover();
+    if (this.#core.own.isLogShort) this.#recovery.begin();
     this.#checkAvailability(time);
     for (let isSynced = true; isSynced && this.#isRunning; ) {
       this.#certifier?.turn(this.#now);
@@ -396,24 +402,27 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     if (this.#reads.isWaiting && this.#progress !== "working") this.#plan();
     this.#runPeriodic();
     links.flush();
-    this.#core.pace.workMs += loop.now() - this.#now;
+    this.#core.pace.measuredTurn(loop.now() - this.#now);
     this.#isTurning = false;
     this.#setTimer(time);
   }
 
   #appendRecords(): void {
-    const { records } = this.#core;
-    if (records.length === 0) return;
-    for (const block of records) block.position = this.#ports.log.append(block.round, block.bytes!);
-    records.length = 0;
+    this.#core.writeRecords(this.#append);
+    this.#recovery.appended();
   }
+
+  readonly #append = (round: Round, bytes: Uint8Array): number => {
+    this.#source.appended(bytes.length);
+    return this.#ports.log.append(round, bytes);
+  };
 
   /** Makes own blocks durable. Returns whether that is done already. */
   #sync(): boolean {
     const core = this.#core;
-    if (this.#isSyncing || !(core.isWriting || this.#signer?.isWriting(this.#now) === true)) return false;
+    if (this.#isSyncing || !(core.own.isWriting || this.#signer?.isWriting(this.#now) === true)) return false;
     const { loop, log } = this.#ports;
-    const upTo = core.ownRound;
+    const upTo = core.own.round;
     const keepCheckpoints = this.#checkpoints.syncing();
     const sendSignatures = this.#signer?.release();
     const startedAt = loop.now();
@@ -421,7 +430,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     this.counters.syncs += 1;
     log.sync(() => {
       this.#isSyncing = false;
-      core.pace.syncMs += (loop.now() - startedAt - core.pace.syncMs) / 8;
+      core.pace.measuredSync(loop.now() - startedAt);
       keepCheckpoints();
       core.durable(upTo);
       this.#certifier?.turn(this.#now);
@@ -432,7 +441,8 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
   }
 
   #sendOwnBlocks(): void {
-    const { outgoing, pace } = this.#core;
+    const { pace } = this.#core;
+    const outgoing = this.#core.takeOutgoing();
     this.counters.ownBlocks += outgoing.length;
     if (this.#certifier !== undefined) this.#certifier.run(this.#now);
     else
@@ -442,7 +452,6 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
           this.counters.frames += 1;
           this.#ports.links.send(member, "blocks", bytes!);
         }
-    outgoing.length = 0;
   }
 
   /** Applies commits for a limited time. The others, and the rest of a long one, wait for the next turn if memory allows. */
@@ -467,7 +476,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
       // Reads get their turn between two commits.
       if ((isResumed && mayWait) || loop.now() >= until) break;
     }
-    commits.splice(0, applied);
+    this.#core.applied(applied);
     this.#core.trim(blockBytesMax);
     if (commits.length > 0 && this.#progress !== "waiting") this.#plan();
   }
@@ -484,7 +493,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
       block.tickets = undefined;
     }
     if (!isCheckpoint) {
-      this.#core.isCheckpointWanted ||= this.#checkpointBytes > CHECKPOINT_BYTES_MAX;
+      if (this.#checkpointBytes > CHECKPOINT_BYTES_MAX) this.#core.wantCheckpoint();
       return;
     }
     this.#writeCheckpoint(commit.point);
@@ -504,8 +513,11 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
   #writeCheckpoint(point: CommitPoint): void {
     this.#checkpointTime = point.time;
     this.#checkpointBytes = 0;
-    this.#checkpoints.write(point, this.#recovery.isActive);
-    this.#signer?.keep(Math.max(0, point.round - this.#options.rules.gcDepth));
+    // A durable checkpoint lets the log forget older records. Their replacements must be durable no later.
+    const horizon = Math.max(0, point.round - this.#options.rules.gcDepth);
+    this.#recovery.keep(horizon);
+    this.#signer?.keep(horizon);
+    this.#checkpoints.write(point);
   }
 
   /** Goes on with a state from another member, as soon as there is one. */
@@ -513,15 +525,18 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     const taken = this.#receiver.finish();
     if (taken === undefined) return;
     const { point, startedAt } = taken;
+    this.#appendRecords();
     this.#core.restore(point);
     this.#progress = "done";
     this.#catchUp.restored(now + replayMs(now - startedAt));
     this.#writeCheckpoint(point);
+    this.#core.mark("snapshot-restored", { commit: point.index });
   }
 
   #runPeriodic(): void {
     const now = this.#now;
     this.#recovery.run(now);
+    this.#answers.run(now);
     this.#fetcher.run(now);
     if (!this.#receiver.isActive && !this.#isFull) this.#catchUp.run(now);
     this.#receiver.run(now);
@@ -542,12 +557,11 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
       case HEADS: {
         const { checkpoint, digest, echo, heldMs, rounds, sentAt, wall } = message;
         const trip = this.#roundTrips.received(from, { echo, heldMs, sentAt }, now);
-        // In Byzantine mode a block counts after a proposal and signatures.
-        core.pace.messageMs = this.#roundTrips.messageMs * (this.#certifier === undefined ? 1 : 2);
+        core.pace.measuredMessage(this.#roundTrips.messageMs);
         this.#clock.measured(from, wall, now, trip, this.#ports.loop.wall());
         // No block is made before a quorum's heads are here, so a lost end of the log is noticed before it can do harm. In
         // Byzantine mode the block itself is needed; no member signs another one of its round.
-        if (this.#certifier === undefined && rounds[core.self]! > core.ownRound) core.lostBlocks = true;
+        if (this.#certifier === undefined) core.own.reported(rounds[core.self]!);
         this.#catchUp.reported(from, rounds);
         this.#checkpoints.compare(from, checkpoint, digest);
         if (echo === 0) this.#sendHeads(from);
@@ -557,6 +571,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
         this.#answers.want(from, message.rounds, message.position);
         break;
       case END:
+        if (!this.#catchUp.isSource(from)) break;
         this.#catchUp.ended(from, message.outcome, message.position, now);
         if (message.outcome === GONE && this.#catchUp.needsState(now)) this.#receiver.begin(from, now);
         break;
@@ -564,7 +579,8 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
         this.#answers.fetch(from, message.blocks);
         break;
       case FRONTIER_REQUEST:
-        if (!this.#recovery.isActive) this.#send(from, { kind: FRONTIER, id: message.id, round: core.durableRound });
+        if (!this.#recovery.isActive)
+          this.#send(from, { kind: FRONTIER, id: message.id, round: core.own.durableRound });
         break;
       case FRONTIER:
         this.#reads.answered(from, message.id, message.round);
@@ -572,18 +588,20 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
       case RECOVERY_REQUEST:
         this.#recovery.requested(from, message.needsRounds, now);
         if (!this.#recovery.isActive)
-          this.#send(from, { kind: RECOVERY, round: core.durableRound, rounds: this.#heads() });
+          this.#send(from, { kind: RECOVERY, round: core.own.durableRound, rounds: this.#heads() });
         break;
       case RECOVERY:
         this.#catchUp.reported(from, message.rounds);
         this.#recovery.replied(from, message);
         break;
       case STATE_REQUEST:
-        this.#source.requested(from, message.piece, core.log.point, now);
-        core.isCheckpointWanted ||= this.#source.needsCheckpoint;
+        if (this.#source.requested(from, message.piece, core.log.point, now)) core.wantCheckpoint();
         break;
       case SIGNATURE:
         this.#certifier?.signed(from, message);
+        break;
+      case REFUSAL:
+        this.#certifier?.refused(from, message.round, now);
         break;
       case STATE:
         this.#receiver.received(from, message, now);
@@ -631,16 +649,18 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     const deadline = this.#ports.machine.nextDeadline;
     const turn = Number.isFinite(deadline) ? (self + Math.floor(deadline)) % committee.members.length : 0;
     const isAsked = this.#timeAsked > log.point.time;
-    this.#core.timeWanted = isAsked ? this.#timeAsked : deadline + turn * DEADLINE_STAGGER_MS;
-    const isDue = time !== undefined && this.#core.timeWanted > time;
+    const timeWanted = isAsked ? this.#timeAsked : deadline + turn * DEADLINE_STAGGER_MS;
+    this.#core.wantTime(timeWanted);
+    const isDue = time !== undefined && timeWanted > time;
     const at = Math.min(
       this.#keepAliveAt,
       this.#quorumLostAt + QUORUM_PATIENCE_MS > this.#now
         ? this.#quorumLostAt + QUORUM_PATIENCE_MS
         : Number.POSITIVE_INFINITY,
       pace.wakeAt,
-      isDue ? this.#now + this.#core.timeWanted - time : Number.POSITIVE_INFINITY,
+      isDue ? this.#now + timeWanted - time : Number.POSITIVE_INFINITY,
       this.#reads.wakeAt,
+      this.#answers.wakeAt,
       this.#fetcher.wakeAt,
       this.#receiver.isActive ? Number.POSITIVE_INFINITY : this.#catchUp.wakeAt,
       this.#recovery.wakeAt,

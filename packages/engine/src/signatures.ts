@@ -40,6 +40,13 @@ export class Signatures {
     this.#kept = Array.from({ length: members }, () => []);
   }
 
+  /** Whether a signature has its exact size, and covers one to `SIGNED_TOGETHER_MAX` whole digests. */
+  static isWellFormed({ digests, signature }: BlockSignature): boolean {
+    const count = digests.length / DIGEST_BYTES;
+    const isWhole = Number.isInteger(count) && count >= 1 && count <= SIGNED_TOGETHER_MAX;
+    return isWhole && signature.length === SIGNATURE_BYTES;
+  }
+
   /** Signs up to `SIGNED_TOGETHER_MAX` blocks. */
   sign(blocks: readonly Uint8Array[]): BlockSignature {
     const digests = concatBytes(blocks);
@@ -68,12 +75,15 @@ export class Signatures {
     return changed;
   }
 
+  /**
+   * Checks a signature, unless it is remembered as valid. A signature from a certificate is not remembered: any member can repeat
+   * old certificates, and their signatures would displace the present ones.
+   */
   isValid(member: AuthorIndex, signed: BlockSignature): boolean {
     const known = this.#find(member, signed);
     if (known?.isValid === true) return true;
     if (!this.#crypto.verify(member, this.#crypto.hash(signed.digests), signed.signature)) return false;
-    if (known === undefined) this.#keep(member, signed, true);
-    else known.isValid = true;
+    if (known !== undefined) known.isValid = true;
     return true;
   }
 
@@ -136,13 +146,20 @@ export function encodeSignatures(signatures: ReadonlyMap<AuthorIndex, BlockSigna
   return writer.finish();
 }
 
-/** The signatures of a certificate, as far as they are complete. */
-export function* decodeSignatures(bytes: Uint8Array): Generator<readonly [AuthorIndex, BlockSignature]> {
-  for (let at = 0; at + 2 < bytes.length; ) {
-    const end = at + 2 + bytes[at + 1]! * DIGEST_BYTES;
-    if (end + SIGNATURE_BYTES > bytes.length) return;
-    const signature = bytes.subarray(end, end + SIGNATURE_BYTES);
-    yield [bytes[at]!, { digests: bytes.subarray(at + 2, end), signature }];
+/** The signatures of a certificate by member; undefined if `encodeSignatures` does not write these bytes. */
+export function decodeSignatures(
+  bytes: Uint8Array,
+  members: number,
+): ReadonlyMap<AuthorIndex, BlockSignature> | undefined {
+  const signatures = new Map<AuthorIndex, BlockSignature>();
+  for (let at = 0, last = -1; at < bytes.length; ) {
+    const member = bytes[at]!;
+    const end = at + 2 + (bytes[at + 1] ?? 0) * DIGEST_BYTES;
+    const signed = { digests: bytes.subarray(at + 2, end), signature: bytes.subarray(end, end + SIGNATURE_BYTES) };
+    if (member <= last || member >= members || !Signatures.isWellFormed(signed)) return undefined;
+    signatures.set(member, signed);
+    last = member;
     at = end + SIGNATURE_BYTES;
   }
+  return signatures;
 }

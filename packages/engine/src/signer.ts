@@ -8,8 +8,7 @@ import type { ClusterClock } from "./cluster-clock.ts";
 import type { BlockName } from "./commit.ts";
 import type { EngineCore } from "./core.ts";
 import { hasMember } from "./mask.ts";
-import { FETCH, type Message, SIGNATURE } from "./messages.ts";
-import { isPayload } from "./payload.ts";
+import { FETCH, type Message, REFUSAL, SIGNATURE } from "./messages.ts";
 import type { Log } from "./ports.ts";
 import { type BlockSignature, nameOf, SIGNED_TOGETHER_MAX, type Signatures } from "./signatures.ts";
 
@@ -90,8 +89,7 @@ export class Signer {
 
   /** Takes a block that its author wants signed. */
   proposed(block: Block, now: Millis): void {
-    const { payloadBytesMax } = this.#core.rules;
-    let isValid = block.payload.length <= payloadBytesMax && isPayload(block.payload, block.commands);
+    let isValid = true;
     block.forEachLate(this.#core.committee.members.length, (round) => {
       if (!this.#core.isInReach(block.round, round)) isValid = false;
     });
@@ -103,8 +101,10 @@ export class Signer {
       // The author asks again.
       if (signed.signature === undefined) this.#sign([signed]);
       else this.#send(block.author, { kind: SIGNATURE, ...signed.signature });
-    } else if (!isSigned && signed.round === block.round && signed.digest.length > 0)
-      this.equivocations[block.author]! += 1;
+    } else if (!isSigned && !this.mayFollow(signed.round, block)) {
+      if (signed.round === block.round && signed.digest.length > 0) this.equivocations[block.author]! += 1;
+      this.#send(block.author, { kind: REFUSAL, round: block.round });
+    }
     const proposals = this.#proposals[block.author]!;
     if (proposals.some((proposal) => equalBytes(proposal.block.digest, digest))) return;
     proposals.push({ block, fetchAt: now + this.#patienceMs, isSigned });
@@ -120,7 +120,7 @@ export class Signer {
   /** Signs the proposals that can be signed now. */
   run(now: Millis, wall: Millis): void {
     this.wakeAt = Number.POSITIVE_INFINITY;
-    if (this.#core.isMute || this.#core.log.isRestoring) return;
+    if (this.#core.own.chain.kind === "unknown" || this.#core.log.isRestoring) return;
     const latest = Math.max(this.#clock.reached(now, wall) + STAMP_AHEAD_MS_MAX, this.#core.log.point.time);
     for (const proposals of this.#proposals)
       for (const proposal of proposals) {
@@ -171,7 +171,8 @@ export class Signer {
    * them.
    */
   #expectsMore(): boolean {
-    const { dag, ownRound, pace } = this.#core;
+    const { dag, pace } = this.#core;
+    const ownRound = this.#core.own.round;
     const isLoaded = (member: AuthorIndex) =>
       [1, 2].some((back) => (dag.get(ownRound - back, member)?.commands ?? 0) > 0);
     return pace.linked.some(

@@ -1,19 +1,17 @@
 // Brings the state to a member that is too far behind for blocks. The source reads a snapshot piece by piece, as the receiver
 // asks; a link that fails costs one piece. The receiver takes the state over when more members than may be Byzantine report its
 // digest.
-import {
-  type AuthorIndex,
-  type CommitIndex,
-  type Digest,
-  honestStake,
-  type Millis,
-  Reader,
-  type Round,
-  Writer,
-} from "@quorate/core";
+//
+//   receiver: none ──► copying ──► confirmed and complete: the state is replaced ──► the blocks since then are fetched
+//                         └──► refused or abandoned: `CatchUp` chooses the next source
+//
+// A restart during the copy begins anew. After the copy, a checkpoint in the log lets a restart go on from the new state.
+import { type AuthorIndex, type CommitIndex, type Digest, honestStake, type Millis, type Round } from "@quorate/core";
+import type { Budgets } from "./budgets.ts";
 import type { CommitPoint } from "./commit.ts";
 import type { EngineCore } from "./core.ts";
-import { DIGEST_REQUEST, type Message, readPoint, STATE, STATE_REQUEST, writePoint } from "./messages.ts";
+import type { MarkListener } from "./marks.ts";
+import { DIGEST_REQUEST, type Message, STATE, STATE_REQUEST } from "./messages.ts";
 import type { StateMachine, StateRestore, StateSnapshot } from "./ports.ts";
 
 type Send = (to: AuthorIndex, message: Message) => void;
@@ -46,26 +44,34 @@ interface Served {
   last: StateMessage | undefined;
   readonly openedAt: Millis;
   sentAt: Millis;
-  /** When to send the next piece; `Infinity` while the receiver does not ask for it. */
-  sendAt: Millis;
-  /** Until then the log keeps the blocks since the snapshot. */
+  /** What the receiver has asked for and not got yet. */
+  wanted: "next" | "last" | undefined;
+  /** Until then the log keeps the blocks since the snapshot. Only a new piece extends the time. */
   keptUntil: Millis;
+  /** Bytes that the log may still grow before the transfer ends. */
+  retainedBytesLeft: number;
+}
+
+interface SourceOptions {
+  readonly machine: StateMachine;
+  readonly budgets: Budgets;
+  readonly mark: MarkListener;
+  /** Other members must be able to confirm the digest. */
+  readonly onlyAtCheckpoints: boolean;
+  readonly retainedBytesMax: number;
 }
 
 /** The side that has the state. Serves one snapshot to each member that needs one. */
 export class StateSource {
-  readonly #machine: StateMachine;
+  readonly #options: SourceOptions;
   readonly #send: Send;
   readonly #served = new Map<AuthorIndex, Served>();
   /** Members that wait for a snapshot at the next checkpoint, and the last commit when they asked. */
   readonly #waiting = new Map<AuthorIndex, CommitIndex>();
-  readonly #onlyAtCheckpoints: boolean;
   wakeAt: Millis = Number.POSITIVE_INFINITY;
 
-  /** `onlyAtCheckpoints`: other members must be able to confirm the digest. */
-  constructor(machine: StateMachine, onlyAtCheckpoints: boolean, send: Send) {
-    this.#machine = machine;
-    this.#onlyAtCheckpoints = onlyAtCheckpoints;
+  constructor(options: SourceOptions, send: Send) {
+    this.#options = options;
     this.#send = send;
   }
 
@@ -76,40 +82,48 @@ export class StateSource {
     return least;
   }
 
-  get needsCheckpoint(): boolean {
-    return this.#waiting.size > 0;
+  /** A member asks for a piece. `point`: after the last commit. Returns whether the member now waits for a checkpoint. */
+  requested(from: AuthorIndex, piece: number, point: CommitPoint, now: Millis): boolean {
+    const served = this.#served.get(from);
+    // A snapshot that had to begin anew begins with piece 0, whatever the receiver asked for.
+    if (piece === 0 || served === undefined) return this.#begin(from, point, now);
+    if (served.last !== undefined && !this.#waiting.has(from))
+      served.wanted = piece === served.last.piece + 1 && !served.last.isLast ? "next" : "last";
+    return false;
   }
 
-  /** `point`: after the last applied commit. */
-  requested(from: AuthorIndex, piece: number, point: CommitPoint, now: Millis): void {
-    if (piece === 0 || !this.#served.has(from)) {
-      // If nothing was committed since the member asked, a quorum may need this member: there will be no checkpoint.
-      const isStill = this.#waiting.get(from) === point.index;
-      if (this.#onlyAtCheckpoints && !isStill) this.#waiting.set(from, point.index);
-      else if (this.#machine.index === point.index) {
-        this.#waiting.delete(from);
-        this.#open(from, point, now);
-      }
-    }
-    const served = this.#served.get(from);
-    if (served === undefined || this.#waiting.has(from)) return;
-    // A snapshot that had to begin anew begins with piece 0, whatever the receiver asked for.
-    if (served.last === undefined || piece === served.last.piece + 1) served.sendAt = served.sentAt + PIECE_EVERY_MS;
-    else this.#send(from, served.last);
+  #begin(member: AuthorIndex, point: CommitPoint, now: Millis): boolean {
+    const { budgets, machine, onlyAtCheckpoints } = this.#options;
+    if (!budgets.allows(member, "snapshots", now)) return false;
+    budgets.charge(member, "snapshots", 1, now);
+    // If nothing was committed since the member asked, a quorum may need this member: there will be no checkpoint.
+    const isStill = this.#waiting.get(member) === point.index;
+    if (onlyAtCheckpoints && !isStill) this.#waiting.set(member, point.index);
+    else if (machine.index === point.index) this.#open(member, point, now);
+    return this.#waiting.has(member);
   }
 
   /** The machine's state is at a checkpoint. */
   checkpoint(point: CommitPoint, now: Millis): void {
-    for (const member of this.#waiting.keys()) this.#open(member, point, now).sendAt = now;
-    this.#waiting.clear();
+    for (const member of this.#waiting.keys()) this.#open(member, point, now);
+  }
+
+  /** The log has grown by so many bytes. */
+  appended(bytes: number): void {
+    if (this.#served.size > 0) for (const served of this.#served.values()) served.retainedBytesLeft -= bytes;
   }
 
   run(now: Millis): void {
     this.wakeAt = Number.POSITIVE_INFINITY;
     for (const [member, served] of this.#served) {
-      if (now >= served.sendAt) this.#sendPiece(member, served, now);
-      this.wakeAt = Math.min(this.wakeAt, served.sendAt);
-      if (now < served.keptUntil) continue;
+      if (served.wanted !== undefined) {
+        const sendAt = served.sentAt + PIECE_EVERY_MS;
+        if (now >= sendAt) this.#sendPiece(member, served, now);
+        else this.wakeAt = Math.min(this.wakeAt, sendAt);
+      }
+      const isOverBudget = served.retainedBytesLeft < 0;
+      if (isOverBudget) this.#options.mark("snapshot-expired", { member, commit: served.point.index });
+      if (now < served.keptUntil && !isOverBudget) continue;
       served.snapshot.close();
       this.#served.delete(member);
     }
@@ -120,38 +134,42 @@ export class StateSource {
     this.#served.clear();
   }
 
-  #open(member: AuthorIndex, point: CommitPoint, now: Millis): Served {
+  #open(member: AuthorIndex, point: CommitPoint, now: Millis): void {
+    const { machine, mark, retainedBytesMax } = this.#options;
+    this.#waiting.delete(member);
     this.#served.get(member)?.snapshot.close();
-    const snapshot = this.#machine.snapshot();
-    const digest = this.#machine.digest();
-    const served = {
-      snapshot,
+    this.#served.set(member, {
+      snapshot: machine.snapshot(),
       point,
-      digest,
+      digest: machine.digest(),
       last: undefined,
       openedAt: now,
       sentAt: Number.NEGATIVE_INFINITY,
-      sendAt: Number.POSITIVE_INFINITY,
+      wanted: "next",
       keptUntil: now + IDLE_MS,
-    };
-    this.#served.set(member, served);
-    return served;
+      retainedBytesLeft: retainedBytesMax,
+    });
+    mark("snapshot-served", { member, commit: point.index });
   }
 
   #sendPiece(to: AuthorIndex, served: Served, now: Millis): void {
+    if (served.wanted === "next") this.#readPiece(served, now);
+    served.sentAt = now;
+    served.wanted = undefined;
+    this.#send(to, served.last!);
+  }
+
+  #readPiece(served: Served, now: Millis): void {
     const { digest, last, openedAt, point, snapshot } = served;
     const piece = last === undefined ? 0 : last.piece + 1;
     const next = snapshot.pieces.next();
     const isLast = next.done === true;
-    const writer = new Writer(128);
-    if (piece === 0) writePoint(writer, point);
     const bytes = isLast ? NO_BYTES : next.value;
-    served.last = { kind: STATE, piece, isLast, digest, point: writer.finish(), bytes };
-    served.sentAt = now;
-    served.sendAt = Number.POSITIVE_INFINITY;
+    served.last = { kind: STATE, piece, isLast, digest, point: piece === 0 ? point : undefined, bytes };
     served.keptUntil = now + (isLast ? replayMs(now - openedAt) : IDLE_MS);
+    // A large state takes long to copy, and the log grows meanwhile.
+    served.retainedBytesLeft += 2 * bytes.length;
     if (isLast) snapshot.close();
-    this.#send(to, served.last);
   }
 }
 
@@ -210,7 +228,13 @@ export class StateReceiver {
       reports: new Map(),
       heardAt: now,
     };
+    this.#core.mark("snapshot-requested", { member: from, commit: this.#core.log.point.index });
     this.#ask(now);
+  }
+
+  #giveUp(mark: "snapshot-refused" | "snapshot-abandoned"): void {
+    this.#core.mark(mark, { member: this.#transfer!.from });
+    this.abort();
   }
 
   abort(): void {
@@ -224,21 +248,25 @@ export class StateReceiver {
     const { heardAt, startedAt } = this.#transfer;
     if (now >= startedAt + this.#transferMs) {
       this.#transferMs *= 2;
-      this.abort();
+      this.#giveUp("snapshot-abandoned");
     } else if (now < this.wakeAt) return;
-    else if (now >= heardAt + SILENCE_MS) this.abort();
+    else if (now >= heardAt + SILENCE_MS) this.#giveUp("snapshot-abandoned");
     else this.#ask(now);
   }
 
   received(from: AuthorIndex, message: StateMessage, now: Millis): void {
     const transfer = this.#transfer;
     if (transfer === undefined || transfer.from !== from || transfer.isComplete) return;
-    if (message.piece === 0) {
+    const { point } = message;
+    if (point !== undefined) {
+      if (!this.isAhead(point)) {
+        this.#giveUp("snapshot-refused");
+        return;
+      }
       if (transfer.piece > 0) {
         transfer.restore.abort();
         transfer.restore = this.#machine.restore();
       }
-      const point = readPoint(new Reader(message.point), this.#core.committee.members.length);
       transfer.point = point;
       transfer.state = message.digest;
       transfer.reports.clear();
@@ -257,17 +285,27 @@ export class StateReceiver {
     if (transfer?.point?.index !== checkpoint || this.isConfirmed(transfer)) return;
     transfer.reports.set(from, digest);
     if (this.isConfirmed(transfer)) this.#ask(now);
-    else if (this.#hasHonest(transfer.reports, (other) => other !== transfer.reports.get(transfer.from))) this.abort();
+    else if (this.#hasHonest(transfer.reports, (other) => other !== transfer.reports.get(transfer.from)))
+      this.#giveUp("snapshot-refused");
   }
 
   /** Once the machine has taken the state over, returns its commit point and when the transfer began. */
   finish(): { readonly point: CommitPoint; readonly startedAt: Millis } | undefined {
     const transfer = this.#transfer;
     if (transfer?.point === undefined || !transfer.isComplete || !this.isConfirmed(transfer)) return undefined;
-    const { point, restore, startedAt, state } = transfer;
+    const { from, point, restore, startedAt, state } = transfer;
     this.#transfer = undefined;
     this.wakeAt = Number.POSITIVE_INFINITY;
-    return restore.finish(point.index, state) ? { point, startedAt } : undefined;
+    // The log may have gone on during the copy.
+    if (!this.isAhead(point)) restore.abort();
+    else if (restore.finish(point.index, state)) return { point, startedAt };
+    this.#core.mark("snapshot-refused", { member: from });
+    return undefined;
+  }
+
+  /** Whether a snapshot takes neither the log nor the state back. After a restart the state may be ahead of the log. */
+  isAhead({ index }: CommitPoint): boolean {
+    return index > this.#core.log.point.index && index >= this.#machine.index;
   }
 
   /** Whether an honest member has this state. */

@@ -39,10 +39,13 @@ it("a block that a quorum signed is accepted from any member", () => {
 
 it.each([
   ["too few signatures", () => receive([2, 3])],
-  ["one signature several times", () => receive([2, 3, 3])],
   ["signatures for another block", () => receive([1, 2, 3], firstBlock(1), firstBlock(2))],
 ])("a member that sends a block with %s is ignored", (_, result) => {
   expect(result()).toEqual({ isIgnored: true, round: 0 });
+});
+
+it("a block with one signature several times is malformed, and does not count", () => {
+  expect(receive([2, 3, 3])).toEqual({ isIgnored: false, round: 0 });
 });
 
 it("a block without signatures is a proposal, and does not count", () => {

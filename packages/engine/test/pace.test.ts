@@ -7,7 +7,15 @@ it("a member makes no block after a snapshot until the block can have a parent q
   const committee = committeeOf(3, 1);
   const dag = new Dag(committee);
   const pace = new Pace(committee, 0, dag);
-  const inputs = { ownRound: 0, isWriting: false, front: 1, commands: 1, isTicking: false, isNeeded: true };
+  const inputs = {
+    ownRound: 0,
+    roundMin: 0,
+    isWriting: false,
+    front: 1,
+    commands: 1,
+    isTicking: false,
+    isNeeded: true,
+  };
   expect(pace.next(0, inputs)).toBe(1);
   dag.restart(172);
   expect(pace.next(0, { ...inputs, ownRound: 138, front: 196 })).toBe(0);

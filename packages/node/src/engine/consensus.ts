@@ -16,6 +16,9 @@ import {
   type Crypto,
   createRuntime,
   type EngineOptions,
+  MARKS,
+  type Mark,
+  type MarkFacts,
   type Runtime,
   type Start,
 } from "@quorate/engine";
@@ -24,6 +27,8 @@ import type { InstanceOptions } from "../instance-options.ts";
 import type { Outcome, RefusalReason, Submission, Words } from "../running-replica.ts";
 import type { BlockLog } from "../storage/block-log.ts";
 import type { LmdbStore } from "../store/index.ts";
+import { limitLines } from "../telemetry/limited-log.ts";
+import type { Log } from "../telemetry/log.ts";
 import type { Transport } from "../transport/transport.ts";
 import { DiskLog, MemoryLog } from "./log.ts";
 import { NodeLoop } from "./loop.ts";
@@ -83,6 +88,8 @@ export class Consensus {
   readonly #loop: NodeLoop;
   readonly #reads: Reads;
   readonly #pending: ClientCommandOptions;
+  /** A Byzantine member can cause some marks without end. */
+  readonly #marks: Log;
   /** When each member last sent a frame, by the monotonic clock. */
   readonly #heardAt: Millis[];
   #begun: () => void = () => undefined;
@@ -95,6 +102,7 @@ export class Consensus {
     const synced = observer.synced.bind(observer);
     const failed = (cause: unknown): void => this.fail(cause);
     this.#options = options;
+    this.#marks = limitLines(options.log);
     this.#heardAt = engine.committee.members.map(() => clock.monotonic());
     this.#pending = { clock, observer, refusal: this.#refusal };
     this.#loop = new NodeLoop(clock, this.#turn);
@@ -111,6 +119,7 @@ export class Consensus {
       links: transport,
       crypto,
       machine: this.#machine,
+      mark: (mark, facts) => this.#logMark(mark, facts),
     });
     this.#reads = new Reads({ machine, runtime: this.#runtime, failed, ...this.#pending });
   }
@@ -250,6 +259,11 @@ export class Consensus {
     this.#runtime.stop();
     this.#reads.stop();
     this.#begun();
+  }
+
+  #logMark(mark: Mark, { member, ...facts }: MarkFacts): void {
+    const name = typeof member === "number" && this.#options.engine.committee.members[member]?.name;
+    this.#marks[MARKS[mark].level]({ mark, ...(name && { member: name }), ...facts }, MARKS[mark].text);
   }
 
   /** Runs every second. */

@@ -1,0 +1,65 @@
+// What each member may cost this replica per second. A request is served while its member has budget left, and charged afterwards.
+// So a member exceeds its budget by one request at most, and never uses the budget of another member.
+import type { AuthorIndex, Millis } from "@quorate/core";
+import type { MarkListener } from "./marks.ts";
+import type { Tuning } from "./options.ts";
+
+/**
+ * - `bytes`: bytes of blocks that are read from the log or sent for the member.
+ * - `certificates`: certificates from the member that were checked, and whose blocks were not kept.
+ * - `snapshots`: snapshots and checkpoints that the member asks for.
+ */
+export type Resource = "bytes" | "certificates" | "snapshots";
+
+/** A member that was idle may spend the budget of so much time at once. */
+const BURST_MS: Readonly<Record<Resource, Millis>> = { bytes: 50, certificates: 1000, snapshots: 2000 };
+const CERTIFICATES_PER_SECOND = 100;
+/** A member that waits for a snapshot asks once a second. */
+const SNAPSHOTS_PER_SECOND = 2;
+
+interface Account {
+  /** When the member's budget has paid for all requests so far. */
+  paidAt: Millis;
+  isExhausted: boolean;
+}
+
+export class Budgets {
+  readonly #perSecond: Readonly<Record<Resource, number>>;
+  readonly #accounts: readonly Readonly<Record<Resource, Account>>[];
+  readonly #mark: MarkListener;
+
+  constructor(members: number, { answerBytesPerSecond }: Tuning, mark: MarkListener) {
+    const open = (): Account => ({ paidAt: Number.NEGATIVE_INFINITY, isExhausted: false });
+    this.#perSecond = {
+      bytes: answerBytesPerSecond,
+      certificates: CERTIFICATES_PER_SECOND,
+      snapshots: SNAPSHOTS_PER_SECOND,
+    };
+    this.#accounts = Array.from({ length: members }, () => ({
+      bytes: open(),
+      certificates: open(),
+      snapshots: open(),
+    }));
+    this.#mark = mark;
+  }
+
+  /** Whether the member has budget left. */
+  allows(member: AuthorIndex, resource: Resource, now: Millis): boolean {
+    const account = this.#accounts[member]![resource];
+    if (now >= account.paidAt) account.isExhausted = false;
+    if (now >= this.allowedAt(member, resource)) return true;
+    if (!account.isExhausted) this.#mark("budget-exhausted", { member, resource });
+    account.isExhausted = true;
+    return false;
+  }
+
+  /** From when on the member has budget left. */
+  allowedAt(member: AuthorIndex, resource: Resource): Millis {
+    return this.#accounts[member]![resource].paidAt - BURST_MS[resource];
+  }
+
+  charge(member: AuthorIndex, resource: Resource, amount: number, now: Millis): void {
+    const account = this.#accounts[member]![resource];
+    account.paidAt = Math.max(account.paidAt, now) + (1000 * amount) / this.#perSecond[resource];
+  }
+}

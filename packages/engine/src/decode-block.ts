@@ -1,0 +1,37 @@
+// Checks a block from another member completely, before any part of it is stored. Only the checks that need other blocks or
+// cryptography come later: in `Intake`, `Signer` and `Certifier`.
+import type { Committee } from "@quorate/core";
+import { Block, isBlock, isProposal, isSigned } from "./block.ts";
+import { COVERED_PAYLOAD_BYTES_MAX } from "./covered-blocks.ts";
+import { hasMember } from "./mask.ts";
+import type { Rules } from "./options.ts";
+import { isPayload } from "./payload.ts";
+import { decodeSignatures } from "./signatures.ts";
+
+/** Undefined if no honest member of this committee sends these bytes. */
+export function decodeBlock(bytes: Uint8Array, committee: Committee, rules: Rules): Block | undefined {
+  const members = committee.members.length;
+  const isByzantine = committee.fault.byzantine > 0;
+  if (!isBlock(bytes, committee.epoch, members) || isSigned(bytes) !== isByzantine) return undefined;
+  const block = new Block(bytes, members);
+  const { commands, isCovered, payload, time } = block;
+  if (payload.length > (isCovered ? COVERED_PAYLOAD_BYTES_MAX : rules.payloadBytesMax)) return undefined;
+  if (!isPayload(payload, commands) || !Number.isSafeInteger(time) || !hasOrderedParents(block, members))
+    return undefined;
+  const hasCertificate = isByzantine && !isCovered && !isProposal(bytes);
+  return hasCertificate && decodeSignatures(block.signatures, members) === undefined ? undefined : block;
+}
+
+/** Whether the block names at most one parent of each member, and the late parents in the order of their authors. */
+function hasOrderedParents(block: Block, members: number): boolean {
+  let last = -1;
+  let isOrdered = true;
+  block.forEachLate(members, (round, author) => {
+    if (author === block.author) isOrdered &&= round === block.previous;
+    else {
+      isOrdered &&= author > last && !hasMember(block.strong, author);
+      last = author;
+    }
+  });
+  return isOrdered;
+}

@@ -1,0 +1,66 @@
+// The rare paths of the engine. The engine reports each time that it takes one. A replica writes the report to its log, and the
+// simulator counts the reports and aims faults at them.
+
+export type Mark =
+  | "recovery-started"
+  | "recovery-resumed"
+  | "recovery-rejoining"
+  | "recovery-ended"
+  | "snapshot-requested"
+  | "snapshot-refused"
+  | "snapshot-abandoned"
+  | "snapshot-restored"
+  | "snapshot-resumed"
+  | "snapshot-served"
+  | "snapshot-expired"
+  | "own-blocks-kept"
+  | "proposal-resumed"
+  | "proposal-refused"
+  | "proposal-withdrawn"
+  | "withdrawn-certified"
+  | "commands-resubmitted"
+  | "blocks-from-log"
+  | "blocks-deleted"
+  | "frame-malformed"
+  | "member-ignored"
+  | "budget-exhausted";
+
+/** The line that a replica logs. */
+interface MarkLine {
+  readonly level: "debug" | "info" | "warn";
+  readonly text: string;
+}
+
+const debug = (text: string): MarkLine => ({ level: "debug", text });
+const info = (text: string): MarkLine => ({ level: "info", text });
+const warn = (text: string): MarkLine => ({ level: "warn", text });
+
+export const MARKS: Readonly<Record<Mark, MarkLine>> = {
+  "recovery-started": warn("the block log is incomplete: asking the other members for its blocks"),
+  "recovery-resumed": warn("the last start ended during a recovery: asking the other members again"),
+  "recovery-rejoining": info("enough members have answered: waiting for the round of the first own block"),
+  "recovery-ended": info("the recovery has ended"),
+  "snapshot-requested": info("the other members have deleted blocks that this replica needs: requesting a snapshot"),
+  "snapshot-refused": warn("the snapshot is too old, damaged or contradicted: trying the next member"),
+  "snapshot-abandoned": warn("the source of the snapshot is silent or too slow: trying the next member"),
+  "snapshot-restored": info("the snapshot has replaced the state: fetching the blocks since the snapshot"),
+  "snapshot-resumed": info("the last start ended directly after a snapshot: fetching the blocks since the snapshot"),
+  "snapshot-served": info("sending a snapshot to a member"),
+  "snapshot-expired": warn("the transfer of a snapshot retains too much of the block log: ending the transfer"),
+  "own-blocks-kept": debug("own blocks are newer than the horizon of the snapshot: keeping the blocks"),
+  "proposal-resumed": debug("the block log ends with a proposal that has no certificate: proposing it again"),
+  "proposal-refused": info("a member cannot sign the own proposal"),
+  "proposal-withdrawn": info("the own proposal cannot get a certificate: withdrawing it"),
+  "withdrawn-certified": info("a withdrawn proposal got a certificate"),
+  "commands-resubmitted": info("an own block fell below the horizon: submitting its commands again"),
+  "blocks-from-log": debug("a member needs blocks that are not in memory: reading the block log"),
+  "blocks-deleted": debug("a member needs blocks that the block log has deleted"),
+  "frame-malformed": warn("a member sent a malformed frame"),
+  "member-ignored": warn("a member sent a false signature: ignoring the member until the next start"),
+  "budget-exhausted": debug("a member has used up its budget: delaying or dropping its requests"),
+};
+
+/** Rounds, commits and members that belong to a report. */
+export type MarkFacts = Readonly<Record<string, number | string>>;
+
+export type MarkListener = (mark: Mark, facts: MarkFacts) => void;

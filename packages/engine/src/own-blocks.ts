@@ -1,0 +1,214 @@
+// The blocks that this member makes, and the commands in them until a commit orders them.
+//
+//   made ──► durable ──► crash mode: offered to the intake
+//                   └──► Byzantine mode: proposed ──► certified, and offered to the intake
+//                                                └──► withdrawn
+//
+// An own block counts for no member, this one included, until it is durable. Then it enters the DAG as every other block does, so
+// all members derive the same parents from its header.
+import { equalBytes, invariant, type Millis, type Round } from "@quorate/core";
+import { type Block, isProposal } from "./block.ts";
+import type { MarkListener } from "./marks.ts";
+import type { PayloadSource } from "./submissions.ts";
+
+/** How the next own block relates to the earlier ones. */
+export type Chain =
+  /** The next block follows the newest one. */
+  | { readonly kind: "intact" }
+  /** The log may lack own blocks. The member makes and signs no block. */
+  | { readonly kind: "unknown" }
+  /** The next block carries the flag `recovered`, and has at least this round. */
+  | { readonly kind: "broken"; readonly roundMin: Round };
+
+const INTACT: Chain = { kind: "intact" };
+/** Over long distances the horizon takes minutes to pass a withdrawn block. Its clients wait only so long. */
+const WITHDRAWN_MS_MAX = 5000;
+
+export class OwnBlocks {
+  readonly #submissions: PayloadSource;
+  readonly #mark: MarkListener;
+  #chain: Chain = INTACT;
+  #round: Round = 0;
+  #durableRound: Round = 0;
+  #newest: Block | undefined;
+  /** Blocks that wait for a sync, oldest first. */
+  #written: Block[] = [];
+  #proposed: Block | undefined;
+  /** Rounds of withdrawn blocks, and until when their tickets wait. Oldest first. */
+  readonly #withdrawn: { readonly round: Round; readonly until: Millis }[] = [];
+  /** Blocks whose tickets wait, and that no commit has ordered. */
+  #unordered: Block[] = [];
+  #isLogShort = false;
+
+  constructor(submissions: PayloadSource, mark: MarkListener) {
+    this.#submissions = submissions;
+    this.#mark = mark;
+  }
+
+  get chain(): Chain {
+    return this.#chain;
+  }
+
+  /** Round of the newest own block, durable or not. */
+  get round(): Round {
+    return this.#round;
+  }
+
+  /** Round of the newest own block that is durable. */
+  get durableRound(): Round {
+    return this.#durableRound;
+  }
+
+  /** The newest own block, if this replica has it. */
+  get newest(): Block | undefined {
+    return this.#newest;
+  }
+
+  /** Time stamp of the newest own block. Own stamps never go back. */
+  get time(): Millis {
+    return this.#newest?.time ?? 0;
+  }
+
+  /** Byzantine mode: the durable block that waits for its certificate. */
+  get proposed(): Block | undefined {
+    return this.#proposed;
+  }
+
+  /** Whether blocks wait for a sync. */
+  get isWriting(): boolean {
+    return this.#written.length > 0;
+  }
+
+  /** Whether rounds must go on although no other member may need them. */
+  get needsRounds(): boolean {
+    return this.#chain.kind === "broken" || this.#unordered.length > 0;
+  }
+
+  /** Whether another member has a block of this one that the log lacks, and no recovery has begun yet. */
+  get isLogShort(): boolean {
+    return this.#isLogShort;
+  }
+
+  /** The member made a block. It ends a broken chain. */
+  made(block: Block): void {
+    invariant(block.round > this.#round, "own rounds must increase");
+    this.#chain = INTACT;
+    this.#round = block.round;
+    this.#newest = block;
+    this.#written.push(block);
+    if (block.tickets !== undefined) this.#unordered.push(block);
+  }
+
+  /** A sync has covered the blocks up to this round. Returns them. */
+  synced(upTo: Round): readonly Block[] {
+    const later = this.#written.findIndex(({ round }) => round > upTo);
+    const durable = this.#written.splice(0, later < 0 ? this.#written.length : later);
+    // In Byzantine mode, other members may get the certificate first, and count on the block before this member does.
+    this.#durableRound = durable.at(-1)?.round ?? this.#durableRound;
+    return durable;
+  }
+
+  /** Byzantine mode: a durable block waits for its certificate, unless a recovery has begun since the block was made. */
+  propose(block: Block): void {
+    if (this.#chain.kind === "intact") this.#proposed = block;
+  }
+
+  /** The log shows that an earlier start made a block of this round. */
+  found(round: Round, block?: Block): void {
+    this.#durableRound = Math.max(this.#durableRound, round);
+    if (round < this.#round) return;
+    this.#round = round;
+    this.#newest = block ?? this.#newest;
+  }
+
+  /** The log has been read. If the newest block is a proposal, it waits for its certificate again. */
+  resume(): void {
+    const newest = this.#newest;
+    if (newest?.round === this.#round && isProposal(newest.bytes!)) this.propose(newest);
+  }
+
+  /** Another member has an own block of this round. */
+  reported(round: Round): void {
+    const chain = this.#chain;
+    if (chain.kind !== "unknown" && round > (chain.kind === "broken" ? chain.roundMin - 2 : this.#round))
+      this.#isLogShort = true;
+  }
+
+  /** An own block entered the DAG: after its sync or its certificate, from the log, or from another member. */
+  accepted(block: Block): void {
+    if (block.round === this.#proposed?.round) this.#proposed = undefined;
+    for (const { round } of this.#withdrawn) if (round === block.round) this.#mark("withdrawn-certified", { round });
+    // A certified block is another object than its proposal.
+    const at = this.#unordered.findIndex(({ round }) => round === block.round);
+    const made = this.#unordered[at];
+    if (made !== undefined && made !== block && equalBytes(made.digest, block.digest)) {
+      block.tickets = made.tickets;
+      made.tickets = undefined;
+      this.#unordered[at] = block;
+    }
+    this.reported(block.round);
+    this.found(block.round, block);
+  }
+
+  /** The log may lack own blocks. */
+  becomeUnknown(): void {
+    this.#chain = { kind: "unknown" };
+    this.#isLogShort = false;
+    this.#proposed = undefined;
+  }
+
+  /** The next block may leave out earlier ones. Members sign such a block only two rounds above the last one. */
+  becomeBroken(roundMin: Round): void {
+    this.#chain = { kind: "broken", roundMin: Math.max(roundMin, this.#round + 2) };
+  }
+
+  /**
+   * Byzantine mode: gives up the proposal. Members may have signed it, so it can still be certified and ordered. Its commands stay
+   * with it until it is ordered or below the horizon.
+   */
+  withdraw(roundMin: Round, now: Millis): void {
+    invariant(this.#proposed !== undefined, "only a proposal can be withdrawn");
+    const { round } = this.#proposed;
+    this.#proposed = undefined;
+    this.#withdrawn.push({ round, until: now + WITHDRAWN_MS_MAX });
+    this.becomeBroken(roundMin);
+    this.#mark("proposal-withdrawn", { round });
+  }
+
+  /** The log has advanced. Ends the wait of tickets whose blocks are not ordered in time. */
+  advanced(horizon: Round, now: Millis): void {
+    this.submitAgain(horizon);
+    while (this.#withdrawn[0] !== undefined && this.#withdrawn[0].until <= now) {
+      const { round } = this.#withdrawn.shift()!;
+      const at = this.#unordered.findIndex((block) => block.round === round);
+      if (at >= 0) this.#fail(this.#unordered.splice(at, 1));
+    }
+  }
+
+  /** Submits the commands of unordered blocks up to this round again. No commit may be able to order these blocks. */
+  submitAgain(horizon: Round): void {
+    if (!this.#unordered.some(({ covered, round }) => covered || round <= horizon)) return;
+    const unordered = this.#unordered.filter(({ covered }) => !covered);
+    this.#unordered = unordered.filter(({ round }) => round > horizon);
+    for (const block of unordered) {
+      if (block.round > horizon) continue;
+      this.#submissions.again(block.payload, block.tickets!);
+      block.tickets = undefined;
+      this.#mark("commands-resubmitted", { round: block.round, commands: block.commands });
+    }
+  }
+
+  /** Fails all tickets, because this replica will not learn their result. `ordered`: blocks of commits that are not applied. */
+  abandon(ordered: readonly Block[]): void {
+    this.#fail([...ordered, ...this.#unordered.splice(0)]);
+  }
+
+  #fail(blocks: readonly Block[]): void {
+    for (const block of blocks) {
+      if (block.tickets === undefined) continue;
+      for (const ticket of block.tickets) ticket.fail("unknown");
+      this.#submissions.abandoned(block.payload.length);
+      block.tickets = undefined;
+    }
+  }
+}

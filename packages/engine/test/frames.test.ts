@@ -1,0 +1,94 @@
+// Which frames of another member are malformed, and what the requests of a member may cost.
+import { concatBytes } from "@quorate/core";
+import { World } from "@quorate/sim";
+import { expect, it } from "vitest";
+import { type BlockHeader, headerBytesMax, NO_DIGEST, withSignatures, writeHeader, writeWord } from "../src/block.ts";
+import { decodeBlock } from "../src/decode-block.ts";
+import { decodeMessage, encodeMessage, FETCH, type Message, SIGNATURE, STATE, WANT } from "../src/messages.ts";
+import { DEFAULT_RULES } from "../src/options.ts";
+import { encodeSignatures } from "../src/signatures.ts";
+import { committeeOf } from "./committee.ts";
+
+const COMMITTEE = committeeOf(4, 0, 1);
+const NONE = new Uint8Array(0);
+const signed = (digests: number, signature = 64) => ({
+  digests: new Uint8Array(digests),
+  signature: new Uint8Array(signature),
+});
+const CERTIFICATE = encodeSignatures(new Map([0, 1, 2].map((member) => [member, signed(32)])));
+
+/** The content of a block of member 3 with one command of this size. */
+function content(changes: Partial<BlockHeader> = {}, commandBytes = 1): Uint8Array {
+  const start = headerBytesMax(4);
+  const bytes = new Uint8Array(start + 4 + commandBytes);
+  writeWord(bytes, start, commandBytes);
+  const header = { author: 3, epoch: 0, round: 9, previous: 8, time: 1, commands: 1, recovered: false, tick: false };
+  const parents = { previousDigest: NO_DIGEST, strong: [0b1011], same: [0b1000], late: [{ author: 2, round: 5 }] };
+  return bytes.subarray(writeHeader(bytes, start, { ...header, ...parents, ...changes }, 4));
+}
+
+const proposal = (changes: Partial<BlockHeader>, bytes?: number) => withSignatures(content(changes, bytes), NONE);
+const covered = (commandBytes: number) => concatBytes([content({}, commandBytes), Uint8Array.of(0xff, 0xff)]);
+const late = (...authors: number[]) => ({ late: authors.map((author) => ({ author, round: 5 })) });
+
+it.each([
+  ["a proposal", proposal({})],
+  ["a block with a certificate", withSignatures(content(), CERTIFICATE)],
+  ["a small block without signatures", covered(100)],
+])("%s is well-formed", (_, frame) => {
+  expect(decodeBlock(frame, COMMITTEE, DEFAULT_RULES)?.round).toBe(9);
+});
+
+it.each([
+  ["an unknown flag", proposal({}).with(1, 0x84)],
+  ["the format of crash mode", content({ previousDigest: undefined as never })],
+  ["a wrong number of commands", proposal({ commands: 2 })],
+  ["too large a payload", proposal({}, DEFAULT_RULES.payloadBytesMax)],
+  ["a large payload and no signatures", covered(20_000)],
+  ["a stamp above 2^53", proposal({ time: 2 ** 60 })],
+  ["one late parent twice", proposal(late(2, 2))],
+  ["two parents of one member", proposal(late(1))],
+  ["a late parent of its own author", proposal(late(3))],
+  ["bytes behind its certificate", withSignatures(content(), concatBytes([CERTIFICATE, Uint8Array.of(3)]))],
+  ["the signature of an unknown member", withSignatures(content(), encodeSignatures(new Map([[4, signed(32)]])))],
+  ["a signature for five blocks", withSignatures(content(), encodeSignatures(new Map([[0, signed(160)]])))],
+])("a block with %s is malformed", (_, frame) => {
+  expect(decodeBlock(frame, COMMITTEE, DEFAULT_RULES)).toBeUndefined();
+});
+
+it.each<[string, Message]>([
+  ["a signature for a digest and one byte", { kind: SIGNATURE, ...signed(33) }],
+  ["a signature for no digest", { kind: SIGNATURE, ...signed(0) }],
+  ["a short signature", { kind: SIGNATURE, ...signed(32, 63) }],
+  [
+    "a first piece without a commit",
+    { kind: STATE, piece: 0, isLast: true, digest: "", point: undefined, bytes: NONE },
+  ],
+])("%s is malformed", (_, message) => {
+  expect(decodeMessage(encodeMessage(message), 4)).toBeUndefined();
+});
+
+it.each<[string, (round: number) => Message]>([
+  ["all blocks", () => ({ kind: WANT, rounds: [0, 0, 0, 0], position: 0 })],
+  ["one block a thousand times", (round) => ({ kind: FETCH, blocks: new Array(1000).fill({ round, author: 0 }) })],
+])("a member that asks for %s without a pause gets only its budget, and another member gets its own", (_, request) => {
+  const answerBytesPerSecond = 1024 * 1024;
+  const world = new World({ seed: 1, committee: COMMITTEE, tuning: { answerBytesPerSecond } });
+  const replica = world.replicas[0]!;
+  world.events.runUntil(50);
+  replica.submit(new Uint8Array(50_000), () => undefined);
+  world.events.runUntil(100);
+  const frame = encodeMessage(request(1));
+  const sent = [0, 0, 0, 0];
+  world.network.sent = (from, to, { length }) => {
+    if (from === 0) sent[to]! += length;
+  };
+  for (let ms = 100; ms < 600; ms++) {
+    replica.receive(3, frame);
+    if (ms === 500) replica.receive(2, encodeMessage({ kind: FETCH, blocks: [{ round: 1, author: 0 }] }));
+    world.events.runUntil(ms + 1);
+  }
+  expect(sent[3]! / answerBytesPerSecond).toBeGreaterThan(0.4);
+  expect(sent[3]! / answerBytesPerSecond).toBeLessThan(0.7);
+  expect(sent[2]).toBeGreaterThan(50_000);
+});
