@@ -1,7 +1,9 @@
 // The long campaigns. Every export is a campaign: it runs a slice of its seeds and counts what happened.
 import {
   BEHAVIOURS,
+  missedMarks,
   type Outcome,
+  RUN_MARKS,
   randomMachineScenario,
   randomScenario,
   randomWorkerScenario,
@@ -10,6 +12,8 @@ import {
 } from "@quorate/sim";
 import { compareWithOracle } from "../../packages/engine/test/compare-with-oracle.ts";
 import { STRIKES } from "../../packages/sim/src/scenario/random-faults.ts";
+import { detect } from "../../packages/sim/test/canary.ts";
+import { RARE_PATH_CANARIES } from "../../packages/sim/test/rare-path-canaries.ts";
 
 export interface SliceResult {
   readonly counts: Readonly<Record<string, number>>;
@@ -26,6 +30,8 @@ export interface Campaign {
   readonly size: number;
   run(from: number, to: number): SliceResult | Promise<SliceResult>;
   report(counts: Readonly<Record<string, number>>): string;
+  /** Problems that only the sum of all slices shows. */
+  check?(counts: Readonly<Record<string, number>>): readonly string[];
 }
 
 const list = (counts: Readonly<Record<string, number>>): string =>
@@ -36,9 +42,37 @@ const list = (counts: Readonly<Record<string, number>>): string =>
 export const simulator: Campaign = {
   about: "random clusters, faults and Byzantine members",
   to: 20_000,
-  size: 200,
+  size: 25,
   run: (from, to) => runSeeds(from, to, randomScenario),
   report: reportSeeds,
+  check: (counts) => missedMarks(marksOf(counts)).map((mark) => `no seed reached the mark ${mark}`),
+};
+
+/** Each canary gets the first 1,000 seeds of the random scenario. */
+const CANARY_SEEDS = 1_000;
+
+export const canaries: Campaign = {
+  about: "random seeds with one rule of a rare path broken; each broken rule must be detected",
+  to: CANARY_SEEDS,
+  size: 10,
+  run(from, to) {
+    const counts: Record<string, number> = {};
+    for (const canary of RARE_PATH_CANARIES) {
+      const random = { ...canary, scenario: randomScenario };
+      let [ran, detected] = [0, 0];
+      for (let seed = from; seed < to; seed++) {
+        if (!canary.appliesTo(randomScenario(seed))) continue;
+        ran += 1;
+        if (detect(random, seed + 1, seed) !== undefined) detected += 1;
+      }
+      counts[`${canary.name}: seeds that can detect it`] = ran;
+      counts[`${canary.name}: detected`] = detected;
+    }
+    return { counts, problems: [] };
+  },
+  report: list,
+  check: (counts) =>
+    RARE_PATH_CANARIES.filter(({ name }) => !counts[`${name}: detected`]).map(({ name }) => `no seed detects ${name}`),
 };
 
 export const machine: Campaign = {
@@ -133,6 +167,10 @@ function runSeeds(from: number, to: number, scenarioOf: (seed: number) => Scenar
     count("seeds cut short of their rounds or operations", short.length > 0 ? 1 : 0);
     count("seeds with a history not checked within the budget", undecided.length > 0 ? 1 : 0);
     for (const [name, times] of Object.entries(stats.counts)) count(name, times);
+    for (const [mark, times] of Object.entries(stats.marks)) {
+      count(`@marks|${mark}|times`, times);
+      count(`@marks|${mark}|seeds`);
+    }
     count(`n=${scenario.stakes.length}`);
     for (const table of ["faults", "adversaries"] as const) {
       for (const name of Object.keys(stats[table])) count(`@${table}|${name}|${kind}`);
@@ -148,7 +186,14 @@ function reportSeeds(counts: Readonly<Record<string, number>>): string {
   const faults = coverage(counts, { table: "faults", expected: STRIKES, kinds: KINDS });
   const byzantine = KINDS.filter((kind) => !kind.startsWith("crash"));
   const adversaries = coverage(counts, { table: "adversaries", expected: BEHAVIOURS, kinds: byzantine });
-  return [list(plain), "", ...faults, "", ...adversaries].join("\n");
+  const [times, seeds] = [marksOf(counts), marksOf(counts, "seeds")];
+  const rows = RUN_MARKS.map((mark) => `| ${mark} | ${times[mark]} | ${seeds[mark]} |`);
+  const marks = ["| mark | times | seeds |", "|---|---:|---:|", ...rows];
+  return [list(plain), "", ...faults, "", ...adversaries, "", ...marks].join("\n");
+}
+
+function marksOf(counts: Readonly<Record<string, number>>, unit = "times"): Readonly<Record<string, number>> {
+  return Object.fromEntries(RUN_MARKS.map((mark) => [mark, counts[`@marks|${mark}|${unit}`] ?? 0]));
 }
 
 interface Coverage {

@@ -141,9 +141,10 @@ async function main(): Promise<number> {
     if (!all && !positionals.includes(name)) continue;
     const last = campaign.isList ? Math.min(to ?? campaign.to, campaign.to) : (to ?? campaign.to);
     const slices = await runCampaign(name, campaign, last);
-    const problems = slices.flatMap((slice) => slice.problems);
+    const counts = sumCounts(slices);
+    const problems = [...slices.flatMap((slice) => slice.problems), ...(campaign.check?.(counts) ?? [])];
     const minutes = slices.reduce((total, { seconds }) => total + seconds, 0) / 60 / WORKERS;
-    console.log(`\n## ${name}: ${campaign.about}\n\n${campaign.report(sumCounts(slices))}`);
+    console.log(`\n## ${name}: ${campaign.about}\n\n${campaign.report(counts)}`);
     console.log(`- minutes on two cores: ${minutes.toFixed(0)}\n`);
     console.log(problems.length === 0 ? "passed\n" : `${problems.length} problems:\n${problems.join("\n")}\n`);
     passed &&= problems.length === 0;

@@ -4,13 +4,14 @@ import { runScenario } from "../src/run/run-scenario.ts";
 import { type Canary, detect } from "./canary.ts";
 import { ENGINE_CANARIES } from "./engine-canaries.ts";
 import { MACHINE_CANARIES } from "./machine-canaries.ts";
+import { RARE_PATH_CANARIES } from "./rare-path-canaries.ts";
 
 const SAMPLE = ["commit-threshold", "forgotten-loss", "signed-twice", "fence-ignored", "expires-early"];
 const SEEDS_MAX = 100;
 /** Seeds before the one that detects the broken rule, which must also hold with the rule intact. */
 const EARLIER_SEEDS = scaled({ small: 0, all: SEEDS_MAX });
 
-const all: readonly Canary[] = [...ENGINE_CANARIES, ...MACHINE_CANARIES];
+const all: readonly Canary[] = [...ENGINE_CANARIES, ...RARE_PATH_CANARIES, ...MACHINE_CANARIES];
 const sample = all.filter(({ name }) => SAMPLE.includes(name));
 
 describe("a canary", () => {

@@ -1,6 +1,5 @@
 // A canary is a rule that is broken on purpose, with a scenario that reveals it. An undetected canary shows a gap in the
 // simulator. With the rule intact, the same scenario must hold.
-import { vi } from "vitest";
 import { type Outcome, runScenario } from "../src/run/run-scenario.ts";
 import type { Scenario } from "../src/scenario/scenario.ts";
 
@@ -18,19 +17,33 @@ export interface Canary {
   readonly report: RegExp;
 }
 
+const replaced: (() => void)[] = [];
+
+/** Replaces a method or a getter until the end of `detect`. */
+export function replace<Owner extends object, Name extends keyof Owner>(
+  owner: Owner,
+  name: Name,
+  value: Owner[Name] & ThisType<Owner>,
+): void {
+  const original = Object.getOwnPropertyDescriptor(owner, name)!;
+  Object.defineProperty(owner, name, { value, configurable: true, writable: true });
+  replaced.push(() => Object.defineProperty(owner, name, original));
+}
+
 /** Returns the first seed whose run detects the canary; undefined if none does. */
 export function detect(
   { broken, report, sabotage, scenario, verdict: expected = "safety" }: Canary,
   seedsMax: number,
+  first = 0,
 ): number | undefined {
   try {
     sabotage?.();
-    for (let seed = 0; seed < seedsMax; seed++) {
+    for (let seed = first; seed < seedsMax; seed++) {
       const { reasons, verdict } = runScenario({ ...scenario(seed), ...broken }, { seed });
       if (verdict === expected && report.test(reasons.join("\n"))) return seed;
     }
     return undefined;
   } finally {
-    vi.restoreAllMocks();
+    for (const restore of replaced.splice(0).reverse()) restore();
   }
 }

@@ -10,14 +10,13 @@ import {
   StateReceiver,
   Verdicts,
 } from "@quorate/engine/internals";
-import { vi } from "vitest";
 import { createRng } from "../src/rng.ts";
 import { randomFaults } from "../src/scenario/random-faults.ts";
 import { findScenario } from "../src/scenario/registry.ts";
 import { defineScenario, equalStakes, type Scenario } from "../src/scenario/scenario.ts";
 import { DEFAULT_WORKLOAD } from "../src/workload/workload.ts";
 import { Disk } from "../src/world/disk.ts";
-import type { Canary } from "./canary.ts";
+import { type Canary, replace } from "./canary.ts";
 
 function troubled(parts: Partial<Scenario>): Canary["scenario"] {
   return (seed) => {
@@ -72,8 +71,7 @@ export const ENGINE_CANARIES: readonly Canary[] = [
     name: "commit-threshold",
     about: "one vote commits a block",
     scenario: ofThree,
-    sabotage: () =>
-      void vi.spyOn(Verdicts.prototype, "isCommitted").mockImplementation(({ voteStake }) => voteStake >= 1),
+    sabotage: () => replace(Verdicts.prototype, "isCommitted", ({ voteStake }) => voteStake >= 1),
     report: /log/,
   },
   {
@@ -111,10 +109,12 @@ export const ENGINE_CANARIES: readonly Canary[] = [
     scenario: () => findScenario("far-signatures", 1)!,
     sabotage() {
       const { durable } = EngineCore.prototype;
-      vi.spyOn(EngineCore.prototype, "durable").mockImplementation(function (this: EngineCore, upTo) {
-        const before = this.durableRound;
+      replace(EngineCore.prototype, "durable", function (this: EngineCore, upTo) {
         durable.call(this, upTo);
-        if (this.proposed !== undefined) this.durableRound = before;
+        Object.defineProperty(this.own, "durableRound", {
+          get: () => this.dag.headRound(this.self),
+          configurable: true,
+        });
       });
     },
     report: /not linearizable/,
@@ -135,42 +135,42 @@ export const ENGINE_CANARIES: readonly Canary[] = [
     name: "forgotten-loss",
     about: "a member that lost its disk starts like a new one",
     scenario: () => findScenario("lost-disk-of-three", 1)!,
-    sabotage: () => void vi.spyOn(Disk.prototype, "isLost", "get").mockReturnValue(false),
+    sabotage: () => replace(Disk.prototype, "isLost", false),
     report: /the logs differ/,
   },
   {
     name: "signed-twice",
     about: "members sign several blocks of an author in a round",
     scenario: () => findScenario("byzantine-equivocate", 1)!,
-    sabotage: () => void vi.spyOn(Signer.prototype, "mayFollow").mockReturnValue(true),
+    sabotage: () => replace(Signer.prototype, "mayFollow", () => true),
     report: /the logs differ/,
   },
   {
     name: "unchecked-digest",
     about: "a member takes over unsigned blocks without comparing their digests",
     scenario: returnToForger,
-    sabotage: () => void vi.spyOn(CoveredBlocks.prototype, "isNamed").mockReturnValue(true),
+    sabotage: () => replace(CoveredBlocks.prototype, "isNamed", () => true),
     report: /log/,
   },
   {
     name: "false-previous-digest",
     about: "members sign blocks with a false digest of the block before",
     scenario: returnToForger,
-    sabotage: () => void vi.spyOn(Signer.prototype, "isChained").mockReturnValue(true),
+    sabotage: () => replace(Signer.prototype, "isChained", () => true),
     report: /log/,
   },
   {
     name: "unconfirmed-state",
     about: "a member takes over a state that no honest member confirms",
     scenario: () => findScenario("byzantine-misreport", 1)!,
-    sabotage: () => void vi.spyOn(StateReceiver.prototype, "isConfirmed").mockReturnValue(true),
+    sabotage: () => replace(StateReceiver.prototype, "isConfirmed", () => true),
     report: /has the state|the logs differ|does not match/,
   },
   {
     name: "endless-log",
     about: "members keep records that the durable state has replaced",
     scenario: troubled({ faults: [], rules: { gcDepth: 16, checkpointCommits: 8 }, chaosMs: [2_000, 2_000] }),
-    sabotage: () => void vi.spyOn(Disk.prototype, "forget").mockReturnValue(undefined),
+    sabotage: () => replace(Disk.prototype, "forget", () => undefined),
     report: /memory: logRecords/,
   },
 ];

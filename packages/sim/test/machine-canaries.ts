@@ -1,7 +1,6 @@
 // Broken rules of the state machine: a command or the machine is changed, never the production code.
 import { decodeCommand, encodeCommand, isRejection } from "@quorate/core";
 import { type CommandDefinition, type KeyValueMachine, KeyWaiters } from "@quorate/machine";
-import { vi } from "vitest";
 import type { TimedFault } from "../src/fault/fault.ts";
 import type { ExerciseFactory } from "../src/machine/exercise.ts";
 import { changes } from "../src/machine/exercises/changes.ts";
@@ -15,7 +14,7 @@ import { createRng } from "../src/rng.ts";
 import { randomFaults } from "../src/scenario/random-faults.ts";
 import { defineScenario } from "../src/scenario/scenario.ts";
 import { DEFAULT_WORKLOAD } from "../src/workload/workload.ts";
-import type { Canary } from "./canary.ts";
+import { type Canary, replace } from "./canary.ts";
 
 type Prepare = (machine: KeyValueMachine) => void;
 
@@ -311,7 +310,7 @@ export const MACHINE_CANARIES: readonly Canary[] = [
     exercises: WORKER_EXERCISES,
     verdict: "no-progress",
     report: /operations without a reply/,
-    sabotage: () => vi.spyOn(KeyWaiters.prototype, "wakeFor").mockReturnValue(undefined),
+    sabotage: () => replace(KeyWaiters.prototype, "wakeFor", () => undefined),
   }),
   canary({
     name: "state-diverges",

@@ -18,14 +18,37 @@ import {
   isProposal,
   type Message,
   RECOVERY,
+  REFUSAL,
   readWord,
   SIGNATURE,
   withoutSignatures,
   withSignatures,
 } from "@quorate/engine/internals";
 import type { Rng } from "../rng.ts";
+import {
+  expensiveRequest,
+  FalseSource,
+  malformedBlock,
+  malformedSignature,
+  oldCertificates,
+  signDigests,
+} from "./attacks.ts";
 
-export const BEHAVIOURS = ["silent", "equivocate", "withhold", "delay", "misreport", "flood", "forge"] as const;
+export const BEHAVIOURS = [
+  "silent",
+  "equivocate",
+  "withhold",
+  "delay",
+  "misreport",
+  "flood",
+  "forge",
+  "malform",
+  "replay",
+  "request",
+  "refuse",
+  "false-snapshot",
+  "bad-commands",
+] as const;
 export type Behaviour = (typeof BEHAVIOURS)[number];
 
 /** What all Byzantine members of a cluster share. */
@@ -75,6 +98,9 @@ export interface AdversaryOptions {
   readonly send: (to: AuthorIndex, frame: Uint8Array) => void;
 }
 
+/** Frames of one burst. */
+const BURST = 12;
+
 export class Adversary {
   readonly #coalition: Coalition;
   readonly #committee: Committee;
@@ -93,6 +119,8 @@ export class Adversary {
   /** Round of the newest own block, and the last round in which this member acts. */
   #round: Round = 0;
   #until: Round = 0;
+  #oldCertificates: readonly (readonly Uint8Array[])[] = [];
+  readonly #falseSource: FalseSource;
 
   constructor({ coalition, committee, crypto, self, send }: AdversaryOptions) {
     this.#coalition = coalition;
@@ -100,6 +128,24 @@ export class Adversary {
     this.#crypto = crypto;
     this.#self = self;
     this.#send = send;
+    this.#falseSource = new FalseSource((to, message) => send(to, encodeMessage(message)), coalition.rng);
+  }
+
+  /** Sends frames that answer nothing. `records` is the log of the runtime. */
+  attack(records: readonly { readonly bytes: Uint8Array }[]): void {
+    const { rng } = this.#coalition;
+    const members = this.#committee.members.length;
+    const to = (this.#self + 1 + rng.integer(members - 1)) % members;
+    if (this.#coalition.behaviours.has("silent")) return;
+    if (this.#coalition.does("replay", 0.5)) {
+      if (this.#oldCertificates.length < 4 * BURST) this.#oldCertificates = oldCertificates(records, members);
+      for (const frame of rng.shuffle(this.#oldCertificates).slice(0, BURST).flat()) this.#send(to, frame);
+    }
+    if (this.#coalition.does("request", 0.25)) {
+      const frame = encodeMessage(expensiveRequest(this.#committee, this.#round, rng));
+      for (let sent = 0; sent < BURST; sent++) this.#send(to, frame);
+    }
+    if (this.#coalition.does("false-snapshot")) this.#falseSource.offer(to);
   }
 
   /** Takes a frame that the runtime sends. Returns what is sent instead. */
@@ -114,6 +160,8 @@ export class Adversary {
     const isForking = isActing && (this.#coalition.does("equivocate", 0.9) || this.#coalition.does("forge", 0.5));
     if (isProposal(frame) && isForking) return this.#fork(to, frame);
     if (isCovered(frame) && this.#coalition.does("forge")) return [{ frame: this.#forge(frame), delay }];
+    if (frame[0] === BLOCK_KIND && isActing && this.#coalition.does("malform", 0.3))
+      return [{ frame: malformedBlock(frame, this.#committee.members.length, rng), delay }];
     const isProof = frame[0] === SIGNATURE || (frame[0] === BLOCK_KIND && !isProposal(frame));
     if (isProof && isActing && this.#coalition.does("withhold", 0.5)) return [];
     return [{ frame: frame[0] === BLOCK_KIND ? frame : this.#misreport(frame), delay }];
@@ -130,23 +178,30 @@ export class Adversary {
     if (round > this.#until && rng.chance(rate)) this.#until = round + rng.integer(4);
   }
 
-  /** Looks at a frame that the runtime gets next. */
-  incoming(from: AuthorIndex, frame: Uint8Array): void {
-    if (this.#coalition.behaviours.has("silent")) return;
+  /** Looks at a frame, and returns whether the runtime gets it. */
+  incoming(from: AuthorIndex, frame: Uint8Array): boolean {
+    if (this.#coalition.behaviours.has("silent")) return true;
     if (this.#seen.length < 50) this.#seen.push(frame);
     const { epoch, members } = this.#committee;
-    if (isProposal(frame) && isBlock(frame, epoch, members.length)) {
-      const signature = this.#sign(this.#crypto.hash(new Block(frame, members.length).content));
-      const message = encodeMessage({ kind: SIGNATURE, ...signature });
-      for (const member of members.keys()) if (member !== this.#self) this.#send(member, message);
-      return;
+    if (frame[0] === BLOCK_KIND) {
+      if (isProposal(frame) && isBlock(frame, epoch, members.length)) this.#proposed(new Block(frame, members.length));
+      return true;
     }
-    const message = frame[0] === SIGNATURE ? decodeMessage(frame, members.length) : undefined;
+    const message = decodeMessage(frame, members.length);
     if (message?.kind === SIGNATURE) this.#countForTwin(from, message);
+    if (message === undefined || !this.#coalition.behaviours.has("false-snapshot")) return true;
+    return !this.#falseSource.take(from, message);
   }
 
-  #sign(digests: Uint8Array): BlockSignature {
-    return { digests, signature: this.#crypto.sign(this.#crypto.hash(digests)) };
+  #proposed({ author, content, round }: Block): void {
+    if (author !== this.#self && this.#coalition.does("refuse", 0.5))
+      this.#send(author, encodeMessage({ kind: REFUSAL, round }));
+    const digest = this.#crypto.hash(content);
+    const signature = this.#coalition.does("malform", 0.3)
+      ? malformedSignature(this.#crypto, digest, this.#coalition.rng)
+      : signDigests(this.#crypto, digest);
+    const message = encodeMessage({ kind: SIGNATURE, ...signature });
+    for (const member of this.#committee.members.keys()) if (member !== this.#self) this.#send(member, message);
   }
 
   /** Shows some members another block of the round first. */
@@ -157,7 +212,7 @@ export class Adversary {
     if (this.#twin?.block.round !== original.round) {
       const block = new Block(this.#changeBlock(frame.slice()), members);
       const digest = this.#crypto.hash(block.content);
-      this.#twin = { block, digest, signatures: new Map([[this.#self, this.#sign(digest)]]) };
+      this.#twin = { block, digest, signatures: new Map([[this.#self, signDigests(this.#crypto, digest)]]) };
       this.#isVictim = this.#committee.members.map(() => rng.chance(0.5));
     }
     const twin = this.#twin.block.bytes!;

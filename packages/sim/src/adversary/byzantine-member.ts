@@ -7,6 +7,7 @@ import type { Events } from "../world/events.ts";
 import type { Endpoint, Network } from "../world/network.ts";
 import type { Replica, Wire } from "../world/replica.ts";
 import { Adversary, type AdversaryOptions } from "./adversary.ts";
+import { BadCommands } from "./bad-commands.ts";
 
 export interface ByzantineMemberOptions extends Omit<AdversaryOptions, "send"> {
   readonly events: Events;
@@ -40,10 +41,14 @@ export class ByzantineMember implements Endpoint {
       this.replica.disk.replace();
       events.after(RESTART_MS, () => this.replica.start());
     });
+    let badCommands: BadCommands | undefined;
     // Its blocks need content. Bytes that are no command have no effect on the state.
     const submit = (): void => {
-      const bytes = Uint8Array.from({ length: 1 + rng.integer(COMMAND_BYTES_MAX) }, () => 0xff);
+      const bytes = options.coalition.does("bad-commands")
+        ? (badCommands ??= new BadCommands(this.replica.machine.commands, rng)).next()
+        : Uint8Array.from({ length: 1 + rng.integer(COMMAND_BYTES_MAX) }, () => 0xff);
       this.replica.submit(bytes, () => undefined);
+      if (this.isUp) this.#adversary.attack(this.replica.disk.records);
       events.after(SUBMIT_MS * rng.next(), submit);
     };
     submit();
@@ -62,8 +67,7 @@ export class ByzantineMember implements Endpoint {
   }
 
   receive(from: number, frame: Uint8Array): void {
-    this.#adversary.incoming(from, frame);
-    this.replica.receive(from, frame);
+    if (this.#adversary.incoming(from, frame)) this.replica.receive(from, frame);
   }
 }
 

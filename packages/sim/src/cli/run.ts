@@ -219,6 +219,7 @@ function printOutcome(outcome: Outcome, scenarios: ScenarioRunner): string {
       ],
       ["faults", printCounts(stats.faults)],
       ["Byzantine", printCounts(stats.adversaries)],
+      ["marks", printCounts(stats.marks)],
       ["trace", outcome.traceHash],
     ]),
     ...reasons.map((reason) => indented("✗", reason)),

@@ -1,5 +1,6 @@
 // The faults of a scenario, as data.
 import type { AuthorIndex, Millis } from "@quorate/core";
+import type { Mark } from "@quorate/engine";
 
 export type Fault =
   /** Members of different groups cannot reach each other. Members in no group reach all others. */
@@ -41,7 +42,12 @@ export type Fault =
       readonly turnMs: Millis;
       readonly syncMs: Millis;
       readonly forMs: Millis;
-    };
+    }
+  /**
+   * The next so many times that an honest replica reaches the mark, these faults follow. Their times count from that moment, and their
+   * members from that replica: member 0 is the replica itself.
+   */
+  | { readonly verb: "aim"; readonly mark: Mark; readonly times: number; readonly faults: readonly TimedFault[] };
 
 export type FaultVerb = Fault["verb"];
 
@@ -49,6 +55,14 @@ export interface TimedFault {
   /** Virtual milliseconds after the start of the clients. */
   readonly at: Millis;
   readonly fault: Fault;
+}
+
+/** The same fault for the members that lie `by` places further in a committee of this size. */
+export function shiftFault(fault: Fault, by: number, members: number): Fault {
+  const shift = (member: AuthorIndex): AuthorIndex => (member + by) % members;
+  if ("member" in fault) return { ...fault, member: shift(fault.member) };
+  if ("from" in fault) return { ...fault, from: fault.from.map(shift) };
+  return "groups" in fault ? { ...fault, groups: fault.groups.map((group) => group.map(shift)) } : fault;
 }
 
 /** A fault as one line of text. */

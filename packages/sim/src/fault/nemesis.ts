@@ -3,11 +3,12 @@
 //
 // A fault is counted only if it changed something.
 import type { AuthorIndex, Millis } from "@quorate/core";
+import type { Mark } from "@quorate/engine";
 import type { DiskModel } from "../world/disk.ts";
 import type { Replica } from "../world/replica.ts";
-import { MARK } from "../world/trace.ts";
+import { EVENT } from "../world/trace.ts";
 import type { World } from "../world/world.ts";
-import { type Fault, type FaultVerb, printFault } from "./fault.ts";
+import { type Fault, type FaultVerb, printFault, shiftFault, type TimedFault } from "./fault.ts";
 
 type Speed = Pick<Extract<Fault, { readonly verb: "slow" }>, "factor" | "syncMs" | "turnMs">;
 
@@ -19,6 +20,10 @@ export class Nemesis {
   /** Members that lost a part of their log and may not have recovered. */
   readonly #incomplete = new Set<AuthorIndex>();
   readonly #incompleteStakeMax: number;
+  /** Members that never start again. */
+  readonly #gone = new Set<AuthorIndex>();
+  readonly #aims: { readonly mark: Mark; readonly faults: readonly TimedFault[]; left: number }[] = [];
+  #hasEnded = false;
   /** Number of effective faults by verb. */
   readonly applied: Map<FaultVerb, number> = new Map();
 
@@ -32,19 +37,45 @@ export class Nemesis {
 
   apply(fault: Fault): void {
     const { trace } = this.#world;
+    if (this.#hasEnded) return;
     const counted = this.#perform(fault);
-    trace.mark(MARK.fault, 0, fault.verb.length, counted?.length ?? 0);
+    trace.add(EVENT.fault, 0, fault.verb.length, counted?.length ?? 0);
     trace.line("!", () => {
-      const remark = counted === undefined ? " (no effect)" : counted === fault.verb ? "" : ` (only a ${counted})`;
+      const isPlain = counted === fault.verb || fault.verb === "aim";
+      const remark = isPlain ? "" : counted === undefined ? " (no effect)" : ` (only a ${counted})`;
       return `${printFault(fault)}${remark}`;
     });
     if (counted !== undefined) this.applied.set(counted, (this.applied.get(counted) ?? 0) + 1);
   }
 
-  /** Ends all faults. */
-  end(): void {
+  /** An honest replica has reached a mark: starts the faults that are aimed at it. */
+  marked(member: AuthorIndex, mark: Mark): void {
+    const { events, replicas } = this.#world;
+    for (const aim of this.#aims) {
+      if (aim.mark !== mark || aim.left === 0 || this.#hasEnded) continue;
+      aim.left -= 1;
+      this.applied.set("aim", (this.applied.get("aim") ?? 0) + 1);
+      for (const { at, fault } of aim.faults)
+        events.after(at, () => this.apply(shiftFault(fault, member, replicas.length)));
+    }
+  }
+
+  isGone(member: AuthorIndex): boolean {
+    return this.#gone.has(member);
+  }
+
+  /** Ends all faults. The members of `staysDown` crash for good, as far as the fault bounds allow. */
+  end(staysDown: readonly AuthorIndex[] = []): void {
     const { honest, network, trace } = this.#world;
-    trace.mark(MARK.fault, 0, 0, 0);
+    this.#hasEnded = true;
+    for (const member of staysDown) {
+      const replica = honest.find(({ self }) => self === member);
+      if (replica === undefined || !this.#mayLoseLog(member)) continue;
+      trace.line("!", () => `member ${member} stays down`);
+      replica.crash();
+      this.#gone.add(member);
+    }
+    trace.add(EVENT.fault, 0, 0, 0);
     trace.line("!", () => "end of all faults");
     network.heal();
     for (const replica of honest) {
@@ -53,7 +84,7 @@ export class Nemesis {
       this.#slow(replica, RIGHT_SPEED);
       replica.crashAtAction(Number.POSITIVE_INFINITY);
       replica.resume();
-      replica.start();
+      this.#start(replica);
     }
   }
 
@@ -67,6 +98,10 @@ export class Nemesis {
         const group = (member: AuthorIndex): number => fault.groups.findIndex((members) => members.includes(member));
         return changed(this.#block((a, b) => group(a) >= 0 && group(b) >= 0 && group(a) !== group(b), true));
       }
+      case "aim":
+        this.#aims.push({ mark: fault.mark, faults: fault.faults, left: fault.times });
+        // Counted when it hits.
+        return undefined;
       case "heal":
         return changed(this.#block(() => true, false));
       case "hold":
@@ -126,7 +161,7 @@ export class Nemesis {
         disk.isFull = true;
         this.#world.events.after(fault.restartMs, () => {
           disk.isFull = false;
-          replica.start();
+          this.#start(replica);
         });
         return verb;
       case "truncate":
@@ -153,7 +188,11 @@ export class Nemesis {
   }
 
   #restart(replica: Replica, restartMs: Millis): void {
-    this.#world.events.after(restartMs, () => replica.start());
+    this.#world.events.after(restartMs, () => this.#start(replica));
+  }
+
+  #start(replica: Replica): void {
+    if (!this.#gone.has(replica.self)) replica.start();
   }
 
   /** Whether one more member may lose a part of its log now. */
@@ -165,7 +204,7 @@ export class Nemesis {
     }
     const stakeOf = (members: Iterable<AuthorIndex>): number =>
       [...members].reduce((sum, each) => sum + committee.stakes[each]!, 0);
-    return stakeOf(new Set([...this.#incomplete, member])) <= this.#incompleteStakeMax;
+    return stakeOf(new Set([...this.#incomplete, ...this.#gone, member])) <= this.#incompleteStakeMax;
   }
 
   /** Blocks or unblocks the links that `isChosen` selects. Returns whether that changed something. */

@@ -1,6 +1,13 @@
 // The log as the first replica applied it, with names, words and replies. It checks every commit at once: a sequence number of a
 // session is applied once and always has the same reply, and no command is applied after its `notAfter` time.
-import { type CommitIndex, decodeCommand, decodeUtf8, isRejection as isUndecodable, type Millis } from "@quorate/core";
+import {
+  type AuthorIndex,
+  type CommitIndex,
+  decodeCommand,
+  decodeUtf8,
+  isRejection as isUndecodable,
+  type Millis,
+} from "@quorate/core";
 import { packReply, type Reply } from "@quorate/machine";
 import type { CommandName } from "../checkers/types.ts";
 import { type CommandEffect, commandName } from "../workload/workload.ts";
@@ -56,15 +63,15 @@ export class CommandLog {
     return from > this.last ? undefined : from;
   }
 
-  /** The commands of a commit, in order. */
-  effects(commit: AppliedCommit): readonly CommandEffect[] {
+  /** The commands of a commit, in order. Clients send commands only to honest members. */
+  effects(commit: AppliedCommit, isHonest: (author: AuthorIndex) => boolean): readonly CommandEffect[] {
     const { blocks, index, replies, time } = commit;
     const known = this.#effects.get(index);
     if (known !== undefined) return known;
     this.times.set(index, time);
     this.last = Math.max(this.last, index);
-    const effects = blocks.flatMap(({ payload, timestamp }, place) =>
-      payload.map((bytes, position) => this.#add(bytes, commit, timestamp, replies[place]?.[position])),
+    const effects = blocks.flatMap(({ author, payload, timestamp }, place) =>
+      isHonest(author) ? payload.map((bytes, at) => this.#add(bytes, commit, timestamp, replies[place]?.[at])) : [],
     );
     this.#effects.set(index, effects);
     return effects;

@@ -153,7 +153,7 @@ export class MachineClients implements ExerciseContext {
 
   /** The commands of a commit, in order. */
   effects(commit: AppliedCommit): readonly CommandEffect[] {
-    return this.#log.effects(commit);
+    return this.#log.effects(commit, (author) => this.#host.replicas.some(({ self }) => self === author));
   }
 
   check(run: FinishedRun): void {

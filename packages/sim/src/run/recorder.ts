@@ -1,11 +1,14 @@
 // Records a run for the checkers: the log of each honest replica, the time at which it applied each command, failed replicas, and the
 // largest sizes of data structures.
 import type { AuthorIndex, CommitIndex, Digest, Millis } from "@quorate/core";
-import type { RuntimeStatus } from "@quorate/engine";
+import { isProposal, type Mark, type MarkFacts, type RuntimeStatus } from "@quorate/engine";
 import type { AppliedCommand, CommandName, LogEntry, MemorySample, ReplicaLog } from "../checkers/types.ts";
 import type { MachineClients } from "../machine/machine-workload.ts";
+import type { Scenario } from "../scenario/scenario.ts";
 import type { Replica, ReplicaObserver, StartKind } from "../world/replica.ts";
 import type { AppliedCommit } from "../world/state.ts";
+import { Chains } from "./chains.ts";
+import { MarkCounts } from "./marks.ts";
 
 /** A replica that stopped because of an error. */
 export interface Failure {
@@ -28,6 +31,8 @@ export class RunRecorder implements ReplicaObserver {
   readonly failures: Failure[] = [];
   /** Honest members that an honest replica has ignored. */
   readonly ignored: Set<AuthorIndex> = new Set();
+  /** Members that sent a malformed frame to an honest replica. */
+  readonly malformed: Set<AuthorIndex> = new Set();
   /** The highest commit that any replica applied. */
   highest: CommitIndex = 0;
   /** The last commit with a command that took effect. */
@@ -35,8 +40,15 @@ export class RunRecorder implements ReplicaObserver {
   starts: Record<StartKind, number> = { new: 0, restart: 0, "lost-disk": 0 };
   restores = 0;
   crashes = 0;
+  readonly marks: MarkCounts;
+  readonly chains: Chains;
+  /** Called for each mark of an honest replica. */
+  onMark: (member: AuthorIndex, mark: Mark) => void = () => undefined;
 
-  constructor(members: number, now: () => Millis, clients: () => MachineClients) {
+  constructor({ fault, rules, stakes }: Scenario, now: () => Millis, clients: () => MachineClients) {
+    const members = stakes.length;
+    this.marks = new MarkCounts(Object.keys(rules).length === 0);
+    this.chains = new Chains(members, fault.byzantine > 0);
     this.#now = now;
     this.#clients = clients;
     this.#logs = Array.from({ length: members }, () => []);
@@ -79,7 +91,19 @@ export class RunRecorder implements ReplicaObserver {
     this.#clients().scrub(replica, "after a snapshot");
   }
 
-  crashed(): void {
+  marked({ self }: Replica, mark: Mark, { member }: MarkFacts): void {
+    if (mark === "frame-malformed") this.malformed.add(member as AuthorIndex);
+    this.marks.marked(self, mark);
+    this.onMark(self, mark);
+  }
+
+  sent({ self }: Replica, frame: Uint8Array): void {
+    this.chains.sent(self, frame);
+    if (isProposal(frame)) this.marks.proposed(self);
+  }
+
+  crashed({ self }: Replica): void {
+    this.marks.crashed(self);
     this.crashes += 1;
   }
 
@@ -91,7 +115,8 @@ export class RunRecorder implements ReplicaObserver {
   /** Records the sizes of a replica's data structures. */
   sample({ disk, self }: Replica, { waitingBytes }: RuntimeStatus): void {
     const largest = this.#sizes[self]!;
-    for (const [name, size] of Object.entries({ waitingBytes, logRecords: disk.recordsBeforeState })) {
+    const sizes = { waitingBytes, logRecords: disk.recordsBeforeState, logReads: disk.readsMax };
+    for (const [name, size] of Object.entries(sizes)) {
       // Not `>`: a NaN must not look like a small size.
       if (!(size <= (largest[name] ?? Number.NEGATIVE_INFINITY))) largest[name] = size;
     }

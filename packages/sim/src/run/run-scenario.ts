@@ -46,6 +46,8 @@ export interface RunStats {
   readonly snapshots: number;
   readonly faults: Readonly<Record<string, number>>;
   readonly adversaries: Readonly<Record<string, number>>;
+  /** How often honest replicas took each rare path. */
+  readonly marks: Readonly<Record<string, number>>;
   /** Counts of the workload. */
   readonly counts: Readonly<Record<string, number>>;
 }
@@ -92,6 +94,7 @@ function statsOf(run: ScenarioRun): RunStats {
     snapshots: recorder.restores,
     faults: sortedCounts(run.nemesis.applied),
     adversaries: sortedCounts(world.coalition.acts),
+    marks: sortedCounts(recorder.marks.counts),
     counts: run.clients.counts,
   };
 }
@@ -116,6 +119,10 @@ export function checkRun(run: ScenarioRun): {
     violations.push({ kind: "safety", text: `replica ${replica} stopped at ${at.toFixed(3)} ms: ${error}` });
   for (const member of recorder.ignored)
     violations.push({ kind: "safety", text: `the honest member ${member} is ignored` });
+  for (const { self } of run.replicas)
+    if (recorder.malformed.has(self))
+      violations.push({ kind: "safety", text: `the honest member ${self} sent a malformed frame` });
+  for (const text of recorder.chains.violations) violations.push({ kind: "safety", text: `chains: ${text}` });
   addVerdict("safety", "agreement", checkAgreement(recorder.logs));
   run.clients.check({
     recorder,
@@ -158,7 +165,8 @@ function memoryBounds({ recorder, round, scenario }: ScenarioRun): Readonly<Reco
   const isServing = recorder.restores > 0 || adversaries.members.length > 0;
   const rounds = 2 * gcDepth + 4 * checkpointCommits + (isServing ? round : 0);
   // A record for each block, and in Byzantine mode one for each proposal and signature.
-  return { waitingBytes: waitingBytesMax + payloadBytesMax, logRecords: 4 * stakes.length * rounds };
+  const logRecords = 4 * stakes.length * rounds;
+  return { waitingBytes: waitingBytesMax + payloadBytesMax, logRecords, logReads: stakes.length - 1 };
 }
 
 function liveness({ healedAt, now, recorder, replicas, scenario, submitted }: ScenarioRun) {

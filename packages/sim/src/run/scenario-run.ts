@@ -51,10 +51,10 @@ export class ScenarioRun implements WorkloadHost {
   #quietAt: Millis | undefined;
 
   constructor(scenario: Scenario, { seed, sink }: RunOptions) {
-    const { adversaries, delays, disk, noticeMs, rules, stakes, tuning, uses = BASIC_WORKLOAD } = scenario;
+    const { adversaries, delays, disk, noticeMs, rules, tuning, uses = BASIC_WORKLOAD } = scenario;
     this.scenario = scenario;
     this.recorder = new RunRecorder(
-      stakes.length,
+      scenario,
       () => this.now,
       () => this.clients,
     );
@@ -72,6 +72,7 @@ export class ScenarioRun implements WorkloadHost {
       ...(sink === undefined ? {} : { sink }),
     });
     this.nemesis = new Nemesis(this.world);
+    this.recorder.onMark = (member, mark) => this.nemesis.marked(member, mark);
     this.replicas = this.world.honest;
     this.spec = scenario.workload;
     this.rng = this.world.rng.fork("clients");
@@ -175,7 +176,7 @@ export class ScenarioRun implements WorkloadHost {
     const isLong = (): boolean =>
       (this.#round >= rounds && this.operations >= operations) || this.recorder.failures.length > 0;
     events.runUntil(this.#clientsAt + most, isLong);
-    this.nemesis.end();
+    this.nemesis.end(this.scenario.staysDown);
     this.#healedAt = this.now;
     this.#mustAnswer = true;
     events.runUntil(this.now + calmMs);
@@ -190,10 +191,11 @@ export class ScenarioRun implements WorkloadHost {
     this.#sample();
   }
 
-  /** Whether everything is answered, and all honest replicas have the same commit. */
+  /** Whether everything is answered, and all honest replicas that may run have the newest commit. */
   #isQuiet(): boolean {
-    const { index } = this.replicas[0]!;
-    return this.replicas.every((replica) => replica.isUp && replica.index === index) && this.clients.waiting === 0;
+    const { clients, nemesis, recorder, replicas } = this;
+    const hasAll = ({ index, isUp, self }: Replica) => nemesis.isGone(self) || (isUp && index === recorder.highest);
+    return replicas.every(hasAll) && clients.waiting === 0;
   }
 
   #sampleRegularly(): void {

@@ -1,5 +1,6 @@
 // Random schedules of faults. Each fault with a duration has its own end, so that faults can overlap.
 import type { AuthorIndex, Millis } from "@quorate/core";
+import type { Mark } from "@quorate/engine";
 import type { Fault, FaultVerb, TimedFault } from "../fault/fault.ts";
 import type { Rng } from "../rng.ts";
 
@@ -21,7 +22,24 @@ export const STRIKES: readonly Strike[] = [
   "skew",
   "jump",
   "slow",
+  "aim",
 ];
+
+/** The transitions at which faults are aimed. */
+const TARGETS: readonly Mark[] = [
+  "recovery-started",
+  "recovery-resumed",
+  "recovery-rejoining",
+  "recovery-ended",
+  "snapshot-requested",
+  "snapshot-served",
+  "snapshot-restored",
+  "proposal-refused",
+  "proposal-withdrawn",
+];
+
+/** Faults, each with its time after the start. */
+type Strikes = readonly (readonly [Millis, Fault])[];
 
 export interface FaultPlan {
   readonly members: number;
@@ -37,11 +55,75 @@ export function randomFaults({ members, count, withinMs, lastsMs }: FaultPlan, r
   for (let made = 0; made < count; made++) {
     const at = rng.next() * withinMs;
     const lasts = 20 + rng.next() * lastsMs;
-    for (const [delay, fault] of strike(rng.pick(STRIKES), members, lasts, rng)) {
+    for (const [delay, fault] of strike(rng.pick(STRIKES), { member: rng.integer(members), members }, lasts, rng)) {
       schedule.push({ at: Math.round(at + delay), fault });
     }
   }
   return inOrder(schedule);
+}
+
+/** A partition that moves: one member after the other is isolated, for one of these durations. It lasts about `withinMs`. */
+export function movingPartition(
+  { members, withinMs }: Pick<FaultPlan, "members" | "withinMs">,
+  durations: readonly Millis[],
+  rng: Rng,
+): readonly TimedFault[] {
+  const schedule: TimedFault[] = [];
+  const all = Array.from({ length: members }, (_, member) => member);
+  let at = Math.round((rng.next() * withinMs) / 10);
+  for (let away = rng.integer(members); at < withinMs; away = (away + 1 + rng.integer(members - 1)) % members) {
+    const end = Math.min(Math.ceil(withinMs), at + Math.round(rng.pick(durations) * (0.75 + rng.next() / 2)));
+    const [start, stop]: readonly [Fault, Fault] = rng.chance(0.75)
+      ? [{ verb: "partition", groups: [[away], all.filter((member) => member !== away)] }, { verb: "heal" }]
+      : [
+          { verb: "hold", from: [away] },
+          { verb: "release", from: [away] },
+        ];
+    schedule.push({ at, fault: start }, { at: end, fault: stop });
+    at = end;
+  }
+  return schedule;
+}
+
+/** One member loses its disk two or three times, and restarts during its recoveries. Another member may be down meanwhile. */
+export function repeatedLosses(
+  { lastsMs, members, withinMs }: Omit<FaultPlan, "count">,
+  rng: Rng,
+): readonly TimedFault[] {
+  const member = rng.integer(members);
+  const other = (member + 1 + rng.integer(members - 1)) % members;
+  const losses = 2 + rng.integer(2);
+  return Array.from({ length: losses }, (_, nth): TimedFault[] => {
+    const at = Math.round(((nth + rng.next() / 2) * withinMs) / losses);
+    const later = () => at + Math.round((rng.next() * withinMs) / losses / 2);
+    const restarts = Array.from({ length: rng.integer(4) }, later).flatMap((time): TimedFault[] => [
+      { at: time, fault: { verb: "crash", member, power: false } },
+      { at: time + 1, fault: { verb: "restart", member } },
+    ]);
+    const absence: TimedFault[] = [
+      { at: Math.round(at - (rng.next() * at) / 2), fault: { verb: "crash", member: other, power: false } },
+      { at: Math.round(Math.min(withinMs, later() + rng.next() * lastsMs)), fault: { verb: "restart", member: other } },
+    ];
+    const loss: TimedFault = { at, fault: { verb: "wipe", member, restartMs: 1 + rng.integer(20) } };
+    return [loss, ...restarts, ...(rng.chance(0.5) ? absence : [])];
+  }).flat();
+}
+
+/** Faults that wait from the start for transitions. */
+export function randomAims({ count, lastsMs, members }: Omit<FaultPlan, "withinMs">, rng: Rng): readonly TimedFault[] {
+  return Array.from({ length: count }, () => ({ at: 0, fault: randomAim(members, 20 + rng.next() * lastsMs, rng) }));
+}
+
+/** A fault directly after a transition, mostly for the replica that makes it. */
+function randomAim(members: number, lasts: Millis, rng: Rng): Fault {
+  const verb = rng.pick(["crash", "crash", "crash-at", "crash-at", "wipe", "partition", "hold", "pause"] as const);
+  const member = rng.chance(0.75) ? 0 : rng.integer(members);
+  const delay = rng.pick([0, 0, 1, 10, 100]) * rng.next();
+  const faults = strike(verb, { member, members }, lasts * rng.pick([0.05, 1]), rng).map(([at, fault]) => ({
+    at: delay + at,
+    fault,
+  }));
+  return { verb: "aim", mark: rng.pick(TARGETS), times: 1 + rng.integer(3), faults };
 }
 
 /** Sorts faults by time. */
@@ -60,11 +142,17 @@ export function randomLoss(
   return { at, fault: { verb: "wipe", member: rng.pick(members), restartMs } };
 }
 
-/** A fault and its end, each with its time after the start. */
-function strike(verb: Strike, members: number, lasts: Millis, rng: Rng): readonly (readonly [Millis, Fault])[] {
-  const member = rng.integer(members);
-  const restartMs = Math.round(lasts);
+/** A fault and its end. */
+function strike(
+  verb: Strike,
+  { member, members }: { readonly member: AuthorIndex; readonly members: number },
+  lasts: Millis,
+  rng: Rng,
+): Strikes {
+  const restartMs = Math.ceil(lasts);
   switch (verb) {
+    case "aim":
+      return [[0, randomAim(members, lasts, rng)]];
     case "partition":
       return [
         [0, { verb, groups: randomGroups(members, rng) }],

@@ -1,8 +1,10 @@
 // Random scenarios for campaigns: any size, fault model, stake, distance and load, and a random schedule of faults. A scenario
 // depends only on its seed.
-import { type AuthorIndex, type FaultBounds, REGIONS, thresholds } from "@quorate/core";
+import { type AuthorIndex, type FaultBounds, type Millis, REGIONS, thresholds } from "@quorate/core";
+import { DEFAULT_RULES } from "@quorate/engine";
 import { cryptographicDigester } from "@quorate/machine";
 import { BEHAVIOURS } from "../adversary/adversary.ts";
+import type { TimedFault } from "../fault/fault.ts";
 import { lists, registers, transactions } from "../machine/exercises/data.ts";
 import { expiringKeys } from "../machine/exercises/deadlines.ts";
 import { EXERCISES } from "../machine/exercises/index.ts";
@@ -10,11 +12,11 @@ import { WORKER_EXERCISES } from "../machine/exercises/workers.ts";
 import { machineWorkload } from "../machine/machine-workload.ts";
 import { createRng, type Rng } from "../rng.ts";
 import { DEFAULT_WORKLOAD, type WorkloadSpec } from "../workload/workload.ts";
-import { type DelayModel, LAN } from "../world/delays.ts";
+import { type DelayModel, LAN, typicalDelay } from "../world/delays.ts";
 import type { DiskModel } from "../world/disk.ts";
 import { createToyCrypto } from "../world/toy-crypto.ts";
 import type { Adversaries } from "../world/world.ts";
-import { inOrder, randomFaults, randomLoss } from "./random-faults.ts";
+import { inOrder, movingPartition, randomAims, randomFaults, randomLoss, repeatedLosses } from "./random-faults.ts";
 import { defineScenario, equalStakes, regionDelays, type Scenario } from "./scenario.ts";
 
 /** Fixed properties of a random scenario. */
@@ -22,7 +24,10 @@ export interface RandomOptions {
   readonly replicas?: number;
   readonly crash?: number;
   readonly byzantine?: number;
-  /** Minimum number of rounds; default: 200. It also scales the duration of the faults, or above 200 the time limit. */
+  /**
+   * Minimum number of rounds. It also scales the duration of the faults, or above 200 the time limit. Default: 200, and some seeds
+   * draw a long run.
+   */
   readonly rounds?: number;
 }
 
@@ -41,13 +46,19 @@ const LARGE = [10, 20];
 const LARGE_EVERY = 20;
 
 const ROUNDS = 200;
+/** One of this many seeds is a long run. */
+const LONG_EVERY = 5;
+const LONG_SIZES = [3, 3, 4, 4, 5, 6];
+/** A long run has so many times `gcDepth` rounds. */
+const LONG_DEPTHS = 4;
 
 export function randomScenario(seed: number | string, options: RandomOptions = {}): Scenario {
   const rng = createRng(seed).fork("scenario");
   const { rounds = ROUNDS } = options;
   const large = rng.integer(LARGE_EVERY) === 0;
+  const isLong = rng.integer(LONG_EVERY) === 0 && !large && options.rounds === undefined;
   const least = 3 * (options.byzantine ?? 0) + 2 * (options.crash ?? 0) + 1;
-  const sizes = (large ? LARGE : SMALL).filter((size) => size >= least);
+  const sizes = (large ? LARGE : isLong ? LONG_SIZES : SMALL).filter((size) => size >= least);
   const members = options.replicas ?? (sizes.length === 0 ? least : rng.pick(sizes));
   // Throws if the bounds are impossible with equal stakes, whatever stakes the seed draws.
   thresholds(equalStakes(members), { crash: options.crash ?? 0, byzantine: options.byzantine ?? 0 });
@@ -59,6 +70,9 @@ export function randomScenario(seed: number | string, options: RandomOptions = {
   const chaosMs = (members >= 10 ? 600 : 1_500) * pace * Math.min(1, rounds / ROUNDS);
   const span = { withinMs: chaosMs * 0.9, lastsMs: chaosMs * 0.4 };
   const gcDepth = rng.pick([24, 64, 512]);
+  const disk = randomDisk(rng);
+  const roundMs = roundMsOf({ delays, disk, fault });
+  const moving = { members, withinMs: Math.min(rounds, ROUNDS) * roundMs };
   const scenario = defineScenario({
     name: "random",
     about: "everything is drawn from the seed",
@@ -66,7 +80,7 @@ export function randomScenario(seed: number | string, options: RandomOptions = {
     fault,
     delays,
     noticeMs: [50 * pace, 400 * pace],
-    disk: randomDisk(rng),
+    disk,
     rules: {
       gcDepth,
       weakDepth: rng.pick([4, gcDepth / 2]),
@@ -79,20 +93,73 @@ export function randomScenario(seed: number | string, options: RandomOptions = {
       blockBytesMax: rng.pick([0, 20_000, 64 * 1024 * 1024]),
       bulkBytesMax: rng.pick([10_000, 1024 * 1024]),
       keepAliveMs: rng.pick([200, 1_000]),
+      answerBytesPerSecond: rng.pick([1, 1, 128]) * 1024 * 1024,
+      retainedBytesMax: rng.pick([200_000, 1024 ** 3]),
     },
     workload: randomWorkload(pace, members >= 10, rng),
     uses: rng.pick(WORKLOADS),
-    faults: randomFaults({ members, count: 3 + rng.integer(6), ...span }, rng),
+    faults: inOrder([
+      ...randomAims({ members, count: rng.integer(4), ...span }, rng),
+      ...randomFaults({ members, count: 3 + rng.integer(6), ...span }, rng),
+      ...(rng.chance(0.25) ? repeatedLosses({ members, ...span }, rng) : []),
+      ...(rng.chance(0.5) ? movingPartition(moving, absences(Math.min(gcDepth, 64) * roundMs), rng) : []),
+    ]),
+    staysDown: rng.chance(0.3) ? rng.shuffle([...stakes.keys()]) : [],
     adversaries: randomAdversaries(stakes, fault, rng),
     chaosMs: [chaosMs, 40 * chaosMs * Math.max(1, rounds / ROUNDS)],
     rounds,
     operations: 50,
     calmMs: 200 * pace,
   });
+  if (isLong) return lengthen(scenario, rng.fork("long"));
   const mayLoseDisk = membersThatMayLoseDisk(scenario);
   if (fault.crash > 0 || mayLoseDisk.length === 0) return scenario;
   // If no member may crash, a disk may be lost only instead of a Byzantine member. This is rare, so add one lost disk.
   return { ...scenario, faults: inOrder([...scenario.faults, randomLoss(mayLoseDisk, span, rng.fork("loss"))]) };
+}
+
+/**
+ * A run of several times `gcDepth` rounds, in which members are away for long. Small windows hide the paths behind the engine's
+ * constants, so half of these runs have the default rules, and the others a window that is larger than all constants.
+ */
+function lengthen(scenario: Scenario, rng: Rng): Scenario {
+  const members = scenario.stakes.length;
+  const rules = rng.chance(0.5) ? {} : { ...scenario.rules, gcDepth: 192, weakDepth: 96 };
+  const { gcDepth } = { ...DEFAULT_RULES, ...rules };
+  const delays: DelayModel = rng.pick([LAN, { kind: "even", from: 1, to: 2 }, { kind: "tail", base: 1, mean: 1 }]);
+  const disk = { ...scenario.disk, syncMs: 0.2, syncTailMs: 0.1 };
+  const roundMs = roundMsOf({ ...scenario, delays, disk });
+  const depthMs = gcDepth * roundMs;
+  const span = { members, withinMs: LONG_DEPTHS * depthMs, lastsMs: depthMs / 4 };
+  const faults: readonly TimedFault[] = [
+    ...randomAims({ count: rng.integer(3), ...span }, rng),
+    ...movingPartition(span, absences(depthMs), rng),
+    ...randomFaults({ count: rng.integer(3), ...span }, rng),
+    ...(rng.chance(0.25) ? repeatedLosses(span, rng) : []),
+  ];
+  return {
+    ...scenario,
+    rules,
+    delays,
+    disk,
+    noticeMs: [5, 50],
+    workload: { ...scenario.workload, clients: 3, keys: 4, thinkMs: roundMs / 2, timeoutMs: 25 * roundMs },
+    faults: inOrder(faults),
+    chaosMs: [span.withinMs + span.lastsMs, 10 * span.withinMs],
+    rounds: LONG_DEPTHS * gcDepth,
+    calmMs: 200,
+  };
+}
+
+/** About the time of a round under load. */
+function roundMsOf({ delays, disk, fault }: Pick<Scenario, "delays" | "disk" | "fault">): Millis {
+  const stepMs = typicalDelay(delays) + disk.syncMs + disk.syncTailMs;
+  return 1.3 * stepMs * (fault.byzantine > 0 ? 2 : 1) + 1.5;
+}
+
+/** Durations around the rounds at which a proposal is withdrawn, a block falls below the horizon, and a snapshot is needed. */
+function absences(depthMs: Millis): readonly Millis[] {
+  return [0.25, 0.5, 0.5, 0.75, 1.25, 2].map((depths) => depths * depthMs);
 }
 
 /** One of this many seeds has a short change log. */

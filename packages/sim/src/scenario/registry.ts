@@ -1,10 +1,12 @@
 // All named scenarios. If a random scenario finds a bug, add it here with explicit faults.
+import { ATTACKS } from "./named/attacks.ts";
 import { BYZANTINE } from "./named/byzantine.ts";
 import { DURABILITY } from "./named/durability.ts";
 import { EXPIRY } from "./named/expiry.ts";
 import { IDLE } from "./named/idle.ts";
 import { LINKS_AND_CLOCKS } from "./named/links-and-clocks.ts";
 import { MACHINE } from "./named/machine.ts";
+import { TRANSITIONS } from "./named/transitions.ts";
 import { type RandomOptions, randomMachineScenario, randomScenario, randomWorkerScenario } from "./random-scenario.ts";
 import type { Scenario } from "./scenario.ts";
 
@@ -13,7 +15,9 @@ export const SCENARIOS: readonly Scenario[] = [
   ...EXPIRY,
   ...LINKS_AND_CLOCKS,
   ...DURABILITY,
+  ...TRANSITIONS,
   ...BYZANTINE,
+  ...ATTACKS,
   ...MACHINE,
 ];
 

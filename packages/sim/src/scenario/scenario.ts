@@ -1,5 +1,6 @@
 // A scenario is a cluster with its load, its faults and the expected result. A run is a scenario and a seed.
 import {
+  type AuthorIndex,
   type Committee,
   createCommittee,
   type FaultBounds,
@@ -32,6 +33,8 @@ export interface Scenario {
   /** The machine and its clients. Default: the machine of `@quorate/machine` with a few basic operations. */
   readonly uses?: Workload;
   readonly faults: readonly TimedFault[];
+  /** Members that crash for good when the faults end, as far as the fault bounds allow. The others must go on. */
+  readonly staysDown: readonly AuthorIndex[];
   readonly adversaries: Adversaries;
   /** Shortest and longest duration of the faults. They end when `rounds` and `operations` are reached. */
   readonly chaosMs: readonly [Millis, Millis];
@@ -64,6 +67,7 @@ const BASE: Omit<Scenario, "name" | "about"> = {
   disk: FAST_DISK,
   workload: DEFAULT_WORKLOAD,
   faults: [],
+  staysDown: [],
   adversaries: { members: [], behaviours: [] },
   chaosMs: [2_000, 60_000],
   rounds: 0,

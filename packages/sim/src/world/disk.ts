@@ -44,6 +44,9 @@ export class Disk implements Log {
   /** If false, the last sync before a crash had no effect. For canaries. */
   isHonest = true;
   #reported = 1;
+  #reads = 0;
+  /** The most reads that were under way at the same time. */
+  readsMax = 0;
 
   constructor(events: Events, rng: Rng, model: DiskModel) {
     this.#events = events;
@@ -58,7 +61,7 @@ export class Disk implements Log {
 
   /** The number of records from before the last state. The runtime needs only the newest ones. */
   get recordsBeforeState(): number {
-    return this.records.filter(({ position }) => position < this.#stateAt).length;
+    return Math.min(this.records.length, this.#indexOf(this.#stateAt));
   }
 
   append(round: Round, bytes: Uint8Array): number {
@@ -86,12 +89,14 @@ export class Disk implements Log {
   }
 
   read(position: number, bytesMax: number, done: (records: readonly LogRecord[]) => void): void {
+    this.#reads += 1;
+    this.readsMax = Math.max(this.readsMax, this.#reads);
     this.#later(READ_MS, () => {
+      this.#reads -= 1;
       const found: LogRecord[] = [];
       let bytes = 0;
-      for (const record of this.records) {
-        if (record.position < position) continue;
-        if (bytes >= bytesMax) break;
+      for (let at = this.#indexOf(position); at < this.records.length && bytes < bytesMax; at++) {
+        const record = this.records[at]!;
         bytes += record.bytes.length;
         found.push(record);
       }
@@ -116,6 +121,7 @@ export class Disk implements Log {
   /** The process died: the disk keeps all that is durable, and maybe some of the rest. */
   crash(): void {
     this.#generation += 1;
+    this.#reads = 0;
     const extra = this.#rng.chance(0.5) ? 0 : this.#rng.integer(this.#next - this.#durable + 1);
     this.#cut(this.#durable + extra);
   }
@@ -130,12 +136,18 @@ export class Disk implements Log {
   /** An empty disk takes its place. */
   replace(): void {
     this.#generation += 1;
+    this.#reads = 0;
     this.records = [];
     this.state?.close();
     this.state = undefined;
     this.#forgotten = 0;
     this.#cut(1);
     this.#isReplaced = true;
+  }
+
+  /** Positions are consecutive. */
+  #indexOf(position: number): number {
+    return Math.max(0, position - (this.records[0]?.position ?? 0));
   }
 
   #cut(position: number): void {

@@ -54,8 +54,8 @@ export class Network {
   bytes = 0;
   /** Called for each frame that leaves, with the time of its arrival. */
   sent: (from: AuthorIndex, to: AuthorIndex, frame: Uint8Array, arrival: Millis) => void = () => undefined;
-  /** Changes frames on their way, for canaries. */
-  tamper: (frame: Uint8Array) => Uint8Array = (frame) => frame;
+  /** Changes or drops frames when they arrive, for canaries and for scripts of Byzantine members. */
+  tamper: (frame: Uint8Array, from: AuthorIndex, to: AuthorIndex) => Uint8Array | undefined = (frame) => frame;
 
   constructor(events: Events, rng: Rng, endpoints: readonly Endpoint[], options: NetworkOptions) {
     this.#events = events;
@@ -158,7 +158,8 @@ export class Network {
     this.sent(from, to, frame, time);
     this.#events.at(time, () => {
       const endpoint = this.#endpoints[to]!;
-      if (link.generation === generation && endpoint.isUp) endpoint.receive(from, this.tamper(frame));
+      const arrived = link.generation === generation && endpoint.isUp ? this.tamper(frame, from, to) : undefined;
+      if (arrived !== undefined) endpoint.receive(from, arrived);
     });
   }
 

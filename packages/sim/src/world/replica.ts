@@ -6,6 +6,8 @@ import {
   type Channel,
   createRuntime,
   firstCheckpoint,
+  type Mark,
+  type MarkFacts,
   type Ports,
   type Rules,
   type Runtime,
@@ -19,7 +21,7 @@ import type { Events } from "./events.ts";
 import type { Endpoint } from "./network.ts";
 import { Server, type WaitingRequest } from "./server.ts";
 import { type AppliedCommit, type CommandTicket, ReplicatedState } from "./state.ts";
-import { describeFrame, MARK, type Trace } from "./trace.ts";
+import { describeFrame, EVENT, type Trace } from "./trace.ts";
 
 /** How a process started: for the first time, with its log, or without what its log had contained. */
 export type StartKind = "new" | "restart" | "lost-disk";
@@ -30,6 +32,9 @@ export interface ReplicaObserver {
   committed(replica: Replica, commit: AppliedCommit): void;
   /** The state of another member replaced the own one. */
   restored(replica: Replica, index: CommitIndex, digest: Digest): void;
+  /** The engine took a rare path. */
+  marked(replica: Replica, mark: Mark, facts: MarkFacts): void;
+  sent(replica: Replica, frame: Uint8Array): void;
   crashed(replica: Replica): void;
   /** The runtime or the state machine threw an error, and the process ended. */
   failed(replica: Replica, error: unknown): void;
@@ -149,7 +154,7 @@ export class Replica implements Endpoint {
     this.#server = this.#createServer();
     const how = disk.isLost ? "lost-disk" : this.#hasRun ? "restart" : "new";
     this.#hasRun = true;
-    trace.mark(MARK.start, self, disk.records.length, this.index);
+    trace.add(EVENT.start, self, disk.records.length, this.index);
     trace.line(self, () => `starts (${how}) with ${disk.records.length} records and the state of commit ${this.index}`);
     observer.started?.(this, how);
     this.#enter(() => {
@@ -166,7 +171,7 @@ export class Replica implements Endpoint {
     this.#stop();
     disk.crash();
     wire.disconnect({ silently });
-    trace.mark(MARK.crash, self, disk.records.length, this.index);
+    trace.add(EVENT.crash, self, disk.records.length, this.index);
     trace.line(self, () => `crashes; ${disk.records.length} records are left`);
     observer.crashed?.(this);
   }
@@ -259,6 +264,10 @@ export class Replica implements Endpoint {
     const later = this.#later;
     return {
       crypto,
+      mark: (mark, facts) => {
+        trace.line(self, () => `${mark} ${JSON.stringify(facts)}`);
+        observer.marked?.(this, mark, facts);
+      },
       loop: {
         now: () => clock.monotonic,
         wall: () => clock.wall,
@@ -272,7 +281,7 @@ export class Replica implements Endpoint {
       log: {
         append: (round, bytes) => {
           this.#act();
-          trace.mark(MARK.append, self, round, bytes.length);
+          trace.add(EVENT.append, self, round, bytes.length);
           trace.line(self, () => `writes ${describeFrame(bytes, committee.members.length)}`);
           return disk.append(round, bytes);
         },
@@ -288,6 +297,7 @@ export class Replica implements Endpoint {
       links: {
         send: (to, channel, frame) => {
           this.#act();
+          observer.sent?.(this, frame);
           wire.send(to, channel, frame);
         },
         flush: () => undefined,
@@ -295,7 +305,7 @@ export class Replica implements Endpoint {
       machine: new ReplicatedState(this.machine, {
         committed: (commit) => {
           this.#act();
-          trace.mark(MARK.commit, self, commit.index, commit.blocks.length);
+          trace.add(EVENT.commit, self, commit.index, commit.blocks.length);
           trace.line(self, () => `applies commit ${commit.index} with ${commit.blocks.length} blocks`);
           observer.committed?.(this, commit);
           for (const read of this.#overdue.splice(0)) this.#query(read);
@@ -307,7 +317,7 @@ export class Replica implements Endpoint {
             blocks.reduce((count, { payload }) => count + payload.length, 0),
           ),
         restored: (index, digest) => {
-          trace.mark(MARK.restored, self, index, 0);
+          trace.add(EVENT.restored, self, index, 0);
           trace.line(self, () => `takes over the state of commit ${index}`);
           observer.restored?.(this, index, digest);
           disk.write(this.machine.snapshot());

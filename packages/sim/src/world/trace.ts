@@ -3,7 +3,7 @@ import type { Millis } from "@quorate/core";
 import { BLOCK_KIND, Block } from "@quorate/engine";
 
 /** Kinds of events in the hash. */
-export const MARK = {
+export const EVENT = {
   frame: 1,
   append: 2,
   commit: 3,
@@ -26,7 +26,7 @@ export class Trace {
   }
 
   /** Adds an event to the hash: its kind, its member, and two numbers about it. */
-  mark(kind: number, member: number, first: number, second: number): void {
+  add(kind: number, member: number, first: number, second: number): void {
     // Microseconds in two halves, because virtual time exceeds 32 bits after an hour.
     const time = Math.round(this.#now() * 1000);
     let word = Math.imul((kind << 24) ^ (member << 16) ^ time, 0x9e3779b1) ^ Math.floor(time / 0x1_0000_0000);

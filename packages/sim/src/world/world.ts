@@ -12,7 +12,7 @@ import { Events } from "./events.ts";
 import { Network } from "./network.ts";
 import { Replica, type ReplicaObserver, type Wire } from "./replica.ts";
 import { createToyCrypto } from "./toy-crypto.ts";
-import { describeFrame, MARK, Trace } from "./trace.ts";
+import { describeFrame, EVENT, Trace } from "./trace.ts";
 
 /** Byzantine members, and what they do. */
 export interface Adversaries {
@@ -77,7 +77,7 @@ export class World {
       connect: () => this.network.connect(self),
       disconnect: (how) => this.network.disconnect(self, how),
       send: (to, channel, frame) => {
-        this.trace.mark(MARK.frame, self, to, frame.length);
+        this.trace.add(EVENT.frame, self, to, frame.length);
         this.trace.line(self, () => `sends ${describeFrame(frame, this.committee.members.length)} to ${to}`);
         this.network.send(self, to, channel, frame);
       },

@@ -12,6 +12,12 @@ const ABOUT: Readonly<Record<Behaviour, string>> = {
   misreport: "reports false rounds and clocks, and offers a false state",
   flood: "repeats frames, and sends changed and meaningless ones",
   forge: "sends other blocks than its own and those of others to members that catch up",
+  malform: "signs malformed digests, and sends malformed proposals and certificates",
+  replay: "repeats old certificates",
+  request: "sends bursts of expensive requests",
+  refuse: "claims that it cannot sign the proposals of other members",
+  "false-snapshot": "offers itself as the source of snapshots, and sends old or damaged ones",
+  "bad-commands": "submits well-formed commands with bad arguments",
 };
 
 /** Found by a random scenario. Near members get the signatures for a far member's blocks before that member does. */
@@ -43,6 +49,8 @@ const oneOfFour = BEHAVIOURS.map((behaviour) =>
     fault: { crash: 0, byzantine: 1 },
     adversaries: { members: [3], behaviours: [behaviour] },
     rules: { gcDepth: 24, weakDepth: 12, checkpointCommits: 16 },
+    // A member that asks for a snapshot must not keep the blocks for the member that is away.
+    tuning: { retainedBytesMax: 100_000 },
     delays: { kind: "even", from: 1, to: 3 },
     noticeMs: [20, 60],
     workload: { ...DEFAULT_WORKLOAD, clients: 4, thinkMs: 2 },

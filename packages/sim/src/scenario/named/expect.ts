@@ -1,4 +1,7 @@
-// Helpers for the checks of scenarios.
+// Helpers for the scripts and checks of scenarios.
+import type { AuthorIndex, Round } from "@quorate/core";
+import { encodeCommand } from "@quorate/core";
+import { wordsOf } from "../../machine/words.ts";
 import type { ScenarioRun } from "../../run/scenario-run.ts";
 import type { Violation } from "../scenario.ts";
 
@@ -24,4 +27,31 @@ export function expectNote(
 export function when(run: Pick<ScenarioRun, "after">, condition: () => boolean, then: () => void): void {
   if (condition()) then();
   else run.after(1, () => when(run, condition, then));
+}
+
+/** The first round whose slots the member has not passed. */
+export function frontOf({ world }: ScenarioRun, member: AuthorIndex): Round {
+  return world.replicas[member]!.runtime?.status().front ?? 0;
+}
+
+/** Writes at a member, and notes the time until the reply under this name. */
+export function noteWrite(run: ScenarioRun, member: AuthorIndex, name: string): void {
+  const since = run.now;
+  run.submit(member, ["SET", name, 1], () => run.note(name, run.now - since));
+}
+
+/** One client for each of these members writes without a pause. Returns a function that stops the clients. */
+export function keepWriting(run: ScenarioRun, members: readonly AuthorIndex[]): () => void {
+  let isWriting = true;
+  const write = (member: AuthorIndex): void => {
+    if (!isWriting || !run.open) return;
+    const words = wordsOf(["SET", "load", run.clients.unique()]);
+    const command = { words, notAfter: Number.MAX_SAFE_INTEGER, user: "" };
+    const bytes = encodeCommand({ ...command, session: undefined, clientSignature: undefined });
+    run.world.replicas[member]!.submit(bytes, ({ kind }) => run.after(kind === "reply" ? 0 : 20, () => write(member)));
+  };
+  for (const member of members) write(member);
+  return () => {
+    isWriting = false;
+  };
 }

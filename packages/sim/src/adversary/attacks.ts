@@ -1,0 +1,114 @@
+// Frames that a Byzantine member makes up: malformed, repeated or expensive ones, and false snapshots.
+import { type AuthorIndex, type Committee, type Crypto, concatBytes } from "@quorate/core";
+import {
+  BLOCK_KIND,
+  Block,
+  type BlockSignature,
+  DIGEST_REQUEST,
+  END,
+  FETCH,
+  GONE,
+  isCoveredBy,
+  isProposal,
+  type Message,
+  RECOVERY_REQUEST,
+  STATE,
+  STATE_REQUEST,
+  WANT,
+  withoutSignatures,
+  withSignatures,
+} from "@quorate/engine/internals";
+import type { Rng } from "../rng.ts";
+
+export function signDigests(crypto: Crypto, digests: Uint8Array): BlockSignature {
+  return { digests, signature: crypto.sign(crypto.hash(digests)) };
+}
+
+/** A valid signature for these digests and something more, or a signature of the wrong size. */
+export function malformedSignature(crypto: Crypto, digests: Uint8Array, rng: Rng): BlockSignature {
+  const extra = new Uint8Array(rng.pick([0, 1, 31, 33, 128]));
+  const signed = signDigests(crypto, concatBytes([digests, extra]));
+  return extra.length > 0 ? signed : { digests, signature: signed.signature.subarray(0, rng.integer(64)) };
+}
+
+/** A block that breaks one rule of the format. A block with a certificate keeps its valid signatures. */
+export function malformedBlock(frame: Uint8Array, members: number, rng: Rng): Uint8Array {
+  const block = new Block(frame, members);
+  if (block.isCovered) return frame;
+  if (!isProposal(frame))
+    return withSignatures(block.content, concatBytes([block.signatures, new Uint8Array(1 + rng.integer(100))]));
+  const content = concatBytes([block.content, new Uint8Array(rng.pick([0, 0, 1, 4]))]);
+  // The flags, the number of late parents, the epoch, the round, the stamp and the number of commands.
+  if (content.length === block.content.length) content[rng.pick([1, 3, 4, 11, 23, 24, 27])]! ^= 0x80;
+  return withSignatures(content, new Uint8Array(0));
+}
+
+/** Pairs of an old block without signatures and the next one with its certificate. A receiver needs neither. */
+export function oldCertificates(records: Iterable<{ readonly bytes: Uint8Array }>, members: number): Uint8Array[][] {
+  const last = new Map<AuthorIndex, Block>();
+  const pairs: Uint8Array[][] = [];
+  for (const { bytes } of records) {
+    if (bytes[0] !== BLOCK_KIND || isProposal(bytes)) continue;
+    const block = new Block(bytes, members);
+    const before = last.get(block.author);
+    if (before !== undefined && !block.isCovered && isCoveredBy(before, block))
+      pairs.push([withoutSignatures(before), bytes]);
+    last.set(block.author, block);
+  }
+  return pairs;
+}
+
+/** A request that costs its receiver much more than its sender. */
+export function expensiveRequest({ members }: Committee, round: number, rng: Rng): Message {
+  switch (rng.integer(6)) {
+    case 0:
+      // The receiver reads its log, and finds no block to send.
+      return { kind: WANT, rounds: members.map(() => 2 ** 30), position: rng.pick([1, 2 ** 50]) };
+    case 1:
+      return { kind: WANT, rounds: members.map(() => rng.integer(round + 1)), position: 0 };
+    case 2: {
+      const name = { round: Math.max(1, round - rng.integer(8)), author: rng.integer(members.length) };
+      return { kind: FETCH, blocks: new Array(64).fill(name) };
+    }
+    case 3:
+      return { kind: STATE_REQUEST, piece: rng.integer(4) };
+    case 4:
+      return { kind: DIGEST_REQUEST, checkpoint: rng.integer(round + 1) };
+    default:
+      return { kind: RECOVERY_REQUEST, needsRounds: false };
+  }
+}
+
+type Piece = Extract<Message, { readonly kind: typeof STATE }>;
+
+/** Offers itself as the source of a snapshot. Then it is silent, or sends an old snapshot of an honest member, or a damaged one. */
+export class FalseSource {
+  readonly #send: (to: AuthorIndex, message: Message) => void;
+  readonly #rng: Rng;
+  readonly #pieces: Piece[] = [];
+  #donor: AuthorIndex | undefined;
+
+  constructor(send: (to: AuthorIndex, message: Message) => void, rng: Rng) {
+    this.#send = send;
+    this.#rng = rng;
+  }
+
+  offer(to: AuthorIndex): void {
+    this.#send(to, { kind: END, outcome: GONE, position: 0 });
+    if (this.#pieces.length === 0) this.#send(to, { kind: STATE_REQUEST, piece: 0 });
+  }
+
+  /** Returns whether the message is dealt with, and the runtime must not get it. */
+  take(from: AuthorIndex, message: Message): boolean {
+    if (message.kind === STATE && message.piece === this.#pieces.length && (this.#donor ?? from) === from) {
+      this.#donor = from;
+      this.#pieces.push(message);
+      if (!message.isLast) this.#send(from, { kind: STATE_REQUEST, piece: message.piece + 1 });
+    }
+    if (message.kind !== STATE_REQUEST) return false;
+    const piece = this.#pieces[message.piece];
+    if (piece === undefined || this.#rng.chance(0.1)) return true;
+    this.#send(from, this.#rng.chance(0.9) ? piece : { ...piece, bytes: piece.bytes.subarray(1) });
+    return true;
+  }
+}

@@ -1,0 +1,283 @@
+// One Byzantine member of four follows a plan against the liveness or the resources of the others.
+import { type AuthorIndex, concatBytes } from "@quorate/core";
+import {
+  BLOCK_KIND,
+  type BlockSignature,
+  decodeMessage,
+  END,
+  encodeMessage,
+  encodeSignatures,
+  FRONTIER,
+  FRONTIER_REQUEST,
+  GONE,
+  headerBytesMax,
+  isFor,
+  isProposal,
+  type Message,
+  NO_DIGEST,
+  readWord,
+  SIGNATURE,
+  STATE,
+  STATE_REQUEST,
+  WANT,
+  withSignatures,
+  writeHeader,
+} from "@quorate/engine/internals";
+import { oldCertificates, signDigests } from "../../adversary/attacks.ts";
+import { wordsOf } from "../../machine/words.ts";
+import type { ScenarioRun } from "../../run/scenario-run.ts";
+import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
+import { createToyCrypto } from "../../world/toy-crypto.ts";
+import { defineScenario, equalStakes, regionDelays, type Scenario } from "../scenario.ts";
+import { expectNote, frontOf, keepWriting, noteWrite, when } from "./expect.ts";
+
+const BYZANTINE = 3;
+const HONEST = [0, 1, 2];
+const CRYPTO = createToyCrypto({ self: BYZANTINE, seed: 1 });
+const SILENT: Scenario["adversaries"] = { members: [BYZANTINE], behaviours: ["silent"] };
+
+function attack(parts: Pick<Scenario, "name" | "about"> & Partial<Scenario>): Scenario {
+  return defineScenario({
+    stakes: equalStakes(4),
+    fault: { crash: 0, byzantine: 1 },
+    adversaries: { members: [BYZANTINE], behaviours: [] },
+    rules: { gcDepth: 32, weakDepth: 16, checkpointCommits: 16 },
+    delays: { kind: "even", from: 10, to: 12 },
+    workload: { ...DEFAULT_WORKLOAD, clients: 0 },
+    ...parts,
+  });
+}
+
+function send({ world }: ScenarioRun, to: AuthorIndex, what: Message | Uint8Array): void {
+  world.network.send(BYZANTINE, to, "blocks", what instanceof Uint8Array ? what : encodeMessage(what));
+}
+
+/** Shows the Byzantine member its messages. Its runtime gets those for which `take` returns false. */
+function overhear({ world }: ScenarioRun, take: (from: AuthorIndex, message: Message) => boolean): void {
+  world.network.tamper = (frame, from, to) => {
+    const message = to === BYZANTINE && frame[0] !== BLOCK_KIND ? decodeMessage(frame, 4) : undefined;
+    return message !== undefined && take(from, message) ? undefined : frame;
+  };
+}
+
+function every(run: ScenarioRun, ms: number, act: () => void): void {
+  act();
+  run.after(ms, () => every(run, ms, act));
+}
+
+const paddedSignatures = attack({
+  name: "padded-signatures",
+  about: "a member signs its digests and one byte more, then falls silent: honest members do not ignore each other",
+  chaosMs: [3_000, 3_000],
+  script: (run) => {
+    run.world.network.tamper = (frame, from, to) => {
+      if (from !== BYZANTINE) return frame;
+      if (run.now > run.clientsAt + 1_500) return undefined;
+      // One honest member gets no proposal, and fetches the block from another honest member.
+      if (frame[0] === BLOCK_KIND) return isProposal(frame) && readWord(frame, 8) % 3 !== to ? frame : undefined;
+      const message = decodeMessage(frame, 4);
+      if (message?.kind !== SIGNATURE) return frame;
+      const padded = signDigests(CRYPTO, concatBytes([message.digests, Uint8Array.of(0)]));
+      return encodeMessage({ kind: SIGNATURE, ...padded });
+    };
+    run.after(2_000, keepWriting(run, HONEST));
+    run.after(2_000, () => noteWrite(run, 0, "write after the attack"));
+  },
+  check: (run) => expectNote(run, "write after the attack", { most: 500 }),
+});
+
+const replayedCertificates = attack({
+  name: "replayed-certificates",
+  about: "a member repeats old certificates, over four regions: the signatures of the present round stay",
+  adversaries: SILENT,
+  rules: { gcDepth: 24, weakDepth: 12 },
+  delays: regionDelays(["virginia", "dublin", "tokyo", "frankfurt"]),
+  chaosMs: [27_000, 27_000],
+  script: (run) => {
+    run.after(1_000, () => run.after(19_000, keepWriting(run, HONEST)));
+    run.after(21_000, () => {
+      const old = run.world.replicas[0]!.disk.records.filter(({ round }) => round < frontOf(run, 0) - 24);
+      const frames = oldCertificates(old, 4).flat();
+      run.note("old certificates", frames.length / 2);
+      every(run, 50, () => {
+        for (const member of HONEST) for (const frame of frames.slice(0, 96)) send(run, member, frame);
+      });
+    });
+    run.after(22_000, () => noteWrite(run, 0, "write during the attack"));
+  },
+  check: (run) => [
+    ...expectNote(run, "old certificates", { least: 48 }),
+    ...expectNote(run, "write during the attack", { most: 2_000 }),
+  ],
+});
+
+const requestedLogReads = attack({
+  name: "requested-log-reads",
+  about: "a member sends 1,600 small requests that each need a read of the log: one read is under way at a time",
+  chaosMs: [1_000, 1_000],
+  script: (run) => {
+    run.after(500, keepWriting(run, HONEST));
+    run.after(600, () => {
+      for (let nth = 0; nth < 1_600; nth++) send(run, 0, { kind: WANT, rounds: [127, 127, 127, 127], position: 1 });
+    });
+    run.after(900, () => run.note("reads at a time", run.world.replicas[0]!.disk.readsMax));
+  },
+  check: (run) => expectNote(run, "reads at a time", { least: 1, most: 1 }),
+});
+
+/** The member asks for the next piece of a snapshot every 20 s. Without a limit, the logs would hold about 3,000 records. */
+function pinnedLog(parts: Pick<Scenario, "name" | "about"> & Partial<Scenario>, values: number): Scenario {
+  return attack({
+    adversaries: SILENT,
+    chaosMs: [80_000, 80_000],
+    script: (run) => {
+      const next = HONEST.map(() => 0);
+      overhear(run, (from, message) => {
+        if (message.kind === STATE) next[from] = message.piece + 1;
+        return false;
+      });
+      for (let nth = 0; nth < values; nth++) run.submit(0, ["SET", `large${nth}`, "v".repeat(64 * 1024)]);
+      run.after(1_000, () =>
+        every(run, 20_000, () => {
+          for (const member of HONEST) send(run, member, { kind: STATE_REQUEST, piece: next[member]! });
+        }),
+      );
+      every(run, 250, () => run.open && run.submit(0, ["SET", "x", String(run.now).padEnd(values * 400)]));
+      const pinned = () => frontOf(run, 0) - run.world.replicas[0]!.disk.records[0]!.round;
+      run.after(79_000, () => run.note("rounds in the log", pinned()));
+    },
+    check: (run) => expectNote(run, "rounds in the log", { most: 200 }),
+    ...parts,
+  });
+}
+
+const requestsAfterLastPiece = pinnedLog(
+  {
+    name: "requests-after-last-piece",
+    about: "a member keeps asking for pieces after the last one of a snapshot: the others delete their old blocks",
+  },
+  0,
+);
+
+const slowSnapshotReader = pinnedLog(
+  {
+    name: "slow-snapshot-reader",
+    about: "a member reads a large snapshot very slowly: the others retain a limited part of their logs",
+    tuning: { retainedBytesMax: 100_000 },
+  },
+  20,
+);
+
+const unorderedFrontier = attack({
+  name: "unordered-frontier",
+  about: "a member reports a certified block that no member will name: linearizable reads do not wait for it",
+  adversaries: SILENT,
+  chaosMs: [5_000, 5_000],
+  script: (run) => {
+    const signatures = new Map<AuthorIndex, BlockSignature>();
+    let [round, digest] = [0, NO_DIGEST];
+    // Its answer comes first.
+    run.world.network.slow(BYZANTINE, 0.5);
+    overhear(run, (from, message) => {
+      if (message.kind === SIGNATURE && isFor(message, digest)) signatures.set(from, message);
+      if (message.kind === FRONTIER_REQUEST) send(run, from, { kind: FRONTIER, id: message.id, round });
+      return true;
+    });
+    run.after(1_500, keepWriting(run, [0]));
+    run.after(2_000, () => {
+      round = frontOf(run, 0) - 15;
+      const bytes = new Uint8Array(headerBytesMax(4));
+      const header = { author: BYZANTINE, epoch: 0, round, previous: 0, time: 0, commands: 0, recovered: true };
+      const parents = { previousDigest: NO_DIGEST, strong: [0b0111], same: [0b1000], late: [] };
+      const content = bytes.subarray(writeHeader(bytes, bytes.length, { ...header, ...parents, tick: true }, 4));
+      digest = CRYPTO.hash(content);
+      for (const member of [0, 1]) send(run, member, withSignatures(content, new Uint8Array(0)));
+      run.after(200, () => run.after(200, keepWriting(run, [0])));
+      run.after(800, () => {
+        signatures.set(BYZANTINE, signDigests(CRYPTO, digest));
+        for (const member of HONEST) send(run, member, withSignatures(content, encodeSignatures(signatures)));
+      });
+    });
+    run.after(3_500, () => {
+      const since = run.now;
+      const replica = run.world.replicas[0]!;
+      run.note("accepted", Number(replica.runtime!.status().members[BYZANTINE]!.round === round));
+      replica.read(wordsOf(["GET", "x"]), ({ kind }) => kind === "reply" && run.note("read", run.now - since));
+    });
+  },
+  check: (run) => [...expectNote(run, "accepted", { least: 1 }), ...expectNote(run, "read", { most: 100 })],
+});
+
+/** Member 2 needs a snapshot, and the Byzantine member keeps reporting that it has forgotten the blocks. */
+function falseSource(parts: Pick<Scenario, "name" | "about">, sendsOldState: boolean): Scenario {
+  const victim = 2;
+  return attack({
+    faults: [
+      { at: 2_000, fault: { verb: "partition", groups: [[victim], [0, 1, BYZANTINE]] } },
+      // Longer than the donor retains its log for the old snapshot. Then the Byzantine member is the second one that is asked.
+      { at: 40_000, fault: { verb: "heal" } },
+      { at: 40_000, fault: { verb: "partition", groups: [[victim], [0, BYZANTINE]] } },
+      { at: 40_300, fault: { verb: "heal" } },
+      { at: 40_300, fault: { verb: "partition", groups: [[victim], [0]] } },
+      { at: 40_600, fault: { verb: "heal" } },
+    ],
+    chaosMs: [55_000, 55_000],
+    script: (run) => {
+      const pieces: Message[] = [];
+      const replica = run.world.replicas[victim]!;
+      overhear(run, (from, message) => {
+        if (message.kind === STATE) {
+          pieces[message.piece] = message;
+          if (!message.isLast) send(run, from, { kind: STATE_REQUEST, piece: message.piece + 1 });
+        }
+        if (message.kind === STATE_REQUEST && sendsOldState) send(run, from, pieces[message.piece]!);
+        if (message.kind === WANT && from === victim) send(run, from, { kind: END, outcome: GONE, position: 0 });
+        return from === victim && (message.kind === STATE_REQUEST || message.kind === WANT);
+      });
+      run.after(1_500, keepWriting(run, [0]));
+      run.after(300, () => send(run, 0, { kind: STATE_REQUEST, piece: 0 }));
+      run.after(37_000, () => run.after(4_000, keepWriting(run, [0])));
+      run.after(40_000, () => {
+        const [since, before] = [run.now, replica.index];
+        run.note("pieces", pieces.length);
+        run.note("commits lost", 0);
+        every(run, 2, () => {
+          send(run, victim, { kind: END, outcome: GONE, position: 0 });
+          if (replica.index < before) run.note("commits lost", before - replica.index);
+        });
+        const isBack = () => replica.index >= run.recorder.highest - 2;
+        when(run, isBack, () => run.note("back after", run.now - since));
+      });
+    },
+    check: (run) => [
+      ...expectNote(run, "pieces", { least: 2 }),
+      ...expectNote(run, "commits lost", { most: 0 }),
+      ...expectNote(run, "back after", { most: 10_000 }),
+    ],
+    ...parts,
+  });
+}
+
+const silentSource = falseSource(
+  {
+    name: "silent-snapshot-source",
+    about: "a member keeps offering itself as the source of a snapshot, and sends none: the next member has its turn",
+  },
+  false,
+);
+
+const oldSnapshot = falseSource(
+  { name: "old-snapshot", about: "a member sends a true but old snapshot: the state of the receiver does not go back" },
+  true,
+);
+
+export const ATTACKS: readonly Scenario[] = [
+  paddedSignatures,
+  replayedCertificates,
+  requestedLogReads,
+  requestsAfterLastPiece,
+  slowSnapshotReader,
+  unorderedFrontier,
+  silentSource,
+  oldSnapshot,
+];

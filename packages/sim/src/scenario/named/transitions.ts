@@ -1,0 +1,243 @@
+// Faults in the middle of a recovery, a snapshot or a withdrawal. All members are honest.
+import type { AuthorIndex } from "@quorate/core";
+import type { TimedFault } from "../../fault/fault.ts";
+import type { ScenarioRun } from "../../run/scenario-run.ts";
+import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
+import { FAST_DISK } from "../../world/disk.ts";
+import { defineScenario, equalStakes, type Scenario } from "../scenario.ts";
+import { expectNote, frontOf, keepWriting, noteWrite, when } from "./expect.ts";
+
+const NO_CLIENTS = { ...DEFAULT_WORKLOAD, clients: 0 };
+const [A, B, C] = [0, 1, 2];
+
+/** Stops and starts a replica in order: the log keeps all records. */
+function restart(run: ScenarioRun, member: AuthorIndex): void {
+  const replica = run.world.replicas[member]!;
+  replica.disk.sync(() => {
+    replica.crash();
+    replica.start();
+  });
+}
+
+/** B and C acknowledge a write while A is down. Then B stops, C loses its disk, A starts, and C restarts twice. */
+function restartsDuringRecovery(
+  parts: Pick<Scenario, "name" | "about"> & Partial<Scenario>,
+  before: readonly TimedFault[],
+): Scenario {
+  return defineScenario({
+    workload: NO_CLIENTS,
+    faults: [
+      ...before,
+      { at: 2_500, fault: { verb: "crash", member: A, power: false } },
+      { at: 2_800, fault: { verb: "crash", member: B, power: false } },
+      { at: 2_800, fault: { verb: "wipe", member: C, restartMs: 10 } },
+      { at: 2_810, fault: { verb: "restart", member: A } },
+      { at: 7_000, fault: { verb: "restart", member: B } },
+    ],
+    chaosMs: [9_000, 9_000],
+    script: (run) => {
+      for (let nth = 0; nth < 20; nth++) run.after(1_000 + 50 * nth, () => run.submit(C, ["SET", "x", nth]));
+      run.after(2_600, () => noteWrite(run, B, "acknowledged after"));
+      for (const at of [3_500, 6_000]) run.after(at, () => restart(run, C));
+      run.after(6_500, () => run.submit(A, ["SET", "y", 1]));
+      const isRecovering = () => Number(run.world.replicas[C]!.runtime?.availability === "recovering");
+      run.after(6_900, () => run.note("recovers while B is down", isRecovering()));
+      run.after(8_000, () => noteWrite(run, C, "write after the recovery"));
+    },
+    check: (run) => [
+      ...expectNote(run, "acknowledged after", { most: 200 }),
+      ...expectNote(run, "recovers while B is down", { least: 1 }),
+      ...expectNote(run, "write after the recovery", { most: 200 }),
+    ],
+    ...parts,
+  });
+}
+
+const restartDuringSecondRecovery = restartsDuringRecovery(
+  {
+    name: "restart-during-second-recovery",
+    about: "a member fetches its block from an earlier recovery and restarts: it still waits for the missing member",
+  },
+  [{ at: 100, fault: { verb: "wipe", member: C, restartMs: 10 } }],
+);
+
+const restartReplaysCheckpoint = restartsDuringRecovery(
+  {
+    name: "restart-replays-checkpoint",
+    about: "a recovering member replays checkpoints at a restart, and restarts again: it still waits",
+    rules: { checkpointCommits: 8 },
+    disk: { ...FAST_DISK, flushEveryMs: 2_000 },
+  },
+  [],
+);
+
+function isolate({ nemesis }: ScenarioRun, away: AuthorIndex): void {
+  nemesis.apply({ verb: "heal" });
+  nemesis.apply({ verb: "partition", groups: [[away], [A, B, C].filter((member) => member !== away)] });
+}
+
+/**
+ * C is away for more than `gcDepth` rounds. Then A is away for 300 rounds, with own blocks that no other member has. Meanwhile a
+ * checkpoint lets B and C forget rounds that A still holds. `end` ends the partition.
+ */
+function movingPartition(
+  parts: Pick<Scenario, "name" | "about"> & Partial<Scenario>,
+  end: (run: ScenarioRun) => void,
+): Scenario {
+  return defineScenario({
+    delays: { kind: "even", from: 1, to: 2 },
+    noticeMs: [5, 10],
+    tuning: { bulkBytesMax: 10_000 },
+    workload: NO_CLIENTS,
+    chaosMs: [6_000, 6_000],
+    script: (run) => {
+      const stop = keepWriting(run, [A, A, B]);
+      const comeBack = () => {
+        const { restores } = run.recorder;
+        end(run);
+        run.after(500, stop);
+        run.after(500, () => run.note("snapshots of A", run.recorder.restores - restores));
+      };
+      const move = () => {
+        // The frames that wait are lost with the links.
+        run.world.network.hold(A);
+        run.after(10, () => {
+          isolate(run, A);
+          run.world.network.release(A);
+        });
+        when(run, () => frontOf(run, B) > 1_200, comeBack);
+      };
+      run.after(50, () => isolate(run, C));
+      when(run, () => frontOf(run, B) > 900, move);
+    },
+    ...parts,
+  });
+}
+
+const partitionMoves = movingPartition(
+  {
+    name: "partition-moves",
+    about: "a partition moves from one member to another: the second member needs no snapshot, and the logs agree",
+    // C takes a snapshot, and makes no block in the rounds that it missed.
+    rules: { checkpointCommits: 128 },
+    check: (run) => expectNote(run, "snapshots of A", { most: 0 }),
+  },
+  ({ nemesis }) => nemesis.apply({ verb: "heal" }),
+);
+
+const snapshotKeepsOwnBlocks = movingPartition(
+  {
+    name: "snapshot-keeps-own-blocks",
+    about: "a member takes a snapshot while only one other member has its newest blocks: the logs agree",
+    check: (run) => expectNote(run, "snapshots of A", { least: 1 }),
+  },
+  // B fetches the newest blocks of A, and sends the snapshot. Then A reaches only C, which lacks these blocks.
+  (run) => {
+    const { network } = run.world;
+    const { restores } = run.recorder;
+    network.block(A, B, false);
+    const turnToC = () => {
+      network.block(A, B, true);
+      network.block(A, C, false);
+      run.after(200, () => network.block(A, B, false));
+    };
+    when(run, () => run.recorder.restores > restores, turnToC);
+  },
+);
+
+/** The window is about one message delay, so the scenario tries twelve moments around the withdrawal. */
+const withdrawnAndOrdered = defineScenario({
+  name: "withdrawn-and-ordered",
+  about: "a proposal gets its certificate just after its author withdrew it: its command is applied once",
+  stakes: equalStakes(4),
+  fault: { crash: 0, byzantine: 1 },
+  rules: { gcDepth: 16, weakDepth: 8 },
+  delays: { kind: "even", from: 10, to: 12 },
+  workload: NO_CLIENTS,
+  chaosMs: [25_000, 25_000],
+  script: (run) => {
+    for (let nth = 0; nth < 12; nth++)
+      run.after(200 + 2_000 * nth, () => {
+        run.world.network.hold(A);
+        noteWrite(run, A, `write ${nth}`);
+        run.after(30, () => {
+          const { round } = run.world.replicas[A]!.runtime!.status();
+          run.after(1_000, keepWriting(run, [B]));
+          const release = () => run.after(4 * nth, () => run.world.network.release(A));
+          when(run, () => frontOf(run, A) >= round + 7, release);
+        });
+      });
+  },
+  check: (run) => Array.from({ length: 12 }, (_, nth) => expectNote(run, `write ${nth}`, { most: 1_900 })).flat(),
+});
+
+/** Member 1 recovers from a lost disk while member 0 is away. Then member 0 returns, and the quorum needs both. */
+function signerAfterLostDisk(name: string, about: string, [leave, comeBack]: readonly TimedFault["fault"][]): Scenario {
+  return defineScenario({
+    name,
+    about,
+    stakes: equalStakes(7),
+    fault: { crash: 1, byzantine: 1 },
+    workload: NO_CLIENTS,
+    faults: [
+      { at: 500, fault: leave! },
+      { at: 1_000, fault: { verb: "wipe", member: 1, restartMs: 10 } },
+      { at: 2_000, fault: { verb: "crash", member: 5, power: false } },
+      { at: 2_000, fault: { verb: "crash", member: 6, power: false } },
+      { at: 2_000, fault: comeBack! },
+    ],
+    chaosMs: [5_000, 5_000],
+    script: (run) => {
+      run.after(2_500, keepWriting(run, [2]));
+      run.after(3_000, () => noteWrite(run, 2, "write with five members"));
+    },
+    check: (run) => expectNote(run, "write with five members", { most: 1_000 }),
+  });
+}
+
+const signerMeetsOldChain = signerAfterLostDisk(
+  "recovered-signer-old-chain",
+  "a member returns whose chain ended before another member's recovery: the two form a quorum with three others",
+  [
+    { verb: "crash", member: 0, power: false },
+    { verb: "restart", member: 0 },
+  ],
+);
+
+const signerMeetsOldProposal = signerAfterLostDisk(
+  "recovered-signer-old-proposal",
+  "a proposal arrives that a recovered member cannot sign: its author withdraws it, and the cluster continues",
+  [
+    { verb: "hold", from: [0] },
+    { verb: "release", from: [0] },
+  ],
+);
+
+/** After the pause, the member reads keep-alives that have waited for 20 s. Its links break at the same time. */
+const longPause = defineScenario({
+  name: "long-pause",
+  about: "a member that was paused for long does not take the pause for the usual delay of messages",
+  stakes: equalStakes(4),
+  fault: { crash: 0, byzantine: 1 },
+  workload: NO_CLIENTS,
+  faults: [
+    { at: 2_000, fault: { verb: "pause", member: A } },
+    { at: 22_000, fault: { verb: "resume", member: A } },
+    { at: 22_001, fault: { verb: "partition", groups: [[A], [1, 2, 3]] } },
+    { at: 22_500, fault: { verb: "heal" } },
+  ],
+  chaosMs: [120_000, 120_000],
+  script: (run) => run.after(22_002, () => noteWrite(run, A, "write after the pause")),
+  check: (run) => expectNote(run, "write after the pause", { most: 3_000 }),
+});
+
+export const TRANSITIONS: readonly Scenario[] = [
+  restartDuringSecondRecovery,
+  restartReplaysCheckpoint,
+  partitionMoves,
+  snapshotKeepsOwnBlocks,
+  withdrawnAndOrdered,
+  signerMeetsOldChain,
+  signerMeetsOldProposal,
+  longPause,
+];

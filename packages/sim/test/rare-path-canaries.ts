@@ -1,0 +1,124 @@
+// Broken rules on rare paths of the engine. Each has a named scenario, and a campaign counts the random seeds that detect it.
+import {
+  Answers,
+  type Block,
+  Certifier,
+  EngineCore,
+  hasMember,
+  Intake,
+  OwnBlocks,
+  Recovery,
+  Signatures,
+} from "@quorate/engine/internals";
+import { findScenario } from "../src/scenario/registry.ts";
+import type { Scenario } from "../src/scenario/scenario.ts";
+import { type Canary, replace } from "./canary.ts";
+
+/** A restart takes an own block with the flag `recovered` for the end of the recovery. */
+function endRecoveryAtOldBlock(): void {
+  const { found, resume } = Recovery.prototype;
+  const foundBlock = OwnBlocks.prototype.found;
+  let end: (() => void) | undefined;
+  replace(Recovery.prototype, "found", function (this: Recovery, bytes) {
+    found.call(this, bytes);
+    end = () => found.call(this, Uint8Array.of(bytes[0]!, 0));
+  });
+  replace(OwnBlocks.prototype, "found", function (this: OwnBlocks, round, block) {
+    foundBlock.call(this, round, block);
+    if (block?.recovered === true) end?.();
+  });
+  replace(Recovery.prototype, "resume", function (this: Recovery) {
+    end = undefined;
+    resume.call(this);
+  });
+}
+
+/** A member takes snapshots that it does not need, drops own blocks afterwards, and accepts the next one without them. */
+function dropOwnBlocks(): void {
+  const { durable } = EngineCore.prototype;
+  const { lacksAbove } = Answers.prototype;
+  replace(Answers.prototype, "lacksAbove", function (this: Answers, round, author) {
+    return Number.isFinite(lacksAbove.call(this, round, author)) ? round : Number.POSITIVE_INFINITY;
+  });
+  replace(Intake.prototype, "mustKeep", () => false);
+  replace(EngineCore.prototype, "durable", function (this: EngineCore, upTo) {
+    const { dag, intake, log, own, self } = this;
+    intake.offer = (block) => {
+      const parents: (Block | undefined)[] = [];
+      for (let member = 0; member < dag.members; member++)
+        if (member !== self && hasMember(block.strong, member)) parents.push(dag.get(block.round - 1, member));
+      block.forEachLate(dag.members, (round, author) => author !== self && parents.push(dag.get(round, author)));
+      if (block.previous <= log.horizon || dag.get(block.previous, self) || parents.includes(undefined)) {
+        Intake.prototype.offer.call(intake, block, self);
+        return;
+      }
+      dag.add(block, parents as Block[]);
+      log.accepted(block);
+      own.accepted(block);
+    };
+    durable.call(this, upTo);
+    Reflect.deleteProperty(intake, "offer");
+  });
+}
+
+function submitWithdrawnAgain(): void {
+  const { withdraw } = OwnBlocks.prototype;
+  replace(OwnBlocks.prototype, "withdraw", function (this: OwnBlocks, roundMin, now) {
+    withdraw.call(this, roundMin, now);
+    this.submitAgain(this.round);
+  });
+}
+
+interface RarePathCanary extends Canary {
+  /** False if the broken rule cannot matter in the scenario. */
+  appliesTo(scenario: Scenario): boolean;
+}
+
+const isByzantine = ({ fault }: Scenario): boolean => fault.byzantine > 0;
+
+export const RARE_PATH_CANARIES: readonly RarePathCanary[] = [
+  {
+    name: "recovery-ended-early",
+    about: "a restart ends a recovery at an own block from an earlier recovery",
+    scenario: () => findScenario("restart-during-second-recovery", 1)!,
+    sabotage: endRecoveryAtOldBlock,
+    appliesTo: ({ faults }) => JSON.stringify(faults).includes("wipe"),
+    report: /the logs differ|not in the log|chains: /,
+  },
+  {
+    name: "own-blocks-dropped",
+    about: "a member drops own blocks after a snapshot, and continues its chain without them",
+    scenario: () => findScenario("snapshot-keeps-own-blocks", 1)!,
+    sabotage: dropOwnBlocks,
+    appliesTo: (scenario) => !isByzantine(scenario) && (scenario.rules.gcDepth ?? 512) > 64,
+    report: /the logs differ/,
+  },
+  {
+    name: "signature-of-any-size",
+    about: "members store signatures for digests of any size",
+    scenario: () => findScenario("padded-signatures", 1)!,
+    sabotage: () => replace(Signatures, "isWellFormed", () => true),
+    appliesTo: ({ adversaries }) => adversaries.members.length > 0 && adversaries.behaviours.includes("malform"),
+    report: /honest member \d+ (is ignored|sent a malformed frame)/,
+  },
+  {
+    name: "withdrawn-submitted-again",
+    about: "an author submits the commands of a withdrawn proposal again at once",
+    scenario: () => findScenario("withdrawn-and-ordered", 1)!,
+    sabotage: submitWithdrawnAgain,
+    appliesTo: isByzantine,
+    report: /took effect 2 times/,
+  },
+  {
+    name: "refusal-ignored",
+    about: "an author keeps proposals that a recovered member cannot sign",
+    scenario: () => findScenario("recovered-signer-old-chain", 1)!,
+    sabotage() {
+      replace(Certifier.prototype, "refused", () => undefined);
+      replace(EngineCore.prototype, "leavesOutRounds", () => false);
+    },
+    verdict: "no-progress",
+    appliesTo: (scenario) => isByzantine(scenario) && JSON.stringify(scenario.faults).includes("wipe"),
+    report: /write with five members|not quiet/,
+  },
+];
