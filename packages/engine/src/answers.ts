@@ -51,9 +51,12 @@ export class Answers {
   /** A member asks for single blocks. If its queue is full, it must ask again. */
   fetch(from: AuthorIndex, names: readonly BlockName[]): void {
     const { blocks } = this.#requests[from]!;
+    const queued = new Set(blocks);
     for (const { author, round } of names) {
       const named = this.#core.dag.get(round, author);
-      if (named !== undefined && blocks.length < FETCH_MAX) blocks.push(named, ...this.#proofOf(named));
+      if (named === undefined || queued.has(named) || blocks.length >= FETCH_MAX) continue;
+      queued.add(named);
+      blocks.push(named, ...this.#proofOf(named));
     }
   }
 
@@ -83,12 +86,12 @@ export class Answers {
   }
 
   #serveNext(to: AuthorIndex, requests: Requests): void {
-    const block = requests.blocks.shift();
-    if (block !== undefined) {
-      this.#sendBlock(to, block);
+    // Whole rounds come first. A member that lacks them keeps asking for single blocks, and can accept none.
+    if (requests.want === undefined) {
+      this.#sendBlock(to, requests.blocks.shift()!);
       return;
     }
-    const { position, rounds } = requests.want!;
+    const { position, rounds } = requests.want;
     requests.want = undefined;
     this.#charge(to, SEARCH_BYTES);
     if (position > 0) this.#sendFromLog(to, rounds, position);

@@ -4,7 +4,7 @@ import { World } from "@quorate/sim";
 import { expect, it } from "vitest";
 import { type BlockHeader, headerBytesMax, NO_DIGEST, withSignatures, writeHeader, writeWord } from "../src/block.ts";
 import { decodeBlock } from "../src/decode-block.ts";
-import { decodeMessage, encodeMessage, FETCH, type Message, SIGNATURE, STATE, WANT } from "../src/messages.ts";
+import { decodeMessage, END, encodeMessage, FETCH, type Message, SIGNATURE, STATE, WANT } from "../src/messages.ts";
 import { DEFAULT_RULES } from "../src/options.ts";
 import { encodeSignatures } from "../src/signatures.ts";
 import { committeeOf } from "./committee.ts";
@@ -91,4 +91,22 @@ it.each<[string, (round: number) => Message]>([
   expect(sent[3]! / answerBytesPerSecond).toBeGreaterThan(0.4);
   expect(sent[3]! / answerBytesPerSecond).toBeLessThan(0.7);
   expect(sent[2]).toBeGreaterThan(50_000);
+});
+
+it("a member that has used up its budget with single blocks still gets whole rounds", () => {
+  const world = new World({ seed: 1, committee: COMMITTEE, tuning: { answerBytesPerSecond: 1024 * 1024 } });
+  const replica = world.replicas[0]!;
+  world.events.runUntil(50);
+  replica.submit(new Uint8Array(50_000), () => undefined);
+  world.events.runUntil(100);
+  let ends = 0;
+  world.network.sent = (from, to, frame) => {
+    if (from === 0 && to === 3 && frame[0] === END) ends += 1;
+  };
+  for (let ms = 100; ms < 400; ms++) {
+    replica.receive(3, encodeMessage({ kind: FETCH, blocks: [{ round: 1, author: 0 }] }));
+    if (ms === 200) replica.receive(3, encodeMessage({ kind: WANT, rounds: [0, 0, 0, 0], position: 0 }));
+    world.events.runUntil(ms + 1);
+  }
+  expect(ends).toBe(1);
 });
