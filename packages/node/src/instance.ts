@@ -7,8 +7,10 @@ import { Consensus } from "./engine/consensus.ts";
 import { prepareConsensus } from "./engine/prepare.ts";
 import type { InstanceOptions } from "./instance-options.ts";
 import { type DataDirectory, openDataDirectory } from "./storage/data-directory.ts";
+import { StorageError } from "./storage/storage-error.ts";
 import { type OpenedState, openState, StateLost } from "./store/open-state.ts";
 import { Scrubber } from "./store/scrubber.ts";
+import { StateTrial } from "./store/state-trial.ts";
 
 export interface Instance extends OpenedState {
   readonly data: DataDirectory;
@@ -45,16 +47,29 @@ async function open(options: InstanceOptions, distrust: string | undefined): Pro
   });
   let state: OpenedState | undefined;
   let consensus: Consensus | undefined;
+  const trial = new StateTrial(data.statePath);
+  let isOpen = false;
+  let corruption: Error | undefined;
+  // The commits of the log are applied again during the start, and can read a corrupt record.
+  const onFailure = (failure: Error): void => {
+    if (!isOpen && failure instanceof StorageError && failure.code === "corruption") corruption = failure;
+    else options.onFailure(failure);
+  };
   try {
-    if (data.start.kind === "amnesia") log.warn({ why: data.start.why }, "this replica starts without its data");
-    state = await openState(data, options, (index) => consensus?.flushed(index));
+    if (data.start.kind === "amnesia") {
+      log.warn({ why: data.start.why }, "this replica starts without its data");
+    }
+    state = await openState(data, trial, options, (index) => consensus?.flushed(index));
     const { consensusOptions, start } = await prepareConsensus(options, data, state);
     const { store } = state;
     if (data.blockLog !== undefined) data.blockLog.reusableBytes = () => store.reusableBytes;
-    consensus = new Consensus(consensusOptions);
+    consensus = new Consensus({ ...consensusOptions, onFailure });
     await consensus.start(start);
-    return new OpenInstance(data, state, consensus);
+    if (corruption !== undefined) throw new StateLost(corruption.message);
+    isOpen = true;
+    return new OpenInstance(data, trial, state, consensus);
   } catch (error) {
+    trial.end();
     await consensus?.stop();
     await state?.store.close();
     await data.close();
@@ -67,15 +82,22 @@ class OpenInstance implements Instance {
   readonly store: OpenedState["store"];
   readonly machine: OpenedState["machine"];
   readonly consensus: Consensus;
+  readonly #trial: StateTrial;
   readonly #scrubber: Scrubber;
   #ending: Promise<void> | undefined;
 
-  constructor(data: DataDirectory, { machine, store }: OpenedState, consensus: Consensus) {
+  constructor(data: DataDirectory, trial: StateTrial, { machine, store }: OpenedState, consensus: Consensus) {
     this.data = data;
     this.store = store;
     this.machine = machine;
     this.consensus = consensus;
-    this.#scrubber = new Scrubber({ blockLog: data.blockLog, store, onCorruption: (error) => consensus.fail(error) });
+    this.#trial = trial;
+    this.#scrubber = new Scrubber({
+      blockLog: data.blockLog,
+      store,
+      onCorruption: (error) => consensus.fail(error),
+      onStateRead: () => trial.end(),
+    });
   }
 
   end(): Promise<void> {
@@ -92,6 +114,7 @@ class OpenInstance implements Instance {
   async #end(): Promise<void> {
     this.#scrubber.stop();
     await this.consensus.stop();
+    this.#trial.end();
     // What cannot be closed in order is left as after a crash, which every start can handle.
     const closed = await Promise.allSettled([this.store.close(), this.data.close()]);
     const failed = closed.find((result) => result.status === "rejected");

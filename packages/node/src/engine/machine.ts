@@ -113,7 +113,9 @@ export class ReplicatedMachine implements StateMachine<CommandTicket> {
         return "working";
       }
     } catch (error) {
-      log.error({ commit: current.commit.index }, "this commit cannot be applied");
+      // The operator must not skip a commit because of a fault of this disk.
+      if (!(error instanceof StorageError))
+        log.error({ commit: current.commit.index }, "this commit cannot be applied");
       throw error;
     }
   }

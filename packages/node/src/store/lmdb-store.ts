@@ -17,7 +17,6 @@ import {
   type Entry,
   type Range,
   type Store,
-  type StoreReader,
   type StoreReplacement,
   type StoreSnapshot,
   type Write,
@@ -25,14 +24,15 @@ import {
 import {
   type Database,
   open,
-  type RangeOptions,
   type RootDatabase,
   type RootDatabaseOptionsWithPath,
   type Transaction,
   TransactionFlags,
 } from "lmdb";
 import { StorageError } from "../storage/storage-error.ts";
-import { corruptRecord, RECORD_ENCODING, seal, unseal } from "./stored-record.ts";
+import { type Content, ContentReader, reading } from "./content-reader.ts";
+import { KeyFilter } from "./key-filter.ts";
+import { corruptRecord, RECORD_ENCODING, seal } from "./stored-record.ts";
 
 export interface LmdbStoreOptions {
   /** A folder that nothing else uses. */
@@ -57,7 +57,7 @@ interface WaitingCommit {
 /** LMDB sorts the free pages that it has loaded at each commit, which takes seconds for many. */
 const FREE_PAGES = { maxFreeSpaceToLoad: 4000, maxFreeSpaceToRetain: 8000 };
 
-const ENVIRONMENT: Omit<RootDatabaseOptionsWithPath, "path"> = {
+export const ENVIRONMENT: Omit<RootDatabaseOptionsWithPath, "path"> = {
   ...FREE_PAGES,
   overlappingSync: true,
   separateFlushed: true,
@@ -80,6 +80,9 @@ export async function compactState(path: string, bytesMin: number = COMPACTED_BY
     rmSync(copy, { recursive: true, force: true });
     mkdirSync(copy);
     await root.backup(copy, true);
+  } catch (error) {
+    rmSync(copy, { recursive: true, force: true });
+    throw error;
   } finally {
     await root.close();
   }
@@ -109,6 +112,11 @@ function contentsOf(root: RootDatabase): Contents {
   return { a: content("a"), b: content("b"), c: content("c") };
 }
 
+/** Entries of the table `meta` carry a checksum, as records do. */
+const withSum = (entry: object): object => ({ ...entry, sum: crc32(JSON.stringify(entry)) });
+
+const recordCount = (content: Content): number => (content.getStats() as { readonly entryCount: number }).entryCount;
+
 interface PageCounts {
   readonly treeBranchPageCount: number;
   readonly treeLeafPageCount: number;
@@ -131,11 +139,10 @@ interface Current {
   readonly index: CommitIndex;
 }
 
-type Content = Database<Buffer, ByteString>;
 type Table = Database<unknown, string>;
 type Contents = Readonly<Record<Current["content"], Content>>;
 
-const FORMAT_VERSION = 6;
+const FORMAT_VERSION = 7;
 const PAGE_BYTES = 4096;
 /** A restart reads the log from the last flush on. More frequent flushes write the same pages again and delay the log. */
 const FLUSH_EVERY_MS = 5000;
@@ -153,6 +160,8 @@ const TRANSACTION_BYTES = 8 * 1024 * 1024;
 /** Records that one turn of the event loop prepares for a flush. */
 const SLICE = 500;
 const SCRUB_BYTES = 1024 * 1024;
+/** Keys that one step of `checkKeys` reads. */
+const KEYS_PER_STEP = 10_000;
 
 const randomShare = (): number => SHARE_MIN + (1 - SHARE_MIN) * Math.random();
 
@@ -172,6 +181,9 @@ export class LmdbStore implements Store {
   #waiting: WaitingCommit[] = [];
   #overlay: Batch;
   #waitingBytes = 0;
+  #reader: ContentReader;
+  /** Has the keys of the waiting commits, and the keys of the file that `scrub` has verified. */
+  #filter: KeyFilter;
   /** Databases that are being emptied. */
   readonly #clearing = new Set<Current["content"]>();
   #released: CommitIndex = 0;
@@ -186,7 +198,13 @@ export class LmdbStore implements Store {
 
   /** Throws if the state belongs to another cluster. */
   static open(options: LmdbStoreOptions): LmdbStore {
-    return new LmdbStore(open({ path: options.path, ...ENVIRONMENT }), options);
+    const root = open({ path: options.path, ...ENVIRONMENT });
+    try {
+      return new LmdbStore(root, options);
+    } catch (error) {
+      void root.close();
+      throw error;
+    }
   }
 
   private constructor(root: RootDatabase, options: LmdbStoreOptions) {
@@ -194,10 +212,11 @@ export class LmdbStore implements Store {
     this.#options = options;
     this.#meta = metaOf(root);
     this.#contents = contentsOf(root);
-    this.#checkIdentity();
-    this.#current = (this.#meta.get("current") as Current | undefined) ?? { content: "a", index: 0 };
+    this.#current = this.#readCurrent();
     this.#durable = this.#current.content;
     this.#index = this.#flushed = this.#current.index;
+    this.#reader = new ContentReader(this.#contents[this.#current.content]);
+    this.#filter = this.#newFilter();
     this.#overlay = this.#replay();
     // Removes databases of unfinished restores.
     for (const name of CONTENTS) {
@@ -215,11 +234,21 @@ export class LmdbStore implements Store {
     return this.#flushed;
   }
 
+  /** Size of the pages that hold data. */
+  get usedBytes(): number {
+    return usedBytes(this.#root, this.#contents);
+  }
+
+  /** Where `scrub` has to continue so that missing keys are cheap to read again; undefined if they are. */
+  get unfilteredFrom(): ByteString | undefined {
+    return this.#filter.incompleteFrom;
+  }
+
   /** Free pages inside the file, which are used before the file grows. */
   get reusableBytes(): number {
     if (this.#closing !== undefined) return 0;
     const size = statSync(join(this.#options.path, "data.mdb")).size;
-    return Math.max(0, size - usedBytes(this.#root, this.#contents));
+    return Math.max(0, size - this.usedBytes);
   }
 
   /** Whether the store has no record. */
@@ -233,7 +262,7 @@ export class LmdbStore implements Store {
   }
 
   get(key: ByteString): ByteString | undefined {
-    return this.#overlay.get(key);
+    return this.#filter.excludes(key) ? undefined : this.#overlay.get(key);
   }
 
   range(range: Range): Entry[] {
@@ -248,6 +277,8 @@ export class LmdbStore implements Store {
     this.#waiting.push(commit);
     this.#waitingBytes += bytes;
     applyWrites(this.#overlay, commit);
+    if (this.#filter.isFull) this.#filter = this.#newFilter();
+    else addKeys(this.#filter, writes);
     this.#index = index;
     this.#plan();
   }
@@ -290,18 +321,35 @@ export class LmdbStore implements Store {
    */
   scrub(from: ByteString, limit: number): ByteString | undefined {
     const content = this.#contents[this.#current.content];
-    const start = from === "" ? {} : { start: from };
-    let last: ByteString | undefined;
-    let count = 0;
+    const page = this.#reader.range({ from, limit, bytesMax: SCRUB_BYTES });
     let bytes = 0;
-    for (const { key, value } of content.getRange({ ...start, limit })) {
-      unseal(key, value);
-      const isInOrder = last === undefined ? key >= from : last < key;
-      if (!isInOrder || !content.doesExist(key)) throw corruptRecord(key);
-      last = key;
-      if (++count === limit || (bytes += value.length) >= SCRUB_BYTES) return `${key}\0`;
+    for (const [key, value] of page) {
+      if (!reading(() => content.doesExist(key))) throw corruptRecord(key);
+      bytes += value.length;
     }
-    return undefined;
+    const next = page.length === limit || bytes >= SCRUB_BYTES ? `${page.at(-1)![0]}\0` : undefined;
+    if (from === this.#filter.incompleteFrom) {
+      addKeys(this.#filter, page);
+      this.#filter.incompleteFrom = next;
+    }
+    return next;
+  }
+
+  /**
+   * Checks in steps that the file has as many keys as LMDB has counted, and that they are in order. Reads no value. Call it before
+   * the first commit. Throws a `StorageError` if a page is corrupt.
+   */
+  *checkKeys(): Generator<undefined, void> {
+    const content = this.#contents[this.#current.content];
+    let last = "";
+    let count = 0;
+    for (const key of content.getKeys()) {
+      if (key <= last) throw corruptRecord(key);
+      last = key;
+      if (++count % KEYS_PER_STEP === 0) yield;
+    }
+    const expected = recordCount(content);
+    if (count !== expected) throw new StorageError("corruption", `the state has ${count} of ${expected} records`);
   }
 
   /** Readers see the new state at once. A restart finds it after its commit is released. */
@@ -317,6 +365,7 @@ export class LmdbStore implements Store {
     let waiting: Entry[] = [];
     let waitingBytes = 0;
     let highest = "";
+    const filter = new KeyFilter(0);
     const write = (): void => {
       this.#root.transactionSync(() => {
         for (const [key, value] of waiting) {
@@ -331,6 +380,7 @@ export class LmdbStore implements Store {
     };
     return {
       add: (entries) => {
+        addKeys(filter, entries);
         for (const entry of entries) {
           waiting.push(entry);
           waitingBytes += entry[0].length + entry[1].length;
@@ -344,6 +394,8 @@ export class LmdbStore implements Store {
         this.#waiting = [];
         this.#waitingBytes = 0;
         this.#index = index;
+        this.#reader = new ContentReader(content);
+        this.#filter = filter;
         this.#overlay = this.#replay();
         this.#plan();
       },
@@ -354,7 +406,7 @@ export class LmdbStore implements Store {
   /** Makes a restored state durable before it returns. */
   keepRestored(): void {
     const { content, index } = this.#current;
-    this.#root.transactionSync(() => this.#meta.putSync("current", this.#current));
+    this.#root.transactionSync(() => this.#meta.putSync("current", withSum(this.#current)));
     if (this.#flushing === undefined) this.#setDurable(content);
     else this.#kept = this.#current;
     this.#released = Math.max(this.#released, index);
@@ -390,17 +442,16 @@ export class LmdbStore implements Store {
     }
   }
 
-  #checkIdentity(): void {
+  /** Initializes a new state, and checks the identity of an existing one. */
+  #readCurrent(): Current {
     const own = { formatVersion: FORMAT_VERSION, genesisHash: toHex(this.#options.genesisHash) };
-    const found = this.#meta.get("identity") as (typeof own & { readonly sum: number }) | undefined;
-    if (found === undefined) {
-      this.#meta.putSync("identity", { ...own, sum: crc32(JSON.stringify(own)) });
-      return;
-    }
-    const { sum, ...identity } = found;
-    if (sum !== crc32(JSON.stringify(identity))) {
-      throw new StorageError("corruption", `the identity in ${this.#options.path} is corrupt`);
-    }
+    const isEmpty = (table: Table | Content): boolean => [...table.getKeys({ limit: 1 })].length === 0;
+    if ([this.#meta, ...Object.values(this.#contents)].every(isEmpty))
+      this.#root.transactionSync(() => {
+        this.#meta.putSync("identity", withSum(own));
+        this.#meta.putSync("current", withSum({ content: "a", index: 0 } satisfies Current));
+      });
+    const found = this.#readMeta("identity") as typeof own;
     if (found.formatVersion !== own.formatVersion) {
       throw new StorageError(
         "version",
@@ -413,6 +464,19 @@ export class LmdbStore implements Store {
         `${this.#options.path} holds the state of another cluster; check the path`,
       );
     }
+    return this.#readMeta("current") as Current;
+  }
+
+  #readMeta(name: string): object {
+    const { sum, ...entry } = (reading(() => this.#meta.get(name)) ?? {}) as { readonly sum?: number };
+    if (sum === crc32(JSON.stringify(entry))) return entry;
+    throw new StorageError("corruption", `the entry "${name}" in ${this.#options.path} is corrupt`);
+  }
+
+  #newFilter(): KeyFilter {
+    const filter = new KeyFilter(recordCount(this.#contents[this.#current.content]));
+    for (const { writes } of this.#waiting) addKeys(filter, writes);
+    return filter;
   }
 
   /** Number of waiting commits for the next transaction. */
@@ -471,12 +535,12 @@ export class LmdbStore implements Store {
           if (record === undefined) void content.remove(key);
           else void content.put(key, record);
         }
-        void this.#meta.put("current", { content: current.content, index });
+        void this.#meta.put("current", withSum({ content: current.content, index }));
       });
       // Applies even if a restore replaced the current database in the meantime.
       if (this.#kept !== undefined) {
         // The flush has recorded the old state again.
-        this.#meta.putSync("current", this.#kept);
+        this.#meta.putSync("current", withSum(this.#kept));
         this.#setDurable(this.#kept.content);
         this.#kept = undefined;
         return;
@@ -523,7 +587,7 @@ export class LmdbStore implements Store {
   }
 
   #replay(): Batch {
-    const overlay = new Batch(new ContentReader(this.#contents[this.#current.content], undefined));
+    const overlay = new Batch(this.#reader);
     for (const commit of this.#waiting) applyWrites(overlay, commit);
     return overlay;
   }
@@ -572,49 +636,8 @@ class LmdbSnapshot implements StoreSnapshot {
   }
 }
 
-class ContentReader implements StoreReader {
-  readonly #content: Content;
-  readonly #options: { readonly transaction: Transaction } | undefined;
-
-  constructor(content: Content, transaction: Transaction | undefined) {
-    this.#content = content;
-    this.#options = transaction === undefined ? undefined : { transaction };
-  }
-
-  get(key: ByteString): ByteString | undefined {
-    // The empty string is a range bound, not a key.
-    if (key === "") return undefined;
-    const record = reading(() => this.#content.get(key, this.#options));
-    return record === undefined ? undefined : unseal(key, record);
-  }
-
-  range({ from, to, reverse, limit, bytesMax = Number.POSITIVE_INFINITY }: Range): Entry[] {
-    if (to !== undefined && from >= to) return [];
-    const low = from === "" ? {} : { [reverse === true ? "end" : "start"]: from };
-    const high = to === undefined ? {} : { [reverse === true ? "start" : "end"]: to };
-    const options: RangeOptions = { ...this.#options, ...low, ...high, limit };
-    if (reverse === true) Object.assign(options, { reverse, inclusiveEnd: true, exclusiveStart: to !== undefined });
-    return reading(() => {
-      const found: Entry[] = [];
-      let bytes = 0;
-      for (const { key, value } of this.#content.getRange(options)) {
-        const record = unseal(key, value);
-        found.push([key, record]);
-        if ((bytes += record.length) >= bytesMax) break;
-      }
-      return found;
-    });
-  }
-}
-
-/** Errors of LMDB come from corrupt pages, not from the command that reads them. */
-function reading<Result>(read: () => Result): Result {
-  try {
-    return read();
-  } catch (cause) {
-    if (cause instanceof StorageError) throw cause;
-    throw new StorageError("corruption", `cannot read the state: ${String(cause)}`, cause);
-  }
+function addKeys(filter: KeyFilter, writes: readonly Write[]): void {
+  for (const [key, value] of writes) if (value !== undefined) filter.add(key);
 }
 
 function applyWrites(overlay: Batch, { writes }: WaitingCommit): void {

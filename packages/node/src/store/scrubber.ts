@@ -9,15 +9,21 @@ export interface ScrubberOptions {
   readonly blockLog: BlockLog | undefined;
   readonly store: LmdbStore;
   readonly onCorruption: (error: unknown) => void;
+  /** Called once, when each record of the state was read at least once. */
+  readonly onStateRead: () => void;
 }
 
 const EVERY_MS = 1_000;
 const LOG_BYTES = 128 * 1024;
 const STATE_RECORDS = 250;
+/** The pause between two steps while the store fills its key filter. A step takes about a tenth of this time. */
+const FILTER_EVERY_MS = 20;
 
 export class Scrubber {
   readonly #options: ScrubberOptions;
   readonly #timer: NodeJS.Timeout;
+  #filterTimer: NodeJS.Timeout | undefined;
+  #isStateRead = false;
   #busy = false;
   #from = "";
   #stopped = false;
@@ -26,11 +32,33 @@ export class Scrubber {
     this.#options = options;
     this.#timer = setInterval(() => void this.#look(), EVERY_MS);
     this.#timer.unref();
+    this.#planFilter();
   }
 
   stop(): void {
     this.#stopped = true;
     clearInterval(this.#timer);
+    clearTimeout(this.#filterTimer);
+  }
+
+  #planFilter(): void {
+    if (this.#options.store.unfilteredFrom !== undefined)
+      this.#filterTimer ??= setTimeout(() => this.#fillFilter(), FILTER_EVERY_MS).unref();
+    else if (!this.#isStateRead) {
+      this.#isStateRead = true;
+      this.#options.onStateRead();
+    }
+  }
+
+  #fillFilter(): void {
+    const { onCorruption, store } = this.#options;
+    this.#filterTimer = undefined;
+    try {
+      if (store.unfilteredFrom !== undefined) store.scrub(store.unfilteredFrom, STATE_RECORDS);
+      this.#planFilter();
+    } catch (error) {
+      onCorruption(error);
+    }
   }
 
   async #look(): Promise<void> {
@@ -38,6 +66,7 @@ export class Scrubber {
     this.#busy = true;
     const { blockLog, onCorruption, store } = this.#options;
     try {
+      this.#planFilter();
       this.#from = store.scrub(this.#from, STATE_RECORDS) ?? "";
       await blockLog?.scrub(LOG_BYTES);
       await blockLog?.checkSpace();

@@ -1,29 +1,46 @@
-// A corrupt page can crash a process that reads it with LMDB, and would crash every start after that. So a start
-// leaves a marker file while it opens and reads the state. If the next start finds the marker, it first reads the
-// state in a child process.
+// Decides whether this process can read a state. LMDB maps its file into memory, so a corrupt or missing page can crash the
+// reader, and would crash every start after that.
 //
-// The state is discarded only if the child crashes: a marker alone may come from a start that was killed.
+// A child process reads a suspect state first. A state is suspect if its file is shorter than its header says, or if a start left
+// its marker file. Neither proves corruption: LMDB does not write last pages that are free, and a start can be killed.
 import { spawn } from "node:child_process";
-import { existsSync, rmSync, writeFileSync } from "node:fs";
+import { closeSync, existsSync, fstatSync, openSync, readSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
+import { join } from "node:path";
+import { ENVIRONMENT } from "./lmdb-store.ts";
 
 /** Signals of a crash. Signals that users send to stop a process are not among them. */
 const CRASH_SIGNALS: ReadonlySet<string | null> = new Set(["SIGSEGV", "SIGBUS", "SIGABRT", "SIGILL", "SIGFPE"]);
 
-/** Runs in the child process. */
+/** Runs in the child process. Only a compacting copy reads the list of free pages. */
 const READER = `
-  const { open } = require(process.argv[1]);
-  const root = open({ path: process.argv[2], readOnly: true, maxDbs: 4 });
+  const [lmdb, options, copy] = process.argv.slice(1);
+  const root = require(lmdb).open(JSON.parse(options));
   for (const name of ["meta", "a", "b", "c"]) {
     const content = root.openDB({ name, encoding: "binary", keyEncoding: "binary" });
     let before;
-    for (const { key } of content?.getRange({}) ?? []) {
+    for (const { key } of content.getRange({})) {
       // A corrupt tree can contain a cycle.
       if (before !== undefined && Buffer.compare(before, key) >= 0) process.abort();
       before = Buffer.from(key);
     }
   }
+  if (copy !== undefined) {
+    require("node:fs").mkdirSync(copy);
+    root.backup(copy, true);
+  }
 `;
+
+/** Positions in each of the two header pages of an LMDB file, on 64-bit systems. */
+const HEADER = { magic: 24, pageBytes: 48, lastPage: 144, end: 152 };
+const MAGIC = 0xbeefc0de;
+
+export interface Verdict {
+  /** The state needs a complete verification. */
+  readonly isSuspect: boolean;
+  /** Why the state must not be opened. */
+  readonly damage: string | undefined;
+}
 
 export class StateTrial {
   readonly #path: string;
@@ -34,25 +51,75 @@ export class StateTrial {
     this.#mark = `${statePath}.opening`;
   }
 
-  /** Leaves the marker, unless reading the state crashes a process. */
-  async begin(): Promise<{ readonly wasInterrupted: boolean; readonly isDeadly: boolean }> {
-    const wasInterrupted = existsSync(this.#mark);
-    const isDeadly = wasInterrupted && (await crashesReader(this.#path));
-    if (!isDeadly) writeFileSync(this.#mark, "");
-    return { wasInterrupted, isDeadly };
+  /** Leaves the marker, unless the state is damaged. */
+  async begin(): Promise<Verdict> {
+    const verdict = await examineState(this.#path, existsSync(this.#mark));
+    if (verdict.damage === undefined) writeFileSync(this.#mark, "");
+    return verdict;
   }
 
-  /** Removes the marker after the state was read. */
+  /** Removes the marker. Call it when each record was read once, or when the state is closed. */
   end(): void {
     rmSync(this.#mark, { force: true });
   }
 }
 
-function crashesReader(path: string): Promise<boolean> {
+export async function examineState(path: string, isSuspect: boolean): Promise<Verdict> {
+  const file = join(path, "data.mdb");
+  const sizes = sizesOf(file);
+  if (sizes === undefined) return { isSuspect, damage: undefined };
+  const { bytes, headerBytes, pageBytes } = sizes;
+  const isShort = bytes < headerBytes;
+  if (!isSuspect && !isShort && pageBytes !== undefined) return { isSuspect, damage: undefined };
+  // These files do not crash a reader: a part of a page reads as zeros, and LMDB refuses half a header.
+  const isCut = isShort && (bytes % pageBytes! !== 0 || bytes < 2 * pageBytes!);
+  if (!isCut && !(await crashesReader(path, isShort))) return { isSuspect: true, damage: undefined };
+  const damage = isShort
+    ? `${file} is truncated: it has ${bytes} of ${headerBytes} bytes`
+    : `reading the state in ${path} ends the process that does it`;
+  return { isSuspect: true, damage };
+}
+
+interface Sizes {
+  readonly bytes: number;
+  /** The size according to the header. */
+  readonly headerBytes: number;
+  /** Undefined if the header is not valid. */
+  readonly pageBytes: number | undefined;
+}
+
+/** Undefined if the file is missing or empty: LMDB then creates a new state. */
+function sizesOf(path: string): Sizes | undefined {
+  if (!existsSync(path)) return undefined;
+  const file = openSync(path, "r");
+  try {
+    const bytes = fstatSync(file).size;
+    if (bytes === 0) return undefined;
+    const headerAt = (position: number): Buffer => {
+      const header = Buffer.alloc(HEADER.end);
+      readSync(file, header, 0, header.length, position);
+      return header;
+    };
+    const first = headerAt(0);
+    if (first.readUInt32LE(HEADER.magic) !== MAGIC) return { bytes, headerBytes: 0, pageBytes: undefined };
+    const pageBytes = first.readUInt32LE(HEADER.pageBytes);
+    const lastPages = [first, headerAt(pageBytes)].map((header) => Number(header.readBigUInt64LE(HEADER.lastPage)));
+    return { bytes, headerBytes: (Math.max(1, ...lastPages) + 1) * pageBytes, pageBytes };
+  } finally {
+    closeSync(file);
+  }
+}
+
+async function crashesReader(path: string, readsFreePages: boolean): Promise<boolean> {
   const lmdb = createRequire(import.meta.url).resolve("lmdb");
-  return new Promise((resolve, reject) => {
-    const reader = spawn(process.execPath, ["-e", READER, lmdb, path], { stdio: "ignore", env: {} });
+  const copy = join(path, "trial");
+  // With other options, LMDB could choose a transaction that was not durable when the machine crashed.
+  const words = ["-e", READER, lmdb, JSON.stringify({ path, ...ENVIRONMENT }), ...(readsFreePages ? [copy] : [])];
+  const removeCopy = (): void => rmSync(copy, { recursive: true, force: true });
+  removeCopy();
+  return await new Promise<boolean>((resolve, reject) => {
+    const reader = spawn(process.execPath, words, { stdio: "ignore", env: {} });
     reader.once("error", reject);
     reader.once("exit", (_, signal) => resolve(CRASH_SIGNALS.has(signal)));
-  });
+  }).finally(removeCopy);
 }

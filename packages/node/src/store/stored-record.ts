@@ -24,8 +24,8 @@ export const RECORD_ENCODING: { readonly encoding: "binary"; readonly keyEncoder
 /** The CRC-32 of all bytes that end with their own CRC-32. */
 const RESIDUE = 0x2144df1c;
 
-/** The initial value of the checksum (FNV-1a). A second call of `crc32` would take longer than this loop. */
-function seedOf(key: ByteString): number {
+/** FNV-1a, the initial value of the checksum. A second call of `crc32` would take longer than this loop. */
+export function hashKey(key: ByteString): number {
   let seed = 0x811c9dc5;
   for (let at = 0; at < key.length; at++) seed = Math.imul(seed ^ key.charCodeAt(at), 0x01000193);
   return seed >>> 0;
@@ -34,12 +34,15 @@ function seedOf(key: ByteString): number {
 export function seal(key: ByteString, value: ByteString): Buffer {
   const record = Buffer.allocUnsafe(value.length + CHECKSUM_BYTES);
   record.write(value, "latin1");
-  record.writeUInt32LE(value === "" ? seedOf(key) : crc32(record.subarray(0, value.length), seedOf(key)), value.length);
+  record.writeUInt32LE(
+    value === "" ? hashKey(key) : crc32(record.subarray(0, value.length), hashKey(key)),
+    value.length,
+  );
   return record;
 }
 
 export function unseal(key: ByteString, record: Buffer): ByteString {
-  if (record.length < CHECKSUM_BYTES || crc32(record, seedOf(key)) !== RESIDUE) throw corruptRecord(key);
+  if (record.length < CHECKSUM_BYTES || crc32(record, hashKey(key)) !== RESIDUE) throw corruptRecord(key);
   return record.toString("latin1", 0, record.length - CHECKSUM_BYTES);
 }
 
