@@ -6,11 +6,13 @@
 import { Consensus } from "./engine/consensus.ts";
 import { prepareConsensus } from "./engine/prepare.ts";
 import type { InstanceOptions } from "./instance-options.ts";
-import { type DataDirectory, openDataDirectory } from "./storage/data-directory.ts";
+import { type DataDirectory, openDataDirectory, statePaths } from "./storage/data-directory.ts";
+import { nodeFiles } from "./storage/node-files.ts";
 import { StorageError } from "./storage/storage-error.ts";
 import { type OpenedState, openState, StateLost } from "./store/open-state.ts";
 import { Scrubber } from "./store/scrubber.ts";
 import { StateTrial } from "./store/state-trial.ts";
+import { removeSuperseded } from "./store/stopped-states.ts";
 
 export interface Instance extends OpenedState {
   readonly data: DataDirectory;
@@ -58,6 +60,7 @@ async function open(options: InstanceOptions, distrust: string | undefined): Pro
   try {
     if (data.start.kind === "amnesia") {
       log.warn({ why: data.start.why }, "this replica starts without its data");
+      await removeSuperseded(await statePaths(nodeFiles, directory, data.incarnation), options);
     }
     state = await openState(data, trial, options, (index) => consensus?.flushed(index));
     const { consensusOptions, start } = await prepareConsensus(options, data, state);

@@ -7,6 +7,7 @@ import type { CommitIndex, MachineSnapshot } from "@quorate/core";
 import { StorageError } from "../storage/storage-error.ts";
 
 const FORMAT = "quorate-backup-1";
+const LENGTH_BYTES = 4;
 const HASH_BYTES = 32;
 const HEAD_BYTES_MAX = 4096;
 
@@ -32,7 +33,7 @@ export function* backupBytes(snapshot: MachineSnapshot, facts: BackupFacts): Gen
 }
 
 function lengthOf(bytes: number): Buffer {
-  const length = Buffer.alloc(4);
+  const length = Buffer.alloc(LENGTH_BYTES);
   length.writeUInt32BE(bytes);
   return length;
 }
@@ -44,7 +45,7 @@ export interface Backup {
   readonly bytes: number;
 }
 
-/** Reads a whole backup and checks it. Throws a `StorageError` if it is incomplete or corrupt. */
+/** Reads a whole backup and checks it. Throws a `StorageError` if it is incomplete, corrupt or empty. */
 export async function checkBackup(path: string): Promise<Backup> {
   const file = await open(path, "r");
   try {
@@ -56,6 +57,7 @@ export async function checkBackup(path: string): Promise<Backup> {
     const expected = Buffer.alloc(HASH_BYTES);
     await file.read(expected, 0, HASH_BYTES, Math.max(0, end));
     if (end <= 0 || !hash.digest().equals(expected)) throw corrupt(path, "it is incomplete or was changed");
+    if (end === head.end + LENGTH_BYTES) throw corrupt(path, "it contains no data");
     return { facts: head.facts, hash: expected.toString("hex"), bytes: size };
   } finally {
     await file.close();
@@ -98,10 +100,10 @@ export function* backupPieces(path: string): Generator<Uint8Array> {
     const head = Buffer.alloc(HEAD_BYTES_MAX);
     readSync(file, head, 0, HEAD_BYTES_MAX, 0);
     for (let at = head.indexOf("\n") + 1; ; ) {
-      const length = read(4, at).readUInt32BE();
+      const length = read(LENGTH_BYTES, at).readUInt32BE();
       if (length === 0) return;
-      yield read(length, at + 4);
-      at += 4 + length;
+      yield read(length, at + LENGTH_BYTES);
+      at += LENGTH_BYTES + length;
     }
   } finally {
     closeSync(file);

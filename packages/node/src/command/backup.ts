@@ -5,13 +5,12 @@ import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import type { Command } from "@commander-js/extra-typings";
 import { genesisHash } from "@quorate/core";
-import { createMachine } from "@quorate/machine";
 import { type Backup, backupBytes, checkBackup } from "../backup/backup-file.ts";
 import { loadConfig } from "../config/load-config.ts";
 import { readReplicaFiles } from "../config/replica-files.ts";
 import { createNodeCrypto } from "../crypto/node-crypto.ts";
-import { latestState, nodeFiles } from "../storage/index.ts";
-import { LmdbStore } from "../store/index.ts";
+import { nodeFiles, StorageError, statePaths } from "../storage/index.ts";
+import { bestState, openStopped, type StoppedState, verifyStates } from "../store/stopped-states.ts";
 import { UsageError } from "./exit-code.ts";
 import type { Context } from "./io.ts";
 import { text } from "./options.ts";
@@ -36,7 +35,8 @@ export function addBackup(program: Command, context: Context): void {
 The copy is of one moment, and the cluster works on meanwhile. It contains everything, users too: only administrators can
 make one. quorate restore creates a cluster from it.
 
-With --config, writes of the last seconds before the replica stopped can be missing.
+With --config, the command verifies each state in the data directory, and copies the one with the highest commit.
+Writes of the last seconds before the replica stopped can be missing.
 
 Examples:
   quorate backup monday.backup
@@ -84,11 +84,16 @@ async function copyStopped(configFile: string, path: string, context: Context): 
   const directory = loaded.config.data;
   const unlock = await nodeFiles.lock(directory);
   try {
-    const store = LmdbStore.open({
-      path: await latestState(nodeFiles, directory),
-      genesisHash: genesisHash(genesis, createNodeCrypto({ publicKeys: [] })),
-    });
-    const snapshot = createMachine({ store }).snapshot();
+    const cluster = { genesis, genesisHash: genesisHash(genesis, createNodeCrypto({ publicKeys: [] })) };
+    const states = await verifyStates(await statePaths(nodeFiles, directory), cluster);
+    for (const state of states) context.stderr(`${state.path}: ${describeState(state)}\n`);
+    const best = bestState(states);
+    if (best === undefined) {
+      const code = states.find((state) => state.kind === "unusable")?.error.code ?? "configuration";
+      throw new StorageError(code, `${directory} contains no usable data; run the command on another member`);
+    }
+    const { machine, store } = await openStopped(best.path, cluster);
+    const snapshot = machine.snapshot();
     try {
       const facts = { cluster: genesis.clusterId, index: snapshot.index, time: new Date().toISOString() };
       await write(Readable.from(backupBytes(snapshot, facts)), path, context);
@@ -99,6 +104,11 @@ async function copyStopped(configFile: string, path: string, context: Context): 
   } finally {
     await unlock();
   }
+}
+
+function describeState(state: StoppedState): string {
+  if (state.kind === "verified") return `commit ${state.index}, ${state.keys} ${state.keys === 1 ? "key" : "keys"}`;
+  return state.kind === "empty" ? "empty" : `not usable: ${state.error.message}`;
 }
 
 function print(path: string, { bytes, facts }: Backup, context: Context): void {

@@ -9,7 +9,7 @@
 // Amnesia is found again at every start until the engine has recorded it in the new log. So a replica that may have sent
 // messages never starts as a new one.
 //
-// Each recovery begins a new incarnation with its own folders, `log-2` and `state-2`. The folders of the earlier one stay
+// Each recovery begins a new incarnation with its own folders, `log-2` and `state-2`. The earlier states and the oldest log stay
 // until the replica has recovered: if all members lost their logs for the same reason, they hold the only copies.
 import { readFileSync } from "node:fs";
 import { uptime } from "node:os";
@@ -140,12 +140,11 @@ async function open(
   }
   if (scan === undefined || (start.kind === "amnesia" && !isUnused(scan, meta))) {
     closeAll(scan);
-    const left = await foldersBefore(files, directory, meta.incarnation + 1);
-    const unfinished = left.filter(({ incarnation }) => incarnation === meta.incarnation);
+    const logs = await foldersBefore(files, directory, meta.incarnation + 1, "log");
     meta = { incarnation: meta.incarnation + 1, born: "amnesia", begun: false };
     await writeMeta(files, directory, options, meta);
-    // A recovery that did not finish has brought nothing that the other members lack.
-    if (unfinished.length < left.length) for (const { path } of unfinished) await files.remove(path);
+    // Later logs are those of recoveries that did not finish.
+    for (const path of logs.slice(1)) await files.remove(path);
     scan = undefined;
   }
   const identity = { genesisHash, clusterId, incarnation: meta.incarnation };
@@ -164,7 +163,7 @@ async function open(
     onPressure,
   });
   if (!meta.begun) await writeMeta(files, directory, options, { ...meta, begun: true });
-  const earlier = (await foldersBefore(files, directory, meta.incarnation)).map(({ path }) => path);
+  const earlier = await foldersBefore(files, directory, meta.incarnation);
   // With durability `memory`, it only records that the log was lost.
   if (durability === "memory") await blockLog.close();
   const statePath = join(directory, `state-${meta.incarnation}`);
@@ -259,25 +258,27 @@ function isData(name: string): boolean {
   return name === "meta.json" || FOLDER_NAME.test(name);
 }
 
+/** The paths of the folders of earlier incarnations, oldest first. */
 async function foldersBefore(
   files: Files,
   directory: string,
   before: number,
-): Promise<readonly { readonly path: string; readonly incarnation: number }[]> {
-  return (await files.list(directory)).flatMap((name) => {
-    const incarnation = Number(FOLDER_NAME.exec(name)?.[1] ?? Number.POSITIVE_INFINITY);
-    return incarnation < before ? [{ path: join(directory, name), incarnation }] : [];
-  });
+  kind: "log" | "state" | "" = "",
+): Promise<string[]> {
+  const incarnationOf = (name: string): number => Number(FOLDER_NAME.exec(name)?.[1] ?? Number.POSITIVE_INFINITY);
+  return (await files.list(directory))
+    .filter((name) => name.startsWith(kind) && incarnationOf(name) < before)
+    .sort((left, right) => incarnationOf(left) - incarnationOf(right))
+    .map((name) => join(directory, name));
 }
 
-/** The folder of the newest state in the directory of a stopped replica. */
-export async function latestState(files: Files, directory: string): Promise<string> {
-  const states = (await foldersBefore(files, directory, Number.POSITIVE_INFINITY))
-    .filter(({ path }) => path.includes("state-"))
-    .sort((left, right) => left.incarnation - right.incarnation);
-  const newest = states.at(-1);
-  if (newest === undefined) throw new StorageError("configuration", `${directory} contains no state of a replica`);
-  return newest.path;
+/** The folders of the states in a data directory, oldest first. */
+export function statePaths(
+  files: Files,
+  directory: string,
+  before = Number.POSITIVE_INFINITY,
+): Promise<readonly string[]> {
+  return foldersBefore(files, directory, before, "state");
 }
 
 function closeAll(scan: LogScan | undefined): void {

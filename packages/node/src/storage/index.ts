@@ -3,8 +3,8 @@ export {
   createDataDirectory,
   type DataDirectory,
   type DataDirectoryOptions,
-  latestState,
   openDataDirectory,
+  statePaths,
 } from "./data-directory.ts";
 export type { LogRecord } from "./entry.ts";
 export type { Files, OpenFile } from "./files.ts";

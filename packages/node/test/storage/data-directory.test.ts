@@ -17,6 +17,7 @@ import {
   nodeFiles,
   openDataDirectory,
   StorageError,
+  statePaths,
 } from "../../src/storage/index.ts";
 import { deviceError, FULL_TODO } from "../../src/storage/storage-error.ts";
 import { MemoryFiles } from "./memory-files.ts";
@@ -106,6 +107,18 @@ describe("openDataDirectory", () => {
     expect(files.paths.filter((path) => path.startsWith("/data/log-"))).toEqual(
       files.paths.filter((path) => path.startsWith("/data/log-3/")),
     );
+  });
+
+  it("keeps the state of a recovery when the next recovery begins", async () => {
+    const files = await made();
+    for (const distrust of [undefined, "the state is corrupt", "the machine crashed"]) {
+      const data = await open(files, distrust === undefined ? {} : { distrust });
+      await files.makeDirectory(data.statePath);
+      (await files.create(join(data.statePath, "data.mdb"))).close();
+      await speak(data, 1, 10);
+      await data.close();
+    }
+    expect(await statePaths(files, "/data")).toEqual(["/data/state-1", "/data/state-2", "/data/state-3"]);
   });
 
   it("finds a fresh start until a record exists, then a restart", async () => {
