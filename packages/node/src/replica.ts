@@ -39,7 +39,7 @@ import type { InstanceOptions } from "./instance-options.ts";
 import { isLarge, submitInParts } from "./large-commands.ts";
 import { explainReport } from "./report/explain.ts";
 import { statusReport } from "./report/status.ts";
-import { StatusHistory } from "./report/status-history.ts";
+import { type Durations, StatusHistory } from "./report/status-history.ts";
 import type { CommitListener, Outcome, RunningReplica, Submission, Words } from "./running-replica.ts";
 import type { ClientServer } from "./servers/server.ts";
 import type { SpacePressure } from "./storage/block-log.ts";
@@ -103,6 +103,10 @@ export async function openReplica(options: ReplicaOptions): Promise<OpenedReplic
 
 /** Time that `close` waits for pending commands. */
 const DRAIN_MS = 2_000;
+const CONFIRM_RETRY_MS = 20;
+/** A replica that is not ready logs the reason after this time, and then repeats it at the interval. */
+const ADVICE_AFTER_MS = 3_000;
+const ADVICE_EVERY_MS = 60_000;
 
 /** The heap must hold so many of the largest values: 256 MiB for those of the default size. */
 const HEAP_VALUES = 32;
@@ -139,6 +143,11 @@ class OpenReplica implements OpenedReplica {
   #servers: readonly ClientServer[] = [];
   #areServersOpened = false;
   #isStarted = false;
+  /** The instance whose state at commit 0 the cluster has confirmed. */
+  #confirmed: Instance | undefined;
+  /** The commit at which the instance was ready for the first time. */
+  #readyIndex: CommitIndex | undefined;
+  #advisedAt: Millis = Number.NEGATIVE_INFINITY;
   #statusHistory: StatusHistory | undefined;
   #pressure: SpacePressure = "none";
   #state: "running" | "closing" | "stopped" = "running";
@@ -174,7 +183,11 @@ class OpenReplica implements OpenedReplica {
     // The disk or the transport may fail before the instance is open.
     if (this.#failure !== undefined) throw this.#failure;
     this.#isStarted = true;
-    this.#statusHistory = new StatusHistory(() => this.#observe(), this.#clock);
+    this.#statusHistory = new StatusHistory(
+      () => this.#observe(),
+      this.#clock,
+      (durations) => this.#advise(durations),
+    );
   }
 
   /** The servers are open while a large state is read, so that health checks are answered. */
@@ -220,13 +233,28 @@ class OpenReplica implements OpenedReplica {
   }
 
   get usersRevision(): number | undefined {
-    if (this.#state !== "running") return undefined;
+    if (this.#state !== "running" || !this.#knowsUsers) return undefined;
     try {
       return this.#instance?.machine.usersRevision;
     } catch (error) {
       this.#instance?.consensus.fail(error);
       return undefined;
     }
+  }
+
+  /** A state without a commit may be that of a replica that lost its disk. */
+  get #knowsUsers(): boolean {
+    const instance = this.#instance;
+    return instance !== undefined && (instance.machine.index > 0 || instance === this.#confirmed);
+  }
+
+  /** Repeats a linearizable read until the cluster confirms the state, or a commit arrives. */
+  #confirmState(instance: Instance): void {
+    if (this.#instance !== instance || this.#state !== "running" || this.#knowsUsers) return;
+    instance.consensus.read([Buffer.from("USER.REVISION")], (outcome) => {
+      if (outcome.kind === "reply") this.#confirmed = instance;
+      else setTimeout(() => this.#confirmState(instance), CONFIRM_RETRY_MS).unref();
+    });
   }
 
   witnesses(block: BlockRef): number {
@@ -257,7 +285,14 @@ class OpenReplica implements OpenedReplica {
   }
 
   snapshot(): MachineSnapshot | undefined {
-    return this.#state === "running" ? this.#instance?.consensus.snapshot() : undefined;
+    if (this.#state !== "running" || this.#instance === undefined) return undefined;
+    const { consensus, machine } = this.#instance;
+    const { mode } = consensus.status();
+    const isEmpty = machine.index === 0 && this.genesis.initialState === undefined;
+    // Scheduled backups of such a state would displace the good ones.
+    return isEmpty || !this.#knowsUsers || mode === "recovering" || mode === "restoring"
+      ? undefined
+      : consensus.snapshot();
   }
 
   census(): Census | undefined {
@@ -277,20 +312,27 @@ class OpenReplica implements OpenedReplica {
       durability: this.#options.durability ?? "fsync",
       pressure: this.#pressure,
       uptimeMs: this.#clock.monotonic() - this.#began,
-      isClosing: this.#state !== "running",
+      isReady: this.ready().ready,
       servers: this.#servers.map(({ address, connections, name }) => ({ address, connections, name })),
     });
   }
 
   explain(): ExplainReport {
+    // While the users are not known, any client gets this report. Problems of links contain addresses.
+    return this.#explain(this.#knowsUsers);
+  }
+
+  #explain(hasLinkProblems: boolean): ExplainReport {
     const { ready, why } = this.ready();
     const { p99Ms, maxMs } = eventLoopLag();
     return explainReport({
       status: this.status(),
       waiting: this.#instance?.consensus.waitingFor() ?? [],
+      recovering: this.#instance?.consensus.status().recovering ?? [],
+      isOpening: this.#instance === undefined,
       since: this.#statusHistory?.durations() ?? {},
       eventLoopLagMs: { p99: p99Ms, max: maxMs },
-      linkProblems: this.#options.linkProblems?.() ?? {},
+      linkProblems: hasLinkProblems ? (this.#options.linkProblems?.() ?? {}) : {},
       ...(ready ? {} : { notReadyBecause: why }),
       ...(this.#failure === undefined ? {} : { dump: this.#failure.message }),
     });
@@ -304,7 +346,10 @@ class OpenReplica implements OpenedReplica {
 
   ready(): { readonly ready: boolean; readonly why: string } {
     if (this.#state !== "running") return { ready: false, why: "the replica is stopping" };
-    return this.#instance?.consensus.ready() ?? { ready: false, why: "it reads its data" };
+    if (this.#pressure === "hard") return { ready: false, why: "its disk is full" };
+    const readiness = this.#instance?.consensus.ready() ?? { ready: false, why: "it reads its data" };
+    if (!readiness.ready || this.#knowsUsers) return readiness;
+    return { ready: false, why: "it has no commit, and asks the other members for one" };
   }
 
   close(): Promise<void> {
@@ -357,8 +402,10 @@ class OpenReplica implements OpenedReplica {
     instance.machine.observeScripts((words, author) => {
       if (author === this.index || author === -1) for (const listener of this.#scriptListeners) listener(words);
     });
-    if (this.#closing === undefined) this.#instance = instance;
-    else await this.#discard(instance);
+    if (this.#closing !== undefined) return await this.#discard(instance);
+    this.#instance = instance;
+    this.#readyIndex = undefined;
+    this.#confirmState(instance);
   }
 
   /** Ends an instance whose data is not used again, so errors are only logged. */
@@ -428,9 +475,21 @@ class OpenReplica implements OpenedReplica {
     if (messages.length > 0) for (const listener of this.#messageListeners) listener(messages);
   }
 
+  #advise({ notReadyMs = 0 }: Durations): void {
+    const now = this.#clock.monotonic();
+    if (notReadyMs < ADVICE_AFTER_MS) this.#advisedAt = Number.NEGATIVE_INFINITY;
+    else if (now >= this.#advisedAt + ADVICE_EVERY_MS) {
+      this.#advisedAt = now;
+      const [finding] = this.#explain(true).findings;
+      this.#log.warn({ why: finding?.what, todo: finding?.todo }, "not ready");
+    }
+  }
+
   #observe(): ReturnType<ConstructorParameters<typeof StatusHistory>[0]> {
-    const { mode, quorum, ready, storage, undecidedRound } = this.status();
-    if (ready && storage.flushedIndex > 0)
+    const { commitIndex, mode, quorum, ready, storage, undecidedRound } = this.status();
+    if (ready) this.#readyIndex ??= commitIndex;
+    // Until the recovered state is durable, an earlier one may be the best copy on this disk.
+    if (ready && storage.flushedIndex >= Math.max(1, this.#readyIndex!))
       this.#instance?.data.removeEarlier().catch((cause: unknown) => {
         this.#log.warn({ cause }, "cannot remove the data from before the recovery");
       });

@@ -86,7 +86,7 @@ export interface RunningReplica {
   /** The data have been read. */
   readonly isStarted: boolean;
   readonly appliedIndex: CommitIndex;
-  /** Number of changes of users in the state; undefined while the state cannot be read. */
+  /** Number of changes of users in the state; undefined while the users are not known. */
   readonly usersRevision: number | undefined;
   /** Number of other members whose newest block has this block in its history. */
   witnesses(block: BlockRef): number;
@@ -105,14 +105,14 @@ export interface RunningReplica {
 
   /** The last rounds of the block graph. */
   graph(): readonly GraphRound[];
-  /** A consistent copy of the state; undefined while there is none. Close it. */
+  /** A consistent copy of the state; undefined while the state is empty or the replica recovers. Close it. */
   snapshot(): MachineSnapshot | undefined;
 
   status(): StatusReport;
   explain(): ExplainReport;
   /** Whether the disk accepts writes. Independent of a quorum. */
   alive(): Promise<boolean>;
-  /** Whether the replica serves linearizable operations, and if not, why. */
+  /** Whether the replica serves linearizable operations, and if not, why. All interfaces report this value. */
   ready(): { readonly ready: boolean; readonly why: string };
 
   /** Resolves when the replica has stopped. `failure` is set if it stopped because of an error. */

@@ -6,6 +6,7 @@ import { checkBackup } from "../src/backup/backup-file.ts";
 import { scheduleBackups } from "../src/backup/backup-schedule.ts";
 import { createLocalCluster } from "../src/local-cluster.ts";
 import { SILENT } from "../src/telemetry/log.ts";
+import { write } from "./power/requests.ts";
 
 it("a replica makes a backup when the last one is old enough, and keeps the newest ones", async () => {
   const directory = temporaryDirectory("backups");
@@ -15,6 +16,7 @@ it("a replica makes a backup when the last one is old enough, and keeps the newe
   const cluster = await createLocalCluster({ replicas: 1 });
   const options = { directory, everyHours: 1, keep: 2 };
   try {
+    await write(cluster.replica(0), "SET a 1");
     const end = scheduleBackups(cluster.replica(0), options, SILENT);
     await waitUntil(() => readdirSync(directory).length === 3);
     await end();

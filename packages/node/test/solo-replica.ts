@@ -100,6 +100,7 @@ class Solo implements SoloReplica {
   #jobs: Job[] = [];
   #scheduled = false;
   #held = false;
+  #knowsUsers = false;
   #closed = false;
   #delayMs = 0;
   #refusal: SoloRefusal | undefined;
@@ -171,8 +172,9 @@ class Solo implements SoloReplica {
     return this.machine.isFull;
   }
 
-  get usersRevision(): number {
-    return this.machine.usersRevision;
+  get usersRevision(): number | undefined {
+    this.#knowsUsers ||= this.appliedIndex > 0 || this.#refusal !== "recovering";
+    return this.#knowsUsers ? this.machine.usersRevision : undefined;
   }
 
   witnesses(_block: BlockRef): number {

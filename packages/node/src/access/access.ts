@@ -7,7 +7,7 @@
 // Guarantees:
 // - Neither an answer nor its duration shows whether a user exists.
 // - Plain secrets stay in memory only while they are checked.
-// - A replica without any state does not assume that there are no users. It asks the cluster first.
+// - Nothing is allowed while the replica does not know its users.
 import { createHmac, randomBytes } from "node:crypto";
 import { availableParallelism } from "node:os";
 import {
@@ -74,7 +74,6 @@ const HASHING_QUEUE = "hashing";
 const WAITING_MAX = 32;
 const REMEMBERED_MAX = 1024;
 const COMMAND_NAME_BYTES_MAX = 256;
-const CONFIRM_RETRY_MS = 20;
 const LOADING = "LOADING this replica does not know its users yet; try again in a moment";
 const NOAUTH = "NOAUTH Authentication required.";
 
@@ -93,7 +92,6 @@ class ReplicatedAccess implements Access {
   /** Keyed hashes of user names with correct passwords, least recently used first. Valid for `#rememberedRevision`. */
   readonly #remembered = new Set<string>();
   #rememberedRevision: number | undefined;
-  #isEmptyStateConfirmed = false;
 
   constructor(
     replica: RunningReplica,
@@ -104,7 +102,6 @@ class ReplicatedAccess implements Access {
     this.#required = required;
     this.#passwordCost = passwordCost;
     this.#users = new UserDirectory(replica);
-    this.#confirmEmptyState();
   }
 
   get open(): boolean {
@@ -176,19 +173,8 @@ class ReplicatedAccess implements Access {
     return commandsWithin(this.#replica.commands, command, words.slice(1).map(byteString));
   }
 
-  /** Whether the users are known here. An empty state may be that of a replica that lost its disk. */
   get #isLoaded(): boolean {
-    return (this.#isEmptyStateConfirmed || this.#replica.appliedIndex > 0) && this.#users.revision !== undefined;
-  }
-
-  /** Asks the cluster, until it answers, whether the state is really empty. */
-  #confirmEmptyState(): void {
-    if (this.#isLoaded) return;
-    this.#replica.read([Buffer.from("USER.REVISION")], (outcome) => {
-      this.#isEmptyStateConfirmed ||= outcome.kind === "reply";
-      if (outcome.kind === "refused" && outcome.reason === "stopping") return;
-      setTimeout(() => this.#confirmEmptyState(), CONFIRM_RETRY_MS).unref();
-    });
+    return this.#users.revision !== undefined;
   }
 
   #keyedHash(texts: readonly string[]): Buffer {

@@ -19,10 +19,11 @@ export class UserDirectory {
     this.#replica = replica;
   }
 
-  /** The number of changes of users: 0 if there were never any users, undefined while the state cannot be read. */
+  /** The number of changes of users: 0 if there were never any users, undefined while the users are not known. */
   get revision(): number | undefined {
     const { appliedIndex } = this.#replica;
-    if (appliedIndex !== this.#revisionIndex || this.#revision === undefined) {
+    // At commit 0, the state may be the empty one that has replaced a corrupt one.
+    if (appliedIndex !== this.#revisionIndex || appliedIndex === 0 || this.#revision === undefined) {
       const revision = this.#replica.usersRevision;
       if (revision !== this.#revision) this.#users.clear();
       this.#revision = revision;

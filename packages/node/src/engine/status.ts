@@ -6,6 +6,8 @@ import type { Availability, RuntimeStatus } from "@quorate/engine";
 export interface ConsensusStatus
   extends Pick<StatusReport, "mode" | "round" | "ownRound" | "undecidedRound" | "commitIndex" | "logTime"> {
   readonly reachableStake: number;
+  /** Names of the members that recover from a lost disk. */
+  readonly recovering: readonly string[];
   readonly members: readonly Omit<MemberReport, "name" | "index" | "stake" | "self">[];
 }
 
@@ -38,6 +40,7 @@ export function statusOf({ committee, isStopped, silentMs, status }: Standing): 
     commitIndex,
     logTime,
     reachableStake: stakeOf(committee, (member) => members[member]!.linked),
+    recovering: committee.members.filter((_, member) => members[member]!.recovers).map(({ name }) => name),
     members: members.map((member, index) => ({
       up: member.linked,
       round: member.round,

@@ -9,10 +9,14 @@ const UNDECIDED_MS = 5_000;
 const BEHIND_COMMITS = 256;
 const LAG_P99_MS = 100;
 const DUMP_CHARS_MAX = 400;
+const NEW_CLUSTER_TODO = "in a new cluster, start every member with the data directory that quorate init created";
+const RECOVERY_RULE = "a member that lost its log must not vote before it knows its earlier votes";
 
 export function findInReplica(input: ExplainInput): readonly Finding[] {
+  const lostLogs = explainLostLogs(input);
   return [
-    ...explainMode(input),
+    ...(lostLogs.length > 0 && input.status.mode === "recovering" ? [] : explainMode(input)),
+    ...lostLogs,
     ...explainSpace(input),
     ...explainUndecided(input),
     ...explainApplying(input),
@@ -21,7 +25,23 @@ export function findInReplica(input: ExplainInput): readonly Finding[] {
   ];
 }
 
-function explainMode({ status, since, dump }: ExplainInput): readonly Finding[] {
+/** A recovery needs replies of members that have their logs. If too few such members exist, no recovery can end. */
+function explainLostLogs({ status, recovering = [] }: ExplainInput): readonly Finding[] {
+  const { needed } = recoveryStake(status, recovering);
+  const intact = status.members.reduce((sum, { name, stake }) => sum + (recovering.includes(name) ? 0 : stake), 0);
+  if (recovering.length === 0 || intact >= needed || status.ready) return [];
+  return [
+    {
+      severity: "critical",
+      members: recovering,
+      what: `too many members have lost their logs (${recovering.join(", ")}): a recovery needs replies of stake ${needed}, and the other members have stake ${intact}`,
+      rule: RECOVERY_RULE,
+      todo: `if this lasts, keep the data directories and stop all members; run quorate backup --config on each, then quorate restore with the backup of the highest commit; ${NEW_CLUSTER_TODO}`,
+    },
+  ];
+}
+
+function explainMode({ status, since, dump, recovering = [] }: ExplainInput): readonly Finding[] {
   const { mode, replica, members } = status;
   const forMs = since?.modeMs;
   const common = { members: [replica.name], ...(forMs === undefined ? {} : { forMs }) };
@@ -51,17 +71,17 @@ function explainMode({ status, since, dump }: ExplainInput): readonly Finding[] 
         },
       ];
     case "recovering": {
-      const { needed, reachable } = recoveryStake(status);
+      const { needed, reachable } = recoveryStake(status, recovering);
       const missing = needed - reachable;
       return [
         {
           severity: "critical",
           ...common,
           what: `${replica.name} has lost its disk, and answers nothing until other members report its earlier votes: it needs replies of stake ${needed}, and stake ${reachable} is reachable`,
-          rule: "a member that lost its log must not vote before it knows its earlier votes",
+          rule: RECOVERY_RULE,
           todo:
             missing > 0
-              ? `start members with stake ${missing} or more${downNames}; in a new cluster, start every member with the data directory that quorate init created`
+              ? `start members with stake ${missing} or more${downNames}; ${NEW_CLUSTER_TODO}`
               : "wait until it has recovered",
         },
       ];
@@ -166,9 +186,13 @@ function explainDurability({ status }: ExplainInput): readonly Finding[] {
   ];
 }
 
-function recoveryStake({ members, cluster }: StatusReport): { readonly needed: number; readonly reachable: number } {
+function recoveryStake(
+  { members, cluster }: StatusReport,
+  recovering: readonly string[],
+): { readonly needed: number; readonly reachable: number } {
   const stakes = members.map(({ stake }) => stake);
-  const reachable = members.reduce((sum, { self, up, stake }) => sum + (!self && up ? stake : 0), 0);
+  const replying = members.filter(({ name, self, up }) => !self && up && !recovering.includes(name));
+  const reachable = replying.reduce((sum, { stake }) => sum + stake, 0);
   return { needed: thresholds(stakes, cluster.fault).overlap, reachable };
 }
 

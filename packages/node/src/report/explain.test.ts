@@ -177,6 +177,14 @@ describe("explainReport", () => {
     expect(found?.todo).toMatch(/^start members with stake 1 or more \(d, e\)/);
   });
 
+  it("names backup and restore when too many members have lost their logs", () => {
+    const recovering = ["a", "b", "c"];
+    for (const mode of ["recovering", "normal"] as const)
+      expect(first({ status: status({ mode, ready: false }), recovering })?.todo).toMatch(/backup --config.*restore/);
+    const recoverable = first({ status: status({ mode: "recovering", ready: false }), recovering: ["a", "b"] });
+    expect(recoverable?.todo).toBe("wait until it has recovered");
+  });
+
   it("warns about members that equivocate or send false signatures", () => {
     const members = [{}, { equivocations: 1 }, { isIgnored: true }];
     const { findings } = explainReport({ status: status({ members }) });

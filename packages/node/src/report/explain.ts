@@ -12,6 +12,10 @@ export interface ExplainInput {
   readonly waiting?: ExplainReport["waiting"];
   /** Why the replica cannot serve linearizable operations. */
   readonly notReadyBecause?: string;
+  /** Names of the members that recover from a lost disk. */
+  readonly recovering?: readonly string[];
+  /** The replica still opens its log and its state. */
+  readonly isOpening?: boolean;
   /** How long each condition has lasted, if known. */
   readonly since?: {
     readonly modeMs?: number;
@@ -31,7 +35,8 @@ export interface ExplainInput {
 const ORDER: Readonly<Record<Finding["severity"], number>> = { critical: 0, warning: 1, note: 2 };
 
 export function explainReport(input: ExplainInput): ExplainReport {
-  const found = [...findInReplica(input), ...findInMembers(input)];
+  // The mode and the links mean nothing before the data are read.
+  const found = input.isOpening === true ? [] : [...findInReplica(input), ...findInMembers(input)];
   const { status } = input;
   if (!status.ready && !found.some(({ severity }) => severity === "critical")) found.push(explainUnready(input));
   const findings = found.toSorted((left, right) => ORDER[left.severity] - ORDER[right.severity]);

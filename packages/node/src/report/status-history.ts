@@ -32,13 +32,14 @@ export class StatusHistory {
   readonly #since: Record<keyof Observation, number>;
   #last: Observation;
 
-  constructor(observe: () => Observation, clock: Clock) {
+  /** `onTick` is called every second. */
+  constructor(observe: () => Observation, clock: Clock, onTick: (durations: Durations) => void) {
     this.#observe = observe;
     this.#clock = clock;
     const now = clock.monotonic();
     this.#last = observe();
     this.#since = { mode: now, ready: now, quorum: now, undecidedRound: now, undecided: now, pressure: now };
-    this.#timer = setInterval(() => this.#look(), EVERY_MS);
+    this.#timer = setInterval(() => onTick(this.durations()), EVERY_MS);
     this.#timer.unref();
   }
 

@@ -14,7 +14,7 @@ export interface StatusOptions {
   readonly durability: StatusReport["replica"]["durability"];
   readonly pressure: StatusReport["storage"]["pressure"];
   readonly uptimeMs: number;
-  readonly isClosing: boolean;
+  readonly isReady: boolean;
   readonly servers: StatusReport["servers"];
 }
 
@@ -26,6 +26,7 @@ const NO_STATUS: ConsensusStatus = {
   commitIndex: 0,
   logTime: 0,
   reachableStake: 0,
+  recovering: [],
   members: [],
 };
 const NO_MEMBER: ConsensusStatus["members"][number] = {
@@ -40,7 +41,7 @@ const NO_MEMBER: ConsensusStatus["members"][number] = {
 };
 
 export function statusReport(options: StatusOptions): StatusReport {
-  const { committee, durability, genesis, instance, isClosing, pressure, self, servers, uptimeMs } = options;
+  const { committee, durability, genesis, instance, isReady, pressure, self, servers, uptimeMs } = options;
   const status = instance?.consensus.status() ?? NO_STATUS;
   const { reachableStake } = status;
   const { thresholds } = committee;
@@ -60,7 +61,7 @@ export function statusReport(options: StatusOptions): StatusReport {
       durability,
     },
     mode: status.mode,
-    ready: !isClosing && instance?.consensus.ready().ready === true,
+    ready: isReady,
     quorum: {
       reachable: reachableStake,
       needed: thresholds.quorum,

@@ -25,8 +25,6 @@ async function start(options: AccessOptions = {}): Promise<Fixture> {
   const replica = createSoloReplica();
   replicas.push(replica);
   const access = createTestAccess(replica, options);
-  // Access asks the cluster whether the state is empty. Wait for the answer.
-  await run({ replica, access }, "PING-LIKE");
   return { replica, access };
 }
 
@@ -75,7 +73,7 @@ describe("access without users", () => {
   it("is closed on a replica without state until the cluster confirms that there are no users", async () => {
     const replica = createSoloReplica();
     replicas.push(replica);
-    replica.refuse("no-quorum");
+    replica.refuse("recovering");
     const access = createTestAccess(replica);
     const fixture = { replica, access };
     await new Promise(setImmediate);

@@ -3,6 +3,7 @@ import { execFile } from "node:child_process";
 import { copyFileSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import type { StatusReport } from "@quorate/client/api";
 import { RespClient, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { type ProcessCluster, quorateCommand, startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { expect, it } from "vitest";
@@ -117,6 +118,43 @@ it("a cluster that lost a quorum of disks continues as a new one", async () => {
   expect(commands[1]).toBe("quorate restore");
   const restored = await startProcessCluster({ backup });
   expect(await ask(restored, 1, "GET", "a")).toBe('"1"');
+});
+
+it("a cluster with durability os continues as a new one with all keys after a power cut", async () => {
+  const directory = temporaryDirectory("runbook");
+  const bootId = join(directory, "boot_id");
+  const preload = join(directory, "boot-id.cjs");
+  writeFileSync(bootId, "before");
+  writeFileSync(
+    preload,
+    `const fs = require("node:fs");
+    const read = fs.readFileSync;
+    fs.readFileSync = (path, ...rest) => read(String(path).endsWith("/boot_id") ? ${JSON.stringify(bootId)} : path, ...rest);
+    require("node:module").syncBuiltinESMExports();`,
+  );
+  const cluster = await startProcessCluster({ durability: "os", nodeFlags: ["--require", preload] });
+  const keys = Array.from({ length: 200 }, (_, nth) => `order:${nth}`);
+  expect(await ask(cluster, 0, "MSET", ...keys.flatMap((key) => [key, "1"]))).toBe("OK");
+  await waitUntil(async () => {
+    const { appliedIndex, storage } = (await (await fetch(`${cluster.httpUrl(0)}/v1/status`)).json()) as StatusReport;
+    return storage.flushedIndex === appliedIndex;
+  }, "the flush");
+
+  const { commands, symptoms } = entryOf("A quorum lost power");
+  for (const member of [0, 1, 2]) await cluster.kill(member);
+  writeFileSync(bootId, "after");
+  // They do not become ready.
+  for (const member of [0, 1, 2]) void cluster.start(member).catch(() => undefined);
+  const log = join(cluster.directoryOf(0), "log.jsonl");
+  await waitUntil(() => readFileSync(log, "utf8").includes(symptoms[0]!), "the advice in the log");
+  expect(await explain(cluster, 0)).toMatch(new RegExp(`${symptoms[0]}.*quorate backup --config`, "s"));
+
+  for (const member of [0, 1, 2]) await cluster.stop(member);
+  const backup = join(directory, "last.backup");
+  const names = { "quorate.yaml": join(cluster.directoryOf(0), "quorate.yaml"), "last.backup": backup };
+  expect(await run(commands[0]!, names)).toMatch(/state-1: commit \d+, 200 keys\n.*state-2: empty/);
+  expect(commands[1]).toBe("quorate restore");
+  expect(await ask(await startProcessCluster({ backup, replicas: 1 }), 0, "DBSIZE")).toBe(":200");
 });
 
 it("a backup brings deleted keys back, and a cluster that is restored from it accepts no stolen key", async () => {

@@ -248,7 +248,8 @@ class HttpServer implements ClientServer {
       );
     exchange.route = route.path;
     exchange.params = params;
-    if (route.isPublic !== true) exchange.user = await this.#authenticate(exchange);
+    const isLoading = route.isPublicWhileLoading === true && exchange.server.replica.usersRevision === undefined;
+    if (route.isPublic !== true && !isLoading) exchange.user = await this.#authenticate(exchange);
     await route.handle(exchange);
   }
 

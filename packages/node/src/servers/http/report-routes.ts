@@ -15,7 +15,11 @@ export function getStatus(exchange: Exchange): void {
 }
 
 export function getExplain(exchange: Exchange): void {
-  exchange.sendJson(200, exchange.server.replica.explain());
+  const { replica } = exchange.server;
+  const report = replica.explain();
+  // If the users are not known, the client has not signed in. It learns only why the replica is not ready.
+  const isAnonymous = replica.usersRevision === undefined;
+  exchange.sendJson(200, isAnonymous ? { ...report, findings: report.findings.slice(0, 1), waiting: [] } : report);
 }
 
 export function getMembers(exchange: Exchange): void {
@@ -75,7 +79,8 @@ export async function getBackup(exchange: Exchange): Promise<void> {
   checkAdministrator(exchange);
   const { isClosing, replica } = exchange.server;
   const snapshot = replica.snapshot();
-  if (snapshot === undefined) throw problem("LOADING", "this replica has no state yet; use another one");
+  if (snapshot === undefined)
+    throw problem("LOADING", "this replica has no data, or still recovers them; use another one");
   const { response } = exchange;
   try {
     exchange.beginStream("application/octet-stream");

@@ -43,6 +43,8 @@ interface Route {
   readonly responses: Readonly<Record<number, { readonly description: string; readonly content?: Content }>>;
   /** Needs no credentials. */
   readonly isPublic?: boolean;
+  /** Needs no credentials while the replica does not know its users, because then no client can sign in. */
+  readonly isPublicWhileLoading?: boolean;
   /** Answered also when the server has too many connections. */
   readonly isProbe?: boolean;
   readonly handle: (exchange: Exchange) => void | Promise<void>;
@@ -251,6 +253,7 @@ export const ROUTES: readonly Route[] = [
     path: "/v1/explain",
     summary: "Find out what is slow or stuck, and what to do.",
     responses: { 200: json("The findings, most severe first.", "ExplainReport") },
+    isPublicWhileLoading: true,
     handle: getExplain,
   },
   {

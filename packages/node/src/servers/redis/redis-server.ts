@@ -230,9 +230,9 @@ class Clients implements ClientHost {
     this.#sweep = setInterval(() => this.#checkClients(), SWEEP_MS).unref();
     const until = performance.now() + this.limits.openingMs;
     this.#readyCheck = setInterval(() => {
-      if (performance.now() >= until || this.#isReplicaReady()) this.endOpening();
+      if (performance.now() >= until || this.replica.ready().ready) this.endOpening();
     }, READY_CHECK_MS).unref();
-    if (this.#isReplicaReady()) this.endOpening();
+    if (this.replica.ready().ready) this.endOpening();
   }
 
   #createParameters(): Parameters {
@@ -361,13 +361,6 @@ class Clients implements ClientHost {
     const max = this.parameters.number("slowlog-max-len");
     if (this.slowLog.mayAdd(seconds, max))
       this.slowLog.add(withoutSecrets(name, call.words), client, seconds, microseconds, max);
-  }
-
-  /** Whether the replica has a quorum and knows its users. */
-  #isReplicaReady(): boolean {
-    if (!this.replica.ready().ready) return false;
-    const [anyCommand] = this.replica.commands.values();
-    return this.access.open || anyCommand === undefined || !this.access.refusal("", anyCommand)?.startsWith("LOADING");
   }
 
   #checkClients(): void {

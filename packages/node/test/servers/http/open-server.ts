@@ -2,8 +2,7 @@
 
 import { request } from "node:http";
 import { connect, type Socket } from "node:net";
-import { waitUntil } from "@quorate/test-kit";
-import { onTestFinished } from "vitest";
+import { expect, onTestFinished } from "vitest";
 import type { Access } from "../../../src/access/access.ts";
 import { type HttpServerOptions, startHttpServer } from "../../../src/servers/http/http-server.ts";
 import type { HttpLimits } from "../../../src/servers/http/limits.ts";
@@ -85,8 +84,8 @@ export async function openServer({
     await server.close();
     await replica.close();
   });
-  // Access first asks the cluster whether its state is empty.
-  await waitUntil(() => access.open);
+  // A replica that has reported its users once still knows them when a test lets it recover.
+  expect(access.open).toBe(true);
   const fetch = (path: string, init?: FetchInit): Promise<Response> => send(port, path, init);
   return {
     server,

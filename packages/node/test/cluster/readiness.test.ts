@@ -1,0 +1,45 @@
+import { rmSync } from "node:fs";
+import { waitUntil } from "@quorate/test-kit";
+import { expect, it, onTestFinished } from "vitest";
+import { createAccess } from "../../src/access/access.ts";
+import { openServers } from "../../src/create-replica.ts";
+import { createLocalCluster } from "../../src/local-cluster.ts";
+import { write } from "../power/requests.ts";
+
+it("a replica without a commit refuses no client with LOADING from the moment that it is ready", async () => {
+  const refusals = new Set<string | undefined>();
+  let isWatching = true;
+  const cluster = await createLocalCluster({
+    openServers: async (replica) => {
+      const access = createAccess(replica);
+      const watch = (): void => {
+        if (replica.ready().ready) refusals.add(access.refusal("", replica.commands.get("dbsize")!));
+        if (isWatching) setImmediate(watch);
+      };
+      watch();
+      return [];
+    },
+  });
+  onTestFinished(() => cluster.close());
+  await waitUntil(() => refusals.has(undefined));
+  isWatching = false;
+  expect([...refusals]).toEqual([undefined]);
+});
+
+it("a replica that lost its disk explains itself without a sign-in, and offers no data and no backup", async () => {
+  const listen = { host: "127.0.0.1", port: 0 };
+  const cluster = await createLocalCluster({
+    openServers: (replica) => openServers(replica, { http: { listen }, signInRequired: true }),
+  });
+  onTestFinished(() => cluster.close());
+  const get = (path: string) => fetch(`http://${cluster.replica(0).status().servers[0]!.address}${path}`);
+  await write(cluster.replica(0), "SET a 1");
+  expect((await get("/v1/explain")).status).toBe(401);
+  for (const member of [0, 1, 2]) await cluster.stop(member);
+  rmSync(cluster.directoryOf(0), { recursive: true });
+  expect((await cluster.start(0)).snapshot()).toBeUndefined();
+  expect(await (await get("/v1/explain")).json()).toMatchObject({
+    findings: [{ what: expect.stringContaining("has lost its disk") }],
+  });
+  for (const path of ["/readyz", "/v1/status", "/v1/kv/a", "/v1/backup"]) expect((await get(path)).status).toBe(503);
+});
