@@ -276,7 +276,7 @@ async function foldersBefore(
 export function statePaths(
   files: Files,
   directory: string,
-  before = Number.POSITIVE_INFINITY,
+  before: number = Number.POSITIVE_INFINITY,
 ): Promise<readonly string[]> {
   return foldersBefore(files, directory, before, "state");
 }

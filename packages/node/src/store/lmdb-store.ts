@@ -5,7 +5,7 @@
 // everything that it depends on (`release`). LMDB always syncs, and never writes through a memory map, so after a
 // crash the file holds an earlier state.
 
-import { closeSync, fsyncSync, mkdirSync, openSync, renameSync, rmSync, statSync } from "node:fs";
+import { closeSync, fsyncSync, mkdirSync, openSync, renameSync, rmSync, statSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { performance } from "node:perf_hooks";
 import { setImmediate } from "node:timers/promises";
@@ -437,9 +437,20 @@ export class LmdbStore implements Store {
     this.collect();
     try {
       await this.flush();
+      this.#extendFile();
     } finally {
       await this.#root.close();
     }
+  }
+
+  /** LMDB does not write last pages that are free. The next start would suspect a truncation, and verify the whole state. */
+  #extendFile(): void {
+    const { lastPageNumber, pageSize } = this.#root.getStats() as Readonly<
+      Record<"lastPageNumber" | "pageSize", number>
+    >;
+    const file = join(this.#options.path, "data.mdb");
+    const bytes = (lastPageNumber + 1) * pageSize;
+    if ((statSync(file, { throwIfNoEntry: false })?.size ?? bytes) < bytes) truncateSync(file, bytes);
   }
 
   /** Initializes a new state, and checks the identity of an existing one. */

@@ -113,7 +113,6 @@ describe("openDataDirectory", () => {
     const files = await made();
     for (const distrust of [undefined, "the state is corrupt", "the machine crashed"]) {
       const data = await open(files, distrust === undefined ? {} : { distrust });
-      await files.makeDirectory(data.statePath);
       (await files.create(join(data.statePath, "data.mdb"))).close();
       await speak(data, 1, 10);
       await data.close();

@@ -173,13 +173,15 @@ describe("examineState", () => {
     }
   });
 
-  it("accepts a file that lacks only free pages", async () => {
+  it("accepts a file that lacks only free pages, and does not suspect it after the store was closed", async () => {
     const { file, path } = await written();
     const store = openStore(path);
     store.commit(2, [["large", "x".repeat(1_000_000)]]);
     await commit(store, [["large", undefined]]);
-    await store.close();
+    await store.abandon();
     expect(statSync(file).size).toBeLessThan(1_000_000);
     expect(await examineState(path, false)).toEqual({ isSuspect: true, damage: undefined });
+    await openStore(path).close();
+    expect(await examineState(path, false)).toEqual({ isSuspect: false, damage: undefined });
   });
 });
