@@ -4,11 +4,25 @@
 // JSON.stringify. Names of the source never appear in it: locals become L1, L2, and so on; globals are keys of a table.
 import { Lexer } from "./lexer.ts";
 import type { Site } from "./runtime.ts";
+import { slotOfText } from "./slots.ts";
+import {
+  BRACE_BYTES,
+  BRACKET_BYTES,
+  FRAME_BYTES,
+  OPERANDS_BYTES,
+  STACK_BYTES,
+  SYNTAX_LEVEL_BYTES,
+  VARIABLE_BYTES,
+} from "./stack.ts";
 
 /** A compiled script: JavaScript text and the places in the source that it refers to. */
 export interface Compiled {
   readonly code: string;
   readonly sites: readonly Site[];
+  /** Strings that the code takes from a list, because V8's parser would hash them without a seed. */
+  readonly texts: readonly string[];
+  /** Stack that V8 may need at any call: it compiles a function at its first call, and again after a time without calls. */
+  readonly reservedBytes: number;
 }
 
 interface Expression {
@@ -29,6 +43,14 @@ type Target =
   | { readonly kind: "local"; readonly local: string }
   | { readonly kind: "field"; readonly object: string; readonly key: string; readonly site: string };
 
+interface Local {
+  /** Its name in JavaScript. */
+  readonly local: string;
+  readonly owner: FunctionState;
+  /** An inner function uses it. */
+  isCaptured: boolean;
+}
+
 interface FunctionState {
   readonly isVariadic: boolean;
   /** Names of the locals of each open block. */
@@ -45,13 +67,6 @@ interface FunctionState {
 const LEVELS_MAX = 190;
 const DEPTH_MAX = 400;
 const LOCALS_MAX = 200;
-/** Nested brackets in the output. JavaScript parses a function at its first call, which may be the deepest one of the script. */
-const BRACKETS_MAX = 500;
-/** Stack of a call, of each variable, and of the operands that wait at each level of an expression. */
-const FRAME_BYTES = 200;
-const VARIABLE_BYTES = 12;
-const OPERANDS_BYTES = 96;
-/** JavaScript takes the stack of a call before the runtime can count it. */
 const FRAME_BYTES_MAX = 64 * 1024;
 /** Variables of a loop besides its locals. */
 const LOOP_VARIABLES = 8;
@@ -91,22 +106,27 @@ const HELPERS: Readonly<Record<string, string>> = {
 const PRELUDE =
   '"use strict";const{add,assign,call,call0,call1,call2,call3,concat,div,enter,eq,ge,globals,gt,index,le,len,loopNumber,lt,made,method,mod,mul,neg,pow,spread,sub,table,tick}=R;';
 
-export function compile(source: string, chunk: string): Compiled {
-  return new Compiler(source, chunk).compile();
+/** `stackBytes` is the stack that this compiler, and then V8, may use. */
+export function compile(source: string, chunk: string, stackBytes: number = STACK_BYTES): Compiled {
+  return new Compiler(source, chunk, stackBytes).compile();
 }
 
 class Compiler {
   readonly #lexer: Lexer;
   readonly #sites: Site[] = [];
+  readonly #texts: string[] = [];
+  readonly #stackBytes: number;
   readonly #functions: FunctionState[] = [];
   /** The locals in scope by name, innermost last. */
-  readonly #locals = new Map<string, { readonly local: string; readonly owner: FunctionState }[]>();
+  readonly #locals = new Map<string, Local[]>();
   /** Tokens whose steps the output counts already. */
   #meteredTokens = 0;
   #names = 0;
   #level = 0;
+  #largestFrameBytes = 0;
 
-  constructor(source: string, chunk: string) {
+  constructor(source: string, chunk: string, stackBytes: number) {
+    this.#stackBytes = stackBytes;
     this.#lexer = new Lexer(source, chunk);
   }
 
@@ -116,8 +136,15 @@ class Compiler {
       if (this.#lexer.kind !== "end") throw this.#lexer.error("'<eof>' expected");
       return body;
     });
-    if (bracketDepth(code) > BRACKETS_MAX) throw this.#lexer.error(TOO_COMPLEX);
-    return { code: `${PRELUDE}return ${code}`, sites: this.#sites };
+    const reservedBytes = Math.max(parserBytes(code), this.#largestFrameBytes);
+    if (reservedBytes > this.#stackBytes) throw this.#lexer.error(TOO_COMPLEX);
+    return { code: `${PRELUDE}return ${code}`, sites: this.#sites, texts: this.#texts, reservedBytes };
+  }
+
+  /** Begins a nested block, expression or function. */
+  #descend(): void {
+    if (++this.#level > LEVELS_MAX || this.#level * SYNTAX_LEVEL_BYTES > this.#stackBytes)
+      throw this.#lexer.error("chunk has too many syntax levels");
   }
 
   // Tokens
@@ -159,11 +186,11 @@ class Compiler {
     this.#functions.push(state);
     const names = parameters.map((name) => this.#declare(name));
     if (isVariadic) names.push("...V");
-    const code = this.#metered(body);
-    this.#closeScope();
+    const code = this.#closeScope(this.#metered(body));
     this.#functions.pop();
     const bytes = FRAME_BYTES + VARIABLE_BYTES * state.variables + OPERANDS_BYTES * state.deepest;
     if (bytes > FRAME_BYTES_MAX) throw this.#lexer.error(TOO_COMPLEX);
+    this.#largestFrameBytes = Math.max(this.#largestFrameBytes, bytes);
     return `function(${names.join(",")}){const D=enter(${bytes});let t;${code}R.stack=D;return N}`;
   }
 
@@ -175,24 +202,26 @@ class Compiler {
     const local = `L${++this.#names}`;
     state.scopes.at(-1)!.push(name);
     if (!this.#locals.has(name)) this.#locals.set(name, []);
-    this.#locals.get(name)!.push({ local, owner: state });
+    this.#locals.get(name)!.push({ local, owner: state, isCaptured: false });
     return local;
   }
 
   /** Parses statements in a new scope. */
   #scoped(parse: () => string): string {
-    if (++this.#level > LEVELS_MAX) throw this.#lexer.error("chunk has too many syntax levels");
+    this.#descend();
     this.#current.scopes.push([]);
-    const code = this.#metered(parse);
-    this.#closeScope();
+    const code = this.#closeScope(this.#metered(parse));
     this.#level--;
     return code;
   }
 
-  #closeScope(): void {
+  /** Ends the innermost scope. Returns its code, which counts the memory of the captured locals first. */
+  #closeScope(code: string): string {
     const names = this.#current.scopes.pop()!;
-    for (const name of names) this.#locals.get(name)!.pop();
+    let captured = 0;
+    for (const name of names) if (this.#locals.get(name)!.pop()!.isCaptured) captured++;
     this.#current.active -= names.length;
+    return captured === 0 ? code : `R.capture(${captured});${code}`;
   }
 
   /**
@@ -350,9 +379,9 @@ class Compiler {
     const body = this.#loop(() => `tick();let ${this.#declare(name)}=i${id};${this.#block()}`);
     this.#expect("end", "for", line);
     const head = `let i${id}=loopNumber(${start},"initial value",${site}),e${id}=loopNumber(${limit},"limit",${site})`;
-    if (step === undefined) return `for(${head};i${id}<=e${id};i${id}++){${body}}`;
+    if (step === undefined) return `{${head};for(;i${id}<=e${id};i${id}++){${body}}}`;
     const direction = `a${id}>0?i${id}<=e${id}:i${id}>=e${id}`;
-    return `for(${head},a${id}=loopNumber(${step},"step",${site});${direction};i${id}+=a${id}){${body}}`;
+    return `{${head},a${id}=loopNumber(${step},"step",${site});for(;${direction};i${id}+=a${id}){${body}}}`;
   }
 
   #functionStatement(line: number): string {
@@ -446,7 +475,7 @@ class Compiler {
   }
 
   #expression(priority = 0): Expression {
-    if (++this.#level > LEVELS_MAX) throw this.#lexer.error("chunk has too many syntax levels");
+    this.#descend();
     let left = this.#unary();
     for (;;) {
       this.#checkDepth(left);
@@ -513,7 +542,7 @@ class Compiler {
     const { kind, line, number, text } = this.#lexer;
     if (kind === "number" || kind === "string") {
       this.#lexer.next();
-      return { code: kind === "number" ? String(number) : JSON.stringify(text), kind: "value", depth: 0 };
+      return { code: kind === "number" ? String(number) : this.#text(text), kind: "value", depth: 0 };
     }
     if (this.#accept("nil")) return { code: "undefined", kind: "value", depth: 0 };
     if (this.#accept("true")) return { code: "true", kind: "boolean", depth: 0 };
@@ -524,6 +553,10 @@ class Compiler {
     if (!this.#current.isVariadic) throw this.#lexer.error("cannot use '...' outside a vararg function");
     this.#lexer.next();
     return { code: "V", kind: "multi", depth: 0 };
+  }
+
+  #text(text: string): string {
+    return slotOfText(text) === text ? JSON.stringify(text) : `T[${this.#texts.push(text) - 1}]`;
   }
 
   /** A variable or an expression in parentheses, with fields, indexes and calls behind it. */
@@ -564,6 +597,7 @@ class Compiler {
     const found = this.#locals.get(name)?.at(-1);
     if (found !== undefined) {
       const { local, owner } = found;
+      if (owner !== this.#current) found.isCaptured = true;
       const what = `${owner === this.#current ? "local" : "upvalue"} '${name}'`;
       return { code: local, kind: "value", depth: 0, name: what, target: { kind: "local", local } };
     }
@@ -655,7 +689,7 @@ class Compiler {
       } while (!isVariadic && this.#accept(","));
     }
     this.#expect(")");
-    if (++this.#level > LEVELS_MAX) throw this.#lexer.error("chunk has too many syntax levels");
+    this.#descend();
     const code = this.#function(parameters, isVariadic, () => this.#block());
     this.#level--;
     this.#expect("end", "function", line);
@@ -663,16 +697,18 @@ class Compiler {
   }
 }
 
-/** The deepest nesting of brackets outside of string literals. */
-function bracketDepth(code: string): number {
-  let [depth, deepest] = [0, 0];
+/** The stack that V8 needs for the deepest nesting of brackets and braces outside of string literals. */
+function parserBytes(code: string): number {
+  let [bytes, most] = [0, 0];
   for (let at = 0; at < code.length; at++) {
     const char = code[at];
-    if (char === "(" || char === "[" || char === "{") deepest = Math.max(deepest, ++depth);
-    else if (char === ")" || char === "]" || char === "}") depth--;
+    if (char === "(" || char === "[") most = Math.max(most, (bytes += BRACKET_BYTES));
+    else if (char === "{") most = Math.max(most, (bytes += BRACE_BYTES));
+    else if (char === ")" || char === "]") bytes -= BRACKET_BYTES;
+    else if (char === "}") bytes -= BRACE_BYTES;
     else if (char === '"') for (at++; code[at] !== '"'; at++) if (code[at] === "\\") at++;
   }
-  return deepest;
+  return most;
 }
 
 function single({ code, kind }: Expression): string {

@@ -9,6 +9,7 @@ import { createCmsgpack, createStruct } from "./library/packing.ts";
 import { createString } from "./library/string.ts";
 import { createTable } from "./library/table.ts";
 import { type Limits, Runtime } from "./runtime.ts";
+import { STACK_BYTES } from "./stack.ts";
 import { LuaTable } from "./table.ts";
 import { isTrue, type LuaFunction, type LuaResult, type LuaValue, many, NO_VALUES, one } from "./value.ts";
 
@@ -16,6 +17,8 @@ import { isTrue, type LuaFunction, type LuaResult, type LuaValue, many, NO_VALUE
 export interface Script {
   readonly chunk: string;
   readonly main: LuaFunction;
+  /** Stack that calls must leave free while the script runs. */
+  readonly reservedBytes: number;
 }
 
 export interface RunOptions {
@@ -61,7 +64,11 @@ export class LuaEngine {
   constructor() {
     const runtime = this.#runtime;
     const { globals } = runtime;
-    addBase(runtime, this.#identities, (source, chunk) => this.#compile(source, chunk));
+    addBase(runtime, this.#identities, (source, chunk) => {
+      const { main, reservedBytes } = this.#compile(source, chunk, runtime.stack);
+      runtime.reserve(reservedBytes);
+      return main;
+    });
     this.#cjson = createCjson(runtime);
     const libraries = {
       bit: createBit(runtime),
@@ -82,13 +89,14 @@ export class LuaEngine {
 
   /** Compiles a script. Throws a `LuaSyntaxError`. */
   compile(source: string, chunk: string): Script {
-    return { chunk, main: this.#compile(source, chunk) };
+    return this.#compile(source, chunk, STACK_BYTES);
   }
 
   /** Runs a script and returns its first result. Throws a `LuaError`, or a `LimitError`. */
-  run({ chunk, main }: Script, { globals, isBare = false, limits, seed }: RunOptions): LuaValue {
+  run({ chunk, main, reservedBytes }: Script, { globals, isBare = false, limits, seed }: RunOptions): LuaValue {
     const runtime = this.#runtime;
     runtime.begin(limits);
+    runtime.reserve(reservedBytes);
     runtime.chunk = chunk;
     this.#identities.reset();
     this.#cjson.reset();
@@ -135,10 +143,11 @@ export class LuaEngine {
     return this.#runtime;
   }
 
-  #compile(source: string, chunk: string): LuaFunction {
-    const { code, sites } = compile(source, chunk);
-    const create = new Function("R", "S", "N", "one", "many", "isTrue", code);
-    return create(this.#runtime, sites, NO_VALUES, one, many, isTrue) as LuaFunction;
+  #compile(source: string, chunk: string, stackBytes: number): Script {
+    const { code, reservedBytes, sites, texts } = compile(source, chunk, stackBytes);
+    const create = new Function("R", "S", "T", "N", "one", "many", "isTrue", code);
+    const main = create(this.#runtime, sites, texts, NO_VALUES, one, many, isTrue) as LuaFunction;
+    return { chunk, main, reservedBytes };
   }
 }
 

@@ -1,10 +1,12 @@
 // What compiled scripts call: operators, table access, function calls and limits.
 //
 // Steps and memory are counted at fixed places in the code, so every replica stops a script at the same point. The depth of
-// calls is counted in bytes of stack for the same reason: the JavaScript stack ends at a different depth on each machine.
+// calls is counted in bytes of stack for the same reason; see `stack.ts`.
 import { LimitError, LuaError } from "./errors.ts";
 import { isPrintedWhole, numberText, parseNumber } from "./numbers.ts";
-import { ELEMENT_BYTES, LuaTable } from "./table.ts";
+import { HASHED_LENGTH_MAX } from "./slots.ts";
+import { ARGUMENT_BYTES, CALL_BYTES, CALLBACK_BYTES, STACK_BYTES } from "./stack.ts";
+import { ELEMENT_BYTES, type Entry, LuaTable } from "./table.ts";
 import { isTrue, type LuaFunction, type LuaResult, type LuaValue, many, one, typeName } from "./value.ts";
 
 export interface Limits {
@@ -22,19 +24,19 @@ export interface Site {
 
 /** Errors of functions that a library function calls have no position. */
 const NOWHERE: Site = { line: 0 };
-const STACK_BYTES = 400_000;
-/** Stack of a call from a library function back into the script. */
-const CALLBACK_BYTES = 1200;
 /** Largest number of arguments and results. */
 const VALUES_MAX = 8100;
+/** The steps of a call's tokens cover fewer arguments than this. */
+const FREE_ARGUMENTS = 16;
 /** A table or a function, without its entries. */
-const OBJECT_BYTES = 128;
+export const OBJECT_BYTES = 128;
+/** The captured locals of a block, and each of them. */
+const CAPTURES_BYTES = 32;
+const CAPTURED_BYTES = 16;
 /** New objects take time too: first to make them, then to find those that are still in use. */
 const BYTES_PER_STEP_LOG2 = 3;
 /** Strings of a few hundred bytes are compared in a step. */
 const COMPARED_PER_STEP_LOG2 = 8;
-/** V8 gives all longer strings of one length the same hash, so that a table compares them with each other. */
-const HASHED_LENGTH_MAX = 16_000;
 const PARSE_STEPS = 3;
 const FAILURE_STEPS = 80;
 /** A value that a library encodes or decodes. */
@@ -64,8 +66,10 @@ const OPERATIONS: Readonly<Record<string, Arithmetic>> = {
 export class Runtime {
   steps = 0;
   memory = 0;
-  /** Bytes of stack that calls may still use. */
+  /** Bytes of stack that no call uses. */
   stack: number = STACK_BYTES;
+  /** The part of `stack` that calls must leave free. */
+  #reserved = 0;
   /** Where the script called the function that runs now. */
   site: Site = NOWHERE;
   chunk = "";
@@ -82,6 +86,7 @@ export class Runtime {
     this.steps = limits.steps;
     this.memory = limits.memoryBytes;
     this.stack = STACK_BYTES;
+    this.#reserved = 0;
     this.site = NOWHERE;
   }
 
@@ -100,6 +105,11 @@ export class Runtime {
     this.work(bytes >> BYTES_PER_STEP_LOG2);
   }
 
+  /** Counts locals that functions capture. V8 keeps all of a block's captured locals while one such function exists. */
+  capture(locals: number): void {
+    if ((this.memory -= CAPTURES_BYTES + CAPTURED_BYTES * locals) < 0) throw new LimitError("memory");
+  }
+
   /** Counts a new function of the script, and returns it. */
   readonly made = (created: LuaFunction): LuaFunction => {
     this.allocate(OBJECT_BYTES);
@@ -111,7 +121,7 @@ export class Runtime {
       this.work(Math.min(a.length, b.length) >> COMPARED_PER_STEP_LOG2);
   }
 
-  /** Counts the search for a key in a table. */
+  /** Counts the search for a key in a table. A long key is hashed again in each search. */
   countKey(key: LuaValue): void {
     if (typeof key === "string")
       this.work(key.length > HASHED_LENGTH_MAX ? key.length : key.length >> COMPARED_PER_STEP_LOG2);
@@ -154,13 +164,25 @@ export class Runtime {
   /** Enters a function of the script. Returns what `stack` must be again when it ends. */
   readonly enter = (bytes: number): number => {
     if (--this.steps < 0) throw new LimitError("steps");
-    const before = this.stack;
-    if ((this.stack = before - bytes) < 0) {
-      this.stack = before;
-      throw this.error("stack overflow");
-    }
-    return before;
+    return this.#descend(bytes);
   };
+
+  #descend(bytes: number): number {
+    const before = this.stack;
+    if (before - bytes < this.#reserved) throw this.error("stack overflow");
+    this.stack = before - bytes;
+    return before;
+  }
+
+  /** Keeps stack free for the rest of the script. V8 needs it to compile and begin a function, before `enter` can count. */
+  reserve(bytes: number): void {
+    this.#reserved = Math.max(this.#reserved, bytes);
+  }
+
+  /** Whether a library function may recurse to this depth. It must not call a function of the script from there. */
+  hasStack(levels: number, levelBytes: number): boolean {
+    return levels * levelBytes <= this.stack;
+  }
 
   // Errors
 
@@ -203,8 +225,7 @@ export class Runtime {
       if (object instanceof LuaTable) {
         const value = object.get(key);
         if (value !== undefined) return value;
-        if (object.isStrict)
-          throw this.error(`Script attempted to access nonexistent global variable '${String(key)}'`, site);
+        if (object.isStrict) throw this.#missingGlobal(key, site);
         if (object.metatable === undefined) return undefined;
       }
       const handler = this.metamethod(object, "__index");
@@ -216,6 +237,13 @@ export class Runtime {
       object = handler;
     }
     throw this.error("loop in gettable", site);
+  }
+
+  #missingGlobal(key: LuaValue, site: Site): LuaError {
+    const name = this.toText(key);
+    return name === undefined
+      ? this.error("Second argument to luaProtectedTableError must be a string or number", site)
+      : this.error(`Script attempted to access nonexistent global variable '${name}'`, site);
   }
 
   readonly assign = (object: LuaValue, key: LuaValue, value: LuaValue, site: Site): void => {
@@ -250,6 +278,12 @@ export class Runtime {
     this.allocate(table.set(key, value));
   }
 
+  /** The entry after a key; undefined at the end. */
+  next(table: LuaTable, key: LuaValue): Entry | undefined {
+    this.countKey(key);
+    return table.next(key, this.tick);
+  }
+
   /** A new table from a constructor: pairs of keys and values, then the values without keys. */
   readonly table = (pairs: readonly LuaValue[], list: readonly LuaValue[], site: Site): LuaTable => {
     const table = new LuaTable();
@@ -271,10 +305,10 @@ export class Runtime {
   readonly call = (callee: LuaValue, site: Site, args: readonly LuaValue[]): LuaResult => {
     if (args.length > VALUES_MAX) throw this.error("too many arguments", site);
     this.site = site;
-    if (typeof callee === "function" && args.length < 16) return callee(...args);
-    this.copied(args);
-    const before = this.enter(16 * args.length);
-    const result = typeof callee === "function" ? callee(...args) : this.#callTable(callee, site, args);
+    if (typeof callee !== "function") return this.#callTable(callee, site, args);
+    if (args.length >= FREE_ARGUMENTS) this.copied(args);
+    const before = this.#descend(CALL_BYTES + ARGUMENT_BYTES * args.length);
+    const result = callee(...args);
     this.stack = before;
     return result;
   };
@@ -306,8 +340,10 @@ export class Runtime {
   #callTable(callee: LuaValue, site: Site, args: readonly LuaValue[]): LuaResult {
     const handler = this.metamethod(callee, "__call");
     if (typeof handler !== "function") throw this.#misuse("call", callee, site);
-    this.site = site;
-    return handler(callee, ...args);
+    const before = this.#descend(CALL_BYTES);
+    const result = this.call(handler, site, [callee, ...args]);
+    this.stack = before;
+    return result;
   }
 
   readonly method = (object: LuaValue, name: string, site: Site, args: readonly LuaValue[]): LuaResult =>

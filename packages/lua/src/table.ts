@@ -1,5 +1,7 @@
 // A Lua table: values with the keys 1 to n in an array, all others in a map. `next` returns keys in order of insertion, so
 // that iteration is the same on every replica.
+import { LuaError } from "./errors.ts";
+import { HASHED_LENGTH_MAX, keyOf, LongKey, type Slot, slotOfNumber, slotOfText } from "./slots.ts";
 import type { LuaValue } from "./value.ts";
 
 /** Memory of an element of the array. */
@@ -7,10 +9,13 @@ export const ELEMENT_BYTES = 16;
 /** Memory of a key and its value in the map. */
 const ENTRY_BYTES = 64;
 
+export type Entry = readonly [key: LuaValue, value: LuaValue];
+
 export class LuaTable {
   /** Values of the keys 1 to n. The last one is never nil; others may be. */
   readonly array: LuaValue[] = [];
-  #map: Map<LuaValue, LuaValue> | undefined;
+  #map: Map<Slot, LuaValue> | undefined;
+  #longKeys: LongKey | undefined;
   /** Keys in the map without a value. */
   #emptyKeys = 0;
   metatable: LuaTable | undefined;
@@ -18,7 +23,7 @@ export class LuaTable {
   /** Reading a missing key is an error. Such a table needs a metatable. */
   isStrict = false;
   /** Continues the iteration whose last key was `#key`. */
-  #keys: IterableIterator<LuaValue> | undefined;
+  #entries: IterableIterator<[Slot, LuaValue]> | undefined;
   #key: LuaValue;
 
   get(key: LuaValue): LuaValue {
@@ -26,7 +31,7 @@ export class LuaTable {
       const value = this.array[key - 1];
       if (value !== undefined) return value;
     }
-    return this.#map?.get(key);
+    return this.#map?.get(this.#slotOf(key));
   }
 
   /** Sets a value. The key must be neither nil nor NaN. Returns by how many bytes the table has grown. */
@@ -46,22 +51,23 @@ export class LuaTable {
       }
     }
     const map = (this.#map ??= new Map());
-    const before = map.get(key);
+    const slot = this.#slotOf(key, value !== undefined);
+    const before = map.get(slot);
     if (value === undefined) {
       // The key stays, because an iteration may continue from it.
       if (before === undefined) return 0;
       this.#emptyKeys++;
-      map.set(key, undefined);
+      map.set(slot, undefined);
       return 0;
     }
-    if (before !== undefined) map.set(key, value);
-    else if (this.#emptyKeys > 0 && map.has(key)) {
+    if (before !== undefined) map.set(slot, value);
+    else if (this.#emptyKeys > 0 && map.has(slot)) {
       this.#emptyKeys--;
-      map.set(key, value);
+      map.set(slot, value);
     } else {
       // No iteration survives a new key, so this is the time to remove empty ones.
       if (this.#emptyKeys > 8 && this.#emptyKeys * 2 > map.size) this.#dropEmptyKeys(map);
-      map.set(key, value);
+      map.set(slot, value);
       return ENTRY_BYTES;
     }
     return 0;
@@ -70,7 +76,7 @@ export class LuaTable {
   /** Removes a key. Unlike a key that is set to nil, it keeps no place in the order. */
   delete(key: string): void {
     this.set(key, undefined);
-    if (this.#map?.delete(key) === true) this.#emptyKeys--;
+    if (this.#map?.delete(this.#slotOf(key)) === true) this.#emptyKeys--;
   }
 
   /** A border: n such that t[n] is not nil and t[n + 1] is nil. */
@@ -78,8 +84,8 @@ export class LuaTable {
     return this.array.length;
   }
 
-  /** The next key that has a value; undefined at the end. Throws a RangeError if `key` is not in the table. */
-  next(key: LuaValue, count: () => void): readonly [key: LuaValue, value: LuaValue] | undefined {
+  /** The next key that has a value; undefined at the end. Throws a `LuaError` if `key` is not in the table. */
+  next(key: LuaValue, count: () => void): Entry | undefined {
     const { array } = this;
     let at = 0;
     if (typeof key === "number" && key >= 1 && key <= array.length && Number.isInteger(key)) at = key;
@@ -100,32 +106,40 @@ export class LuaTable {
     return size;
   }
 
-  #nextInMap(key: LuaValue, count: () => void): readonly [key: LuaValue, value: LuaValue] | undefined {
+  #nextInMap(key: LuaValue, count: () => void): Entry | undefined {
     const map = this.#map;
     if (map === undefined) return undefined;
     // Readonly tables outlive a script. Its steps must not depend on where an earlier script left the iteration.
-    if (key === undefined) this.#keys = map.keys();
-    else if (this.#keys === undefined || this.#key !== key || this.isReadonly) {
-      if (!map.has(key)) throw new RangeError("invalid key to 'next'");
-      this.#keys = map.keys();
-      for (let found = this.#keys.next(); !found.done && found.value !== key; found = this.#keys.next()) count();
+    if (key === undefined) this.#entries = map.entries();
+    else if (this.#entries === undefined || this.#key !== key || this.isReadonly) {
+      const slot = this.#slotOf(key);
+      const entries = (this.#entries = map.entries());
+      this.#key = undefined;
+      if (map.has(slot)) while (entries.next().value![0] !== slot) count();
+      // The array ends before an index if the iteration has removed its last elements.
+      else if (!Number.isInteger(key) || (key as number) < 1) throw new LuaError("invalid key to 'next'");
     }
-    const keys = this.#keys!;
-    for (let found = keys.next(); !found.done; found = keys.next()) {
-      const value = map.get(found.value);
-      if (value === undefined) {
+    const entries = this.#entries!;
+    for (let found = entries.next(); !found.done; found = entries.next()) {
+      const entry = found.value;
+      if (entry[1] === undefined) {
         count();
         continue;
       }
-      this.#key = found.value;
-      return [found.value, value];
+      this.#key = entry[0] = keyOf(entry[0]);
+      return entry as Entry;
     }
-    this.#keys = undefined;
+    this.#entries = undefined;
     return undefined;
   }
 
-  #dropEmptyKeys(map: Map<LuaValue, LuaValue>): void {
-    for (const [key, value] of map) if (value === undefined) map.delete(key);
+  #slotOf(key: LuaValue, adds = false): Slot {
+    if (typeof key !== "string") return typeof key === "number" ? slotOfNumber(key) : key;
+    return key.length <= HASHED_LENGTH_MAX ? slotOfText(key) : (this.#longKeys ??= new LongKey()).find(key, adds);
+  }
+
+  #dropEmptyKeys(map: Map<Slot, LuaValue>): void {
+    for (const [slot, value] of map) if (value === undefined) map.delete(slot);
     this.#emptyKeys = 0;
   }
 
@@ -140,10 +154,10 @@ export class LuaTable {
     const { array } = this;
     const map = this.#map!;
     for (;;) {
-      const key = array.length + 1;
-      const value = map.get(key);
+      const slot = slotOfNumber(array.length + 1);
+      const value = map.get(slot);
       if (value === undefined) return;
-      map.delete(key);
+      map.delete(slot);
       array.push(value);
     }
   }

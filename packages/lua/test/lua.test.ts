@@ -1,6 +1,7 @@
 import { execFileSync, spawnSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { atScale, scaled, temporaryDirectory } from "@quorate/test-kit";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
@@ -9,6 +10,7 @@ import { LuaEngine, type LuaValue, listOf, tableOf } from "../src/index.ts";
 import { SHOW, SNIPPETS } from "./snippets.ts";
 
 const LIMITS = { steps: 200_000, memoryBytes: 50_000_000 };
+const NAMES = Array.from({ length: 100 }, (_, at) => `a${at}`).join();
 const engine = new LuaEngine();
 
 function run(source: string, globals: Readonly<Record<string, LuaValue>> = {}, limits = LIMITS): LuaValue {
@@ -79,6 +81,10 @@ describe("Lua", () => {
     expect(readFileSync(file).length).toBeGreaterThan(0);
   });
 
+  it("decodes and encodes JSON of 1,000 levels, as Redis does", () => {
+    expect(run("return #cjson.encode(cjson.decode(('['):rep(1000) .. 1 .. (']'):rep(1000)))")).toBe(2001);
+  });
+
   it("packs and unpacks JSON, MessagePack and structs", () => {
     const json = 'local t=cjson.decode(\'{"a":[1,2.5,null],"b":"\\\\u20ac"}\') return cjson.encode(t)';
     expect(run(json)).toBe('{"a":[1,2.5,null],"b":"\xe2\x82\xac"}');
@@ -142,6 +148,22 @@ describe("limits of a script", () => {
     expect(passes).toBeLessThan(5000);
   });
 
+  it.each([
+    ["iterators of gmatch", "t[i] = string.gmatch('', '')", 300],
+    [
+      "captured locals",
+      `local ${NAMES} t[i] = function() end if not t then t = function() return ${NAMES} end end`,
+      800,
+    ],
+  ])("counts the memory of %s", (_, body, bytes) => {
+    const limits = { steps: 1e9, memoryBytes: 1000 * bytes };
+    expect(failure(`local t = {} for i = 1, 1000 do ${body} end`, limits)).toEqual(isLimit("memory"));
+  });
+
+  it("reverses a long string", () => {
+    expect(run("return ('abc'):rep(5000):reverse() == ('cba'):rep(5000)")).toBe(true);
+  });
+
   it("ends recursion with an error that the script can catch", () => {
     expect(run("local function f() return 1 + f() end local ok, e = pcall(f) return e")).toMatch(/stack overflow/);
     expect(
@@ -173,7 +195,49 @@ describe("limits of a script", () => {
   });
 });
 
+describe("the same result in every process", () => {
+  it.each(["0/0", "-(0/0)", "math.sqrt(-1)", "struct.unpack('>d', '\\127\\244\\1\\2\\3\\4\\5\\6')"])(
+    "packs the NaN of %s with the same bits",
+    (nan) => {
+      const double = "\xff\xf8\0\0\0\0\0\0";
+      expect(run(`local x = ${nan} return cmsgpack.pack(x) .. struct.pack('>df', x, x)`)).toBe(
+        `\xcb${double}${double}\xff\xc0\0\0`,
+      );
+    },
+  );
+
+  it.each(["pcall", "function() end", "{}", "cjson.null"])("shows no JavaScript text for the global %s", (key) => {
+    expect(() => run(`return _G[${key}]`)).toThrow(
+      /^lua:1: Second argument to luaProtectedTableError must be a string or number$/,
+    );
+  });
+
+  it("uses no function of Math that an engine may approximate, in this package and in the machine", () => {
+    const approximated = /Math\.(?:a?(?:sin|cos|tan)h?|atan2|cbrt|exp|expm1|hypot|log(?:1p|2|10)?|pow)\b/;
+    const files = ["../src", "../../machine/src"].flatMap((path) => {
+      const directory = fileURLToPath(new URL(path, import.meta.url));
+      return readdirSync(directory, { encoding: "utf8", recursive: true }).map((name) => join(directory, name));
+    });
+    const sources = files.filter((file) => /(?<!\.test)\.ts$/.test(file));
+    expect(sources.filter((file) => approximated.test(readFileSync(file, "utf8")))).toEqual([]);
+  });
+
+  it("relies on exact powers of two", () => {
+    for (let exponent = -1074, power = Number.MIN_VALUE; exponent <= 1024; exponent++, power *= 2)
+      expect(2 ** exponent).toBe(power);
+  });
+
+  it("continues an iteration that has emptied the array of a table", () => {
+    expect(run("local t = {1, 2, a = 3} for k in pairs(t) do t[k] = nil end return next(t)")).toBeUndefined();
+  });
+});
+
 describe("isolation of scripts", () => {
+  it("keeps strings of digits, which V8's parser hashes without a seed, out of the compiled code", () => {
+    expect(compile("return '65536'", "lua").code).not.toContain("65536");
+    expect(run("return '65536'")).toBe("65536");
+  });
+
   it("keeps names and texts of the source out of the compiled code", () => {
     const { code } = compile("local constructor, eval = '`process`\"' return eval, process, 'globalThis'", "lua");
     expect(code.replace(/"(?:[^"\\]|\\.)*"/g, "")).not.toMatch(/process|eval|constructor|globalThis|`/);

@@ -1,5 +1,5 @@
 // The basic functions: pairs, pcall, tostring, and so on.
-import { LuaError } from "../errors.ts";
+import { LuaError, LuaSyntaxError } from "../errors.ts";
 import type { Runtime } from "../runtime.ts";
 import { LuaTable } from "../table.ts";
 import { isTrue, type LuaFunction, type LuaResult, type LuaValue, one, typeName } from "../value.ts";
@@ -53,16 +53,7 @@ const CHUNK_BYTES_MAX = 59;
 export type CompileFunction = (source: string, chunk: string) => LuaFunction;
 
 export function addBase(runtime: Runtime, identities: Identities, compile: CompileFunction): void {
-  const next: LibraryFunction = (args) => {
-    const table = args.table(1);
-    runtime.countKey(args.values[1]);
-    try {
-      return (table.next(args.values[1], runtime.tick) as LuaResult) ?? undefined;
-    } catch (error) {
-      if (error instanceof RangeError) throw runtime.error(error.message);
-      throw error;
-    }
-  };
+  const next: LibraryFunction = (args) => runtime.next(args.table(1), args.values[1]);
   const nextFunction = bind(runtime, "next", next);
   const step = bind(runtime, "ipairs", (args) => {
     const at = args.number(2) + 1;
@@ -74,8 +65,8 @@ export function addBase(runtime: Runtime, identities: Identities, compile: Compi
     try {
       return compile(source, chunk.slice(0, CHUNK_BYTES_MAX));
     } catch (error) {
-      if ((error as Error).name !== "LuaSyntaxError") throw error;
-      return [undefined, (error as Error).message];
+      if (!(error instanceof LuaSyntaxError)) throw error;
+      return [undefined, error.message];
     }
   };
   const functions: Record<string, LibraryFunction> = {

@@ -1,12 +1,11 @@
 // The `cjson` library.
-import { CODED_STEPS, type Runtime } from "../runtime.ts";
+import { CODED_STEPS, OBJECT_BYTES, type Runtime } from "../runtime.ts";
+import { NESTED_VALUE_BYTES } from "../stack.ts";
 import { LuaTable } from "../table.ts";
 import { type LuaValue, typeName, Userdata } from "../value.ts";
 import { library, replaceEach } from "./arguments.ts";
 
 const DEPTH_MAX = 1000;
-/** Stack of each level of nested values. */
-const LEVEL_BYTES = 380;
 const NULL = new Userdata("null");
 
 /** Settings that scripts may change. Each script begins with the defaults. */
@@ -106,7 +105,7 @@ function encode(runtime: Runtime, settings: Settings, value: LuaValue, parts: st
     else if (settings.invalidNumbers) add(Number.isNaN(value) ? "nan" : value > 0 ? "inf" : "-inf");
     else throw runtime.error("Cannot serialise number: must not be NaN or Inf");
   } else if (value instanceof LuaTable) {
-    if (depth >= settings.encodeDepth || depth * LEVEL_BYTES > runtime.stack)
+    if (depth >= settings.encodeDepth || !runtime.hasStack(depth, NESTED_VALUE_BYTES))
       throw runtime.error(`Cannot serialise, excessive depth (${depth + 1})`);
     const length = arrayLength(runtime, settings, value);
     if (length > 0) {
@@ -193,11 +192,14 @@ class Decoder {
     this.#skip();
     const char = this.#text[this.#at];
     if (char === '"') return this.#string();
-    if (char === "{" || char === "[") {
-      if (depth >= this.#depthMax || depth * LEVEL_BYTES > this.#runtime.stack)
-        throw this.#runtime.error(`Found too many nested data structures (${depth + 1}) at character ${this.#at + 1}`);
-      return char === "{" ? this.#object(depth + 1) : this.#array(depth + 1);
-    }
+    if (char !== "{" && char !== "[") return this.#wordOrNumber();
+    if (depth >= this.#depthMax || !this.#runtime.hasStack(depth, NESTED_VALUE_BYTES))
+      throw this.#runtime.error(`Found too many nested data structures (${depth + 1}) at character ${this.#at + 1}`);
+    return char === "{" ? this.#object(depth + 1) : this.#array(depth + 1);
+  }
+
+  /** Not a part of `#value`, whose frame has to be small enough for `DEPTH_MAX` levels. */
+  #wordOrNumber(): LuaValue {
     for (const [word, value] of [
       ["true", true],
       ["false", false],
@@ -220,7 +222,7 @@ class Decoder {
 
   #object(depth: number): LuaTable {
     const table = new LuaTable();
-    this.#runtime.allocate(64);
+    this.#runtime.allocate(OBJECT_BYTES);
     this.#at++;
     this.#skip();
     if (this.#accept("}")) return table;
@@ -239,7 +241,7 @@ class Decoder {
 
   #array(depth: number): LuaTable {
     const table = new LuaTable();
-    this.#runtime.allocate(64);
+    this.#runtime.allocate(OBJECT_BYTES);
     this.#at++;
     this.#skip();
     if (this.#accept("]")) return table;

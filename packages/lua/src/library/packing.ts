@@ -1,5 +1,6 @@
 // The `cmsgpack` and `struct` libraries: Lua values as binary strings and back.
-import { CODED_STEPS, type Runtime } from "../runtime.ts";
+import { CODED_STEPS, OBJECT_BYTES, type Runtime } from "../runtime.ts";
+import { NESTED_VALUE_BYTES } from "../stack.ts";
 import { LuaTable } from "../table.ts";
 import type { LuaResult, LuaValue } from "../value.ts";
 import { type Arguments, library } from "./arguments.ts";
@@ -25,7 +26,11 @@ function readInteger(text: string, at: number, size: number): bigint {
   return value;
 }
 
+/** The result of 0/0 in Redis on x64. The bits of a NaN in JavaScript depend on the processor and on optimized code. */
+const NAN_TEXT = { 4: "\xff\xc0\0\0", 8: "\xff\xf8\0\0\0\0\0\0" };
+
 function floatText(value: number, size: 4 | 8): string {
+  if (Number.isNaN(value)) return NAN_TEXT[size];
   if (size === 4) view.setFloat32(0, value);
   else view.setFloat64(0, value);
   return viewText(size);
@@ -40,6 +45,7 @@ function readFloat(text: string, at: number, size: 4 | 8): number {
 
 /** Tables nested deeper are packed as nil. */
 const NESTING_MAX = 16;
+const READ_DEPTH_MAX = 190;
 
 export function createCmsgpack(runtime: Runtime): LuaTable {
   const unpack = (args: Arguments, limit: number, offset: number): LuaResult => {
@@ -144,7 +150,8 @@ class MessageReader {
 
   read(depth: number): LuaValue {
     this.#runtime.work(CODED_STEPS);
-    if (depth > 190) throw this.#runtime.error("Too many nested data structures.");
+    if (depth > READ_DEPTH_MAX || !this.#runtime.hasStack(depth, NESTED_VALUE_BYTES))
+      throw this.#runtime.error("Too many nested data structures.");
     const code = this.#text.charCodeAt(this.#take(1));
     if (code < 0x80) return code;
     if (code >= 0xe0) return code - 256;
@@ -211,14 +218,14 @@ class MessageReader {
 
   #array(length: number, depth: number): LuaTable {
     const table = new LuaTable();
-    this.#runtime.allocate(64);
+    this.#runtime.allocate(OBJECT_BYTES);
     for (let at = 1; at <= length; at++) this.#runtime.rawSet(table, at, this.read(depth + 1));
     return table;
   }
 
   #map(length: number, depth: number): LuaTable {
     const table = new LuaTable();
-    this.#runtime.allocate(64);
+    this.#runtime.allocate(OBJECT_BYTES);
     for (let at = 0; at < length; at++) {
       const key = this.read(depth + 1);
       this.#runtime.rawSet(table, key, this.read(depth + 1));

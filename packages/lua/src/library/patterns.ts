@@ -1,10 +1,9 @@
 // Lua patterns: character classes, `%b()`, `%f[set]`, captures. Matching counts steps, because it can take exponential time.
 import type { Runtime } from "../runtime.ts";
+import { MATCH_BYTES } from "../stack.ts";
 import type { LuaValue } from "../value.ts";
 
 const CAPTURES_MAX = 32;
-/** Nested matches. Each takes a JavaScript stack frame. */
-const DEPTH_MAX = 1000;
 const SET_BYTES_PER_STEP = 8;
 const POSITION = -2;
 const OPEN = -1;
@@ -51,7 +50,7 @@ export class Matcher {
 
   #match(at: number, p: number): number {
     const pattern = this.#pattern;
-    if (++this.#depth > DEPTH_MAX) throw this.#runtime.error("pattern too complex");
+    if (!this.#runtime.hasStack(++this.#depth, MATCH_BYTES)) throw this.#runtime.error("pattern too complex");
     try {
       for (;;) {
         this.#runtime.tick();

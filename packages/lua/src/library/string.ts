@@ -8,6 +8,9 @@ import { Matcher } from "./patterns.ts";
 
 /** Memory of a part of the result of `gsub`, besides its text. */
 const PART_BYTES = 16;
+/** Memory of the iterator of `gmatch`. */
+const ITERATOR_BYTES = 384;
+const REVERSED_BYTES = 4096;
 const SPECIALS = /[\^$*+?.([%-]/;
 
 export function createString(runtime: Runtime, toDisplay: (value: LuaValue) => string): LuaTable {
@@ -34,6 +37,7 @@ export function createString(runtime: Runtime, toDisplay: (value: LuaValue) => s
   const gmatch: LibraryFunction = (args) => {
     const source = args.string(1);
     const matcher = new Matcher(runtime, source, args.string(2));
+    runtime.allocate(ITERATOR_BYTES);
     let next = 0;
     return bind(runtime, "gmatch", () => {
       for (let at = next; at <= source.length; at++) {
@@ -79,7 +83,7 @@ export function createString(runtime: Runtime, toDisplay: (value: LuaValue) => s
       runtime.allocate(text.length * Math.max(count, 0));
       return text.repeat(Math.max(count, 0));
     },
-    reverse: (args) => runtime.string(runtime.scanned(args.string(1)).split("").reverse().join("")),
+    reverse: (args) => reversed(runtime.string(runtime.scanned(args.string(1)))),
     sub(args) {
       const text = args.string(1);
       const first = Math.max(position(args.integer(2), text.length), 1);
@@ -91,6 +95,19 @@ export function createString(runtime: Runtime, toDisplay: (value: LuaValue) => s
   runtime.strings.set("__index", table);
   runtime.strings.isReadonly = true;
   return table;
+}
+
+/** In parts, because an array of all characters takes eight times the memory of the string. */
+function reversed(text: string): string {
+  let result = "";
+  for (let at = 0; at < text.length; at += REVERSED_BYTES)
+    result =
+      text
+        .slice(at, at + REVERSED_BYTES)
+        .split("")
+        .reverse()
+        .join("") + result;
+  return result;
 }
 
 /** Negative positions count from the end. */

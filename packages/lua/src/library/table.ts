@@ -23,7 +23,7 @@ export function createTable(runtime: Runtime): LuaTable {
     },
     foreach(args) {
       const [table, visitor] = [args.table(1), args.function(2)];
-      for (let entry = table.next(undefined, runtime.tick); entry; entry = table.next(entry[0], runtime.tick)) {
+      for (let entry = runtime.next(table, undefined); entry; entry = runtime.next(table, entry[0])) {
         const result = one(runtime.callback(visitor, entry));
         if (result !== undefined) return result;
       }
@@ -53,7 +53,7 @@ export function createTable(runtime: Runtime): LuaTable {
     maxn(args) {
       const table = args.table(1);
       let most = 0;
-      for (let entry = table.next(undefined, runtime.tick); entry; entry = table.next(entry[0], runtime.tick)) {
+      for (let entry = runtime.next(table, undefined); entry; entry = runtime.next(table, entry[0])) {
         runtime.tick();
         if (typeof entry[0] === "number") most = Math.max(most, entry[0]);
       }

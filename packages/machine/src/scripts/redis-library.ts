@@ -30,6 +30,9 @@ export class LibraryError extends LuaError {}
 const ARGUMENT_BYTES_PER_STEP = 16;
 const REPLY_TABLE_BYTES = 256;
 
+const NO_ARGUMENTS = "ERR Please specify at least one argument for this redis lib call";
+const WRONG_ARGUMENT = "ERR Lua redis lib command arguments must be strings or integers";
+
 const LOG_LEVELS = { LOG_DEBUG: 0, LOG_VERBOSE: 1, LOG_NOTICE: 2, LOG_WARNING: 3 };
 const REPLICATION = { REPL_NONE: 0, REPL_AOF: 1, REPL_SLAVE: 2, REPL_REPLICA: 2, REPL_ALL: 3 };
 const VERSION = { REDIS_VERSION: "7.0.15", REDIS_VERSION_NUM: 0x07000f };
@@ -69,12 +72,12 @@ export function createRedisLibrary(
     return formatDouble(value);
   };
   const call = (args: LuaValue[]): Reply => {
-    if (args.length === 0) return errorReply("ERR Please specify at least one argument for this redis lib call");
+    if (args.length === 0) return errorReply(NO_ARGUMENTS);
     for (let at = 0; at < args.length; at++) {
       const arg = args[at];
       if (typeof arg === "number") args[at] = textOf(arg);
       else if (typeof arg === "string") runtime.work(1 + Math.floor(arg.length / ARGUMENT_BYTES_PER_STEP));
-      else return errorReply("ERR Lua redis lib command arguments must be strings or integers");
+      else return errorReply(WRONG_ARGUMENT);
     }
     return charged(() => run(running(), args as ByteString[]));
   };
@@ -120,8 +123,11 @@ export function createRedisLibrary(
     replicate_commands: () => true,
     breakpoint: () => false,
     debug: () => [],
-    acl_check_cmd: (name) => {
-      const command = running().context.find(runtime.scanned(String(name)));
+    acl_check_cmd: (...args) => {
+      if (args.length === 0) throw new LibraryError(NO_ARGUMENTS);
+      const name = runtime.toText(args[0]);
+      if (name === undefined) throw new LibraryError(WRONG_ARGUMENT);
+      const command = running().context.find(runtime.scanned(name));
       if (command === undefined) throw new LibraryError("ERR Invalid command passed to redis.acl_check_cmd()");
       return running().context.permits(command);
     },

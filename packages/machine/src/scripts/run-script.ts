@@ -118,16 +118,16 @@ export interface RegisteredFunction {
 /** Runs a function of a library. */
 export function runFunction(context: CommandContext, library: ByteString, call: Call): Reply {
   context.state.budget.useScript(library);
-  const { chunk, main } = compileScript(library, "user_function");
+  const script = compileScript(library, "user_function");
   const registration = new Registration();
   const begin = (): LuaValue => {
-    main();
+    script.main();
     registration.isOver = true;
     engine.setGlobal("redis", redis);
     const { callback } = registration.functions.get(nameOf(call.name))!;
     return callback(listOf(call.keys), listOf(call.args)) as LuaValue;
   };
-  return run(context, { chunk, main: begin }, call, { redis: registration.library });
+  return run(context, { ...script, main: begin }, call, { redis: registration.library });
 }
 
 /** Redis finds functions by their names in any case. */
@@ -179,7 +179,7 @@ class Registration {
       if (this.isOver)
         throw new LibraryError("ERR redis.register_function can only be called on FUNCTION LOAD command");
       const found = registeredFunction(args);
-      const name = nameOf(found.name);
+      const name = nameOf(engine.runtime.scanned(found.name));
       if (this.functions.has(name)) throw new LibraryError("ERR Function already exists in the library");
       this.functions.set(name, found);
       return [];
@@ -208,7 +208,7 @@ function namedFunction(table: LuaValue): RegisteredFunction {
       "ERR calling redis.register_function with a single argument is only applicable to Lua table (representing named arguments).",
     );
   for (let entry = table.next(undefined, noKey); entry !== undefined; entry = table.next(entry[0], noKey))
-    if (!ARGUMENTS.includes(String(entry[0])))
+    if (!ARGUMENTS.includes(entry[0] as string))
       throw new LibraryError("ERR unknown argument given to redis.register_function");
   const [name, callback, description, flags] = ARGUMENTS.map((field) => table.get(field));
   const wrongType = (field: string, type: string): LibraryError =>

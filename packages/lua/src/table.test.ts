@@ -1,0 +1,38 @@
+import { scaled } from "@quorate/test-kit";
+import fc from "fast-check";
+import { expect, it } from "vitest";
+import { LuaTable } from "./table.ts";
+import type { LuaValue } from "./value.ts";
+
+const long = (length: number, end: string): string => "k".repeat(length - end.length) + end;
+
+/** No small positive integers: those move to the array, which has its own order. */
+const KEYS: readonly LuaValue[] = [
+  ...[0, -0, -1, 0.5, 1000, 2 ** 31, 2 ** 53, 5e-324, Infinity, -Infinity],
+  ...["", "0", "1000", "1000.0", "1".repeat(16), "1".repeat(17), "a", "\xff"],
+  ...[16_383, 16_384, 16_385, 32_766, 32_767].flatMap((length) => [long(length, "1"), long(length, "2")]),
+  ...[true, false, new LuaTable()],
+];
+
+it("a table returns keys of every type as a Map does, in order of insertion", () => {
+  const key = fc.nat(KEYS.length - 1);
+  fc.assert(
+    fc.property(fc.array(key, { maxLength: 40 }), fc.array(key), (added, removed) => {
+      const [table, model] = [new LuaTable(), new Map<LuaValue, LuaValue>()];
+      for (const [value, at] of added.entries()) {
+        table.set(KEYS[at], value);
+        model.set(KEYS[at], value);
+      }
+      for (const at of removed) {
+        table.set(KEYS[at], undefined);
+        model.delete(KEYS[at]);
+      }
+      expect(KEYS.map((each) => table.get(each))).toEqual(KEYS.map((each) => model.get(each)));
+      const entries = [...model];
+      // Backwards, so that each call has to find its key.
+      for (let at = entries.length; at >= 0; at--)
+        expect(table.next(entries[at - 1]?.[0], () => {})).toEqual(entries[at]);
+    }),
+    { numRuns: scaled({ small: 50, all: 1000 }) },
+  );
+});
