@@ -112,6 +112,18 @@ export const log: Campaign = {
   report: list,
 };
 
+export const differential: Campaign = {
+  about: "the same commands and Lua programs in two processes that differ",
+  to: 1_000,
+  size: 10,
+  async run(from, to) {
+    const { compareSeeds } = await import("../../packages/machine/test/differential/workload.ts");
+    const seeds = Array.from({ length: to - from }, (_, at) => from + at);
+    return compareSeeds(seeds, { commands: 2_000, programs: 100, attacks: 5 });
+  },
+  report: list,
+};
+
 export const power: Campaign = {
   about: "all replicas of a real cluster lose power at once under load",
   to: 100,

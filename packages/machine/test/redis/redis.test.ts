@@ -2,48 +2,11 @@
 // `QUORATE_REDIS_SEED` and `QUORATE_REDIS_COMMANDS` select another run.
 import { atScale, scaled } from "@quorate/test-kit";
 import { beforeAll, describe, expect, it } from "vitest";
-import { bits } from "./bits.ts";
 import { compare, type Generator } from "./compare.ts";
-import { geo } from "./geo.ts";
-import { hashes } from "./hashes.ts";
-import { hyperLogLogs } from "./hyperloglogs.ts";
-import { keys } from "./keys.ts";
-import { lists } from "./lists.ts";
+import { GENERATORS, largeValues } from "./families.ts";
 import { RedisServer, redisVersion } from "./redis-server.ts";
-import { scripts } from "./scripts.ts";
-import { sets } from "./sets.ts";
-import { sorting } from "./sorting.ts";
-import { streams } from "./streams.ts";
-import { strings } from "./strings.ts";
 import { transactions } from "./transactions.ts";
 import type { Protocol } from "./wire.ts";
-import { zsets } from "./zsets.ts";
-
-/** Values around the sizes from which strings and the roots of trees get their own record. */
-const largeValues: Generator = (chance) => {
-  const family = chance.pick([strings, bits, keys, lists, hashes, sets, zsets, streams]);
-  const longer = (word: string): string =>
-    /^y+$/.test(word) ? word + "y".repeat(word.length % 2 ? 1850 : 3850) : word;
-  // LCS has a lower limit than in Redis.
-  return family(chance)
-    .filter(([name]) => name?.toUpperCase() !== "LCS")
-    .map((words) => words.map(longer));
-};
-
-const GENERATORS: Readonly<Record<string, Generator>> = {
-  strings,
-  bits,
-  sorting,
-  keys,
-  lists,
-  hashes,
-  sets,
-  zsets,
-  scripts,
-  streams,
-  geo,
-  hyperLogLogs,
-};
 
 const SEED = Number(process.env["QUORATE_REDIS_SEED"] ?? 20_261);
 const COMMANDS = Number(process.env["QUORATE_REDIS_COMMANDS"] ?? scaled({ small: 4_000, all: 128_000 }));
@@ -90,7 +53,7 @@ describe.skipIf(!usable)(`the machine and Redis ${version ?? ""}`, () => {
       const run = compare({
         port: server.port,
         protocol: 2,
-        generators: [strings],
+        generators: [GENERATORS["strings"]!],
         seed: SEED,
         commands: 50_000,
         machine,
