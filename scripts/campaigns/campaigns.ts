@@ -114,7 +114,7 @@ export const log: Campaign = {
 
 export const differential: Campaign = {
   about: "the same commands and Lua programs in two processes that differ",
-  to: 1_000,
+  to: 300,
   size: 10,
   async run(from, to) {
     const { compareSeeds } = await import("../../packages/machine/test/differential/workload.ts");

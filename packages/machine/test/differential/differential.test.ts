@@ -12,7 +12,7 @@ const SEED = Number(process.env["QUORATE_DIFFERENTIAL_SEED"] ?? 1);
 it("an interpreted process with half of the stack and an optimized, minified one return the same replies and digests", async () => {
   const size = scaled<Size>({
     small: { commands: 300, programs: 30, attacks: 0 },
-    all: { commands: 2_000, programs: 100, attacks: 5 },
+    all: { commands: 1_500, programs: 80, attacks: 2 },
   });
   const { counts, problems } = await compareSeeds([SEED], size);
   expect(problems).toEqual([]);

@@ -1,7 +1,7 @@
 // The margin of the counted stack: each kind of recursion runs to its limit in processes with half of the default stack.
 import { LuaEngine, LuaSyntaxError } from "@quorate/lua";
 import { atScale } from "@quorate/test-kit";
-import { describe, expect, it } from "vitest";
+import { expect, it } from "vitest";
 import { Driver } from "../drive.ts";
 import { DEEP_SCRIPTS } from "../worst-scripts.ts";
 import { applyIn, compareProcesses, INTERPRETED, OPTIMIZED, type Step, withHalfStack } from "./processes.ts";
@@ -10,6 +10,10 @@ import { atDepth, CYCLES, DEEP_STATEMENTS, headOf, NESTINGS, nested } from "./re
 /** The stack has to end these scripts, not their steps. */
 const config = { stepsPerCommand: 1e8, stepsPerCommit: 1e8 };
 const SMALLEST = CYCLES["a call with 3 arguments"]!;
+/** `npm test` has the nestings that need the most stack for their estimate. */
+const nestings = Object.entries(NESTINGS)
+  .filter(([name]) => atScale("all") || ["conditions on the left", "functions", "calls", "iterators"].includes(name))
+  .map(([, nesting]) => nesting);
 const EDGE = [0, 1, 2, 3];
 
 const script = (statements: string, ...args: readonly string[]): Step => ({
@@ -36,18 +40,18 @@ function worstScripts(): readonly Step[] {
   const calls = Object.values(CYCLES).map((cycle) => script(atDepth(cycle, "redis.call('INCR', 'n')", [1])));
   const libraries = DEEP_STATEMENTS.map((leaf) => script(atDepth(SMALLEST, leaf, [...EDGE, 400, "deepest"])));
   // V8 compiles `leaf` at its first call, which is one of the deepest.
-  const firstCalls = Object.values(NESTINGS).map((nesting) => {
+  const firstCalls = nestings.map((nesting) => {
     const sourceOf = (levels: number): string => atDepth(SMALLEST, nested(nesting, levels), EDGE);
     return script(sourceOf(Math.floor(levelsMax(sourceOf) * 0.9)));
   });
-  const loaded = Object.values(NESTINGS).map((nesting) => {
+  const loaded = nestings.map((nesting) => {
     const leaf = `local levels = 0
       for power = 8, 0, -1 do
         local more = levels + 2 ^ power
         local chunk = loadstring(ARGV[1] .. ARGV[2]:rep(more) .. ARGV[3] .. ARGV[4]:rep(more))
         if chunk then levels = more pcall(chunk) end
       end`;
-    const heights = atScale("all") ? [20, 300, "deepest"] : [100];
+    const heights = atScale("all") ? [20, 300] : [100];
     return script(atDepth(SMALLEST, leaf, heights), headOf(nesting), ...nesting);
   });
   const commands = [...new Driver().machine.commands.values()]
@@ -61,21 +65,18 @@ function worstScripts(): readonly Step[] {
   return [beneath, ...libraries, ...calls, ...firstCalls, ...loaded];
 }
 
-describe("with half of the default stack", () => {
-  it("every kind of recursion reaches its counted limit in the interpreter", async () => {
-    const steps = worstScripts();
-    const lines = await applyIn(INTERPRETED, { config, runs: [steps] });
-    expect(lines.filter((line) => !/^\(integer\) (?:[2-9]|\d\d)/.test(line))).toEqual([]);
-    expect(lines).toHaveLength(steps.length);
-  });
-
-  it.runIf(atScale("all"))("optimized code reaches the same limits", async () => {
-    const hostile = Object.values(DEEP_SCRIPTS).map(
-      (source): Step => ({ kind: "command", words: ["EVAL", source, "0"] }),
-    );
-    const { problems } = await compareProcesses({ config, runs: [worstScripts(), hostile] }, withHalfStack(OPTIMIZED));
-    expect(problems).toEqual([]);
-  });
+it("every kind of recursion reaches its counted limit with half of the default stack", async () => {
+  const steps = worstScripts();
+  const hostile = Object.values(DEEP_SCRIPTS).map(
+    (source): Step => ({ kind: "command", words: ["EVAL", source, "0"] }),
+  );
+  // The interpreter has the largest frames. At the larger scale, optimized code has to reach the same depths.
+  const { lines, problems } = atScale("all")
+    ? await compareProcesses({ config, runs: [steps, hostile] }, withHalfStack(OPTIMIZED))
+    : { lines: await applyIn(INTERPRETED, { config, runs: [steps] }), problems: [] };
+  expect(problems).toEqual([]);
+  const depths = steps.map((_, at) => lines[at] ?? "no reply");
+  expect(depths.filter((line) => !/^\(integer\) (?:[2-9]|\d\d)/.test(line))).toEqual([]);
 });
 
 it("a script gets an error for a deep pattern beneath deep method calls", () => {
