@@ -75,4 +75,4 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: The state of {{ $labels.instance }} differs from that of another replica
-          description: Keep its log and data directory, and report the problem.
+          description: Follow "Replicas have different states" in docs/operations.md, and report the problem.

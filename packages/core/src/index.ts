@@ -51,5 +51,5 @@ export type {
   Machine,
   MachineSnapshot,
 } from "./ports.ts";
-export { type Crypto, SIGNATURE_BYTES } from "./ports.ts";
+export { type Crypto, isDigestDue, SIGNATURE_BYTES } from "./ports.ts";
 export { isRejection, printRejection, type Rejection } from "./rejection.ts";

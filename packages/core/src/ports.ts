@@ -34,10 +34,20 @@ export interface ApplyContext {
   readonly chainDigest: Digest;
 }
 
+/** Log time between two comparisons of the replicas' states under load. */
+const DIGEST_INTERVAL_MS = 2000;
+
+/** Whether replicas compare their digests after a commit that moves log time like this. */
+export function isDigestDue(before: Millis, time: Millis): boolean {
+  return Math.floor(time / DIGEST_INTERVAL_MS) > Math.floor(before / DIGEST_INTERVAL_MS);
+}
+
 /** The commands of one block. Deadlines that they start count from `max(log time, timestamp)`. */
 export interface CommandGroup {
   readonly author: AuthorIndex;
   readonly timestamp: Millis;
+  /** How far log time was ahead of the wall clocks after a jump. Converts the Unix times of commands. Default: 0. */
+  readonly aheadMs?: Millis;
   /** Encoded commands. One that does not decode gets the same error reply on every replica. */
   readonly payload: readonly Uint8Array[];
 }
@@ -57,10 +67,14 @@ export interface Machine<Reply = unknown> {
   readonly digest: Digest;
   apply(context: ApplyContext, groups: readonly CommandGroup[]): AppliedCommit<Reply>;
   /**
-   * Executes a read-only command. `wall` is the reader's clock. If a deadline has passed by `wall` but not by log time, the
-   * result is that deadline: repeat the query once log time has passed it.
+   * Executes a read-only command. `wall` is the log time that a commit would have now. If a deadline has passed by `wall` but not by log
+   * time, the result is that deadline: repeat the query once log time has passed it. `aheadMs` is as in `CommandGroup`.
    */
-  query(words: readonly Uint8Array[], wall: Millis): { readonly reply: Reply } | { readonly deadline: Millis };
+  query(
+    words: readonly Uint8Array[],
+    wall: Millis,
+    aheadMs?: Millis,
+  ): { readonly reply: Reply } | { readonly deadline: Millis };
   /** The present state, in pieces. Later commits do not change them. */
   snapshot(): MachineSnapshot;
   /** Replaces the state. If the pieces do not match the digest, throws and changes nothing. */

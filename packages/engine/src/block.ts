@@ -1,6 +1,6 @@
 // A block and its bytes. The same bytes are the log record and the frame that other members receive.
 //
-//   kind 1 · flags 1 · author 1 · late parents 1 · epoch 4 · round 4 · previous 4 · time 8 · commands 4
+//   kind 1 · flags 1 · author 1 · late parents 1 · epoch 4 · round 4 · previous 4 · time 8 · commands 4 · ahead 6
 //   · mask of parents in the round before · mask of votes in the same round · late parents (author 1, round 4)
 //   · in Byzantine mode: digest of the author's previous block 32
 //   · payload
@@ -24,7 +24,7 @@ const SIGNED = 4;
 const CHECKPOINT = 8;
 const ALL_FLAGS = RECOVERED | TICK | SIGNED | CHECKPOINT;
 
-const FIXED_BYTES = 28;
+const FIXED_BYTES = 34;
 const LATE_BYTES = 5;
 export const DIGEST_BYTES = 32;
 const SIZE_BYTES = 2;
@@ -39,6 +39,7 @@ export class Block implements CommittedBlock {
   /** Round of the author's block before this one; 0 if there is none. */
   readonly previous: Round;
   readonly time: Millis;
+  readonly aheadMs: Millis;
   readonly commands: number;
   readonly recovered: boolean;
   readonly tick: boolean;
@@ -86,6 +87,7 @@ export class Block implements CommittedBlock {
     this.previous = readWord(bytes, 12);
     this.time = readWord(bytes, 16) + readWord(bytes, 20) * 2 ** 32;
     this.commands = readWord(bytes, 24);
+    this.aheadMs = readWord(bytes, 28) + (bytes[32]! | (bytes[33]! << 8)) * 2 ** 32;
     this.strong = readMask(bytes, FIXED_BYTES, members);
     this.same = readMask(bytes, FIXED_BYTES + maskBytes, members);
     this.votes = makeMask(members);
@@ -172,6 +174,7 @@ export interface BlockHeader {
   readonly recovered: boolean;
   readonly tick: boolean;
   readonly checkpoint?: boolean;
+  readonly aheadMs?: Millis;
   /** In Byzantine mode. */
   readonly previousDigest?: Uint8Array;
   readonly strong: Mask;
@@ -203,6 +206,10 @@ export function writeHeader(bytes: Uint8Array, end: number, header: BlockHeader,
   writeWord(bytes, start + 16, header.time % 2 ** 32);
   writeWord(bytes, start + 20, Math.floor(header.time / 2 ** 32));
   writeWord(bytes, start + 24, header.commands);
+  const { aheadMs = 0 } = header;
+  writeWord(bytes, start + 28, aheadMs % 2 ** 32);
+  bytes[start + 32] = aheadMs / 2 ** 32;
+  bytes[start + 33] = aheadMs / 2 ** 40;
   let at = start + FIXED_BYTES;
   for (let byte = 0; byte < maskBytes; byte++, at++) {
     bytes[at] = header.strong[byte >>> 2]! >>> ((byte & 3) * 8);

@@ -1,5 +1,5 @@
-// Points of the log from which a restart goes on, and the comparison of their digests with the other members'.
-import { type AuthorIndex, type CommitIndex, type Digest, Reader, type Round, toHex, Writer } from "@quorate/core";
+// Points of the log from which a restart goes on, and their digests, which confirm snapshots.
+import { type CommitIndex, type Digest, Reader, type Round, toHex, Writer } from "@quorate/core";
 import type { CommitPoint } from "./commit.ts";
 import type { EngineCore } from "./core.ts";
 import { digestText } from "./log-digest.ts";
@@ -9,7 +9,7 @@ import type { Crypto, Log, LogRecord } from "./ports.ts";
 /** First byte of a checkpoint's record. */
 export const CHECKPOINT_KIND = 32;
 
-/** Digests that are kept to compare them. */
+/** Digests that are kept for members that take over a snapshot. */
 const DIGESTS_KEPT = 64;
 
 export interface Checkpoint {
@@ -57,29 +57,12 @@ export class Checkpoints {
   readonly #crypto: Crypto | undefined;
   #kept: Kept[] = [];
   readonly #digests = new Map<CommitIndex, Digest>();
-  /** Members by whether their digest is equal or differs at the newest checkpoint that both know. */
-  readonly #equal = new Set<AuthorIndex>();
-  readonly #different = new Set<AuthorIndex>();
-  newest: { readonly index: CommitIndex; readonly digest: Digest } = { index: 0, digest: "" };
 
   /** `crypto` in Byzantine mode: members then rely on the digests. */
   constructor(core: EngineCore, log: Log, crypto: Crypto | undefined) {
     this.#core = core;
     this.#log = log;
     this.#crypto = crypto;
-  }
-
-  /** Whether at least as many members have another log or state as may have the same: this one may be wrong. */
-  get isDiverged(): boolean {
-    if (this.#different.size === 0) return false;
-    const { committee, pace, self } = this.#core;
-    let different = 0;
-    let same = 0;
-    for (const [member, stake] of committee.stakes.entries()) {
-      if (this.#different.has(member)) different += stake;
-      else if (member === self || pace.linked[member] || this.#equal.has(member)) same += stake;
-    }
-    return different > committee.fault.byzantine && different >= same;
   }
 
   /** Digest of all that a checkpoint consists of. `state`: the machine's digest. */
@@ -108,17 +91,8 @@ export class Checkpoints {
   }
 
   note(index: CommitIndex, digest: Digest): void {
-    this.newest = { index, digest };
     this.#digests.set(index, digest);
     for (const old of this.#digests.keys()) if (this.#digests.size > DIGESTS_KEPT) this.#digests.delete(old);
-  }
-
-  compare(member: AuthorIndex, index: CommitIndex, digest: Digest): void {
-    const own = this.#digests.get(index);
-    if (own === undefined) return;
-    const [now, before] = own === digest ? [this.#equal, this.#different] : [this.#different, this.#equal];
-    now.add(member);
-    before.delete(member);
   }
 
   /** Call it when a sync begins, and the result when it is done. */

@@ -1,27 +1,102 @@
-// The time that blocks are stamped with: the median of the members' wall clocks, so that a wrong clock does no harm while a
-// majority is right. Other clocks are remembered relative to the monotonic clock: a jump of the local one changes nothing.
+// The time that blocks are stamped with: a time that the clocks of more than half of all stake have reached. So a minority of
+// wrong clocks cannot move log time ahead.
+//
+// Log time never goes back. If it is ahead of the wall clocks, members count on from it with their monotonic clocks, a little
+// slower than real time, until the wall clocks have caught up. docs/decisions/0014-log-time-after-a-jump.md gives the reasons.
 import type { AuthorIndex, Committee, Millis } from "@quorate/core";
 import type { RoundTrip } from "./round-trips.ts";
 
+/** Byzantine mode: a block may be stamped so far ahead of the cluster's time. */
+export const STAMP_AHEAD_MS_MAX = 1000;
 /** Blocks that are under way when the clocks go back stay valid for so long. */
 const REACHED_MS = 10_000;
+/** A message is assumed to have taken at most this time: one direction may have taken most of a long round trip. */
+const TRANSIT_MS_MAX = 250;
+/** Speed of log time while it is ahead of the wall clocks. */
+const COUNT_RATE = 0.95;
+/** Errors of estimates that log time may contain. If members counted on from these errors, they would add up. */
+const ERROR_MS_MAX = 500;
+/** While log time is ahead, a commit records the count after this time, because a restart counts on from the last commit. */
+const RECORD_COUNT_MS = 2000;
+/** After a start, clocks that disagree give no time for so long, because the clocks that are not known yet decide. */
+const UNKNOWN_CLOCKS_MS = 1000;
+/** Wall clocks show whole milliseconds, so equal clocks can seem to differ. */
+const EQUAL_MS = 2;
 
-export class ClusterClock {
+/** How long the wall clocks need to reach a log time that is so far ahead. */
+export function catchUpMs(aheadMs: Millis): Millis {
+  return aheadMs / (1 - COUNT_RATE);
+}
+
+/** One kind of clock of the other members. Each is kept relative to a local monotonic clock, which does not jump. */
+class Clocks {
   readonly #committee: Committee;
-  readonly #self: AuthorIndex;
-  /** Each member's wall clock minus the local monotonic clock. */
-  readonly #offsets: (Millis | undefined)[];
-  /** The median of the others' clocks changes only when one of them is measured. */
+  readonly #ownStake: number;
+  readonly offsets: (Millis | undefined)[];
+  /** Latest first. */
   #known: readonly { readonly offset: Millis; readonly stake: number }[] = [];
-  #knownStake: number;
-  /** The latest time of an honest member's clock, and when that was. */
-  #latest = { time: Number.NEGATIVE_INFINITY, at: 0 };
+  /** Includes the own stake. */
+  knownStake: number;
 
   constructor(committee: Committee, self: AuthorIndex) {
     this.#committee = committee;
-    this.#self = self;
-    this.#offsets = committee.members.map(() => undefined);
-    this.#knownStake = committee.stakes[self]!;
+    this.#ownStake = committee.stakes[self]!;
+    this.offsets = committee.members.map(() => undefined);
+    this.knownStake = this.#ownStake;
+  }
+
+  set(member: AuthorIndex, offset: Millis | undefined): void {
+    const { stakes } = this.#committee;
+    this.offsets[member] = offset;
+    this.#known = this.offsets
+      .flatMap((offset, other) => (offset === undefined ? [] : { offset, stake: stakes[other]! }))
+      .sort((a, b) => b.offset - a.offset);
+    this.knownStake = this.#known.reduce((sum, { stake }) => sum + stake, this.#ownStake);
+  }
+
+  /** Whether clocks that are not known could decide between the known ones. */
+  isOpen(base: Millis, own: Millis): boolean {
+    if (this.knownStake === this.#committee.thresholds.total) return false;
+    return Math.max(own, ...this.#known.map(({ offset }) => base + offset)) > this.reached(base, own) + ERROR_MS_MAX;
+  }
+
+  /** The latest time that more than half of all stake has reached. An unknown clock has reached no time. */
+  reached(base: Millis, own: Millis): Millis {
+    const half = this.#committee.thresholds.total / 2;
+    let withOwn = this.#ownStake > half ? own : Number.NEGATIVE_INFINITY;
+    let others = 0;
+    for (const { offset, stake } of this.#known) {
+      others += stake;
+      if (others + this.#ownStake > half) withOwn = Math.max(withOwn, Math.min(own, base + offset));
+      if (others > half) return Math.max(withOwn, base + offset);
+    }
+    return withOwn;
+  }
+}
+
+export class ClusterClock {
+  readonly #quorum: number;
+  readonly #walls: Clocks;
+  readonly #counts: Clocks;
+  /** Log time may be so far ahead of right clocks. */
+  readonly #marginMs: Millis;
+  /** The own count when the monotonic clock showed 0. */
+  #countOffset: Millis = Number.NEGATIVE_INFINITY;
+  #logTime: Millis = 0;
+  /** The last result of `time`, minus the monotonic clock. */
+  #timeOffset: Millis | undefined;
+  /** Since when the clocks of a quorum are known. */
+  #knownAt: Millis | undefined;
+  /** The latest result of `reached`, and when that was. */
+  #latest = { time: Number.NEGATIVE_INFINITY, at: 0 };
+  /** How far log time is ahead of the wall clocks after a jump; otherwise 0. As of the last call of `time`. */
+  aheadMs: Millis = 0;
+
+  constructor(committee: Committee, self: AuthorIndex) {
+    this.#quorum = committee.thresholds.quorum;
+    this.#walls = new Clocks(committee, self);
+    this.#counts = new Clocks(committee, self);
+    this.#marginMs = ERROR_MS_MAX + (committee.fault.byzantine > 0 ? STAMP_AHEAD_MS_MAX : 0);
   }
 
   /**
@@ -32,56 +107,77 @@ export class ClusterClock {
    */
   measured(member: AuthorIndex, wall: Millis, now: Millis, trip: RoundTrip | undefined, ownWall?: Millis): void {
     const { isUsual, ms } = trip ?? { isUsual: true, ms: 0 };
-    const known = this.#offsets[member];
+    const known = this.#walls.offsets[member];
     const least = wall - now;
     if (!isUsual && known !== undefined && known >= least && known <= least + ms) return;
     const mayBeEqual = ownWall !== undefined && ownWall >= wall && ownWall <= wall + ms;
-    this.#offsets[member] = mayBeEqual ? ownWall - now : least + ms / 2;
-    const { stakes } = this.#committee;
-    this.#known = this.#offsets.flatMap((offset, other) =>
-      offset === undefined ? [] : { offset, stake: stakes[other]! },
-    );
-    this.#known = this.#known.toSorted((a, b) => a.offset - b.offset);
-    this.#knownStake = this.#known.reduce((sum, { stake }) => sum + stake, stakes[this.#self]!);
+    this.#walls.set(member, mayBeEqual ? ownWall - now : least + Math.min(ms / 2, TRANSIT_MS_MAX));
+  }
+
+  /** Another member has reported its count. */
+  counted(member: AuthorIndex, count: Millis, now: Millis): void {
+    this.#counts.set(member, count - COUNT_RATE * now);
+  }
+
+  /** A clock that was ahead must not form a majority with clocks that go wrong after its member has left. */
+  linkDown(member: AuthorIndex, now: Millis, wall: Millis): void {
+    const known = this.#walls.offsets[member];
+    if (known === undefined) return;
+    const offset = Math.min(known, this.#walls.reached(now, wall) - now);
+    this.#walls.set(member, Number.isFinite(offset) ? offset : undefined);
+  }
+
+  /** Log time has reached this. */
+  committed(logTime: Millis, now: Millis): void {
+    this.#logTime = logTime;
+    this.#countOffset = Math.max(this.#countOffset, logTime - this.#marginMs - COUNT_RATE * now);
+  }
+
+  /** Log time, counted on with the monotonic clock. It stays behind right wall clocks, unless log time has jumped. */
+  count(now: Millis): Millis {
+    return Math.max(0, this.#countOffset + COUNT_RATE * now);
   }
 
   /** The cluster's time; undefined until the clocks of a parent quorum are known. */
   time(now: Millis, wall: Millis): Millis | undefined {
-    if (this.#knownStake < this.#committee.thresholds.quorum) return undefined;
-    const own = wall - now;
-    let below = 0;
-    let isCounted = false;
-    for (const { offset, stake } of this.#known) {
-      if (!isCounted && own <= offset) {
-        isCounted = true;
-        below += this.#committee.stakes[this.#self]!;
-        if (2 * below >= this.#knownStake) return wall;
-      }
-      below += stake;
-      if (2 * below >= this.#knownStake) return now + offset;
-    }
-    return wall;
+    if (this.#walls.knownStake < this.#quorum) return undefined;
+    this.#knownAt ??= now;
+    const mayWait = this.#timeOffset === undefined && now < this.#knownAt + UNKNOWN_CLOCKS_MS;
+    if (mayWait && this.#walls.isOpen(now, wall)) return undefined;
+    const shown = this.#walls.reached(now, wall);
+    const time = Math.max(shown, Math.floor(this.#counts.reached(COUNT_RATE * now, this.count(now))));
+    const aheadMs = Math.max(time, this.#logTime) - shown;
+    this.aheadMs = aheadMs > this.#marginMs ? Math.round(aheadMs) : 0;
+    this.#timeOffset = time - now;
+    return time;
   }
 
-  /** A time that the clock of an honest member shows, or has shown shortly before. */
+  /** The time that a commit would have now, in whole milliseconds. Cheap enough for each command. */
+  estimate(now: Millis, wall: Millis): Millis {
+    const time = this.#timeOffset === undefined ? wall : now + this.#timeOffset;
+    return Math.max(this.#logTime, Math.abs(time - wall) < EQUAL_MS ? wall : Math.floor(time));
+  }
+
+  /** The log time at which a commit is needed, if the next deadline of the state is this one. */
+  commitAt(deadline: Millis): Millis {
+    return this.aheadMs > 0 && Number.isFinite(deadline)
+      ? Math.min(deadline, this.#logTime + RECORD_COUNT_MS)
+      : deadline;
+  }
+
+  /**
+   * Byzantine mode: a time that the own clock or the cluster's time shows, or has shown shortly before. Each quorum includes a
+   * member whose own clock is right.
+   */
   reached(now: Millis, wall: Millis): Millis {
-    const time = this.#shown(now, wall);
+    const time = Math.max(wall, this.count(now), this.time(now, wall) ?? 0);
     if (time >= this.#latest.time || now > this.#latest.at + REACHED_MS) this.#latest = { time, at: now };
     return this.#latest.time;
   }
 
-  #shown(now: Millis, wall: Millis): Millis {
-    let stake = 0;
-    for (const known of this.#known.toReversed()) {
-      stake += known.stake;
-      if (stake > this.#committee.fault.byzantine) return Math.max(wall, now + known.offset);
-    }
-    return wall;
-  }
-
   /** The member's wall clock minus the local one. */
   offset(member: AuthorIndex, now: Millis, wall: Millis): Millis | undefined {
-    const offset = this.#offsets[member];
+    const offset = this.#walls.offsets[member];
     return offset === undefined ? undefined : offset + now - wall;
   }
 }

@@ -156,6 +156,7 @@ export class CommitLog {
       digest.add(block.round);
       digest.add(block.author);
       digest.add(block.time);
+      digest.add(block.aheadMs);
       if (block.commands > 0) digest.addBytes(block.payload);
     }
     for (const { round, author } of covering) digest.add(round * 128 + author);

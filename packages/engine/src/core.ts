@@ -104,9 +104,9 @@ export class EngineCore {
 
   /**
    * Passes slots, makes commits, then makes own blocks if it is time. `time` is the cluster's time for stamps; undefined while
-   * it is not known, and then no block is made.
+   * it is not known, and then no block is made. `aheadMs`: how far that time is ahead of the wall clocks.
    */
-  turn(now: Millis, time: Millis | undefined): void {
+  turn(now: Millis, time: Millis | undefined, aheadMs: Millis = 0): void {
     const { own } = this;
     this.#advance(now);
     if (own.proposed !== undefined && this.isTooOld(own.proposed.round)) own.withdraw(0, now);
@@ -124,7 +124,7 @@ export class EngineCore {
         isNeeded: this.#areRoundsWanted || own.needsRounds || this.#hasOpen(),
       });
       if (round === 0 || !this.#holdsVotes(round)) return;
-      this.#makeBlock(round, time, isTicking);
+      this.#makeBlock(round, time, aheadMs, isTicking);
     }
   }
 
@@ -235,7 +235,7 @@ export class EngineCore {
     return !this.#isBusy && !this.log.open.some(({ author }) => author === this.self);
   }
 
-  #makeBlock(round: Round, time: Millis, isTicking: boolean): void {
+  #makeBlock(round: Round, time: Millis, aheadMs: Millis, isTicking: boolean): void {
     const { committee, dag, log, own, rules, self } = this;
     const members = committee.members.length;
     const strong = makeMask(members);
@@ -277,6 +277,7 @@ export class EngineCore {
         round,
         previous: previousRound,
         time: Math.max(own.time, Math.floor(time)),
+        aheadMs,
         commands: payload?.tickets.length ?? 0,
         recovered: own.chain.kind === "broken" || (isCut && own.round > 0) || this.leavesOutRounds(round),
         tick,

@@ -1,6 +1,8 @@
 // The public surface of the engine.
 export { BLOCK_KIND, Block, DIGEST_BYTES, isProposal } from "./block.ts";
 export { firstCheckpoint } from "./checkpoints.ts";
+export { catchUpMs } from "./cluster-clock.ts";
+export { type Divergence, divergenceIn } from "./divergence.ts";
 export type { GraphBlock, GraphRound, SlotState } from "./graph.ts";
 export { MARKS, type Mark, type MarkFacts, type MarkListener } from "./marks.ts";
 export { decodeMessage, encodeMessage, FRONTIER, HEADS, type Message, RECOVERY, SIGNATURE } from "./messages.ts";

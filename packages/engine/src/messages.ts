@@ -41,11 +41,13 @@ export type Message =
       /** Newest round that the sender accepted, by author. */
       readonly rounds: readonly Round[];
       readonly wall: Millis;
+      /** See `ClusterClock.count`. */
+      readonly count: Millis;
       /** Monotonic time of the sender, the receiver's one in its last `heads`, and how long ago that came. */
       readonly sentAt: Millis;
       readonly echo: Millis;
       readonly heldMs: Millis;
-      /** The sender's newest checkpoint, and the digest of its log and state there. */
+      /** The newest commit after which the sender took a digest of its state, and that digest. */
       readonly checkpoint: CommitIndex;
       readonly digest: Digest;
     }
@@ -91,6 +93,7 @@ export function encodeMessage(message: Message): Uint8Array {
     case HEADS:
       writeRounds(writer, message.rounds);
       for (const time of [message.wall, message.sentAt, message.echo, message.heldMs]) writer.varint(toMicros(time));
+      writer.varint(Math.floor(message.count));
       writer.varint(message.checkpoint);
       writer.sizedHex(message.digest);
       break;
@@ -167,6 +170,7 @@ function readMessage(reader: Reader, members: number): Message | undefined {
         sentAt: readTime(reader),
         echo: readTime(reader),
         heldMs: readTime(reader),
+        count: reader.varint(),
         checkpoint: reader.varint(),
         digest: reader.sizedHex(64),
       };

@@ -82,6 +82,8 @@ export interface CommittedBlock<T extends Ticket = Ticket> {
   readonly round: Round;
   /** When the author made the block, in log time of that moment. May be later than the commit's time. */
   readonly time: Millis;
+  /** How far that time was ahead of the wall clocks after a jump of log time; otherwise 0. */
+  readonly aheadMs: Millis;
   readonly commands: number;
   /** The commands in order, each behind its length; see `commandEnd`. */
   readonly payload: Uint8Array;
@@ -127,7 +129,7 @@ export interface StateMachine<T extends Ticket = Ticket> {
   readonly nextDeadline: Millis;
   /** Applies the next commit and answers its tickets. Unless it is `done`, call it again with the same commit. */
   apply(commit: Commit<T>): Progress;
-  /** Digest of the state. Called after the same commits on all replicas, to detect divergence and verify snapshots. */
+  /** Digest of the state and of the commits that led to it. Detects divergence and verifies snapshots. */
   digest(): Digest;
   snapshot(): StateSnapshot;
   restore(): StateRestore;

@@ -1,5 +1,6 @@
 // What servers, links and the owner of a replica call. `createRuntime` makes the implementation.
 import type { AuthorIndex, CommitIndex, Millis, Round } from "@quorate/core";
+import type { Divergence } from "./divergence.ts";
 import type { GraphRound } from "./graph.ts";
 import type { LogRecord, Read, Ticket } from "./ports.ts";
 
@@ -10,7 +11,7 @@ import type { LogRecord, Read, Ticket } from "./ports.ts";
  * - `no-quorum`: too few members are connected.
  * - `recovering`: the replica lost its disk, or takes over a state from another member.
  * - `overloaded`: too many commands wait. Reads are accepted.
- * - `diverged`: the log or the state differs from that of the other members. The replica must be rebuilt.
+ * - `diverged`: the log or the state differs from that of the other members; see `RuntimeStatus.divergence`.
  * - `stopped`: the runtime has not been started, or it has been stopped.
  */
 export type Availability = "ready" | "no-quorum" | "recovering" | "overloaded" | "diverged" | "stopped";
@@ -43,6 +44,8 @@ export interface RuntimeStatus {
   readonly availability: Availability;
   /** The replica takes over a state from another member. */
   readonly isRestoring: boolean;
+  /** Defined while the availability is `diverged`. */
+  readonly divergence: Divergence | undefined;
   /** Round of the newest own block. */
   readonly round: Round;
   /** Round of the first slot that is not passed. */
@@ -90,6 +93,10 @@ export interface Runtime<T extends Ticket = Ticket> {
   readonly availability: Availability;
   /** Log time after the last commit. */
   readonly logTime: Millis;
+  /** The log time that a commit would have now. Use it instead of the local wall clock, which may be wrong. */
+  readonly time: Millis;
+  /** How far `time` is ahead of the members' wall clocks after a jump; otherwise 0. */
+  readonly aheadMs: Millis;
   readonly commands: CommandWriter<T>;
   readonly counters: Readonly<Counters>;
 
@@ -103,8 +110,8 @@ export interface Runtime<T extends Ticket = Ticket> {
   /** Begins a linearizable read. Reads that begin in one turn share one request to the other members. */
   read(read: Read): void;
   /**
-   * Makes log time reach a time that the wall clock has passed. For a reader that finds a key expired by the wall clock
-   * and not yet by log time.
+   * Makes log time reach a deadline that `time` has passed. For a reader that finds a key expired by `time` and not yet by
+   * log time.
    */
   advanceTime(until: Millis): void;
 

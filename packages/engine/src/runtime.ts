@@ -20,6 +20,7 @@ import { ClusterClock } from "./cluster-clock.ts";
 import type { CommitPoint, EngineCommit } from "./commit.ts";
 import { EngineCore } from "./core.ts";
 import { decodeBlock } from "./decode-block.ts";
+import { Comparison, VERDICT_KIND } from "./divergence.ts";
 import { Fetcher } from "./fetcher.ts";
 import { type GraphRound, graphOf } from "./graph.ts";
 import { hasMember } from "./mask.ts";
@@ -91,6 +92,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
   readonly #answers: Answers;
   readonly #recovery: Recovery;
   readonly #checkpoints: Checkpoints;
+  readonly #comparison: Comparison;
   readonly #source: StateSource;
   readonly #receiver: StateReceiver;
   /** In Byzantine mode. */
@@ -149,6 +151,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     const crypto = committee.fault.byzantine === 0 ? undefined : ports.crypto;
     const checkpoints = new Checkpoints(core, log, crypto);
     this.#checkpoints = checkpoints;
+    this.#comparison = new Comparison(core, ports, () => this.#progress === "working");
     const { retainedBytesMax } = tuning;
     const onlyAtCheckpoints = crypto !== undefined;
     this.#source = new StateSource({ budgets, machine, mark, onlyAtCheckpoints, retainedBytesMax }, send);
@@ -165,6 +168,14 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
 
   get logTime(): Millis {
     return this.#core.log.point.time;
+  }
+
+  get time(): Millis {
+    return this.#clock.estimate(this.#ports.loop.now(), this.#ports.loop.wall());
+  }
+
+  get aheadMs(): Millis {
+    return this.#clock.aheadMs;
   }
 
   get commands(): CommandWriter<T> {
@@ -227,6 +238,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     this.#answers.linkDown(member);
     this.#catchUp.linkDown(member);
     this.#recovery.linkDown(member);
+    this.#clock.linkDown(member, this.#ports.loop.now(), this.#ports.loop.wall());
     this.#plan();
   }
 
@@ -275,6 +287,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     return {
       availability: this.availability,
       isRestoring: this.#isRestoring,
+      divergence: this.#comparison.verdict,
       round: own.durableRound,
       front: log.front,
       roundsBehind: this.#catchUp.roundsBehind,
@@ -319,6 +332,8 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     if (log.isRestoring) mark("snapshot-resumed", { commit: log.point.index });
     if (own.proposed !== undefined) mark("proposal-resumed", { round: own.proposed.round });
     this.#isRunning = true;
+    this.#comparison.started();
+    this.#clock.committed(this.logTime, this.#now);
     this.#sendKeepAlives();
     this.#plan();
   }
@@ -331,6 +346,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     let base: Checkpoint | undefined;
     for (const { bytes, position } of records) {
       if (bytes[0] === RECOVERY_KIND) this.#recovery.found(bytes);
+      else if (bytes[0] === VERDICT_KIND) this.#comparison.found(bytes);
       else if (bytes[0] === SIGNED_KIND) this.#signer?.found(bytes);
       else if (isBlock(bytes, committee.epoch, committee.members.length)) {
         const block = new Block(bytes, committee.members.length);
@@ -389,7 +405,8 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     this.#checkAvailability(time);
     for (let isSynced = true; isSynced && this.#isRunning; ) {
       this.#certifier?.turn(this.#now);
-      this.#core.turn(this.#now, time);
+      this.#core.turn(this.#now, time, this.#clock.aheadMs);
+      this.#clock.committed(this.logTime, this.#now);
       this.#appendRecords();
       this.#signer?.run(this.#now, loop.wall());
       // After a sync that is done at once, own blocks count in the same turn.
@@ -398,6 +415,8 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
       links.flush();
       this.#applyCommits();
     }
+    // Reads must not see a commit whose digest has just turned out to differ.
+    if (this.#comparison.hasNews) this.#checkAvailability(time);
     this.#reads.run(loop, this.#progress === "working" ? undefined : this.#ports.machine.index);
     if (this.#reads.isWaiting && this.#progress !== "working") this.#plan();
     this.#runPeriodic();
@@ -420,7 +439,9 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
   /** Makes own blocks durable. Returns whether that is done already. */
   #sync(): boolean {
     const core = this.#core;
-    if (this.#isSyncing || !(core.own.isWriting || this.#signer?.isWriting(this.#now) === true)) return false;
+    const isWriting = core.own.isWriting || this.#comparison.isWriting || this.#signer?.isWriting(this.#now) === true;
+    if (this.#isSyncing || !isWriting) return false;
+    this.#comparison.isWriting = false;
     const { loop, log } = this.#ports;
     const upTo = core.own.round;
     const keepCheckpoints = this.#checkpoints.syncing();
@@ -492,6 +513,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
       this.#submissions.committed(block.payload.length, this.#now);
       block.tickets = undefined;
     }
+    this.#comparison.applied(commit, this.#now);
     if (!isCheckpoint) {
       if (this.#checkpointBytes > CHECKPOINT_BYTES_MAX) this.#core.wantCheckpoint();
       return;
@@ -517,6 +539,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     const horizon = Math.max(0, point.round - this.#options.rules.gcDepth);
     this.#recovery.keep(horizon);
     this.#signer?.keep(horizon);
+    this.#comparison.keep();
     this.#checkpoints.write(point);
   }
 
@@ -528,6 +551,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     this.#appendRecords();
     this.#core.restore(point);
     this.#progress = "done";
+    this.#comparison.replaced();
     this.#catchUp.restored(now + replayMs(now - startedAt));
     this.#writeCheckpoint(point);
     this.#core.mark("snapshot-restored", { commit: point.index });
@@ -559,11 +583,12 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
         const trip = this.#roundTrips.received(from, { echo, heldMs, sentAt }, now);
         core.pace.measuredMessage(this.#roundTrips.messageMs);
         this.#clock.measured(from, wall, now, trip, this.#ports.loop.wall());
+        this.#clock.counted(from, message.count, now);
         // No block is made before a quorum's heads are here, so a lost end of the log is noticed before it can do harm. In
         // Byzantine mode the block itself is needed; no member signs another one of its round.
         if (this.#certifier === undefined) core.own.reported(rounds[core.self]!);
         this.#catchUp.reported(from, rounds);
-        this.#checkpoints.compare(from, checkpoint, digest);
+        this.#comparison.reported(from, checkpoint, digest);
         if (echo === 0) this.#sendHeads(from);
         break;
       }
@@ -632,7 +657,12 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     // While commits wait for the state machine, more commands would only make them wait longer.
     this.#submissions.isHeld = this.#quorumLostAt <= this.#now || this.#core.commits.length > 1;
     const isServing = this.availability === "ready" || this.availability === "overloaded";
-    if (this.#checkpoints.isDiverged) this.availability = "diverged";
+    if (this.#comparison.decide(this.#now, isServing)) {
+      // The other members get the digest before this replica stops, and the next turn syncs the verdict at the latest.
+      this.#keepAliveAt = this.#now;
+      this.#plan();
+    }
+    if (this.#comparison.verdict !== undefined) this.availability = "diverged";
     else if (this.#recovery.isActive || this.#isRestoring) this.availability = "recovering";
     else if (this.#now >= this.#quorumLostAt + QUORUM_PATIENCE_MS) this.availability = "no-quorum";
     else this.availability = this.#submissions.isOverloaded ? "overloaded" : "ready";
@@ -646,7 +676,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
   #setTimer(time: Millis | undefined): void {
     const { committee, self } = this.#options;
     const { log, pace } = this.#core;
-    const deadline = this.#ports.machine.nextDeadline;
+    const deadline = this.#clock.commitAt(this.#ports.machine.nextDeadline);
     const turn = Number.isFinite(deadline) ? (self + Math.floor(deadline)) % committee.members.length : 0;
     const isAsked = this.#timeAsked > log.point.time;
     const timeWanted = isAsked ? this.#timeAsked : deadline + turn * DEADLINE_STAGGER_MS;
@@ -680,9 +710,9 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
 
   #sendHeads(to: AuthorIndex): void {
     const { loop } = this.#ports;
-    const { digest, index } = this.#checkpoints.newest;
     const now = loop.now();
-    const times = this.#roundTrips.stamp(to, now);
+    const { digest, index } = this.#comparison.newest(now);
+    const times = { ...this.#roundTrips.stamp(to, now), count: this.#clock.count(now) };
     this.#send(to, { kind: HEADS, rounds: this.#heads(), wall: loop.wall(), ...times, checkpoint: index, digest });
   }
 

@@ -4,7 +4,7 @@
 // author's chain. Two certificates share an honest signer, so all certified blocks of an author form one chain.
 import { type AuthorIndex, equalBytes, type Millis, Reader, type Round, Writer } from "@quorate/core";
 import type { Block } from "./block.ts";
-import type { ClusterClock } from "./cluster-clock.ts";
+import { type ClusterClock, STAMP_AHEAD_MS_MAX } from "./cluster-clock.ts";
 import type { BlockName } from "./commit.ts";
 import type { EngineCore } from "./core.ts";
 import { hasMember } from "./mask.ts";
@@ -14,8 +14,6 @@ import { type BlockSignature, nameOf, SIGNED_TOGETHER_MAX, type Signatures } fro
 
 /** First byte of the record of a signature. */
 export const SIGNED_KIND = 34;
-/** A block may be stamped so far ahead of the clocks of honest members. */
-const STAMP_AHEAD_MS_MAX = 1000;
 /** Proposals of each author that are kept. */
 const PROPOSALS_MAX = 2;
 /** In place of a digest that is not known. */

@@ -27,6 +27,7 @@ const MESSAGES: readonly Message[] = [
     kind: HEADS,
     rounds: [3, 0, 70_000],
     wall: 1e12 + 0.5,
+    count: 1e12,
     sentAt: 12.25,
     echo: 0,
     heldMs: 7,

@@ -12,6 +12,7 @@ import {
   DEFAULT_LIMITS,
   type Digest,
   invariant,
+  isDigestDue,
   isRejection,
   type Machine,
   type MachineSnapshot,
@@ -60,8 +61,6 @@ const UPKEEP_COMMANDS_MAX = 2000;
  * also the checkpoints, whose digests would otherwise write the changes without a pause.
  */
 const COMMITS_MAX = DEFAULT_LIMITS.checkpointCommits;
-/** Changes also go to the store after so much log time, because few commits can take long to apply again. */
-const UNWRITTEN_MS_MAX = 10_000;
 
 /** Counts for monitoring. */
 export interface Census {
@@ -90,8 +89,6 @@ export class KeyValueMachine implements Machine<Reply> {
   /** For queries, which may run between two commands of a commit. */
   #reader: Runner;
   #queries = 0;
-  /** Log time of the first commit that is not in the store. */
-  #unwrittenSince: Millis = 0;
   #scriptObserver: ScriptObserver | undefined;
   /** A commit is partly applied. Stays true after an internal error: an incomplete state must not reach the store. */
   isApplying = false;
@@ -180,8 +177,10 @@ export class KeyValueMachine implements Machine<Reply> {
     invariant(context.time >= state.meta.time, "log time went back");
     invariant(!this.isApplying, "a commit follows one that is not complete");
     this.isApplying = true;
+    // The digest would write the changes without a pause.
+    const isFlushDue = context.index % COMMITS_MAX === 0 || isDigestDue(state.meta.time, context.time);
     state.meta.time = context.time;
-    runner.beginCommit(context);
+    runner.beginCommit(context, groups.at(-1)?.aheadMs ?? 0);
     const { deadlinesPerCommit, deadlinesPerCommand, reclaimPerCommit, reclaimPerCommand } = this.config;
     const { garbageNext } = state.meta;
     const commandCount = groups.reduce((count, { payload }) => count + payload.length, 0);
@@ -216,9 +215,7 @@ export class KeyValueMachine implements Machine<Reply> {
     yield* state.garbage.reclaim(records, state.budget.writtenBytes);
     state.seal(context.index);
     state.ledger.add(context, replies);
-    if (this.#store.index === this.#index) this.#unwrittenSince = context.time;
-    if (state.isFull || context.index % COMMITS_MAX === 0 || context.time > this.#unwrittenSince + UNWRITTEN_MS_MAX)
-      yield* state.flush(context.index);
+    if (state.isFull || isFlushDue) yield* state.flush(context.index);
     this.#index = context.index;
     this.messages = runner.messages;
     this.commandCount = commandCount - published;
@@ -226,7 +223,11 @@ export class KeyValueMachine implements Machine<Reply> {
     return { replies, nextDeadline: this.nextDeadline };
   }
 
-  query(words: readonly Uint8Array[], wall: Millis): { readonly reply: Reply } | { readonly deadline: Millis } {
+  query(
+    words: readonly Uint8Array[],
+    wall: Millis,
+    aheadMs: Millis = 0,
+  ): { readonly reply: Reply } | { readonly deadline: Millis } {
     const state = this.#state;
     // A read runs on one replica only, so its random numbers need not be equal on all replicas, only different each
     // time.
@@ -237,6 +238,7 @@ export class KeyValueMachine implements Machine<Reply> {
         words.map(byteString),
         { index: this.index, time: state.meta.time, chainDigest },
         wall,
+        aheadMs,
       );
       return { reply };
     } catch (error) {

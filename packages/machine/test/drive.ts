@@ -28,6 +28,8 @@ export class Driver {
   readonly #store: Store;
   /** Log time of the next commit. */
   time: number;
+  /** Log time minus Unix time. */
+  aheadMs = 0;
   author = 0;
   /** Called between the steps of each commit. */
   paused: (() => void) | undefined;
@@ -62,7 +64,7 @@ export class Driver {
     );
     const index = this.machine.index + 1;
     const steps = this.machine.applyInSteps({ index, time: this.time, chainDigest: `chain ${index}` }, [
-      { author: this.author, timestamp, payload },
+      { author: this.author, timestamp, aheadMs: this.aheadMs, payload },
     ]);
     for (;;) {
       const { done, value: applied } = steps.next();
@@ -102,7 +104,7 @@ export class Driver {
 
   /** Reads without a commit. */
   query(words: readonly string[], wall: number = this.time): Reply | { readonly deadline: number } {
-    const answer = this.machine.query(words.map(bytesOf), wall);
+    const answer = this.machine.query(words.map(bytesOf), wall, this.aheadMs);
     return "reply" in answer ? answer.reply : answer;
   }
 

@@ -291,6 +291,33 @@ describe("log time", () => {
     expect(driver.nextDeadline).toBe(1500);
   });
 
+  it("is converted to Unix time and back while it is ahead of the clocks", () => {
+    const driver = new Driver({ time: 9_000_000 });
+    driver.aheadMs = 8_000_000;
+    for (const line of [
+      "SET set 1 PXAT 1000500",
+      "SET expire 1",
+      "EXPIREAT expire 1001",
+      "TIMER.AT timer 1000700 SET late 1 PXAT 1000900",
+      "XADD stream * a 1",
+      "XGROUP CREATE stream group 0",
+      "XREADGROUP GROUP group reader STREAMS stream >",
+      "XCLAIM stream group reader 0 1000000-0 TIME 999000",
+    ])
+      expect(driver.cli(line)).not.toContain("error");
+    expect(driver.cli("TIME")).toBe('1) "1000"\n2) "0"');
+    expect(driver.cli("PTTL set")).toBe("(integer) 500");
+    expect(driver.query(["PEXPIRETIME", "expire"])).toEqual({ kind: "integer", value: 1_001_000 });
+    expect(driver.cli("XPENDING stream group - + 1")).toMatch(/"1000000-0".*\(integer\) 1000\n/s);
+    expect(driver.cli("XINFO STREAM stream FULL")).toMatch(
+      /\(integer\) 999000\n.*"seen-time"\D+\d+\) \(integer\) 1000000\n/s,
+    );
+    driver.time += 699;
+    expect(driver.cli("EXISTS set late")).toBe("(integer) 0");
+    driver.time += 1;
+    expect(driver.cli("PTTL late")).toBe("(integer) 200");
+  });
+
   it("defers a query if a deadline has passed by the wall clock only", () => {
     const driver = new Driver({ time: 1000 });
     driver.run("SET", "a", "1", "PX", "500");

@@ -35,7 +35,7 @@ export {
   readPrivateKey,
   writePrivateKey,
 } from "./crypto/keys.ts";
-export { DivergenceError } from "./engine/consensus.ts";
+export { DivergenceError } from "./engine/divergence.ts";
 export { createLocalCluster, type LocalCluster, type LocalClusterOptions, type StartOptions } from "./local-cluster.ts";
 export type { Outcome, RunningReplica, Submission, Words } from "./running-replica.ts";
 export type { ServerTls } from "./servers/certificates.ts";

@@ -62,7 +62,7 @@ export interface ReplicaOptions {
   readonly durability?: Durability;
   /** The backup whose content the cluster starts with, if the genesis has one. */
   readonly initialState?: string | undefined;
-  /** If the log is corrupt, recover from the other members instead of throwing. */
+  /** If the log is corrupt or the state has diverged, recover from the other members instead of throwing. */
   readonly rebuild?: boolean;
   readonly createTransport: (boot: number) => Transport;
   /** Additional commands. All replicas of a cluster need the same ones. */
@@ -225,7 +225,11 @@ class OpenReplica implements OpenedReplica {
   }
 
   now(): Millis {
-    return Math.max(this.#clock.wall(), this.#instance?.consensus.logTime ?? 0);
+    return this.#instance?.consensus.time ?? this.#clock.wall();
+  }
+
+  unixTime(): Millis {
+    return this.now() - (this.#instance?.consensus.aheadMs ?? 0);
   }
 
   get appliedIndex(): CommitIndex {
@@ -331,6 +335,7 @@ class OpenReplica implements OpenedReplica {
       recovering: this.#instance?.consensus.status().recovering ?? [],
       isOpening: this.#instance === undefined,
       since: this.#statusHistory?.durations() ?? {},
+      logTimeAheadMs: this.#instance?.consensus.aheadMs ?? 0,
       eventLoopLagMs: { p99: p99Ms, max: maxMs },
       linkProblems: hasLinkProblems ? (this.#options.linkProblems?.() ?? {}) : {},
       ...(ready ? {} : { notReadyBecause: why }),

@@ -81,8 +81,10 @@ export interface RunningReplica {
   /** Runs a read-only command on the own state of the replica, which may be out of date. */
   readStale(words: Words): Outcome;
 
-  /** The later of wall clock and log time. Deadlines of clients start here. */
+  /** The log time that a commit would have now. Deadlines of clients start here. */
   now(): Millis;
+  /** The time of the members' clocks. It differs from `now` after a jump of log time. */
+  unixTime(): Millis;
   /** The data have been read. */
   readonly isStarted: boolean;
   readonly appliedIndex: CommitIndex;

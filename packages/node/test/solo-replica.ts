@@ -162,6 +162,10 @@ class Solo implements SoloReplica {
     return Math.max(this.#clock() + this.#ahead, this.#logTime);
   }
 
+  unixTime(): number {
+    return this.now();
+  }
+
   readonly isStarted = true;
 
   get appliedIndex(): CommitIndex {

@@ -6,7 +6,7 @@
 // A write goes to one replica at a time. Other replicas then confirm the state of its number. Every session has its own
 // key, and its commands are signed. A Byzantine replica can therefore withhold a command, but not change it, replace it, or
 // return a session in which numbers are already used.
-import type { CommandRequest, JsonReply } from "../api.ts";
+import type { CommandRequest, JsonReply, StatusReport } from "../api.ts";
 import { type Deadline, monotonic } from "../clock.ts";
 import { type Command, nameOf, toJsonWord } from "../command.ts";
 import { DisagreementError, type Outcome } from "../errors.ts";
@@ -40,6 +40,8 @@ export class QuorumSender implements RequestSender {
   readonly #needed: number;
   readonly #sessions: SessionPool;
   readonly #operations: Operations;
+  /** Log time minus the local clock, in units of `CLOCK_DIFFERENCE_MS_MAX`. Above 0 after a jump of log time. */
+  #ahead = 0;
 
   constructor(http: Http, options: QuorumSenderOptions) {
     this.#http = http;
@@ -105,13 +107,23 @@ export class QuorumSender implements RequestSender {
       else if (ids.kind !== "committed") pending.rejectWithoutSession(ids.error);
       else await this.#writeNumbered(pending, ids.value[0]!, call);
     });
+    const { outcome } = pending;
+    if (outcome?.kind !== "rejected" || outcome.error.code !== "REJECTED") return;
+    // The command may have expired because log time is ahead. Later commands use the log time that f + 1 replicas report.
+    const result = await this.#agree<number>(async (replica) => {
+      const exchange = await this.#http.request(replica, { method: "GET", path: "/v1/status" }, call.deadline);
+      if (exchange.kind !== "response") return { kind: "none", reason: exchange.reason };
+      const value = Math.round(((exchange.body as StatusReport)?.logTime - Date.now()) / CLOCK_DIFFERENCE_MS_MAX);
+      return { kind: "answer", value, text: JSON.stringify(value) };
+    }, call.deadline);
+    if (result.kind === "agreed" && result.value >= 0) this.#ahead = result.value;
   }
 
   async #writeNumbered(pending: PendingCommand, id: CommandId, call: Call): Promise<void> {
     const { command } = pending;
     const { deadline, waitMs } = call;
     pending.id = id;
-    const notAfter = Date.now() + Math.ceil(deadline.remainingMs) + CLOCK_DIFFERENCE_MS_MAX;
+    const notAfter = Date.now() + Math.ceil(deadline.remainingMs) + (this.#ahead + 1) * CLOCK_DIFFERENCE_MS_MAX;
     const request = await signedRequest(command, id, { notAfter, user: this.#options.user });
     const rejections = new Map<Replica, CommandError>();
     const tried = new Set<Replica>();
@@ -203,10 +215,9 @@ export class QuorumSender implements RequestSender {
 
   #agree<T>(request: (replica: Replica) => Promise<ReplicaAnswer<T>>, deadline: Deadline): Promise<Agreement<T>> {
     const { replicas, attemptMs } = this.#http;
-    const ready = replicas.ready();
-    const avoided = replicas.all.filter((replica) => !ready.includes(replica));
     return agree(request, {
-      replicas: [...ready, ...avoided],
+      // Replicas that failed recently come last.
+      replicas: [...new Set([...replicas.ready(), ...replicas.all])],
       needed: this.#needed,
       hedgeMs: Math.max(20, attemptMs / 10),
       deadline,

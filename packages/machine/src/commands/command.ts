@@ -155,6 +155,8 @@ export interface CommandContext {
   readonly start: Millis;
   /** The best estimate of the current time. Only for information such as TTL. */
   readonly now: Millis;
+  /** Log time minus Unix time: 0, except after a jump of log time. Add it to Unix times of arguments, and subtract it in replies. */
+  readonly aheadMs: Millis;
   /** The member whose block contains the command; -1 in a query. */
   readonly author: AuthorIndex;
   readonly user: string;

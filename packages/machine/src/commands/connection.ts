@@ -39,10 +39,13 @@ export const connectionCommands: CommandFamily = {
       flags: ["readonly", "fast"],
       keys: NO_KEYS,
       summary:
-        "Returns the time in seconds, and the microseconds in addition. In scripts it is log time, which is the same on all replicas.",
+        "Returns the time in seconds, and the microseconds in addition. In scripts it is the same on all replicas.",
       syntax: "TIME",
       examples: [{ run: "TIME", reply: '1) "1000"\n2) "0"' }],
-      run: ({ now }) => array([bulk(String(Math.floor(now / 1000))), bulk(String((now % 1000) * 1000))]),
+      run({ aheadMs, now }) {
+        const time = now - aheadMs;
+        return array([bulk(String(Math.floor(time / 1000))), bulk(String((time % 1000) * 1000))]);
+      },
     },
     // The runner handles it. Users that may run it may run everything, because the part contains the name of a user.
     {

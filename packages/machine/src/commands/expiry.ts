@@ -41,7 +41,7 @@ export function expireTime(context: CommandContext, name: string, form: TimeForm
 function timeOf(context: CommandContext, name: string, { unit, absolute }: TimeForm, amount: bigint): Millis {
   const scaled = amount * BigInt(unit);
   if (scaled > INT64_MAX || scaled < INT64_MIN) throw invalidExpire(name);
-  const at = scaled + (absolute ? 0n : BigInt(context.start));
+  const at = scaled + BigInt(absolute ? context.aheadMs : context.start);
   if (at > BigInt(EXPIRE_AT_MAX)) throw invalidExpire(name);
   return Number(at);
 }

@@ -77,7 +77,7 @@ function renameKey({ keys }: CommandContext, [key, target]: Arguments, careful: 
 
 /** Returns the remaining time or the expiry time. The remaining time is an estimate and at least 1. */
 function expiryOf(
-  { keys, now }: CommandContext,
+  { aheadMs, keys, now }: CommandContext,
   key: string,
   print: (left: number) => number,
   absolute = false,
@@ -85,7 +85,7 @@ function expiryOf(
   const entry = keys.read(key);
   if (entry === undefined) return integer(-2);
   if (entry.expireAt === 0) return integer(-1);
-  return integer(absolute ? print(entry.expireAt) : Math.max(1, print(entry.expireAt - now)));
+  return integer(absolute ? print(entry.expireAt - aheadMs) : Math.max(1, print(entry.expireAt - now)));
 }
 
 export const keyCommands: CommandFamily = {

@@ -55,6 +55,7 @@ export class Runner implements CommandContext {
   time: Millis = 0;
   start: Millis = 0;
   now: Millis = 0;
+  aheadMs: Millis = 0;
   author = -1;
   user = "";
   innerReplyBytes = 0;
@@ -84,16 +85,18 @@ export class Runner implements CommandContext {
     this.config = state.config;
   }
 
-  beginCommit(context: ApplyContext): void {
-    this.#begin(context, context.time);
+  /** `aheadMs` is for the commands of timers. */
+  beginCommit(context: ApplyContext, aheadMs: Millis): void {
+    this.#begin(context, context.time, aheadMs);
     this.state.budget.beginCommit();
   }
 
-  #begin({ index, time, chainDigest }: ApplyContext, now: Millis): void {
+  #begin({ index, time, chainDigest }: ApplyContext, now: Millis, aheadMs: Millis): void {
     this.index = index;
     this.time = time;
     this.start = time;
     this.now = now;
+    this.aheadMs = Math.min(aheadMs, time);
     this.author = -1;
     this.user = "";
     this.#chainDigest = chainDigest;
@@ -114,11 +117,13 @@ export class Runner implements CommandContext {
   }
 
   /** Runs a command from the log. */
-  runLogged(command: LoggedCommand, { author, timestamp }: CommandGroup): Reply {
+  runLogged(command: LoggedCommand, { aheadMs = 0, author, timestamp }: CommandGroup): Reply {
     this.author = author;
     this.user = command.user;
     this.start = Math.max(this.time, timestamp);
     this.now = this.start;
+    // A Byzantine author can state any value. Unix times must not become negative.
+    this.aheadMs = Math.min(aheadMs, this.time);
     this.#replyBytesMax = Math.min(this.config.replyBytesMax, Math.max(this.#replyBytesLeft, SHORT_REPLY_BYTES));
     const reply = command.words[0] === PART ? this.#takePart(command) : this.#answer(command);
     const bytes = replyBytes(reply, this.#replyBytesMax);
@@ -176,8 +181,8 @@ export class Runner implements CommandContext {
   }
 
   /** Runs a read without the log. `wall` is the reader's clock. */
-  runQuery(words: readonly ByteString[], context: ApplyContext, wall: Millis): Reply {
-    this.#begin(context, Math.max(context.time, wall));
+  runQuery(words: readonly ByteString[], context: ApplyContext, wall: Millis, aheadMs: Millis): Reply {
+    this.#begin(context, Math.max(context.time, wall), aheadMs);
     this.#query = true;
     this.keys.wall = wall;
     try {

@@ -183,7 +183,7 @@ interface ClaimOptions {
   readonly justId: boolean;
 }
 
-function claimOptions({ start }: CommandContext, args: Arguments): ClaimOptions {
+function claimOptions({ aheadMs, start }: CommandContext, args: Arguments): ClaimOptions {
   let deliveredAt = -1;
   let deliveries = -1;
   let lastId = LOWEST_ID;
@@ -198,7 +198,7 @@ function claimOptions({ start }: CommandContext, args: Arguments): ClaimOptions 
     else if (value === undefined) throw errorWith`ERR Unrecognized XCLAIM option '${args[at]!}'`;
     else {
       if (option === "idle") deliveredAt = start - number();
-      else if (option === "time") deliveredAt = number();
+      else if (option === "time") deliveredAt = number() + aheadMs;
       else if (option === "retrycount") deliveries = Math.min(number(), Number.MAX_SAFE_INTEGER);
       else if (option === "lastid") lastId = parseId(value);
       else throw errorWith`ERR Unrecognized XCLAIM option '${args[at]!}'`;

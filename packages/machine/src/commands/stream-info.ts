@@ -61,20 +61,20 @@ function streamReply(context: CommandContext, [key, ...options]: Arguments, type
   return record({
     ...common,
     entries: array(entries),
-    groups: array(stream.groups.map((group) => fullGroup(stream, group, count))),
+    groups: array(stream.groups.map((group) => fullGroup(context, stream, group, count))),
   });
 }
 
 const FULL_COUNT = 10;
 
-function fullGroup(stream: Stream, group: Group, count: number): Reply {
+function fullGroup({ aheadMs }: CommandContext, stream: Stream, group: Group, count: number): Reply {
   const consumers = stream.consumers(group);
   const names = new Map(consumers.map(({ name, number }) => [number, name]));
   const pending = (consumer?: Consumer): Reply => {
     const found: Reply[] = [];
     for (const { id, consumer: owner, deliveredAt, deliveries } of stream.pendingFrom(group, LOWEST_ID, consumer)) {
       const name = consumer === undefined ? [bulk(names.get(owner)!)] : [];
-      found.push(array([bulk(formatId(id)), ...name, integer(deliveredAt), integer(deliveries)]));
+      found.push(array([bulk(formatId(id)), ...name, integer(deliveredAt - aheadMs), integer(deliveries)]));
       if (found.length === count) break;
     }
     return array(found);
@@ -90,7 +90,7 @@ function fullGroup(stream: Stream, group: Group, count: number): Reply {
       consumers.map((consumer) =>
         record({
           name: bulk(consumer.name),
-          "seen-time": integer(consumer.seenAt),
+          "seen-time": integer(consumer.seenAt - aheadMs),
           "pel-count": integer(stream.pendingCount(group, consumer)),
           pending: pending(consumer),
         }),

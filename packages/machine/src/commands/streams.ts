@@ -98,12 +98,12 @@ function trimStream(context: CommandContext, key: ByteString, stream: Stream, tr
   return count;
 }
 
-/** The ID of a new entry. `*` is log time, or the ID after the last one if that is higher. */
-function newId({ time }: CommandContext, { lastId }: Stream, arg: ByteString): StreamId {
+/** The ID of a new entry. `*` is the Unix time of the commit, or the ID after the last one if that is higher. */
+function newId({ aheadMs, time }: CommandContext, { lastId }: Stream, arg: ByteString): StreamId {
   if (lastId === HIGHEST_ID)
     throw new CommandError("ERR The stream has exhausted the last possible ID, unable to add more items");
   if (arg === "*") {
-    const first = idAt(time);
+    const first = idAt(time - aheadMs);
     return first > lastId ? first : nextId(lastId)!;
   }
   const given = parseNewId(arg);
@@ -140,7 +140,7 @@ export const streamCommands: CommandFamily = {
       flags: ["write", "grows", "fast"],
       keys: FIRST_KEY,
       summary:
-        "Adds an entry with fields and values to a stream and returns its ID. `*` makes an ID from log time, `ms-*` only the sequence number. MAXLEN and MINID remove the oldest entries.",
+        "Adds an entry with fields and values to a stream and returns its ID. `*` makes an ID from the time of the commit, `ms-*` only the sequence number. MAXLEN and MINID remove the oldest entries.",
       syntax:
         "XADD key [NOMKSTREAM] [<MAXLEN | MINID> [= | ~] threshold [LIMIT count]] <* | id> field value [field value ...]",
       examples: [

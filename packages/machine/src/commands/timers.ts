@@ -29,7 +29,7 @@ export const timerCommands: CommandFamily = {
       arity: -4,
       flags: ["write", "grows"],
       keys: NO_KEYS,
-      summary: "Runs a command once, when log time reaches a Unix time. Replaces a timer with the same name.",
+      summary: "Runs a command once, at a Unix time. Replaces a timer with the same name.",
       syntax: "TIMER.AT name unix-time-milliseconds command [argument ...]",
       examples: [
         { run: "TIMER.AT party 4102444800000 SET year 2100", reply: "OK" },
@@ -37,8 +37,8 @@ export const timerCommands: CommandFamily = {
       ],
       within: ([, , ...words]) => [words],
       run(context, [name, time, ...words]) {
-        const at = rangedInteger(time!, 0, 2 ** 48 - 1, "ERR a timer's time must be a Unix time in milliseconds");
-        return startTimer(context, name!, at, words);
+        const at = rangedInteger(time!, 0, TIME_MAX, "ERR a timer's time must be a Unix time in milliseconds");
+        return startTimer(context, name!, Math.min(at + context.aheadMs, TIME_MAX), words);
       },
     },
     {
@@ -113,4 +113,5 @@ export const timerCommands: CommandFamily = {
   ],
 };
 
+const TIME_MAX = 2 ** 48 - 1;
 const DELAY_MS_MAX = 100 * 366 * 24 * 3_600_000;

@@ -13,7 +13,7 @@ export function addStart(program: Command, context: Context): void {
     .command("start")
     .description("run one replica in the foreground")
     .option("--config <file>", "configuration file, YAML or JSON (QUORATE_CONFIG)", text)
-    .option("--rebuild", "if the log is corrupt, recover from the other members")
+    .option("--rebuild", "if the log is corrupt or the state has diverged, recover from the other members")
     .option("--show-config", "print every setting with its value and source, then exit")
     .option("--schema", "print the JSON Schema of configuration files, then exit")
     .option("--json", JSON_HELP)
@@ -30,7 +30,7 @@ Signals:
   SIGHUP            reload the configuration: log.level and the servers' certificates apply; in a terminal: stop
 
 Exit codes:
-  ${EXIT.ok} stopped by a signal; ${EXIT.configuration} configuration or version; ${EXIT.corruption} corruption, or the state differs from a quorum's;
+  ${EXIT.ok} stopped by a signal; ${EXIT.configuration} configuration or version; ${EXIT.corruption} corruption, or the state differs from a majority's;
   ${EXIT.dataDirectoryInUse} another process uses the data directory; ${EXIT.failed} any other failure
 
 --json with --show-config prints one object:

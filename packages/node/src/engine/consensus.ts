@@ -22,7 +22,7 @@ import {
   type Runtime,
   type Start,
 } from "@quorate/engine";
-import type { KeyValueMachine, Reply } from "@quorate/machine";
+import { byteString, type KeyValueMachine, type Reply } from "@quorate/machine";
 import type { InstanceOptions } from "../instance-options.ts";
 import type { Outcome, RefusalReason, Submission, Words } from "../running-replica.ts";
 import type { BlockLog } from "../storage/block-log.ts";
@@ -30,6 +30,7 @@ import type { LmdbStore } from "../store/index.ts";
 import { limitLines } from "../telemetry/limited-log.ts";
 import type { Log } from "../telemetry/log.ts";
 import type { Transport } from "../transport/transport.ts";
+import { DivergenceError } from "./divergence.ts";
 import { DiskLog, MemoryLog } from "./log.ts";
 import { NodeLoop } from "./loop.ts";
 import { type CommandTicket, ReplicatedMachine } from "./machine.ts";
@@ -62,18 +63,6 @@ const REFUSALS: Readonly<Record<Availability, RefusalReason>> = {
 const CHECK_MS = 1000;
 /** Rounds that displays show. */
 const GRAPH_ROUNDS = 60;
-
-/** Other members have another log or state. */
-export class DivergenceError extends Error {
-  override readonly name: string = "DivergenceError";
-  readonly code: "corruption" = "corruption";
-
-  constructor() {
-    super(
-      "the log or the state differs from that of other members; if they are right, start the replica with --rebuild",
-    );
-  }
-}
 
 interface ClientCommandOptions extends Pick<InstanceOptions, "clock" | "observer"> {
   /** Why the replica refuses commands now. */
@@ -156,9 +145,14 @@ export class Consensus {
     };
   }
 
-  /** Log time after the last commit. */
-  get logTime(): Millis {
-    return this.#runtime.logTime;
+  /** The log time that a commit would have now. */
+  get time(): Millis {
+    return this.#runtime.time;
+  }
+
+  /** How far that time is ahead of the members' wall clocks after a jump; otherwise 0. */
+  get aheadMs(): Millis {
+    return this.#runtime.aheadMs;
   }
 
   /** Whether commands or reads wait for an answer. */
@@ -194,6 +188,8 @@ export class Consensus {
   readStale(words: Words): Outcome {
     // The state is closed by then, but servers that are closing still read.
     if (this.#isStopped) return { kind: "refused", reason: "stopping" };
+    // Operators must still be able to sign in, and ask what is wrong.
+    if (this.#runtime.availability === "diverged" && !byteString(words[0]!).startsWith("USER.")) return this.#refusal();
     try {
       return this.#reads.stale(words);
     } catch (error) {
@@ -268,9 +264,10 @@ export class Consensus {
 
   /** Runs every second. */
   #check(): void {
-    if (this.#runtime.availability !== "diverged") return;
+    const divergence = this.#runtime.availability === "diverged" ? this.#runtime.status().divergence : undefined;
+    if (divergence?.isFinal !== true) return;
     this.#options.observer.diverged();
-    this.fail(new DivergenceError());
+    this.fail(new DivergenceError(divergence, this.#options.engine.committee));
   }
 
   readonly #guard = (run: () => void): void => {

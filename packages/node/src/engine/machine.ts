@@ -127,6 +127,7 @@ export class ReplicatedMachine implements StateMachine<CommandTicket> {
     const groups = blocks.map((block) => ({
       author: block.author,
       timestamp: block.time,
+      aheadMs: block.aheadMs,
       payload: skip.has(index) ? [] : commandsOf(block.payload),
     }));
     return { commit, steps: machine.applyInSteps({ index, time, chainDigest: digest }, groups), tookMs: 0 };

@@ -2,14 +2,22 @@
 import { randomInt } from "node:crypto";
 import { join } from "node:path";
 import { concatBytes } from "@quorate/core";
-import { DEFAULT_RULES, DEFAULT_TUNING, firstCheckpoint, type LogRecord, type Start } from "@quorate/engine";
+import {
+  DEFAULT_RULES,
+  DEFAULT_TUNING,
+  divergenceIn,
+  firstCheckpoint,
+  type LogRecord,
+  type Start,
+} from "@quorate/engine";
 import type { InstanceOptions } from "../instance-options.ts";
 import { type DataDirectory, DEFAULT_LOG_TUNING } from "../storage/data-directory.ts";
 import { nodeFiles } from "../storage/node-files.ts";
 import { type OpenedState, StateLost } from "../store/open-state.ts";
 import type { ConsensusOptions } from "./consensus.ts";
+import { DivergenceError, describeDivergence } from "./divergence.ts";
 
-/** Throws `StateLost` if the log does not reach back to the state. */
+/** Throws `StateLost` if the log does not reach back to the state, or if a diverged replica is to be rebuilt. */
 export async function prepareConsensus(
   options: InstanceOptions,
   data: DataDirectory,
@@ -19,6 +27,11 @@ export async function prepareConsensus(
   const records: LogRecord[] = [];
   for await (const { bytes, round, sequence } of data.blockLog?.range() ?? [])
     records.push({ position: sequence, round, bytes });
+  const divergence = divergenceIn(records);
+  if (divergence?.isFinal === true)
+    throw options.rebuild
+      ? new StateLost(describeDivergence(divergence, committee))
+      : new DivergenceError(divergence, committee);
   const first = records[0]?.position === 1 ? 0 : firstCheckpoint(records, committee.members.length);
   const isNew = records.length === 0 && machine.index === 0;
   if (first > machine.index && !isNew)

@@ -20,7 +20,7 @@ export interface ReadsOptions {
 
 export class Reads {
   readonly #options: ReadsOptions;
-  /** Reads that found a deadline which the wall clock has passed, and log time has not. */
+  /** Reads that found a deadline which the cluster's time has passed, and log time has not. */
   #overdue: ClientRead[] = [];
   /** Reads without an answer. */
   size = 0;
@@ -44,10 +44,10 @@ export class Reads {
   }
 
   run(read: ClientRead): void {
-    const { clock, failed, runtime } = this.#options;
+    const { failed, runtime } = this.#options;
     let outcome: Outcome | Millis | undefined;
     try {
-      read.wall = Math.min(read.wall, clock.wall());
+      read.wall = Math.min(read.wall, runtime.time);
       if (!this.#isStopped) outcome = this.#query(read.words, read.wall);
     } catch (error) {
       failed(error);
@@ -83,8 +83,8 @@ export class Reads {
 
   /** The reply, or the deadline that log time must pass first. */
   #query(words: Words, time: Millis): Outcome | Millis {
-    const { machine } = this.#options;
-    const result = machine.query(words, time);
+    const { machine, runtime } = this.#options;
+    const result = machine.query(words, time, runtime.aheadMs);
     if ("deadline" in result) return result.deadline;
     return { kind: "reply", reply: result.reply, index: machine.index, block: undefined };
   }

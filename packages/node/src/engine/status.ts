@@ -2,6 +2,7 @@
 import type { ExplainReport, MemberReport, StatusReport } from "@quorate/client/api";
 import type { Committee, Millis } from "@quorate/core";
 import type { Availability, RuntimeStatus } from "@quorate/engine";
+import { describeDivergence } from "./divergence.ts";
 
 export interface ConsensusStatus
   extends Pick<StatusReport, "mode" | "round" | "ownRound" | "undecidedRound" | "commitIndex" | "logTime"> {
@@ -71,7 +72,7 @@ export function readinessOf({ committee, isStopped, roundsBehindMax, status }: S
     return { ready: false, why: `it fetches blocks, and is ${roundsBehind} rounds behind` };
   if (availability === "recovering")
     return { ready: false, why: "it fetches the data that it lost or missed from the other members" };
-  if (availability === "diverged") return { ready: false, why: "other members have another log or state" };
+  if (status.divergence !== undefined) return { ready: false, why: describeDivergence(status.divergence, committee) };
   // While the quorum is lost for a moment, commands are accepted and wait.
   const { quorum } = committee.thresholds;
   const linked = stakeOf(committee, (member) => members[member]!.linked);

@@ -123,7 +123,7 @@ function explainClocks({ status }: ExplainInput): readonly Finding[] {
       severity: "warning" as const,
       members: [name],
       what: `the clock of ${name} is ${Math.abs(clockOffsetMs)} ms ${direction} the clock of ${status.replica.name}`,
-      rule: "log time is the median of the clocks, so that a minority of wrong clocks has no effect",
+      rule: "log time follows the majority of the clocks, so a minority of wrong clocks cannot move it ahead",
       todo: "synchronize the clocks of all members with NTP or chrony",
     };
   });

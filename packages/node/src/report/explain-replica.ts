@@ -1,6 +1,8 @@
 // Findings about the replica itself: its mode, its disk, undecided rounds, and the load of its process.
 import type { Finding, StatusReport } from "@quorate/client/api";
 import { thresholds } from "@quorate/core";
+import { catchUpMs } from "@quorate/engine";
+import { CONTINUE_FROM_ONE } from "../engine/divergence.ts";
 import type { ExplainInput } from "./explain.ts";
 import { downMembers } from "./explain-members.ts";
 import { printDuration } from "./print-duration.ts";
@@ -20,6 +22,7 @@ export function findInReplica(input: ExplainInput): readonly Finding[] {
     ...explainSpace(input),
     ...explainUndecided(input),
     ...explainApplying(input),
+    ...explainLogTime(input),
     ...explainLag(input),
     ...explainDurability(input),
   ];
@@ -41,7 +44,7 @@ function explainLostLogs({ status, recovering = [] }: ExplainInput): readonly Fi
   ];
 }
 
-function explainMode({ status, since, dump, recovering = [] }: ExplainInput): readonly Finding[] {
+function explainMode({ status, since, dump, notReadyBecause, recovering = [] }: ExplainInput): readonly Finding[] {
   const { mode, replica, members } = status;
   const forMs = since?.modeMs;
   const common = { members: [replica.name], ...(forMs === undefined ? {} : { forMs }) };
@@ -65,9 +68,9 @@ function explainMode({ status, since, dump, recovering = [] }: ExplainInput): re
         {
           severity: "critical",
           ...common,
-          what: `${replica.name} answers nothing, because another member reports a different state for the same commit${reason}`,
-          rule: "it continues when a quorum has the same state, and stops when a quorum has another state",
-          todo: `start the members that are down, so that a quorum can decide${downNames}`,
+          what: `${replica.name} answers nothing, because another member reports a different state for the same commit${notReadyBecause === undefined ? reason : `: ${notReadyBecause}`}`,
+          rule: "it continues when more members agree with it than differ, and stops when a majority differs",
+          todo: `start the members that are down, so that a majority can decide${downNames}; if no majority agrees, ${CONTINUE_FROM_ONE}`,
         },
       ];
     case "recovering": {
@@ -152,6 +155,18 @@ function explainApplying({ status }: ExplainInput): readonly Finding[] {
       members: [status.replica.name],
       what: `${status.replica.name} has ${behind} decided commits that are not applied yet`,
       todo: "look for commands that take long, and check the disk of the state",
+    },
+  ];
+}
+
+function explainLogTime({ logTimeAheadMs = 0 }: ExplainInput): readonly Finding[] {
+  if (logTimeAheadMs === 0) return [];
+  return [
+    {
+      severity: "warning",
+      what: `log time is ${printDuration(logTimeAheadMs)} ahead of the clocks: it jumped while most clocks were ahead, or most clocks are behind now`,
+      rule: `log time never goes back; it runs 5 % slower until it meets the clocks in ${printDuration(catchUpMs(logTimeAheadMs))}, and meanwhile keys, locks and timers last 5 % longer`,
+      todo: "correct the clocks with NTP or chrony, and find out why they were wrong; keys and locks may have expired early at the jump",
     },
   ];
 }

@@ -204,6 +204,18 @@ describe("explainReport", () => {
     ]);
   });
 
+  it("names a jump of log time, and says how long it lasts", () => {
+    const { findings, healthy } = explainReport({ status: status({}), logTimeAheadMs: 86_400_000 });
+    expect(healthy).toBe(false);
+    expect(findings).toMatchObject([
+      {
+        severity: "warning",
+        what: expect.stringMatching(/^log time is 24 h ahead of the clocks: it jumped/),
+        rule: expect.stringContaining("meets the clocks in 480 h"),
+      },
+    ]);
+  });
+
   it("notes the risk of a lower durability, but reports a healthy cluster", () => {
     const weak = explainReport({
       status: status({ replica: { name: "a", index: 0, uptimeSeconds: 1, incarnation: 1, durability: "os" } }),

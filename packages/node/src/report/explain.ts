@@ -27,6 +27,8 @@ export interface ExplainInput {
   };
   /** The reason why the replica has halted or suspects its state. */
   readonly dump?: string;
+  /** How far log time is ahead of the members' clocks after a jump. */
+  readonly logTimeAheadMs?: number;
   readonly eventLoopLagMs?: { readonly p99: number; readonly max: number };
   /** Why there is no link, by member. */
   readonly linkProblems?: Readonly<Record<string, string>>;

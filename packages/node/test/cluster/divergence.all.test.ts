@@ -1,68 +1,112 @@
-// An unguarded module that is not deterministic makes the states of replicas differ.
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+// An unguarded module that is not deterministic makes the states of replicas differ. The tests follow the messages and
+// docs/operations.md.
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { defineModule } from "@quorate/machine";
-import { expect, it, onTestFinished } from "vitest";
-import { newGenesis } from "../../src/config/genesis-file.ts";
-import { newDataDirectory } from "../../src/create-replica.ts";
-import { makeKeyPair } from "../../src/crypto/keys.ts";
+import { atEnd, temporaryDirectory, waitUntil } from "@quorate/test-kit";
+import { expect, it } from "vitest";
+import { loadConfig } from "../../src/config/load-config.ts";
+import { INITIAL_STATE_FILE } from "../../src/config/new-cluster.ts";
+import { readReplicaFiles } from "../../src/config/replica-files.ts";
 import { openReplica } from "../../src/replica.ts";
 import { createMetrics } from "../../src/telemetry/metrics.ts";
 import { createMemoryHub } from "../../src/transport/index.ts";
-import { within, write } from "../power/requests.ts";
+import { run } from "../command/run.ts";
+import { read, replyValue, wordsOf, write } from "../power/requests.ts";
 
-const READY_MS = 30_000;
 const NAMES = ["a", "b", "c"];
+const KEYS = 200;
+const page = readFileSync(new URL("../../../../docs/operations.md", import.meta.url), "utf8");
 
-it("replicas whose states differ report the divergence and stop", async () => {
-  const directory = await mkdtemp(join(tmpdir(), "quorate-divergence-"));
-  const keys = NAMES.map(() => makeKeyPair());
-  const made = newGenesis({
-    members: NAMES.map((name, index) => ({ name, publicKey: keys[index]!.publicKey, stake: 1 })),
-    fault: { crash: 1, byzantine: 0 },
-  });
-  // Members compare their states at checkpoints.
-  const genesis = { ...made, limits: { ...made.limits, checkpointCommits: 1 } };
+/** Creates a cluster with this command. `dice.roll` stores another number on each member. */
+async function createCluster(command: readonly string[], rolls: readonly number[]) {
+  const directory = join(temporaryDirectory("divergence"), "cluster");
+  const members = NAMES.map((name, index) => `${name}=127.0.0.1:${9001 + index}`).join(",");
+  expect(await run(...command, "--members", members, "--dir", directory)).toMatchObject({ code: 0 });
   const hub = createMemoryHub({ members: NAMES.length });
-  let rolled = 0;
-  const dice = defineModule({
-    name: "dice",
-    commands: {
-      roll(state) {
-        state.set("last", rolled++);
-        return "rolled";
-      },
-    },
-  });
-  const open = async (member: string, index: number) => {
+  const configOf = (index: number): string => join(directory, NAMES[index]!, "quorate.yaml");
+  const open = async (index: number, rebuild = false) => {
+    const loaded = await loadConfig({ file: configOf(index), env: {}, flags: new Map(), directory });
     const metrics = createMetrics({ members: NAMES, commands: [] });
-    await newDataDirectory({ directory: join(directory, member), genesis });
+    const dice = defineModule({ name: "dice", commands: { roll: (state) => void state.set("last", rolls[index]!) } });
     const replica = await openReplica({
-      genesis,
-      member,
-      privateKey: keys[index]!.privateKey,
-      directory: join(directory, member),
+      ...(await readReplicaFiles(loaded)),
+      member: NAMES[index]!,
+      directory: loaded.config.data,
+      initialState: join(directory, NAMES[index]!, INITIAL_STATE_FILE),
       createTransport: () => hub.transport(index),
       modules: [dice],
       guard: false,
+      rebuild,
       observer: metrics.observer,
     });
-    return { metrics, replica };
+    atEnd(() => replica.close());
+    return Object.assign(replica, { metrics });
   };
-  const opened = await Promise.all(NAMES.map(open));
-  onTestFinished(async () => {
-    await Promise.all(opened.map(({ replica }) => replica.close()));
-    await rm(directory, { recursive: true, force: true });
-  });
-  expect(await within(READY_MS, () => opened.every(({ replica }) => replica.ready().ready))).toBe(true);
-  void write(opened[0]!.replica, "dice.roll");
-  // Two must report it. The third may stop first, because the others are gone.
-  const stopped = await Promise.race(opened.map(async (each) => ({ ...each, ...(await each.replica.stopped) })));
-  expect(stopped.failure?.message).toMatch(/^the log or the state differs/);
-  expect(await stopped.metrics.scrape()).toMatch(/^quorate_divergence_total 1$/m);
-  for (const { replica } of opened) {
-    expect(await within(READY_MS, () => !replica.ready().ready)).toBe(true);
-    expect(await write(replica, "SET a 1")).toMatchObject({ kind: "refused" });
+  const replicas = await Promise.all(NAMES.map((_, index) => open(index)));
+  await waitUntil(() => replicas.every((replica) => replica.ready().ready));
+  return { configOf, open, replicas };
+}
+
+const FILL = `MSET ${Array.from({ length: KEYS }, (_, key) => `key${key} ${key}`).join(" ")}`;
+
+it("a diverged replica stops, refuses a plain restart, and has all data after --rebuild", async () => {
+  const rolls = [1, 1, 2];
+  const { open, replicas } = await createCluster(["init"], rolls);
+  await write(replicas[0]!, FILL);
+  await write(replicas[0]!, "dice.roll");
+  const { failure } = await replicas[2]!.stopped;
+  expect(failure?.message).toMatch(/^the log or the state differs from that of a, b at commit \d+\..* --rebuild/);
+  expect(await replicas[2]!.metrics.scrape()).toMatch(/^quorate_divergence_total 1$/m);
+  await expect(open(2)).rejects.toMatchObject({ code: "corruption", message: failure!.message });
+  expect(replyValue(await write(replicas[0]!, "SET later 1"))).toBe("OK");
+  const size = replyValue(await read(replicas[1]!, "DBSIZE"));
+  expect(size).toBeGreaterThan(KEYS);
+
+  // The replica applies the command again.
+  rolls[2] = 1;
+  const rebuilt = await open(2, true);
+  await waitUntil(() => rebuilt.ready().ready);
+  expect(replyValue(await read(rebuilt, "DBSIZE"))).toBe(size);
+});
+
+it("if no majority agrees, the commands of the message continue from one replica with all its data", async () => {
+  const { configOf, open, replicas } = await createCluster(["init"], [1, 2, 3]);
+  await write(replicas[0]!, FILL);
+  await write(replicas[0]!, "dice.roll");
+  const size = replyValue(await read(replicas[1]!, "DBSIZE"));
+  expect(size).toBeGreaterThanOrEqual(KEYS);
+  const stopped = await Promise.all(replicas.map((replica) => replica.stopped));
+  await expect(open(1)).rejects.toThrow("If no majority agrees");
+
+  const [backUp = "", restore = ""] = stopped[1]!.failure!.message.match(/quorate .*?\.backup/g) ?? [];
+  for (const command of [backUp, restore]) expect(page).toContain(command);
+  const names: Readonly<Record<string, string>> = {
+    "quorate.yaml": configOf(1),
+    "chosen.backup": join(temporaryDirectory("backup"), "chosen.backup"),
+  };
+  const argumentsOf = (command: string) =>
+    command.split(" ").flatMap((word, at) => (at === 0 ? [] : (names[word] ?? word)));
+  expect(await run(...argumentsOf(backUp))).toMatchObject({ code: 0 });
+  const restored = await createCluster(argumentsOf(restore), [0, 0, 0]);
+  for (const replica of restored.replicas) {
+    expect(replyValue(await read(replica, "DBSIZE"))).toBe(size);
+    expect(replyValue(await read(replica, `GET key${KEYS - 1}`))).toBe(String(KEYS - 1));
   }
+});
+
+it("two replicas that differ refuse stale reads too, and explain names the commands", async () => {
+  const { open, replicas } = await createCluster(["init"], [1, 2, 1]);
+  await replicas[2]!.close();
+  await write(replicas[0]!, "dice.roll");
+  await waitUntil(() => replicas[0]!.status().mode === "suspicious");
+  expect(replicas[0]!.readStale(wordsOf("GET a"))).toEqual({ kind: "refused", reason: "diverged" });
+  expect(replicas[0]!.readStale(wordsOf("USER.LIST"))).toMatchObject({ kind: "reply" });
+  expect(replicas[0]!.explain().findings[0]).toMatchObject({
+    what: expect.stringContaining("differs from that of b at commit"),
+    todo: expect.stringMatching(/\(c\).*quorate backup --config/),
+  });
+  await open(2);
+  await waitUntil(() => replicas[0]!.ready().ready);
+  expect((await replicas[1]!.stopped).failure).toMatchObject({ code: "corruption" });
 });

@@ -270,8 +270,10 @@ export class Adversary {
     const rounds = (honest: readonly number[]) => honest.map((round) => (far === 0 ? 0 : round + rng.integer(far + 1)));
     const changed = ((): Message => {
       switch (message.kind) {
-        case HEADS:
-          return { ...message, rounds: rounds(message.rounds), wall: rng.pick([0, message.wall, 2 ** 42]) };
+        case HEADS: {
+          const wall = rng.pick([0, message.wall, 2 ** 42]);
+          return { ...message, rounds: rounds(message.rounds), wall, count: wall };
+        }
         case RECOVERY:
           return { ...message, round: rounds([message.round])[0]!, rounds: rounds(message.rounds) };
         case FRONTIER:

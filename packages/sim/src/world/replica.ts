@@ -351,7 +351,7 @@ export class Replica implements Endpoint {
   }
 
   #query(read: PendingRead): void {
-    const result = this.machine.query(read.words, this.clock.wall);
+    const result = this.machine.query(read.words, this.#runtime!.time, this.#runtime!.aheadMs);
     if ("reply" in result) read.answer({ kind: "reply", reply: result.reply });
     else {
       this.#overdue.push(read);

@@ -40,10 +40,11 @@ export interface StateObserver {
   restored(index: CommitIndex, digest: Digest): void;
 }
 
-const groupOf = ({ author, payload, round, time }: CommittedBlock): AppliedBlock => ({
+const groupOf = ({ aheadMs, author, payload, round, time }: CommittedBlock): AppliedBlock => ({
   author,
   round,
   timestamp: time,
+  aheadMs,
   payload: commandsOf(payload),
 });
 

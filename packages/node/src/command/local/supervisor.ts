@@ -50,7 +50,8 @@ const REFUSALS: ReadonlyMap<number, Refusal> = new Map<number, Refusal>([
     EXIT.corruption,
     {
       code: "corruption",
-      remedy: ({ config }, command) => `recover from the other replicas: ${command} start --config ${config} --rebuild`,
+      remedy: ({ config }, command) =>
+        `if the other replicas serve, recover from them: ${command} start --config ${config} --rebuild`,
     },
   ],
   [

@@ -43,7 +43,7 @@ export class Monitors {
   }
 
   #show(from: string, words: readonly ByteString[]): void {
-    const now = (this.#replica.now() / 1000).toFixed(6);
+    const now = (this.#replica.unixTime() / 1000).toFixed(6);
     const shown: ByteString[] = [];
     let left = SHOWN_BYTES_MAX;
     for (const word of words) {

@@ -355,7 +355,7 @@ class Clients implements ClientHost {
     statistics.histogram ??= new LatencyHistogram();
     statistics.histogram.add(microseconds);
     if (microseconds < Math.min(this.slowMicroseconds, this.spikeMicroseconds)) return;
-    const seconds = Math.floor(this.replica.now() / 1000);
+    const seconds = Math.floor(this.replica.unixTime() / 1000);
     if (microseconds >= this.spikeMicroseconds) this.latencySpikes.add(seconds, Math.round(microseconds / 1000));
     if (microseconds < this.slowMicroseconds || name === "exec") return;
     const max = this.parameters.number("slowlog-max-len");

@@ -3,7 +3,9 @@ import type { TimedFault } from "../../fault/fault.ts";
 import { readMostly } from "../../machine/exercises/data.ts";
 import { expiringKeys } from "../../machine/exercises/deadlines.ts";
 import { machineWorkload } from "../../machine/machine-workload.ts";
+import { replyValue, wordsOf } from "../../machine/words.ts";
 import { createRng } from "../../rng.ts";
+import type { ScenarioRun } from "../../run/scenario-run.ts";
 import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
 import { WALL_EPOCH_MS } from "../../world/clock.ts";
 import { randomFaults } from "../random-faults.ts";
@@ -161,6 +163,142 @@ const allClocksWrongByzantine: Scenario = {
   faults: wrongTogether(4),
 };
 
+const DAY_MS = 86_400_000;
+
+/** Notes the number that a linearizable read returns. */
+function noteRead(run: ScenarioRun, name: string, member: number, words: readonly string[]): void {
+  run.world.replicas[member]!.read(wordsOf(words), (answer) => {
+    if (answer.kind === "reply") run.note(name, Number(replyValue(answer.reply)));
+  });
+}
+
+const logTimeAhead = (run: ScenarioRun, member: number): number =>
+  run.world.replicas[member]!.runtime!.logTime - WALL_EPOCH_MS - run.now;
+
+const clockMinority: Scenario = defineScenario({
+  name: "clock-minority",
+  about:
+    "two clocks of five are a year ahead, and one of these members restarts and hears two right clocks last: no key expires",
+  stakes: equalStakes(5),
+  fault: { crash: 2, byzantine: 0 },
+  workload: { ...DEFAULT_WORKLOAD, clients: 2, thinkMs: 200 },
+  faults: [
+    ...[0, 1].map((member): TimedFault => ({ at: 200, fault: { verb: "jump", member, by: 365 * DAY_MS } })),
+    { at: 1_500, fault: { verb: "crash", member: 0, power: false } },
+    { at: 1_500, fault: { verb: "hold", from: [3, 4] } },
+    { at: 1_600, fault: { verb: "restart", member: 0 } },
+    { at: 4_000, fault: { verb: "release", from: [3, 4] } },
+  ],
+  chaosMs: [5_000, 5_000],
+  script: (run) => {
+    run.submit(2, ["SET", "session", "1", "EX", "86400"]);
+    for (let at = 1_700; at < 4_000; at += 200) run.after(at, () => run.submit(0, ["SET", "at", run.now]));
+    run.after(4_500, () => {
+      run.note("log time is ahead by", logTimeAhead(run, 2));
+      noteRead(run, "keys at a member with a wrong clock", 0, ["EXISTS", "session"]);
+    });
+  },
+  check: (run) => [
+    ...expectNote(run, "log time is ahead by", { most: 100 }),
+    ...expectNote(run, "keys at a member with a wrong clock", { least: 1 }),
+  ],
+});
+
+/** Notes how long a lock, a key, a key with a Unix time and a timer of two seconds last, without asking for a commit. */
+function noteDurations(run: ScenarioRun, name: string): void {
+  const since = run.now;
+  const note = (kind: string, isOver: () => boolean) => () =>
+    when(run, isOver, () => run.note(`${kind} ${name}`, run.now - since));
+  const exists = (key: string): boolean => {
+    const answer = run.world.replicas[2]!.machine.query(wordsOf(["EXISTS", key + name]), 0);
+    return "reply" in answer && replyValue(answer.reply) === 1;
+  };
+  const unixTime = Math.round(WALL_EPOCH_MS + since + 2_000);
+  run.submit(
+    2,
+    ["LOCK.TRY", `lock${name}`, "owner", 2_000],
+    note("lock", () => !exists("lock")),
+  );
+  run.submit(
+    2,
+    ["SET", `key${name}`, 1, "PX", 2_000],
+    note("key", () => !exists("key")),
+  );
+  run.submit(
+    2,
+    ["SET", `unix${name}`, 1, "PXAT", unixTime],
+    note("Unix time", () => !exists("unix")),
+  );
+  run.submit(
+    2,
+    ["TIMER.SET", name, 2_000, "SET", `timer${name}`, 1],
+    note("timer", () => exists("timer")),
+  );
+}
+
+/** All members but the last have clocks that are ahead for two seconds. */
+function mostAhead(members: number, by: number): readonly TimedFault[] {
+  return Array.from({ length: members - 1 }, (_, member): readonly TimedFault[] => [
+    { at: 200, fault: { verb: "jump", member, by } },
+    { at: 2_200, fault: { verb: "jump", member, by: -by } },
+  ]).flat();
+}
+
+const timeJump: Scenario = defineScenario({
+  name: "time-jump",
+  about:
+    "most clocks are a day ahead for two seconds: afterwards locks, keys and timers last their duration, also after all members restart",
+  workload: { ...DEFAULT_WORKLOAD, clients: 0 },
+  faults: [...mostAhead(3, DAY_MS), { at: 40_000, fault: { verb: "blackout", restartMs: 100 } }],
+  chaosMs: [58_000, 58_000],
+  script: (run) => {
+    run.after(2_000, () => run.submit(0, ["SET", "at", run.now]));
+    run.after(6_000, () => noteDurations(run, "after the jump"));
+    run.after(9_000, () => run.submit(0, ["SET", "long", 1, "PX", 40_000]));
+    run.after(43_000, () => noteDurations(run, "after the restart"));
+    run.after(48_500, () => noteRead(run, "long keys before their time", 1, ["EXISTS", "long"]));
+    run.after(56_000, () => noteRead(run, "long keys after their time", 1, ["EXISTS", "long"]));
+    run.after(57_000, () => run.note("log time is ahead by", logTimeAhead(run, 2)));
+  },
+  check: (run) => [
+    ...expectNote(run, "log time is ahead by", { least: DAY_MS - 60_000 }),
+    ...["lock", "key", "Unix time", "timer"].flatMap((kind) =>
+      ["after the jump", "after the restart"].flatMap((name) =>
+        expectNote(run, `${kind} ${name}`, { least: 2_000, most: 2_400 }),
+      ),
+    ),
+    ...expectNote(run, "long keys before their time", { least: 1 }),
+    ...expectNote(run, "long keys after their time", { most: 0 }),
+  ],
+});
+
+const timeJumpByzantine: Scenario = {
+  ...timeJump,
+  name: "time-jump-byzantine",
+  about: "the same with signed blocks: members sign stamps that are a day ahead of their clocks",
+  stakes: equalStakes(4),
+  fault: { crash: 0, byzantine: 1 },
+  faults: [...mostAhead(4, DAY_MS), { at: 40_000, fault: { verb: "blackout", restartMs: 100 } }],
+};
+
+const timeReturns: Scenario = defineScenario({
+  name: "time-returns",
+  about: "log time has jumped three seconds ahead, and meets the clocks again within a minute of writes",
+  workload: { ...DEFAULT_WORKLOAD, clients: 1, thinkMs: 500 },
+  faults: mostAhead(3, 3_000),
+  chaosMs: [60_000, 60_000],
+  script: (run) => {
+    for (const at of [2_000, 10_000, 59_000])
+      run.after(at, () =>
+        run.submit(2, ["SET", "at", run.now], () => run.note(`ahead at ${at}`, logTimeAhead(run, 2))),
+      );
+  },
+  check: (run) => [
+    ...expectNote(run, "ahead at 10000", { least: 1_500 }),
+    ...expectNote(run, "ahead at 59000", { least: -100, most: 0 }),
+  ],
+});
+
 function wrongTogether(members: number): readonly TimedFault[] {
   return Array.from({ length: 8 }, (_, nth) => nth).flatMap((nth) =>
     Array.from({ length: members }, (_, member): TimedFault => {
@@ -178,4 +316,8 @@ export const LINKS_AND_CLOCKS: readonly Scenario[] = [
   wrongClock,
   allClocksWrong,
   allClocksWrongByzantine,
+  clockMinority,
+  timeJump,
+  timeJumpByzantine,
+  timeReturns,
 ];

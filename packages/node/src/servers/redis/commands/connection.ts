@@ -104,10 +104,10 @@ const time: ServerCommand = {
   name: "TIME",
   arity: 1,
   group: "server",
-  summary: "Returns this replica's time in seconds and microseconds: its clock, or the log time if that is ahead.",
+  summary: "Returns the time of the members' clocks in seconds and microseconds.",
   syntax: "TIME",
   run({ server }) {
-    const now = server.replica.now();
+    const now = server.replica.unixTime();
     return array([bulk(String(Math.floor(now / 1000))), bulk(String(Math.floor((now % 1000) * 1000)))]);
   },
 };

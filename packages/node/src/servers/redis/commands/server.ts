@@ -46,7 +46,7 @@ const lastSave: ServerCommand = {
     "Returns the current time, because every acknowledged write is in the log. With durability memory, the start time.",
   syntax: "LASTSAVE",
   run({ server }) {
-    const now = Math.floor(server.replica.now() / 1000);
+    const now = Math.floor(server.replica.unixTime() / 1000);
     const { durability, uptimeSeconds } = server.replica.status().replica;
     return integer(durability === "memory" ? now - uptimeSeconds : now);
   },

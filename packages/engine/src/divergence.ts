@@ -1,0 +1,231 @@
+// Compares the digest of the state with those of the other members, and decides whether this replica may serve. The digest
+// also covers the log and all replies so far.
+//
+// All replicas take a digest after the first commit of each interval of log time, and after the last commit when the cluster falls
+// idle. Keep-alives carry the newest digest. A verdict is a record of the log, so a restart does not forget it.
+import {
+  type AuthorIndex,
+  type CommitIndex,
+  type Digest,
+  isDigestDue,
+  type Millis,
+  Reader,
+  Writer,
+} from "@quorate/core";
+import type { EngineCore } from "./core.ts";
+import type { Commit, Log, LogRecord, Ports, StateMachine } from "./ports.ts";
+
+/** First byte of the record of a verdict. */
+export const VERDICT_KIND = 40;
+
+/** Without a commit for so long, the cluster counts as idle. */
+const IDLE_MS = 250;
+/** A replica that serves waits so long for the reports of members that may agree with it. */
+const PATIENCE_MS = 3000;
+/** Own digests that are kept for members that are behind. */
+const DIGESTS_KEPT = 64;
+
+/** Why a replica does not serve. */
+export interface Divergence {
+  /**
+   * True: more than half of the stake has other digests, and the replica must be rebuilt. False: as much stake differs as agrees.
+   * The replica then serves again when more members agree.
+   */
+  readonly isFinal: boolean;
+  /** The members with another digest, and the first commit after which that was seen. */
+  readonly differences: readonly { readonly member: AuthorIndex; readonly commit: CommitIndex }[];
+}
+
+interface Report {
+  readonly index: CommitIndex;
+  readonly digest: Digest;
+}
+
+/** What is known of another member. Its size does not depend on the member's messages. */
+interface Peer {
+  readonly stake: number;
+  /** The newest commit with equal digests. */
+  agreedAt: CommitIndex;
+  /** The first commit with different digests since then; 0 if there is none. */
+  differsFrom: CommitIndex;
+  /** The first and the last report about commits that are not applied here yet. */
+  early: Report[];
+}
+
+const NO_REPORT: Report = { index: 0, digest: "" };
+
+/** The verdict that a log with these records holds. */
+export function divergenceIn(records: Iterable<LogRecord>): Divergence | undefined {
+  let verdict: Divergence | undefined;
+  for (const { bytes } of records) if (bytes[0] === VERDICT_KIND) verdict = decodeVerdict(bytes);
+  return verdict;
+}
+
+function encodeVerdict(verdict: Divergence | undefined): Uint8Array {
+  const { differences = [], isFinal = false } = verdict ?? {};
+  const writer = new Writer(32);
+  writer.byte(VERDICT_KIND);
+  writer.flag(isFinal);
+  writer.varint(differences.length);
+  for (const { commit, member } of differences) {
+    writer.varint(member);
+    writer.varint(commit);
+  }
+  return writer.finish();
+}
+
+function decodeVerdict(bytes: Uint8Array): Divergence | undefined {
+  const reader = new Reader(bytes.subarray(1));
+  const isFinal = reader.flag();
+  const differences = Array.from({ length: reader.varint() }, () => ({
+    member: reader.varint(),
+    commit: reader.varint(),
+  }));
+  return differences.length === 0 ? undefined : { isFinal, differences };
+}
+
+function stakeOf(peers: readonly Peer[], counts: (peer: Peer) => boolean): number {
+  let stake = 0;
+  for (const peer of peers) if (counts(peer)) stake += peer.stake;
+  return stake;
+}
+
+export class Comparison {
+  readonly #core: EngineCore;
+  readonly #log: Log;
+  readonly #machine: StateMachine;
+  readonly #isApplying: () => boolean;
+  readonly #peers: readonly Peer[];
+  readonly #digests = new Map<CommitIndex, Digest>();
+  #newest = NO_REPORT;
+  /** The last applied commit: its log time, and when it was applied. */
+  #logTime: Millis = 0;
+  #appliedAt: Millis = Number.NEGATIVE_INFINITY;
+  /** Since when as much stake differs as agrees. */
+  #contestedAt: Millis = Number.POSITIVE_INFINITY;
+  /** Undefined while the replica may serve. */
+  verdict: Divergence | undefined;
+  /** A member began or ceased to differ since the last `decide`. */
+  hasNews = false;
+  /** A verdict waits for a sync. */
+  isWriting = false;
+
+  /** `isApplying`: whether a commit is partly applied. The state then has no digest. */
+  constructor(core: EngineCore, { log, machine }: Pick<Ports, "log" | "machine">, isApplying: () => boolean) {
+    this.#core = core;
+    this.#log = log;
+    this.#machine = machine;
+    this.#isApplying = isApplying;
+    this.#peers = core.committee.stakes.map((stake) => ({ stake, agreedAt: 0, differsFrom: 0, early: [] }));
+  }
+
+  /** The log holds a verdict from before this start. */
+  found(bytes: Uint8Array): void {
+    this.verdict = decodeVerdict(bytes);
+    for (const peer of this.#peers) peer.differsFrom = 0;
+    for (const { commit, member } of this.verdict?.differences ?? []) this.#peers[member]!.differsFrom = commit;
+  }
+
+  /** The log has been read. The first keep-alives carry a digest, so that an idle cluster compares before it serves. */
+  started(): void {
+    this.#appliedAt = Number.NEGATIVE_INFINITY;
+  }
+
+  /** The state of another member replaced the one that was compared. */
+  replaced(): void {
+    this.#digests.clear();
+    this.#newest = NO_REPORT;
+    for (const peer of this.#peers) Object.assign(peer, { agreedAt: 0, differsFrom: 0 });
+  }
+
+  /** Call it after each commit is applied. */
+  applied({ index, time }: Pick<Commit, "index" | "time">, now: Millis): void {
+    const isInterval = isDigestDue(this.#logTime, time);
+    this.#logTime = time;
+    this.#appliedAt = now;
+    if (isInterval || this.#isReported(index)) this.#take();
+  }
+
+  /** The digest for a keep-alive. */
+  newest(now: Millis): Report {
+    if (now >= this.#appliedAt + IDLE_MS) this.#take();
+    return this.#newest;
+  }
+
+  reported(member: AuthorIndex, index: CommitIndex, digest: Digest): void {
+    const peer = this.#peers[member]!;
+    if (index <= this.#newest.index) this.#compare(peer, { index, digest });
+    else peer.early[Math.min(1, peer.early.length)] = { index, digest };
+  }
+
+  /** Updates the verdict, and logs it. Returns whether it has changed. */
+  decide(now: Millis, isServing: boolean): boolean {
+    this.hasNews = false;
+    const before = this.verdict;
+    if (before?.isFinal === true) return false;
+    const different = stakeOf(this.#peers, ({ differsFrom }) => differsFrom > 0);
+    const isContested = different > this.#core.committee.fault.byzantine && different >= this.#agreeingStake();
+    this.#contestedAt = isContested ? Math.min(this.#contestedAt, now) : Number.POSITIVE_INFINITY;
+    const isFinal = 2 * different > this.#core.committee.thresholds.total;
+    const isRefusing = isFinal || now >= this.#contestedAt + (isServing ? PATIENCE_MS : 0);
+    if (!isFinal && isRefusing === (before !== undefined)) return false;
+    const differences = this.#peers.flatMap(({ differsFrom }, member) =>
+      differsFrom === 0 ? [] : { member, commit: differsFrom },
+    );
+    this.verdict = isRefusing ? { isFinal, differences } : undefined;
+    this.#write();
+    return true;
+  }
+
+  /** Includes the own stake. An equal digest from before the last difference of an honest member does not count. */
+  #agreeingStake(): number {
+    const { committee, self } = this.#core;
+    const isHonest = (commit: CommitIndex): boolean =>
+      stakeOf(this.#peers, ({ differsFrom }) => differsFrom >= commit) > committee.fault.byzantine;
+    const from = Math.max(...this.#peers.map(({ differsFrom }) => differsFrom).filter(isHonest));
+    return committee.stakes[self]! + stakeOf(this.#peers, (peer) => peer.differsFrom === 0 && peer.agreedAt >= from);
+  }
+
+  /** Repeats the verdict after a checkpoint, because the log forgets older records. */
+  keep(): void {
+    if (this.verdict !== undefined) this.#write();
+  }
+
+  #write(): void {
+    this.#log.append(this.#core.log.front, encodeVerdict(this.verdict));
+    this.isWriting = true;
+  }
+
+  /** Whether an honest member has reported a digest of this commit. Byzantine members must not cause a digest at each commit. */
+  #isReported(index: CommitIndex): boolean {
+    const stake = stakeOf(this.#peers, ({ early }) => early[0]?.index === index || early[1]?.index === index);
+    return stake > this.#core.committee.fault.byzantine;
+  }
+
+  #take(): void {
+    const { index } = this.#machine;
+    if (index <= this.#newest.index || this.#isApplying()) return;
+    const digest = this.#machine.digest();
+    this.#newest = { index, digest };
+    this.#digests.set(index, digest);
+    for (const old of this.#digests.keys()) if (this.#digests.size > DIGESTS_KEPT) this.#digests.delete(old);
+    for (const peer of this.#peers) {
+      for (const report of peer.early) this.#compare(peer, report);
+      peer.early = peer.early.filter((report) => report.index > index);
+    }
+  }
+
+  /** A member can change its position twice for each own digest, so it cannot fill the log with verdicts. */
+  #compare(peer: Peer, { digest, index }: Report): void {
+    const own = this.#digests.get(index);
+    if (own === undefined || index <= peer.agreedAt || index < peer.differsFrom) return;
+    if (own === digest) {
+      this.hasNews ||= peer.differsFrom > 0;
+      peer.agreedAt = index;
+      peer.differsFrom = 0;
+    } else if (peer.differsFrom === 0) {
+      this.hasNews = true;
+      peer.differsFrom = index;
+    }
+  }
+}
