@@ -4,6 +4,7 @@
 import type { AuthorIndex, Millis, Round } from "@quorate/core";
 import { BLOCK_KIND, Block, isProposal, readWord, withoutSignatures } from "./block.ts";
 import type { Budgets } from "./budgets.ts";
+import type { Checkpoints } from "./checkpoints.ts";
 import type { BlockName } from "./commit.ts";
 import type { EngineCore } from "./core.ts";
 import { isCoveredBy, lastRoundOfChain } from "./covered-blocks.ts";
@@ -22,26 +23,36 @@ interface Requests {
   isReading: boolean;
 }
 
+interface AnswersOptions {
+  readonly budgets: Budgets;
+  readonly checkpoints: Checkpoints;
+  /** Bytes of one answer. */
+  readonly bytesMax: number;
+  /** Called after each read of the log: `run` can then serve the next request. */
+  readDone(): void;
+}
+
 export class Answers {
   readonly #core: EngineCore;
   readonly #ports: Pick<Ports, "links" | "log" | "loop">;
   readonly #budgets: Budgets;
+  readonly #checkpoints: Checkpoints;
   readonly #bytesMax: number;
   readonly #send: (to: AuthorIndex, message: Message) => void;
   readonly #requests: readonly Requests[];
   readonly #readDone: () => void;
   wakeAt: Millis = Number.POSITIVE_INFINITY;
 
-  /** `readDone` is called after each read of the log: `run` can then serve the next request. */
   constructor(
     core: EngineCore,
     ports: Pick<Ports, "links" | "log" | "loop">,
-    { budgets, bytesMax, readDone }: { readonly budgets: Budgets; readonly bytesMax: number; readDone(): void },
+    { budgets, bytesMax, checkpoints, readDone }: AnswersOptions,
     send: (to: AuthorIndex, message: Message) => void,
   ) {
     this.#core = core;
     this.#ports = ports;
     this.#budgets = budgets;
+    this.#checkpoints = checkpoints;
     this.#bytesMax = bytesMax;
     this.#readDone = readDone;
     this.#send = send;
@@ -103,7 +114,7 @@ export class Answers {
     const above = Math.min(...rounds.map((round, author) => this.lacksAbove(round, author)));
     if (above === Number.POSITIVE_INFINITY) this.#send(to, { kind: END, outcome: ALL, position: 0 });
     else if (above < dag.floor || !this.#sendFromMemory(to, rounds, above)) {
-      const found = this.#ports.log.find(above);
+      const found = this.#checkpoints.find(above);
       mark(found === undefined ? "blocks-deleted" : "blocks-from-log", { member: to, round: above });
       if (found === undefined) this.#send(to, { kind: END, outcome: GONE, position: 0 });
       else this.#sendFromLog(to, rounds, found);

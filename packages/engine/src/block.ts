@@ -24,7 +24,10 @@ const SIGNED = 4;
 const CHECKPOINT = 8;
 const ALL_FLAGS = RECOVERED | TICK | SIGNED | CHECKPOINT;
 
-const FIXED_BYTES = 34;
+/** The year 6429. State machines store deadlines in 48 bits. */
+export const STAMP_MAX: Millis = 2 ** 47;
+
+export const FIXED_BYTES = 34;
 const LATE_BYTES = 5;
 export const DIGEST_BYTES = 32;
 const SIZE_BYTES = 2;

@@ -142,10 +142,15 @@ export class CatchUp {
     this.#send(member, { kind: WANT, rounds: this.#asked, position: this.#position });
   }
 
-  /** Newest round by author; what lies at or below the horizon is not needed. */
+  /**
+   * By author, the round up to which no block is needed: that of its newest block, or the horizon. A block with the flag
+   * `recovered` can leave out an older one, so a block below the newest one may be missing.
+   */
   #rounds(): Round[] {
-    const { committee, dag, log } = this.#core;
-    return committee.members.map((_, author) => Math.max(dag.headRound(author), log.horizon));
+    const { committee, dag, intake, log } = this.#core;
+    const rounds = committee.members.map((_, author) => dag.headRound(author));
+    for (const { author, round } of intake.missing.values()) rounds[author] = Math.min(rounds[author]!, round - 1);
+    return rounds.map((round) => Math.max(round, log.horizon));
   }
 
   /** All sources in turn. */

@@ -16,12 +16,15 @@ export interface Checkpoint {
   readonly point: CommitPoint;
   /** Newest own round at that time. */
   readonly ownRound: Round;
+  /** The horizon of the last snapshot that the replica took over. The log lacks blocks up to this round. */
+  readonly gapRound: Round;
 }
 
-export function encodeCheckpoint({ ownRound, point }: Checkpoint): Uint8Array {
+export function encodeCheckpoint({ gapRound, ownRound, point }: Checkpoint): Uint8Array {
   const writer = new Writer(128);
   writer.byte(CHECKPOINT_KIND);
   writer.varint(ownRound);
+  writer.varint(gapRound);
   writePoint(writer, point);
   return writer.finish();
 }
@@ -30,7 +33,7 @@ export function encodeCheckpoint({ ownRound, point }: Checkpoint): Uint8Array {
 export function decodeCheckpoint(bytes: Uint8Array, members: number): Checkpoint | undefined {
   const reader = new Reader(bytes);
   if (reader.byte() !== CHECKPOINT_KIND) return undefined;
-  const checkpoint = { ownRound: reader.round(), point: readPoint(reader, members) };
+  const checkpoint = { ownRound: reader.round(), gapRound: reader.round(), point: readPoint(reader, members) };
   reader.end();
   return reader.failure === undefined ? checkpoint : undefined;
 }
@@ -56,6 +59,7 @@ export class Checkpoints {
   readonly #log: Log;
   readonly #crypto: Crypto | undefined;
   #kept: Kept[] = [];
+  #gapRound: Round = 0;
   readonly #digests = new Map<CommitIndex, Digest>();
 
   /** `crypto` in Byzantine mode: members then rely on the digests. */
@@ -78,15 +82,26 @@ export class Checkpoints {
     return this.#digests.get(index);
   }
 
+  /** The position from which the log has all blocks above a round; undefined if it has forgotten some, or never had them. */
+  find(above: Round): number | undefined {
+    return above < this.#gapRound ? undefined : this.#log.find(above);
+  }
+
+  /** A snapshot of this commit has replaced the state. The blocks below its horizon will never be fetched. */
+  restored({ round }: CommitPoint): void {
+    this.#gapRound = Math.max(0, round - this.#core.rules.gcDepth);
+  }
+
   /** Writes a checkpoint down after this commit is applied. */
   write(point: CommitPoint): void {
     const horizon = Math.max(0, point.round - this.#core.rules.gcDepth);
-    this.#log.append(horizon + 1, encodeCheckpoint({ point, ownRound: this.#core.own.round }));
+    this.#log.append(horizon + 1, encodeCheckpoint({ point, ownRound: this.#core.own.round, gapRound: this.#gapRound }));
     this.#kept.push({ index: point.index, horizon, isDurable: false });
   }
 
   /** The log holds a checkpoint from before this start. */
-  found({ index, round }: CommitPoint): void {
+  found({ gapRound, point: { index, round } }: Checkpoint): void {
+    this.#gapRound = gapRound;
     this.#kept.push({ index, horizon: Math.max(0, round - this.#core.rules.gcDepth), isDurable: true });
   }
 

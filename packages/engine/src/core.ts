@@ -1,7 +1,7 @@
 // The protocol of one replica and one epoch, without I/O. Inputs are pushed in; `turn` then works once. The runtime takes what is
 // to be done: records for the log, own blocks for the other members, and commits for the state machine.
 import { type AuthorIndex, allocateBytes, type Committee, type Millis, type Round } from "@quorate/core";
-import { Block, headerBytesMax, NO_DIGEST, withSignatures, writeHeader } from "./block.ts";
+import { Block, headerBytesMax, NO_DIGEST, STAMP_MAX, withSignatures, writeHeader } from "./block.ts";
 import type { CommitPoint, EngineCommit } from "./commit.ts";
 import { CommitLog } from "./commit-log.ts";
 import { Dag } from "./dag.ts";
@@ -119,7 +119,7 @@ export class EngineCore {
         roundMin: own.chain.kind === "broken" ? own.chain.roundMin : 0,
         isWriting: this.#isBusy,
         front: this.log.front,
-        commands: this.#submissions.count,
+        commands: own.takesCommands(this.log.horizon) ? this.#submissions.count : 0,
         isTicking,
         isNeeded: this.#areRoundsWanted || own.needsRounds || this.#hasOpen(),
       });
@@ -263,7 +263,7 @@ export class EngineCore {
       parents.push(older);
     }
     this.#name(parents);
-    const payload = this.#submissions.take();
+    const payload = own.takesCommands(log.horizon) ? this.#submissions.take() : undefined;
     const buffer = payload?.buffer ?? allocateBytes(this.#headerBytes);
     const end = payload?.start ?? buffer.length;
     // Without commits the cursor of the log would stay behind for ever while rounds go on.
@@ -276,7 +276,7 @@ export class EngineCore {
         epoch: committee.epoch,
         round,
         previous: previousRound,
-        time: Math.max(own.time, Math.floor(time)),
+        time: Math.min(STAMP_MAX, Math.max(own.timeMin, Math.floor(time))),
         aheadMs,
         commands: payload?.tickets.length ?? 0,
         recovered: own.chain.kind === "broken" || (isCut && own.round > 0) || this.leavesOutRounds(round),

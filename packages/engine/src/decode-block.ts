@@ -1,7 +1,7 @@
 // Checks a block from another member completely, before any part of it is stored. Only the checks that need other blocks or
 // cryptography come later: in `Intake`, `Signer` and `Certifier`.
 import type { Committee } from "@quorate/core";
-import { Block, isBlock, isProposal, isSigned } from "./block.ts";
+import { Block, isBlock, isProposal, isSigned, STAMP_MAX } from "./block.ts";
 import { COVERED_PAYLOAD_BYTES_MAX } from "./covered-blocks.ts";
 import { hasMember } from "./mask.ts";
 import type { Rules } from "./options.ts";
@@ -16,7 +16,7 @@ export function decodeBlock(bytes: Uint8Array, committee: Committee, rules: Rule
   const block = new Block(bytes, members);
   const { commands, isCovered, payload, time } = block;
   if (payload.length > (isCovered ? COVERED_PAYLOAD_BYTES_MAX : rules.payloadBytesMax)) return undefined;
-  if (!isPayload(payload, commands) || !Number.isSafeInteger(time) || !hasOrderedParents(block, members))
+  if (!isPayload(payload, commands) || time > STAMP_MAX || !hasOrderedParents(block, members))
     return undefined;
   const hasCertificate = isByzantine && !isCovered && !isProposal(bytes);
   return hasCertificate && decodeSignatures(block.signatures, members) === undefined ? undefined : block;

@@ -4,6 +4,8 @@ export { Answers } from "./answers.ts";
 export {
   BLOCK_KIND,
   Block,
+  type BlockHeader,
+  FIXED_BYTES,
   headerBytesMax,
   isBlock,
   isProposal,
@@ -24,6 +26,7 @@ export { Intake } from "./intake.ts";
 export { addMember, hasMember, makeMask } from "./mask.ts";
 export {
   ALL,
+  DIGEST,
   DIGEST_REQUEST,
   decodeMessage,
   END,

@@ -19,6 +19,7 @@ export type Mark =
   | "proposal-withdrawn"
   | "withdrawn-certified"
   | "commands-resubmitted"
+  | "commands-overtaken"
   | "blocks-from-log"
   | "blocks-deleted"
   | "frame-malformed"
@@ -53,6 +54,7 @@ export const MARKS: Readonly<Record<Mark, MarkLine>> = {
   "proposal-withdrawn": info("the own proposal cannot get a certificate: withdrawing it"),
   "withdrawn-certified": info("a withdrawn proposal got a certificate"),
   "commands-resubmitted": info("an own block fell below the horizon: submitting its commands again"),
+  "commands-overtaken": info("later own commands were ordered before an own block: refusing its commands"),
   "blocks-from-log": debug("a member needs blocks that are not in memory: reading the block log"),
   "blocks-deleted": debug("a member needs blocks that the block log has deleted"),
   "frame-malformed": warn("a member sent a malformed frame"),

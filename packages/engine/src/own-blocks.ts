@@ -6,6 +6,8 @@
 //
 // An own block counts for no member, this one included, until it is durable. Then it enters the DAG as every other block does, so
 // all members derive the same parents from its header.
+//
+// Commands are applied in the order of their submission, or fail. So later commands wait while the fate of an earlier block is open.
 import { equalBytes, invariant, type Millis, type Round } from "@quorate/core";
 import { type Block, isProposal } from "./block.ts";
 import type { MarkListener } from "./marks.ts";
@@ -64,9 +66,9 @@ export class OwnBlocks {
     return this.#newest;
   }
 
-  /** Time stamp of the newest own block. Own stamps never go back. */
-  get time(): Millis {
-    return this.#newest?.time ?? 0;
+  /** The least time stamp of the next block. A block may have been withdrawn because its stamp was too far ahead. */
+  get timeMin(): Millis {
+    return this.#chain.kind === "intact" ? (this.#newest?.time ?? 0) : 0;
   }
 
   /** Byzantine mode: the durable block that waits for its certificate. */
@@ -83,6 +85,14 @@ export class OwnBlocks {
   get needsRounds(): boolean {
     return this.#chain.kind === "broken" || this.#unordered.length > 0;
   }
+
+  /** Whether the next block may carry commands: no earlier ones wait in a block that is withdrawn or below the horizon. */
+  takesCommands(horizon: Round): boolean {
+    const round = this.#unordered[0]?.round;
+    return round === undefined || (round > horizon && !this.#unordered.some(this.#isWithdrawn));
+  }
+
+  readonly #isWithdrawn = (block: Block): boolean => this.#withdrawn.some(({ round }) => round === block.round);
 
   /** Whether another member has a block of this one that the log lacks, and no recovery has begun yet. */
   get isLogShort(): boolean {
@@ -137,7 +147,7 @@ export class OwnBlocks {
   /** An own block entered the DAG: after its sync or its certificate, from the log, or from another member. */
   accepted(block: Block): void {
     if (block.round === this.#proposed?.round) this.#proposed = undefined;
-    for (const { round } of this.#withdrawn) if (round === block.round) this.#mark("withdrawn-certified", { round });
+    if (this.#isWithdrawn(block)) this.#mark("withdrawn-certified", { round: block.round });
     // A certified block is another object than its proposal.
     const at = this.#unordered.findIndex(({ round }) => round === block.round);
     const made = this.#unordered[at];
@@ -181,17 +191,24 @@ export class OwnBlocks {
     while (this.#withdrawn[0] !== undefined && this.#withdrawn[0].until <= now) {
       const { round } = this.#withdrawn.shift()!;
       const at = this.#unordered.findIndex((block) => block.round === round);
-      if (at >= 0) this.#fail(this.#unordered.splice(at, 1));
+      if (at >= 0) this.#fail(this.#unordered.splice(at, 1), "unknown");
     }
   }
 
-  /** Submits the commands of unordered blocks up to this round again. No commit may be able to order these blocks. */
+  /**
+   * No commit can order blocks up to this round any more. Submits their commands again, unless later own commands have overtaken
+   * them, or still may.
+   */
   submitAgain(horizon: Round): void {
-    if (!this.#unordered.some(({ covered, round }) => covered || round <= horizon)) return;
-    const unordered = this.#unordered.filter(({ covered }) => !covered);
-    this.#unordered = unordered.filter(({ round }) => round > horizon);
-    for (const block of unordered) {
-      if (block.round > horizon) continue;
+    const unordered = this.#unordered;
+    const passed = unordered.splice(0, unordered.findLastIndex(({ covered }) => covered) + 1);
+    for (const block of passed) {
+      if (block.covered) continue;
+      this.#fail([block], block.round <= horizon ? "not-applied" : "unknown");
+      this.#mark("commands-overtaken", { round: block.round, commands: block.commands });
+    }
+    if (unordered.length === 0 || unordered.at(-1)!.round > horizon) return;
+    for (const block of unordered.splice(0).reverse()) {
       this.#submissions.again(block.payload, block.tickets!);
       block.tickets = undefined;
       this.#mark("commands-resubmitted", { round: block.round, commands: block.commands });
@@ -200,13 +217,13 @@ export class OwnBlocks {
 
   /** Fails all tickets, because this replica will not learn their result. `ordered`: blocks of commits that are not applied. */
   abandon(ordered: readonly Block[]): void {
-    this.#fail([...ordered, ...this.#unordered.splice(0)]);
+    this.#fail([...ordered, ...this.#unordered.splice(0)], "unknown");
   }
 
-  #fail(blocks: readonly Block[]): void {
+  #fail(blocks: readonly Block[], outcome: "not-applied" | "unknown"): void {
     for (const block of blocks) {
       if (block.tickets === undefined) continue;
-      for (const ticket of block.tickets) ticket.fail("unknown");
+      for (const ticket of block.tickets) ticket.fail(outcome);
       this.#submissions.abandoned(block.payload.length);
       block.tickets = undefined;
     }

@@ -23,6 +23,8 @@ interface Barrier {
   /** Set when the blocks of a read quorum are ordered: the commit that must be applied. */
   commit: CommitIndex | undefined;
   resendAt: Millis;
+  /** A read quorum has answered long ago, and its blocks are not ordered. */
+  isStalled: boolean;
 }
 
 const RESEND_MS = 100;
@@ -49,6 +51,14 @@ export class Reads {
   /** Whether reads can be answered in the next turn. */
   get isWaiting(): boolean {
     return this.#passed.length > 0;
+  }
+
+  /**
+   * Whether a read waits for blocks that only further rounds can order. An honest block may list a Byzantine block whose history
+   * has an old marked block, and an idle cluster would never name either.
+   */
+  get needRounds(): boolean {
+    return this.#barriers.some(({ commit, isStalled }) => isStalled && commit === undefined);
   }
 
   get wakeAt(): Millis {
@@ -92,14 +102,16 @@ export class Reads {
   #begin(now: Millis): void {
     const { members } = this.#core.committee;
     const [rounds, open] = [members.map(() => undefined), members.map(() => undefined)];
-    const barrier = { id: ++this.#lastId, reads: this.#reads, rounds, open, commit: undefined, resendAt: 0 };
+    const barrier = { id: ++this.#lastId, reads: this.#reads, rounds, open, commit: undefined, resendAt: 0, isStalled: false };
     this.#reads = [];
     this.#barriers.push(barrier);
     this.#ask(barrier, now);
   }
 
   #ask(barrier: Barrier, now: Millis): void {
-    const { own, pace, self } = this.#core;
+    const { committee, own, pace, self } = this.#core;
+    const answered = committee.stakes.reduce((sum, stake, member) => sum + (barrier.open[member] ? stake : 0), 0);
+    barrier.isStalled = answered >= committee.thresholds.overlap;
     barrier.resendAt = now + RESEND_MS;
     barrier.rounds[self] = own.durableRound;
     for (const [member, open] of barrier.open.entries())

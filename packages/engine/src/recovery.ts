@@ -75,7 +75,12 @@ export class Recovery {
 
   /** From a lost disk until the first own block after it is durable. */
   get isActive(): boolean {
-    return this.#state.kind !== "none";
+    return this.#state.kind !== "none" || this.#core.own.isLogShort;
+  }
+
+  /** Whether another member needs rounds to end its recovery. */
+  get areRoundsRequested(): boolean {
+    return this.#requests.size > 0;
   }
 
   get wakeAt(): Millis {
@@ -133,7 +138,6 @@ export class Recovery {
 
   run(now: Millis): void {
     for (const [member, until] of this.#requests) if (until <= now) this.#requests.delete(member);
-    this.#core.wantRounds(this.#requests.size > 0);
     const state = this.#state;
     if (state.kind === "asking") {
       const highest = this.#highestRound(state.replies);

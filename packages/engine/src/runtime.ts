@@ -145,17 +145,17 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     this.#fetcher = new Fetcher(core, send);
     this.#catchUp = new CatchUp(core, send);
     const budgets = new Budgets(committee.members.length, tuning, mark);
-    const readDone = () => this.#plan();
-    this.#answers = new Answers(core, ports, { budgets, bytesMax: tuning.bulkBytesMax, readDone }, send);
     this.#recovery = new Recovery(core, log, send, (lastRound) => this.#signer?.mayHaveSigned(lastRound));
     const crypto = committee.fault.byzantine === 0 ? undefined : ports.crypto;
     const checkpoints = new Checkpoints(core, log, crypto);
     this.#checkpoints = checkpoints;
+    const readDone = () => this.#plan();
+    this.#answers = new Answers(core, ports, { budgets, bytesMax: tuning.bulkBytesMax, checkpoints, readDone }, send);
     this.#comparison = new Comparison(core, ports, () => this.#progress === "working");
     const { retainedBytesMax } = tuning;
     const onlyAtCheckpoints = crypto !== undefined;
     this.#source = new StateSource({ budgets, machine, mark, onlyAtCheckpoints, retainedBytesMax }, send);
-    this.#receiver = new StateReceiver(core, machine, (point, state) => checkpoints.digestOf(point, state), send);
+    this.#receiver = new StateReceiver(core, { budgets, machine }, (point, state) => checkpoints.digestOf(point, state), send);
     if (crypto === undefined) return;
     const signatures = new Signatures(committee.members.length, self, crypto);
     this.#signer = new Signer(core, this.#clock, { log, signatures }, send);
@@ -359,7 +359,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
         if (checkpoint !== undefined) core.own.found(checkpoint.ownRound);
         if (checkpoint === undefined || checkpoint.point.index > this.#ports.machine.index) continue;
         base = checkpoint;
-        this.#checkpoints.found(checkpoint.point);
+        this.#checkpoints.found(checkpoint);
         const horizon = checkpoint.point.round - rules.gcDepth;
         blocks = blocks.filter(({ round }) => round > horizon);
       }
@@ -552,6 +552,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     this.#core.restore(point);
     this.#progress = "done";
     this.#comparison.replaced();
+    this.#checkpoints.restored(point);
     this.#catchUp.restored(now + replayMs(now - startedAt));
     this.#writeCheckpoint(point);
     this.#core.mark("snapshot-restored", { commit: point.index });
@@ -560,6 +561,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
   #runPeriodic(): void {
     const now = this.#now;
     this.#recovery.run(now);
+    this.#core.wantRounds(this.#recovery.areRoundsRequested || this.#reads.needRounds);
     this.#answers.run(now);
     this.#fetcher.run(now);
     if (!this.#receiver.isActive && !this.#isFull) this.#catchUp.run(now);

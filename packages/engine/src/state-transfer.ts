@@ -182,8 +182,9 @@ interface Transfer {
   /** The piece that is asked for. */
   piece: number;
   isComplete: boolean;
-  /** Members that reported the digest of the checkpoint, by digest. The source reports its own. */
+  /** The digest of the checkpoint that each member reported. That of the source follows from its piece 0, and from nothing else. */
   readonly reports: Map<AuthorIndex, Digest>;
+  /** When the transfer last made progress. */
   heardAt: Millis;
 }
 
@@ -191,6 +192,7 @@ interface Transfer {
 export class StateReceiver {
   readonly #core: EngineCore;
   readonly #machine: StateMachine;
+  readonly #budgets: Budgets;
   readonly #digestOf: (point: CommitPoint, state: Digest) => Digest;
   readonly #send: Send;
   #transfer: Transfer | undefined;
@@ -200,12 +202,13 @@ export class StateReceiver {
   /** `digestOf`: the digest that members report for a checkpoint. */
   constructor(
     core: EngineCore,
-    machine: StateMachine,
+    { budgets, machine }: { readonly budgets: Budgets; readonly machine: StateMachine },
     digestOf: (point: CommitPoint, state: Digest) => Digest,
     send: Send,
   ) {
     this.#core = core;
     this.#machine = machine;
+    this.#budgets = budgets;
     this.#digestOf = digestOf;
     this.#send = send;
     this.#transferMs = core.committee.fault.byzantine === 0 ? Number.POSITIVE_INFINITY : BYZANTINE_TRANSFER_MS;
@@ -257,32 +260,42 @@ export class StateReceiver {
   received(from: AuthorIndex, message: StateMessage, now: Millis): void {
     const transfer = this.#transfer;
     if (transfer === undefined || transfer.from !== from || transfer.isComplete) return;
-    const { point } = message;
-    if (point !== undefined) {
-      if (!this.isAhead(point)) {
-        this.#giveUp("snapshot-refused");
-        return;
-      }
-      if (transfer.piece > 0) {
-        transfer.restore.abort();
-        transfer.restore = this.#machine.restore();
-      }
-      transfer.point = point;
-      transfer.state = message.digest;
-      transfer.reports.clear();
-      transfer.reports.set(from, this.#digestOf(point, message.digest));
-    } else if (message.piece !== transfer.piece) return;
-    transfer.heardAt = now;
+    // A source may begin anew, but only a confirmed snapshot gives it more time and more pieces.
+    const isConfirmed = transfer.point !== undefined && this.isConfirmed(transfer);
+    const isFirst = transfer.point === undefined;
+    if (message.point !== undefined) {
+      if (!this.#beginAt(transfer, message.point, message.digest, now)) return;
+    } else if (message.piece !== transfer.piece || !isConfirmed) return;
+    if (isConfirmed || isFirst) transfer.heardAt = now;
     transfer.piece = message.piece + 1;
     if (message.isLast) transfer.isComplete = true;
     else transfer.restore.write(message.bytes);
     this.#ask(now);
   }
 
+  /** Piece 0 has arrived. Returns whether the transfer goes on with it. */
+  #beginAt(transfer: Transfer, point: CommitPoint, state: Digest, now: Millis): boolean {
+    const { from } = transfer;
+    if (!this.isAhead(point) || !this.#budgets.allows(from, "snapshots", now)) {
+      this.#giveUp("snapshot-refused");
+      return false;
+    }
+    if (transfer.piece > 0) {
+      this.#budgets.charge(from, "snapshots", 1, now);
+      transfer.restore.abort();
+      transfer.restore = this.#machine.restore();
+    }
+    transfer.point = point;
+    transfer.state = state;
+    transfer.reports.clear();
+    transfer.reports.set(from, this.#digestOf(point, state));
+    return true;
+  }
+
   /** Another member reports the digest of a checkpoint. */
   reported(from: AuthorIndex, checkpoint: CommitIndex, digest: Digest, now: Millis): void {
     const transfer = this.#transfer;
-    if (transfer?.point?.index !== checkpoint || this.isConfirmed(transfer)) return;
+    if (transfer?.point?.index !== checkpoint || from === transfer.from || this.isConfirmed(transfer)) return;
     transfer.reports.set(from, digest);
     if (this.isConfirmed(transfer)) this.#ask(now);
     else if (this.#hasHonest(transfer.reports, (other) => other !== transfer.reports.get(transfer.from)))

@@ -29,7 +29,7 @@ export interface PayloadSource {
   readonly count: number;
   /** Takes the commands for the next block. */
   take(): Payload | undefined;
-  /** Adds the commands of a block that can never be ordered. */
+  /** Puts the commands of a block that can never be ordered before all that wait. */
   again(payload: Uint8Array, tickets: readonly Ticket[]): void;
   /** Gives up the commands of a block. */
   abandoned(bytes: number): void;
@@ -125,10 +125,9 @@ export class Submissions<T extends Ticket> implements CommandWriter<T>, PayloadS
   }
 
   again(payload: Uint8Array, tickets: readonly T[]): void {
-    this.#reserve(payload.length);
-    this.buffer.set(payload, this.#end);
-    this.#end += payload.length;
-    for (const ticket of tickets) this.#tickets.push(ticket);
+    const buffer = allocateBytes(this.#start + payload.length);
+    buffer.set(payload, this.#start);
+    this.#full.unshift({ buffer, start: this.#start, end: buffer.length, tickets });
   }
 
   /** Fails all commands that no block carries. */

@@ -45,7 +45,7 @@ it.each([
   ["a wrong number of commands", proposal({ commands: 2 })],
   ["too large a payload", proposal({}, DEFAULT_RULES.payloadBytesMax)],
   ["a large payload and no signatures", covered(20_000)],
-  ["a stamp above 2^53", proposal({ time: 2 ** 60 })],
+  ["a stamp of 48 bits", proposal({ time: 2 ** 48 })],
   ["one late parent twice", proposal(late(2, 2))],
   ["two parents of one member", proposal(late(1))],
   ["a late parent of its own author", proposal(late(3))],

@@ -6,10 +6,13 @@ import {
   BLOCK_KIND,
   Block,
   type BlockSignature,
+  DIGEST,
+  DIGEST_REQUEST,
   decodeMessage,
   END,
   encodeMessage,
   encodeSignatures,
+  FIXED_BYTES,
   FRONTIER,
   GONE,
   HEADS,
@@ -21,6 +24,7 @@ import {
   REFUSAL,
   readWord,
   SIGNATURE,
+  STATE,
   withoutSignatures,
   withSignatures,
 } from "@quorate/engine/internals";
@@ -121,6 +125,8 @@ export class Adversary {
   #until: Round = 0;
   #oldCertificates: readonly (readonly Uint8Array[])[] = [];
   readonly #falseSource: FalseSource;
+  /** The first piece of a false state, until the honest digest of its checkpoint is known. */
+  #firstPiece: { readonly to: AuthorIndex; readonly frame: Uint8Array } | undefined;
 
   constructor({ coalition, committee, crypto, self, send }: AdversaryOptions) {
     this.#coalition = coalition;
@@ -162,6 +168,7 @@ export class Adversary {
     if (isCovered(frame) && this.#coalition.does("forge")) return [{ frame: this.#forge(frame), delay }];
     if (frame[0] === BLOCK_KIND && isActing && this.#coalition.does("malform", 0.3))
       return [{ frame: malformedBlock(frame, this.#committee.members.length, rng), delay }];
+    if (frame[0] === STATE && this.#withholdsFirstPiece(to, frame)) return [];
     const isProof = frame[0] === SIGNATURE || (frame[0] === BLOCK_KIND && !isProposal(frame));
     if (isProof && isActing && this.#coalition.does("withhold", 0.5)) return [];
     return [{ frame: frame[0] === BLOCK_KIND ? frame : this.#misreport(frame), delay }];
@@ -189,8 +196,23 @@ export class Adversary {
     }
     const message = decodeMessage(frame, members.length);
     if (message?.kind === SIGNATURE) this.#countForTwin(from, message);
+    if (message?.kind === DIGEST && this.#firstPiece !== undefined) {
+      for (const sent of [this.#firstPiece.frame, frame]) this.#send(this.#firstPiece.to, sent);
+      this.#firstPiece = undefined;
+    }
     if (message === undefined || !this.#coalition.behaviours.has("false-snapshot")) return true;
     return !this.#falseSource.take(from, message);
+  }
+
+  /** Asks for the honest digest, to report it together with the false state. */
+  #withholdsFirstPiece(to: AuthorIndex, frame: Uint8Array): boolean {
+    const message = decodeMessage(frame, this.#committee.members.length);
+    if (message?.kind !== STATE || message.point === undefined || !this.#coalition.does("misreport", 0.5)) return false;
+    this.#firstPiece = { to, frame };
+    const request = encodeMessage({ kind: DIGEST_REQUEST, checkpoint: message.point.index });
+    const honest = [...this.#committee.members.keys()].filter((member) => !this.#coalition.members.includes(member));
+    for (const member of honest) this.#send(member, request);
+    return true;
   }
 
   #proposed({ author, content, round }: Block): void {
@@ -237,7 +259,7 @@ export class Adversary {
     }
     if (rng.chance(0.5)) return bytes;
     bytes.fill(0, 12, 16);
-    bytes[28 + (this.#self >>> 3)]! &= ~(1 << (this.#self & 7));
+    bytes[FIXED_BYTES + (this.#self >>> 3)]! &= ~(1 << (this.#self & 7));
     if (rng.chance(0.5)) bytes[1]! |= 1;
     return bytes;
   }

@@ -6,12 +6,19 @@ export class Chains {
   readonly #members: number;
   readonly #isByzantine: boolean;
   readonly #newest: (Block | undefined)[];
-  readonly violations: Set<string> = new Set();
+  /** Members that have sent no new block since they lost their disks. */
+  readonly #lost = new Set<AuthorIndex>();
+  readonly #fail: (text: string) => void;
 
-  constructor(members: number, isByzantine: boolean) {
+  constructor(members: number, isByzantine: boolean, fail: (text: string) => void) {
+    this.#fail = fail;
     this.#members = members;
     this.#isByzantine = isByzantine;
     this.#newest = Array.from({ length: members }, () => undefined);
+  }
+
+  lostDisk(member: AuthorIndex): void {
+    this.#lost.add(member);
   }
 
   sent(member: AuthorIndex, frame: Uint8Array): void {
@@ -22,11 +29,16 @@ export class Chains {
     // Other members fetch older blocks.
     if (newest !== undefined && block.round < newest.round) return;
     this.#newest[member] = block;
-    if (newest === undefined) return;
-    if (block.round === newest.round) {
-      if (!equalBytes(frame, newest.bytes!))
-        this.violations.add(`member ${member} has two blocks in round ${block.round}`);
-    } else if (block.previous < newest.round && !(block.recovered && block.round >= newest.round + 2))
-      this.violations.add(`the block of member ${member} in round ${block.round} leaves out round ${newest.round}`);
+    const { previous, recovered, round } = block;
+    if (round === newest?.round) {
+      if (!equalBytes(frame, newest.bytes!)) this.#fail(`member ${member} has two blocks in round ${round}`);
+      return;
+    }
+    const last = newest?.round ?? 0;
+    if (previous < last && !(recovered && round >= last + 2))
+      this.#fail(`the block of member ${member} in round ${round} leaves out round ${last}`);
+    // The member cannot know that it has fetched all its blocks. Its first new block may not have been sent.
+    if (this.#lost.delete(member) && !recovered && previous <= last)
+      this.#fail(`member ${member} continues its chain in round ${round} without a recovery`);
   }
 }

@@ -29,10 +29,8 @@ export class RunRecorder implements ReplicaObserver {
   /** The largest sizes of each replica. */
   readonly #sizes: Record<string, number>[];
   readonly failures: Failure[] = [];
-  /** Honest members that an honest replica has ignored. */
-  readonly ignored: Set<AuthorIndex> = new Set();
-  /** Members that sent a malformed frame to an honest replica. */
-  readonly malformed: Set<AuthorIndex> = new Set();
+  /** Broken rules that show while the run goes on. */
+  readonly violations: Set<string> = new Set();
   /** The highest commit that any replica applied. */
   highest: CommitIndex = 0;
   /** The last commit with a command that took effect. */
@@ -41,14 +39,16 @@ export class RunRecorder implements ReplicaObserver {
   restores = 0;
   crashes = 0;
   readonly marks: MarkCounts;
-  readonly chains: Chains;
+  readonly #chains: Chains;
+  readonly #byzantine: readonly AuthorIndex[];
   /** Called for each mark of an honest replica. */
   onMark: (member: AuthorIndex, mark: Mark) => void = () => undefined;
 
-  constructor({ fault, rules, stakes }: Scenario, now: () => Millis, clients: () => MachineClients) {
+  constructor({ adversaries, fault, rules, stakes }: Scenario, now: () => Millis, clients: () => MachineClients) {
     const members = stakes.length;
     this.marks = new MarkCounts(Object.keys(rules).length === 0);
-    this.chains = new Chains(members, fault.byzantine > 0);
+    this.#chains = new Chains(members, fault.byzantine > 0, (text) => this.violations.add(`chains: ${text}`));
+    this.#byzantine = adversaries.members;
     this.#now = now;
     this.#clients = clients;
     this.#logs = Array.from({ length: members }, () => []);
@@ -58,6 +58,7 @@ export class RunRecorder implements ReplicaObserver {
 
   started(replica: Replica, how: StartKind): void {
     this.starts[how] += 1;
+    if (how === "lost-disk") this.#chains.lostDisk(replica.self);
     this.#logs[replica.self]!.push({ kind: "started", index: replica.index });
     if (how !== "new") this.#clients().scrub(replica, "after a start");
   }
@@ -92,13 +93,16 @@ export class RunRecorder implements ReplicaObserver {
   }
 
   marked({ self }: Replica, mark: Mark, { member }: MarkFacts): void {
-    if (mark === "frame-malformed") this.malformed.add(member as AuthorIndex);
+    if (!this.#byzantine.includes(member as AuthorIndex)) {
+      if (mark === "frame-malformed") this.violations.add(`the honest member ${member} sent a malformed frame`);
+      if (mark === "member-ignored") this.violations.add(`the honest member ${member} is ignored`);
+    }
     this.marks.marked(self, mark);
     this.onMark(self, mark);
   }
 
   sent({ self }: Replica, frame: Uint8Array): void {
-    this.chains.sent(self, frame);
+    this.#chains.sent(self, frame);
     if (isProposal(frame)) this.marks.proposed(self);
   }
 

@@ -117,12 +117,7 @@ export function checkRun(run: ScenarioRun): {
   const { recorder, scenario } = run;
   for (const { at, error, replica } of recorder.failures)
     violations.push({ kind: "safety", text: `replica ${replica} stopped at ${at.toFixed(3)} ms: ${error}` });
-  for (const member of recorder.ignored)
-    violations.push({ kind: "safety", text: `the honest member ${member} is ignored` });
-  for (const { self } of run.replicas)
-    if (recorder.malformed.has(self))
-      violations.push({ kind: "safety", text: `the honest member ${self} sent a malformed frame` });
-  for (const text of recorder.chains.violations) violations.push({ kind: "safety", text: `chains: ${text}` });
+  for (const text of recorder.violations) violations.push({ kind: "safety", text });
   addVerdict("safety", "agreement", checkAgreement(recorder.logs));
   run.clients.check({
     recorder,
@@ -157,7 +152,7 @@ function expiryLateMs({ replicas, scenario }: ScenarioRun): Millis {
 
 /** The limits of the data structures of one replica. */
 function memoryBounds({ recorder, round, scenario }: ScenarioRun): Readonly<Record<string, number>> {
-  const { adversaries, rules, stakes, tuning } = scenario;
+  const { adversaries, disk, rules, stakes, tuning } = scenario;
   const { checkpointCommits, gcDepth, payloadBytesMax } = { ...DEFAULT_RULES, ...rules };
   const { waitingBytesMax } = { ...DEFAULT_TUNING, ...tuning };
   // Of the records from before the last durable state, the log keeps those after the checkpoint before it, and a horizon more. For half
@@ -165,7 +160,7 @@ function memoryBounds({ recorder, round, scenario }: ScenarioRun): Readonly<Reco
   const isServing = recorder.restores > 0 || adversaries.members.length > 0;
   const rounds = 2 * gcDepth + 4 * checkpointCommits + (isServing ? round : 0);
   // A record for each block, and in Byzantine mode one for each proposal and signature.
-  const logRecords = 4 * stakes.length * rounds;
+  const logRecords = 4 * stakes.length * rounds + (disk.segmentRecords ?? 1) - 1;
   return { waitingBytes: waitingBytesMax + payloadBytesMax, logRecords, logReads: stakes.length - 1 };
 }
 

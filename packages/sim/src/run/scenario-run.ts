@@ -174,7 +174,7 @@ export class ScenarioRun implements WorkloadHost {
     const [least, most] = chaosMs;
     events.runUntil(this.#clientsAt + least);
     const isLong = (): boolean =>
-      (this.#round >= rounds && this.operations >= operations) || this.recorder.failures.length > 0;
+      (this.#round >= rounds && this.operations >= operations) || this.recorder.failures.length + this.recorder.violations.size > 0;
     events.runUntil(this.#clientsAt + most, isLong);
     this.nemesis.end(this.scenario.staysDown);
     this.#healedAt = this.now;
@@ -209,7 +209,6 @@ export class ScenarioRun implements WorkloadHost {
       if (status === undefined) continue;
       this.#round = Math.max(this.#round, status.round);
       this.recorder.sample(replica, status);
-      for (const { self } of this.replicas) if (status.members[self]!.isIgnored) this.recorder.ignored.add(self);
     }
   }
 }

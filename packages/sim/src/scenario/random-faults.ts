@@ -85,7 +85,10 @@ export function movingPartition(
   return schedule;
 }
 
-/** One member loses its disk two or three times, and restarts during its recoveries. Another member may be down meanwhile. */
+/**
+ * One member loses its disk two or three times, and restarts during its recoveries. Another member may be down meanwhile, so that
+ * the recovery lasts.
+ */
 export function repeatedLosses(
   { lastsMs, members, withinMs }: Omit<FaultPlan, "count">,
   rng: Rng,
@@ -101,7 +104,7 @@ export function repeatedLosses(
       { at: time + 1, fault: { verb: "restart", member } },
     ]);
     const absence: TimedFault[] = [
-      { at: Math.round(at - (rng.next() * at) / 2), fault: { verb: "crash", member: other, power: false } },
+      { at: rng.chance(0.5) ? at : Math.round(at - (rng.next() * at) / 2), fault: { verb: "crash", member: other, power: false } },
       { at: Math.round(Math.min(withinMs, later() + rng.next() * lastsMs)), fault: { verb: "restart", member: other } },
     ];
     const loss: TimedFault = { at, fault: { verb: "wipe", member, restartMs: 1 + rng.integer(20) } };

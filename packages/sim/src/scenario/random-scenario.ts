@@ -239,6 +239,7 @@ function randomDisk(rng: Rng): DiskModel {
     syncMs: rng.pick([0, 0.2, 2, 8]),
     syncTailMs: rng.pick([0, 0.1, 5]),
     flushEveryMs: rng.pick([5, 50, 400]),
+    segmentRecords: rng.pick([1, 1, 200]),
   };
 }
 

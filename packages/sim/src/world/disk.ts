@@ -13,6 +13,8 @@ export interface DiskModel {
   readonly syncTailMs: Millis;
   /** Time from a commit until the state is written. */
   readonly flushEveryMs: Millis;
+  /** The log removes only whole segments of so many records. Default: 1. */
+  readonly segmentRecords?: number;
 }
 
 export const FAST_DISK: DiskModel = { syncMs: 0.3, syncTailMs: 0.05, flushEveryMs: 50 };
@@ -35,6 +37,8 @@ export class Disk implements Log {
   #durable = 1;
   #next = 1;
   #forgotten: Round = 0;
+  /** The highest round of a removed record. Like the real log, the disk knows nothing of records that it never had. */
+  #removed: Round = 0;
   /** Records before this position were there when the last state was written. */
   #stateAt = 1;
   /** Changes with each crash: callbacks for the process before are dropped. */
@@ -84,7 +88,7 @@ export class Disk implements Log {
   }
 
   find(above: Round): number | undefined {
-    if (above < this.#forgotten) return undefined;
+    if (above < this.#removed) return undefined;
     return this.records.find(({ round }) => round > above)?.position ?? this.#next;
   }
 
@@ -107,7 +111,8 @@ export class Disk implements Log {
   forget(round: Round): void {
     this.#forgotten = Math.max(this.#forgotten, round);
     const first = this.records.findIndex((record) => record.round > this.#forgotten);
-    if (first > 0) this.records = this.records.slice(first);
+    const count = first - (first % (this.model.segmentRecords ?? 1));
+    for (const removed of this.records.splice(0, count)) this.#removed = Math.max(this.#removed, removed.round);
   }
 
   /** Replaces the state. */
@@ -141,6 +146,7 @@ export class Disk implements Log {
     this.state?.close();
     this.state = undefined;
     this.#forgotten = 0;
+    this.#removed = 0;
     this.#cut(1);
     this.#isReplaced = true;
   }

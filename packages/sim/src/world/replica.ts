@@ -1,7 +1,7 @@
 // One replica of the simulated cluster: the production runtime with a simulated disk, links and clocks, and the real state machine.
 // The simulator can crash the replica before each write, sync, frame and commit. The replica then loses everything that is not on its
 // disk.
-import type { AuthorIndex, CommitIndex, Committee, Crypto, Digest, Millis } from "@quorate/core";
+import { type AuthorIndex, type CommitIndex, type Committee, type Crypto, type Digest, invariant, type Millis } from "@quorate/core";
 import {
   type Channel,
   createRuntime,
@@ -330,9 +330,18 @@ export class Replica implements Endpoint {
 
   #createServer(): Server {
     const { clock, events } = this.#options;
+    let [submitted, answered] = [0, 0];
     return new Server({
       machine: this.machine,
-      submit: (command, ticket) => this.#runtime!.submit(command, ticket),
+      submit: (command, { fail, reply }) => {
+        const number = ++submitted;
+        const replyInOrder = (result: Reply): void => {
+          invariant(number > answered, "a command was applied after one that was submitted later");
+          answered = number;
+          reply(result);
+        };
+        this.#runtime!.submit(command, { fail, reply: replyInOrder });
+      },
       read: (words, answer) => this.#read({ words, answer }),
       isWriting: () => this.#runtime!.status().waitingBytes > 0,
       after: (delay, run) => events.at(clock.virtualAt(clock.monotonic + delay), this.#later(run)),

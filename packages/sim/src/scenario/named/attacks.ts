@@ -1,8 +1,11 @@
-// One Byzantine member of four follows a plan against the liveness or the resources of the others.
-import { type AuthorIndex, concatBytes } from "@quorate/core";
+// Byzantine members follow a plan against the state, the liveness or the resources of the others. Mostly they are one of four.
+import { type AuthorIndex, concatBytes, type Round } from "@quorate/core";
 import {
   BLOCK_KIND,
+  type BlockHeader,
   type BlockSignature,
+  DIGEST,
+  DIGEST_REQUEST,
   decodeMessage,
   END,
   encodeMessage,
@@ -10,6 +13,7 @@ import {
   FRONTIER,
   FRONTIER_REQUEST,
   GONE,
+  HEADS,
   headerBytesMax,
   isFor,
   isProposal,
@@ -24,6 +28,7 @@ import {
   writeHeader,
 } from "@quorate/engine/internals";
 import { oldCertificates, signDigests } from "../../adversary/attacks.ts";
+import { falsify } from "../../adversary/byzantine-member.ts";
 import { wordsOf } from "../../machine/words.ts";
 import type { ScenarioRun } from "../../run/scenario-run.ts";
 import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
@@ -168,59 +173,214 @@ const slowSnapshotReader = pinnedLog(
   20,
 );
 
+interface Crafted {
+  readonly round: Round;
+  readonly digest: Uint8Array;
+  /** Sends the block with the signatures that have arrived so far. */
+  send(to: readonly AuthorIndex[]): void;
+}
+
+/** Proposes a block without commands to some members. By default it has the flag `recovered`, and no previous block. */
+function craft(
+  { scenario, world }: ScenarioRun,
+  header: Pick<BlockHeader, "author" | "round" | "strong"> & Partial<BlockHeader>,
+  signers: readonly AuthorIndex[],
+): Crafted {
+  const { network } = world;
+  const { author, round } = header;
+  const members = scenario.stakes.length;
+  const plain = { epoch: 0, previous: 0, time: 0, commands: 0, recovered: true, tick: false };
+  const full = { ...plain, previousDigest: NO_DIGEST, same: [1 << author], late: [], ...header };
+  const bytes = new Uint8Array(headerBytesMax(members));
+  const content = bytes.subarray(writeHeader(bytes, bytes.length, full, members));
+  const digest = CRYPTO.hash(content);
+  const signatures = new Map<AuthorIndex, BlockSignature>(
+    scenario.adversaries.members.map((self) => [self, signDigests(createToyCrypto({ self, seed: 1 }), digest)]),
+  );
+  const { sent } = network;
+  network.sent = (from, to, frame, arrival) => {
+    sent(from, to, frame, arrival);
+    const message = to === author && frame[0] === SIGNATURE ? decodeMessage(frame, members) : undefined;
+    if (message?.kind === SIGNATURE && isFor(message, digest)) signatures.set(from, message);
+  };
+  const show = (to: readonly AuthorIndex[], certificate: Uint8Array) => {
+    for (const member of to) network.send(author, member, "blocks", withSignatures(content, certificate));
+  };
+  show(signers, new Uint8Array(0));
+  return { round, digest, send: (to) => show(to, encodeSignatures(signatures)) };
+}
+
+/** Reads at member 0, and notes the time until the reply. */
+function noteRead(run: ScenarioRun): void {
+  const since = run.now;
+  run.world.replicas[0]!.read(wordsOf(["GET", "x"]), ({ kind }) => kind === "reply" && run.note("read", run.now - since));
+}
+
+function noteAccepted(run: ScenarioRun, author: AuthorIndex, { round }: Crafted): void {
+  run.note("accepted", Number(run.world.replicas[0]!.runtime!.status().members[author]!.round === round));
+}
+
 const unorderedFrontier = attack({
   name: "unordered-frontier",
   about: "a member reports a certified block that no member will name: linearizable reads do not wait for it",
   adversaries: SILENT,
   chaosMs: [5_000, 5_000],
   script: (run) => {
-    const signatures = new Map<AuthorIndex, BlockSignature>();
-    let [round, digest] = [0, NO_DIGEST];
     // Its answer comes first.
     run.world.network.slow(BYZANTINE, 0.5);
-    overhear(run, (from, message) => {
-      if (message.kind === SIGNATURE && isFor(message, digest)) signatures.set(from, message);
-      if (message.kind === FRONTIER_REQUEST) send(run, from, { kind: FRONTIER, id: message.id, round });
+    run.after(1_500, keepWriting(run, [0]));
+    run.after(2_000, () => {
+      const old = craft(run, { author: BYZANTINE, round: frontOf(run, 0) - 15, strong: [0b111], tick: true }, [0, 1]);
+      overhear(run, (from, message) => {
+        if (message.kind === FRONTIER_REQUEST) send(run, from, { kind: FRONTIER, id: message.id, round: old.round });
+        return true;
+      });
+      run.after(200, () => run.after(200, keepWriting(run, [0])));
+      run.after(800, () => old.send(HONEST));
+      run.after(1_500, () => noteAccepted(run, BYZANTINE, old));
+    });
+    run.after(3_500, () => noteRead(run));
+  },
+  check: (run) => [...expectNote(run, "accepted", { least: 1 }), ...expectNote(run, "read", { most: 100 })],
+});
+
+const listedOldHistory = attack({
+  name: "listed-old-history",
+  about: "honest blocks list a block whose history has an old marked block: a read makes the rounds that order it",
+  stakes: equalStakes(7),
+  fault: { crash: 0, byzantine: 2 },
+  adversaries: { members: [5, 6], behaviours: ["silent"] },
+  chaosMs: [6_000, 6_000],
+  script: (run) => {
+    const honest = [0, 1, 2, 3, 4];
+    const strong = [0b11111];
+    run.after(1_500, keepWriting(run, [0]));
+    run.after(2_000, () => {
+      const front = frontOf(run, 0);
+      const old = craft(run, { author: 5, round: front - 15, strong, tick: true }, [0, 1, 2]);
+      run.after(200, () => run.after(200, keepWriting(run, [0])));
+      run.after(800, () => old.send(honest));
+      run.after(900, () => {
+        const previous = { previous: old.round, previousDigest: old.digest };
+        const next = craft(run, { author: 5, round: front - 4, strong, ...previous }, honest);
+        // The author's newest block leaves the two out, so that no honest member names them.
+        run.after(100, () => craft(run, { author: 5, round: front - 2, strong }, honest));
+        run.after(200, () => {
+          const round = run.world.replicas[0]!.runtime!.status().round + 1;
+          const listed = craft(run, { author: 6, round, strong, late: [{ author: 5, round: next.round }] }, honest);
+          run.after(500, () => noteAccepted(run, 6, listed));
+        });
+      });
+    });
+    run.after(4_000, () => noteRead(run));
+  },
+  check: (run) => [...expectNote(run, "accepted", { least: 1 }), ...expectNote(run, "read", { most: 500 })],
+});
+
+const leftOutBlock = attack({
+  name: "left-out-block",
+  about: "a member that was away first gets a block that leaves out an older one: it still fetches the older one",
+  stakes: equalStakes(6),
+  fault: { crash: 1, byzantine: 1 },
+  adversaries: { members: [5], behaviours: ["silent"] },
+  // The logs keep all blocks, so no snapshot helps.
+  rules: { gcDepth: 32, weakDepth: 16 },
+  faults: [
+    { at: 1_000, fault: { verb: "partition", groups: [[4], [0, 1, 2, 3]] } },
+    { at: 5_000, fault: { verb: "heal" } },
+  ],
+  chaosMs: [8_000, 8_000],
+  script: (run) => {
+    const signers = [0, 1, 2, 3];
+    run.after(700, keepWriting(run, [0]));
+    run.after(1_100, () => {
+      const first = craft(run, { author: 5, round: frontOf(run, 0) - 8, strong: [0b1111] }, signers);
+      run.after(100, () => run.after(100, keepWriting(run, [0])));
+      run.after(400, () => {
+        const second = craft(run, { author: 5, round: first.round + 2, strong: [0b1111] }, signers);
+        run.after(100, () => second.send([4]));
+        run.after(100, () => run.after(2_500, keepWriting(run, [0])));
+      });
+    });
+    run.after(7_000, () => run.note("commits behind", run.recorder.highest - run.world.replicas[4]!.index));
+  },
+  check: (run) => expectNote(run, "commits behind", { most: 0 }),
+});
+
+/** Member 2 is away for long. Then it asks member 1, and next the Byzantine member. */
+function returnInTurn(at: number): Scenario["faults"] {
+  return [
+    { at: 2_000, fault: { verb: "partition", groups: [[2], [0, 1, BYZANTINE]] } },
+    { at, fault: { verb: "heal" } },
+    { at, fault: { verb: "partition", groups: [[2], [0, BYZANTINE]] } },
+    { at: at + 300, fault: { verb: "heal" } },
+    { at: at + 300, fault: { verb: "partition", groups: [[2], [0]] } },
+    { at: at + 600, fault: { verb: "heal" } },
+  ];
+}
+
+const sourceConfirmsItself = attack({
+  name: "source-confirms-itself",
+  about: "a source sends a false state and then reports the honest digest: the receiver refuses the state",
+  faults: returnInTurn(5_000),
+  chaosMs: [8_000, 8_000],
+  script: (run) => {
+    falsify(run.world.replicas[BYZANTINE]!.machine);
+    let first: Uint8Array | undefined;
+    run.world.network.tamper = (frame, from, to) => {
+      const message = frame[0] === BLOCK_KIND ? undefined : decodeMessage(frame, 4);
+      if (from === BYZANTINE && message?.kind === STATE && message.point !== undefined && first === undefined) {
+        first = frame;
+        run.after(50, () => send(run, 0, { kind: DIGEST_REQUEST, checkpoint: message.point!.index }));
+        return undefined;
+      }
+      if (to === BYZANTINE && message?.kind === DIGEST && first !== undefined) {
+        for (const sent of [first, frame]) send(run, 2, sent);
+        run.note("forged", 1);
+      }
+      // Its digests would show that its state is false, and its runtime would stop.
+      return message?.kind === HEADS ? encodeMessage({ ...message, checkpoint: 0, digest: "" }) : frame;
+    };
+    run.after(1_500, keepWriting(run, [0]));
+    run.after(2_100, () => run.after(4_000, keepWriting(run, [0])));
+  },
+  check: (run) => expectNote(run, "forged", { least: 1 }),
+});
+
+const unconfirmedPieces = attack({
+  name: "unconfirmed-pieces",
+  about: "a source pushes pieces of a checkpoint that no member confirms: the next member has its turn after 5 s",
+  faults: returnInTurn(5_000),
+  chaosMs: [13_000, 13_000],
+  script: (run) => {
+    const bytes = new Uint8Array(100);
+    const anchor = { index: 1e9, round: 1e9, author: 0, time: 0, digestHigh: 0, digestLow: 0 };
+    const point = { ...anchor, covering: [], credits: [8, 8, 8, 8], ownersChanged: false };
+    overhear(run, (from, { kind }) => {
+      if (kind !== STATE_REQUEST || run.notes.has("pieces")) return kind === STATE_REQUEST;
+      every(run, 50, () => {
+        const piece = run.notes.get("pieces") ?? 0;
+        send(run, from, { kind: STATE, piece, isLast: false, digest: "00", point: piece ? undefined : point, bytes });
+        run.note("pieces", piece + 1);
+      });
       return true;
     });
     run.after(1_500, keepWriting(run, [0]));
-    run.after(2_000, () => {
-      round = frontOf(run, 0) - 15;
-      const bytes = new Uint8Array(headerBytesMax(4));
-      const header = { author: BYZANTINE, epoch: 0, round, previous: 0, time: 0, commands: 0, recovered: true };
-      const parents = { previousDigest: NO_DIGEST, strong: [0b0111], same: [0b1000], late: [] };
-      const content = bytes.subarray(writeHeader(bytes, bytes.length, { ...header, ...parents, tick: true }, 4));
-      digest = CRYPTO.hash(content);
-      for (const member of [0, 1]) send(run, member, withSignatures(content, new Uint8Array(0)));
-      run.after(200, () => run.after(200, keepWriting(run, [0])));
-      run.after(800, () => {
-        signatures.set(BYZANTINE, signDigests(CRYPTO, digest));
-        for (const member of HONEST) send(run, member, withSignatures(content, encodeSignatures(signatures)));
-      });
-    });
-    run.after(3_500, () => {
-      const since = run.now;
-      const replica = run.world.replicas[0]!;
-      run.note("accepted", Number(replica.runtime!.status().members[BYZANTINE]!.round === round));
-      replica.read(wordsOf(["GET", "x"]), ({ kind }) => kind === "reply" && run.note("read", run.now - since));
-    });
+    run.after(2_100, () => run.after(2_500, keepWriting(run, [0])));
+    run.after(12_500, () => noteWrite(run, 2, "write at the receiver"));
   },
-  check: (run) => [...expectNote(run, "accepted", { least: 1 }), ...expectNote(run, "read", { most: 100 })],
+  check: (run) => [
+    ...expectNote(run, "pieces", { least: 50 }),
+    ...expectNote(run, "write at the receiver", { most: 200 }),
+  ],
 });
 
 /** Member 2 needs a snapshot, and the Byzantine member keeps reporting that it has forgotten the blocks. */
 function falseSource(parts: Pick<Scenario, "name" | "about">, sendsOldState: boolean): Scenario {
   const victim = 2;
   return attack({
-    faults: [
-      { at: 2_000, fault: { verb: "partition", groups: [[victim], [0, 1, BYZANTINE]] } },
-      // Longer than the donor retains its log for the old snapshot. Then the Byzantine member is the second one that is asked.
-      { at: 40_000, fault: { verb: "heal" } },
-      { at: 40_000, fault: { verb: "partition", groups: [[victim], [0, BYZANTINE]] } },
-      { at: 40_300, fault: { verb: "heal" } },
-      { at: 40_300, fault: { verb: "partition", groups: [[victim], [0]] } },
-      { at: 40_600, fault: { verb: "heal" } },
-    ],
+    // Longer than the donor retains its log for the old snapshot.
+    faults: returnInTurn(40_000),
     chaosMs: [55_000, 55_000],
     script: (run) => {
       const pieces: Message[] = [];
@@ -278,6 +438,10 @@ export const ATTACKS: readonly Scenario[] = [
   requestsAfterLastPiece,
   slowSnapshotReader,
   unorderedFrontier,
+  listedOldHistory,
+  leftOutBlock,
+  sourceConfirmsItself,
+  unconfirmedPieces,
   silentSource,
   oldSnapshot,
 ];

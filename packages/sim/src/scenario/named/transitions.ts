@@ -171,6 +171,42 @@ const withdrawnAndOrdered = defineScenario({
   check: (run) => Array.from({ length: 12 }, (_, nth) => expectNote(run, `write ${nth}`, { most: 1_900 })).flat(),
 });
 
+const withdrawnKeepsOrder = defineScenario({
+  name: "withdrawn-keeps-order",
+  about: "a proposal is withdrawn while a later command waits: the two commands are applied in their order",
+  stakes: equalStakes(4),
+  fault: { crash: 0, byzantine: 1 },
+  rules: { gcDepth: 32, weakDepth: 16 },
+  workload: NO_CLIENTS,
+  faults: [
+    { at: 100, fault: { verb: "hold", from: [A] } },
+    { at: 700, fault: { verb: "release", from: [A] } },
+  ],
+  chaosMs: [3_000, 3_000],
+  script: (run) => {
+    run.after(1_000, keepWriting(run, [B, C]));
+    run.after(101, () => noteWrite(run, A, "first"));
+    run.after(150, () => noteWrite(run, A, "second"));
+  },
+  check: (run) => [...expectNote(run, "first", { most: 2_000 }), ...expectNote(run, "second", { most: 2_000 })],
+});
+
+const disksReplacedInTurn = defineScenario({
+  name: "disks-replaced-in-turn",
+  about: "all logs begin with a snapshot when the last disk is replaced: the members report the gap, and send a snapshot",
+  rules: { gcDepth: 24, weakDepth: 12, checkpointCommits: 8 },
+  disk: { ...FAST_DISK, segmentRecords: 300 },
+  workload: NO_CLIENTS,
+  faults: [A, B, C].map((member) => ({ at: 2_000 + 2_000 * member, fault: { verb: "wipe", member, restartMs: 10 } })),
+  chaosMs: [9_000, 9_000],
+  script: (run) => {
+    run.after(1_500, keepWriting(run, [A, B]));
+    run.after(5_500, () => restart(run, A));
+    run.after(8_000, () => noteWrite(run, C, "write at the last member"));
+  },
+  check: (run) => expectNote(run, "write at the last member", { most: 200 }),
+});
+
 /** Member 1 recovers from a lost disk while member 0 is away. Then member 0 returns, and the quorum needs both. */
 function signerAfterLostDisk(name: string, about: string, [leave, comeBack]: readonly TimedFault["fault"][]): Scenario {
   return defineScenario({
@@ -237,6 +273,8 @@ export const TRANSITIONS: readonly Scenario[] = [
   partitionMoves,
   snapshotKeepsOwnBlocks,
   withdrawnAndOrdered,
+  withdrawnKeepsOrder,
+  disksReplacedInTurn,
   signerMeetsOldChain,
   signerMeetsOldProposal,
   longPause,
