@@ -73,6 +73,7 @@ export interface Machine<Reply = unknown> {
   query(
     words: readonly Uint8Array[],
     wall: Millis,
+    user?: string,
     aheadMs?: Millis,
   ): { readonly reply: Reply } | { readonly deadline: Millis };
   /** The present state, in pieces. Later commits do not change them. */

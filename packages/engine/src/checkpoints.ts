@@ -95,7 +95,10 @@ export class Checkpoints {
   /** Writes a checkpoint down after this commit is applied. */
   write(point: CommitPoint): void {
     const horizon = Math.max(0, point.round - this.#core.rules.gcDepth);
-    this.#log.append(horizon + 1, encodeCheckpoint({ point, ownRound: this.#core.own.round, gapRound: this.#gapRound }));
+    this.#log.append(
+      horizon + 1,
+      encodeCheckpoint({ point, ownRound: this.#core.own.round, gapRound: this.#gapRound }),
+    );
     this.#kept.push({ index: point.index, horizon, isDurable: false });
   }
 

@@ -16,8 +16,7 @@ export function decodeBlock(bytes: Uint8Array, committee: Committee, rules: Rule
   const block = new Block(bytes, members);
   const { commands, isCovered, payload, time } = block;
   if (payload.length > (isCovered ? COVERED_PAYLOAD_BYTES_MAX : rules.payloadBytesMax)) return undefined;
-  if (!isPayload(payload, commands) || time > STAMP_MAX || !hasOrderedParents(block, members))
-    return undefined;
+  if (!isPayload(payload, commands) || time > STAMP_MAX || !hasOrderedParents(block, members)) return undefined;
   const hasCertificate = isByzantine && !isCovered && !isProposal(bytes);
   return hasCertificate && decodeSignatures(block.signatures, members) === undefined ? undefined : block;
 }

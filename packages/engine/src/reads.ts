@@ -102,7 +102,15 @@ export class Reads {
   #begin(now: Millis): void {
     const { members } = this.#core.committee;
     const [rounds, open] = [members.map(() => undefined), members.map(() => undefined)];
-    const barrier = { id: ++this.#lastId, reads: this.#reads, rounds, open, commit: undefined, resendAt: 0, isStalled: false };
+    const barrier = {
+      id: ++this.#lastId,
+      reads: this.#reads,
+      rounds,
+      open,
+      commit: undefined,
+      resendAt: 0,
+      isStalled: false,
+    };
     this.#reads = [];
     this.#barriers.push(barrier);
     this.#ask(barrier, now);

@@ -155,7 +155,12 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     const { retainedBytesMax } = tuning;
     const onlyAtCheckpoints = crypto !== undefined;
     this.#source = new StateSource({ budgets, machine, mark, onlyAtCheckpoints, retainedBytesMax }, send);
-    this.#receiver = new StateReceiver(core, { budgets, machine }, (point, state) => checkpoints.digestOf(point, state), send);
+    this.#receiver = new StateReceiver(
+      core,
+      { budgets, machine },
+      (point, state) => checkpoints.digestOf(point, state),
+      send,
+    );
     if (crypto === undefined) return;
     const signatures = new Signatures(committee.members.length, self, crypto);
     this.#signer = new Signer(core, this.#clock, { log, signatures }, send);

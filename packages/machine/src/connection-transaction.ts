@@ -1,5 +1,6 @@
 // MULTI, EXEC, DISCARD, WATCH and UNWATCH of one connection. Commands are queued here; EXEC sends them as one `TXN.EXEC` or
 // `TXN.EXEC_RO` command. All servers that support transactions use this class. It does no I/O.
+import { ByteMap } from "./bytes/byte-map.ts";
 import type { ByteString } from "./bytes/byte-string.ts";
 import { arityFits } from "./commands/command.ts";
 import { CommandError, unknownCommand, wrongArity } from "./commands/command-error.ts";
@@ -27,7 +28,7 @@ const QUEUED: ConnectionStep = { kind: "reply", reply: simple("QUEUED") };
 
 export class ConnectionTransaction {
   readonly #commands: CommandTable;
-  readonly #watched = new Map<ByteString, number>();
+  readonly #watched = new ByteMap<number>();
   /** Commands since MULTI; undefined outside a transaction. */
   #queue: (readonly ByteString[])[] | undefined;
   /** A command could not be queued, so EXEC will fail. */

@@ -1,3 +1,4 @@
+export { ByteMap, ByteSet } from "./bytes/byte-map.ts";
 export { type ByteString, byteString, bytesOf, joined, textOf, utf8 } from "./bytes/byte-string.ts";
 export { categoriesIn, categoriesOf } from "./commands/categories.ts";
 export type {
@@ -11,7 +12,7 @@ export type {
   Message,
 } from "./commands/command.ts";
 export { arityFits, NESTING_MAX } from "./commands/command.ts";
-export { CommandError, OUT_OF_MEMORY, unknownCommand, wrongArity } from "./commands/command-error.ts";
+export { CommandError, noPermission, OUT_OF_MEMORY, unknownCommand, wrongArity } from "./commands/command-error.ts";
 export { globOf, PATTERN_BYTES_MAX } from "./commands/glob.ts";
 export { commandReference } from "./commands/reference.ts";
 export { PART } from "./commands/runner.ts";

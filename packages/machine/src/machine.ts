@@ -19,12 +19,12 @@ import {
   type Millis,
   printRejection,
 } from "@quorate/core";
-import { byteString } from "./bytes/byte-string.ts";
+import { byteString, utf8 } from "./bytes/byte-string.ts";
 import { decodeLogged } from "./bytes/logged-command.ts";
 import { readU48 } from "./bytes/packing.ts";
 import type { CommandFamily, Message, ScriptObserver } from "./commands/command.ts";
 import { Random } from "./commands/random.ts";
-import { Runner, type VerifyClient } from "./commands/runner.ts";
+import { isStackOverflow, Runner, type VerifyClient } from "./commands/runner.ts";
 import { type CommandTable, commandTable, FAMILIES } from "./commands/table.ts";
 import { type Digester, fastDigester } from "./digest/digester.ts";
 import { Ledger } from "./digest/ledger.ts";
@@ -37,7 +37,7 @@ import { processLeaseDeadline } from "./state/leases.ts";
 import { State } from "./state/state.ts";
 import { processTimerDeadline } from "./state/timers.ts";
 import { runSteps } from "./steps.ts";
-import type { Store } from "./store/store.ts";
+import { type Store, StoreFailure } from "./store/store.ts";
 
 export interface MachineOptions {
   readonly store: Store;
@@ -61,6 +61,8 @@ const UPKEEP_COMMANDS_MAX = 2000;
  * also the checkpoints, whose digests would otherwise write the changes without a pause.
  */
 const COMMITS_MAX = DEFAULT_LIMITS.checkpointCommits;
+/** Characters of an exception in the reply to a failed query. */
+const CAUSE_LENGTH_MAX = 500;
 
 /** Counts for monitoring. */
 export interface Census {
@@ -223,9 +225,14 @@ export class KeyValueMachine implements Machine<Reply> {
     return { replies, nextDeadline: this.nextDeadline };
   }
 
+  /**
+   * Runs a read with the permissions of `user`; empty: with all. It changes nothing, so an exception becomes its error reply. Only
+   * a store that cannot be read throws.
+   */
   query(
     words: readonly Uint8Array[],
     wall: Millis,
+    user = "",
     aheadMs: Millis = 0,
   ): { readonly reply: Reply } | { readonly deadline: Millis } {
     const state = this.#state;
@@ -238,12 +245,15 @@ export class KeyValueMachine implements Machine<Reply> {
         words.map(byteString),
         { index: this.index, time: state.meta.time, chainDigest },
         wall,
+        user,
         aheadMs,
       );
       return { reply };
     } catch (error) {
       if (error instanceof DeadlinePassed) return { deadline: error.at };
-      throw error;
+      if (error instanceof StoreFailure && !isStackOverflow(error.cause)) throw error;
+      const cause = utf8(String(error).slice(0, CAUSE_LENGTH_MAX)).replace(/[\r\n]/g, " ");
+      return { reply: errorReply(`ERR the query failed because of a defect; please report it: ${cause}`) };
     } finally {
       state.rollback(before);
       if (state.isFull) this.flush();
@@ -308,7 +318,7 @@ function* processDeadlines(state: State, budget: number, runner: Runner): Genera
   for (const { kind, ident, at } of state.deadlines.due(state.meta.time, budget)) {
     if (kind === "k" || kind === "l") state.selectKeyspace(readU48(ident, 0));
     if (kind === "k") state.keys.expireDue(ident, at);
-    else if (kind === "p") state.parts.expireDue(ident, at);
+    else if (kind === "p") state.parts.remove(ident);
     else if (kind === "s") state.sessions.processDeadline(ident, at);
     else if (kind === "l") processLeaseDeadline(state, ident, at);
     else if (kind === "t") processTimerDeadline(state, (words, user) => runner.runDue(words, user), ident, at);

@@ -1,5 +1,5 @@
 // Applies commits to a machine. Commands and replies can be written as in redis-cli.
-import { encodeCommand } from "@quorate/core";
+import { type Command, encodeCommand } from "@quorate/core";
 import { bytesOf, utf8 } from "../src/bytes/byte-string.ts";
 import { ConnectionTransaction } from "../src/connection-transaction.ts";
 import { createMachine, type KeyValueMachine, type MachineOptions } from "../src/machine.ts";
@@ -16,6 +16,12 @@ class ByteStore extends MemoryStore {
     }
     super.commit(index, writes);
   }
+}
+
+/** A command as it stands in the log. */
+export function encoded(words: readonly string[], fields: Partial<Command> = {}): Uint8Array {
+  const plain = { notAfter: Number.MAX_SAFE_INTEGER, session: undefined, user: "", clientSignature: undefined };
+  return encodeCommand({ ...plain, ...fields, words: words.map(bytesOf) });
 }
 
 export interface DriveOptions extends Partial<MachineOptions> {
@@ -53,15 +59,14 @@ export class Driver {
 
   /** Applies a commit with one block that contains these commands. */
   commit(commands: readonly (readonly string[])[], timestamp = this.time): readonly Reply[] {
-    const payload = commands.map((words) =>
-      encodeCommand({
-        words: words.map(bytesOf),
-        notAfter: Number.MAX_SAFE_INTEGER,
-        session: undefined,
-        user: this.user,
-        clientSignature: undefined,
-      }),
+    return this.apply(
+      commands.map((words) => encoded(words, { user: this.user })),
+      timestamp,
     );
+  }
+
+  /** Applies a commit with one block that contains these bytes. */
+  apply(payload: readonly Uint8Array[], timestamp = this.time): readonly Reply[] {
     const index = this.machine.index + 1;
     const steps = this.machine.applyInSteps({ index, time: this.time, chainDigest: `chain ${index}` }, [
       { author: this.author, timestamp, aheadMs: this.aheadMs, payload },
@@ -104,7 +109,7 @@ export class Driver {
 
   /** Reads without a commit. */
   query(words: readonly string[], wall: number = this.time): Reply | { readonly deadline: number } {
-    const answer = this.machine.query(words.map(bytesOf), wall, this.aheadMs);
+    const answer = this.machine.query(words.map(bytesOf), wall, this.user, this.aheadMs);
     return "reply" in answer ? answer.reply : answer;
   }
 
@@ -122,7 +127,7 @@ export class Driver {
 }
 
 /** Splits a command line at spaces. Double quotes allow spaces and escapes. */
-function splitLine(line: string): string[] {
+export function splitLine(line: string): string[] {
   return [...line.matchAll(/"((?:[^"\\]|\\.)*)"|(\S+)/g)].map(([, quoted, bare]) =>
     quoted === undefined ? utf8(bare!) : unescapeText(utf8(quoted)),
   );

@@ -1,18 +1,9 @@
-import { encodeCommand } from "@quorate/core";
 import { describe, expect, it } from "vitest";
-import { byteString, bytesOf } from "../src/index.ts";
-import { Driver } from "./drive.ts";
+import { byteString } from "../src/index.ts";
+import { Driver, encoded as logged } from "./drive.ts";
 
-const encoded = (...words: readonly string[]): string =>
-  byteString(
-    encodeCommand({
-      words: words.map(bytesOf),
-      notAfter: Number.MAX_SAFE_INTEGER,
-      user: "",
-      session: undefined,
-      clientSignature: undefined,
-    }),
-  );
+const encoded = (...words: readonly string[]): string => byteString(logged(words));
+const partsOf = (driver: Driver): unknown => driver.entries().filter(([key]) => key[0] === "p" || key[0] === "x");
 
 const halves = (text: string): readonly [string, string] => [text.slice(0, 7), text.slice(7)];
 
@@ -25,7 +16,7 @@ describe("a command that arrives in parts", () => {
     expect(driver.run("PART", "x", "1", "2", tail)).toEqual({ kind: "integer", value: 1 });
     expect(driver.run("PART", "x", "1", "2", tail).kind).toBe("error");
     expect(driver.cli("GET a")).toBe('"1"');
-    expect(driver.entries().filter(([key]) => key[0] === "p" || key[0] === "x")).toEqual([]);
+    expect(partsOf(driver)).toEqual([]);
   });
 
   it("is forgotten if the last part does not arrive within a minute", () => {
@@ -34,14 +25,49 @@ describe("a command that arrives in parts", () => {
     driver.run("PART", "x", "0", "2", head);
     driver.time = 61_000;
     driver.commit([]);
-    expect(driver.entries().filter(([key]) => key[0] === "p" || key[0] === "x")).toEqual([]);
+    expect(partsOf(driver)).toEqual([]);
     expect(driver.run("PART", "x", "1", "2", tail).kind).toBe("error");
     expect(driver.cli("GET a")).toBe("(nil)");
   });
 
   it("is refused while too many others are incomplete", () => {
-    const driver = new Driver({ config: { partBytesMax: 10 } });
+    const driver = new Driver({ config: { partBytesMax: 400 } });
     expect(driver.run("PART", "x", "0", "2", "12345678").kind).toBe("simple");
     expect(driver.run("PART", "y", "0", "2", "12345678")).toMatchObject({ text: expect.stringMatching(/^OVERLOADED/) });
+  });
+
+  it.each([
+    ["a long id", "x".repeat(2000), "0", "2"],
+    ["a number that is not below the count", "x", "2", "2"],
+    ["a negative number", "x", "-1", "2"],
+    ["a count that is too high", "x", "5000", "6000"],
+  ])("is refused if a part has %s", (_, id, number, count) => {
+    const driver = new Driver();
+    expect(driver.run("PART", id, number, count, "x")).toMatchObject({ text: expect.stringMatching(/^ERR a part/) });
+    expect(partsOf(driver)).toEqual([]);
+  });
+
+  it("frees its space after a minute if part 0 is missing, or if a part came twice", () => {
+    const driver = new Driver({ time: 1000, config: { partBytesMax: 1000 } });
+    for (const _ of [1, 2]) driver.run("PART", "x", "1", "3", "x".repeat(400));
+    driver.time = 61_000;
+    driver.commit([]);
+    expect(partsOf(driver)).toEqual([]);
+    expect(driver.run("PART", "y", "0", "2", "x".repeat(700)).kind).toBe("simple");
+  });
+
+  it("is not mixed with a command whose id is longer", () => {
+    const driver = new Driver();
+    const [head, tail] = halves(encoded("INCR", "a"));
+    driver.run("PART", "x", "0", "2", head);
+    driver.run("PART", "xy", "0", "2", head);
+    const replies = ["x", "xy"].map((id) => driver.run("PART", id, "1", "2", tail));
+    expect(replies).toMatchObject([{ value: 1 }, { value: 2 }]);
+  });
+
+  it("is refused if its parts exceed the size of a command", () => {
+    const driver = new Driver({ config: { commandBytesMax: 100 } });
+    const reply = driver.run("PART", "x", "0", "1", encoded("SET", "a", "x".repeat(100)));
+    expect(reply).toMatchObject({ text: expect.stringContaining("larger than 100 bytes") });
   });
 });

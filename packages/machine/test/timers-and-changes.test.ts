@@ -54,9 +54,11 @@ describe("a timer", () => {
     driver.commit([]);
     expect(driver.cli("EXISTS a b c")).toBe("(integer) 0");
     expect(driver.run("\0\x01", "DBSIZE")).toEqual(integer(0));
-    driver.cli("USER.DROP ann");
+    driver.cli("USER.SET ann ALLOW string");
     driver.user = "ann";
-    driver.cli("TIMER.SET late 100 INCR n");
+    expect(driver.cli("TIMER.SET late 100 INCR n")).toBe("OK");
+    driver.user = "root";
+    driver.cli("USER.DROP ann");
     driver.time = 1200;
     driver.commit([]);
     expect(driver.cli("EXISTS n")).toBe("(integer) 0");

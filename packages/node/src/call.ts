@@ -50,7 +50,10 @@ export interface TryCallOptions {
   readonly stale?: boolean;
   /** Returns stored values as bytes, even if they are text. */
   readonly bytes?: boolean;
-  /** User name for the log and for modules; default none. Permissions are not checked. */
+  /**
+   * User name for the log and for modules. In a cluster with users, the command has this user's permissions. Default: no
+   * user, and all permissions.
+   */
   readonly user?: string;
   /** Applies the command once, however often it is sent. `SESSION.OPEN` creates a session. */
   readonly session?: NonNullable<Submission["session"]>;
@@ -125,7 +128,7 @@ export function tryCall<T extends Value = Value>(
 
 const TRUSTED = new WeakMap<RunningReplica, Access>();
 
-/** Allows everything. Passwords are still replaced by hashes before they reach the log. */
+/** Needs no sign-in. Passwords are still replaced by hashes before they reach the log. */
 function trustedAccess(replica: RunningReplica): Access {
   let access = TRUSTED.get(replica);
   if (access === undefined) {
@@ -134,6 +137,7 @@ function trustedAccess(replica: RunningReplica): Access {
       open: true,
       signIn: (user, secret) => users.signIn(user, secret),
       refusal: () => undefined,
+      onRevoked: (user, listener) => (user === "" ? () => {} : users.onRevoked(user, listener)),
       seal: (words) => users.seal(words),
     };
     TRUSTED.set(replica, access);

@@ -214,14 +214,14 @@ class OpenReplica implements OpenedReplica {
     else answer({ kind: "refused", reason: this.#state === "running" ? "recovering" : "stopping" });
   }
 
-  read(words: Words, answer: (outcome: Outcome) => void): void {
+  read(words: Words, answer: (outcome: Outcome) => void, user = ""): void {
     const consensus = this.#instance?.consensus;
-    if (consensus !== undefined && this.#state === "running") consensus.read(words, answer);
+    if (consensus !== undefined && this.#state === "running") consensus.read(words, answer, user);
     else answer({ kind: "refused", reason: this.#state === "running" ? "recovering" : "stopping" });
   }
 
-  readStale(words: Words): Outcome {
-    return this.#instance?.consensus.readStale(words) ?? { kind: "refused", reason: "recovering" };
+  readStale(words: Words, user = ""): Outcome {
+    return this.#instance?.consensus.readStale(words, user) ?? { kind: "refused", reason: "recovering" };
   }
 
   now(): Millis {
@@ -255,10 +255,11 @@ class OpenReplica implements OpenedReplica {
   /** Repeats a linearizable read until the cluster confirms the state, or a commit arrives. */
   #confirmState(instance: Instance): void {
     if (this.#instance !== instance || this.#state !== "running" || this.#knowsUsers) return;
-    instance.consensus.read([Buffer.from("USER.REVISION")], (outcome) => {
+    const answer = (outcome: Outcome): void => {
       if (outcome.kind === "reply") this.#confirmed = instance;
       else setTimeout(() => this.#confirmState(instance), CONFIRM_RETRY_MS).unref();
-    });
+    };
+    instance.consensus.read([Buffer.from("USER.REVISION")], answer, "");
   }
 
   witnesses(block: BlockRef): number {

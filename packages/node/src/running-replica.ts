@@ -76,10 +76,13 @@ export interface RunningReplica {
   readonly peers: Peers;
 
   submit(submission: Submission, answer: (outcome: Outcome) => void): void;
-  /** Runs a read-only command on a state that includes every write acknowledged before this call. */
-  read(words: Words, answer: (outcome: Outcome) => void): void;
+  /**
+   * Runs a read-only command on a state that includes every write acknowledged before this call. Reads for
+   * a client need its `user`; without one, the command has all permissions.
+   */
+  read(words: Words, answer: (outcome: Outcome) => void, user?: string): void;
   /** Runs a read-only command on the own state of the replica, which may be out of date. */
-  readStale(words: Words): Outcome;
+  readStale(words: Words, user?: string): Outcome;
 
   /** The log time that a commit would have now. Deadlines of clients start here. */
   now(): Millis;

@@ -75,7 +75,7 @@ export function createSoloReplica(options: SoloOptions = {}): SoloReplica {
 
 type Job = { readonly answer: (outcome: Outcome) => void } & (
   | { readonly kind: "command"; readonly submission: Submission }
-  | { readonly kind: "read"; readonly words: Words }
+  | { readonly kind: "read"; readonly user: string; readonly words: Words }
 );
 
 class Solo implements SoloReplica {
@@ -143,17 +143,17 @@ class Solo implements SoloReplica {
     this.#take({ kind: "command", submission, answer });
   }
 
-  read(words: Words, answer: (outcome: Outcome) => void): void {
+  read(words: Words, answer: (outcome: Outcome) => void, user = ""): void {
     if (!this.#grouped) this.reads.push(words);
-    this.#take({ kind: "read", words, answer });
+    this.#take({ kind: "read", words, user, answer });
   }
 
   census() {
     return this.machine.census;
   }
 
-  readStale(words: Words): Outcome {
-    const answer = this.machine.query(words, this.#logTime);
+  readStale(words: Words, user = ""): Outcome {
+    const answer = this.machine.query(words, this.#logTime, user);
     if (!("reply" in answer)) return { kind: "indeterminate", why: "a deadline lies before log time" };
     return { kind: "reply", reply: answer.reply, index: this.machine.index, block: undefined };
   }
@@ -346,7 +346,7 @@ class Solo implements SoloReplica {
 
   #outcome(job: Job): Outcome {
     if (this.#refusal !== undefined) return { kind: "refused", reason: this.#refusal };
-    if (job.kind === "read") return this.#query(job.words);
+    if (job.kind === "read") return this.#query(job);
     const { submission } = job;
     const bad = this.#refusalOf(submission);
     if (bad !== undefined) return { kind: "refused", reason: bad };
@@ -363,12 +363,12 @@ class Solo implements SoloReplica {
     commands.forEach(({ answer }, at) => {
       answer({ kind: "reply", reply: replies[at]!, index: this.machine.index, block });
     });
-    for (const job of jobs) if (job.kind === "read") job.answer(this.#query(job.words));
+    for (const job of jobs) if (job.kind === "read") job.answer(this.#query(job));
   }
 
-  #query(words: Words): Outcome {
+  #query({ words, user }: { readonly words: Words; readonly user: string }): Outcome {
     for (;;) {
-      const answer = this.machine.query(words, this.now());
+      const answer = this.machine.query(words, this.now(), user);
       if ("reply" in answer) return { kind: "reply", reply: answer.reply, index: this.machine.index, block: undefined };
       this.#commit([]);
     }

@@ -96,3 +96,9 @@ export function afterPrefix(prefix: ByteString): ByteString | undefined {
   }
   return undefined;
 }
+
+/** Replaces line breaks by spaces. A regular expression takes seconds for millions of them. */
+export function withoutLineBreaks(text: ByteString): ByteString {
+  if (!text.includes("\n") && !text.includes("\r")) return text;
+  return byteString(bytesOf(text).map((byte) => (byte === 10 || byte === 13 ? 32 : byte)));
+}

@@ -20,7 +20,16 @@ const FAMILY_CATEGORY: ReadonlyMap<string, string> = new Map(
   ),
 );
 
-export function categoriesOf({ name, flags, categories: stated }: CommandDefinition): readonly string[] {
+/** Each command of a user needs its categories. */
+const KNOWN = new WeakMap<CommandDefinition, readonly string[]>();
+
+export function categoriesOf(command: CommandDefinition): readonly string[] {
+  let categories = KNOWN.get(command);
+  if (categories === undefined) KNOWN.set(command, (categories = deriveCategories(command)));
+  return categories;
+}
+
+function deriveCategories({ name, flags, categories: stated }: CommandDefinition): readonly string[] {
   if (stated !== undefined) return stated;
   if (flags.includes("admin")) return ["admin"];
   const categories = new Set<string>();

@@ -73,7 +73,7 @@ export const changeCommands: CommandFamily = {
       flags: ["readonly"],
       keys: ALL_KEYS,
       summary:
-        "Returns the revision of the last change, the type and the value of each key. For a missing key: the revision of its removal, `none` and null. The value is also null for streams and locks, and if it is larger than 1 MiB or has more than 10,000 elements.",
+        "Returns the revision of the last change, the type and the value of each key. For a missing key: the revision of its removal, `none` and null. The value is also null for streams and locks, if the user may not read it, and if it is larger than 1 MiB or has more than 10,000 elements.",
       syntax: "CHANGES.VALUES key [key ...]",
       examples: [
         { run: "SET a 1", reply: "OK" },
@@ -127,5 +127,5 @@ function wholeValue(context: CommandContext, key: ByteString, entry: KeyEntry): 
   if (reader === undefined || entry.body.length > VALUE_BYTES_MAX) return NULL;
   if (entry.type !== "string" && context.keys.open(entry).index.size > ELEMENTS_MAX) return NULL;
   const value = context.call(reader(key));
-  return replyBytes(value, VALUE_BYTES_MAX) > VALUE_BYTES_MAX ? NULL : value;
+  return value.kind === "error" || replyBytes(value, VALUE_BYTES_MAX) > VALUE_BYTES_MAX ? NULL : value;
 }

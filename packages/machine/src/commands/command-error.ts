@@ -23,6 +23,8 @@ export class OverBudget extends CommandError {
 
 export const wouldExceed = (replyBytesMax: number): OverBudget =>
   new OverBudget(`ERR the reply would exceed the maximum of ${replyBytesMax} bytes`);
+export const keyTooLong = (keyBytesMax: number): CommandError =>
+  new CommandError(`ERR key exceeds the maximum of ${keyBytesMax} bytes`);
 export const syntaxError = (): CommandError => new CommandError("ERR syntax error");
 export const notAnInteger = (): CommandError => new CommandError("ERR value is not an integer or out of range");
 export const notAFloat = (): CommandError => new CommandError("ERR value is not a valid float");
@@ -31,17 +33,23 @@ export const indexOutOfRange = (): CommandError => new CommandError("ERR index o
 export const wrongType = (): CommandError =>
   new CommandError("WRONGTYPE Operation against a key holding the wrong kind of value");
 export const OUT_OF_MEMORY: ByteString = "OOM command not allowed when used memory > 'maxmemory'.";
+export const NOT_FROM_SCRIPT: ByteString = "ERR This Redis command is not allowed from script";
+export const noPermission = (name: string): ByteString =>
+  `NOPERM this user has no permissions to run the '${name.toLowerCase()}' command`;
 export const wrongArity = (name: string): CommandError =>
   new CommandError(`ERR wrong number of arguments for '${name.toLowerCase()}' command`);
 export const invalidExpire = (name: string): CommandError =>
   new CommandError(`ERR invalid expire time in '${name.toLowerCase()}' command`);
+
+/** Bytes of an argument in an error. To replace millions of line breaks would take seconds. */
+const SHOWN_BYTES_MAX = 4096;
 
 /**
  * An error text that contains arguments, as a template. Redis prints an argument up to its first zero byte, and without
  * line breaks, because errors of the protocol have none.
  */
 export function errorWith(texts: TemplateStringsArray, ...args: readonly ByteString[]): CommandError {
-  const text = texts.map((each, at) => each + untilZero(args[at] ?? "")).join("");
+  const text = texts.map((each, at) => each + untilZero((args[at] ?? "").slice(0, SHOWN_BYTES_MAX))).join("");
   return new CommandError(text.replace(/[\r\n]/g, " "));
 }
 

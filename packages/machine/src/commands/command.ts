@@ -13,6 +13,8 @@
 //    Redis, because the first failed check determines the error.
 // 5. Be deterministic. `context.time` is log time, `context.start` is the start of deadlines, `context.now` is only for
 //    estimates such as TTL, and `context.random` is seeded by the commit. Do not depend on a clock or a locale.
+//    Keep strings of clients in a `ByteMap` or `ByteSet`. Limit the length of a text before a regular expression repeats a
+//    group over it, and never spread a list of any length into a call: both use the stack.
 // 6. Write examples. The tests run them in order on an empty machine and compare the output exactly.
 // 7. Extend the generator in `test/redis/<family>.ts`, so that the comparison with a real Redis covers the command.
 import type { AuthorIndex, CommitIndex, Millis } from "@quorate/core";
@@ -106,7 +108,7 @@ export interface CommandDefinition {
    * before queueing.
    */
   validate?(args: Arguments): void;
-  /** The commands that this command would run. Servers check the user's permission for each. Must not throw. */
+  /** The commands that this command would run. Servers refuse them early if the user may not run one. Must not throw. */
   within?(args: Arguments): readonly Arguments[];
   /**
    * For commands that wait: how many milliseconds the server repeats the command while its reply is null; 0: without limit;
@@ -159,7 +161,10 @@ export interface CommandContext {
   readonly aheadMs: Millis;
   /** The member whose block contains the command; -1 in a query. */
   readonly author: AuthorIndex;
+  /** Empty for commands of a replica or of the application that embeds it. They have all permissions. */
   readonly user: string;
+  /** Whether the user has the category `admin`. */
+  readonly isAdministrator: boolean;
   readonly random: Random;
   /** All commands by lower-case name. */
   readonly commands: CommandTable;
@@ -178,12 +183,12 @@ export interface CommandContext {
   call(words: readonly ByteString[], found?: CommandDefinition): Reply;
   /** The command with this name, in any case. */
   find(name: ByteString): CommandDefinition | undefined;
-  /** Whether the user may run a command. Servers have checked the commands that they can see. */
+  /** Whether the user may run a command. `call` and `check` enforce it. */
   permits(command: CommandDefinition): boolean;
   /** Sends a message to the subscribers, unless the command fails. */
   publish(message: Message): void;
   /** Reports a command that a script is about to run, for displays. */
   reportScriptCall(words: readonly ByteString[]): void;
-  /** Throws if the command is unknown or has the wrong number of arguments. */
+  /** Throws if the command is unknown, has the wrong number of arguments, or the user may not run it. */
   check(words: readonly ByteString[]): void;
 }

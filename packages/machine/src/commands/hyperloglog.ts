@@ -2,6 +2,7 @@
 // Redis: a header, and 16,384 registers, run-length encoded (sparse) or with 6 bits each (dense).
 //
 // The estimate is that of Otmar Ertl, "New cardinality estimation algorithms for HyperLogLog sketches" (2017).
+import { ByteSet } from "../bytes/byte-map.ts";
 import { type ByteString, byteString } from "../bytes/byte-string.ts";
 import { integer, OK } from "../reply/reply.ts";
 import { ALL_KEYS, type Arguments, type CommandContext, type CommandFamily, FIRST_KEY } from "./command.ts";
@@ -187,7 +188,7 @@ function highCorrection(part: number): number {
 function merged({ keys, state }: CommandContext, names: Arguments): Sketch {
   const { registers } = emptySketch();
   let isDense = false;
-  for (const name of new Set(names)) {
+  for (const name of new ByteSet(names)) {
     const value = keys.readString(name);
     if (value === undefined) continue;
     state.budget.step(SKETCH_STEPS);
@@ -217,6 +218,7 @@ export const hyperLogLogCommands: CommandFamily = {
       ],
       run({ keys, state }, [key, ...elements]) {
         state.budget.step(SKETCH_STEPS + ELEMENT_STEPS * elements.length);
+        state.budget.hash(elements.reduce((bytes, { length }) => bytes + length, 0));
         const entry = keys.readAs(key!, "string");
         const sketch = entry === undefined ? emptySketch() : unpackSketch(entry.body);
         let isChanged = entry === undefined;

@@ -1,5 +1,8 @@
-// Runs commands: finds the definition, checks limits and permissions of sessions, and converts errors to replies. A
-// failed command is undone and has no effect on the others.
+// Runs commands: finds the definition, checks limits and permissions, and converts errors to replies. A failed command is
+// undone and has no effect on the others.
+//
+// Every command passes `#checked`, whether it comes from the log, a query, a timer, a script or another command. That is the
+// one place where the permissions of its user are enforced.
 import {
   type ApplyContext,
   type CommandGroup,
@@ -13,11 +16,12 @@ import { type ByteString, bytesOf, utf8 } from "../bytes/byte-string.ts";
 import { decodeLogged, type LoggedCommand } from "../bytes/logged-command.ts";
 import { errorReply, OK, type Reply, replyBytes } from "../reply/reply.ts";
 import type { MachineConfig } from "../state/config.ts";
-import { databaseOf, withoutLocation } from "../state/databases.ts";
+import { databaseOf } from "../state/databases.ts";
 import { DeadlinePassed, type Keyspace } from "../state/keyspace.ts";
+import { PART_ID_BYTES_MAX, PARTS_MAX } from "../state/parts.ts";
 import { isForeign } from "../state/sessions.ts";
 import type { State } from "../state/state.ts";
-import { permits } from "../state/users.ts";
+import { runSteps } from "../steps.ts";
 import { StoreFailure } from "../store/store.ts";
 import { categoriesIn, categoriesOf } from "./categories.ts";
 import {
@@ -28,10 +32,19 @@ import {
   NESTING_MAX,
   type ScriptObserver,
 } from "./command.ts";
-import { CommandError, OUT_OF_MEMORY, OverBudget, unknownCommand, wrongArity } from "./command-error.ts";
+import {
+  CommandError,
+  keyTooLong,
+  NOT_FROM_SCRIPT,
+  noPermission,
+  OUT_OF_MEMORY,
+  OverBudget,
+  unknownCommand,
+  wrongArity,
+} from "./command-error.ts";
 import { Random } from "./random.ts";
 import { FOREIGN_SESSION } from "./sessions.ts";
-import { type CommandTable, commandsWithin, keysOf } from "./table.ts";
+import { type CommandTable, keysOf } from "./table.ts";
 
 /** Whether the signature of a message is valid for a client's public key. */
 export type VerifyClient = (key: Uint8Array, message: Uint8Array, signature: Uint8Array) => boolean;
@@ -42,9 +55,14 @@ export const PART = "PART";
 /** Replies up to this size are returned even if the commit's limit for replies is reached. */
 const SHORT_REPLY_BYTES = 1024;
 
+/** A Byzantine author can state any timestamp. Records have 48 bits for a deadline that starts there. */
+const TIMESTAMP_MAX = 2 ** 47;
+
 /** Steps of a command in a transaction, besides those of its own work. */
 const CALL_STEPS = 10;
 const FAILURE_STEPS = 30;
+
+const SCRIPT_NOT_PERMITTED = "ERR The user executing the script can't run this command or subcommand";
 
 export class Runner implements CommandContext {
   readonly commands: CommandTable;
@@ -70,6 +88,8 @@ export class Runner implements CommandContext {
   readonly #verifyClient: VerifyClient | undefined;
   #ordinal = 0;
   #depth = 0;
+  /** The current command was called by a script, directly or through other commands. */
+  #isInScript = false;
   /** Remaining size for the replies of this commit. */
   #replyBytesLeft = 0;
   /** Limit for the reply of the current command. */
@@ -120,7 +140,7 @@ export class Runner implements CommandContext {
   runLogged(command: LoggedCommand, { aheadMs = 0, author, timestamp }: CommandGroup): Reply {
     this.author = author;
     this.user = command.user;
-    this.start = Math.max(this.time, timestamp);
+    this.start = Math.max(this.time, Math.min(timestamp, TIMESTAMP_MAX));
     this.now = this.start;
     // A Byzantine author can state any value. Unix times must not become negative.
     this.aheadMs = Math.min(aheadMs, this.time);
@@ -136,13 +156,24 @@ export class Runner implements CommandContext {
 
   /** Runs a large command when its last part is here. */
   #takePart({ words }: LoggedCommand): Reply {
-    const [, id = "", number = "", count = "", bytes = ""] = words;
+    const [, id = "", numberWord = "", countWord = "", bytes] = words;
+    const [number, count] = [partNumber(numberWord), partNumber(countWord)];
+    if (bytes === undefined || words.length > 5) return errorReply(wrongArity(PART).reply);
+    // The whole command names its own user.
+    if (!this.isAdministrator) return errorReply(noPermission(PART));
+    if (id.length > PART_ID_BYTES_MAX || !(number < count && count <= PARTS_MAX))
+      return errorReply(
+        `ERR a part needs an id of at most ${PART_ID_BYTES_MAX} bytes, and a number below a count of at most ${PARTS_MAX}`,
+      );
     const { parts } = this.state;
     this.state.mark();
-    if (!parts.add({ id, number: Number(number), bytes }))
+    if (!parts.add({ id, number, bytes }))
       return errorReply("OVERLOADED too many large commands at once; the command was not applied; send it again later");
-    if (Number(number) + 1 < Number(count)) return OK;
-    const whole = parts.take(id, Number(count));
+    if (number + 1 < count) return OK;
+    const whole = parts.take(id, count);
+    const { commandBytesMax } = this.config;
+    if (whole !== undefined && whole.length > commandBytesMax)
+      return errorReply(`ERR the command is larger than ${commandBytesMax} bytes; split it`);
     const command = whole === undefined ? undefined : decodeLogged(bytesOf(whole));
     if (command === undefined || isRejection(command))
       return errorReply("ERR the parts of the command are incomplete; it was not applied");
@@ -167,22 +198,13 @@ export class Runner implements CommandContext {
     this.start = this.time;
     this.now = this.time;
     this.#replyBytesMax = this.config.replyBytesMax;
-    return this.#refusalOfTimer(words) ?? this.#attempt(words);
-  }
-
-  /** The permissions of the user may have changed since the timer was set. */
-  #refusalOfTimer(words: readonly ByteString[]): Reply | undefined {
-    const [name = "", ...args] = withoutLocation(words);
-    const outermost = this.commands.get(name.toLowerCase());
-    if (outermost === undefined) return undefined;
-    const all = [outermost, ...commandsWithin(this.commands, outermost, args).map(({ command }) => command)];
-    const refused = all.find((command) => command !== undefined && !this.permits(command));
-    return refused && errorReply(`NOPERM ${utf8(this.user)} may no longer run '${refused.name.toLowerCase()}'`);
+    return this.#attempt(words);
   }
 
   /** Runs a read without the log. `wall` is the reader's clock. */
-  runQuery(words: readonly ByteString[], context: ApplyContext, wall: Millis, aheadMs: Millis): Reply {
+  runQuery(words: readonly ByteString[], context: ApplyContext, wall: Millis, user: string, aheadMs: Millis): Reply {
     this.#begin(context, Math.max(context.time, wall), aheadMs);
+    this.user = user;
     this.#query = true;
     this.keys.wall = wall;
     try {
@@ -209,11 +231,14 @@ export class Runner implements CommandContext {
     budget.step(CALL_STEPS);
     const before = isPlainRead(found) ? undefined : this.state.savepoint();
     const messages = this.messages.length;
+    const wasInScript = this.#isInScript;
     this.#depth++;
     try {
       if (this.#depth > NESTING_MAX) throw new CommandError("ERR commands are nested too deeply");
       const command = this.#checked(words, found);
       if (command.flags.includes("no-multi")) throw notNestable(command);
+      if (wasInScript && (command.runsScript === true || command.flags.includes("no-script")))
+        throw new CommandError(NOT_FROM_SCRIPT);
       return this.#run(command, words);
     } catch (error) {
       if (before !== undefined) this.state.rollback(before);
@@ -223,13 +248,16 @@ export class Runner implements CommandContext {
       return errorReply(this.#errorText(error, words));
     } finally {
       this.#depth--;
+      this.#isInScript = wasInScript;
     }
   }
 
   permits(command: CommandDefinition): boolean {
-    if (this.user === "") return true;
-    const user = this.state.users.read(utf8(this.user));
-    return user?.enabled === true && permits(user, categoriesOf(command));
+    return this.user === "" || this.state.users.allows(this.user, categoriesOf(command));
+  }
+
+  get isAdministrator(): boolean {
+    return this.user === "" || this.state.users.allows(this.user, ["admin"]);
   }
 
   reportScriptCall(words: readonly ByteString[]): void {
@@ -284,6 +312,7 @@ export class Runner implements CommandContext {
       this.messages.length = messages;
       return errorReply(this.#errorText(error, words));
     } finally {
+      this.#isInScript = false;
       this.state.select(0);
       budget.endCommand();
     }
@@ -296,7 +325,7 @@ export class Runner implements CommandContext {
     for (const { length } of words) if (length > longest) longest = length;
     if (longest > valueBytesMax) throw new CommandError("ERR string exceeds maximum allowed size (proto-max-bulk-len)");
     if (longest > keyBytesMax && keysOf(command.keys, words).some((key) => key.length > keyBytesMax))
-      throw new CommandError(`ERR key exceeds the maximum of ${keyBytesMax} bytes`);
+      throw keyTooLong(keyBytesMax);
     if (
       this.state.meta.isFull !== 0 &&
       command.flags.includes("grows") &&
@@ -305,6 +334,7 @@ export class Runner implements CommandContext {
       command.onlyRemoves?.(words.slice(1)) !== true
     )
       throw new CommandError(OUT_OF_MEMORY);
+    if (command.runsScript === true) this.#enterScript();
     const inner = this.innerReplyBytes;
     const reply = command.run(this, words.slice(1));
     const bytes = replyBytes(reply, this.#replyBytesMax);
@@ -314,6 +344,13 @@ export class Runner implements CommandContext {
     // The digest of the commit covers the replies.
     if (this.#depth === 0) this.state.budget.readBytes(bytes);
     return reply;
+  }
+
+  #enterScript(): void {
+    this.#isInScript = true;
+    // SCAN and KEYS add changed headers to the digest. A replica survives a stack overflow in a query, and a script can call
+    // them with little stack left. So the digest is updated here, where the stack is nearly empty.
+    if (this.#query) runSteps(this.state.headers.record());
   }
 
   #replyTooLarge(): OverBudget {
@@ -332,13 +369,15 @@ export class Runner implements CommandContext {
     command.validate?.(words.slice(1));
     if (command.flags.includes("connection") || (this.#query && !command.flags.includes("readonly")))
       throw new CommandError(`ERR '${command.name.toLowerCase()}' cannot be run here`);
+    if (!this.permits(command))
+      throw new CommandError(this.#isInScript ? SCRIPT_NOT_PERMITTED : noPermission(command.name));
     return command;
   }
 
   /**
    * The error reply for an exception. An unexpected exception in a command is a bug, but it occurs on all replicas, so
    * the reply is the same. Exceptions that can differ between replicas are thrown again: internal errors, store
-   * failures, stack overflows, and passed deadlines in queries.
+   * failures, stack overflows, and passed deadlines in queries. They end a commit with its replica, or the whole query.
    */
   #errorText(error: unknown, [name]: readonly ByteString[]): ByteString {
     if (error instanceof CommandError) return error.reply;
@@ -359,8 +398,10 @@ export class Runner implements CommandContext {
  * V8 and other engines report a stack overflow with this message. The depth at which it occurs depends on compiled
  * code.
  */
-const isStackOverflow = (error: unknown): boolean =>
+export const isStackOverflow = (error: unknown): boolean =>
   error instanceof RangeError && error.message.startsWith("Maximum call stack size exceeded");
+
+const partNumber = (word: ByteString): number => (/^[0-9]{1,9}$/.test(word) ? Number(word) : Number.NaN);
 
 /** Such a command has nothing to undo. Other reads may call commands that write. */
 const isPlainRead = (command: CommandDefinition | undefined): boolean =>

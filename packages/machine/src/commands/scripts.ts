@@ -1,5 +1,6 @@
 // Scripts and functions in Lua. They are part of the replicated state: what is loaded on one replica is known to all.
 
+import { LuaSyntaxError } from "@quorate/lua";
 import type { ByteString } from "../bytes/byte-string.ts";
 import { DumpReader } from "../rdb/reader.ts";
 import { sealed, unsealed } from "../rdb/seal.ts";
@@ -30,6 +31,8 @@ import { subcommandSyntaxError } from "./subcommands.ts";
 const SCRIPT_KEYS = countedKeys(2);
 /** Steps to hash and compile each byte of a script. */
 const COMPILE_STEPS = 0.5;
+/** The regular expression for its words needs stack for each character. */
+const FIRST_LINE_BYTES_MAX = 4096;
 
 function callOf(
   name: ByteString,
@@ -44,12 +47,16 @@ function callOf(
 }
 
 /** Words of the first line. A value may be in quotation marks. */
-const wordsOf = (line: ByteString): readonly ByteString[] =>
-  (line.match(/(?:[^\s"]|"[^"]*")+/g) ?? []).map((text) => text.replaceAll('"', ""));
+function firstWords(source: ByteString): readonly ByteString[] {
+  const line = source.slice(0, source.indexOf("\n") >>> 0);
+  if (line.length > FIRST_LINE_BYTES_MAX)
+    throw new CommandError(`ERR the first line of a script with #! may have at most ${FIRST_LINE_BYTES_MAX} bytes`);
+  return (line.match(/(?:[^\s"]|"[^"]*")+/g) ?? []).map((text) => text.replaceAll('"', ""));
+}
 
 /** The options in the first line of a script: `#!lua flags=no-writes`. */
 function flagsOf(source: ByteString): readonly ByteString[] {
-  const [engine = "", ...options] = wordsOf(source.slice(0, source.indexOf("\n") >>> 0));
+  const [engine = "", ...options] = firstWords(source);
   if (word(engine) !== "#!lua") throw new CommandError(`ERR Unexpected engine in script shebang: ${engine}`);
   const unknown = options.find((option) => !option.startsWith("flags="));
   if (unknown !== undefined) throw new CommandError(`ERR Unknown lua shebang option: ${unknown}`);
@@ -62,7 +69,7 @@ function flagsOf(source: ByteString): readonly ByteString[] {
 /** The name in the first line of a library: `#!lua name=maths`. */
 function libraryNameOf(source: ByteString): ByteString {
   if (!source.startsWith("#!")) throw new CommandError("ERR Missing library metadata");
-  const [engine = "", ...options] = wordsOf(source.slice(2, source.indexOf("\n") >>> 0));
+  const [engine = "", ...options] = firstWords(source.slice(2));
   const engineName = source[2] === " " ? "" : engine;
   if (word(engineName) !== "lua") throw new CommandError(`ERR Engine '${engineName}' not found`);
   const unknown = options.find((option) => !option.startsWith("name="));
@@ -238,7 +245,8 @@ function runScriptCommand(context: CommandContext, [subcommand, ...args]: Argume
       try {
         compileScript(args[0]!, "user_script");
       } catch (error) {
-        throw new CommandError(`ERR Error compiling script (new function): ${(error as Error).message}`);
+        if (!(error instanceof LuaSyntaxError)) throw error;
+        throw new CommandError(`ERR Error compiling script (new function): ${error.message}`);
       }
       return bulk(scripts.load(args[0]!));
     }

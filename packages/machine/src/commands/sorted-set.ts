@@ -2,6 +2,7 @@
 //
 // A score is stored as 8 bytes that sort as the doubles do, infinities included. Zero has no sign, so equal scores have
 // equal bytes. NaN does not occur: every command rejects it or replaces it by 0.
+import { ByteMap } from "../bytes/byte-map.ts";
 import { afterPrefix, type ByteString } from "../bytes/byte-string.ts";
 import { array, bulk, double, type Reply } from "../reply/reply.ts";
 import { filtered, isLargePart, type TreeEntry } from "../state/counted-index.ts";
@@ -164,11 +165,11 @@ export class SortedSet {
 /** Changes many scores at once. */
 export class ScoreChanges {
   readonly #set: SortedSet;
-  readonly #scores: Map<ByteString, number>;
+  readonly #scores = new ByteMap<number>();
 
   constructor(set: SortedSet) {
     this.#set = set;
-    this.#scores = new Map(Array.from(set, ({ member, score }) => [member, score]));
+    for (const { member, score } of set) this.#scores.set(member, score);
   }
 
   score(member: ByteString): number | undefined {

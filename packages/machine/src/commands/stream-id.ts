@@ -61,12 +61,13 @@ export function parseId(arg: ByteString, missing: "lowest" | "highest" = "lowest
 
 /** As `parseId`, but returns undefined if the text is not an ID. */
 export function findId(arg: ByteString, missing: "lowest" | "highest" = "lowest"): StreamId | undefined {
+  if (arg.length > TEXT_MAX) return undefined;
   const text = untilZero(arg);
   const dash = text.indexOf("-");
   const time = parseHalf(dash < 0 ? text : text.slice(0, dash));
   const rest = missing === "lowest" ? LOWEST_SEQUENCE : HIGHEST_SEQUENCE;
   const sequence = dash < 0 ? rest : parseHalf(text.slice(dash + 1));
-  return arg.length > TEXT_MAX || time === undefined || sequence === undefined ? undefined : time + sequence;
+  return time === undefined || sequence === undefined ? undefined : time + sequence;
 }
 
 /** Parses an ID of XADD. With `ms-*`, the stream chooses the sequence number. */

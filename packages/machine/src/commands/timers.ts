@@ -8,13 +8,20 @@ import { afterArgument, LISTED_MAX, rangedInteger } from "./arguments.ts";
 import { type CommandContext, type CommandFamily, NO_KEYS } from "./command.ts";
 import { CommandError } from "./command-error.ts";
 
+/** The user of a timer; undefined if there is no such timer. Throws if the user of the command may not change the timer. */
+function ownerOf(context: CommandContext, name: ByteString): string | undefined {
+  const owner = readTimer(context.state, name)?.user;
+  if (owner === undefined || owner === context.user || context.isAdministrator) return owner;
+  throw new CommandError("NOPERM the timer belongs to another user; use another name, or ask an administrator");
+}
+
 /** Sets a timer. Checks its command now, so that the client gets the error. */
 function startTimer(context: CommandContext, name: ByteString, at: Millis, words: readonly ByteString[]): Reply {
   if (name === "" || name.length > context.config.keyBytesMax)
     throw new CommandError(`ERR a timer's name must have 1 to ${context.config.keyBytesMax} bytes`);
   context.check(words);
   const { config, state, user } = context;
-  if (readTimer(state, name)?.user !== user && state.quotas.count("timer", user) >= config.timersPerUserMax)
+  if (ownerOf(context, name) !== user && state.quotas.count("timer", user) >= config.timersPerUserMax)
     throw new CommandError(`ERR a user may have ${config.timersPerUserMax} timers; cancel one first`);
   setTimer(state, name, { at, user, words: locatedWords(state.meta.database, words) });
   return OK;
@@ -46,14 +53,16 @@ export const timerCommands: CommandFamily = {
       arity: 2,
       flags: ["write", "fast"],
       keys: NO_KEYS,
-      summary: "Removes a timer. Returns 0 if there is none, for example because it has already run.",
+      summary:
+        "Removes a timer. Returns 0 if there is none, for example because it has already run. Only administrators may remove or replace the timers of other users.",
       syntax: "TIMER.CANCEL name",
       examples: [
         { run: "TIMER.SET cleanup 60000 DEL cache", reply: "OK" },
         { run: "TIMER.CANCEL cleanup", reply: "(integer) 1" },
         { run: "TIMER.CANCEL cleanup", reply: "(integer) 0" },
       ],
-      run: ({ state }, [name]) => integer(cancelTimer(state, name!) ? 1 : 0),
+      run: (context, [name]) =>
+        integer(ownerOf(context, name!) !== undefined && cancelTimer(context.state, name!) ? 1 : 0),
     },
     {
       name: "TIMER.GET",

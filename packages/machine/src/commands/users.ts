@@ -81,7 +81,7 @@ function changeUser(before: User, changes: readonly UserChange[], categories: Re
       case "token":
         throw new CommandError("ERR plain secrets are not allowed in the log; use HASH or TOKENHASH");
       case "hash":
-        if (!/^[a-z0-9]+(?:\$[A-Za-z0-9_-]+)+$/.test(change.value) || change.value.length > 512)
+        if (change.value.length > 512 || !/^[a-z0-9]+(?:\$[A-Za-z0-9_-]+)+$/.test(change.value))
           throw new CommandError("ERR a password hash must consist of a method and parameters separated by $");
         user = { ...user, passwords: withOne(user.passwords, change.value) };
         break;

@@ -2,6 +2,7 @@
 //
 // The sum of scores depends on the order of the operands. Sources are combined in the order of Redis: smallest first,
 // equal sizes in argument order. As in Redis, a result of NaN (infinity - infinity, infinity * 0) becomes 0.
+import { ByteMap } from "../bytes/byte-map.ts";
 import type { ByteString } from "../bytes/byte-string.ts";
 import { integer, type Reply } from "../reply/reply.ts";
 import type { CountedIndex } from "../state/counted-index.ts";
@@ -130,7 +131,7 @@ function combine({ sources, aggregate }: Wanted, how: Combination): readonly Sco
 }
 
 function union(sources: readonly Source[], aggregate: Aggregate): ScoredMember[] {
-  const scores = new Map<ByteString, number>();
+  const scores = new ByteMap<number>();
   for (const { members, weight } of sources) {
     for (const { member, score } of members()) {
       const value = orZero(weight * score);

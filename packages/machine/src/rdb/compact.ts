@@ -1,17 +1,19 @@
 // Redis's forms for small collections, inside of dumps: listpacks, ziplists (before version 7.0) and integer sets.
 import type { ByteString } from "../bytes/byte-string.ts";
-import { ByteReader, badFormat } from "./reader.ts";
+import { ByteReader, badFormat, type DumpReader } from "./reader.ts";
 
 const LISTPACK_HEADER_BYTES = 6;
 const END = 0xff;
 
-/** The elements of a listpack. Integers become decimal text. */
-export function readListpack(bytes: ByteString): readonly ByteString[] {
+/** Reads the elements of a listpack. Integers become decimal text. */
+export function readListpack(dump: DumpReader): readonly ByteString[] {
+  const bytes = dump.string();
   const reader = new ByteReader(bytes);
   if (reader.unsigned(4) !== bytes.length) throw badFormat();
   reader.take(LISTPACK_HEADER_BYTES - 4);
   const elements: ByteString[] = [];
   for (let first = reader.byte(); first !== END; first = reader.byte()) {
+    dump.count();
     const { element, size } = listpackElement(reader, first);
     elements.push(element);
     reader.take(backLengthBytes(size));
@@ -90,14 +92,16 @@ export function littleEndian(value: number | bigint, length: number): ByteString
 
 const ZIPLIST_HEADER_BYTES = 10;
 
-/** The elements of a ziplist. Integers become decimal text. */
-export function readZiplist(bytes: ByteString): readonly ByteString[] {
+/** Reads the elements of a ziplist. Integers become decimal text. */
+export function readZiplist(dump: DumpReader): readonly ByteString[] {
+  const bytes = dump.string();
   const reader = new ByteReader(bytes);
   if (reader.unsigned(4) !== bytes.length) throw badFormat();
   reader.take(ZIPLIST_HEADER_BYTES - 4);
   const elements: ByteString[] = [];
   // Each element starts with the size of the previous one.
   for (let before = reader.byte(); before !== END; before = reader.byte()) {
+    dump.count();
     if (before === 0xfe) reader.take(4);
     elements.push(ziplistElement(reader));
   }
@@ -124,11 +128,13 @@ function ziplistElement(reader: ByteReader): ByteString {
   return String((first & 15) - 1);
 }
 
-/** The members of an integer set. */
-export function readIntegerSet(bytes: ByteString): readonly ByteString[] {
+/** Reads the members of an integer set. */
+export function readIntegerSet(dump: DumpReader): readonly ByteString[] {
+  const bytes = dump.string();
   const reader = new ByteReader(bytes);
   const width = reader.unsigned(4);
   const count = reader.unsigned(4);
   if (![2, 4, 8].includes(width) || bytes.length !== 8 + width * count) throw badFormat();
+  dump.count(count);
   return Array.from({ length: count }, () => reader.signed(width));
 }

@@ -1,4 +1,6 @@
 // Reads the encodings of Redis's dumps. A dump comes from a client, so every length is checked.
+//
+// A compressed dump can stand for millions of elements. Readers count a step for each element before they build it.
 import { type ByteString, byteString } from "../bytes/byte-string.ts";
 import type { CommandContext } from "../commands/command.ts";
 import { CommandError } from "../commands/command-error.ts";
@@ -69,6 +71,11 @@ export class DumpReader extends ByteReader {
     this.#context = context;
   }
 
+  /** Counts elements that the caller is about to read. */
+  count(elements = 1): void {
+    this.#context.state.budget.step(elements);
+  }
+
   /** A length. Up to 2^53 it is exact. */
   length(): number {
     const { length, encoding } = this.#lengthOrEncoding();
@@ -88,6 +95,7 @@ export class DumpReader extends ByteReader {
 
   string(): ByteString {
     const { valueBytesMax } = this.#context.config;
+    this.count();
     const { length, encoding } = this.#lengthOrEncoding();
     if (encoding === undefined) {
       if (length > valueBytesMax) throw badFormat();

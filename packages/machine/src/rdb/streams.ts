@@ -1,4 +1,5 @@
 // Streams in Redis's dumps: listpacks of entries, the state of the stream, and its consumer groups.
+import { ByteMap } from "../bytes/byte-map.ts";
 import type { ByteString } from "../bytes/byte-string.ts";
 import type { CommandContext } from "../commands/command.ts";
 import { wouldExceed } from "../commands/command-error.ts";
@@ -63,14 +64,15 @@ function entriesNode(entries: readonly Entry[]): ByteString {
 
 function groupDump(stream: Stream, group: Group): ByteString {
   const pending = [...stream.pendingFrom(group, LOWEST_ID)];
+  const owned = new ByteMap<StreamId[]>();
+  for (const { id, consumer } of pending) {
+    const own = owned.get(String(consumer));
+    if (own === undefined) owned.set(String(consumer), [id]);
+    else own.push(id);
+  }
   const consumers = stream.consumers(group).map((consumer) => {
-    const own = pending.filter((each) => each.consumer === consumer.number);
-    return (
-      dumpString(consumer.name) +
-      littleEndian(consumer.seenAt, 8) +
-      dumpLength(own.length) +
-      own.map(({ id }) => id).join("")
-    );
+    const own = owned.get(String(consumer.number)) ?? [];
+    return dumpString(consumer.name) + littleEndian(consumer.seenAt, 8) + dumpLength(own.length) + own.join("");
   });
   return [
     dumpString(group.name),
@@ -90,7 +92,7 @@ export function readStreamDump({ keys }: CommandContext, reader: DumpReader, isO
   for (let left = reader.length(); left > 0; left--) {
     const first = reader.string();
     if (first.length !== ID_BYTES) throw badFormat();
-    for (const { id, words } of nodeEntries(first, readListpack(reader.string()))) {
+    for (const { id, words } of nodeEntries(first, readListpack(reader))) {
       if (id <= stream.lastId) throw badFormat();
       stream.append(id, words!);
     }
@@ -161,6 +163,7 @@ function readGroup(reader: DumpReader, stream: Stream, isOld: boolean): void {
   const group = stream.group(name)!;
   const waiting = new Map<StreamId, Omit<Pending, "consumer">>();
   for (let left = reader.length(); left > 0; left--) {
+    reader.count();
     const id = reader.take(ID_BYTES);
     waiting.set(id, { id, deliveredAt: readTime(reader), deliveries: safeLength(reader) });
   }

@@ -1,5 +1,6 @@
 // The values of keys as Redis's dumps contain them. Values are written in Redis's general form of their type, and read in
 // all forms of Redis 5.0 to 7.0.
+import { ByteSet } from "../bytes/byte-map.ts";
 import type { ByteString } from "../bytes/byte-string.ts";
 import { parseDouble } from "../commands/arguments.ts";
 import type { CommandContext } from "../commands/command.ts";
@@ -36,6 +37,7 @@ const TYPE = {
 export function writeValue(context: CommandContext, entry: KeyEntry): ByteString {
   const { keys, config } = context;
   if (entry.type === "string") return String.fromCharCode(TYPE.string) + dumpString(keys.bodyOf(entry));
+  if (entry.trees === undefined) throw wrongType();
   const collection = keys.open(entry);
   const { index } = collection;
   const all = (type: number, parts: Iterable<ByteString>): ByteString => {
@@ -105,33 +107,39 @@ function readTyped(context: CommandContext, reader: DumpReader, type: number): B
     case TYPE.list:
       return newList(context, strings(1));
     case TYPE.listZiplist:
-      return newList(context, readZiplist(reader.string()));
+      return newList(context, readZiplist(reader));
     case TYPE.listQuicklist:
-      return newList(context, strings(1).flatMap(readZiplist));
+      return newList(context, ziplistElements(reader));
     case TYPE.listQuicklist2:
       return newList(context, quicklistElements(reader));
     case TYPE.set:
       return newSet(context, strings(1));
     case TYPE.setIntset:
-      return newSet(context, readIntegerSet(reader.string()));
+      return newSet(context, readIntegerSet(reader));
     case TYPE.hash:
       return newHash(context, strings(2));
     case TYPE.hashZiplist:
-      return newHash(context, readZiplist(reader.string()));
+      return newHash(context, readZiplist(reader));
     case TYPE.hashListpack:
-      return newHash(context, readListpack(reader.string()));
+      return newHash(context, readListpack(reader));
     case TYPE.zset2:
       return newSortedSet(context, binaryScores(reader));
     case TYPE.zsetZiplist:
-      return newSortedSet(context, textScores(readZiplist(reader.string())));
+      return newSortedSet(context, textScores(readZiplist(reader)));
     case TYPE.zsetListpack:
-      return newSortedSet(context, textScores(readListpack(reader.string())));
+      return newSortedSet(context, textScores(readListpack(reader)));
     case TYPE.streamListpacks:
     case TYPE.streamListpacks2:
       return readStreamDump(context, reader, type === TYPE.streamListpacks);
     default:
       throw badFormat();
   }
+}
+
+function ziplistElements(reader: DumpReader): readonly ByteString[] {
+  const nodes: (readonly ByteString[])[] = [];
+  for (let left = reader.length(); left > 0; left--) nodes.push(readZiplist(reader));
+  return nodes.flat();
 }
 
 const PLAIN = 1;
@@ -143,8 +151,7 @@ function quicklistElements(reader: DumpReader): readonly ByteString[] {
   for (let left = reader.length(); left > 0; left--) {
     const container = reader.length();
     if (container !== PLAIN && container !== PACKED) throw badFormat();
-    const node = reader.string();
-    for (const element of container === PLAIN ? [node] : readListpack(node)) elements.push(element);
+    for (const element of container === PLAIN ? [reader.string()] : readListpack(reader)) elements.push(element);
   }
   return elements;
 }
@@ -188,7 +195,7 @@ function newHash({ keys }: CommandContext, words: readonly ByteString[]): Collec
 function newSortedSet({ keys }: CommandContext, members: readonly ScoredMember[]): Collection {
   if (
     members.some(({ score }) => Number.isNaN(score)) ||
-    new Set(members.map(({ member }) => member)).size < members.length
+    new ByteSet(members.map(({ member }) => member)).size < members.length
   )
     throw badFormat();
   const set = new SortedSet(keys.newCollection("zset"));

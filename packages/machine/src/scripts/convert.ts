@@ -1,7 +1,7 @@
 // Converts replies to Lua values and back, as Redis does. `protocol` is the version that the script selected with
 // `redis.setresp`; it decides how maps, sets, doubles and nulls look in Lua.
 import { LuaTable, type LuaValue, listOf, tableOf } from "@quorate/lua";
-import type { ByteString } from "../bytes/byte-string.ts";
+import { type ByteString, withoutLineBreaks } from "../bytes/byte-string.ts";
 import { untilZero } from "../commands/command-error.ts";
 import { formatDouble } from "../reply/print-reply.ts";
 import { array, bulk, double, errorReply, integer, NULL, type Reply, simple } from "../reply/reply.ts";
@@ -127,5 +127,5 @@ function truncated(value: number): number | bigint {
 /** Redis prints these texts as C strings. */
 function oneLine(text: ByteString, visit: Visit): ByteString {
   visit(text.length);
-  return untilZero(text).replace(/[\r\n]/g, " ");
+  return withoutLineBreaks(untilZero(text));
 }

@@ -11,6 +11,7 @@ import {
 import type { ByteString } from "../bytes/byte-string.ts";
 import { sha1 } from "../bytes/sha1.ts";
 import { arityFits, type CommandContext, type CommandFlag } from "../commands/command.ts";
+import { NOT_FROM_SCRIPT } from "../commands/command-error.ts";
 import { formatDouble } from "../reply/print-reply.ts";
 import { errorReply, OK, type Reply } from "../reply/reply.ts";
 import { DATABASES } from "../state/databases.ts";
@@ -141,19 +142,13 @@ function run({ context, isReadonly }: RunningScript, words: readonly ByteString[
   if (command === undefined) {
     const name = words[0]!.toLowerCase();
     if (name === "select") return select(context, words);
-    return errorReply(
-      OF_SERVER.has(name)
-        ? "ERR This Redis command is not allowed from script"
-        : "ERR Unknown Redis command called from script",
-    );
+    return errorReply(OF_SERVER.has(name) ? NOT_FROM_SCRIPT : "ERR Unknown Redis command called from script");
   }
   if (!arityFits(command, words.length))
     return errorReply("ERR Wrong number of args calling Redis command from script");
-  if (command.flags.some(isForbidden)) return errorReply("ERR This Redis command is not allowed from script");
+  if (command.flags.some(isForbidden)) return errorReply(NOT_FROM_SCRIPT);
   if (isReadonly && !command.flags.includes("readonly"))
     return errorReply("ERR Write commands are not allowed from read-only scripts.");
-  if (!context.permits(command))
-    return errorReply("ERR The user executing the script can't run this command or subcommand");
   if (command.blocks !== undefined && command.name.startsWith("XREAD") && command.blocks(words.slice(1)) !== undefined)
     return errorReply(`ERR ${command.name.toLowerCase()} command is not allowed with BLOCK option from scripts`);
   context.reportScriptCall(words);

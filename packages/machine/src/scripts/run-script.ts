@@ -2,6 +2,7 @@
 //
 // Nothing of a run remains except what it wrote with `redis.call`: variables outside of functions would otherwise differ
 // between replicas. A script that fails keeps its earlier writes, as in Redis. One that exceeds a limit is undone.
+
 import {
   LimitError,
   LuaEngine,
@@ -14,7 +15,8 @@ import {
   protect,
   type Script,
 } from "@quorate/lua";
-import type { ByteString } from "../bytes/byte-string.ts";
+import { ByteMap } from "../bytes/byte-map.ts";
+import { type ByteString, withoutLineBreaks } from "../bytes/byte-string.ts";
 import { sha1 } from "../bytes/sha1.ts";
 import type { CommandContext } from "../commands/command.ts";
 import { CommandError, OverBudget } from "../commands/command-error.ts";
@@ -46,7 +48,7 @@ export const SCRIPT_FLAGS: readonly string[] = [
 
 const engine = new LuaEngine();
 /** By source. */
-const compiled = new Map<ByteString, { readonly script: Script; sha?: string }>();
+const compiled = new ByteMap<{ readonly script: Script; sha?: string }>();
 let compiledBytes = 0;
 let running: RunningScript | undefined;
 /** Steps that the running script had when it got its share of the budget. */
@@ -137,11 +139,7 @@ const nameOf = (name: ByteString): ByteString => name.toLowerCase();
  * The functions that a library registers, by name in lower case. Throws a `CommandError` if it fails. A new library may use
  * only `redis` outside of its functions, as in Redis.
  */
-export function functionsOf(
-  context: CommandContext,
-  library: ByteString,
-  isNew = false,
-): ReadonlyMap<ByteString, RegisteredFunction> {
+export function functionsOf(context: CommandContext, library: ByteString, isNew = false): ByteMap<RegisteredFunction> {
   context.state.budget.useScript(library);
   const { functions, library: redis } = new Registration();
   let script: Script;
@@ -169,7 +167,7 @@ export function functionsOf(
 
 /** Collects the functions of a library while its text runs. */
 class Registration {
-  readonly functions = new Map<ByteString, RegisteredFunction>();
+  readonly functions = new ByteMap<RegisteredFunction>();
   /** The global `redis` until the text of the library has run. */
   readonly library: LuaTable;
   isOver = false;
@@ -298,7 +296,7 @@ function failureText(error: LuaError, chunk: string, name: string): ByteString {
   const text = textOf(error.value);
   const line = new RegExp(`^${chunk}:([0-9]+): `).exec(text)?.[1] ?? engine.runtime.site.line;
   const isCoded = error instanceof LibraryError || error.value instanceof LuaTable;
-  return `${isCoded ? text : `ERR ${text}`} script: ${name}, on @${chunk}:${line}.`.replace(/[\r\n]/g, " ");
+  return withoutLineBreaks(`${isCoded ? text : `ERR ${text}`} script: ${name}, on @${chunk}:${line}.`);
 }
 
 function textOf(value: LuaValue): ByteString {

@@ -1,5 +1,6 @@
 // Limits the work of each commit and query, so that no legal command can stop a replica. The counts depend only on the
 // log and the state, not on caches or time: all replicas reject the same commands.
+import { ByteSet } from "../bytes/byte-map.ts";
 import type { ByteString } from "../bytes/byte-string.ts";
 import { OverBudget } from "../commands/command-error.ts";
 import type { MachineConfig } from "./config.ts";
@@ -34,7 +35,7 @@ interface Allowance {
   readBytes: number;
   /** The sizes of the large records that were read, by key. */
   records?: Map<ByteString, number>;
-  scripts?: { readonly sources: Set<ByteString>; bytes: number };
+  scripts?: { readonly sources: ByteSet; bytes: number };
 }
 
 export class Budget {
@@ -151,7 +152,7 @@ export class Budget {
 
   /** Counts a script as if no replica had compiled it before this commit. */
   useScript(source: ByteString): void {
-    const scripts = (this.#shared.scripts ??= { sources: new Set(), bytes: SCRIPT_BYTES_MAX });
+    const scripts = (this.#shared.scripts ??= { sources: new ByteSet(), bytes: SCRIPT_BYTES_MAX });
     if (scripts.sources.has(source)) return;
     if (source.length > scripts.bytes) throw exceeded(true, SCRIPT_BYTES_MAX, SCRIPT_BYTES_MAX, "bytes of scripts");
     scripts.sources.add(source);

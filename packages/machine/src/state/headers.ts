@@ -3,9 +3,12 @@
 // read in order.
 //
 // A header is always small. Large values and large roots are records of their own, which only their readers load.
+
 import type { Millis } from "@quorate/core";
+import { ByteMap } from "../bytes/byte-map.ts";
 import type { ByteString } from "../bytes/byte-string.ts";
 import { readU48, Unpacker, u48 } from "../bytes/packing.ts";
+import { keyTooLong } from "../commands/command-error.ts";
 import type { EntryHash } from "../digest/digester.ts";
 import type { Ledger } from "../digest/ledger.ts";
 import { runSteps } from "../steps.ts";
@@ -75,11 +78,12 @@ export class Headers {
   readonly #ledger: Ledger;
   readonly #budget: Budget;
   readonly #bytesMax: number;
+  readonly #keyBytesMax: number;
   #keyspace: number;
   /** Before the keys of the current database in `#young` and `#old`. */
   #scope = "";
-  #young = new Map<ByteString, Header>();
-  #old = new Map<ByteString, Header>();
+  #young = new ByteMap<Header>();
+  #old = new ByteMap<Header>();
   #youngBytes = 0;
   #last: Header | undefined;
   #changed: Header[] = [];
@@ -91,12 +95,13 @@ export class Headers {
   readonly #undoHeaders: Header[] = [];
   readonly #undoEntries: (KeyEntry | undefined)[] = [];
 
-  constructor(batch: Batch, ledger: Ledger, budget: Budget, keyspace: number, bytesMax: number) {
+  constructor(batch: Batch, ledger: Ledger, budget: Budget, keyspace: number, bytesMax: number, keyBytesMax: number) {
     this.#batch = batch;
     this.#ledger = ledger;
     this.#budget = budget;
     this.#keyspace = keyspace;
     this.#bytesMax = bytesMax;
+    this.#keyBytesMax = keyBytesMax;
   }
 
   /** Number of headers that are not in records yet. */
@@ -110,10 +115,12 @@ export class Headers {
 
   get(key: ByteString): KeyEntry | undefined {
     this.#budget.step();
-    return this.#find(key).entry;
+    return key.length > this.#keyBytesMax ? undefined : this.#find(key).entry;
   }
 
   set(key: ByteString, entry: KeyEntry | undefined): void {
+    // The record is written after the command, when the batch can no longer refuse it.
+    if (key.length > this.#keyBytesMax) throw keyTooLong(this.#keyBytesMax);
     const bytes = contentBytes(entry);
     this.#budget.write(key.length + bytes);
     const header = this.#find(key);
@@ -177,7 +184,7 @@ export class Headers {
     runSteps(this.record());
     this.renewals++;
     this.#keyspace = keyspace;
-    this.#renew(new Map());
+    this.#renew(new ByteMap());
   }
 
   /** Drops headers that were not used lately if there are too many. Call `record` before. */
@@ -186,9 +193,9 @@ export class Headers {
     if (this.isFull) this.#renew(this.#young);
   }
 
-  #renew(old: Map<ByteString, Header>): void {
+  #renew(old: ByteMap<Header>): void {
     this.#old = old;
-    this.#young = new Map();
+    this.#young = new ByteMap();
     this.#youngBytes = 0;
     this.#last = undefined;
   }

@@ -26,7 +26,7 @@
 //   q kind user                    number of the user's sessions or timers
 //   d                              digests of the state after the last commit (digest/ledger.ts)
 import { afterPrefix, type ByteString } from "../bytes/byte-string.ts";
-import { readU48, u48 } from "../bytes/packing.ts";
+import { readU48, sized, u48 } from "../bytes/packing.ts";
 
 export const META_KEY = "m";
 /** The first byte of the records of headers. */
@@ -81,7 +81,7 @@ export function queuedScriptKey(generation: number, sequence: number): ByteStrin
 }
 
 export function partsPrefix(id: ByteString): ByteString {
-  return `p${id}`;
+  return `p${sized(id)}`;
 }
 
 export function libraryKey(name: ByteString): ByteString {

@@ -2,10 +2,10 @@
 // the other; the machine keeps them until it has all, and then runs the command.
 //
 // The parts of a command that is never completed are removed after a while.
-import type { Millis } from "@quorate/core";
 import type { ByteString } from "../bytes/byte-string.ts";
 import { readU48, u48 } from "../bytes/packing.ts";
 import type { Batch } from "../store/batch.ts";
+import type { Entry } from "../store/store.ts";
 import type { MachineConfig } from "./config.ts";
 import type { Deadlines } from "./deadlines.ts";
 import { endOf, partsPrefix } from "./layout.ts";
@@ -21,7 +21,7 @@ interface PartsState {
 export interface Part {
   /** Unique to the command. */
   readonly id: ByteString;
-  /** From 0. */
+  /** From 0, and below `PARTS_MAX`. */
   readonly number: number;
   readonly bytes: ByteString;
 }
@@ -29,6 +29,11 @@ export interface Part {
 const KEPT_MS = 60_000;
 /** Parts of one command. */
 export const PARTS_MAX = 4096;
+export const PART_ID_BYTES_MAX = 64;
+/** Counted for a part besides its bytes, so that the number of empty parts is limited too. */
+const RECORD_BYTES = 256;
+
+const sizeOf = (bytes: ByteString | undefined): number => (bytes === undefined ? 0 : RECORD_BYTES + bytes.length);
 
 export class Parts {
   readonly #state: PartsState;
@@ -37,42 +42,42 @@ export class Parts {
     this.#state = state;
   }
 
-  /** Returns false if there is no space for it. */
+  /** Returns false if there is no space for it. The first part that arrives sets the deadline, whatever its number. */
   add({ id, number, bytes }: Part): boolean {
     const { batch, config, deadlines, meta } = this.#state;
-    if (meta.partBytes + bytes.length > config.partBytesMax) return false;
-    if (number === 0) {
+    const prefix = partsPrefix(id);
+    const key = prefix + u48(number);
+    const growth = sizeOf(bytes) - sizeOf(batch.get(key));
+    if (meta.partBytes + growth > config.partBytesMax) return false;
+    if (batch.get(prefix) === undefined) {
       const at = meta.time + KEPT_MS;
-      batch.put(partsPrefix(id), u48(at));
+      batch.put(prefix, u48(at));
       deadlines.add({ at, kind: "p", ident: id });
     }
-    batch.put(partsPrefix(id) + u48(number), bytes);
-    meta.partBytes += bytes.length;
+    batch.put(key, bytes);
+    meta.partBytes += growth;
     return true;
   }
 
-  /** All parts of a command in order. They are removed. Undefined if one is missing. */
+  /** All parts of a command in order. They are removed. Undefined unless they have the numbers from 0 to `count` - 1. */
   take(id: ByteString, count: number): ByteString | undefined {
-    const { batch, deadlines } = this.#state;
-    const at = batch.get(partsPrefix(id));
-    const parts = this.#remove(id);
-    if (at === undefined || parts.length !== count) return undefined;
-    deadlines.remove({ at: readU48(at, 0), kind: "p", ident: id });
-    return parts.join("");
+    const parts = this.remove(id);
+    if (parts.length !== count || parts.at(-1)?.[0] !== partsPrefix(id) + u48(count - 1)) return undefined;
+    return parts.map(([, bytes]) => bytes).join("");
   }
 
-  expireDue(id: ByteString, at: Millis): void {
-    this.#state.deadlines.remove({ at, kind: "p", ident: id });
-    this.#remove(id);
-  }
-
-  #remove(id: ByteString): readonly ByteString[] {
-    const { batch, meta } = this.#state;
+  /** Removes the parts of a command and their deadline. Returns the records of the parts. */
+  remove(id: ByteString): readonly Entry[] {
+    const { batch, deadlines, meta } = this.#state;
     const prefix = partsPrefix(id);
-    const records = batch.range({ from: prefix, to: endOf(prefix), limit: PARTS_MAX + 1 });
-    for (const [key] of records) batch.delete(key);
-    const parts = records.slice(1).map(([, bytes]) => bytes);
-    for (const { length } of parts) meta.partBytes -= length;
+    const [head, ...parts] = batch.range({ from: prefix, to: endOf(prefix), limit: PARTS_MAX + 1 });
+    if (head === undefined) return [];
+    deadlines.remove({ at: readU48(head[1], 0), kind: "p", ident: id });
+    batch.delete(prefix);
+    for (const [key, bytes] of parts) {
+      batch.delete(key);
+      meta.partBytes -= sizeOf(bytes);
+    }
     return parts;
   }
 }

@@ -66,7 +66,14 @@ export class State {
     this.budget = new Budget(config);
     this.batch = new LimitedBatch(this.#records, this.budget);
     this.meta = unpackMeta(store.get(META_KEY));
-    this.headers = new Headers(this.batch, ledger, this.budget, this.meta.keyspace, (cacheBytes * 3) / 4);
+    this.headers = new Headers(
+      this.batch,
+      ledger,
+      this.budget,
+      this.meta.keyspace,
+      (cacheBytes * 3) / 4,
+      config.keyBytesMax,
+    );
     this.log = new ChangeLog(this.batch, this.meta, config);
     this.deadlines = new Deadlines(this.batch);
     this.garbage = new Garbage(this.batch, this.meta, (key, record) => this.keys.releaseFlushed(key, record));

@@ -1,9 +1,10 @@
 // Users: credentials and permissions. All replicas have the same users after the same commit. The servers check
-// passwords and permissions; the machine only stores them.
+// passwords and tokens. The runner checks permissions.
 //
 // Invariants: secrets are stored as hashes only, a token belongs to one user, and if there are users, at least one of
 // them can sign in and administer users.
-import type { ByteString } from "../bytes/byte-string.ts";
+import { ByteMap } from "../bytes/byte-map.ts";
+import { type ByteString, utf8 } from "../bytes/byte-string.ts";
 import { sized, Unpacker, varint } from "../bytes/packing.ts";
 import type { Batch } from "../store/batch.ts";
 import { endOf } from "./layout.ts";
@@ -31,12 +32,18 @@ const NAMES_END = endOf(NAMES);
 
 /** Whether the user may run a command of these categories: at least one is allowed and none is denied. */
 export function permits({ allow, deny }: Pick<User, "allow" | "deny">, categories: readonly string[]): boolean {
-  const names = [ALL_CATEGORIES, ...categories];
-  return names.some((name) => allow.includes(name)) && !names.some((name) => deny.includes(name));
+  return covers(allow, categories) && !covers(deny, categories);
+}
+
+function covers(rules: readonly string[], categories: readonly string[]): boolean {
+  for (const rule of rules) if (rule === ALL_CATEGORIES || categories.includes(rule)) return true;
+  return false;
 }
 
 export class Users {
   readonly #batch: Batch;
+  /** For `allows`, by name. An entry is valid while its record is the current one. */
+  readonly #decoded = new ByteMap<{ readonly key: ByteString; readonly record: ByteString; readonly user: User }>();
 
   constructor(batch: Batch) {
     this.#batch = batch;
@@ -51,6 +58,19 @@ export class Users {
   read(name: ByteString): User | undefined {
     const record = this.#batch.get(NAMES + name);
     return record === undefined ? undefined : unpackUser(name, record);
+  }
+
+  /**
+   * Whether a user may run a command of these categories. Without users, everybody may. The check costs no steps, so a script
+   * has the same budget with every user.
+   */
+  allows(name: string, categories: readonly string[]): boolean {
+    let known = this.#decoded.get(name);
+    const key = known?.key ?? NAMES + utf8(name);
+    const record = this.#batch.peek(key);
+    if (record === undefined) return this.#batch.peek(REVISION) === undefined;
+    if (known?.record !== record) this.#decoded.set(name, (known = { key, record, user: unpackUser(name, record) }));
+    return known.user.enabled && permits(known.user, categories);
   }
 
   /** Up to `limit` users, in order of name. */
@@ -74,6 +94,7 @@ export class Users {
   remove(name: ByteString): void {
     this.#forgetTokens(name);
     this.#batch.delete(NAMES + name);
+    this.#decoded.delete(name);
     this.#changed();
   }
 

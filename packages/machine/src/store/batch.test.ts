@@ -4,7 +4,7 @@ import { describe, expect, it } from "vitest";
 import type { ByteString } from "../bytes/byte-string.ts";
 import { Batch } from "./batch.ts";
 import { MemoryStore } from "./memory-store.ts";
-import type { Entry, Range, StoreReader } from "./store.ts";
+import { type Entry, type Range, STORE_KEY_BYTES_MAX, type StoreReader } from "./store.ts";
 
 const keyOf = (number: number): ByteString => `k${String(number).padStart(4, "0")}`;
 
@@ -127,5 +127,39 @@ describe("a batch", () => {
       batch.mark();
     }
     expect(read).toBeLessThan(COUNT * 64);
+  });
+});
+
+describe("a batch", () => {
+  const longest = "k".repeat(STORE_KEY_BYTES_MAX);
+
+  it("refuses to write a key that is too long for the store, and reads it as missing", () => {
+    const batch = new Batch(new MemoryStore());
+    expect(() => batch.put(`${longest}k`, "")).toThrow(/^ERR a name is too long/);
+    batch.delete(`${longest}k`);
+    expect(batch.get(`${longest}k`)).toBeUndefined();
+    expect(batch.writes()).toEqual([]);
+  });
+
+  it("reads a range whose bounds are too long for the store", () => {
+    const store = new MemoryStore();
+    store.commit(1, [
+      [longest, ""],
+      ["l", ""],
+    ]);
+    const bound = `${longest}kk`;
+    expect(new Batch(store).range({ from: bound, limit: 9 })).toEqual([["l", ""]]);
+    expect(new Batch(store).range({ from: "", to: bound, limit: 9 })).toEqual([[longest, ""]]);
+  });
+
+  it.each([0, -1, Number.NaN])("reads no entry with the limit %d", (limit) => {
+    expect(new Batch(new MemoryStore()).range({ from: "", limit })).toEqual([]);
+  });
+
+  it("reads more of its writes at once than a call can have arguments", () => {
+    const batch = new Batch(new MemoryStore());
+    const count = 140_000;
+    for (let at = 0; at < count; at++) batch.set(`k${1e6 + at}`, "");
+    expect(batch.range({ from: "k", to: "l", limit: count }).length).toBe(count);
   });
 });

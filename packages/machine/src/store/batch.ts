@@ -1,7 +1,11 @@
 // Writes that are not in the store yet. Reads see the writes. Savepoints allow the machine to undo a single command.
+//
+// Clients choose parts of keys. All commands read and write through a batch, and it passes no key to the store that is too
+// long: such a key is missing, and to write it is an error of the command.
 import type { ByteString } from "../bytes/byte-string.ts";
+import { CommandError } from "../commands/command-error.ts";
 import { type ByteTree, byteTree, treeRange } from "./byte-tree.ts";
-import { type Entry, isFullPage, type Range, type StoreReader, type Write } from "./store.ts";
+import { type Entry, isFullPage, type Range, STORE_KEY_BYTES_MAX, type StoreReader, type Write } from "./store.ts";
 
 type Pending = ByteString | undefined;
 /** As `Pending`, for maps and trees, in which undefined is a key without a write: null is a deleted key. */
@@ -51,19 +55,25 @@ export class Batch implements StoreReader {
 
   /** As `get`. Subclasses do not change it. */
   peek(key: ByteString): ByteString | undefined {
+    if (key.length > STORE_KEY_BYTES_MAX) return undefined;
     const value = this.#pending.get(key);
     return value === undefined ? this.#base.get(key) : (value ?? undefined);
   }
 
   put(key: ByteString, value: ByteString): void {
+    if (key.length > STORE_KEY_BYTES_MAX)
+      throw new CommandError("ERR a name is too long to be stored; use a shorter one");
     this.#write(key, value);
   }
 
   delete(key: ByteString): void {
-    this.#write(key, undefined);
+    if (key.length <= STORE_KEY_BYTES_MAX) this.#write(key, undefined);
   }
 
-  range(range: Range): Entry[] {
+  range(wanted: Range): Entry[] {
+    // A module can pass on the limit of a client.
+    if (!(wanted.limit >= 1)) return [];
+    const range = withShortBounds(wanted);
     if (this.#pending.size === 0) return this.#base.range(range);
     if (range.reverse === true) return this.#merge(range).entries;
     const from = this.#begins.get(range.from) ?? range.from;
@@ -161,7 +171,8 @@ export class Batch implements StoreReader {
     if (reverse === true) kinds.reverse();
     const found: [ByteString, Written][] = [];
     for (const kind of kinds) {
-      found.push(...treeRange(this.#order(kind), { ...range, limit: limit - found.length }));
+      // One by one: the arguments of a call are on the stack, and a page behind many deleted keys is long.
+      for (const write of treeRange(this.#order(kind), { ...range, limit: limit - found.length })) found.push(write);
       if (found.length === limit) break;
     }
     return found;
@@ -185,6 +196,15 @@ export class Batch implements StoreReader {
     }
     return tree;
   }
+}
+
+/** A range with the same keys. No key lies between a long bound and the first possible string after its beginning. */
+function withShortBounds(range: Range): Range {
+  const { from, to } = range;
+  if (from.length <= STORE_KEY_BYTES_MAX && (to === undefined || to.length <= STORE_KEY_BYTES_MAX)) return range;
+  const short = (bound: ByteString): ByteString =>
+    bound.length > STORE_KEY_BYTES_MAX ? `${bound.slice(0, STORE_KEY_BYTES_MAX)}\0` : bound;
+  return { ...range, from: short(from), to: to && short(to) };
 }
 
 /**

@@ -9,13 +9,13 @@ import type { Range } from "./store.ts";
  */
 export type TreeValue = ByteString | null;
 
-export type ByteTree<Value extends TreeValue> = sortedBtree.default<ByteString, Value>;
+export type ByteTree<Value extends TreeValue | object> = sortedBtree.default<ByteString, Value>;
 
 // The package is CommonJS. Node imports its exports; bundlers and test runners import its default export.
 const loaded = sortedBtree as typeof sortedBtree | typeof sortedBtree.default;
 const BTree: typeof sortedBtree.default = "default" in loaded ? loaded.default : loaded;
 
-export function byteTree<Value extends TreeValue>(): ByteTree<Value> {
+export function byteTree<Value extends TreeValue | object>(): ByteTree<Value> {
   return new BTree<ByteString, Value>(undefined, compareByteStrings);
 }
 

@@ -1,18 +1,32 @@
 // A store in memory, for the simulator, browsers and tests. A snapshot is a clone of the tree. Clones share all nodes
 // until one of them is written, so taking a snapshot is cheap.
+//
+// It has the limits of a store on disk, so that tests and the simulator fail where a replica would.
 import { type CommitIndex, invariant } from "@quorate/core";
 import type { ByteString } from "../bytes/byte-string.ts";
 import { type ByteTree, byteTree, treeRange } from "./byte-tree.ts";
-import type { Entry, Range, Store, StoreReader, StoreReplacement, StoreSnapshot, Write } from "./store.ts";
+import {
+  checkStoreKey,
+  checkStoreRange,
+  type Entry,
+  type Range,
+  type Store,
+  type StoreReader,
+  type StoreReplacement,
+  type StoreSnapshot,
+  type Write,
+} from "./store.ts";
 
 class TreeReader implements StoreReader {
   protected tree: ByteTree<ByteString> = byteTree();
 
   get(key: ByteString): ByteString | undefined {
+    checkStoreKey(key);
     return this.tree.get(key);
   }
 
   range(range: Range): Entry[] {
+    checkStoreRange(range);
     return treeRange(this.tree, range);
   }
 }
@@ -64,6 +78,7 @@ export class MemoryStore extends TreeReader implements Store {
   }
 
   commit(index: CommitIndex, writes: readonly Write[]): void {
+    for (const [key] of writes) checkStoreKey(key);
     for (const [key, value] of writes) this.#recent.set(key, value);
     this.#index = index;
   }
@@ -85,6 +100,7 @@ export class MemoryStore extends TreeReader implements Store {
     const tree: ByteTree<ByteString> = byteTree();
     return {
       add: (entries) => {
+        for (const [key] of entries) checkStoreKey(key);
         for (const [key, value] of entries) tree.set(key, value);
       },
       finish: (index) => {

@@ -5,7 +5,7 @@
 //
 // Invariants, checked by `storeConformance`: a commit is atomic and includes its index; a snapshot never changes and
 // does not block writers; keys are ordered as unsigned bytes.
-import type { CommitIndex } from "@quorate/core";
+import { type CommitIndex, invariant } from "@quorate/core";
 import type { ByteString } from "../bytes/byte-string.ts";
 
 export type Entry = readonly [key: ByteString, value: ByteString];
@@ -94,7 +94,19 @@ export interface StoreSnapshot extends StoreReader {
 }
 
 /**
- * Maximum size of a key. Keys are not empty, values have any size, and the bounds of a range may be empty. (The limit
- * of LMDB with its default page size is 1,978 bytes.)
+ * Maximum size of a key, also for reading. Keys are not empty, and values have any size. The bounds of a range may be
+ * empty, or one byte longer than a key. (The limit of LMDB with its default page size is 1,978 bytes.)
  */
 export const STORE_KEY_BYTES_MAX: number = 1500;
+
+export function checkStoreKey({ length }: ByteString): void {
+  invariant(length > 0 && length <= STORE_KEY_BYTES_MAX, () => `a key of ${length} bytes does not fit into the store`);
+}
+
+export function checkStoreRange({ from, to = "", limit }: Range): void {
+  invariant(
+    Math.max(from.length, to.length) <= STORE_KEY_BYTES_MAX + 1,
+    "a bound of a range is too long for the store",
+  );
+  invariant(limit >= 1, () => `a range has the limit ${limit}`);
+}

@@ -8,7 +8,9 @@
 //
 // The reply to a numbered command of a session is final. So it runs once: when one of its keys exists, when the wait ends, or
 // when an earlier attempt was applied, perhaps through another replica.
+
 import type { Millis } from "@quorate/core";
+import { ByteMap, ByteSet } from "../bytes/byte-map.ts";
 import { type ByteString, byteString, bytesOf } from "../bytes/byte-string.ts";
 import type { CommandDefinition } from "../commands/command.ts";
 import { CommandError } from "../commands/command-error.ts";
@@ -212,7 +214,7 @@ const SHARED = new WeakMap<ObservedState, KeyWaiters>();
 export class KeyWaiters {
   readonly #state: ObservedState;
   /** By the names of the keys in the change log. In the order in which they began to wait. */
-  readonly #byKey = new Map<ByteString, Set<KeyWaiter>>();
+  readonly #byKey = new ByteMap<Set<KeyWaiter>>();
   #stopListening: (() => void) | undefined;
   #numbered = 0;
   #waits = 0;
@@ -239,7 +241,7 @@ export class KeyWaiters {
       this.wakeFor(
         changes === undefined || changes.some(({ key }) => key === "")
           ? [...this.#byKey.keys()]
-          : new Set(changes.map(({ name }) => name)),
+          : new ByteSet(changes.map(({ name }) => name)),
       ),
     );
     const waiter = new KeyWaiter(command, this);

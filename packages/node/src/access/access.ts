@@ -1,8 +1,10 @@
 // Users, sign-in and permissions of clients.
 //
-// Users are replicated state, so every replica checks secrets and permissions by itself. A change applies on a replica as soon
-// as it has applied the commit. Without users, every client may do everything; that is why servers listen on loopback by
-// default.
+// Users are replicated state, so every replica checks secrets by itself. A change applies on a replica as soon as it has
+// applied the commit. Without users, every client may do everything; that is why servers listen on loopback by default.
+//
+// The machine enforces the permissions for its commands. Servers ask here for their own commands, and to keep refused
+// commands out of the log.
 //
 // Guarantees:
 // - Neither an answer nor its duration shows whether a user exists.
@@ -19,11 +21,13 @@ import {
   commandsWithin,
   type InnerCommand,
   NESTING_MAX,
+  noPermission,
   permits,
   type User,
 } from "@quorate/machine";
 import type { RunningReplica, Words } from "../running-replica.ts";
 import { JobQueues } from "./job-queues.ts";
+import { Revocations } from "./revocations.ts";
 import {
   DEFAULT_PASSWORD_COST,
   hashPassword,
@@ -49,6 +53,12 @@ export interface Access {
    * everything are allowed.
    */
   refusal(user: string, command: CommandDefinition, words?: Words): string | undefined;
+  /**
+   * Calls the listener after each commit in which the user is removed or disabled, or loses a permission or a secret. The user ""
+   * loses everything when the first user is created. The call precedes the delivery of the commit's messages and changes.
+   * Returns a function that removes the listener.
+   */
+  onRevoked(user: string, listener: () => void): () => void;
   /**
    * Replaces plain secrets by hashes. Every command must pass through this method before it is logged or submitted. Throws, or
    * rejects with, a `CommandError` if the command might contain a secret that cannot be found. `command` saves a look-up.
@@ -86,6 +96,7 @@ class ReplicatedAccess implements Access {
   readonly #required: boolean;
   readonly #passwordCost: PasswordCost;
   readonly #users: UserDirectory;
+  readonly #revocations: Revocations;
   /** Hashing uses the thread pool, which the disk needs as well. */
   readonly #queues = new JobQueues({ runningMax: availableParallelism() > 3 ? 2 : 1, waitingMax: WAITING_MAX });
   readonly #key: Uint8Array;
@@ -102,6 +113,7 @@ class ReplicatedAccess implements Access {
     this.#required = required;
     this.#passwordCost = passwordCost;
     this.#users = new UserDirectory(replica);
+    this.#revocations = new Revocations(replica, this.#users);
   }
 
   get open(): boolean {
@@ -136,6 +148,10 @@ class ReplicatedAccess implements Access {
     const found = user === "" ? undefined : this.#users.find(user);
     if (found?.enabled !== true) return NOAUTH;
     return this.#refusalWithin(found, command, words);
+  }
+
+  onRevoked(user: string, listener: () => void): () => void {
+    return this.#revocations.listen(user, listener);
   }
 
   seal(words: Words, command = this.#replica.commands.get(nameOf(words[0]))): Words | Promise<Words> {
@@ -212,11 +228,6 @@ async function findMatch(hashes: readonly string[], password: string): Promise<s
 
 function refusalOf(user: User, name: string, categories: readonly string[]): string | undefined {
   return permits(user, categories) ? undefined : noPermission(name);
-}
-
-/** The text of Redis. */
-function noPermission(name: string): string {
-  return `NOPERM this user has no permissions to run the '${name.toLowerCase()}' command`;
 }
 
 function nameOf(word: Uint8Array | undefined): string {

@@ -181,17 +181,17 @@ export class Consensus {
     else commands.end(writeCommand(commands.buffer, at, command), ticket);
   }
 
-  read(words: Words, answer: (outcome: Outcome) => void): void {
-    this.#reads.add(words, answer);
+  read(words: Words, answer: (outcome: Outcome) => void, user: string): void {
+    this.#reads.add(words, answer, user);
   }
 
-  readStale(words: Words): Outcome {
+  readStale(words: Words, user: string): Outcome {
     // The state is closed by then, but servers that are closing still read.
     if (this.#isStopped) return { kind: "refused", reason: "stopping" };
     // Operators must still be able to sign in, and ask what is wrong.
     if (this.#runtime.availability === "diverged" && !byteString(words[0]!).startsWith("USER.")) return this.#refusal();
     try {
-      return this.#reads.stale(words);
+      return this.#reads.stale(words, user);
     } catch (error) {
       this.fail(error);
       return { kind: "refused", reason: "stopping" };

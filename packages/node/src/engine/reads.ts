@@ -30,16 +30,16 @@ export class Reads {
     this.#options = options;
   }
 
-  add(words: Words, answer: (outcome: Outcome) => void): void {
+  add(words: Words, answer: (outcome: Outcome) => void, user: string): void {
     const { clock, runtime } = this.#options;
     this.size += 1;
-    runtime.read(new ClientRead(this, words, answer, clock.monotonic()));
+    runtime.read(new ClientRead(this, words, user, answer, clock.monotonic()));
   }
 
-  /** Answers from the state as it is. Keys expire by log time. */
-  stale(words: Words): Outcome {
-    const outcome = this.#query(words, this.#options.runtime.logTime);
-    if (typeof outcome === "number") throw new Error(`log time has passed the deadline ${outcome}`);
+  /** Answers from the state as it is. Keys expire by the time of the last applied commit; the log may be ahead of it. */
+  stale(words: Words, user: string): Outcome {
+    const outcome = this.#query(words, user, 0);
+    if (typeof outcome === "number") throw new Error(`a stale read waits for the deadline ${outcome}`);
     return outcome;
   }
 
@@ -48,7 +48,7 @@ export class Reads {
     let outcome: Outcome | Millis | undefined;
     try {
       read.wall = Math.min(read.wall, runtime.time);
-      if (!this.#isStopped) outcome = this.#query(read.words, read.wall);
+      if (!this.#isStopped) outcome = this.#query(read.words, read.user, read.wall);
     } catch (error) {
       failed(error);
     }
@@ -82,9 +82,9 @@ export class Reads {
   }
 
   /** The reply, or the deadline that log time must pass first. */
-  #query(words: Words, time: Millis): Outcome | Millis {
+  #query(words: Words, user: string, time: Millis): Outcome | Millis {
     const { machine, runtime } = this.#options;
-    const result = machine.query(words, time, runtime.aheadMs);
+    const result = machine.query(words, time, user, runtime.aheadMs);
     if ("deadline" in result) return result.deadline;
     return { kind: "reply", reply: result.reply, index: machine.index, block: undefined };
   }
@@ -93,14 +93,16 @@ export class Reads {
 class ClientRead implements Read {
   readonly #reads: Reads;
   readonly words: Words;
+  readonly user: string;
   readonly answer: (outcome: Outcome) => void;
   readonly since: Millis;
   /** Time of the first attempt. Later attempts do not wait for later deadlines. */
   wall: Millis = Number.POSITIVE_INFINITY;
 
-  constructor(reads: Reads, words: Words, answer: (outcome: Outcome) => void, since: Millis) {
+  constructor(reads: Reads, words: Words, user: string, answer: (outcome: Outcome) => void, since: Millis) {
     this.#reads = reads;
     this.words = words;
+    this.user = user;
     this.answer = answer;
     this.since = since;
   }

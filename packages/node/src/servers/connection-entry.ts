@@ -63,6 +63,8 @@ export class Entry {
   words: Words;
   /** Undefined for unknown commands and for commands of the server. */
   command: CommandDefinition | undefined;
+  /** The machine runs the command with the permissions of this user; empty: with all. */
+  user = "";
   readonly answer: Answer;
   readonly options: RunOptions;
   /** Set for commands of the server. */
@@ -86,6 +88,7 @@ export class Entry {
   /** For a command that waits for a key. */
   waiter: KeyWaiter | undefined;
   waitTimer: NodeJS.Timeout | undefined;
+  stopObservingUser: (() => void) | undefined;
   finish: Finish | undefined;
 
   constructor(words: Words, answer: Answer, options: RunOptions, make?: Make, local?: LocalOptions) {

@@ -55,6 +55,7 @@ export const NO_AUTH = "NOAUTH Authentication required.";
 export const OUT_OF_SPACE =
   "OOM the disk of this replica is nearly full: commands that add are refused; delete something, or make room";
 
+export const ACCESS_REVOKED = "NOPERM the user was removed or changed; sign in again";
 export const EXEC_ABORTED = "EXECABORT Transaction discarded because of previous errors.";
 
 /** For the first command that does not fit. */

@@ -2,7 +2,12 @@
 // replies get their places in the reply of EXEC, and commands that were refused, after which EXEC fails.
 //
 // The size of queued commands and watched keys is limited to that of one command, because EXEC sends them as one.
-import { type ByteString, type CommandTable, ConnectionTransaction as MachineTransaction } from "@quorate/machine";
+import {
+  ByteSet,
+  type ByteString,
+  type CommandTable,
+  ConnectionTransaction as MachineTransaction,
+} from "@quorate/machine";
 import type { Words } from "../running-replica.ts";
 import { type Finish, heldBytes, type Make, payloadBytes, type QueuedLocal } from "./connection-entry.ts";
 import { type CommandLimit, watchesTooLarge } from "./connection-errors.ts";
@@ -23,7 +28,7 @@ export class ConnectionTransaction {
   #payloadBytes = 0;
   readonly #transaction: MachineTransaction;
   readonly #limits: CommandLimit;
-  readonly #watched = new Set<ByteString>();
+  readonly #watched = new ByteSet();
   #locals: QueuedLocal[] = [];
 
   constructor(commands: CommandTable, limits: CommandLimit) {
@@ -99,7 +104,7 @@ export class ConnectionTransaction {
 
   /** The keys that are not watched yet, without duplicates. */
   #unwatched(keys: readonly ByteString[]): readonly ByteString[] {
-    return [...new Set(keys)].filter((key) => !this.#watched.has(key));
+    return [...new ByteSet(keys)].filter((key) => !this.#watched.has(key));
   }
 
   #fits(payload: number): boolean {

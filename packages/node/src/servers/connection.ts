@@ -30,6 +30,7 @@ import type { Outcome, RunningReplica, Words } from "../running-replica.ts";
 import type { Audit } from "./audit.ts";
 import { type Answer, Entry, type LocalOptions, type Make, payloadBytes, type RunOptions } from "./connection-entry.ts";
 import {
+  ACCESS_REVOKED,
   EXEC_ABORTED,
   indeterminateText,
   isPassing,
@@ -292,6 +293,7 @@ export class Connection {
   #take(entry: Entry): void {
     this.#startDeadline(entry);
     const { command, words } = entry;
+    entry.user = this.user ?? "";
     const strange = this.signInRefusal;
     if (strange !== undefined) this.#refuse(entry, strange);
     else if (command === undefined) this.#refuse(entry, unknownCommand(words.map(byteString)).reply);
@@ -374,6 +376,7 @@ export class Connection {
         },
       });
       entry.waiter = waiter;
+      entry.stopObservingUser = this.#access.onRevoked(entry.user, () => waiter.unblock(failed(ACCESS_REVOKED)));
       if (timeoutMs > 0) entry.waitTimer = setTimeout(() => waiter.unblock(), Math.min(timeoutMs, TIMER_MS_MAX));
       waiter.start(this.#shared.openWrites > 0);
       if (this.#isLeaving) waiter.unblock();
@@ -420,6 +423,8 @@ export class Connection {
         return;
       case "watch":
         entry.words = CHANGES_RANGE;
+        // WATCH needs no permission to read the change log. A numbered command needs the user of its session.
+        if (entry.options.session === undefined) entry.user = "";
         entry.finish = (reply) => {
           if (reply.kind !== "array" || reply.items[1]?.kind !== "integer") return reply;
           this.#transaction.watched(step.keys, Number(reply.items[1].value), (key) => this.#isMissing(key));
@@ -473,12 +478,14 @@ export class Connection {
     else {
       entry.way = "barrier";
       this.#openReads++;
-      this.#replica.read(this.#located(entry.words), (outcome) => this.#receive(entry, outcome));
+      this.#replica.read(this.#located(entry.words), (outcome) => this.#receive(entry, outcome), entry.user);
     }
   }
 
   #readLocally(entry: Entry): void {
-    this.#schedule(entry, [() => this.#receive(entry, this.#replica.readStale(this.#located(entry.words)))]);
+    this.#schedule(entry, [
+      () => this.#receive(entry, this.#replica.readStale(this.#located(entry.words), entry.user)),
+    ]);
   }
 
   #located(words: Words): Words {
@@ -495,7 +502,7 @@ export class Connection {
     this.#replica.submit(
       {
         words: this.#located(entry.words),
-        user: this.user ?? "",
+        user: entry.user,
         notAfter: notAfter ?? this.#replica.now() + this.#deadlineMs + GRACE_MS,
         ...(session === undefined ? undefined : { session }),
         ...(clientSignature === undefined ? undefined : { clientSignature }),
@@ -676,6 +683,7 @@ export class Connection {
     this.#countAnswered(entry);
     clearTimeout(entry.waitTimer);
     entry.waiter?.end();
+    entry.stopObservingUser?.();
     if (this.#blocked?.entry === entry) this.#blocked = undefined;
   }
 

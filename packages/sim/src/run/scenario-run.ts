@@ -174,7 +174,8 @@ export class ScenarioRun implements WorkloadHost {
     const [least, most] = chaosMs;
     events.runUntil(this.#clientsAt + least);
     const isLong = (): boolean =>
-      (this.#round >= rounds && this.operations >= operations) || this.recorder.failures.length + this.recorder.violations.size > 0;
+      (this.#round >= rounds && this.operations >= operations) ||
+      this.recorder.failures.length + this.recorder.violations.size > 0;
     events.runUntil(this.#clientsAt + most, isLong);
     this.nemesis.end(this.scenario.staysDown);
     this.#healedAt = this.now;

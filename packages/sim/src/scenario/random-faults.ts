@@ -104,7 +104,10 @@ export function repeatedLosses(
       { at: time + 1, fault: { verb: "restart", member } },
     ]);
     const absence: TimedFault[] = [
-      { at: rng.chance(0.5) ? at : Math.round(at - (rng.next() * at) / 2), fault: { verb: "crash", member: other, power: false } },
+      {
+        at: rng.chance(0.5) ? at : Math.round(at - (rng.next() * at) / 2),
+        fault: { verb: "crash", member: other, power: false },
+      },
       { at: Math.round(Math.min(withinMs, later() + rng.next() * lastsMs)), fault: { verb: "restart", member: other } },
     ];
     const loss: TimedFault = { at, fault: { verb: "wipe", member, restartMs: 1 + rng.integer(20) } };

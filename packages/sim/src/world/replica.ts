@@ -1,7 +1,15 @@
 // One replica of the simulated cluster: the production runtime with a simulated disk, links and clocks, and the real state machine.
 // The simulator can crash the replica before each write, sync, frame and commit. The replica then loses everything that is not on its
 // disk.
-import { type AuthorIndex, type CommitIndex, type Committee, type Crypto, type Digest, invariant, type Millis } from "@quorate/core";
+import {
+  type AuthorIndex,
+  type CommitIndex,
+  type Committee,
+  type Crypto,
+  type Digest,
+  invariant,
+  type Millis,
+} from "@quorate/core";
 import {
   type Channel,
   createRuntime,
@@ -360,7 +368,7 @@ export class Replica implements Endpoint {
   }
 
   #query(read: PendingRead): void {
-    const result = this.machine.query(read.words, this.#runtime!.time, this.#runtime!.aheadMs);
+    const result = this.machine.query(read.words, this.#runtime!.time, "", this.#runtime!.aheadMs);
     if ("reply" in result) read.answer({ kind: "reply", reply: result.reply });
     else {
       this.#overdue.push(read);

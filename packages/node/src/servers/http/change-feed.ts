@@ -6,6 +6,7 @@ import type { Change, ChangeStreamEnd, ChangeStreamEvent } from "@quorate/client
 import { type ByteString, type CommandDefinition, databaseOf } from "@quorate/machine";
 import type { Access } from "../../access/access.ts";
 import type { RunningReplica } from "../../running-replica.ts";
+import { ACCESS_REVOKED } from "../connection-errors.ts";
 import {
   type ChangePage,
   changedValue,
@@ -64,6 +65,7 @@ interface Watcher {
   /** Time at which the client's send buffer became full. */
   blockedAt: number | undefined;
   isQueued: boolean;
+  stopObservingUser?: () => void;
 }
 
 export class ChangeFeed {
@@ -133,6 +135,9 @@ export class ChangeFeed {
       return { resume() {}, stop() {} };
     }
     this.#watchers.add(watcher);
+    watcher.stopObservingUser = this.#access.onRevoked(user, () =>
+      this.#end(watcher, this.#refusal(user, filter) ?? { kind: "end", code: "not-allowed", message: ACCESS_REVOKED }),
+    );
     if (this.#watchers.size === 1) this.#start();
     // Tells a client that disconnects before the first change where to resume.
     this.#send(watcher, { kind: "progress", next: from });
@@ -162,6 +167,7 @@ export class ChangeFeed {
   }
 
   #remove(watcher: Watcher): void {
+    watcher.stopObservingUser?.();
     if (!this.#watchers.delete(watcher) || this.#watchers.size > 0) return;
     this.#removeCommitListener?.();
     clearInterval(this.#heartbeatTimer);
@@ -243,7 +249,7 @@ export class ChangeFeed {
     const changed = page.changes.filter((each) => matches(watcher.filter, each));
     const { changes, next } =
       watcher.filter.values === true
-        ? this.#withValues(changed, page.next)
+        ? this.#withValues(changed, page.next, watcher.user)
         : { changes: changed.map(({ change }) => change), next: page.next };
     watcher.next = next;
     if (changes.length > 0) this.#send(watcher, { kind: "changes", changes, next });
@@ -254,12 +260,13 @@ export class ChangeFeed {
   #withValues(
     changed: readonly LoggedChange[],
     next: number,
+    user: string,
   ): { readonly changes: readonly Change[]; readonly next: number } {
     const changes: Change[] = [];
     let bytes = 0;
     for (const each of changed) {
       const { change } = each;
-      const found = concernsAllKeys(each) ? { type: "none", value: null } : changedValue(this.#replica, each);
+      const found = concernsAllKeys(each) ? { type: "none", value: null } : changedValue(this.#replica, each, user);
       if (found === undefined) continue;
       changes.push({ ...change, ...found });
       bytes += JSON.stringify(found.value).length;

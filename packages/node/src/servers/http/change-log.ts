@@ -40,8 +40,12 @@ export function readChanges(replica: RunningReplica, from: number, count: number
  * The type and value of a changed key. Undefined if the key has changed again: then a later change has them. Only this makes the
  * value that of the revision, because the change log stores no values.
  */
-export function changedValue(replica: RunningReplica, { key, change }: LoggedChange): ChangedValue | undefined {
-  const reply = readHere(replica, [bytesOf("CHANGES.VALUES"), bytesOf(key)]);
+export function changedValue(
+  replica: RunningReplica,
+  { key, change }: LoggedChange,
+  user: string,
+): ChangedValue | undefined {
+  const reply = readHere(replica, [bytesOf("CHANGES.VALUES"), bytesOf(key)], user);
   // The value is too large to read.
   if (reply.kind === "end") return { type: "other", value: null };
   const [found] = reply.kind === "array" ? reply.items : [];
@@ -75,9 +79,9 @@ export function unavailable(message: string): ChangeStreamEnd {
 const unexpected: ChangeStreamEnd = unavailable("unexpected reply from the change log; use another replica");
 
 /** Reading throws if the store is broken. The replica handles that; watches resume on another replica. */
-function readHere(replica: RunningReplica, words: Words): ReplyOrEnd {
+function readHere(replica: RunningReplica, words: Words, user?: string): ReplyOrEnd {
   try {
-    return replyOf(replica.readStale(words));
+    return replyOf(replica.readStale(words, user));
   } catch (error) {
     return unavailable(`the change log cannot be read (${String(error)}); use another replica`);
   }

@@ -7,6 +7,7 @@
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import {
+  ByteMap,
   type ByteString,
   byteString,
   bytesOf,
@@ -140,6 +141,8 @@ export class RedisClient implements ClientView {
   readonly #replyMode = new ReplyMode();
   /** A request that waits for the end of CLIENT PAUSE, or until earlier messages are delivered. */
   #postponed: Words | undefined;
+  /** By the users that the client has signed in as: the function that stops observing the user. */
+  readonly #observedUsers = new ByteMap<() => void>();
   #turnCommands = 0;
   #accountedBytes = 0;
 
@@ -398,6 +401,7 @@ export class RedisClient implements ClientView {
       () => {
         const refusal = this.#refusalOf(route, command, args);
         hasRun = refusal === undefined;
+        this.#observeUser();
         return refusal ?? command.run(call);
       },
       (reply) => {
@@ -406,12 +410,37 @@ export class RedisClient implements ClientView {
           this.#isBlocked = false;
           this.#scheduleFlush();
         }
+        this.#observeUser();
         onAnswered();
         if (isAnswered && reply !== PUSHED) this.#reply(reply);
       },
       command,
       words,
     );
+  }
+
+  /** Whether the client gets data without a command for each. */
+  get #isReceiving(): boolean {
+    const { monitors, subscriptions, tracking } = this.#host;
+    return subscriptions.has(this) || monitors.has(this) || tracking.concerns(this);
+  }
+
+  /** Disconnects a receiving client when its user loses access. A subscription outlasts AUTH, so its earlier user counts too. */
+  #observeUser(): void {
+    const user = this.connection.user ?? "";
+    if (this.#observedUsers.has(user) || this.connection.isClosed) return;
+    if (!this.#isReceiving) this.#forgetUsers();
+    const stop = this.#host.access.onRevoked(user, () => {
+      if (!this.#isReceiving) return;
+      this.#disconnect("access-revoked");
+      this.#host.removeClient(this);
+    });
+    this.#observedUsers.set(user, stop);
+  }
+
+  #forgetUsers(): void {
+    for (const stop of this.#observedUsers.values()) stop();
+    this.#observedUsers.clear();
   }
 
   /** Runs the machine command that stands for a server command. Returns false if there is none. */
@@ -553,6 +582,7 @@ export class RedisClient implements ClientView {
     this.#isMute = true;
     this.#isEnding = true;
     this.connection.close();
+    this.#forgetUsers();
     this.#releaseMemory();
     this.#host.closed(this);
   }

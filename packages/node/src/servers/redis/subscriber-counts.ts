@@ -3,7 +3,7 @@
 // When a link comes up, both replicas report all their numbers, and from then on the changes. A replica forgets the numbers of a
 // member when its link ends. The member may be Byzantine, so the memory for its numbers is limited.
 import type { AuthorIndex } from "@quorate/core";
-import { type ByteString, CommandError, globOf, PATTERN_BYTES_MAX } from "@quorate/machine";
+import { ByteMap, ByteSet, type ByteString, CommandError, globOf, PATTERN_BYTES_MAX } from "@quorate/machine";
 import { z } from "zod";
 import type { Peers, RunningReplica } from "../../running-replica.ts";
 
@@ -48,20 +48,20 @@ interface Topic {
 }
 
 interface MemberCounts {
-  readonly topics: Record<SubscriptionKind, Map<ByteString, Topic>>;
+  readonly topics: Record<SubscriptionKind, ByteMap<Topic>>;
   bytes: number;
 }
 
 interface Member {
   counts: MemberCounts;
   /** Names for the next reports to the member, and names with subscribers in earlier reports. */
-  readonly changed: Record<SubscriptionKind, Set<ByteString>>;
-  readonly reported: Record<SubscriptionKind, Set<ByteString>>;
+  readonly changed: Record<SubscriptionKind, ByteSet>;
+  readonly reported: Record<SubscriptionKind, ByteSet>;
   isFirst: boolean;
   isReporting: boolean;
 }
 
-const noCounts = (): MemberCounts => ({ topics: byKind(() => new Map()), bytes: 0 });
+const noCounts = (): MemberCounts => ({ topics: byKind(() => new ByteMap()), bytes: 0 });
 
 export class SubscriberCounts {
   readonly #peers: Peers;
@@ -84,8 +84,8 @@ export class SubscriberCounts {
   up(index: AuthorIndex): void {
     const member: Member = {
       counts: noCounts(),
-      changed: byKind((kind) => new Set(this.#own.topics[kind].keys())),
-      reported: byKind(() => new Set()),
+      changed: byKind((kind) => new ByteSet(this.#own.topics[kind].keys())),
+      reported: byKind(() => new ByteSet()),
       isFirst: true,
       isReporting: false,
     };
@@ -119,7 +119,7 @@ export class SubscriberCounts {
   /** The names with subscribers that match a pattern. Throws a `CommandError` when the steps of this second are used. */
   names(kind: SubscriptionKind, pattern = "*"): readonly ByteString[] {
     const matches = globOf(pattern, this.#budget);
-    const names = new Set<ByteString>();
+    const names = new ByteSet();
     for (const { topics } of this.#members()) {
       for (const name of topics[kind].keys()) {
         if (--this.#steps < 0) throw new CommandError("ERR too many comparisons with patterns in this second; retry");

@@ -1,7 +1,16 @@
 // Subscriptions of the clients of this server: channels, patterns and shard channels.
 //
 // Every replica delivers the messages of each commit to its own clients, so all clients see them in the same order.
-import { type ByteString, CommandError, globOf, type KeyChange, type Message, RecentChanges } from "@quorate/machine";
+import {
+  ByteMap,
+  ByteSet,
+  type ByteString,
+  CommandError,
+  globOf,
+  type KeyChange,
+  type Message,
+  RecentChanges,
+} from "@quorate/machine";
 import type { RunningReplica } from "../../running-replica.ts";
 import type { WorkQueue } from "../work-queue.ts";
 import { keyEventsOf } from "./key-events.ts";
@@ -35,9 +44,9 @@ export class Subscriptions {
   readonly counts: SubscriberCounts;
   readonly #replica: RunningReplica;
   readonly #queue: WorkQueue;
-  readonly #topics = byKind(() => new Map<ByteString, Set<Subscriber>>());
-  readonly #ofClient = new Map<Subscriber, Record<SubscriptionKind, Set<ByteString>>>();
-  readonly #matchers = new Map<ByteString, (text: ByteString) => boolean>();
+  readonly #topics = byKind(() => new ByteMap<Set<Subscriber>>());
+  readonly #ofClient = new Map<Subscriber, Record<SubscriptionKind, ByteSet>>();
+  readonly #matchers = new ByteMap<(text: ByteString) => boolean>();
   readonly #stopListening: () => void;
   #stopKeyEvents: (() => void) | undefined;
   readonly #bytesMax: number;
@@ -74,7 +83,7 @@ export class Subscriptions {
     if (kind === "pattern" && !this.#matchers.has(name)) this.#matchers.set(name, globOf(name));
     let own = this.#ofClient.get(client);
     if (own === undefined) {
-      own = byKind(() => new Set());
+      own = byKind(() => new ByteSet());
       this.#ofClient.set(client, own);
     }
     own[kind].add(name);

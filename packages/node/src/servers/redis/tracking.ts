@@ -2,6 +2,8 @@
 //
 // A client may cache a reply as soon as it has it. So a change during a read is reported after the reply, never before.
 import {
+  ByteMap,
+  ByteSet,
   type ByteString,
   byteString,
   type CommandDefinition,
@@ -37,11 +39,11 @@ export interface Tracker extends TrackingOptions {
 
 interface ClientState extends Tracker {
   /** Keys that the client has read since their last change. */
-  readonly cached: Set<ByteString>;
+  readonly cached: ByteSet;
   /** Keys of unanswered reads, and how many read them. */
-  readonly open: Map<ByteString, number>;
+  readonly open: ByteMap<number>;
   /** Those of them that have changed. */
-  readonly late: Set<ByteString>;
+  readonly late: ByteSet;
   /** Keys that the open transaction will read. */
   queued: ByteString[];
   /** The commit of the client's last write. */
@@ -70,9 +72,9 @@ export class Tracking {
   readonly #host: TrackingHost;
   readonly #states = new Map<ClientView, ClientState>();
   /** The clients that have read each key since its last change, oldest key first. */
-  readonly #readers = new Map<ByteString, Set<ClientView>>();
+  readonly #readers = new ByteMap<Set<ClientView>>();
   /** Keys of unanswered reads of all clients. */
-  readonly #openReads = new Map<ByteString, number>();
+  readonly #openReads = new ByteMap<number>();
   /** The commit before the last one with a script that read something. */
   #scriptReadAt = -1;
   #keysMax = 0;
@@ -91,9 +93,16 @@ export class Tracking {
     return this.#states.get(client);
   }
 
+  /** Whether the client tracks keys, or gets the messages of a client that does. */
+  concerns(client: ClientView): boolean {
+    if (this.#states.has(client)) return true;
+    for (const { redirect } of this.#states.values()) if (redirect === client.id) return true;
+    return false;
+  }
+
   /** For INFO. */
   get counts(): { readonly clients: number; readonly keys: number; readonly items: number; readonly prefixes: number } {
-    const prefixes = new Set([...this.#states.values()].flatMap((state) => state.prefixes ?? []));
+    const prefixes = new ByteSet([...this.#states.values()].flatMap((state) => state.prefixes ?? []));
     const items = [...this.#states.values()].reduce((sum, { cached }) => sum + cached.size, 0);
     return { clients: this.#states.size, keys: this.#readers.size, items, prefixes: prefixes.size };
   }
@@ -102,9 +111,9 @@ export class Tracking {
     this.#stopListening ??= this.#listen();
     const before = this.#states.get(client);
     const fresh = {
-      cached: new Set<ByteString>(),
-      open: new Map<ByteString, number>(),
-      late: new Set<ByteString>(),
+      cached: new ByteSet(),
+      open: new ByteMap<number>(),
+      late: new ByteSet(),
       queued: [],
       writtenAt: 0,
     };
@@ -161,7 +170,7 @@ export class Tracking {
     if (state === undefined || command === undefined) return undefined;
     const isScript = SCRIPTS.test(command.name);
     const mayRead = isScript || command.flags.includes("readonly");
-    const keys = mayRead && isTracked(state) ? [...new Set(keysOf(command.keys, words.map(byteString)))] : [];
+    const keys = mayRead && isTracked(state) ? [...new ByteSet(keysOf(command.keys, words.map(byteString)))] : [];
     if (!client.connection.isInTransaction || ENDS_TRANSACTION.has(command.name)) state.caching = undefined;
     for (const key of keys) this.#open(state, key);
     return (reply, index) => {
@@ -217,7 +226,7 @@ export class Tracking {
       for (const prefix of state.prefixes ?? []) {
         if (!this.#states.has(client)) break;
         const matching = changes.filter((change) => change.key.startsWith(prefix) && !isOwn(state, change));
-        if (matching.length > 0) this.#send(client, state, [...new Set(matching.map(({ key }) => key))]);
+        if (matching.length > 0) this.#send(client, state, [...new ByteSet(matching.map(({ key }) => key))]);
         yield;
       }
     }
@@ -279,7 +288,7 @@ function isTracked({ caching, mode, prefixes }: Tracker): boolean {
 }
 
 /** Returns whether the count is 0, and then removes it. */
-function decrement(counts: Map<ByteString, number>, key: ByteString): boolean {
+function decrement(counts: ByteMap<number>, key: ByteString): boolean {
   const count = (counts.get(key) ?? 1) - 1;
   if (count > 0) counts.set(key, count);
   else counts.delete(key);

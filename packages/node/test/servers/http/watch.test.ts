@@ -233,6 +233,23 @@ describe("/v1/watch", () => {
     );
   });
 
+  it("ends when a token of the user is removed, and has no values that the user may not read", async () => {
+    const open = await openServer();
+    await open.command("USER.SET", "root", "TOKEN", "r".repeat(32), "ALLOW", "all");
+    const root = { authorization: `Bearer ${"r".repeat(32)}` };
+    const as = (words: string[]) => open.fetch("/v1/commands", { method: "POST", headers: root, json: { words } });
+    await as(["USER.SET", "ann", "TOKEN", "a".repeat(32), "ALLOW", "read", "DENY", "string"]);
+    const stream = await watch(open, "?values", { authorization: `Bearer ${"a".repeat(32)}` });
+    await as(["SET", "a", "classified"]);
+    await waitUntil(() => stream.changes.length === 1);
+    expect(stream.changes).toMatchObject([{ type: "string", value: null }]);
+    await as(["USER.SET", "ann", "NOTOKENS"]);
+    await as(["SET", "a", "2"]);
+    await waitUntil(() => stream.isOver || stream.changes.length > 1);
+    expect(stream.events.at(-1)).toMatchObject({ kind: "end", code: "not-allowed" });
+    expect(stream.changes.length).toBe(1);
+  });
+
   it("refuses more than watchesMax watches, and does not count closed ones", async () => {
     const open = await openServer({ limits: { watchesMax: 2 } });
     const first = await watch(open);

@@ -19,6 +19,16 @@ describe("Redis servers of a cluster", () => {
     }
   });
 
+  it("answer commands whose names are too long for the store", async () => {
+    const { connect } = await start();
+    const client = await connect(0);
+    const long = "x".repeat(20_000);
+    expect(await client.run("PART", long.slice(0, 2000), "0", "2", "x")).toMatch(/^-ERR a part needs/);
+    expect(await client.run("TIMER.GET", long)).toBe("nil");
+    expect(await client.run("TIMER.LIST", "AFTER", long)).toBe("[]");
+    expect(await client.run("EVALSHA", long, "0")).toMatch(/^-NOSCRIPT/);
+  });
+
   it("take a command of 8 MiB, and serve other clients meanwhile", async () => {
     const { connect } = await start();
     const [large, small, reader] = [await connect(0), await connect(0), await connect(1)];

@@ -25,6 +25,7 @@ export const OPEN: Access = {
   open: true,
   signIn: async () => undefined,
   refusal: () => undefined,
+  onRevoked: () => () => {},
   seal: (words) => words,
 };
 

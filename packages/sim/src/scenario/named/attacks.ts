@@ -213,7 +213,10 @@ function craft(
 /** Reads at member 0, and notes the time until the reply. */
 function noteRead(run: ScenarioRun): void {
   const since = run.now;
-  run.world.replicas[0]!.read(wordsOf(["GET", "x"]), ({ kind }) => kind === "reply" && run.note("read", run.now - since));
+  run.world.replicas[0]!.read(
+    wordsOf(["GET", "x"]),
+    ({ kind }) => kind === "reply" && run.note("read", run.now - since),
+  );
 }
 
 function noteAccepted(run: ScenarioRun, author: AuthorIndex, { round }: Crafted): void {

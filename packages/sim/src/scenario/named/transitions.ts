@@ -193,7 +193,8 @@ const withdrawnKeepsOrder = defineScenario({
 
 const disksReplacedInTurn = defineScenario({
   name: "disks-replaced-in-turn",
-  about: "all logs begin with a snapshot when the last disk is replaced: the members report the gap, and send a snapshot",
+  about:
+    "all logs begin with a snapshot when the last disk is replaced: the members report the gap, and send a snapshot",
   rules: { gcDepth: 24, weakDepth: 12, checkpointCommits: 8 },
   disk: { ...FAST_DISK, segmentRecords: 300 },
   workload: NO_CLIENTS,

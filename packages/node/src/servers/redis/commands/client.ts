@@ -192,6 +192,7 @@ export const client: ServerCommand = {
   syntax: "CLIENT subcommand [argument ...]",
   subcommands: [...SUBCOMMANDS.keys()],
   isAdmin: ([subcommand]) => ADMIN_SUBCOMMANDS.has(subcommand?.toLowerCase() ?? ""),
+  isRead: ([subcommand, mode]) => subcommand?.toLowerCase() === "tracking" && mode?.toLowerCase() === "on",
   run(call) {
     const [word, ...args] = call.args;
     const found = SUBCOMMANDS.get(word!.toLowerCase());

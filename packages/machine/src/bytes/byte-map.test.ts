@@ -1,0 +1,25 @@
+import fc from "fast-check";
+import { expect, it } from "vitest";
+import { ByteMap } from "./byte-map.ts";
+
+const LONG = "k".repeat(16_383);
+const KEYS = ["", "0", "65536", "12345678901", "a", "\xff1", LONG, `${LONG}a`, `${LONG}b`, `1${LONG}`];
+
+it("ByteMap has the entries of a Map, in the same order", () => {
+  const step = fc.tuple(fc.constantFrom("set", "set", "set", "delete", "delete", "clear"), fc.nat(KEYS.length - 1));
+  const numbered = (entries: Iterable<[string, number]>): unknown =>
+    Array.from(entries, ([key, value]) => [KEYS.indexOf(key), value]);
+  fc.assert(
+    fc.property(fc.array(step, { maxLength: 40, size: "max" }), (steps) => {
+      const [map, model] = [new ByteMap<number>(), new Map<string, number>()];
+      for (const [at, [action, number]] of steps.entries()) {
+        const key = KEYS[number]!;
+        expect([map.has(key), map.get(key), map.size]).toEqual([model.has(key), model.get(key), model.size]);
+        if (action === "delete") expect(map.delete(key)).toBe(model.delete(key));
+        else for (const each of [map, model]) action === "set" ? each.set(key, at) : each.clear();
+      }
+      expect(numbered(map)).toEqual(numbered(model));
+    }),
+    { numRuns: 30 },
+  );
+});

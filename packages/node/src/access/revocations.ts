@@ -1,0 +1,63 @@
+// Tells servers when a user loses access. A command is checked when it runs, but a subscription or a wait outlasts that check.
+import { ByteMap, type User } from "@quorate/machine";
+import type { RunningReplica } from "../running-replica.ts";
+import type { UserDirectory } from "./user-directory.ts";
+
+interface Observed {
+  /** The user at the last check. */
+  user: User | undefined;
+  readonly listeners: Set<() => void>;
+}
+
+export class Revocations {
+  readonly #users: UserDirectory;
+  readonly #observed = new ByteMap<Observed>();
+  #revision: number | undefined;
+
+  /** Create it before the servers, so that it learns of each commit first. */
+  constructor(replica: RunningReplica, users: UserDirectory) {
+    this.#users = users;
+    replica.onCommit(() => this.#check());
+  }
+
+  listen(name: string, listener: () => void): () => void {
+    if (this.#observed.size === 0) this.#revision = this.#users.revision;
+    const observed = this.#observed.get(name) ?? { user: this.#find(name), listeners: new Set() };
+    this.#observed.set(name, observed);
+    observed.listeners.add(listener);
+    return () => {
+      if (observed.listeners.delete(listener) && observed.listeners.size === 0) this.#observed.delete(name);
+    };
+  }
+
+  #find(name: string): User | undefined {
+    return name === "" ? undefined : this.#users.find(name);
+  }
+
+  #check(): void {
+    if (this.#observed.size === 0) return;
+    const { revision } = this.#users;
+    if (revision === undefined || revision === this.#revision) return;
+    this.#revision = revision;
+    // Without users, nothing is revoked. This is the first state of a replica that had none.
+    if (revision === 0) return;
+    for (const [name, observed] of [...this.#observed]) {
+      const before = observed.user;
+      observed.user = this.#find(name);
+      if (hasLost(before, observed.user)) for (const listener of [...observed.listeners]) listener();
+    }
+  }
+}
+
+function hasLost(before: User | undefined, after: User | undefined): boolean {
+  if (after?.enabled !== true) return true;
+  if (before === undefined) return false;
+  const isWithin = (part: readonly string[], whole: readonly string[]): boolean =>
+    part.every((each) => whole.includes(each));
+  return !(
+    isWithin(before.allow, after.allow) &&
+    isWithin(after.deny, before.deny) &&
+    isWithin(before.passwords, after.passwords) &&
+    isWithin(before.tokens, after.tokens)
+  );
+}
