@@ -111,11 +111,11 @@ export function randomScenario(seed: number | string, options: RandomOptions = {
     operations: 50,
     calmMs: 200 * pace,
   });
-  if (isLong) return lengthen(scenario, rng.fork("long"));
-  const mayLoseDisk = membersThatMayLoseDisk(scenario);
-  if (fault.crash > 0 || mayLoseDisk.length === 0) return scenario;
+  const drawn = isLong ? lengthen(scenario, rng.fork("long")) : scenario;
+  const mayLoseDisk = membersThatMayLoseDisk(drawn);
+  if (fault.crash > 0 || mayLoseDisk.length === 0) return drawn;
   // If no member may crash, a disk may be lost only instead of a Byzantine member. This is rare, so add one lost disk.
-  return { ...scenario, faults: inOrder([...scenario.faults, randomLoss(mayLoseDisk, span, rng.fork("loss"))]) };
+  return { ...drawn, faults: inOrder([...drawn.faults, randomLoss(mayLoseDisk, span, rng.fork("loss"))]) };
 }
 
 /**
