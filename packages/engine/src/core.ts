@@ -109,6 +109,7 @@ export class EngineCore {
   turn(now: Millis, time: Millis | undefined, aheadMs: Millis = 0): void {
     const { own } = this;
     this.#advance(now);
+    this.pace.cancelWait();
     if (own.proposed !== undefined && this.isTooOld(own.proposed.round)) own.withdraw(0, now);
     // While the rounds below a snapshot's commit arrive, a block would only vote for slots that are decided.
     if (time === undefined || own.chain.kind === "unknown" || own.isLogShort || this.log.isRestoring) return;

@@ -101,6 +101,11 @@ export class Pace {
     this.#committedAt = now;
   }
 
+  /** The member may make no block now, so a time that it waited for must not wake it again and again. */
+  cancelWait(): void {
+    this.wakeAt = Number.POSITIVE_INFINITY;
+  }
+
   /** The round for which to make a block now; 0 for none. */
   next(now: Millis, inputs: PaceInputs): Round {
     const round = this.#next(now, inputs);

@@ -563,13 +563,17 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     this.#core.mark("snapshot-restored", { commit: point.index });
   }
 
+  get #mayCatchUp(): boolean {
+    return !this.#receiver.isActive && !this.#isFull;
+  }
+
   #runPeriodic(): void {
     const now = this.#now;
     this.#recovery.run(now);
     this.#core.wantRounds(this.#recovery.areRoundsRequested || this.#reads.needRounds);
     this.#answers.run(now);
     this.#fetcher.run(now);
-    if (!this.#receiver.isActive && !this.#isFull) this.#catchUp.run(now);
+    if (this.#mayCatchUp) this.#catchUp.run(now);
     this.#receiver.run(now);
     this.#source.run(now);
     this.counters.fetches = this.#fetcher.fetches;
@@ -699,7 +703,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
       this.#reads.wakeAt,
       this.#answers.wakeAt,
       this.#fetcher.wakeAt,
-      this.#receiver.isActive ? Number.POSITIVE_INFINITY : this.#catchUp.wakeAt,
+      this.#mayCatchUp ? this.#catchUp.wakeAt : Number.POSITIVE_INFINITY,
       this.#recovery.wakeAt,
       this.#signer?.wakeAt ?? Number.POSITIVE_INFINITY,
       this.#certifier?.wakeAt ?? Number.POSITIVE_INFINITY,

@@ -174,6 +174,26 @@ it("a member whose log lost own blocks recovers before it makes another one", ()
   expect([after.runtime.availability, after.blocksSent]).toEqual(["recovering", 0]);
 });
 
+it("a member that begins a recovery while its next block waits for commands takes no turns without a reason", () => {
+  const { deliver, first, second } = linkedPair();
+  const outcomes = ["a", "b", "c"].map((text) => first.submit(text));
+  while (outcomes[2]!.length === 0) {
+    deliver();
+    for (const replica of [first, second]) {
+      replica.turn();
+      replica.finishSync();
+    }
+  }
+  first.submit("d");
+  first.turn();
+  const times = { wall: 1010, sentAt: 1, echo: 1, heldMs: 0, count: 0 };
+  first.runtime.receive(1, encodeMessage({ kind: HEADS, rounds: [9, 1, 0], ...times, checkpoint: 0, digest: "" }));
+  const { turns } = first.runtime.counters;
+  for (let step = 0; step < 50; step++) first.turn();
+  expect(first.runtime.availability).toBe("recovering");
+  expect(first.runtime.counters.turns - turns).toBeLessThan(10);
+});
+
 it("commands of a commit that the state machine cannot apply are answered when the runtime stops", () => {
   const replica = new ManualReplica(0, 1);
   replica.finishSync();

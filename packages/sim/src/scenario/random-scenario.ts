@@ -113,9 +113,21 @@ export function randomScenario(seed: number | string, options: RandomOptions = {
   });
   const drawn = isLong ? lengthen(scenario, rng.fork("long")) : scenario;
   const mayLoseDisk = membersThatMayLoseDisk(drawn);
-  if (fault.crash > 0 || mayLoseDisk.length === 0) return drawn;
-  // If no member may crash, a disk may be lost only instead of a Byzantine member. This is rare, so add one lost disk.
-  return { ...drawn, faults: inOrder([...drawn.faults, randomLoss(mayLoseDisk, span, rng.fork("loss"))]) };
+  const added = [
+    // If no member may crash, a disk may be lost only instead of a Byzantine member. This is rare, so add one lost disk.
+    ...(fault.crash === 0 && mayLoseDisk.length > 0 ? [randomLoss(mayLoseDisk, span, rng.fork("loss"))] : []),
+    ...lateReturn(drawn, span, rng.fork("return")),
+  ];
+  return { ...drawn, faults: inOrder([...drawn.faults, ...added]) };
+}
+
+/** A member returns only when the faults end and others crash for good. Meanwhile, another member has lost its disk. */
+function lateReturn(scenario: Scenario, span: Parameters<typeof randomLoss>[1], rng: Rng): readonly TimedFault[] {
+  const mayFail = membersThatMayLoseDisk(scenario);
+  const [lost, away] = scenario.staysDown.filter((member) => mayFail.includes(member)).slice(-2);
+  if (lost === undefined || away === undefined || rng.chance(0.5)) return [];
+  const loss = randomLoss([lost], span, rng);
+  return [{ at: Math.round(rng.next() * loss.at), fault: { verb: "crash", member: away, power: false } }, loss];
 }
 
 /**
