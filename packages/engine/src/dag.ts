@@ -164,7 +164,8 @@ export class Dag {
   #release(block: Block): void {
     if (block.bytes === undefined) return;
     this.bytes -= block.size;
-    block.bytes = undefined;
+    // Commands of a forgotten own block may wait to be submitted again.
+    if (block.tickets === undefined) block.bytes = undefined;
   }
 
   #vote(voter: AuthorIndex, block: Block): void {

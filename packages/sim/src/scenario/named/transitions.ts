@@ -191,6 +191,22 @@ const withdrawnKeepsOrder = defineScenario({
   check: (run) => [...expectNote(run, "first", { most: 2_000 }), ...expectNote(run, "second", { most: 2_000 })],
 });
 
+const blocksBelowHorizon = defineScenario({
+  name: "blocks-below-horizon",
+  about: "the blocks of a member fall below the horizon one after the other: each command is answered, and in order",
+  rules: { gcDepth: 16, weakDepth: 8 },
+  workload: NO_CLIENTS,
+  faults: [
+    { at: 100, fault: { verb: "hold", from: [A] } },
+    { at: 1_000, fault: { verb: "release", from: [A] } },
+  ],
+  script: (run) => {
+    run.after(1_500, keepWriting(run, [B, C]));
+    for (let nth = 0; nth < 4; nth++) run.after(110 + 40 * nth, () => noteWrite(run, A, `write ${nth}`));
+  },
+  check: (run) => [0, 1, 2, 3].flatMap((nth) => expectNote(run, `write ${nth}`, { most: 1_500 })),
+});
+
 const disksReplacedInTurn = defineScenario({
   name: "disks-replaced-in-turn",
   about:
@@ -275,6 +291,7 @@ export const TRANSITIONS: readonly Scenario[] = [
   snapshotKeepsOwnBlocks,
   withdrawnAndOrdered,
   withdrawnKeepsOrder,
+  blocksBelowHorizon,
   disksReplacedInTurn,
   signerMeetsOldChain,
   signerMeetsOldProposal,
