@@ -43,8 +43,6 @@ const FAILURE_STEPS = 80;
 export const CODED_STEPS = 8;
 /** An error that ends many calls takes longer. */
 const UNWOUND_BYTES_PER_STEP_LOG2 = 5;
-/** A call or an operation that copies its arguments. */
-const COPIED_PER_STEP_LOG2 = 2;
 
 /** Bytes that a loop or a regular expression reads in a step. */
 const SCANNED_PER_STEP_LOG2 = 2;
@@ -133,9 +131,9 @@ export class Runtime {
     return text;
   }
 
-  /** Counts values that are copied, and returns them. */
+  /** Counts values that are copied, and returns them. Each takes a step, as its memory does: a frame can keep the copy. */
   copied<Values extends readonly LuaValue[]>(values: Values): Values {
-    this.work(values.length >> COPIED_PER_STEP_LOG2);
+    this.work(values.length);
     return values;
   }
 

@@ -1,6 +1,6 @@
 import { scaled } from "@quorate/test-kit";
 import fc from "fast-check";
-import { expect, it } from "vitest";
+import { expect, it, vi } from "vitest";
 import { LuaTable } from "./table.ts";
 import type { LuaValue } from "./value.ts";
 
@@ -35,4 +35,20 @@ it("a table returns keys of every type as a Map does, in order of insertion", ()
     }),
     { numRuns: scaled({ small: 50, all: 1000 }) },
   );
+});
+
+it("a key that moves to the array again and again is not deleted from the map, where V8 would keep each copy", () => {
+  const table = new LuaTable();
+  table.set("first", 1);
+  const deletes = vi.spyOn(Map.prototype, "delete");
+  for (const value of [1, undefined, 1, undefined, 1]) for (const key of [2, 1]) table.set(key, value);
+  const { length } = deletes.mock.calls;
+  deletes.mockRestore();
+  expect([length, table.length, table.size]).toEqual([0, 2, 3]);
+  const cleared: LuaValue[] = [];
+  for (let entry = table.next(undefined, () => {}); entry !== undefined; entry = table.next(entry[0], () => {})) {
+    table.set(entry[0], undefined);
+    cleared.push(entry[0]);
+  }
+  expect([cleared, table.size, table.get(2)]).toEqual([[1, 2, "first"], 0, undefined]);
 });

@@ -11,10 +11,18 @@ const ENTRY_BYTES = 64;
 
 export type Entry = readonly [key: LuaValue, value: LuaValue];
 
+/**
+ * In the map, for a key that has moved to the array. The key is not deleted: V8 keeps deleted entries in their bucket, so a large
+ * map gets slower each time that the same key is deleted and added.
+ */
+const MOVED = null;
+
+type Entries = Map<Slot, LuaValue | typeof MOVED>;
+
 export class LuaTable {
   /** Values of the keys 1 to n. The last one is never nil; others may be. */
   readonly array: LuaValue[] = [];
-  #map: Map<Slot, LuaValue> | undefined;
+  #map: Entries | undefined;
   #longKeys: LongKey | undefined;
   /** Keys in the map without a value. */
   #emptyKeys = 0;
@@ -23,7 +31,7 @@ export class LuaTable {
   /** Reading a missing key is an error. Such a table needs a metatable. */
   isStrict = false;
   /** Continues the iteration whose last key was `#key`. */
-  #entries: IterableIterator<[Slot, LuaValue]> | undefined;
+  #entries: IterableIterator<[Slot, LuaValue | typeof MOVED]> | undefined;
   #key: LuaValue;
 
   get(key: LuaValue): LuaValue {
@@ -31,7 +39,7 @@ export class LuaTable {
       const value = this.array[key - 1];
       if (value !== undefined) return value;
     }
-    return this.#map?.get(this.#slotOf(key));
+    return this.#map?.get(this.#slotOf(key)) ?? undefined;
   }
 
   /** Sets a value. The key must be neither nil nor NaN. Returns by how many bytes the table has grown. */
@@ -52,7 +60,7 @@ export class LuaTable {
     }
     const map = (this.#map ??= new Map());
     const slot = this.#slotOf(key, value !== undefined);
-    const before = map.get(slot);
+    const before = map.get(slot) ?? undefined;
     if (value === undefined) {
       // The key stays, because an iteration may continue from it.
       if (before === undefined) return 0;
@@ -102,7 +110,7 @@ export class LuaTable {
   get size(): number {
     let size = 0;
     for (const value of this.array) if (value !== undefined) size++;
-    for (const value of this.#map?.values() ?? []) if (value !== undefined) size++;
+    for (const value of this.#map?.values() ?? []) if (value !== undefined && value !== MOVED) size++;
     return size;
   }
 
@@ -115,14 +123,14 @@ export class LuaTable {
       const slot = this.#slotOf(key);
       const entries = (this.#entries = map.entries());
       this.#key = undefined;
-      if (map.has(slot)) while (entries.next().value![0] !== slot) count();
+      if (map.has(slot) && map.get(slot) !== MOVED) while (entries.next().value![0] !== slot) count();
       // The array ends before an index if the iteration has removed its last elements.
       else if (!Number.isInteger(key) || (key as number) < 1) throw new LuaError("invalid key to 'next'");
     }
     const entries = this.#entries!;
     for (let found = entries.next(); !found.done; found = entries.next()) {
       const entry = found.value;
-      if (entry[1] === undefined) {
+      if (entry[1] === undefined || entry[1] === MOVED) {
         count();
         continue;
       }
@@ -138,8 +146,8 @@ export class LuaTable {
     return key.length <= HASHED_LENGTH_MAX ? slotOfText(key) : (this.#longKeys ??= new LongKey()).find(key, adds);
   }
 
-  #dropEmptyKeys(map: Map<Slot, LuaValue>): void {
-    for (const [slot, value] of map) if (value === undefined) map.delete(slot);
+  #dropEmptyKeys(map: Entries): void {
+    for (const [slot, value] of map) if (value === undefined || value === MOVED) map.delete(slot);
     this.#emptyKeys = 0;
   }
 
@@ -155,9 +163,10 @@ export class LuaTable {
     const map = this.#map!;
     for (;;) {
       const slot = slotOfNumber(array.length + 1);
-      const value = map.get(slot);
+      const value = map.get(slot) ?? undefined;
       if (value === undefined) return;
-      map.delete(slot);
+      map.set(slot, MOVED);
+      this.#emptyKeys++;
       array.push(value);
     }
   }

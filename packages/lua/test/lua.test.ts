@@ -149,6 +149,17 @@ describe("limits of a script", () => {
   });
 
   it.each([
+    ["a sort that fails", "local t = {} for i = 1, 5000 do t[i] = true end", "pcall(table.sort, t)", 50],
+    ["a replacement that fails", "local r = ('a'):rep(2e4) .. '%9'", "pcall(string.gsub, 'a', 'a', r)", 50],
+    ["each result, which a frame can keep", "local s = ('a'):rep(5000)", "local a, b = s:byte(1, -1)", 50],
+  ])("counts %s", (_, setup, body, passesMax) => {
+    let passes = 0;
+    const count = (): undefined => void passes++;
+    expect(() => run(`${setup} while true do count() ${body} end`, { count })).toThrow("limit of steps");
+    expect(passes).toBeLessThan(passesMax);
+  });
+
+  it.each([
     ["iterators of gmatch", "t[i] = string.gmatch('', '')", 300],
     [
       "captured locals",

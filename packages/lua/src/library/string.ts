@@ -157,7 +157,7 @@ function substitute(runtime: Runtime, args: Arguments): [string, number] {
 
 /** Puts captures into a replacement text. */
 function expand(runtime: Runtime, matcher: Matcher, text: string, whole: string): string {
-  return replaceEach(runtime, text, /%.?/gs, (found) => {
+  return replaceEach(runtime, runtime.scanned(text), /%.?/gs, (found) => {
     const digit = found.slice(1);
     if (digit === "0" || (digit === "1" && !matcher.hasCaptures)) return whole;
     return digit < "1" || digit > "9" ? digit : runtime.toText(matcher.capture(Number(digit) - 1))!;

@@ -77,8 +77,8 @@ export function createTable(runtime: Runtime): LuaTable {
         runtime.tick();
         return before === undefined ? runtime.lt(a, b, runtime.site) : isTrue(one(runtime.callback(before, [a, b])));
       };
-      const values = Array.from({ length: table.length }, (_, at) => table.get(at + 1));
-      for (const [at, value] of mergeSort(values, isLess).entries()) runtime.rawSet(table, at + 1, value);
+      for (const [at, value] of mergeSort(runtime.copied(table.array), isLess).entries())
+        runtime.rawSet(table, at + 1, value);
       return [];
     },
   });
