@@ -59,3 +59,29 @@ it("a commit runs one long script any number of times, but only a mebibyte of di
   expect(replies.slice(2)).toEqual(["(integer) 3", expect.stringContaining("bytes of scripts; retry"), "(integer) 1"]);
   expect(printReply(driver.run(...calls[3]!))).toBe("(integer) 4");
 });
+
+describe("a library", () => {
+  const load = (text: string): readonly string[] => ["FUNCTION", "LOAD", `#!lua name=lib\n${text}`];
+  const TABLE = "local t = {function_name = 'f', callback = function() end, flags = {'no-writes'}}";
+
+  it("cannot change the flags of a function after it has registered it", () => {
+    const driver = new Driver();
+    driver.run(...load(`${TABLE} redis.register_function(t) t.flags[1] = 'changed'`));
+    expect(driver.cli("FUNCTION LIST")).toContain("no-writes");
+  });
+
+  it.each([
+    ["flags", "for i = 1, 5000 do t.flags[i] = 'no-writes' end"],
+    ["removed arguments", "for i = 1, 5000 do t[-i] = 1 end for i = 1, 5000 do t[-i] = nil end"],
+  ])("pays for the %s of each function", (_, setup) => {
+    const text = `${TABLE} ${setup} for i = 1, 500 do t.function_name = 'f' .. i redis.register_function(t) end`;
+    expect(printReply(new Driver().run(...load(text)))).toContain("FUNCTION LOAD timeout");
+  });
+
+  it("pays for its steps if it fails", () => {
+    const failing = load("for i = 1, 1500 do end local sum = nil + 1");
+    const driver = new Driver({ config: { stepsPerCommand: 2000 } });
+    const calls = Array.from({ length: 10 }, () => ["3", ...failing]).flat();
+    expect(printReply(driver.run("TXN.EXEC", "0", ...calls))).toMatch(/^\(error\) .*(timeout|exceeds the limit)/);
+  });
+});

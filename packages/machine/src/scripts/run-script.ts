@@ -205,7 +205,8 @@ function namedFunction(table: LuaValue): RegisteredFunction {
     throw new LibraryError(
       "ERR calling redis.register_function with a single argument is only applicable to Lua table (representing named arguments).",
     );
-  for (let entry = table.next(undefined, noKey); entry !== undefined; entry = table.next(entry[0], noKey))
+  const { runtime } = engine;
+  for (let entry = runtime.next(table, undefined); entry !== undefined; entry = runtime.next(table, entry[0]))
     if (!ARGUMENTS.includes(entry[0] as string))
       throw new LibraryError("ERR unknown argument given to redis.register_function");
   const [name, callback, description, flags] = ARGUMENTS.map((field) => table.get(field));
@@ -218,12 +219,11 @@ function namedFunction(table: LuaValue): RegisteredFunction {
     throw new LibraryError("ERR flags argument to redis.register_function must be a table representing function flags");
   if (name === undefined) throw new LibraryError("ERR redis.register_function must get a function name argument");
   if (callback === undefined) throw new LibraryError("ERR redis.register_function must get a callback argument");
-  const words = flags?.array ?? [];
+  const words = runtime.copied(flags?.array ?? []);
   if (!words.every((flag) => SCRIPT_FLAGS.includes(flag as string))) throw new LibraryError("ERR unknown flag given");
-  return { name: checkedName(name), callback, description, flags: words as string[] };
+  // A new list: the script can change its table afterwards.
+  return { name: checkedName(name), callback, description, flags: SCRIPT_FLAGS.filter((flag) => words.includes(flag)) };
 }
-
-const noKey = (): undefined => undefined;
 
 function checkedName(name: ByteString): ByteString {
   if (/^[A-Za-z0-9_]+$/.test(name)) return name;
@@ -281,10 +281,10 @@ function limited<Result>(context: CommandContext, run: () => Result, refusal = e
     charge(context);
     return result;
   } catch (error) {
-    if (!(error instanceof LimitError)) throw error;
-    // The commit counts the work too. Otherwise it could contain any number of such scripts.
+    // The work counts however the script fails. Otherwise a commit could contain any number of such scripts.
     const { budget } = context.state;
-    budget.step(Math.min(budget.steps, usedSteps()));
+    if (budget.steps > 0) budget.step(Math.min(budget.steps, usedSteps()));
+    if (!(error instanceof LimitError)) throw error;
     throw new OverBudget(refusal(error.limit === "steps" ? `${steps} steps` : `${memoryBytes} bytes of memory`));
   }
 }
