@@ -71,6 +71,30 @@ describe("a session", () => {
     expect(driver.send(get)).toEqual([reply]);
   });
 
+  it("defers a kept error too", () => {
+    const driver = new SessionDriver({ config: { replyBytesPerCommit: 3000 } });
+    const fail = { sequence: 1, words: ["EVAL", "return {err = ('e'):rep(2000)}", "0"] };
+    const [reply] = driver.send(fail);
+    expect(driver.send(fail, fail)).toEqual([reply, expect.stringMatching(/WINDOW/)]);
+  });
+
+  it("unpacks no more long replies in a commit after one was too large", () => {
+    const driver = new SessionDriver({ config: { replyBytesPerCommit: 200_000 } });
+    const long = { sequence: 1, words: ["MGET", ...Array<string>(2000).fill("k")] };
+    const shorter = { sequence: 2, words: ["MGET", ...Array<string>(100).fill("k")] };
+    driver.send(long, shorter);
+    expect(driver.send(long, long, shorter).slice(1)).toEqual(Array(2).fill(expect.stringMatching(/WINDOW/)));
+  });
+
+  it("refuses to nest outcomes without end", () => {
+    const driver = new SessionDriver();
+    const deep = "local t = {} for i = 1, 99 do t = {t} end return t";
+    const replies = driver.send({ sequence: 1, words: ["EVAL", deep, "0"] });
+    for (let sequence = 2; sequence <= 40; sequence++)
+      replies.push(...driver.send({ sequence, words: ["SESSION.OUTCOME", driver.id, String(sequence - 1)] }));
+    expect(replies.findIndex((reply) => reply.includes("nested too deeply"))).toBeGreaterThan(20);
+  });
+
   it("accepts numbers in any order inside its window and rejects others", () => {
     const driver = new SessionDriver({ config: { sessionWindow: 4 } });
     expect(driver.send({ sequence: 4, words: ["INCR", "n"] })).toEqual(["(integer) 1"]);

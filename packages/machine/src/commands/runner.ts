@@ -19,7 +19,7 @@ import type { MachineConfig } from "../state/config.ts";
 import { databaseOf } from "../state/databases.ts";
 import { DeadlinePassed, type Keyspace } from "../state/keyspace.ts";
 import { PART_ID_BYTES_MAX, PARTS_MAX } from "../state/parts.ts";
-import { isForeign } from "../state/sessions.ts";
+import { isForeign, REPLY_DEFERRED } from "../state/sessions.ts";
 import type { State } from "../state/state.ts";
 import { runSteps } from "../steps.ts";
 import { StoreFailure } from "../store/store.ts";
@@ -148,8 +148,11 @@ export class Runner implements CommandContext {
     const reply = command.words[0] === PART ? this.#takePart(command) : this.#answer(command);
     const bytes = replyBytes(reply, this.#replyBytesMax);
     // Only a reply that a session has kept can be so large. The client can request it again.
-    if (bytes > this.#replyBytesMax && reply.kind !== "error")
-      return errorReply("WINDOW the replies of this commit are too large; retry");
+    if (bytes > this.#replyBytesMax && reply.kind !== "error") {
+      // Otherwise each further retry in this commit would unpack it in vain.
+      this.#replyBytesLeft = 0;
+      return REPLY_DEFERRED;
+    }
     this.#replyBytesLeft -= bytes;
     return reply;
   }
@@ -188,7 +191,10 @@ export class Runner implements CommandContext {
     const run = (): Reply => this.#attempt(command.words);
     // The session's records are written outside the command, so undoing the command does not undo them.
     this.state.mark();
-    return this.#checkSession(command) ?? this.state.sessions.run(command.session, this.start, isLate, run);
+    return (
+      this.#checkSession(command) ??
+      this.state.sessions.run(command.session, this.start, isLate, this.#replyBytesMax, run)
+    );
   }
 
   /** Runs the command of a timer. */

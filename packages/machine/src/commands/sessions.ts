@@ -22,6 +22,22 @@ function sequenceArgument(arg: string): number {
   return rangedInteger(arg, 1, 2 ** 48 - 1, "ERR a sequence number must be from 1 to 2^48 - 1");
 }
 
+/** Deeper than any reply without an outcome in it. A session keeps the reply that contains an outcome, so outcomes can nest. */
+const OUTCOME_DEPTH_MAX = 128;
+
+function readOutcome({ state }: CommandContext, id: ByteString, sequence: number): Outcome | undefined {
+  let values = 0;
+  try {
+    return state.sessions.outcome(id, sequence, (depth) => {
+      values++;
+      if (depth > OUTCOME_DEPTH_MAX)
+        throw new CommandError("ERR the reply is nested too deeply; send the numbered command again to get it");
+    });
+  } finally {
+    state.budget.unpack(values);
+  }
+}
+
 function outcomeReply(session: Session, sequence: number, outcome: Outcome | undefined): Reply {
   if (outcome !== undefined) return array([bulk(outcome.kind), outcome.reply]);
   return array([bulk(sequence <= session.acknowledged ? "forgotten" : "pending"), NULL]);
@@ -176,11 +192,11 @@ export const sessionCommands: CommandFamily = {
         { run: "SESSION.OPEN", reply: '"1.1.lb4raig19"' },
         { run: "SESSION.OUTCOME 1.1.lb4raig19 1", reply: '1) "pending"\n2) (nil)' },
       ],
-      run({ state: { sessions } }, [id, number]) {
+      run(context, [id, number]) {
         const sequence = sequenceArgument(number!);
-        const session = sessions.read(id!);
+        const session = context.state.sessions.read(id!);
         if (session === undefined) throw noSession();
-        return outcomeReply(session, sequence, sessions.outcome(id!, sequence));
+        return outcomeReply(session, sequence, readOutcome(context, id!, sequence));
       },
     },
     {
@@ -202,13 +218,13 @@ export const sessionCommands: CommandFamily = {
         const { sessions } = context.state;
         const sequence = sequenceArgument(number!);
         const session = ownSession(context, id!);
-        if (sequence > session.acknowledged && sessions.outcome(id!, sequence) === undefined) {
-          const beyond = sessions.windowError(session, sequence);
-          if (beyond !== undefined) throw new CommandError(beyond);
-          const reply = errorReply("REJECTED the command was resolved and will never be applied");
-          sessions.reject(id!, session, sequence, reply, context.start);
-        }
-        return outcomeReply(session, sequence, sessions.outcome(id!, sequence));
+        const known = readOutcome(context, id!, sequence);
+        if (known !== undefined || sequence <= session.acknowledged) return outcomeReply(session, sequence, known);
+        const beyond = sessions.windowError(session, sequence);
+        if (beyond !== undefined) throw new CommandError(beyond);
+        const reply = errorReply("REJECTED the command was resolved and will never be applied");
+        sessions.reject(id!, session, sequence, reply, context.start);
+        return outcomeReply(session, sequence, { kind: "rejected", reply });
       },
     },
   ],

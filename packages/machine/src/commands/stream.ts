@@ -14,6 +14,7 @@ import type { Millis } from "@quorate/core";
 import { afterPrefix, type ByteString, joined } from "../bytes/byte-string.ts";
 import { sized, Unpacker, u48, varint } from "../bytes/packing.ts";
 import { array, bulk, NULL_ARRAY, type Reply, VALUE_BYTES } from "../reply/reply.ts";
+import type { Budget } from "../state/budget.ts";
 import type { CountedIndex } from "../state/counted-index.ts";
 import type { Collection } from "../state/keyspace.ts";
 import { integerArgument } from "./arguments.ts";
@@ -64,8 +65,10 @@ export class Stream {
   entriesAdded = 0;
   #nextNumber = 1;
   readonly #collection: Collection;
+  readonly #budget: Budget;
 
-  constructor(collection: Collection) {
+  constructor(collection: Collection, budget: Budget) {
+    this.#budget = budget;
     this.#collection = collection;
     const record = collection.index.get(STATE_KEY);
     if (record === undefined) return;
@@ -112,7 +115,7 @@ export class Stream {
 
   entry(id: StreamId): Entry | undefined {
     const record = this.#entries.get(id);
-    return record === undefined ? undefined : unpackEntry(id, record);
+    return record === undefined ? undefined : unpackEntry(id, record, this.#budget);
   }
 
   has(id: StreamId): boolean {
@@ -127,7 +130,7 @@ export class Stream {
       : this.#entries.rank(start);
     for (const [id, record] of this.#entries.walk(rank, reverse)) {
       if (reverse ? id < start : id > end) return;
-      yield unpackEntry(id, record);
+      yield unpackEntry(id, record, this.#budget);
     }
   }
 
@@ -325,9 +328,10 @@ function pendingPrefix(group: Group, consumer?: Consumer): ByteString {
   return membersOf(group) + (consumer === undefined ? "p" : `q${u48(consumer.number)}`);
 }
 
-function unpackEntry(id: StreamId, record: ByteString): Entry {
+function unpackEntry(id: StreamId, record: ByteString, budget: Budget): Entry {
   const words: ByteString[] = [];
   for (const unpacker = new Unpacker(record); !unpacker.done; ) words.push(unpacker.sized());
+  budget.unpack(words.length);
   return { id, words };
 }
 
@@ -356,14 +360,14 @@ export function entryCount(arg: ByteString): number {
 }
 
 /** The stream of a key, or undefined if the key is missing. */
-export function readStream({ keys }: CommandContext, key: ByteString): Stream | undefined {
+export function readStream({ keys, state }: CommandContext, key: ByteString): Stream | undefined {
   const collection = keys.readCollection(key, "stream");
-  return collection === undefined ? undefined : new Stream(collection);
+  return collection === undefined ? undefined : new Stream(collection, state.budget);
 }
 
 /** The stream of a key, or a new one if the key is missing. */
-export function editStream({ keys }: CommandContext, key: ByteString): Stream {
-  return new Stream(keys.editCollection(key, "stream"));
+export function editStream({ keys, state }: CommandContext, key: ByteString): Stream {
+  return new Stream(keys.editCollection(key, "stream"), state.budget);
 }
 
 export function entryReply({ id, words }: Entry): Reply {

@@ -78,9 +78,10 @@ export const timerCommands: CommandFamily = {
       ],
       run({ state, now }, [name]) {
         const timer = readTimer(state, name!);
-        return timer === undefined
-          ? NULL
-          : array([integer(Math.max(1, timer.at - now)), array(withoutLocation(timer.words).map(bulk))]);
+        if (timer === undefined) return NULL;
+        const words = [...timer.words];
+        state.budget.unpack(words.length);
+        return array([integer(Math.max(1, timer.at - now)), array(withoutLocation(words).map(bulk))]);
       },
     },
     {

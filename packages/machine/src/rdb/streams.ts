@@ -86,9 +86,9 @@ function groupDump(stream: Stream, group: Group): ByteString {
 }
 
 /** Before Redis 7.0 (`isOld`), streams did not count the entries that were ever added. */
-export function readStreamDump({ keys }: CommandContext, reader: DumpReader, isOld: boolean): Collection {
+export function readStreamDump({ keys, state }: CommandContext, reader: DumpReader, isOld: boolean): Collection {
   const collection = keys.newCollection("stream");
-  const stream = new Stream(collection);
+  const stream = new Stream(collection, state.budget);
   for (let left = reader.length(); left > 0; left--) {
     const first = reader.string();
     if (first.length !== ID_BYTES) throw badFormat();

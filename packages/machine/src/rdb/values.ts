@@ -71,7 +71,10 @@ export function writeValue(context: CommandContext, entry: KeyEntry): ByteString
     case "zset":
       return all(TYPE.zset2, scoredStrings(new SortedSet(collection)));
     case "stream":
-      return String.fromCharCode(TYPE.streamListpacks2) + writeStreamDump(context, new Stream(collection));
+      return (
+        String.fromCharCode(TYPE.streamListpacks2) +
+        writeStreamDump(context, new Stream(collection, context.state.budget))
+      );
     default:
       throw wrongType();
   }

@@ -63,11 +63,15 @@ export function packReply(reply: Reply): ByteString {
   }
 }
 
-export function unpackReply(record: ByteString): Reply {
-  return unpack(new Unpacker(record));
+/** Called before each value is built, with the number of values around it. It may throw. */
+export type VisitValue = (depth: number) => void;
+
+export function unpackReply(record: ByteString, visit?: VisitValue): Reply {
+  return unpack(new Unpacker(record), visit, 0);
 }
 
-function unpack(from: Unpacker): Reply {
+function unpack(from: Unpacker, visit: VisitValue | undefined, depth: number): Reply {
+  visit?.(depth);
   const kind = KINDS[from.byte()]!;
   switch (kind) {
     case "simple":
@@ -87,12 +91,19 @@ function unpack(from: Unpacker): Reply {
     case "null-array":
       return { kind };
     case "array":
-    case "set":
-      return { kind, items: Array.from({ length: from.varint() }, () => unpack(from)) };
+    case "set": {
+      const items: Reply[] = [];
+      for (let left = from.varint(); left > 0; left--) items.push(unpack(from, visit, depth + 1));
+      return { kind, items };
+    }
     case "map":
     case "pairs":
-    case "named":
-      return { kind, entries: Array.from({ length: from.varint() }, () => [unpack(from), unpack(from)] as const) };
+    case "named": {
+      const entries: [Reply, Reply][] = [];
+      for (let left = from.varint(); left > 0; left--)
+        entries.push([unpack(from, visit, depth + 1), unpack(from, visit, depth + 1)]);
+      return { kind, entries };
+    }
     case "boolean":
       return { kind, value: from.byte() === 1 };
     case "verbatim": {

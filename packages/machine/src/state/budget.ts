@@ -24,6 +24,7 @@ const WRITE_STEPS = 12;
 /** A loop takes a few nanoseconds for each byte. */
 const BYTES_PER_STEP = 128;
 const HASHED_BYTES_PER_STEP = 32;
+const UNPACKED_PER_STEP = 4;
 
 /** Size of the different scripts that a commit or a query may run. A replica may have to compile them all. */
 export const SCRIPT_BYTES_MAX: number = 1024 * 1024;
@@ -143,6 +144,11 @@ export class Budget {
   /** The size of a large record that this commit or query has read; 0 for others. */
   bytesRead(key: ByteString): number {
     return this.#shared.records?.get(key) ?? 0;
+  }
+
+  /** For the values that one record contains. The reply counts them too, but only if the command succeeds. */
+  unpack(values: number): void {
+    this.step(Math.floor(values / UNPACKED_PER_STEP));
   }
 
   /** For the SHA-1 hash of a string. */

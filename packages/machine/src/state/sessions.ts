@@ -9,7 +9,7 @@
 import type { Command, Millis } from "@quorate/core";
 import { type ByteString, textOf, utf8 } from "../bytes/byte-string.ts";
 import { sized, U48_MAX, Unpacker, u48, varint } from "../bytes/packing.ts";
-import { packReply, unpackReply } from "../reply/pack-reply.ts";
+import { packReply, unpackReply, type VisitValue } from "../reply/pack-reply.ts";
 import { errorReply, type Reply } from "../reply/reply.ts";
 import type { Batch } from "../store/batch.ts";
 import type { MachineConfig } from "./config.ts";
@@ -52,6 +52,8 @@ type Numbering = NonNullable<Command["session"]>;
 
 const APPLIED = "a";
 const REJECTED = "r";
+
+export const REPLY_DEFERRED: Reply = errorReply("WINDOW the replies of this commit are too large; retry");
 
 export class Sessions {
   readonly #state: SessionParts;
@@ -101,10 +103,10 @@ export class Sessions {
     else this.#state.deadlines.add({ at: end, kind: "s", ident: id });
   }
 
-  outcome(id: ByteString, sequence: number): Outcome | undefined {
+  outcome(id: ByteString, sequence: number, visit: VisitValue): Outcome | undefined {
     const record = this.#state.batch.get(outcomeKey(id, sequence));
     if (record === undefined) return undefined;
-    return { kind: record[0] === APPLIED ? "applied" : "rejected", reply: unpackReply(record.slice(1)) };
+    return { kind: record[0] === APPLIED ? "applied" : "rejected", reply: unpackReply(record.slice(1), visit) };
   }
 
   /** The error for a number outside the window of numbers that the machine keeps; undefined if it is inside. */
@@ -121,17 +123,24 @@ export class Sessions {
 
   /**
    * Runs a numbered command unless its reply is known. `isLate` means that the command's `notAfter` has passed: it is
-   * rejected. A command that returns an error counts as applied, and the error is its reply.
+   * rejected. A command that returns an error counts as applied, and the error is its reply. A known reply above
+   * `replyBytesMax` is deferred.
    */
-  run({ id: text, sequence, acknowledgedUpTo }: Numbering, start: Millis, isLate: boolean, run: () => Reply): Reply {
+  run(
+    { id: text, sequence, acknowledgedUpTo }: Numbering,
+    start: Millis,
+    isLate: boolean,
+    replyBytesMax: number,
+    run: () => Reply,
+  ): Reply {
     const id = utf8(text);
     const session = this.read(id);
     if (session === undefined)
       return errorReply("NOSESSION the session does not exist or has ended; the outcome is unknown");
     if (sequence <= session.acknowledged)
       return errorReply(`STALE sequence ${sequence} was acknowledged; its reply was removed`);
-    const known = this.outcome(id, sequence);
-    if (known !== undefined) return known.reply;
+    const known = this.#state.batch.get(outcomeKey(id, sequence));
+    if (known !== undefined) return known.length > replyBytesMax ? REPLY_DEFERRED : unpackReply(known.slice(1));
     const { sessionReplyBytesMax } = this.#state.config;
     const acknowledged = this.#acknowledge(id, session, Math.min(acknowledgedUpTo, sequence - 1));
     const beyond = this.windowError(acknowledged, sequence);

@@ -10,7 +10,8 @@ interface Timer {
   readonly at: Millis;
   /** The user that set the timer. The command runs with that user's name. */
   readonly user: string;
-  readonly words: readonly ByteString[];
+  /** Unpacked only while they are read, because a command can have very many. */
+  readonly words: Iterable<ByteString>;
 }
 
 type RunTimer = (words: readonly ByteString[], user: string) => Reply;
@@ -33,15 +34,18 @@ export function listTimers(
 function unpackTimer(record: ByteString): Timer {
   const from = new Unpacker(record);
   const [at, user] = [from.varint(), textOf(from.sized()) ?? ""];
-  const words: ByteString[] = [];
-  while (!from.done) words.push(from.sized());
-  return { at, user, words };
+  const packed = from.rest();
+  return { at, user, words: { [Symbol.iterator]: () => unpackWords(packed) } };
+}
+
+function* unpackWords(packed: ByteString): Generator<ByteString> {
+  for (const from = new Unpacker(packed); !from.done; ) yield from.sized();
 }
 
 /** Sets a timer, or replaces the timer with this name. */
 export function setTimer(state: State, name: ByteString, { at, user, words }: Timer): void {
   cancelTimer(state, name);
-  state.batch.put(`i${name}`, varint(at) + sized(utf8(user)) + words.map(sized).join(""));
+  state.batch.put(`i${name}`, varint(at) + sized(utf8(user)) + Array.from(words, sized).join(""));
   state.deadlines.add({ at, kind: "t", ident: name });
   state.quotas.add("timer", user, 1);
 }
@@ -63,6 +67,6 @@ export function processTimerDeadline(state: State, run: RunTimer, name: ByteStri
   if (timer === undefined || timer.at !== at) return;
   state.batch.delete(`i${name}`);
   state.quotas.add("timer", timer.user, -1);
-  const reply = run(timer.words, timer.user);
+  const reply = run([...timer.words], timer.user);
   state.log.record(reply.kind === "error" ? "timer_failed" : "timer", name, "changed");
 }
