@@ -17,28 +17,31 @@ function unpackedBy(run: () => void): number {
 }
 
 describe("the limit of steps counts the values in", () => {
-  const config = { stepsPerQuery: 2000, replyBytesMax: 1_000_000 };
-  const repeat = (driver: Driver, words: readonly string[]): number =>
-    unpackedBy(() =>
-      driver.query([
-        "TXN.EXEC_RO",
-        "0",
-        ...Array(7)
-          .fill([String(words.length), ...words])
-          .flat(),
-      ]),
-    );
+  const config = { stepsPerQuery: 100 };
+  const query = (driver: Driver, words: readonly string[]): number => unpackedBy(() => driver.query(words));
 
   it("an entry of a stream", () => {
     const driver = new Driver({ config });
     driver.run("XADD", "stream", "1-1", ...WORDS);
-    expect(repeat(driver, ["XRANGE", "stream", "-", "+"])).toBeLessThan(5 * WORDS.length);
+    expect(query(driver, ["XRANGE", "stream", "-", "+"])).toBeLessThan(WORDS.length / 2);
   });
 
   it("a timer", () => {
     const driver = new Driver({ config });
     driver.run("TIMER.SET", "timer", "1000", "DEL", ...WORDS);
-    expect(repeat(driver, ["TIMER.GET", "timer"])).toBeLessThan(5 * WORDS.length);
+    expect(query(driver, ["TIMER.GET", "timer"])).toBeLessThan(WORDS.length / 2);
+  });
+
+  it("a record of the change log", () => {
+    const driver = new Driver({ config });
+    driver.commit(WORDS.map((word) => ["SET", word, ""]));
+    expect(query(driver, ["CHANGES.READ", "1", "COUNT", "1"])).toBeLessThan(WORDS.length / 2);
+  });
+
+  it("the queue of a lock", () => {
+    const driver = new Driver({ config: { stepsPerQuery: 40 } });
+    for (let owner = 0; owner < 200; owner++) driver.cli(`LOCK.WAIT lock ${owner} 1000 1000`);
+    expect(query(driver, ["LOCK.HOLDER", "lock"])).toBeLessThan(100);
   });
 
   it("the outcome of a numbered command", () => {
@@ -47,7 +50,7 @@ describe("the limit of steps counts the values in", () => {
     const id = opened.kind === "bulk" ? opened.value : "";
     driver.run("SET", "w", "value");
     driver.apply([encoded(["MGET", ...WORDS], { session: { id, sequence: 1, acknowledgedUpTo: 0 } })]);
-    expect(repeat(driver, ["SESSION.OUTCOME", id, "1"])).toBeLessThan(5 * WORDS.length);
+    expect(query(driver, ["SESSION.OUTCOME", id, "1"])).toBeLessThan(WORDS.length / 2);
   });
 });
 

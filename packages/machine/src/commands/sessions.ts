@@ -26,16 +26,11 @@ function sequenceArgument(arg: string): number {
 const OUTCOME_DEPTH_MAX = 128;
 
 function readOutcome({ state }: CommandContext, id: ByteString, sequence: number): Outcome | undefined {
-  let values = 0;
-  try {
-    return state.sessions.outcome(id, sequence, (depth) => {
-      values++;
-      if (depth > OUTCOME_DEPTH_MAX)
-        throw new CommandError("ERR the reply is nested too deeply; send the numbered command again to get it");
-    });
-  } finally {
-    state.budget.unpack(values);
-  }
+  return state.sessions.outcome(id, sequence, (depth) => {
+    state.budget.unpack();
+    if (depth > OUTCOME_DEPTH_MAX)
+      throw new CommandError("ERR the reply is nested too deeply; send the numbered command again to get it");
+  });
 }
 
 function outcomeReply(session: Session, sequence: number, outcome: Outcome | undefined): Reply {

@@ -330,8 +330,10 @@ function pendingPrefix(group: Group, consumer?: Consumer): ByteString {
 
 function unpackEntry(id: StreamId, record: ByteString, budget: Budget): Entry {
   const words: ByteString[] = [];
-  for (const unpacker = new Unpacker(record); !unpacker.done; ) words.push(unpacker.sized());
-  budget.unpack(words.length);
+  for (const unpacker = new Unpacker(record); !unpacker.done; ) {
+    budget.unpack();
+    words.push(unpacker.sized());
+  }
   return { id, words };
 }
 

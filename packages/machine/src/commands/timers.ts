@@ -79,8 +79,10 @@ export const timerCommands: CommandFamily = {
       run({ state, now }, [name]) {
         const timer = readTimer(state, name!);
         if (timer === undefined) return NULL;
-        const words = [...timer.words];
-        state.budget.unpack(words.length);
+        const words = Array.from(timer.words, (word) => {
+          state.budget.unpack();
+          return word;
+        });
         return array([integer(Math.max(1, timer.at - now)), array(withoutLocation(words).map(bulk))]);
       },
     },

@@ -52,6 +52,8 @@ export class Budget {
   #stepsGranted = 0;
   #bytesGranted = 0;
   #readBytesGranted = 0;
+  /** Values that the current command has unpacked, and that make no whole step yet. */
+  #unpaidValues = 0;
 
   constructor(config: MachineConfig) {
     this.#config = config;
@@ -105,6 +107,7 @@ export class Budget {
     this.#readBytesGranted = this.#readBytes;
     this.#stepsGranted = this.#steps;
     this.#bytesGranted = this.#bytes;
+    this.#unpaidValues = 0;
   }
 
   endCommand(): void {
@@ -146,9 +149,11 @@ export class Budget {
     return this.#shared.records?.get(key) ?? 0;
   }
 
-  /** For the values that one record contains. The reply counts them too, but only if the command succeeds. */
-  unpack(values: number): void {
-    this.step(Math.floor(values / UNPACKED_PER_STEP));
+  /** Counts values of a record before they are unpacked. The reply counts them too, but only if the command succeeds. */
+  unpack(values = 1): void {
+    const unpaid = this.#unpaidValues + values;
+    this.#unpaidValues = unpaid % UNPACKED_PER_STEP;
+    this.step(Math.floor(unpaid / UNPACKED_PER_STEP));
   }
 
   /** For the SHA-1 hash of a string. */

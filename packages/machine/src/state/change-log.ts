@@ -6,6 +6,7 @@ import { type CommitIndex, invariant, type Millis } from "@quorate/core";
 import type { ByteString } from "../bytes/byte-string.ts";
 import { readU48, sized, Unpacker, varint } from "../bytes/packing.ts";
 import type { Batch } from "../store/batch.ts";
+import type { Budget } from "./budget.ts";
 import type { MachineConfig } from "./config.ts";
 import { logKey, tombstoneKey } from "./layout.ts";
 import type { Meta } from "./meta.ts";
@@ -27,15 +28,19 @@ interface Change {
 
 const RECORD_BYTES_MAX = 32 * 1024;
 const COMPACTED_RECORDS = 8;
+/** The fields of a `Change`. */
+const CHANGE_VALUES = 6;
 
 /** Buffers the changes of the current commit until `seal`. */
 export class ChangeLog {
   readonly #batch: Batch;
+  readonly #budget: Budget;
   readonly #config: MachineConfig;
   readonly #meta: Meta;
   #lines: ByteString[] = [];
 
-  constructor(batch: Batch, meta: Meta, config: MachineConfig) {
+  constructor(batch: Batch, budget: Budget, meta: Meta, config: MachineConfig) {
+    this.#budget = budget;
     this.#batch = batch;
     this.#meta = meta;
     this.#config = config;
@@ -70,7 +75,7 @@ export class ChangeLog {
     for (let first = this.#recordOf(from); first <= last && changes.length < limit; ) {
       const record = this.#batch.get(logKey(first));
       invariant(record !== undefined, "the change log has a hole");
-      for (const change of unpackChanges(first, record)) {
+      for (const change of unpackChanges(first, record, this.#budget)) {
         first++;
         if (change.revision >= from && changes.length < limit) changes.push(change);
       }
@@ -160,9 +165,10 @@ type LogPage =
   /** The cursor is ahead of this state, so it belongs to another history. */
   | { readonly kind: "gap"; readonly last: number };
 
-function unpackChanges(first: number, record: ByteString): Change[] {
+function unpackChanges(first: number, record: ByteString, budget: Budget): Change[] {
   const unpacker = new Unpacker(record);
   const { count, index, time } = unpackHead(unpacker);
+  budget.unpack(CHANGE_VALUES * count);
   const changes: Change[] = [];
   for (let offset = 0; offset < count; offset++) {
     const effect = EFFECTS[unpacker.byte()]!;

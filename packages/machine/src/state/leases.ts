@@ -41,7 +41,7 @@ const NEW: Lease = { permits: 1, holders: [], waiters: [], deadline: 0 };
 export function readLease(state: State, key: ByteString, type: KeyType): Lease | undefined {
   const entry = state.keys.readAs(key, type);
   if (entry === undefined) return undefined;
-  const lease = unpackLease(entry.body);
+  const lease = unpackLease(state, entry.body);
   // A commit processes a limited number of deadlines, so this one may still be pending.
   if (lease.deadline === 0 || lease.deadline > state.meta.time) return lease;
   processLeaseDeadline(state, u48(state.meta.keyspace) + key, lease.deadline);
@@ -55,7 +55,7 @@ export function readLease(state: State, key: ByteString, type: KeyType): Lease |
 export function queryLease(state: State, key: ByteString, type: KeyType): Lease | undefined {
   const entry = state.keys.readAs(key, type);
   if (entry === undefined) return undefined;
-  const lease = unpackLease(entry.body);
+  const lease = unpackLease(state, entry.body);
   for (const { endsAt } of lease.holders) state.keys.checkDeadline(endsAt);
   return { ...lease, holders: lease.holders.filter(({ endsAt }) => endsAt > state.meta.time) };
 }
@@ -64,7 +64,7 @@ export function queryLease(state: State, key: ByteString, type: KeyType): Lease 
 export function holds(state: State, key: ByteString, token: number): boolean {
   const entry = state.keys.read(key);
   if (entry === undefined || !isLease(entry)) return false;
-  const { holders } = unpackLease(state.keys.bodyOf(entry));
+  const { holders } = unpackLease(state, state.keys.bodyOf(entry));
   return holders.some((holder) => holder.token === token && holder.endsAt > state.meta.time);
 }
 
@@ -126,7 +126,7 @@ export function processLeaseDeadline(state: State, ident: ByteString, at: Millis
   if (readU48(ident, 0) !== state.meta.keyspace) return;
   const entry = state.keys.read(key);
   if (entry === undefined || !isLease(entry)) return;
-  const lease = unpackLease(state.keys.bodyOf(entry));
+  const lease = unpackLease(state, state.keys.bodyOf(entry));
   if (lease.deadline !== at) return;
   const next = expireAndGrant(state, { ...lease, deadline: 0 }, state.meta.time);
   const lastToken = lease.holders.at(-1)?.token ?? 0;
@@ -141,9 +141,10 @@ function packLease({ permits, holders, waiters, deadline }: Lease): ByteString {
   return head + held.join("") + waiting.join("");
 }
 
-function unpackLease(body: ByteString): Lease {
+function unpackLease({ budget }: State, body: ByteString): Lease {
   const from = new Unpacker(body);
   const [permits, deadline, holderCount, waiterCount] = [from.varint(), from.varint(), from.varint(), from.varint()];
+  budget.unpack(holderCount + waiterCount);
   const holders = Array.from({ length: holderCount }, () => ({
     owner: from.sized(),
     token: from.varint(),

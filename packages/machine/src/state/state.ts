@@ -74,7 +74,7 @@ export class State {
       (cacheBytes * 3) / 4,
       config.keyBytesMax,
     );
-    this.log = new ChangeLog(this.batch, this.meta, config);
+    this.log = new ChangeLog(this.batch, this.budget, this.meta, config);
     this.deadlines = new Deadlines(this.batch);
     this.garbage = new Garbage(this.batch, this.meta, (key, record) => this.keys.releaseFlushed(key, record));
     this.keys = new Keyspace(this);
