@@ -122,7 +122,8 @@ export class Budget {
   /** A step takes about half a microsecond. */
   step(count = 1): void {
     this.#steps -= count;
-    if (this.#steps < 0)
+    // Not `< 0`: a NaN must not lift the limit.
+    if (!(this.#steps >= 0))
       throw exceeded(this.#stepsGranted < this.#stepsMax, this.#stepsMax, this.#config.stepsPerCommit, "steps");
   }
 
