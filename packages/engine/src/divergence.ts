@@ -119,6 +119,11 @@ export class Comparison {
     this.#peers = core.committee.stakes.map((stake) => ({ stake, agreedAt: 0, differsFrom: 0, early: [] }));
   }
 
+  /** The state may be the wrong one. A member that copied it would count as agreeing. */
+  get isDoubtful(): boolean {
+    return this.verdict !== undefined || this.#contestedAt < Number.POSITIVE_INFINITY;
+  }
+
   /** The log holds a verdict from before this start. */
   found(bytes: Uint8Array): void {
     this.verdict = decodeVerdict(bytes);

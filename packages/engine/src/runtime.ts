@@ -631,6 +631,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
         this.#recovery.replied(from, message);
         break;
       case STATE_REQUEST:
+        if (this.#comparison.isDoubtful) break;
         if (this.#source.requested(from, message.piece, core.log.point, now)) core.wantCheckpoint();
         break;
       case SIGNATURE:

@@ -198,3 +198,16 @@ it("false digests of a Byzantine member stop no replica, and cause neither recor
   // Each of four replicas takes one in two seconds.
   expect(digest.mock.calls.length).toBeLessThanOrEqual(4 * 3);
 });
+
+it("two replicas that differ give no snapshot to the third one, whose copy would decide for its source", () => {
+  const cluster = new Cluster(CRASH, { gcDepth: 8, weakDepth: 4, checkpointCommits: 4 });
+  cluster.replica(2).crash();
+  cluster.load(0, 8000);
+  cluster.spoil(1);
+  cluster.write(0);
+  cluster.run(2000);
+  cluster.restart(2);
+  cluster.run(8000);
+  expect(cluster.availabilities).toEqual(["diverged", "diverged", "recovering"]);
+  expect([cluster.isFinal(0), cluster.isFinal(1)]).toEqual([false, false]);
+});
