@@ -12,7 +12,7 @@ import type { Crypto } from "./ports.ts";
 import { type Rejection, reject } from "./rejection.ts";
 
 /** One version for the formats of blocks, messages, cursors, commands and the block log. */
-export const FORMAT_VERSION = 4;
+export const FORMAT_VERSION = 5;
 
 export interface Genesis {
   /** Random, chosen when the cluster is created. 16 bytes as hex. */

@@ -3,7 +3,7 @@
 //
 // Log time never goes back. If it is ahead of the wall clocks, members count on from it with their monotonic clocks, a little
 // slower than real time, until the wall clocks have caught up. docs/decisions/0014-log-time-after-a-jump.md gives the reasons.
-import type { AuthorIndex, Committee, Millis } from "@quorate/core";
+import { type AuthorIndex, type Committee, honestStake, type Millis } from "@quorate/core";
 import type { RoundTrip } from "./round-trips.ts";
 
 /** Byzantine mode: a block may be stamped so far ahead of the cluster's time. */
@@ -20,12 +20,20 @@ const ERROR_MS_MAX = 500;
 const RECORD_COUNT_MS = 2000;
 /** After a start, clocks that disagree give no time for so long, because the clocks that are not known yet decide. */
 const UNKNOWN_CLOCKS_MS = 1000;
+/** The wall clock of a member without a link is assumed to lose this share of the time: the local clock may run fast. */
+const DRIFT_MAX = 0.001;
 /** Wall clocks show whole milliseconds, so equal clocks can seem to differ. */
 const EQUAL_MS = 2;
 
 /** How long the wall clocks need to reach a log time that is so far ahead. */
 export function catchUpMs(aheadMs: Millis): Millis {
   return aheadMs / (1 - COUNT_RATE);
+}
+
+/** The times that more than half of all stake has reached, by the clocks that one member knows. */
+export interface Majority {
+  readonly wall: Millis;
+  readonly count: Millis;
 }
 
 /** One kind of clock of the other members. Each is kept relative to a local monotonic clock, which does not jump. */
@@ -35,6 +43,8 @@ class Clocks {
   readonly offsets: (Millis | undefined)[];
   /** Latest first. */
   #known: readonly { readonly offset: Millis; readonly stake: number }[] = [];
+  /** The result of `reached` that each linked member has reported. */
+  readonly reports = new Map<AuthorIndex, Millis>();
   /** Includes the own stake. */
   knownStake: number;
 
@@ -57,7 +67,23 @@ class Clocks {
   /** Whether clocks that are not known could decide between the known ones. */
   isOpen(base: Millis, own: Millis): boolean {
     if (this.knownStake === this.#committee.thresholds.total) return false;
-    return Math.max(own, ...this.#known.map(({ offset }) => base + offset)) > this.reached(base, own) + ERROR_MS_MAX;
+    return Math.max(own, ...this.#known.map(({ offset }) => base + offset)) > this.agreed(base, own) + ERROR_MS_MAX;
+  }
+
+  /**
+   * As `reached`, or the later time that an honest member reports. That member may know clocks that left before this one started.
+   * If the two stamped different times, a lock that begins in a block of one would end with the next anchor of the other.
+   */
+  agreed(base: Millis, own: Millis): Millis {
+    const reached = this.reached(base, own);
+    const { stakes, thresholds } = this.#committee;
+    if (this.knownStake === thresholds.total) return reached;
+    let stake = 0;
+    for (const [member, offset] of [...this.reports].sort((a, b) => b[1] - a[1])) {
+      stake += stakes[member]!;
+      if (stake >= honestStake(thresholds)) return Math.max(reached, base + offset);
+    }
+    return reached;
   }
 
   /** The latest time that more than half of all stake has reached. An unknown clock has reached no time. */
@@ -78,6 +104,8 @@ export class ClusterClock {
   readonly #quorum: number;
   readonly #walls: Clocks;
   readonly #counts: Clocks;
+  /** The members whose link has ended, and up to when their clocks are corrected for drift. */
+  readonly #silent = new Map<AuthorIndex, Millis>();
   /** Log time may be so far ahead of right clocks. */
   readonly #marginMs: Millis;
   /** The own count when the monotonic clock showed 0. */
@@ -106,12 +134,36 @@ export class ClusterClock {
    * One direction may have taken most of the round trip. So if the message allows it, both clocks count as equal.
    */
   measured(member: AuthorIndex, wall: Millis, now: Millis, trip: RoundTrip | undefined, ownWall?: Millis): void {
+    this.#silent.delete(member);
+    this.#allowForDrift(now);
     const { isUsual, ms } = trip ?? { isUsual: true, ms: 0 };
     const known = this.#walls.offsets[member];
     const least = wall - now;
     if (!isUsual && known !== undefined && known >= least && known <= least + ms) return;
     const mayBeEqual = ownWall !== undefined && ownWall >= wall && ownWall <= wall + ms;
     this.#walls.set(member, mayBeEqual ? ownWall - now : least + Math.min(ms / 2, TRANSIT_MS_MAX));
+  }
+
+  #allowForDrift(now: Millis): void {
+    for (const [member, since] of this.#silent) {
+      const offset = this.#walls.offsets[member];
+      if (offset !== undefined) this.#walls.set(member, offset - DRIFT_MAX * (now - since));
+      this.#silent.set(member, now);
+    }
+  }
+
+  /** For the other members. It contains none of their reports, which would otherwise keep each other alive. */
+  majority(now: Millis, wall: Millis): Majority {
+    return {
+      wall: Math.max(0, this.#walls.reached(now, wall)),
+      count: Math.max(0, this.#counts.reached(COUNT_RATE * now, this.count(now))),
+    };
+  }
+
+  /** Another member has reported the result of its `majority`. */
+  reported(member: AuthorIndex, { count, wall }: Majority, now: Millis): void {
+    this.#walls.reports.set(member, wall - now);
+    this.#counts.reports.set(member, count - COUNT_RATE * now);
   }
 
   /** Another member has reported its count. */
@@ -121,8 +173,11 @@ export class ClusterClock {
 
   /** A clock that was ahead must not form a majority with clocks that go wrong after its member has left. */
   linkDown(member: AuthorIndex, now: Millis, wall: Millis): void {
+    this.#walls.reports.delete(member);
+    this.#counts.reports.delete(member);
     const known = this.#walls.offsets[member];
     if (known === undefined) return;
+    this.#silent.set(member, now);
     const offset = Math.min(known, this.#walls.reached(now, wall) - now);
     this.#walls.set(member, Number.isFinite(offset) ? offset : undefined);
   }
@@ -144,8 +199,8 @@ export class ClusterClock {
     this.#knownAt ??= now;
     const mayWait = this.#timeOffset === undefined && now < this.#knownAt + UNKNOWN_CLOCKS_MS;
     if (mayWait && this.#walls.isOpen(now, wall)) return undefined;
-    const shown = this.#walls.reached(now, wall);
-    const time = Math.max(shown, Math.floor(this.#counts.reached(COUNT_RATE * now, this.count(now))));
+    const shown = this.#walls.agreed(now, wall);
+    const time = Math.max(shown, Math.floor(this.#counts.agreed(COUNT_RATE * now, this.count(now))));
     const aheadMs = Math.max(time, this.#logTime) - shown;
     this.aheadMs = aheadMs > this.#marginMs ? Math.round(aheadMs) : 0;
     this.#timeOffset = time - now;
@@ -160,9 +215,7 @@ export class ClusterClock {
 
   /** The log time at which a commit is needed, if the next deadline of the state is this one. */
   commitAt(deadline: Millis): Millis {
-    return this.aheadMs > 0 && Number.isFinite(deadline)
-      ? Math.min(deadline, this.#logTime + RECORD_COUNT_MS)
-      : deadline;
+    return this.aheadMs > 0 ? Math.min(deadline, this.#logTime + RECORD_COUNT_MS) : deadline;
   }
 
   /**
@@ -175,9 +228,9 @@ export class ClusterClock {
     return this.#latest.time;
   }
 
-  /** The member's wall clock minus the local one. */
+  /** The member's wall clock minus the local one; undefined without a link. */
   offset(member: AuthorIndex, now: Millis, wall: Millis): Millis | undefined {
     const offset = this.#walls.offsets[member];
-    return offset === undefined ? undefined : offset + now - wall;
+    return offset === undefined || this.#silent.has(member) ? undefined : offset + now - wall;
   }
 }

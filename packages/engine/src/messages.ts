@@ -10,6 +10,7 @@ import {
   Writer,
 } from "@quorate/core";
 import { DIGEST_BYTES } from "./block.ts";
+import type { Majority } from "./cluster-clock.ts";
 import type { BlockName, CommitPoint } from "./commit.ts";
 import { type BlockSignature, SIGNED_TOGETHER_MAX, Signatures } from "./signatures.ts";
 
@@ -43,6 +44,7 @@ export type Message =
       readonly wall: Millis;
       /** See `ClusterClock.count`. */
       readonly count: Millis;
+      readonly majority: Majority;
       /** Monotonic time of the sender, the receiver's one in its last `heads`, and how long ago that came. */
       readonly sentAt: Millis;
       readonly echo: Millis;
@@ -93,7 +95,8 @@ export function encodeMessage(message: Message): Uint8Array {
     case HEADS:
       writeRounds(writer, message.rounds);
       for (const time of [message.wall, message.sentAt, message.echo, message.heldMs]) writer.varint(toMicros(time));
-      writer.varint(Math.floor(message.count));
+      for (const time of [message.count, message.majority.wall, message.majority.count])
+        writer.varint(Math.floor(time));
       writer.varint(message.checkpoint);
       writer.sizedHex(message.digest);
       break;
@@ -171,6 +174,7 @@ function readMessage(reader: Reader, members: number): Message | undefined {
         echo: readTime(reader),
         heldMs: readTime(reader),
         count: reader.varint(),
+        majority: { wall: reader.varint(), count: reader.varint() },
         checkpoint: reader.varint(),
         digest: reader.sizedHex(64),
       };

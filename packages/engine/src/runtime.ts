@@ -595,6 +595,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
         core.pace.measuredMessage(this.#roundTrips.messageMs);
         this.#clock.measured(from, wall, now, trip, this.#ports.loop.wall());
         this.#clock.counted(from, message.count, now);
+        this.#clock.reported(from, message.majority, now);
         // No block is made before a quorum's heads are here, so a lost end of the log is noticed before it can do harm. In
         // Byzantine mode the block itself is needed; no member signs another one of its round.
         if (this.#certifier === undefined) core.own.reported(rounds[core.self]!);
@@ -724,8 +725,10 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     const { loop } = this.#ports;
     const now = loop.now();
     const { digest, index } = this.#comparison.newest(now);
-    const times = { ...this.#roundTrips.stamp(to, now), count: this.#clock.count(now) };
-    this.#send(to, { kind: HEADS, rounds: this.#heads(), wall: loop.wall(), ...times, checkpoint: index, digest });
+    const wall = loop.wall();
+    const clocks = { wall, count: this.#clock.count(now), majority: this.#clock.majority(now, wall) };
+    const times = { ...this.#roundTrips.stamp(to, now), ...clocks };
+    this.#send(to, { kind: HEADS, rounds: this.#heads(), ...times, checkpoint: index, digest });
   }
 
   #send(to: AuthorIndex, message: Message): void {

@@ -121,3 +121,12 @@ it("anchors that are stamped as late as members sign keep log time within a seco
   expect(logTime).toBe(RIGHT + 61_000);
   expect(clock.aheadMs).toBe(0);
 });
+
+it("a clock that drifts forms no majority with the clock of a member that has left", () => {
+  const clock = new ClusterClock(committeeOf(3, 1), 0);
+  for (const member of [1, 2]) clock.measured(member, RIGHT, 0, undefined);
+  clock.linkDown(1, 0, RIGHT);
+  const drifted = YEAR * 1.0005;
+  clock.measured(2, RIGHT + YEAR, drifted, undefined);
+  expect(clock.time(drifted, RIGHT + drifted)).toBe(RIGHT + YEAR);
+});

@@ -31,6 +31,7 @@ const MESSAGES: readonly Message[] = [
     sentAt: 12.25,
     echo: 0,
     heldMs: 7,
+    majority: { wall: 11, count: 12 },
     checkpoint: 9,
     digest: "00ff",
   },

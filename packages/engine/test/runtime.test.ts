@@ -68,7 +68,7 @@ function linkedPair() {
 
 it("a member counts as behind when the other member no longer has the missing blocks", () => {
   const { first } = linkedPair();
-  const times = { wall: 1010, count: 0, sentAt: 1, echo: 0, heldMs: 0 };
+  const times = { wall: 1010, count: 0, majority: { wall: 0, count: 0 }, sentAt: 1, echo: 0, heldMs: 0 };
   first.runtime.receive(
     1,
     encodeMessage({ kind: HEADS, rounds: [0, 5000, 5000], ...times, checkpoint: 0, digest: "" }),
@@ -211,7 +211,7 @@ it("commands of a commit that the state machine cannot apply are answered when t
 it("a member that is behind asks another source if the first one never ends its answers", () => {
   const replica = new ManualReplica(0, 3);
   replica.finishSync();
-  const times = { wall: 1000, count: 0, sentAt: 1, echo: 1, heldMs: 0 };
+  const times = { wall: 1000, count: 0, majority: { wall: 0, count: 0 }, sentAt: 1, echo: 1, heldMs: 0 };
   const heads = encodeMessage({ kind: HEADS, rounds: [0, 9, 9], ...times, checkpoint: 0, digest: "" });
   for (const peer of [1, 2]) {
     replica.runtime.linkUp(peer);
