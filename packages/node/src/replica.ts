@@ -143,8 +143,10 @@ class OpenReplica implements OpenedReplica {
   #servers: readonly ClientServer[] = [];
   #areServersOpened = false;
   #isStarted = false;
-  /** The instance whose state at commit 0 the cluster has confirmed. */
+  /** The instance whose state the cluster has confirmed. */
   #confirmed: Instance | undefined;
+  /** The instance began without its log. */
+  #hasLostLog = false;
   /** The commit at which the instance was ready for the first time. */
   #readyIndex: CommitIndex | undefined;
   #advisedAt: Millis = Number.NEGATIVE_INFINITY;
@@ -246,13 +248,14 @@ class OpenReplica implements OpenedReplica {
     }
   }
 
-  /** A state without a commit may be that of a replica that lost its disk. */
+  /** A replica that lost its disk passes through old states, from before the first user or with revoked secrets. */
   get #knowsUsers(): boolean {
     const instance = this.#instance;
-    return instance !== undefined && (instance.machine.index > 0 || instance === this.#confirmed);
+    if (instance === undefined) return false;
+    return instance === this.#confirmed || (instance.machine.index > 0 && !this.#hasLostLog);
   }
 
-  /** Repeats a linearizable read until the cluster confirms the state, or a commit arrives. */
+  /** Repeats a linearizable read until the users are known. */
   #confirmState(instance: Instance): void {
     if (this.#instance !== instance || this.#state !== "running" || this.#knowsUsers) return;
     const answer = (outcome: Outcome): void => {
@@ -355,7 +358,7 @@ class OpenReplica implements OpenedReplica {
     if (this.#pressure === "hard") return { ready: false, why: "its disk is full" };
     const readiness = this.#instance?.consensus.ready() ?? { ready: false, why: "it reads its data" };
     if (!readiness.ready || this.#knowsUsers) return readiness;
-    return { ready: false, why: "it has no commit, and asks the other members for one" };
+    return { ready: false, why: "it asks the other members whether its state is up to date" };
   }
 
   close(): Promise<void> {
@@ -410,6 +413,7 @@ class OpenReplica implements OpenedReplica {
     });
     if (this.#closing !== undefined) return await this.#discard(instance);
     this.#instance = instance;
+    this.#hasLostLog = instance.consensus.status().recovering.includes(this.name);
     this.#readyIndex = undefined;
     this.#confirmState(instance);
   }

@@ -4,7 +4,7 @@ import { expect, it, onTestFinished } from "vitest";
 import { createAccess } from "../../src/access/access.ts";
 import { openServers } from "../../src/create-replica.ts";
 import { createLocalCluster } from "../../src/local-cluster.ts";
-import { write } from "../power/requests.ts";
+import { replyValue, wordsOf, write } from "../power/requests.ts";
 
 it("a replica without a commit refuses no client with LOADING from the moment that it is ready", async () => {
   const refusals = new Set<string | undefined>();
@@ -42,4 +42,34 @@ it("a replica that lost its disk explains itself without a sign-in, and offers n
     findings: [{ what: expect.stringContaining("has lost its disk") }],
   });
   for (const path of ["/readyz", "/v1/status", "/v1/kv/a", "/v1/backup"]) expect((await get(path)).status).toBe(503);
+});
+
+it("a replica that recovers admits no client without a sign-in while it applies the commits before the first user", async () => {
+  const admitted = new Set<unknown>();
+  let isRecovering = false;
+  const cluster = await createLocalCluster({
+    openServers: async (replica) => {
+      const access = createAccess(replica);
+      const read = (): void => {
+        if (access.refusal("", replica.commands.get("get")!) === undefined)
+          admitted.add(replyValue(replica.readStale(wordsOf("GET secret"))));
+      };
+      if (isRecovering) replica.onCommit(read);
+      return [];
+    },
+  });
+  onTestFinished(() => cluster.close());
+  await write(cluster.replica(1), "SET secret 42");
+  expect(
+    replyValue(
+      await write(cluster.replica(1), "USER.SET admin HASH scrypt$15$8$1$c2FsdHNhbHRzYWx0$aGFzaGhhc2hoYXNo ALLOW all"),
+    ),
+  ).toBe("OK");
+  await cluster.stop(0);
+  rmSync(cluster.directoryOf(0), { recursive: true });
+  isRecovering = true;
+  const recovered = await cluster.start(0);
+  await waitUntil(() => recovered.ready().ready);
+  expect([...admitted]).toEqual([]);
+  expect(recovered.usersRevision).toBe(1);
 });
