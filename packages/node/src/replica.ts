@@ -298,9 +298,7 @@ class OpenReplica implements OpenedReplica {
     const { mode } = consensus.status();
     const isEmpty = machine.index === 0 && this.genesis.initialState === undefined;
     // Scheduled backups of such a state would displace the good ones.
-    return isEmpty || !this.#knowsUsers || mode === "recovering" || mode === "restoring"
-      ? undefined
-      : consensus.snapshot();
+    return isEmpty || !this.#knowsUsers || mode !== "normal" ? undefined : consensus.snapshot();
   }
 
   census(): Census | undefined {

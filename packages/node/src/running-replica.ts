@@ -110,7 +110,7 @@ export interface RunningReplica {
 
   /** The last rounds of the block graph. */
   graph(): readonly GraphRound[];
-  /** A consistent copy of the state; undefined while the state is empty or the replica recovers. Close it. */
+  /** A consistent copy of the state; undefined while the state is empty, recovers or differs from others. Close it. */
   snapshot(): MachineSnapshot | undefined;
 
   status(): StatusReport;

@@ -95,13 +95,14 @@ it("if no majority agrees, the commands of the message continue from one replica
   }
 });
 
-it("two replicas that differ refuse stale reads too, and explain names the commands", async () => {
+it("two replicas that differ refuse stale reads and backups too, and explain names the commands", async () => {
   const { open, replicas } = await createCluster(["init"], [1, 2, 1]);
   await replicas[2]!.close();
   await write(replicas[0]!, "dice.roll");
   await waitUntil(() => replicas[0]!.status().mode === "suspicious");
   expect(replicas[0]!.readStale(wordsOf("GET a"))).toEqual({ kind: "refused", reason: "diverged" });
   expect(replicas[0]!.readStale(wordsOf("USER.LIST"))).toMatchObject({ kind: "reply" });
+  expect(replicas[0]!.snapshot()).toBeUndefined();
   expect(replicas[0]!.explain().findings[0]).toMatchObject({
     what: expect.stringContaining("differs from that of b at commit"),
     todo: expect.stringMatching(/\(c\).*quorate backup --config/),

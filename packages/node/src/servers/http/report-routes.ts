@@ -80,7 +80,7 @@ export async function getBackup(exchange: Exchange): Promise<void> {
   const { isClosing, replica } = exchange.server;
   const snapshot = replica.snapshot();
   if (snapshot === undefined)
-    throw problem("LOADING", "this replica has no data, or still recovers them; use another one");
+    throw problem("LOADING", "this replica has no data, recovers them, or differs from other members; use another one");
   const { response } = exchange;
   try {
     exchange.beginStream("application/octet-stream");
