@@ -48,31 +48,25 @@ export const simulator: Campaign = {
   check: (counts) => missedMarks(marksOf(counts)).map((mark) => `no seed reached the mark ${mark}`),
 };
 
-/** Each canary gets the first 1,000 seeds of the random scenario. */
 const CANARY_SEEDS = 1_000;
 
 export const canaries: Campaign = {
-  about: "random seeds with one rule of a rare path broken; each broken rule must be detected",
-  to: CANARY_SEEDS,
-  size: 10,
-  run(from, to) {
-    const counts: Record<string, number> = {};
-    for (const canary of RARE_PATH_CANARIES) {
-      const random = { ...canary, scenario: randomScenario };
-      let [ran, detected] = [0, 0];
-      for (let seed = from; seed < to; seed++) {
-        if (!canary.appliesTo(randomScenario(seed))) continue;
-        ran += 1;
-        if (detect(random, seed + 1, seed) !== undefined) detected += 1;
-      }
-      counts[`${canary.name}: seeds that can detect it`] = ran;
-      counts[`${canary.name}: detected`] = detected;
+  about: `each broken rule of a rare path against the first ${CANARY_SEEDS} random seeds, until one detects it`,
+  to: RARE_PATH_CANARIES.length,
+  isList: true,
+  size: 1,
+  run(position) {
+    const canary = RARE_PATH_CANARIES[position]!;
+    for (let seed = 0; seed < CANARY_SEEDS; seed++) {
+      const scenario = randomScenario(seed);
+      // One large cluster takes as long as fifty small ones.
+      if (!canary.appliesTo(scenario) || scenario.stakes.length >= 10) continue;
+      if (detect({ ...canary, scenario: () => scenario }, seed + 1, seed) !== undefined)
+        return { counts: { [`${canary.name}, first seed`]: seed }, problems: [] };
     }
-    return { counts, problems: [] };
+    return { counts: {}, problems: [`no seed detects ${canary.name}`] };
   },
   report: list,
-  check: (counts) =>
-    RARE_PATH_CANARIES.filter(({ name }) => !counts[`${name}: detected`]).map(({ name }) => `no seed detects ${name}`),
 };
 
 export const machine: Campaign = {

@@ -16,6 +16,7 @@ export {
   writeHeader,
 } from "./block.ts";
 export { Certifier } from "./certifier.ts";
+export { ClusterClock } from "./cluster-clock.ts";
 export type { EngineCommit } from "./commit.ts";
 export { CommitLog } from "./commit-log.ts";
 export { EngineCore } from "./core.ts";

@@ -1,4 +1,5 @@
 // Broken rules of the state machine: a command or the machine is changed, never the production code.
+import { ClusterClock } from "@quorate/engine/internals";
 import { decodeCommand, encodeCommand, isRejection } from "@quorate/core";
 import { type CommandDefinition, type KeyValueMachine, KeyWaiters } from "@quorate/machine";
 import type { TimedFault } from "../src/fault/fault.ts";
@@ -131,6 +132,7 @@ export const MACHINE_CANARIES: readonly Canary[] = [
     about: "a replica hides a key that is expired only by its own clock",
     exercises: [expiringKeys],
     report: /after it was gone/,
+    sabotage: () => replace(ClusterClock.prototype, "estimate", (_, wall) => wall),
     faults: [
       { at: 100, fault: { verb: "jump", member: 0, by: 300 } },
       { at: 100, fault: { verb: "jump", member: 2, by: -300 } },

@@ -90,7 +90,7 @@ export const RARE_PATH_CANARIES: readonly RarePathCanary[] = [
     about: "a member drops own blocks after a snapshot, and continues its chain without them",
     scenario: () => findScenario("snapshot-keeps-own-blocks", 1)!,
     sabotage: dropOwnBlocks,
-    appliesTo: (scenario) => !isByzantine(scenario) && (scenario.rules.gcDepth ?? 512) > 64,
+    appliesTo: (scenario) => !isByzantine(scenario) && scenario.rounds > 512,
     report: /the logs differ/,
   },
   {

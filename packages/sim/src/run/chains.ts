@@ -21,7 +21,8 @@ export class Chains {
     this.#lost.add(member);
   }
 
-  sent(member: AuthorIndex, frame: Uint8Array): void {
+  /** A frame of the member has arrived. A block that reached no member binds no member. */
+  arrived(member: AuthorIndex, frame: Uint8Array): void {
     const newest = this.#newest[member];
     if (frame[0] !== BLOCK_KIND || frame[2] !== member || frame === newest?.bytes) return;
     if (this.#isByzantine && !isProposal(frame)) return;
@@ -37,7 +38,7 @@ export class Chains {
     const last = newest?.round ?? 0;
     if (previous < last && !(recovered && round >= last + 2))
       this.#fail(`the block of member ${member} in round ${round} leaves out round ${last}`);
-    // The member cannot know that it has fetched all its blocks. Its first new block may not have been sent.
+    // The member cannot know that it has fetched all its blocks. Its first new block may not have arrived.
     if (this.#lost.delete(member) && !recovered && previous <= last)
       this.#fail(`member ${member} continues its chain in round ${round} without a recovery`);
   }

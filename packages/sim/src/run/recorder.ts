@@ -101,9 +101,10 @@ export class RunRecorder implements ReplicaObserver {
     this.onMark(self, mark);
   }
 
-  sent({ self }: Replica, frame: Uint8Array): void {
-    this.#chains.sent(self, frame);
-    if (isProposal(frame)) this.marks.proposed(self);
+  received(_: Replica, from: AuthorIndex, frame: Uint8Array): void {
+    if (this.#byzantine.includes(from)) return;
+    this.#chains.arrived(from, frame);
+    if (isProposal(frame)) this.marks.proposed(from);
   }
 
   crashed({ self }: Replica): void {

@@ -46,6 +46,8 @@ export class ScenarioRun implements WorkloadHost {
   #open = true;
   #mustAnswer = false;
   #round: Round = 0;
+  /** When `#round` last rose. */
+  #roundAt: Millis = 0;
   #clientsAt: Millis = 0;
   #healedAt: Millis = Number.POSITIVE_INFINITY;
   #quietAt: Millis | undefined;
@@ -176,7 +178,8 @@ export class ScenarioRun implements WorkloadHost {
     const isLong = (): boolean =>
       (this.#round >= rounds && this.operations >= operations) ||
       this.recorder.failures.length + this.recorder.violations.size > 0;
-    events.runUntil(this.#clientsAt + most, isLong);
+    // A member that stays away may leave the others without a quorum.
+    events.runUntil(this.#clientsAt + most, () => isLong() || this.now > this.#roundAt + least);
     this.nemesis.end(this.scenario.staysDown);
     this.#healedAt = this.now;
     this.#mustAnswer = true;
@@ -208,6 +211,7 @@ export class ScenarioRun implements WorkloadHost {
     for (const replica of this.replicas) {
       const status = replica.runtime?.status();
       if (status === undefined) continue;
+      if (status.round > this.#round) this.#roundAt = this.now;
       this.#round = Math.max(this.#round, status.round);
       this.recorder.sample(replica, status);
     }

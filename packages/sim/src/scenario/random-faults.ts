@@ -62,17 +62,18 @@ export function randomFaults({ members, count, withinMs, lastsMs }: FaultPlan, r
   return inOrder(schedule);
 }
 
-/** A partition that moves: one member after the other is isolated, for one of these durations. It lasts about `withinMs`. */
+/** A partition that moves: one member after the other is isolated, for a duration from each list in turn. It lasts about `withinMs`. */
 export function movingPartition(
   { members, withinMs }: Pick<FaultPlan, "members" | "withinMs">,
-  durations: readonly Millis[],
+  durations: readonly (readonly Millis[])[],
   rng: Rng,
 ): readonly TimedFault[] {
   const schedule: TimedFault[] = [];
   const all = Array.from({ length: members }, (_, member) => member);
   let at = Math.round((rng.next() * withinMs) / 10);
   for (let away = rng.integer(members); at < withinMs; away = (away + 1 + rng.integer(members - 1)) % members) {
-    const end = Math.min(Math.ceil(withinMs), at + Math.round(rng.pick(durations) * (0.75 + rng.next() / 2)));
+    const choices = durations[(schedule.length / 2) % durations.length]!;
+    const end = Math.min(Math.ceil(withinMs), at + Math.round(rng.pick(choices) * (0.75 + rng.next() / 2)));
     const [start, stop]: readonly [Fault, Fault] = rng.chance(0.75)
       ? [{ verb: "partition", groups: [[away], all.filter((member) => member !== away)] }, { verb: "heal" }]
       : [

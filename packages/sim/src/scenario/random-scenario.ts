@@ -63,7 +63,8 @@ export function randomScenario(seed: number | string, options: RandomOptions = {
   // Throws if the bounds are impossible with equal stakes, whatever stakes the seed draws.
   thresholds(equalStakes(members), { crash: options.crash ?? 0, byzantine: options.byzantine ?? 0 });
   const stakes = rng.chance(0.6) ? equalStakes(members) : randomWeights(members, rng);
-  const fault = randomFault(stakes, options, rng);
+  // Signatures make a long run several times as expensive.
+  const fault = randomFault(stakes, isLong && rng.chance(0.5) ? { byzantine: 0, ...options } : options, rng);
   const delays = randomDelays(members, rng);
   // Long delays make long rounds: all times grow with them.
   const pace = delays === LAN ? 0.4 : delays.kind === "places" ? 8 : delays.kind === "tail" ? 3 : 1;
@@ -136,7 +137,7 @@ function lateReturn(scenario: Scenario, span: Parameters<typeof randomLoss>[1], 
  */
 function lengthen(scenario: Scenario, rng: Rng): Scenario {
   const members = scenario.stakes.length;
-  const rules = rng.chance(0.5) ? {} : { ...scenario.rules, gcDepth: 192, weakDepth: 96 };
+  const rules = rng.chance(0.5) ? {} : { ...scenario.rules, gcDepth: 256, weakDepth: 128, checkpointCommits: 32 };
   const { gcDepth } = { ...DEFAULT_RULES, ...rules };
   const delays: DelayModel = rng.pick([LAN, { kind: "even", from: 1, to: 2 }, { kind: "tail", base: 1, mean: 1 }]);
   const disk = { ...scenario.disk, syncMs: 0.2, syncTailMs: 0.1 };
@@ -169,9 +170,15 @@ function roundMsOf({ delays, disk, fault }: Pick<Scenario, "delays" | "disk" | "
   return 1.3 * stepMs * (fault.byzantine > 0 ? 2 : 1) + 1.5;
 }
 
-/** Durations around the rounds at which a proposal is withdrawn, a block falls below the horizon, and a snapshot is needed. */
-function absences(depthMs: Millis): readonly Millis[] {
-  return [0.25, 0.5, 0.5, 0.75, 1.25, 2].map((depths) => depths * depthMs);
+/**
+ * Durations around the rounds at which a proposal is withdrawn, a block falls below the horizon, and a snapshot is needed. Long and
+ * short ones alternate, so that one member still catches up when the next one leaves.
+ */
+function absences(depthMs: Millis): readonly (readonly Millis[])[] {
+  return [
+    [1, 1.25, 2],
+    [0.25, 0.5, 0.5, 0.75],
+  ].map((choices) => choices.map((depths) => depths * depthMs));
 }
 
 /** One of this many seeds has a short change log. */

@@ -42,7 +42,7 @@ export interface ReplicaObserver {
   restored(replica: Replica, index: CommitIndex, digest: Digest): void;
   /** The engine took a rare path. */
   marked(replica: Replica, mark: Mark, facts: MarkFacts): void;
-  sent(replica: Replica, frame: Uint8Array): void;
+  received(replica: Replica, from: AuthorIndex, frame: Uint8Array): void;
   crashed(replica: Replica): void;
   /** The runtime or the state machine threw an error, and the process ended. */
   failed(replica: Replica, error: unknown): void;
@@ -212,6 +212,7 @@ export class Replica implements Endpoint {
   }
 
   receive(from: AuthorIndex, frame: Uint8Array): void {
+    this.#options.observer.received?.(this, from, frame);
     this.#enter(() => this.#runtime!.receive(from, frame));
   }
 
@@ -305,7 +306,6 @@ export class Replica implements Endpoint {
       links: {
         send: (to, channel, frame) => {
           this.#act();
-          observer.sent?.(this, frame);
           wire.send(to, channel, frame);
         },
         flush: () => undefined,
