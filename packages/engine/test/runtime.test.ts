@@ -186,7 +186,7 @@ it("a member that begins a recovery while its next block waits for commands take
   }
   first.submit("d");
   first.turn();
-  const times = { wall: 1010, sentAt: 1, echo: 1, heldMs: 0, count: 0 };
+  const times = { wall: 1010, sentAt: 1, echo: 1, heldMs: 0, count: 0, majority: { wall: 0, count: 0 } };
   first.runtime.receive(1, encodeMessage({ kind: HEADS, rounds: [9, 1, 0], ...times, checkpoint: 0, digest: "" }));
   const { turns } = first.runtime.counters;
   for (let step = 0; step < 50; step++) first.turn();

@@ -1,6 +1,7 @@
 // Broken rules of the state machine: a command or the machine is changed, never the production code.
-import { ClusterClock } from "@quorate/engine/internals";
+
 import { decodeCommand, encodeCommand, isRejection } from "@quorate/core";
+import { ClusterClock } from "@quorate/engine/internals";
 import { type CommandDefinition, type KeyValueMachine, KeyWaiters } from "@quorate/machine";
 import type { TimedFault } from "../src/fault/fault.ts";
 import type { ExerciseFactory } from "../src/machine/exercise.ts";

@@ -11,6 +11,8 @@ const SAMPLE = [
   "bounds-refused",
   "lost-disk-of-three",
   "snapshot-during-recovery",
+  "restart-during-second-recovery",
+  "padded-signatures",
   "fence-paused",
   "not-after",
   "timer-in-partition",
