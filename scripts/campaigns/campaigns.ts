@@ -49,18 +49,19 @@ export const simulator: Campaign = {
 };
 
 const CANARY_SEEDS = 1_000;
+const RANDOM_CANARIES = RARE_PATH_CANARIES.filter(({ appliesTo }) => appliesTo !== undefined);
 
 export const canaries: Campaign = {
   about: `each broken rule of a rare path against the first ${CANARY_SEEDS} random seeds, until one detects it`,
-  to: RARE_PATH_CANARIES.length,
+  to: RANDOM_CANARIES.length,
   isList: true,
   size: 1,
   run(position) {
-    const canary = RARE_PATH_CANARIES[position]!;
+    const canary = RANDOM_CANARIES[position]!;
     for (let seed = 0; seed < CANARY_SEEDS; seed++) {
       const scenario = randomScenario(seed);
       // One large cluster takes as long as fifty small ones.
-      if (!canary.appliesTo(scenario) || scenario.stakes.length >= 10) continue;
+      if (!canary.appliesTo!(scenario) || scenario.stakes.length >= 10) continue;
       if (detect({ ...canary, scenario: () => scenario }, seed + 1, seed) !== undefined)
         return { counts: { [`${canary.name}, first seed`]: seed }, problems: [] };
     }

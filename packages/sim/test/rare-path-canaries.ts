@@ -70,10 +70,14 @@ function submitWithdrawnAgain(): void {
 }
 
 interface RarePathCanary extends Canary {
-  /** False if the broken rule cannot matter in the scenario. */
-  appliesTo(scenario: Scenario): boolean;
+  /**
+   * Whether the scenario has the faults that can reveal the broken rule. The campaign saves the time for the others.
+   * Missing if only the named scenario reveals it.
+   */
+  readonly appliesTo?: (scenario: Scenario) => boolean;
 }
 
+const has = ({ faults }: Scenario, verb: string): boolean => faults.some(({ fault }) => fault.verb === verb);
 const isByzantine = ({ fault }: Scenario): boolean => fault.byzantine > 0;
 
 export const RARE_PATH_CANARIES: readonly RarePathCanary[] = [
@@ -82,7 +86,7 @@ export const RARE_PATH_CANARIES: readonly RarePathCanary[] = [
     about: "a restart ends a recovery at an own block from an earlier recovery",
     scenario: () => findScenario("restart-during-second-recovery", 1)!,
     sabotage: endRecoveryAtOldBlock,
-    appliesTo: ({ faults }) => JSON.stringify(faults).includes("wipe"),
+    appliesTo: (scenario) => has(scenario, "reboot"),
     report: /the logs differ|not in the log|chains: /,
   },
   {
@@ -106,7 +110,7 @@ export const RARE_PATH_CANARIES: readonly RarePathCanary[] = [
     about: "an author submits the commands of a withdrawn proposal again at once",
     scenario: () => findScenario("withdrawn-and-ordered", 1)!,
     sabotage: submitWithdrawnAgain,
-    appliesTo: isByzantine,
+    // The withdrawn block must be named within one message delay, and carry a command without a session.
     report: /took effect 2 times/,
   },
   {
@@ -118,7 +122,7 @@ export const RARE_PATH_CANARIES: readonly RarePathCanary[] = [
       replace(EngineCore.prototype, "leavesOutRounds", () => false);
     },
     verdict: "no-progress",
-    appliesTo: (scenario) => isByzantine(scenario) && JSON.stringify(scenario.faults).includes("wipe"),
+    appliesTo: (scenario) => isByzantine(scenario) && scenario.adversaries.members.length === 0,
     report: /write with five members|not quiet/,
   },
 ];

@@ -24,8 +24,10 @@ export function signDigests(crypto: Crypto, digests: Uint8Array): BlockSignature
   return { digests, signature: crypto.sign(crypto.hash(digests)) };
 }
 
-/** A valid signature for these digests and something more, or a signature of the wrong size. */
+/** A valid signature for these digests and something more, or a signature of the wrong size. Rarely a false one. */
 export function malformedSignature(crypto: Crypto, digests: Uint8Array, rng: Rng): BlockSignature {
+  // A false signature ends the influence of its member.
+  if (rng.chance(0.002)) return { digests, signature: crypto.sign(digests) };
   const extra = new Uint8Array(rng.pick([0, 1, 31, 33, 128]));
   const signed = signDigests(crypto, concatBytes([digests, extra]));
   return extra.length > 0 ? signed : { digests, signature: signed.signature.subarray(0, rng.integer(64)) };

@@ -10,6 +10,8 @@ export type Fault =
   /** Delays all frames that these members send, until `release`. No member notices. */
   | { readonly verb: "hold"; readonly from: readonly AuthorIndex[] }
   | { readonly verb: "release"; readonly from: readonly AuthorIndex[] }
+  /** Delays the frames of a member until it has passed so many rounds since its newest block, and `afterMs` more. */
+  | { readonly verb: "outlast"; readonly member: AuthorIndex; readonly rounds: number; readonly afterMs: Millis }
   /** For a while, this share of all frames is lost. Each loss breaks a link. */
   | { readonly verb: "lose"; readonly share: number; readonly forMs: Millis }
   /** The process crashes. `power`: its links stay open until its peers notice. */
@@ -20,6 +22,8 @@ export type Fault =
    */
   | { readonly verb: "crash-at"; readonly member: AuthorIndex; readonly action: number; readonly restartMs: Millis }
   | { readonly verb: "restart"; readonly member: AuthorIndex }
+  /** The process stops in order, so that its log keeps all records, and starts again. */
+  | { readonly verb: "reboot"; readonly member: AuthorIndex }
   /** All processes lose power at the same moment. */
   | { readonly verb: "blackout"; readonly restartMs: Millis }
   | { readonly verb: "pause"; readonly member: AuthorIndex }

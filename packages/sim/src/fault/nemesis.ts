@@ -14,6 +14,8 @@ type Speed = Pick<Extract<Fault, { readonly verb: "slow" }>, "factor" | "syncMs"
 
 const RIGHT_SPEED: Speed = { factor: 1, syncMs: 0, turnMs: 0 };
 
+const ROUND_CHECK_MS = 1;
+
 export class Nemesis {
   readonly #world: World;
   readonly #disk: DiskModel;
@@ -154,6 +156,13 @@ export class Nemesis {
       case "crash":
         replica.crash({ silently: fault.power });
         return verb;
+      case "reboot":
+        disk.sync(() => this.#crash(replica, 0));
+        return verb;
+      case "outlast":
+        if (!this.#world.network.hold(self)) return undefined;
+        this.#releaseAfterRounds(replica, fault);
+        return verb;
       case "crash-at":
         replica.crashAtAction(fault.action, () => this.#restart(replica, fault.restartMs));
         return verb;
@@ -174,6 +183,14 @@ export class Nemesis {
         return verb;
       }
     }
+  }
+
+  #releaseAfterRounds(replica: Replica, fault: Extract<Fault, { readonly verb: "outlast" }>): void {
+    const { events, network } = this.#world;
+    const status = replica.runtime?.status();
+    if (status === undefined || this.#hasEnded || status.front >= status.round + fault.rounds)
+      events.after(fault.afterMs, () => network.release(replica.self));
+    else events.after(ROUND_CHECK_MS, () => this.#releaseAfterRounds(replica, fault));
   }
 
   #slow(replica: Replica, { factor, syncMs, turnMs }: Speed): void {

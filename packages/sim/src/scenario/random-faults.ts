@@ -6,8 +6,9 @@ import type { Rng } from "../rng.ts";
 
 /**
  * The verbs that start a fault. Not `truncate`: a member notices the lost end of its log only if members that have its last blocks are up.
+ * `outlast` and `reboot` have schedules of their own.
  */
-type Strike = Exclude<FaultVerb, "heal" | "release" | "restart" | "resume" | "truncate">;
+type Strike = Exclude<FaultVerb, "heal" | "release" | "restart" | "resume" | "truncate" | "outlast" | "reboot">;
 
 export const STRIKES: readonly Strike[] = [
   "partition",
@@ -100,10 +101,14 @@ export function repeatedLosses(
   return Array.from({ length: losses }, (_, nth): TimedFault[] => {
     const at = Math.round(((nth + rng.next() / 2) * withinMs) / losses);
     const later = () => at + Math.round((rng.next() * withinMs) / losses / 2);
-    const restarts = Array.from({ length: rng.integer(4) }, later).flatMap((time): TimedFault[] => [
-      { at: time, fault: { verb: "crash", member, power: false } },
-      { at: time + 1, fault: { verb: "restart", member } },
-    ]);
+    const restarts = Array.from({ length: rng.integer(4) }, later).flatMap((time): TimedFault[] =>
+      rng.chance(0.5)
+        ? [{ at: time, fault: { verb: "reboot", member } }]
+        : [
+            { at: time, fault: { verb: "crash", member, power: false } },
+            { at: time + 1, fault: { verb: "restart", member } },
+          ],
+    );
     const absence: TimedFault[] = [
       {
         at: rng.chance(0.5) ? at : Math.round(at - (rng.next() * at) / 2),
@@ -112,8 +117,39 @@ export function repeatedLosses(
       { at: Math.round(Math.min(withinMs, later() + rng.next() * lastsMs)), fault: { verb: "restart", member: other } },
     ];
     const loss: TimedFault = { at, fault: { verb: "wipe", member, restartMs: 1 + rng.integer(20) } };
-    return [loss, ...restarts, ...(rng.chance(0.5) ? absence : [])];
+    const reboot: Strikes = [[rng.next() * rng.pick([0, 1, 10]), { verb: "reboot", member: 0 }]];
+    const aim = { ...aimAt("recovery-rejoining", reboot), at };
+    return [loss, ...(rng.chance(0.5) ? [aim] : []), ...restarts, ...(rng.chance(0.5) ? absence : [])];
   }).flat();
+}
+
+/** Byzantine mode: one of the members `delayed` after the other is delayed until about the moment at which it withdraws its proposal. */
+export function nearWithdrawals(
+  { members, withinMs }: Pick<FaultPlan, "members" | "withinMs">,
+  {
+    delayed,
+    gcDepth,
+    roundMs,
+  }: { readonly delayed: readonly AuthorIndex[]; readonly gcDepth: number; readonly roundMs: Millis },
+  rng: Rng,
+): readonly TimedFault[] {
+  const crash = strike("crash", { member: 0, members }, roundMs, rng);
+  const schedule = rng.chance(0.25) ? [aimAt("proposal-withdrawn", crash)] : [];
+  for (let at = 0; at < withinMs; at += gcDepth * roundMs) {
+    const moment = { rounds: gcDepth / 2 - 1, afterMs: (0.6 + 0.7 * rng.next()) * roundMs };
+    schedule.push({ at: Math.round(at), fault: { verb: "outlast", member: rng.pick(delayed), ...moment } });
+  }
+  return schedule;
+}
+
+/** The first member that asks for a snapshot is silent until it has given the source up. */
+export const STALLED_SNAPSHOT: TimedFault = aimAt("snapshot-requested", [
+  [0, { verb: "hold", from: [0] }],
+  [5_500, { verb: "release", from: [0] }],
+]);
+
+function aimAt(mark: Mark, strikes: Strikes): TimedFault {
+  return { at: 0, fault: { verb: "aim", mark, times: 1, faults: strikes.map(([at, fault]) => ({ at, fault })) } };
 }
 
 /** Faults that wait from the start for transitions. */

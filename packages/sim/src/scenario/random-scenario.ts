@@ -16,7 +16,16 @@ import { type DelayModel, LAN, typicalDelay } from "../world/delays.ts";
 import type { DiskModel } from "../world/disk.ts";
 import { createToyCrypto } from "../world/toy-crypto.ts";
 import type { Adversaries } from "../world/world.ts";
-import { inOrder, movingPartition, randomAims, randomFaults, randomLoss, repeatedLosses } from "./random-faults.ts";
+import {
+  inOrder,
+  movingPartition,
+  nearWithdrawals,
+  randomAims,
+  randomFaults,
+  randomLoss,
+  repeatedLosses,
+  STALLED_SNAPSHOT,
+} from "./random-faults.ts";
 import { defineScenario, equalStakes, regionDelays, type Scenario } from "./scenario.ts";
 
 /** Fixed properties of a random scenario. */
@@ -70,10 +79,13 @@ export function randomScenario(seed: number | string, options: RandomOptions = {
   const pace = delays === LAN ? 0.4 : delays.kind === "places" ? 8 : delays.kind === "tail" ? 3 : 1;
   const chaosMs = (members >= 10 ? 600 : 1_500) * pace * Math.min(1, rounds / ROUNDS);
   const span = { withinMs: chaosMs * 0.9, lastsMs: chaosMs * 0.4 };
-  const gcDepth = rng.pick([24, 64, 512]);
+  // The whole fault bound goes to crashes and lost disks, so that the quorum needs every member that is left.
+  const isTight = fault.byzantine > 0 && rng.chance(0.15);
+  const gcDepth = isTight ? 512 : rng.pick([24, 64, 512]);
   const disk = randomDisk(rng);
   const roundMs = roundMsOf({ delays, disk, fault });
   const moving = { members, withinMs: Math.min(rounds, ROUNDS) * roundMs };
+  const withdraws = fault.byzantine > 0 && !isLong && gcDepth === 24 && rng.chance(0.6);
   const scenario = defineScenario({
     name: "random",
     about: "everything is drawn from the seed",
@@ -103,10 +115,10 @@ export function randomScenario(seed: number | string, options: RandomOptions = {
       ...randomAims({ members, count: rng.integer(4), ...span }, rng),
       ...randomFaults({ members, count: 3 + rng.integer(6), ...span }, rng),
       ...(rng.chance(0.25) ? repeatedLosses({ members, ...span }, rng) : []),
-      ...(rng.chance(0.5) ? movingPartition(moving, absences(Math.min(gcDepth, 64) * roundMs), rng) : []),
+      ...(rng.chance(0.5) && !withdraws ? movingPartition(moving, absences(Math.min(gcDepth, 64) * roundMs), rng) : []),
     ]),
-    staysDown: rng.chance(0.3) ? rng.shuffle([...stakes.keys()]) : [],
-    adversaries: randomAdversaries(stakes, fault, rng),
+    staysDown: isTight || rng.chance(0.3) ? rng.shuffle([...stakes.keys()]) : [],
+    adversaries: isTight ? { members: [], behaviours: [] } : randomAdversaries(stakes, fault, rng),
     chaosMs: [chaosMs, 40 * chaosMs * Math.max(1, rounds / ROUNDS)],
     rounds,
     operations: 50,
@@ -118,15 +130,29 @@ export function randomScenario(seed: number | string, options: RandomOptions = {
     // If no member may crash, a disk may be lost only instead of a Byzantine member. This is rare, so add one lost disk.
     ...(fault.crash === 0 && mayLoseDisk.length > 0 ? [randomLoss(mayLoseDisk, span, rng.fork("loss"))] : []),
     ...lateReturn(drawn, span, rng.fork("return")),
+    ...(pace >= 3 && !isLong && rng.chance(0.3) ? [STALLED_SNAPSHOT] : []),
   ];
-  return { ...drawn, faults: inOrder([...drawn.faults, ...added]) };
+  const mayFail = (member: AuthorIndex) => stakes[member]! <= fault.byzantine + fault.crash;
+  const delayed = [...stakes.keys()].filter((member) => mayFail(member) && !drawn.adversaries.members.includes(member));
+  if (!withdraws || delayed.length === 0) return { ...drawn, faults: inOrder([...drawn.faults, ...added]) };
+  // A withdrawn block is ordered only if other members may still name it. A session would hide a repeated command.
+  return {
+    ...drawn,
+    rules: { ...drawn.rules, weakDepth: gcDepth / 2 },
+    workload: { ...drawn.workload, clients: large ? 3 : 6, rawShare: 0.5, thinkMs: 1 },
+    faults: inOrder([
+      ...drawn.faults,
+      ...added,
+      ...nearWithdrawals({ members, withinMs: 2 * moving.withinMs }, { delayed, gcDepth, roundMs }, rng),
+    ]),
+  };
 }
 
 /** A member returns only when the faults end and others crash for good. Meanwhile, another member has lost its disk. */
 function lateReturn(scenario: Scenario, span: Parameters<typeof randomLoss>[1], rng: Rng): readonly TimedFault[] {
   const mayFail = membersThatMayLoseDisk(scenario);
   const [lost, away] = scenario.staysDown.filter((member) => mayFail.includes(member)).slice(-2);
-  if (lost === undefined || away === undefined || rng.chance(0.5)) return [];
+  if (lost === undefined || away === undefined || rng.chance(0.25)) return [];
   const loss = randomLoss([lost], span, rng);
   return [{ at: Math.round(rng.next() * loss.at), fault: { verb: "crash", member: away, power: false } }, loss];
 }
