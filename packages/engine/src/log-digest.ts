@@ -1,5 +1,5 @@
 // A running digest of the log: 64 bits over everything that the commits consist of. It detects divergence; it does not
-// protect against an attacker. Members that may be Byzantine need a cryptographic hash instead.
+// protect against an attacker. In Byzantine mode, certificates protect the blocks, and the digest of the state protects snapshots.
 import type { Digest } from "@quorate/core";
 
 export class LogDigest {
