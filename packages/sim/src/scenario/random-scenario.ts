@@ -104,7 +104,8 @@ export function randomScenario(seed: number | string, options: RandomOptions = {
     },
     tuning: {
       blockBytesMax: rng.pick([0, 20_000, 64 * 1024 * 1024]),
-      bulkBytesMax: rng.pick([10_000, 1024 * 1024]),
+      // A round of twenty certified blocks has 40 kB. With smaller answers, no member could catch up.
+      bulkBytesMax: rng.pick([members >= 20 && fault.byzantine > 0 ? 200_000 : 10_000, 1024 * 1024]),
       keepAliveMs: rng.pick([200, 1_000]),
       answerBytesPerSecond: rng.pick([1, 1, 128]) * 1024 * 1024,
       retainedBytesMax: rng.pick([200_000, 1024 ** 3]),
