@@ -5,9 +5,12 @@ import {
   Block,
   type BlockSignature,
   DIGEST_REQUEST,
+  decodeMessage,
   END,
+  encodeMessage,
   FETCH,
   GONE,
+  HEADS,
   isCoveredBy,
   isProposal,
   type Message,
@@ -79,6 +82,12 @@ export function expensiveRequest({ members }: Committee, round: number, rng: Rng
     default:
       return { kind: RECOVERY_REQUEST, needsRounds: false };
   }
+}
+
+/** A keep-alive without its digest of the state. Other frames stay as they are. */
+export function withoutDigest(frame: Uint8Array, members: number): Uint8Array {
+  const message = frame[0] === HEADS ? decodeMessage(frame, members) : undefined;
+  return message?.kind === HEADS ? encodeMessage({ ...message, checkpoint: 0, digest: "" }) : frame;
 }
 
 type Piece = Extract<Message, { readonly kind: typeof STATE }>;

@@ -13,7 +13,6 @@ import {
   FRONTIER,
   FRONTIER_REQUEST,
   GONE,
-  HEADS,
   headerBytesMax,
   isFor,
   isProposal,
@@ -27,7 +26,7 @@ import {
   withSignatures,
   writeHeader,
 } from "@quorate/engine/internals";
-import { oldCertificates, signDigests } from "../../adversary/attacks.ts";
+import { oldCertificates, signDigests, withoutDigest } from "../../adversary/attacks.ts";
 import { falsify } from "../../adversary/byzantine-member.ts";
 import { wordsOf } from "../../machine/words.ts";
 import type { ScenarioRun } from "../../run/scenario-run.ts";
@@ -342,7 +341,7 @@ const sourceConfirmsItself = attack({
         run.note("forged", 1);
       }
       // Its digests would show that its state is false, and its runtime would stop.
-      return message?.kind === HEADS ? encodeMessage({ ...message, checkpoint: 0, digest: "" }) : frame;
+      return withoutDigest(frame, 4);
     };
     run.after(1_500, keepWriting(run, [0]));
     run.after(2_100, () => run.after(4_000, keepWriting(run, [0])));

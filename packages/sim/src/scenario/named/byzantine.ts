@@ -1,5 +1,7 @@
 // Byzantine members: one of four with each behaviour, and cases that random scenarios found.
+
 import { BEHAVIOURS, type Behaviour } from "../../adversary/adversary.ts";
+import { withoutDigest } from "../../adversary/attacks.ts";
 import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
 import { defineScenario, equalStakes, type Scenario } from "../scenario.ts";
 import { expectThat } from "./expect.ts";
@@ -59,6 +61,11 @@ const oneOfFour = BEHAVIOURS.map((behaviour) =>
       { at: 2_500, fault: { verb: "heal" } },
     ],
     chaosMs: [3_500, 20_000],
+    // A runtime that sees other digests than its own sends no snapshot.
+    script: ({ world }) => {
+      if (behaviour === "misreport")
+        world.network.tamper = (frame, _, to) => (to === 3 ? withoutDigest(frame, 4) : frame);
+    },
     check: ({ operations }) => expectThat(operations > 100, "no-progress", `only ${operations} operations`),
   }),
 );
