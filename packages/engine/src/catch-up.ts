@@ -69,7 +69,7 @@ export class CatchUp {
     if (this.#source === member) this.#source = undefined;
   }
 
-  /** Whether this replica waits for an answer of the member. Members become the source in turn, whatever they send. */
+  /** Whether this replica waits for an answer of the member. No frame changes the order of the sources. */
   isSource(member: AuthorIndex): boolean {
     return member === this.#source;
   }

@@ -5,7 +5,7 @@
 //              └─ restart ──┘
 //
 // The log has a record where `asking` begins, and one directly behind the first new block. Only these records tell a restart
-// whether the recovery is over. Blocks do not: the replica fetches its own old blocks, whatever their flags.
+// whether the recovery is over. Blocks do not: the replica also fetches old own blocks with the flag `recovered`.
 //
 // Its last block, of round x, needed a parent quorum in round x - 1. Of the members that reply, more than may crash, one was in
 // that quorum. So x is at most M + 1, with M the highest round of a replier's own block, and M + 2 is a new round.

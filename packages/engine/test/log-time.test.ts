@@ -68,7 +68,7 @@ it.each([
   expect(Math.abs(started!.aheadMs - aheadMs)).toBeLessThanOrEqual(aheadMs / 1000);
 });
 
-it("after a jump, a member that restarts in an idle cluster is at most some seconds behind, whatever others report", () => {
+it("after a jump, a member that restarts in an idle cluster is at most some seconds behind, despite false reports", () => {
   const cluster = new Cluster(committeeOf(4, 0, 1));
   cluster.jump();
   cluster.run(IDLE_MS);

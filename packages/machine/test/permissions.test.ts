@@ -53,7 +53,7 @@ function wrapped([name, ...path]: Words, words: Words): Words {
   return [name, ...WRAPPERS[name]!(String(inner.length)), ...inner];
 }
 
-/** A machine whose commands come from `ann`, who has these rules. */
+/** A machine whose commands come from the user `ann` with these rules. */
 function withUser(rules: string, ...probes: readonly CommandDefinition[]): Driver {
   const driver = new Driver({ families: [forward, { name: "probe", title: "", commands: probes }] });
   for (const words of [
@@ -163,7 +163,7 @@ describe("permissions", () => {
     expect(driver.cli("DBSIZE")).toBe("(integer) 1");
   });
 
-  it("keep a user who is no administrator from sending parts, which name their own user", () => {
+  it("allow only administrators to send parts, because parts name their own user", () => {
     const driver = withUser("ALLOW read ALLOW write");
     expect(textOf(driver.run("PART", "id", "0", "1", byteString(encoded(["FLUSHALL"]))))).toContain("NOPERM");
   });

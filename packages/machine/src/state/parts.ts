@@ -42,7 +42,7 @@ export class Parts {
     this.#state = state;
   }
 
-  /** Returns false if there is no space for it. The first part that arrives sets the deadline, whatever its number. */
+  /** Returns false if there is no space for it. The first part that arrives sets the deadline, also if it is not part 0. */
   add({ id, number, bytes }: Part): boolean {
     const { batch, config, deadlines, meta } = this.#state;
     const prefix = partsPrefix(id);

@@ -61,7 +61,7 @@ export class Users {
   }
 
   /**
-   * Whether a user may run a command of these categories. Without users, everybody may. The check costs no steps, so a script
+   * Whether a user may run a command of these categories. Without users, all clients may. The check costs no steps, so a script
    * has the same budget with every user.
    */
   allows(name: string, categories: readonly string[]): boolean {
