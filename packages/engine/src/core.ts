@@ -134,8 +134,9 @@ export class EngineCore {
     const { front } = log;
     const known = this.#commits.length;
     log.advance(this.#commits);
-    for (const { blocks } of this.#commits.slice(known))
-      for (const { tickets } of blocks) if (tickets !== undefined) this.pace.committed(tickets.length, now);
+    for (let at = known; at < this.#commits.length; at++)
+      for (const { tickets } of this.#commits[at]!.blocks)
+        if (tickets !== undefined) this.pace.committed(tickets.length, now);
     this.own.advanced(log.horizon, now);
     if (log.front === front) return;
     log.expire();

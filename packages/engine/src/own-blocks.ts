@@ -201,6 +201,7 @@ export class OwnBlocks {
    */
   submitAgain(horizon: Round): void {
     const unordered = this.#unordered;
+    if (unordered.length === 0) return;
     const passed = unordered.splice(0, unordered.findLastIndex(({ covered }) => covered) + 1);
     for (const block of passed) {
       if (block.covered) continue;
