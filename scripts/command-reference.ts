@@ -1,6 +1,6 @@
 // Writes docs/commands.md from the machine's table of commands.
 import { writeFileSync } from "node:fs";
-import { commandReference, FAMILIES } from "@quorate/machine";
+import { commandReference, kernelModule, redisModule } from "@quorate/machine";
 
 const page = new URL("../docs/commands.md", import.meta.url);
-writeFileSync(page, commandReference(FAMILIES));
+writeFileSync(page, commandReference([redisModule, kernelModule].flatMap(({ families }) => families)));

@@ -8,6 +8,7 @@ import {
   MemoryStore,
   type Range,
   type Reply,
+  redisModule,
   type Store,
   type Write,
 } from "@quorate/machine";
@@ -32,7 +33,7 @@ export class Feeder<S extends Store> {
 
   constructor(store: S) {
     this.store = store;
-    this.machine = createMachine({ store });
+    this.machine = createMachine({ modules: [redisModule], store });
   }
 
   /** Applies one commit. Returns milliseconds. A command may exceed the limits of a commit, but not fail otherwise. */

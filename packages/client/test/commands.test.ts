@@ -1,5 +1,5 @@
 // The typed commands against the real state machine: each method sends a valid command, and its reply has the declared type.
-import { commandTable, FAMILIES } from "@quorate/machine";
+import { commandTable, redisModule } from "@quorate/machine";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { READS } from "../src/command.ts";
 import { bytesCmd, type Client, check, cmd, connect, ReplyError } from "../src/index.ts";
@@ -16,7 +16,7 @@ afterEach(() => cluster.stop());
 describe("READS", () => {
   it("contains the read commands of the state machine's table", () => {
     // The client sends neither the commands that manage users nor those of a connection.
-    const reads = [...commandTable(FAMILIES).values()].filter(
+    const reads = [...commandTable([redisModule]).values()].filter(
       ({ name, flags }) => flags.includes("readonly") && !flags.includes("connection") && !name.startsWith("USER."),
     );
     const names = reads.map(({ name }) => name).filter((name) => name !== "UNWATCH");

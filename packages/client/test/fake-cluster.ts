@@ -8,11 +8,11 @@ import {
   bytesOf,
   commandTable,
   createMachine,
-  FAMILIES,
   type KeyValueMachine,
   type MachineConfig,
   MemoryStore,
   type Reply,
+  redisModule,
 } from "@quorate/machine";
 import type { Answer, Change, CommandRequest, JsonReply, JsonWord, Operation, Problem } from "../src/api.ts";
 
@@ -23,7 +23,7 @@ export class SharedState {
   readonly applied: string[][] = [];
   /** Added to the wall clock. Increase it to let leases, sessions and timers expire. */
   clockOffsetMs = 0;
-  readonly #commands = commandTable(FAMILIES);
+  readonly #commands = commandTable([redisModule]);
   readonly #listeners = new Set<() => void>();
   #time = 0;
   #nextDeadline: number | undefined;
@@ -33,7 +33,7 @@ export class SharedState {
       const jwk = { kty: "OKP", crv: "Ed25519", x: Buffer.from(key).toString("base64url") };
       return verify(null, message, createPublicKey({ key: jwk, format: "jwk" }), signature);
     };
-    this.machine = createMachine({ store: new MemoryStore(), config, verifyClient });
+    this.machine = createMachine({ modules: [redisModule], store: new MemoryStore(), config, verifyClient });
   }
 
   get now(): number {

@@ -1,5 +1,5 @@
 // A replica on ports that are driven by hand.
-import { createMachine, MemoryStore } from "@quorate/machine";
+import { createMachine, MemoryStore, redisModule } from "@quorate/machine";
 import { type CommandTicket, ReplicatedState } from "@quorate/sim";
 import { BLOCK_KIND } from "../src/block.ts";
 import { DEFAULT_RULES, DEFAULT_TUNING } from "../src/options.ts";
@@ -12,7 +12,7 @@ import { committeeOf } from "./committee.ts";
 export class ManualReplica {
   /** The commands that are applied, in order. */
   readonly applied: string[] = [];
-  readonly machine = new ReplicatedState(createMachine({ store: new MemoryStore() }), {
+  readonly machine = new ReplicatedState(createMachine({ modules: [redisModule], store: new MemoryStore() }), {
     committed: ({ blocks }) => {
       for (const { payload } of blocks) this.applied.push(...payload.map((bytes) => new TextDecoder().decode(bytes)));
     },

@@ -1,6 +1,6 @@
 export { ByteMap, ByteSet } from "./bytes/byte-map.ts";
 export { type ByteString, byteString, bytesOf, joined, textOf, utf8 } from "./bytes/byte-string.ts";
-export { categoriesIn, categoriesOf } from "./commands/categories.ts";
+export { categoriesIn } from "./commands/categories.ts";
 export type {
   Arguments,
   CommandContext,
@@ -14,16 +14,18 @@ export type {
 export { arityFits, NESTING_MAX } from "./commands/command.ts";
 export { CommandError, noPermission, OUT_OF_MEMORY, unknownCommand, wrongArity } from "./commands/command-error.ts";
 export { globOf, PATTERN_BYTES_MAX } from "./commands/glob.ts";
+export { kernelModule } from "./commands/kernel.ts";
+export { redisModule } from "./commands/redis-module.ts";
 export { commandReference } from "./commands/reference.ts";
 export { PART } from "./commands/runner.ts";
 export {
   type CommandTable,
   commandsWithin,
   commandTable,
-  FAMILIES,
   type InnerCommand,
   keysOf,
   mayGrow,
+  type TableEntry,
 } from "./commands/table.ts";
 export { type UserChange, userChanges } from "./commands/users.ts";
 export { type ConnectionStep, ConnectionTransaction } from "./connection-transaction.ts";
@@ -39,6 +41,7 @@ export {
   type ModuleOptions,
 } from "./modules/define-module.ts";
 export { guardModules } from "./modules/guard.ts";
+export type { Module, Records } from "./modules/module.ts";
 export { type EntriesOptions, type Json, type ModuleState, Refusal } from "./modules/module-state.ts";
 export { packReply, unpackReply } from "./reply/pack-reply.ts";
 export { formatDouble, printReply, quote } from "./reply/print-reply.ts";

@@ -22,13 +22,15 @@ import {
 import { byteString, utf8 } from "./bytes/byte-string.ts";
 import { decodeLogged } from "./bytes/logged-command.ts";
 import { readU48 } from "./bytes/packing.ts";
-import type { CommandFamily, Message, ScriptObserver } from "./commands/command.ts";
+import type { Message, ScriptObserver } from "./commands/command.ts";
 import { Random } from "./commands/random.ts";
 import { isStackOverflow, Runner, type VerifyClient } from "./commands/runner.ts";
-import { type CommandTable, commandTable, FAMILIES } from "./commands/table.ts";
+import { type CommandTable, commandTable } from "./commands/table.ts";
 import { type Digester, fastDigester } from "./digest/digester.ts";
 import { Ledger } from "./digest/ledger.ts";
 import { Restoration, snapshotOf, verify } from "./machine-snapshot.ts";
+import type { Module } from "./modules/module.ts";
+import { ownerOfDeadline } from "./modules/module-records.ts";
 import { errorReply, type Reply } from "./reply/reply.ts";
 import { checkConfig, DEFAULT_CONFIG, type MachineConfig } from "./state/config.ts";
 import { evict, isEvicting } from "./state/eviction.ts";
@@ -48,8 +50,8 @@ export interface MachineOptions {
   readonly verifyClient?: VerifyClient;
   /** Memory for the keys in use, roughly. */
   readonly cacheBytes?: number;
-  /** Additional command families. */
-  readonly families?: readonly CommandFamily[];
+  /** All replicas of a cluster need the same modules, in the same order. Default: none. */
+  readonly modules?: readonly Module[];
 }
 
 /** Memory for records that the store also has. */
@@ -83,6 +85,7 @@ export class KeyValueMachine implements Machine<Reply> {
   /** All commands by lower-case name. */
   readonly commands: CommandTable;
   readonly #options: MachineOptions;
+  readonly #modules: readonly Module[];
   readonly #store: Store;
   readonly #digester: Digester;
   #index: CommitIndex;
@@ -103,7 +106,8 @@ export class KeyValueMachine implements Machine<Reply> {
     this.#options = options;
     this.config = { ...DEFAULT_CONFIG, ...options.config };
     checkConfig(this.config);
-    this.commands = commandTable([...FAMILIES, ...(options.families ?? [])]);
+    this.#modules = options.modules ?? [];
+    this.commands = commandTable(this.#modules);
     this.#store = options.store;
     this.#digester = options.digester ?? fastDigester;
     ({ index: this.#index, state: this.#state, runner: this.#runner, reader: this.#reader } = this.#open());
@@ -187,7 +191,7 @@ export class KeyValueMachine implements Machine<Reply> {
     const { garbageNext } = state.meta;
     const commandCount = groups.reduce((count, { payload }) => count + payload.length, 0);
     const upkeepCount = Math.min(commandCount, UPKEEP_COMMANDS_MAX);
-    yield* processDeadlines(state, deadlinesPerCommit + deadlinesPerCommand * upkeepCount, runner);
+    yield* processDeadlines(state, deadlinesPerCommit + deadlinesPerCommand * upkeepCount, runner, this.#modules);
     const replies: Reply[][] = [];
     let published = 0;
     for (const group of groups) {
@@ -203,6 +207,11 @@ export class KeyValueMachine implements Machine<Reply> {
         );
         yield;
       }
+    }
+    for (const module of this.#modules) {
+      if (module.endCommit === undefined || !runner.recordsInUse.has(module.name)) continue;
+      module.endCommit(runner.beginHook());
+      yield;
     }
     state.mark();
     if (state.meta.dataBytesMax > 0) {
@@ -313,7 +322,12 @@ export class KeyValueMachine implements Machine<Reply> {
  * Processes due deadlines in order, up to the budget. The next commit continues with the rest. Until then, expired keys and
  * leases are already invisible; timers and sessions are late.
  */
-function* processDeadlines(state: State, budget: number, runner: Runner): Generator<undefined, void> {
+function* processDeadlines(
+  state: State,
+  budget: number,
+  runner: Runner,
+  modules: readonly Module[],
+): Generator<undefined, void> {
   state.mark();
   for (const { kind, ident, at } of state.deadlines.due(state.meta.time, budget)) {
     if (kind === "k" || kind === "l") state.selectKeyspace(readU48(ident, 0));
@@ -322,6 +336,11 @@ function* processDeadlines(state: State, budget: number, runner: Runner): Genera
     else if (kind === "s") state.sessions.processDeadline(ident, at);
     else if (kind === "l") processLeaseDeadline(state, ident, at);
     else if (kind === "t") processTimerDeadline(state, (words, user) => runner.runDue(words, user), ident, at);
+    // An earlier hook or timer of this commit may have cleared the deadline.
+    else if (kind === "u" && state.deadlines.take({ kind, ident, at })) {
+      const [module, id] = ownerOfDeadline(modules, ident);
+      module.onDeadline?.(runner.beginHook(), id);
+    }
     state.select(0);
     yield;
   }

@@ -1,8 +1,11 @@
 // Applies commits to a machine. Commands and replies can be written as in redis-cli.
 import { type Command, encodeCommand } from "@quorate/core";
 import { bytesOf, utf8 } from "../src/bytes/byte-string.ts";
+import type { CommandFamily } from "../src/commands/command.ts";
+import { redisModule } from "../src/commands/redis-module.ts";
 import { ConnectionTransaction } from "../src/connection-transaction.ts";
 import { createMachine, type KeyValueMachine, type MachineOptions } from "../src/machine.ts";
+import type { Module } from "../src/modules/module.ts";
 import { printReply } from "../src/reply/print-reply.ts";
 import { OK, type Reply } from "../src/reply/reply.ts";
 import { MemoryStore } from "../src/store/memory-store.ts";
@@ -24,6 +27,9 @@ export function encoded(words: readonly string[], fields: Partial<Command> = {})
   return encodeCommand({ ...plain, ...fields, words: words.map(bytesOf) });
 }
 
+/** A module that consists of one family. */
+export const moduleOf = (family: CommandFamily): Module => ({ name: family.name, families: [family] });
+
 export interface DriveOptions extends Partial<MachineOptions> {
   /** Log time of the first commit. */
   readonly time?: number;
@@ -44,9 +50,9 @@ export class Driver {
   nextDeadline: number | undefined;
   readonly #transaction: ConnectionTransaction;
 
-  constructor({ time = 1_000_000, ...options }: DriveOptions = {}) {
+  constructor({ time = 1_000_000, modules = [], ...options }: DriveOptions = {}) {
     this.#store = options.store ?? new ByteStore();
-    this.machine = createMachine({ ...options, store: this.#store });
+    this.machine = createMachine({ ...options, modules: [redisModule, ...modules], store: this.#store });
     this.time = time;
     this.#transaction = new ConnectionTransaction(this.machine.commands);
   }

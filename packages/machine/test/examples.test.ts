@@ -1,9 +1,9 @@
 // Runs the examples of all commands.
 import { describe, expect, it } from "vitest";
-import { FAMILIES } from "../src/index.ts";
+import { kernelModule, redisModule } from "../src/index.ts";
 import { Driver } from "./drive.ts";
 
-for (const family of FAMILIES) {
+for (const family of [redisModule, kernelModule].flatMap(({ families }) => families)) {
   describe(`${family.title}: the examples`, () => {
     for (const command of family.commands) {
       it(`${command.name} returns the documented replies`, () => {

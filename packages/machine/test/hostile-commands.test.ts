@@ -1,7 +1,7 @@
 // No bytes in the log and no query stop a replica. The memory store throws if a key exceeds the limits of a store on disk.
 import { atScale, scaled } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
-import { type CommandDefinition, commandTable, DEFAULT_CONFIG, FAMILIES, type Reply } from "../src/index.ts";
+import { type CommandDefinition, commandTable, DEFAULT_CONFIG, type Reply, redisModule } from "../src/index.ts";
 import { META_KEY } from "../src/state/layout.ts";
 import { unpackMeta } from "../src/state/meta.ts";
 import { Driver } from "./drive.ts";
@@ -10,7 +10,7 @@ import type { Words } from "./legal-commands.ts";
 import { Chance } from "./redis/chance.ts";
 import { observeUnseededKeys } from "./unseeded-keys.ts";
 
-const COMMANDS = [...commandTable(FAMILIES).values()];
+const COMMANDS = [...commandTable([redisModule]).values()];
 
 const shown = (words: Words): string =>
   JSON.stringify(words.map((word) => (word.length > 40 ? `${word.slice(0, 10)}… (${word.length} bytes)` : word)));

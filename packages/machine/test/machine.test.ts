@@ -17,7 +17,7 @@ import {
 import { printReply } from "../src/reply/print-reply.ts";
 import { integer } from "../src/reply/reply.ts";
 import { DeadlinePassed } from "../src/state/keyspace.ts";
-import { Driver } from "./drive.ts";
+import { Driver, moduleOf } from "./drive.ts";
 import { Chance } from "./redis/chance.ts";
 import type { Generator } from "./redis/compare.ts";
 import { hashes } from "./redis/hashes.ts";
@@ -120,8 +120,8 @@ describe("a commit", () => {
         },
       })),
     };
-    const plain = new Driver({ families: [vandals] });
-    const attacked = new Driver({ families: [vandals] });
+    const plain = new Driver({ modules: [moduleOf(vandals)] });
+    const attacked = new Driver({ modules: [moduleOf(vandals)] });
     for (const driver of [plain, attacked])
       driver.commit([
         ["SET", "a", "1"],
@@ -156,7 +156,7 @@ describe("a commit", () => {
         },
       ],
     };
-    const driver = new Driver({ families: [lost] });
+    const driver = new Driver({ modules: [moduleOf(lost)] });
     expect(driver.cli("LOST.MEET")).toBe("(error) ERR 'lost.meet' failed and was not applied");
     expect(driver.query(["LOST.MEET"])).toEqual({ deadline: 5 });
   });
@@ -233,7 +233,10 @@ describe("a commit", () => {
         },
       },
     });
-    const driver = new Driver({ config: { replyBytesMax: 1300 }, families: [counted, ...guardModules([module])] });
+    const driver = new Driver({
+      config: { replyBytesMax: 1300 },
+      modules: [moduleOf(counted), ...guardModules([module])],
+    });
     const times = (count: number): string => " 1 COUNTED.HUNDRED".repeat(count);
     for (const enough of [`TXN.EXEC 0${times(10)}`, `TXN THEN${times(10)}`, "waste.all 11"]) {
       expect(driver.cli(enough)).not.toMatch(/error/);

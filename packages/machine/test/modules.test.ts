@@ -29,7 +29,7 @@ const auction = defineModule({
 
 describe("a module", () => {
   it("stores its state and converts return values to replies", () => {
-    const driver = new Driver({ families: [auction] });
+    const driver = new Driver({ modules: [auction] });
     expect(driver.cli("auction.bid lamp 10")).toBe('1) "accepted"\n2) (integer) 1\n3) "amount"\n4) (integer) 10');
     expect(driver.cli("AUCTION.BID lamp 5")).toBe("(error) LOW 10 is bid already");
     driver.cli("auction.bid lämp 7");
@@ -57,7 +57,7 @@ describe("a module", () => {
   });
 
   it("is undone if it fails, or if a command that it calls fails", () => {
-    const driver = new Driver({ families: [auction] });
+    const driver = new Driver({ modules: [auction] });
     driver.run("SET", "visits", "not a number");
     expect(driver.cli("auction.visit")).toMatch(/not an integer/);
     expect(driver.cli("auction.best visited")).toBe("(nil)");
@@ -80,7 +80,7 @@ describe("a module", () => {
         },
       },
     });
-    const driver = new Driver({ families: [boxes] });
+    const driver = new Driver({ modules: [boxes] });
     expect(driver.cli("boxes.put 64")).toBe("(nil)");
     expect(driver.cli("boxes.tell 64")).toContain("(integer) 1");
     for (const command of ["put", "tell"])
@@ -89,7 +89,7 @@ describe("a module", () => {
   });
 
   it("rejects an invalid bound for random numbers", () => {
-    const driver = new Driver({ families: [auction] });
+    const driver = new Driver({ modules: [auction] });
     expect(driver.cli("auction.draw 281474976710656")).toMatch(/^\(integer\)/);
     for (const bound of ["0", "-1", "1.5", "x", "Infinity", "281474976710657", "1e300"])
       expect(driver.cli(`auction.draw ${bound}`)).toBe(
@@ -98,7 +98,7 @@ describe("a module", () => {
   });
 
   it("can be called in transactions", () => {
-    const driver = new Driver({ families: [auction] });
+    const driver = new Driver({ modules: [auction] });
     expect(driver.cli("TXN THEN 3 auction.bid lamp 10 3 auction.bid lamp 3")).toMatch(/ABORTED 'auction.bid': LOW/);
     expect(driver.cli("auction.best lamp")).toBe("(nil)");
   });
@@ -106,7 +106,7 @@ describe("a module", () => {
   it("stores equal values as equal bytes", () => {
     const put = (value: Json): Driver => {
       const module = defineModule({ name: "m", commands: { put: (state) => void state.set("k", value) } });
-      const driver = new Driver({ families: [module] });
+      const driver = new Driver({ modules: [module] });
       driver.cli("m.put");
       return driver;
     };
@@ -124,7 +124,7 @@ describe("guardModules", () => {
     }
     const run: ModuleCommand = (state, [item = ""]) => state.get(item) ?? "nothing";
     const store = new TimedStore();
-    const driver = new Driver({ store, families: guardModules([defineModule({ name: "good", commands: { run } })]) });
+    const driver = new Driver({ store, modules: guardModules([defineModule({ name: "good", commands: { run } })]) });
     expect(driver.cli("good.run key")).toBe('"nothing"');
   });
 
@@ -149,7 +149,7 @@ describe("guardModules", () => {
       }
     };
     for (const each of [run, hidden]) {
-      const driver = new Driver({ families: guardModules([defineModule({ name: "bad", commands: { run: each } })]) });
+      const driver = new Driver({ modules: guardModules([defineModule({ name: "bad", commands: { run: each } })]) });
       expect(() => driver.cli("bad.run")).toThrow(
         expect.toSatisfy(
           (error) => error instanceof InvariantError && error.message.startsWith(`bad.run used ${what}`),
@@ -169,14 +169,14 @@ describe("guardModules", () => {
       },
     ];
     for (const run of fickle) {
-      const driver = new Driver({ families: guardModules([defineModule({ name: "bad", commands: { run } })]) });
+      const driver = new Driver({ modules: guardModules([defineModule({ name: "bad", commands: { run } })]) });
       expect(() => driver.cli("bad.run")).toThrow(/bad.run is not deterministic/);
     }
   });
 
   it("does not change the replies and the digest of a deterministic module", () => {
-    const plain = new Driver({ families: [auction] });
-    const careful = new Driver({ families: guardModules([auction]) });
+    const plain = new Driver({ modules: [auction] });
+    const careful = new Driver({ modules: guardModules([auction]) });
     const lines = [
       "auction.bid lamp 10",
       "auction.draw 1000000",

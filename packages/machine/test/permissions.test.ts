@@ -6,13 +6,12 @@ import { sha1 } from "../src/bytes/sha1.ts";
 import {
   byteString,
   type CommandDefinition,
-  categoriesOf,
   commandTable,
   defineModule,
-  FAMILIES,
   type Reply,
+  redisModule,
 } from "../src/index.ts";
-import { Driver, encoded } from "./drive.ts";
+import { Driver, encoded, moduleOf } from "./drive.ts";
 import { examplesOf } from "./hostile-commands.ts";
 import type { Words } from "./legal-commands.ts";
 
@@ -27,7 +26,7 @@ const forward = defineModule({
   name: "module",
   commands: { call: (_, words, { call }) => call(...words) },
 });
-const COMMANDS = [...commandTable(FAMILIES).values()];
+const COMMANDS = [...commandTable([redisModule]).values()];
 
 /** The words before those of the inner command, which has `count` words. */
 const WRAPPERS: Readonly<Record<string, (count: string) => Words>> = {
@@ -55,7 +54,7 @@ function wrapped([name, ...path]: Words, words: Words): Words {
 
 /** A machine whose commands come from the user `ann` with these rules. */
 function withUser(rules: string, ...probes: readonly CommandDefinition[]): Driver {
-  const driver = new Driver({ families: [forward, { name: "probe", title: "", commands: probes }] });
+  const driver = new Driver({ modules: [forward, moduleOf({ name: "probe", title: "", commands: probes })] });
   for (const words of [
     ["LOCK.TRY", "lock", "ann", "1000000000"],
     ["SCRIPT", "LOAD", SCRIPT],
@@ -136,7 +135,7 @@ describe("permissions", () => {
       (command): CommandDefinition => ({
         ...command,
         name: `TWIN-${command.name}`,
-        categories: [...categoriesOf(command), "secret"],
+        categories: [...command.categories, "secret"],
         run: () => ({ kind: "integer", value: ran.push(command.name) }),
       }),
     );

@@ -8,7 +8,7 @@ import { Driver } from "./drive.ts";
 const dig = (depth: number): number => 1 + dig(depth + 1);
 
 function withRead(run: ModuleCommand): Driver {
-  return new Driver({ families: [defineModule({ name: "odd", commands: { read: { readonly: true, run } } })] });
+  return new Driver({ modules: [defineModule({ name: "odd", commands: { read: { readonly: true, run } } })] });
 }
 
 describe("a query", () => {

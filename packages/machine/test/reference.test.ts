@@ -1,7 +1,8 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
-import { commandReference, commandTable, defineModule, FAMILIES } from "../src/index.ts";
+import { commandReference, commandTable, defineModule, kernelModule, redisModule } from "../src/index.ts";
 
+const FAMILIES = [redisModule, kernelModule].flatMap(({ families }) => families);
 const commands = FAMILIES.flatMap((family) => [...family.commands]);
 
 describe("the command reference", () => {
@@ -20,7 +21,7 @@ describe("the command reference", () => {
   });
 
   it("documents user modules", () => {
-    const { commands, ...auction } = defineModule({
+    const auction = defineModule({
       name: "auction",
       commands: {
         bid: {
@@ -34,7 +35,7 @@ describe("the command reference", () => {
         anything: () => 1,
       },
     });
-    const page = commandReference([{ ...auction, commands }]);
+    const page = commandReference(auction.families);
     expect(page).toContain("- **auction** (3): [auction.anything](#auctionanything), [auction.bid](#auctionbid)");
     expect(page).toContain(
       '### auction.bid\n\nBids for a lot. *(write)*\n\n```text\nauction.bid lot amount\n```\n\n```text\n> auction.bid ship 5\n"accepted"\n```',
@@ -57,7 +58,7 @@ describe("the command reference", () => {
       "geoadd geodist geohash geopos georadius georadius_ro georadiusbymember georadiusbymember_ro geosearch geosearchstore " +
       "pfadd pfcount pfmerge " +
       "multi exec discard watch unwatch txn";
-    const table = commandTable(FAMILIES);
+    const table = commandTable([redisModule]);
     expect(wanted.split(" ").filter((name) => !table.has(name))).toEqual([]);
   });
 });

@@ -4,7 +4,7 @@ import { describe, expect, it } from "vitest";
 import { utf8 } from "../src/bytes/byte-string.ts";
 import type { CommandFamily } from "../src/index.ts";
 import { bulk, integer } from "../src/reply/reply.ts";
-import { Driver } from "./drive.ts";
+import { Driver, moduleOf } from "./drive.ts";
 
 const HASH = "scrypt$15$8$1$c2FsdHNhbHRzYWx0$aGFzaGhhc2hoYXNo";
 const ROOT = `USER.SET root HASH ${HASH} ALLOW all`;
@@ -27,7 +27,7 @@ describe("a timer", () => {
         },
       ],
     };
-    const driver = new Driver({ time: 1000, families: [whoami] });
+    const driver = new Driver({ time: 1000, modules: [moduleOf(whoami)] });
     driver.cli(ROOT);
     driver.run("USER.SET", utf8("ann@example.com"), "ALLOW", "all");
     driver.user = "ann@example.com";

@@ -1,14 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import {
-  categoriesIn,
-  categoriesOf,
-  commandTable,
-  defineModule,
-  FAMILIES,
-  permits,
-  userChanges,
-} from "../src/index.ts";
+import { categoriesIn, commandTable, defineModule, permits, redisModule, userChanges } from "../src/index.ts";
 import { Driver } from "./drive.ts";
 
 const HASH = "scrypt$15$8$1$c2FsdHNhbHRzYWx0$aGFzaGhhc2hoYXNo";
@@ -72,7 +64,7 @@ describe("a user", () => {
     driver.cli(ROOT);
     expect(driver.cli("USER.SET ann DENY wirte")).toMatch(/unknown category; the categories are admin, all,/);
     const bid = defineModule({ name: "auction", commands: { bid: () => "ok" } });
-    const withModule = new Driver({ families: [bid] });
+    const withModule = new Driver({ modules: [bid] });
     withModule.cli(ROOT);
     expect(withModule.cli("USER.SET ann ALLOW auction")).toBe("OK");
   });
@@ -136,12 +128,12 @@ describe("the set of users", () => {
 });
 
 describe("categories", () => {
-  const table = commandTable(FAMILIES);
+  const table = commandTable([redisModule]);
 
   it("include every command, and `admin` exactly the administrative ones", () => {
     const administrative = /^USER\.|^SESSION\.(LIST|END)$|^EVICTION\.SET$|^PART$/;
     for (const command of table.values()) {
-      const categories = categoriesOf(command);
+      const categories = command.categories;
       expect(categories.length, command.name).toBeGreaterThan(0);
       expect(categories.includes("admin"), command.name).toBe(administrative.test(command.name));
       if (categories.includes("admin")) expect(categories).toEqual(["admin"]);
@@ -153,7 +145,7 @@ describe("categories", () => {
     const known = categoriesIn(table);
     const wanted = "admin connection dangerous hash keyspace list read set sortedset string transaction write";
     expect(wanted.split(" ").filter((category) => !known.includes(category))).toEqual([]);
-    const of = (command: string): readonly string[] => categoriesOf(table.get(command)!);
+    const of = (command: string): readonly string[] => table.get(command)!.categories;
     expect(of("zadd")).toEqual(["write", "sortedset"]);
     expect(of("flushall")).toEqual(["write", "dangerous", "keyspace"]);
     expect(of("txn.exec")).toEqual(of("exec"));
@@ -171,7 +163,7 @@ describe("categories", () => {
 });
 
 describe("commandsWithin", () => {
-  const table = commandTable(FAMILIES);
+  const table = commandTable([redisModule]);
   const within = (line: string): readonly (readonly string[])[] => {
     const [command, ...args] = line.split(" ");
     return table.get(command!.toLowerCase())!.within!(args);

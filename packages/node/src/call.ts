@@ -2,11 +2,10 @@
 // commands of any client, but without permissions: such code has the key and the disk of the replica anyway.
 import { type ByteString, bytesOf, type Reply, textOf, utf8 } from "@quorate/machine";
 import { type Access, createAccess } from "./access/access.ts";
+import { failureOf, splitError } from "./failure.ts";
 import type { RunningReplica, Submission } from "./running-replica.ts";
 import { Connection } from "./servers/connection.ts";
 import type { RunOptions } from "./servers/connection-entry.ts";
-import { splitError } from "./servers/http/problem.ts";
-import { toAnswer } from "./servers/http/run-commands.ts";
 
 /** A word of a command. Strings are sent as UTF-8, numbers in decimal. */
 export type Word = string | number | bigint | Uint8Array;
@@ -112,9 +111,7 @@ export function tryCall<T extends Value = Value>(
           resolve({ kind: "committed", value: toValue(reply, bytes) as T, index });
           return;
         }
-        const answer = toAnswer({ reply, ending, index, numbered: session !== undefined });
-        if (answer.outcome === "committed") throw new Error("unreachable: an error is not a reply");
-        const { code, message, outcome } = answer;
+        const { code, message, outcome } = failureOf(textOf(reply.text) ?? reply.text, ending, session !== undefined);
         const text =
           outcome === "rejected"
             ? `${name} was refused: ${code} ${message}`

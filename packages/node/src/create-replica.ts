@@ -2,7 +2,7 @@
 
 import { type KeyObject, randomInt } from "node:crypto";
 import { type Genesis, genesisHash } from "@quorate/core";
-import { commandTable, FAMILIES } from "@quorate/machine";
+import { commandTable } from "@quorate/machine";
 import { createAccess } from "./access/access.ts";
 import { createNodeCrypto } from "./crypto/index.ts";
 import { type ReplicaOptions as OpenOptions, openReplica } from "./replica.ts";
@@ -11,6 +11,7 @@ import type { ServerTls } from "./servers/certificates.ts";
 import { type HttpServerOptions, startHttpServer } from "./servers/http/http-server.ts";
 import { type RedisServerOptions, startRedisServer } from "./servers/redis/redis-server.ts";
 import type { ClientServer, Listen } from "./servers/server.ts";
+import { type AdditionalModules, allModules } from "./services.ts";
 import { createDataDirectory } from "./storage/index.ts";
 import { limitLines } from "./telemetry/limited-log.ts";
 import { type Log, SILENT } from "./telemetry/log.ts";
@@ -28,21 +29,20 @@ export interface ServersOptions {
 }
 
 export interface ReplicaOptions
-  extends Pick<
-    OpenOptions,
-    | "genesis"
-    | "member"
-    | "directory"
-    | "initialState"
-    | "durability"
-    | "rebuild"
-    | "modules"
-    | "guard"
-    | "log"
-    | "skip"
-    | "clock"
-    | "files"
-  > {
+  extends AdditionalModules,
+    Pick<
+      OpenOptions,
+      | "genesis"
+      | "member"
+      | "directory"
+      | "initialState"
+      | "durability"
+      | "rebuild"
+      | "log"
+      | "skip"
+      | "clock"
+      | "files"
+    > {
   readonly privateKey: KeyObject;
   /** Address for connections from the other members. */
   readonly listen: Listen;
@@ -63,12 +63,13 @@ export interface DeployedReplica extends RunningReplica {
 }
 
 export async function createReplica(options: ReplicaOptions): Promise<DeployedReplica> {
-  const { servers = {}, genesis, listen, member, modules = [], peers, privateKey, ...rest } = options;
+  const { servers = {}, genesis, listen, member, peers, privateKey, ...rest } = options;
+  const modules = allModules(options);
   const log = limitLines(options.log ?? SILENT);
   const { wrapTransport = (create) => create() } = options;
   const metrics = createMetrics({
     members: genesis.members.map(({ name }) => name),
-    commands: commandTable([...FAMILIES, ...modules]).keys(),
+    commands: commandTable(modules).keys(),
   });
   let transport: TlsTransport | undefined;
   let opened: readonly ClientServer[] = [];

@@ -2,9 +2,9 @@
 
 export { ConfigurationError, type FaultBounds, type Genesis, InvariantError, type Limits } from "@quorate/core";
 export {
-  type CommandFamily,
   defineModule,
   type Json,
+  type Module,
   type ModuleCommand,
   type ModuleCommandOptions,
   type ModuleContext,

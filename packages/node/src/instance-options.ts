@@ -1,9 +1,9 @@
 // What one run of a replica needs.
 
 import type { CommitIndex, Committee, Crypto, Genesis } from "@quorate/core";
-import type { CommandFamily } from "@quorate/machine";
+import type { Module } from "@quorate/machine";
 import type { Clock } from "./clock.ts";
-import type { SpacePressure } from "./storage/block-log.ts";
+import type { SpacePressure } from "./running-replica.ts";
 import type { Durability } from "./storage/data-directory.ts";
 import type { Files } from "./storage/files.ts";
 import type { Log } from "./telemetry/log.ts";
@@ -27,7 +27,7 @@ export interface InstanceOptions {
   readonly skip: ReadonlySet<CommitIndex>;
   /** Called when no other process can use the directory any more, and before anything is read. */
   readonly onLocked: () => Promise<void>;
-  readonly families: readonly CommandFamily[];
+  readonly modules: readonly Module[];
   readonly createTransport: (boot: number) => Transport;
   readonly clock: Clock;
   readonly log: Log;

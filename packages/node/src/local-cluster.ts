@@ -16,12 +16,14 @@ import { newGenesis } from "./config/genesis-file.ts";
 import { createNodeCrypto, type KeyPair, makeKeyPair } from "./crypto/index.ts";
 import { type OpenedReplica, openReplica, type ReplicaOptions } from "./replica.ts";
 import type { RunningReplica } from "./running-replica.ts";
+import { type AdditionalModules, allModules } from "./services.ts";
 import { createDataDirectory, type KillableFiles, killableFiles, nodeFiles } from "./storage/index.ts";
 import { createMemoryHub, type MemoryHub } from "./transport/index.ts";
 import type { Transport } from "./transport/transport.ts";
 
 export interface LocalClusterOptions
-  extends Pick<ReplicaOptions, "durability" | "modules" | "guard" | "log" | "clock" | "files"> {
+  extends AdditionalModules,
+    Pick<ReplicaOptions, "durability" | "log" | "clock" | "files"> {
   /** Number of replicas; default 3. */
   readonly replicas?: number;
   /** Number of replicas that may be Byzantine; default 0. */
@@ -163,6 +165,7 @@ class InProcessCluster implements LocalCluster {
     const replica = await openReplica({
       ...rest,
       ...startOptions,
+      modules: allModules(options),
       genesis,
       member: genesis.members[index]!.name,
       privateKey: key.privateKey,

@@ -17,21 +17,19 @@ import {
   type Genesis,
   genesisHash,
   type Limits,
-  type MachineSnapshot,
   type Millis,
 } from "@quorate/core";
 import {
   type ByteString,
   type Census,
-  type CommandFamily,
   type CommandTable,
   commandTable,
   configOf,
-  FAMILIES,
-  guardModules,
   type MachineConfig,
   type Message,
+  type Module,
 } from "@quorate/machine";
+import { openBackup } from "./backup/backup-file.ts";
 import { type Clock, SYSTEM_CLOCK } from "./clock.ts";
 import { createNodeCrypto } from "./crypto/index.ts";
 import { type Instance, openInstance } from "./instance.ts";
@@ -40,9 +38,16 @@ import { isLarge, submitInParts } from "./large-commands.ts";
 import { explainReport } from "./report/explain.ts";
 import { statusReport } from "./report/status.ts";
 import { type Durations, StatusHistory } from "./report/status-history.ts";
-import type { CommitListener, Outcome, RunningReplica, Submission, Words } from "./running-replica.ts";
+import type {
+  CommitListener,
+  OpenBackup,
+  Outcome,
+  RunningReplica,
+  SpacePressure,
+  Submission,
+  Words,
+} from "./running-replica.ts";
 import type { ClientServer } from "./servers/server.ts";
-import type { SpacePressure } from "./storage/block-log.ts";
 import type { Durability } from "./storage/data-directory.ts";
 import type { Files } from "./storage/files.ts";
 import { StorageError } from "./storage/storage-error.ts";
@@ -65,10 +70,8 @@ export interface ReplicaOptions {
   /** If the log is corrupt or the state has diverged, recover from the other members instead of throwing. */
   readonly rebuild?: boolean;
   readonly createTransport: (boot: number) => Transport;
-  /** Additional commands. All replicas of a cluster need the same ones. */
-  readonly modules?: readonly CommandFamily[];
-  /** Runs each module command twice, and stops if the results differ. Default: true, unless NODE_ENV is production. */
-  readonly guard?: boolean;
+  /** All replicas of a cluster need the same modules, in the same order. */
+  readonly modules: readonly Module[];
   /** Commits whose commands are not applied, because they stop the process. All members must skip the same ones. */
   readonly skip?: readonly CommitIndex[] | undefined;
   /** Opens the servers, which are closed before anything else. */
@@ -158,7 +161,7 @@ class OpenReplica implements OpenedReplica {
   #resolveStopped: (stopped: { readonly failure: Error | undefined }) => void = () => undefined;
 
   constructor(options: ReplicaOptions) {
-    const { genesis, member, clock = SYSTEM_CLOCK, log = SILENT, modules = [] } = options;
+    const { genesis, member, clock = SYSTEM_CLOCK, log = SILENT, modules } = options;
     this.#options = options;
     this.#committee = createCommittee(genesis);
     this.#clock = clock;
@@ -173,7 +176,7 @@ class OpenReplica implements OpenedReplica {
     checkHeap(genesis.limits);
     this.genesis = genesis;
     this.machineConfig = configOf(genesis.limits);
-    this.commands = commandTable([...FAMILIES, ...modules]);
+    this.commands = commandTable(modules);
     this.stopped = new Promise((resolve) => {
       this.#resolveStopped = resolve;
     });
@@ -292,13 +295,14 @@ class OpenReplica implements OpenedReplica {
     return this.#instance?.machine.isFull === true;
   }
 
-  snapshot(): MachineSnapshot | undefined {
+  backup(): OpenBackup | undefined {
     if (this.#state !== "running" || this.#instance === undefined) return undefined;
     const { consensus, machine } = this.#instance;
     const { mode } = consensus.status();
     const isEmpty = machine.index === 0 && this.genesis.initialState === undefined;
     // Scheduled backups of such a state would displace the good ones.
-    return isEmpty || !this.#knowsUsers || mode !== "normal" ? undefined : consensus.snapshot();
+    const snapshot = isEmpty || !this.#knowsUsers || mode !== "normal" ? undefined : consensus.snapshot();
+    return snapshot && openBackup(snapshot, this.genesis.clusterId);
   }
 
   census(): Census | undefined {
@@ -423,8 +427,6 @@ class OpenReplica implements OpenedReplica {
 
   #instanceOptions(distrust: string | undefined): InstanceOptions {
     const { bootId, createTransport, directory, durability = "fsync", files, genesis, observer } = this.#options;
-    const { modules = [] } = this.#options;
-    const guard = this.#options.guard ?? process.env["NODE_ENV"] !== "production";
     const publicKeys = genesis.members.map(({ publicKey }) => publicKey);
     const crypto = createNodeCrypto({ privateKey: this.#options.privateKey, publicKeys });
     return {
@@ -440,7 +442,7 @@ class OpenReplica implements OpenedReplica {
       distrust,
       skip: new Set(this.#options.skip),
       onLocked: () => this.#openServers(),
-      families: guard ? guardModules(modules) : modules,
+      modules: this.#options.modules,
       createTransport: (boot) => this.peers.share(createTransport(boot)),
       clock: this.#clock,
       log: this.#log,

@@ -2,9 +2,8 @@
 // exactly once, also if the replica stops.
 
 import type { ExplainReport, GraphRound, StatusReport } from "@quorate/client/api";
-import type { AuthorIndex, BlockRef, CommitIndex, Genesis, MachineSnapshot, Millis } from "@quorate/core";
+import type { AuthorIndex, BlockRef, CommitIndex, Genesis, Millis } from "@quorate/core";
 import type { ByteString, Census, CommandTable, MachineConfig, Message, Reply } from "@quorate/machine";
-import type { SpacePressure } from "./storage/block-log.ts";
 
 export type Words = readonly Uint8Array[];
 
@@ -66,6 +65,20 @@ export interface PeerServer {
   answer(member: AuthorIndex, request: unknown): unknown;
 }
 
+/**
+ * `soft`: only the reserved segments are left, or little free space. `hard`: no segment is left, and the replica
+ * stops.
+ */
+export type SpacePressure = "none" | "soft" | "hard";
+
+export interface OpenBackup {
+  /** The last commit that the state reflects. */
+  readonly index: CommitIndex;
+  /** The content of a backup file, which is read from the state piece by piece. */
+  readonly bytes: Iterable<Uint8Array>;
+  close(): void;
+}
+
 export interface RunningReplica {
   readonly name: string;
   readonly index: AuthorIndex;
@@ -111,7 +124,7 @@ export interface RunningReplica {
   /** The last rounds of the block graph. */
   graph(): readonly GraphRound[];
   /** A consistent copy of the state; undefined while the state is empty, recovers or differs from others. Close it. */
-  snapshot(): MachineSnapshot | undefined;
+  backup(): OpenBackup | undefined;
 
   status(): StatusReport;
   explain(): ExplainReport;

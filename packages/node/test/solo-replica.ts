@@ -20,14 +20,16 @@ import {
 } from "@quorate/core";
 import {
   type ByteString,
-  type CommandFamily,
   createMachine,
   type KeyValueMachine,
   type MachineConfig,
   MemoryStore,
   type Message,
+  type Module,
   type Reply,
+  redisModule,
 } from "@quorate/machine";
+import { openBackup } from "../src/backup/backup-file.ts";
 import type { CommitListener, Outcome, RunningReplica, Submission, Words } from "../src/running-replica.ts";
 import { LinkedPeers } from "../src/transport/peers.ts";
 
@@ -36,7 +38,8 @@ export interface SoloOptions {
   /** Members to be named in genesis, status and quorums; only the first one runs. */
   readonly members?: number;
   readonly fault?: FaultBounds;
-  readonly families?: readonly CommandFamily[];
+  /** Besides the module of Redis. */
+  readonly modules?: readonly Module[];
   readonly config?: Partial<MachineConfig>;
   /** The wall clock; the machine's own unless given. */
   readonly clock?: () => Millis;
@@ -110,7 +113,7 @@ class Solo implements SoloReplica {
   #sayStopped: (end: { readonly failure: Error | undefined }) => void = () => {};
 
   constructor(options: SoloOptions) {
-    const { name = "solo-1", members = 1, fault = { crash: 0, byzantine: 0 }, families = [], config = {} } = options;
+    const { name = "solo-1", members = 1, fault = { crash: 0, byzantine: 0 }, modules = [], config = {} } = options;
     this.name = name;
     this.genesis = {
       clusterId: "00".repeat(16),
@@ -128,7 +131,7 @@ class Solo implements SoloReplica {
       this.genesis.members.map(({ stake }) => stake),
       fault,
     );
-    this.machine = createMachine({ store: new MemoryStore(), families, config });
+    this.machine = createMachine({ store: new MemoryStore(), modules: [redisModule, ...modules], config });
     this.machineConfig = this.machine.config;
     this.commands = this.machine.commands;
     this.#clock = options.clock ?? Date.now;
@@ -205,8 +208,8 @@ class Solo implements SoloReplica {
     return [];
   }
 
-  snapshot(): ReturnType<RunningReplica["snapshot"]> {
-    return this.machine.snapshot();
+  backup(): ReturnType<RunningReplica["backup"]> {
+    return openBackup(this.machine.snapshot(), this.genesis.clusterId);
   }
 
   status(): StatusReport {

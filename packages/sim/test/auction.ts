@@ -54,5 +54,5 @@ export const scenario = defineScenario({
     { at: 1_500, fault: { verb: "heal" } },
     { at: 1_600, fault: { verb: "restart", member: 1 } },
   ],
-  uses: machineWorkload({ families: [auction], exercises: [{ of: bidding, weight: 1 }] }),
+  uses: machineWorkload({ modules: [auction], exercises: [{ of: bidding, weight: 1 }] }),
 });

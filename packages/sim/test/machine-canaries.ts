@@ -2,7 +2,7 @@
 
 import { decodeCommand, encodeCommand, isRejection } from "@quorate/core";
 import { ClusterClock } from "@quorate/engine/internals";
-import { type CommandDefinition, type KeyValueMachine, KeyWaiters } from "@quorate/machine";
+import { type KeyValueMachine, KeyWaiters, type TableEntry } from "@quorate/machine";
 import type { TimedFault } from "../src/fault/fault.ts";
 import type { ExerciseFactory } from "../src/machine/exercise.ts";
 import { changes } from "../src/machine/exercises/changes.ts";
@@ -49,10 +49,10 @@ function canary({ about, exercises: factories, faults, prepare, ...parts }: Part
 }
 
 /** Replaces a command of the machine. */
-function redefine(name: string, change: (definition: CommandDefinition) => CommandDefinition["run"]): Prepare {
+function redefine(name: string, change: (definition: TableEntry) => TableEntry["run"]): Prepare {
   return ({ commands }) => {
     const definition = commands.get(name.toLowerCase())!;
-    (commands as Map<string, CommandDefinition>).set(name.toLowerCase(), { ...definition, run: change(definition) });
+    (commands as Map<string, TableEntry>).set(name.toLowerCase(), { ...definition, run: change(definition) });
   };
 }
 

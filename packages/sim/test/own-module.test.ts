@@ -20,8 +20,11 @@ describe("a custom module in the simulator", () => {
   });
 
   it("violates the check of its exercise if it loses a bid", () => {
-    const broken = { ...auction, commands: auction.commands.map(forget) };
-    const uses = machineWorkload({ families: [broken], exercises: [{ of: bidding, weight: 1 }] });
+    const broken = {
+      ...auction,
+      families: auction.families.map((family) => ({ ...family, commands: family.commands.map(forget) })),
+    };
+    const uses = machineWorkload({ modules: [broken], exercises: [{ of: bidding, weight: 1 }] });
     const { reasons, verdict } = runScenario({ ...scenario, uses }, { seed: 1 });
     expect(verdict).toBe("safety");
     expect(reasons.join("\n")).toMatch(/best bid/);

@@ -2,8 +2,8 @@
 //
 // To add a command:
 //
-// 1. Add a `CommandDefinition` to the family's file, for example `commands/strings.ts`. A new family must also be listed in
-//    `commands/table.ts`. Arity checks, COMMAND DOCS and docs/commands.md follow from the definition.
+// 1. Add a `CommandDefinition` to the family's file, for example `strings.ts`. A new family must also be listed in its
+//    module. Arity checks, COMMAND DOCS and docs/commands.md follow from the definition.
 // 2. `run` receives the words after the name. A word is a `ByteString`: one character per byte. Compare options with
 //    `word(arg) === "nx"`. Parse numbers with `commands/arguments.ts`, which returns the error texts of Redis.
 // 3. Read and change keys only through `context.keys`. Open a collection with `readCollection` (undefined if the key is
@@ -19,12 +19,13 @@
 // 7. Extend the generator in `test/redis/<family>.ts`, so that the comparison with a real Redis covers the command.
 import type { AuthorIndex, CommitIndex, Millis } from "@quorate/core";
 import type { ByteString } from "../bytes/byte-string.ts";
+import type { Module, Records } from "../modules/module.ts";
 import type { Reply } from "../reply/reply.ts";
 import type { MachineConfig } from "../state/config.ts";
 import type { Keyspace } from "../state/keyspace.ts";
 import type { State } from "../state/state.ts";
 import type { Random } from "./random.ts";
-import type { CommandTable } from "./table.ts";
+import type { CommandTable, TableEntry } from "./table.ts";
 
 /** Gets the commands of scripts, and the member that took the script; -1: this one, for a read. */
 export type ScriptObserver = (words: readonly ByteString[], author: AuthorIndex) => void;
@@ -132,6 +133,8 @@ export function arityFits({ arity }: Pick<CommandDefinition, "arity">, words: nu
 export interface CommandFamily {
   /** The group in COMMAND DOCS: `string`, `hash`, ... */
   readonly name: string;
+  /** The category by which users are allowed or denied these commands. Default: the name. */
+  readonly category?: string;
   readonly title: string;
   readonly commands: readonly CommandDefinition[];
 }
@@ -180,11 +183,13 @@ export interface CommandContext {
    * Runs a nested command. If it fails, its changes are undone and the error is returned. If the replies together are
    * too large, the outermost command fails. `found` is the result of `find`, if the caller has it.
    */
-  call(words: readonly ByteString[], found?: CommandDefinition): Reply;
+  call(words: readonly ByteString[], found?: TableEntry): Reply;
   /** The command with this name, in any case. */
-  find(name: ByteString): CommandDefinition | undefined;
+  find(name: ByteString): TableEntry | undefined;
   /** Whether the user may run a command. `call` and `check` enforce it. */
-  permits(command: CommandDefinition): boolean;
+  permits(command: TableEntry): boolean;
+  /** The records of a module. */
+  records(module: Pick<Module, "name">): Records;
   /** Sends a message to the subscribers, unless the command fails. */
   publish(message: Message): void;
   /** Reports a command that a script is about to run, for displays. */

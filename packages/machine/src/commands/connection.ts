@@ -1,7 +1,7 @@
 // Commands that servers answer themselves, for scripts that call them.
 import { array, bulk, simple } from "../reply/reply.ts";
 import { type CommandFamily, NO_KEYS } from "./command.ts";
-import { CommandError, wrongArity } from "./command-error.ts";
+import { wrongArity } from "./command-error.ts";
 
 export const connectionCommands: CommandFamily = {
   name: "connection",
@@ -45,26 +45,6 @@ export const connectionCommands: CommandFamily = {
       run({ aheadMs, now }) {
         const time = now - aheadMs;
         return array([bulk(String(Math.floor(time / 1000))), bulk(String((time % 1000) * 1000))]);
-      },
-    },
-    // The runner handles it. Users that may run it may run everything, because the part contains the name of a user.
-    {
-      name: "PART",
-      arity: 5,
-      flags: ["write", "admin", "no-multi"],
-      keys: NO_KEYS,
-      summary:
-        "A part of a command that is larger than a block. Replicas write it to the log; clients send large commands as they are.",
-      syntax: "PART id number count bytes",
-      examples: [
-        { run: "PART 7f 0 2 x", reply: "OK" },
-        {
-          run: "PART 7f 1 2 y",
-          reply: "(error) ERR the parts of the command are incomplete; it was not applied",
-        },
-      ],
-      run: () => {
-        throw new CommandError("ERR 'part' cannot be run here");
       },
     },
   ],

@@ -90,6 +90,7 @@ function expiryOf(
 
 export const keyCommands: CommandFamily = {
   name: "generic",
+  category: "keyspace",
   title: "Keys",
   commands: [
     ...dumpCommands,

@@ -7,6 +7,7 @@ import { syntaxError } from "./command-error.ts";
 
 export const limitCommands: CommandFamily = {
   name: "limits",
+  category: "limit",
   title: "Limits and counters",
   commands: [
     {

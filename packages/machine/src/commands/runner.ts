@@ -14,16 +14,18 @@ import {
 } from "@quorate/core";
 import { type ByteString, bytesOf, utf8 } from "../bytes/byte-string.ts";
 import { decodeLogged, type LoggedCommand } from "../bytes/logged-command.ts";
+import type { Module, Records } from "../modules/module.ts";
+import { ModuleRecords } from "../modules/module-records.ts";
 import { errorReply, OK, type Reply, replyBytes } from "../reply/reply.ts";
 import type { MachineConfig } from "../state/config.ts";
 import { databaseOf } from "../state/databases.ts";
 import { DeadlinePassed, type Keyspace } from "../state/keyspace.ts";
 import { PART_ID_BYTES_MAX, PARTS_MAX } from "../state/parts.ts";
 import { isForeign, REPLY_DEFERRED } from "../state/sessions.ts";
-import type { State } from "../state/state.ts";
+import type { Savepoint, State } from "../state/state.ts";
 import { runSteps } from "../steps.ts";
 import { StoreFailure } from "../store/store.ts";
-import { categoriesIn, categoriesOf } from "./categories.ts";
+import { categoriesIn } from "./categories.ts";
 import {
   arityFits,
   type CommandContext,
@@ -44,7 +46,7 @@ import {
 } from "./command-error.ts";
 import { Random } from "./random.ts";
 import { FOREIGN_SESSION } from "./sessions.ts";
-import { type CommandTable, keysOf } from "./table.ts";
+import { type CommandTable, keysOf, type TableEntry } from "./table.ts";
 
 /** Whether the signature of a message is valid for a client's public key. */
 export type VerifyClient = (key: Uint8Array, message: Uint8Array, signature: Uint8Array) => boolean;
@@ -81,8 +83,10 @@ export class Runner implements CommandContext {
   scriptObserver: ScriptObserver | undefined;
   /** Messages of this commit. */
   messages: Message[] = [];
+  /** The modules whose records this commit has used, by name. */
+  readonly recordsInUse: Map<string, Records> = new Map();
   /** The commands in use, in lower and upper case. `toLowerCase` makes a new string, which a map must hash. */
-  readonly #used = new Map<string, CommandDefinition>();
+  readonly #used = new Map<string, TableEntry>();
   #chainDigest = "";
   #query = false;
   readonly #verifyClient: VerifyClient | undefined;
@@ -122,6 +126,7 @@ export class Runner implements CommandContext {
     this.#chainDigest = chainDigest;
     this.#ordinal = 0;
     if (this.messages.length > 0) this.messages = [];
+    if (this.recordsInUse.size > 0) this.recordsInUse.clear();
     this.#replyBytesMax = this.config.replyBytesMax;
     this.#replyBytesLeft = this.config.replyBytesPerCommit;
   }
@@ -199,12 +204,37 @@ export class Runner implements CommandContext {
 
   /** Runs the command of a timer. */
   runDue(words: readonly ByteString[], user: string): Reply {
+    this.#actAs(user);
+    return this.#attempt(words);
+  }
+
+  /** Returns the context for a hook of a module. */
+  beginHook(): CommandContext {
+    this.#actAs("");
+    this.#beginCommand();
+    return this;
+  }
+
+  /** For work that no block contains. */
+  #actAs(user: string): void {
     this.author = -1;
     this.user = user;
     this.start = this.time;
     this.now = this.time;
     this.#replyBytesMax = this.config.replyBytesMax;
-    return this.#attempt(words);
+  }
+
+  #beginCommand(): Savepoint {
+    this.#ordinal++;
+    this.#random = undefined;
+    this.innerReplyBytes = 0;
+    return this.state.mark();
+  }
+
+  records({ name }: Pick<Module, "name">): Records {
+    let records = this.recordsInUse.get(name);
+    if (records === undefined) this.recordsInUse.set(name, (records = new ModuleRecords(this.state, name)));
+    return records;
   }
 
   /** Runs a read without the log. `wall` is the reader's clock. */
@@ -224,7 +254,7 @@ export class Runner implements CommandContext {
     return this.#verifyClient !== undefined;
   }
 
-  find(name: ByteString): CommandDefinition | undefined {
+  find(name: ByteString): TableEntry | undefined {
     let command = this.#used.get(name);
     if (command !== undefined) return command;
     command = this.commands.get(name.toLowerCase());
@@ -232,7 +262,7 @@ export class Runner implements CommandContext {
     return command;
   }
 
-  call(words: readonly ByteString[], found: CommandDefinition | undefined = this.find(words[0] ?? "")): Reply {
+  call(words: readonly ByteString[], found: TableEntry | undefined = this.find(words[0] ?? "")): Reply {
     const { budget } = this.state;
     budget.step(CALL_STEPS);
     const before = isPlainRead(found) ? undefined : this.state.savepoint();
@@ -258,8 +288,8 @@ export class Runner implements CommandContext {
     }
   }
 
-  permits(command: CommandDefinition): boolean {
-    return this.user === "" || this.state.users.allows(this.user, categoriesOf(command));
+  permits(command: TableEntry): boolean {
+    return this.user === "" || this.state.users.allows(this.user, command.categories);
   }
 
   get isAdministrator(): boolean {
@@ -304,10 +334,7 @@ export class Runner implements CommandContext {
     const words = database === 0 ? located : located.slice(1);
     const { budget } = this.state;
     budget.beginCommand(words);
-    this.#ordinal++;
-    this.#random = undefined;
-    this.innerReplyBytes = 0;
-    const before = this.state.mark();
+    const before = this.#beginCommand();
     const messages = this.messages.length;
     if (database !== 0) this.state.select(database);
     try {
@@ -368,7 +395,7 @@ export class Runner implements CommandContext {
     );
   }
 
-  #checked(words: readonly ByteString[], command = this.find(words[0] ?? "")): CommandDefinition {
+  #checked(words: readonly ByteString[], command = this.find(words[0] ?? "")): TableEntry {
     if (words.length === 0) throw new CommandError("ERR empty command");
     if (command === undefined) throw unknownCommand(words);
     if (!arityFits(command, words.length)) throw wrongArity(command.name);

@@ -1,64 +1,33 @@
 // The table of all commands. Servers, COMMAND DOCS and the command reference use it.
 import { invariant } from "@quorate/core";
-import { bitCommands } from "./bits.ts";
-import { blockingListCommands, blockingSortedSetCommands } from "./blocking.ts";
-import { changeCommands } from "./changes.ts";
-import { type Arguments, type CommandDefinition, type CommandFamily, type KeySpec, NESTING_MAX } from "./command.ts";
-import { connectionCommands } from "./connection.ts";
-import { evictionCommands } from "./eviction.ts";
-import { geoCommands } from "./geo.ts";
-import { hashCommands } from "./hashes.ts";
-import { hyperLogLogCommands } from "./hyperloglog.ts";
-import { keyCommands } from "./keys.ts";
-import { leaseCommands } from "./leases.ts";
-import { limitCommands } from "./limits.ts";
-import { listCommands } from "./lists.ts";
-import { messageCommands } from "./messages.ts";
-import { scriptCommands } from "./scripts.ts";
-import { sessionCommands } from "./sessions.ts";
-import { setCommands } from "./sets.ts";
-import { streamCommands } from "./streams.ts";
-import { stringCommands } from "./strings.ts";
-import { timerCommands } from "./timers.ts";
-import { transactionCommands } from "./transactions.ts";
-import { userCommands } from "./users.ts";
-import { sortedSetCommands } from "./zsets.ts";
+import { MODULE_NAME, type Module } from "../modules/module.ts";
+import { deriveCategories } from "./categories.ts";
+import { type Arguments, type CommandDefinition, type KeySpec, NESTING_MAX } from "./command.ts";
+import { kernelModule } from "./kernel.ts";
 
-/** The built-in families. */
-export const FAMILIES: readonly CommandFamily[] = [
-  keyCommands,
-  stringCommands,
-  bitCommands,
-  { ...listCommands, commands: [...listCommands.commands, ...blockingListCommands] },
-  hashCommands,
-  setCommands,
-  { ...sortedSetCommands, commands: [...sortedSetCommands.commands, ...blockingSortedSetCommands] },
-  messageCommands,
-  streamCommands,
-  geoCommands,
-  hyperLogLogCommands,
-  transactionCommands,
-  scriptCommands,
-  connectionCommands,
-  leaseCommands,
-  timerCommands,
-  limitCommands,
-  evictionCommands,
-  changeCommands,
-  sessionCommands,
-  userCommands,
-];
+export interface TableEntry extends CommandDefinition {
+  /** The name of the command's family. */
+  readonly family: string;
+  readonly categories: readonly string[];
+}
 
-export type CommandTable = ReadonlyMap<string, CommandDefinition>;
+export type CommandTable = ReadonlyMap<string, TableEntry>;
 
-/** The keys of the table are in lower case. */
-export function commandTable(families: readonly CommandFamily[]): CommandTable {
-  const table = new Map<string, CommandDefinition>();
-  for (const family of families) {
-    for (const command of family.commands) {
-      const name = command.name.toLowerCase();
-      invariant(!table.has(name), () => `two commands are named ${command.name}`);
-      table.set(name, command);
+/** The commands of these modules and of the kernel. The keys of the table are in lower case. */
+export function commandTable(modules: readonly Module[]): CommandTable {
+  const table = new Map<string, TableEntry>();
+  const names = new Set<string>();
+  for (const module of [...modules, kernelModule]) {
+    if (!MODULE_NAME.test(module.name))
+      throw new TypeError(`a module's name is lower case letters, digits and -: ${module.name}`);
+    invariant(!names.has(module.name), () => `two modules are named ${module.name}`);
+    names.add(module.name);
+    for (const family of module.families) {
+      for (const command of family.commands) {
+        const name = command.name.toLowerCase();
+        invariant(!table.has(name), () => `two commands are named ${command.name}`);
+        table.set(name, { ...command, family: family.name, categories: deriveCategories(command, family) });
+      }
     }
   }
   return table;
@@ -78,7 +47,7 @@ export interface InnerCommand {
   /** In lower case. */
   readonly name: string;
   /** Undefined if the command is unknown. */
-  readonly command: CommandDefinition | undefined;
+  readonly command: TableEntry | undefined;
   /** 1 for commands directly inside the outermost one. */
   readonly depth: number;
 }

@@ -85,6 +85,7 @@ function runQueued(context: CommandContext, args: Arguments): Reply {
 
 export const transactionCommands: CommandFamily = {
   name: "transactions",
+  category: "transaction",
   title: "Transactions",
   commands: [
     {

@@ -129,6 +129,7 @@ function popMembers(
 
 export const sortedSetCommands: CommandFamily = {
   name: "sorted-set",
+  category: "sortedset",
   title: "Sorted sets",
   commands: [
     {

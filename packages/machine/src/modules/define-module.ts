@@ -2,15 +2,10 @@
 // plain functions over JSON values. This file converts them to command definitions.
 import { InvariantError } from "@quorate/core";
 import { type ByteString, textOf, utf8 } from "../bytes/byte-string.ts";
-import {
-  type CommandContext,
-  type CommandDefinition,
-  type CommandExample,
-  type CommandFamily,
-  NO_KEYS,
-} from "../commands/command.ts";
+import { type CommandContext, type CommandDefinition, type CommandExample, NO_KEYS } from "../commands/command.ts";
 import { CommandError } from "../commands/command-error.ts";
 import { array, bulk, double, integer, NULL, type Reply } from "../reply/reply.ts";
+import { MODULE_NAME, type Module } from "./module.ts";
 import { checkDepth, type Json, ModuleState, Refusal } from "./module-state.ts";
 
 /** What a command may depend on, besides its arguments and its state. */
@@ -55,7 +50,7 @@ export interface ModuleOptions {
 }
 
 /**
- * Makes a module: a family of commands for `createMachine({ families })`.
+ * Makes a module from plain functions.
  *
  * @example
  * const auction = defineModule({
@@ -70,13 +65,12 @@ export interface ModuleOptions {
  *   },
  * });
  */
-export function defineModule({ name, commands }: ModuleOptions): CommandFamily {
-  if (!/^[a-z][a-z0-9-]*$/.test(name))
-    throw new TypeError(`a module's name is lower case letters, digits and -: ${name}`);
+export function defineModule({ name, commands }: ModuleOptions): Module {
+  if (!MODULE_NAME.test(name)) throw new TypeError(`a module's name is lower case letters, digits and -: ${name}`);
   const definitions = Object.entries(commands).map(([word, command]) =>
     define(name, word, typeof command === "function" ? { run: command } : command),
   );
-  return { name, title: name, commands: definitions };
+  return { name, families: [{ name, title: name, commands: definitions }] };
 }
 
 function define(module: string, word: string, options: ModuleCommandOptions): CommandDefinition {
@@ -92,7 +86,7 @@ function define(module: string, word: string, options: ModuleCommandOptions): Co
     syntax: options.syntax ?? syntaxOf(name, options.arguments),
     examples: options.examples ?? [],
     run(context, args) {
-      const state = new ModuleState(context.state.batch, module, !readonly);
+      const state = new ModuleState(context.records({ name: module }), !readonly);
       try {
         const answer = run(state, args.map(argumentText), contextOf(context)) ?? null;
         if (answer instanceof Promise) throw new InvariantError(`${name} is asynchronous; a command answers at once`);

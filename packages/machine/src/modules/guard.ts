@@ -2,16 +2,22 @@
 // replies and writes. It also forbids globals that differ between replicas. A violation throws an `InvariantError` that
 // names the command, so it cannot be mistaken for an error reply.
 import { InvariantError } from "@quorate/core";
-import type { CommandContext, CommandDefinition, CommandFamily } from "../commands/command.ts";
+import type { CommandContext, CommandDefinition } from "../commands/command.ts";
 import { packReply } from "../reply/pack-reply.ts";
 import type { Reply } from "../reply/reply.ts";
 import type { Savepoint } from "../state/state.ts";
 import { StoreFailure } from "../store/store.ts";
 import { forbidGlobals } from "./forbidden-globals.ts";
+import type { Module } from "./module.ts";
 
-/** Adds the check to all commands. Each command runs twice. */
-export function guardModules(families: readonly CommandFamily[]): readonly CommandFamily[] {
-  return families.map((family) => ({ ...family, commands: family.commands.map(guarded) }));
+/** Adds the check to all commands, which then run twice. Hooks run once, without the forbidden globals. */
+export function guardModules(modules: readonly Module[]): readonly Module[] {
+  return modules.map((module) => ({
+    name: module.name,
+    families: module.families.map((family) => ({ ...family, commands: family.commands.map(guarded) })),
+    onDeadline: (context, id) => forbidGlobals(`onDeadline of ${module.name}`, () => module.onDeadline?.(context, id)),
+    endCommit: (context) => forbidGlobals(`endCommit of ${module.name}`, () => module.endCommit?.(context)),
+  }));
 }
 
 function guarded(command: CommandDefinition): CommandDefinition {

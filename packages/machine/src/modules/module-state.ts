@@ -2,10 +2,8 @@
 // state. Values are stored as canonical JSON, so that equal values are equal bytes on all replicas, and reads return
 // copies.
 import { invariant } from "@quorate/core";
-import { type ByteString, textOf, utf8 } from "../bytes/byte-string.ts";
-import { sized } from "../bytes/packing.ts";
-import { endOf } from "../state/layout.ts";
-import type { Batch } from "../store/batch.ts";
+import { afterPrefix, type ByteString, textOf, utf8 } from "../bytes/byte-string.ts";
+import type { Records } from "./module.ts";
 
 /** The error reply of a module's command. All changes of the command are undone. */
 export class Refusal extends Error {
@@ -35,34 +33,32 @@ const KEY_BYTES_MAX = 1024;
 const DEPTH_MAX = 64;
 
 export class ModuleState {
-  readonly #batch: Batch;
-  readonly #prefix: ByteString;
+  readonly #records: Records;
   readonly #writable: boolean;
 
-  constructor(batch: Batch, module: string, writable: boolean) {
-    this.#batch = batch;
-    this.#prefix = `u${sized(utf8(module))}`;
+  constructor(records: Records, writable: boolean) {
+    this.#records = records;
     this.#writable = writable;
   }
 
   /** A copy of the value, or undefined if the key is missing. */
   get<T extends Json = Json>(key: string): T | undefined {
-    const record = this.#batch.get(this.#key(key));
+    const record = this.#records.get(this.#key(key));
     return record === undefined ? undefined : (parse(record) as T);
   }
 
   set(key: string, value: Json): void {
     this.#checkWritable();
     checkDepth(value);
-    this.#batch.put(this.#key(key), canonicalJson(value));
+    this.#records.put(this.#key(key), canonicalJson(value));
   }
 
   /** Removes a key. Returns false if it is missing. */
   delete(key: string): boolean {
     this.#checkWritable();
     const position = this.#key(key);
-    if (this.#batch.get(position) === undefined) return false;
-    this.#batch.delete(position);
+    if (this.#records.get(position) === undefined) return false;
+    this.#records.delete(position);
     return true;
   }
 
@@ -73,20 +69,18 @@ export class ModuleState {
     reverse = false,
     limit = 1000,
   }: EntriesOptions = {}): [string, T][] {
-    const start = this.#prefix + utf8(prefix);
+    const start = utf8(prefix);
     const cursor = after === undefined ? undefined : this.#key(after);
     const from = cursor !== undefined && !reverse && cursor >= start ? `${cursor}\0` : start;
-    const end = endOf(start);
-    const to = cursor !== undefined && reverse && cursor < end ? cursor : end;
-    return this.#batch
-      .range({ from, to, reverse, limit })
-      .map(([key, record]) => [textOf(key.slice(this.#prefix.length))!, parse(record) as T]);
+    const end = afterPrefix(start);
+    const to = cursor !== undefined && reverse && (end === undefined || cursor < end) ? cursor : end;
+    return this.#records.range({ from, to, reverse, limit }).map(([key, record]) => [textOf(key)!, parse(record) as T]);
   }
 
   #key(key: string): ByteString {
     const bytes = utf8(key);
     if (bytes.length > KEY_BYTES_MAX) throw new Refusal(`a key has at most ${KEY_BYTES_MAX} bytes`, "ERR");
-    return this.#prefix + bytes;
+    return bytes;
   }
 
   #checkWritable(): void {

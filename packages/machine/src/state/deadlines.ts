@@ -1,4 +1,4 @@
-// The deadlines of keys, leases, timers and sessions, in log time, as one ordered list in the store.
+// The deadlines of keys, leases, timers, sessions and modules, in log time, as one ordered list in the store.
 import type { Millis } from "@quorate/core";
 import type { ByteString } from "../bytes/byte-string.ts";
 import { readU48, u48 } from "../bytes/packing.ts";
@@ -7,7 +7,7 @@ import { endOf } from "./layout.ts";
 
 interface Deadline {
   readonly at: Millis;
-  /** `k`: key, `l`: lease, `p`: parts of a command, `t`: timer, `s`: session. */
+  /** `k`: key, `l`: lease, `p`: parts of a command, `t`: timer, `s`: session, `u`: module. */
   readonly kind: string;
   readonly ident: ByteString;
 }
@@ -49,6 +49,13 @@ export class Deadlines {
     this.#batch.delete(key);
     this.#earliest.delete(key);
     if (deadline.at === this.#next) this.#next = undefined;
+  }
+
+  /** Removes a deadline. Returns false if the list does not contain it. */
+  take(deadline: Deadline): boolean {
+    if (this.#batch.get(keyOf(deadline)) === undefined) return false;
+    this.remove(deadline);
+    return true;
   }
 
   /** Log time of the earliest deadline; `Infinity` if there is none. */

@@ -15,7 +15,7 @@
 //   a n name                       user
 //   a t hash                       user of a token
 //   a r                            number of changes of users
-//   u ...                          state of user modules
+//   u module key                   record of a module
 //   e generation s sha1            script
 //   e generation l sha1            mark of a script that SCRIPT LOAD keeps
 //   e generation q sequence        script that EVAL has run, oldest first

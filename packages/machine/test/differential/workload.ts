@@ -1,5 +1,5 @@
 // The steps of a seed: commands of all families, transactions, Lua programs, and legal commands with the worst arguments.
-import { commandTable, FAMILIES } from "../../src/commands/table.ts";
+import { commandTable, redisModule } from "../../src/index.ts";
 import { LegalCommands } from "../legal-commands.ts";
 import { Chance } from "../redis/chance.ts";
 import type { Generator, Words } from "../redis/compare.ts";
@@ -16,7 +16,7 @@ export interface Size {
   readonly attacks: number;
 }
 
-const TABLE = commandTable(FAMILIES);
+const TABLE = commandTable([redisModule]);
 const REDIS = Object.values(GENERATORS);
 const EXAMPLES = [...TABLE.values()].map(({ examples }) => examples.map(({ run }) => wordsOf(run)));
 

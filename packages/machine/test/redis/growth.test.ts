@@ -1,12 +1,12 @@
 // The flag "grows", compared with the commands that Redis rejects when it is out of memory, and "no-script".
 import { RespClient } from "@quorate/test-kit";
 import { beforeAll, describe, expect, it } from "vitest";
-import { type CommandDefinition, commandTable, defineModule, FAMILIES, mayGrow } from "../../src/index.ts";
+import { type CommandDefinition, commandTable, defineModule, mayGrow, redisModule } from "../../src/index.ts";
 import { exchange } from "./compare.ts";
 import { RedisServer, redisVersion } from "./redis-server.ts";
 import type { Wire } from "./wire.ts";
 
-const table = commandTable(FAMILIES);
+const table = commandTable([redisModule]);
 const grows = ({ flags }: CommandDefinition): boolean => flags.includes("grows");
 
 /** Commands specific to Quorate that increase the size of the state. */
@@ -76,7 +76,7 @@ describe('the flag "grows" of other commands', () => {
   });
 
   it("is set for all writes of a module that do not clear it", () => {
-    const { commands } = defineModule({
+    const { families } = defineModule({
       name: "auction",
       commands: {
         bid: () => 1,
@@ -84,7 +84,7 @@ describe('the flag "grows" of other commands', () => {
         best: { readonly: true, run: () => 1 },
       },
     });
-    expect(commands.map(({ flags }) => flags)).toEqual([["write", "grows"], ["write"], ["readonly"]]);
+    expect(families[0]!.commands.map(({ flags }) => flags)).toEqual([["write", "grows"], ["write"], ["readonly"]]);
   });
 });
 

@@ -15,14 +15,13 @@ import { availableParallelism } from "node:os";
 import {
   byteString,
   bytesOf,
-  type CommandDefinition,
   CommandError,
-  categoriesOf,
   commandsWithin,
   type InnerCommand,
   NESTING_MAX,
   noPermission,
   permits,
+  type TableEntry,
   type User,
 } from "@quorate/machine";
 import type { RunningReplica, Words } from "../running-replica.ts";
@@ -52,7 +51,7 @@ export interface Access {
    * has not signed in is "". Commands that run others, such as TXN, need `words`. Without them, only users who may run
    * everything are allowed.
    */
-  refusal(user: string, command: CommandDefinition, words?: Words): string | undefined;
+  refusal(user: string, command: TableEntry, words?: Words): string | undefined;
   /**
    * Calls the listener after each commit in which the user is removed or disabled, or loses a permission or a secret. The user ""
    * loses everything when the first user is created. The call precedes the delivery of the commit's messages and changes.
@@ -63,7 +62,7 @@ export interface Access {
    * Replaces plain secrets by hashes. Every command must pass through this method before it is logged or submitted. Throws, or
    * rejects with, a `CommandError` if the command might contain a secret that cannot be found. `command` saves a look-up.
    */
-  seal(words: Words, command?: CommandDefinition): Words | Promise<Words>;
+  seal(words: Words, command?: TableEntry): Words | Promise<Words>;
 }
 
 export interface AccessOptions {
@@ -142,7 +141,7 @@ class ReplicatedAccess implements Access {
     return name;
   }
 
-  refusal(user: string, command: CommandDefinition, words?: Words): string | undefined {
+  refusal(user: string, command: TableEntry, words?: Words): string | undefined {
     if (this.open) return undefined;
     if (!this.#isLoaded) return LOADING;
     const found = user === "" ? undefined : this.#users.find(user);
@@ -171,21 +170,21 @@ class ReplicatedAccess implements Access {
     return (await hashSecrets(words.map(byteString), hash)).map(bytesOf);
   }
 
-  #refusalWithin(user: User, command: CommandDefinition, words: Words | undefined): string | undefined {
-    const own = refusalOf(user, command.name, categoriesOf(command));
+  #refusalWithin(user: User, command: TableEntry, words: Words | undefined): string | undefined {
+    const own = refusalOf(user, command.name, command.categories);
     if (own !== undefined || command.within === undefined) return own;
     if (words === undefined)
       return permits(user, []) && user.deny.length === 0 ? undefined : noPermission(command.name);
     for (const inner of this.#commandsWithin(command, words)) {
       if (inner.depth > NESTING_MAX) return "ERR commands are nested too deeply";
       // The machine reports unknown commands.
-      const refused = inner.command && refusalOf(user, inner.name, categoriesOf(inner.command));
+      const refused = inner.command && refusalOf(user, inner.name, inner.command.categories);
       if (refused !== undefined) return refused;
     }
     return undefined;
   }
 
-  #commandsWithin(command: CommandDefinition, words: Words): readonly InnerCommand[] {
+  #commandsWithin(command: TableEntry, words: Words): readonly InnerCommand[] {
     return commandsWithin(this.#replica.commands, command, words.slice(1).map(byteString));
   }
 

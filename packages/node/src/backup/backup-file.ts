@@ -4,6 +4,7 @@ import { createHash, type Hash } from "node:crypto";
 import { closeSync, openSync, readSync } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import type { CommitIndex, MachineSnapshot } from "@quorate/core";
+import type { OpenBackup } from "../running-replica.ts";
 import { StorageError } from "../storage/storage-error.ts";
 
 const FORMAT = "quorate-backup-1";
@@ -17,6 +18,13 @@ export interface BackupFacts {
   readonly index: CommitIndex;
   /** ISO 8601. */
   readonly time: string;
+}
+
+/** Closing the backup closes the snapshot. */
+export function openBackup(snapshot: MachineSnapshot, cluster: string): OpenBackup {
+  const { index } = snapshot;
+  const bytes = backupBytes(snapshot, { cluster, index, time: new Date().toISOString() });
+  return { index, bytes, close: () => snapshot.close() };
 }
 
 /** The bytes of a backup. Reads the snapshot piece by piece. */

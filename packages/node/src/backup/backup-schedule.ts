@@ -6,7 +6,6 @@ import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import type { RunningReplica } from "../running-replica.ts";
 import type { Log } from "../telemetry/log.ts";
-import { backupBytes } from "./backup-file.ts";
 
 export interface BackupScheduleOptions {
   /** Created if it does not exist. */
@@ -60,20 +59,19 @@ async function backUpIfDue(
   await mkdir(directory, { recursive: true, mode: 0o700 });
   const newest = (await backupsIn(directory)).at(-1);
   if (newest !== undefined && Date.now() < timeOf(newest) + everyHours * HOUR_MS) return;
-  const snapshot = replica.snapshot();
+  const backup = replica.backup();
   // The replica has no state yet.
-  if (snapshot === undefined) return;
+  if (backup === undefined) return;
   const time = new Date().toISOString();
   const path = join(directory, `quorate-${time.slice(0, 19).replaceAll(":", "-")}Z.backup`);
   const partial = `${path}.partial`;
   try {
-    const facts = { cluster: replica.genesis.clusterId, index: snapshot.index, time };
     const file = createWriteStream(partial, { mode: 0o600, flush: true });
-    await pipeline(Readable.from(backupBytes(snapshot, facts)), file, { signal });
+    await pipeline(Readable.from(backup.bytes), file, { signal });
     await rename(partial, path);
-    log.info({ path, commit: snapshot.index }, "made a backup");
+    log.info({ path, commit: backup.index }, "made a backup");
   } finally {
-    snapshot.close();
+    backup.close();
     await rm(partial, { force: true });
   }
   const backups = await backupsIn(directory);

@@ -1,6 +1,6 @@
 // A command in the queue of a connection.
 import type { CommitIndex, Millis } from "@quorate/core";
-import type { CommandDefinition, KeyWaiter, Reply } from "@quorate/machine";
+import type { KeyWaiter, Reply, TableEntry } from "@quorate/machine";
 import type { Submission, Words } from "../running-replica.ts";
 
 /**
@@ -62,7 +62,7 @@ export class Entry {
   next: Entry | undefined;
   words: Words;
   /** Undefined for unknown commands and for commands of the server. */
-  command: CommandDefinition | undefined;
+  command: TableEntry | undefined;
   /** The machine runs the command with the permissions of this user; empty: with all. */
   user = "";
   readonly answer: Answer;

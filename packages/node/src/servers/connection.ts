@@ -14,7 +14,6 @@ import {
   arityFits,
   byteString,
   bytesOf,
-  type CommandDefinition,
   CommandError,
   databasePrefix,
   KeyWaiters,
@@ -22,6 +21,7 @@ import {
   OUT_OF_MEMORY,
   type Reply,
   replyBytes,
+  type TableEntry,
   unknownCommand,
   waitingTime,
 } from "@quorate/machine";
@@ -204,7 +204,7 @@ export class Connection {
   }
 
   /** Runs a command of the machine. Its words must not change any more. `command` saves a look-up. */
-  run(words: Words, answer: Answer, options: RunOptions = NO_OPTIONS, command?: CommandDefinition): void {
+  run(words: Words, answer: Answer, options: RunOptions = NO_OPTIONS, command?: TableEntry): void {
     const entry = new Entry(words, answer, options);
     entry.command = command ?? this.#shared.names.find(words[0]);
     this.#add(entry);
@@ -307,7 +307,7 @@ export class Connection {
   }
 
   /** Checks the permission, and replaces secrets by hashes. */
-  #check(entry: Entry, command: CommandDefinition): void {
+  #check(entry: Entry, command: TableEntry): void {
     const refused = this.#access.refusal(this.user ?? "", command, entry.words);
     if (refused !== undefined) {
       this.#refuse(entry, refused);
@@ -328,7 +328,7 @@ export class Connection {
     }
   }
 
-  #dispatch(entry: Entry, command: CommandDefinition): void {
+  #dispatch(entry: Entry, command: TableEntry): void {
     if (this.#transaction.isOpen || command.name === "UNWATCH") {
       const refused = this.#roomRefusal(command, entry.words);
       if (refused !== undefined) this.#refuse(entry, refused);
@@ -341,7 +341,7 @@ export class Connection {
    * Sends a command that may wait for a key, once everything before it is answered. Nothing behind it starts before it is
    * answered. Returns false if the command does not wait.
    */
-  #sendWaiting(entry: Entry, command: CommandDefinition): boolean {
+  #sendWaiting(entry: Entry, command: TableEntry): boolean {
     if (command.blocks === undefined) return false;
     const words = entry.words.map(byteString);
     const timeoutMs = waitingTime(command, words);
@@ -404,7 +404,7 @@ export class Connection {
   }
 
   /** Handles MULTI, EXEC and WATCH, and commands with the wrong number of words. */
-  #transact(entry: Entry, command: CommandDefinition): void {
+  #transact(entry: Entry, command: TableEntry): void {
     const { isOpen } = this.#transaction;
     const isExec = isOpen && command.name === "EXEC" && entry.words.length === 1;
     if (isExec && this.#transaction.mustFail) {
@@ -466,7 +466,7 @@ export class Connection {
   }
 
   /** Submits the command to the log, or reads without the log. */
-  #send(entry: Entry, command: CommandDefinition): void {
+  #send(entry: Entry, command: TableEntry): void {
     const { session, stale = this.stale } = entry.options;
     entry.writes = session !== undefined || command.flags.includes("write");
     const refused = this.#spaceRefusal(command, entry.words);
@@ -763,13 +763,13 @@ export class Connection {
   }
 
   /** For commands of transactions. The state machine would apply the others of the transaction. */
-  #roomRefusal(command: CommandDefinition, words: Words): string | undefined {
+  #roomRefusal(command: TableEntry, words: Words): string | undefined {
     const { commands, isFull } = this.#replica;
     if (isFull && mayGrow(commands, command, words.slice(1).map(byteString))) return OUT_OF_MEMORY;
     return this.#spaceRefusal(command, words);
   }
 
-  #spaceRefusal(command: CommandDefinition, words: Words): string | undefined {
+  #spaceRefusal(command: TableEntry, words: Words): string | undefined {
     if (this.#replica.pressure === "none") return undefined;
     return mayGrow(this.#replica.commands, command, words.slice(1).map(byteString)) ? OUT_OF_SPACE : undefined;
   }
@@ -786,7 +786,7 @@ function attempt<T>(run: () => T): T | CommandError {
 
 /** The parts that all connections of a replica use. */
 interface Shared {
-  readonly names: NameTable<CommandDefinition>;
+  readonly names: NameTable<TableEntry>;
   /** For commands that the engine does not run: those of the server, and stale reads. */
   readonly work: WorkQueue;
   /** Writes without an answer. */

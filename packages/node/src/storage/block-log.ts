@@ -4,8 +4,10 @@
 // `sync` returns a sequence only when that record and all before it are durable: on the device, or in the operating
 // system with durability `os`. After a crash, the log is a prefix of the appended records that contains every durable
 // one. After a failed write or sync, the log accepts nothing more, because the content of the device is unknown.
+
 import { performance } from "node:perf_hooks";
 import { invariant, type Round } from "@quorate/core";
+import type { SpacePressure } from "../running-replica.ts";
 import { ENTRY_HEADER_BYTES, type Entry, type EntryKind, type LogRecord, SEQUENCE_MAX, writeEntry } from "./entry.ts";
 import type { LogScan } from "./scan.ts";
 import { CLOSING_BYTES, SEGMENT_HEADER_BYTES, type Segment } from "./segment.ts";
@@ -21,12 +23,6 @@ export interface BlockLogOptions extends SpareOptions {
   readonly instance: Uint8Array;
   readonly onPressure?: ((pressure: SpacePressure) => void) | undefined;
 }
-
-/**
- * `soft`: only the reserved segments are left, or little free space. `hard`: no segment is left, and the replica
- * stops.
- */
-export type SpacePressure = "none" | "soft" | "hard";
 
 export interface ScrubReport {
   readonly records: number;

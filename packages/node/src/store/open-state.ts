@@ -47,7 +47,7 @@ export async function openState(
   options: InstanceOptions,
   flushed: (index: number) => void,
 ): Promise<OpenedState> {
-  const { families, genesis } = options;
+  const { modules, genesis } = options;
   let store: LmdbStore | undefined;
   try {
     const { damage, isSuspect } = await trial.begin();
@@ -65,7 +65,7 @@ export async function openState(
       await fillState(store, digester, options);
     const cacheBytes = Math.min(CACHE_BYTES_MAX, getHeapStatistics().heap_size_limit * CACHE_SHARE);
     const machine = openMachine(
-      { store, config: configOf(genesis.limits), digester, families, verifyClient, cacheBytes },
+      { store, config: configOf(genesis.limits), digester, modules, verifyClient, cacheBytes },
       data.statePath,
     );
     const isRebooted = data.start.kind === "restart" && !data.start.isSameBoot;

@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { commandTable, FAMILIES } from "@quorate/machine";
+import { commandTable, redisModule } from "@quorate/machine";
 import { atScale, temporaryDirectory } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 import { statusReport } from "../../test/command/status-report.ts";
@@ -33,7 +33,7 @@ function facts(): TransportFacts {
 }
 
 function metrics() {
-  const made = createMetrics({ members: MEMBERS, commands: commandTable(FAMILIES).keys() });
+  const made = createMetrics({ members: MEMBERS, commands: commandTable([redisModule]).keys() });
   made.watch({
     status: () => STATUS,
     census: () => ({ keys: 7, leases: 2, sessions: 3, scripts: 0 }),

@@ -1,5 +1,5 @@
 // Sign-in, permissions and secrets, with the real machine.
-import { type CommandDefinition, CommandError } from "@quorate/machine";
+import { CommandError, type TableEntry } from "@quorate/machine";
 import fc from "fast-check";
 import { afterEach, describe, expect, it } from "vitest";
 import type { Access, AccessOptions } from "../../src/access/access.ts";
@@ -47,7 +47,7 @@ function mayRun({ replica, access }: Fixture, user: string, text: string): strin
   return access.refusal(user, definition(replica, text), words);
 }
 
-function definition(replica: SoloReplica, text: string): CommandDefinition {
+function definition(replica: SoloReplica, text: string): TableEntry {
   return replica.commands.get(text.split(" ")[0]!.toLowerCase())!;
 }
 

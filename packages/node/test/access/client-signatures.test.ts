@@ -2,7 +2,7 @@
 // session, and once.
 import { generateKeyPairSync, type KeyObject, sign } from "node:crypto";
 import { type Command, type CommandGroup, encodeCommand } from "@quorate/core";
-import { createMachine, type KeyValueMachine, MemoryStore, type Reply } from "@quorate/machine";
+import { createMachine, type KeyValueMachine, MemoryStore, type Reply, redisModule } from "@quorate/machine";
 import { beforeEach, describe, expect, it } from "vitest";
 import { verifyClient } from "../../src/crypto/verify-client.ts";
 
@@ -32,7 +32,7 @@ describe("a session bound to an Ed25519 key", () => {
   let session: string;
 
   beforeEach(() => {
-    machine = createMachine({ store: new MemoryStore(), verifyClient });
+    machine = createMachine({ modules: [redisModule], store: new MemoryStore(), verifyClient });
     session = open(alice);
   });
 

@@ -9,6 +9,7 @@ import { loadConfig } from "../../src/config/load-config.ts";
 import { INITIAL_STATE_FILE } from "../../src/config/new-cluster.ts";
 import { readReplicaFiles } from "../../src/config/replica-files.ts";
 import { openReplica } from "../../src/replica.ts";
+import { allModules } from "../../src/services.ts";
 import { createMetrics } from "../../src/telemetry/metrics.ts";
 import { createMemoryHub } from "../../src/transport/index.ts";
 import { run } from "../command/run.ts";
@@ -35,8 +36,7 @@ async function createCluster(command: readonly string[], rolls: readonly number[
       directory: loaded.config.data,
       initialState: join(directory, NAMES[index]!, INITIAL_STATE_FILE),
       createTransport: () => hub.transport(index),
-      modules: [dice],
-      guard: false,
+      modules: allModules({ modules: [dice], guard: false }),
       rebuild,
       observer: metrics.observer,
     });
@@ -102,7 +102,7 @@ it("two replicas that differ refuse stale reads and backups too, and explain nam
   await waitUntil(() => replicas[0]!.status().mode === "suspicious");
   expect(replicas[0]!.readStale(wordsOf("GET a"))).toEqual({ kind: "refused", reason: "diverged" });
   expect(replicas[0]!.readStale(wordsOf("USER.LIST"))).toMatchObject({ kind: "reply" });
-  expect(replicas[0]!.snapshot()).toBeUndefined();
+  expect(replicas[0]!.backup()).toBeUndefined();
   expect(replicas[0]!.explain().findings[0]).toMatchObject({
     what: expect.stringContaining("differs from that of b at commit"),
     todo: expect.stringMatching(/\(c\).*quorate backup --config/),

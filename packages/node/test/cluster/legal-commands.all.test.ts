@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { join } from "node:path";
-import { commandTable, FAMILIES } from "@quorate/machine";
+import { commandTable, redisModule } from "@quorate/machine";
 import { atEnd, encode, pause, RespClient, scaled, waitUntil } from "@quorate/test-kit";
 import { type ProcessCluster, startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { expect, it } from "vitest";
@@ -139,7 +139,7 @@ class Attacker {
   constructor(cluster: ProcessCluster, chance: Chance) {
     this.#cluster = cluster;
     this.#chance = chance;
-    this.#commands = new LegalCommands(chance, commandTable(FAMILIES), isAllowed);
+    this.#commands = new LegalCommands(chance, commandTable([redisModule]), isAllowed);
   }
 
   async run(isOver: () => boolean): Promise<void> {

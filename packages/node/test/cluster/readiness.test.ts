@@ -37,7 +37,7 @@ it("a replica that lost its disk explains itself without a sign-in, and offers n
   expect((await get("/v1/explain")).status).toBe(401);
   for (const member of [0, 1, 2]) await cluster.stop(member);
   rmSync(cluster.directoryOf(0), { recursive: true });
-  expect((await cluster.start(0)).snapshot()).toBeUndefined();
+  expect((await cluster.start(0)).backup()).toBeUndefined();
   expect(await (await get("/v1/explain")).json()).toMatchObject({
     findings: [{ what: expect.stringContaining("has lost its disk") }],
   });

@@ -165,7 +165,7 @@ async function sameDigests(cluster: LocalCluster): Promise<void> {
   for (const directory of directories) {
     const store = LmdbStore.open({ path: stateOf(directory)!, genesisHash: genesisHash(genesis, crypto) });
     const digester = genesis.fault.byzantine > 0 ? cryptographicDigester(crypto.hash) : fastDigester;
-    const machine = createMachine({ store, digester, families: [] });
+    const machine = createMachine({ store, digester });
     expect(machine.scrub()).toBe(true);
     digests.add(`${machine.index} ${machine.digest}`);
     await store.close();

@@ -78,7 +78,7 @@ it("a bit flipped anywhere in a state is detected, harmless, or crashes the read
   cpSync(stateOf(cluster.directoryOf(0))!, pristine, { recursive: true });
   const hash = genesisHash(cluster.genesis, createNodeCrypto({ publicKeys: [] }));
   const store = LmdbStore.open({ path: join(pristine), genesisHash: hash });
-  const { digest, index } = createMachine({ store, digester: fastDigester, families: [] });
+  const { digest, index } = createMachine({ store, digester: fastDigester });
   await store.close();
   writeFileSync(join(directory, "expected.json"), JSON.stringify({ genesisHash: toHex(hash), index, digest, values }));
 

@@ -46,7 +46,7 @@ async function readState(): Promise<string> {
   let store: LmdbStore | undefined;
   try {
     store = LmdbStore.open({ path: scratch, genesisHash });
-    const machine = createMachine({ store, digester: fastDigester, families: [] });
+    const machine = createMachine({ store, digester: fastDigester });
     if (!machine.scrub()) return "found";
     for (let next: string | undefined = ""; next !== undefined; ) next = store.scrub(next, 100);
     // A state of an earlier commit cannot be compared here; its hash was checked.

@@ -1,12 +1,13 @@
 // The workload of the machine: clients run exercises on it, and all results are checked. Custom modules and exercises can be added.
 import {
   byteString,
-  type CommandFamily,
   createMachine,
   type Digester,
   type KeyValueMachine,
   type MachineConfig,
   MemoryStore,
+  type Module,
+  redisModule,
   waitingTime,
 } from "@quorate/machine";
 import { checkLinearizable } from "../checkers/linearizable.ts";
@@ -38,8 +39,8 @@ export interface WeightedExercise {
 export interface MachineWorkloadOptions {
   /** Default: all exercises of the built-in machine, with equal weights. */
   readonly exercises?: readonly WeightedExercise[];
-  /** Command families besides the built-in ones. */
-  readonly families?: readonly CommandFamily[];
+  /** Besides the module of Redis. */
+  readonly modules?: readonly Module[];
   readonly config?: Partial<MachineConfig>;
   readonly digester?: Digester;
   /** Changes each new machine, for canaries. */
@@ -49,11 +50,11 @@ export interface MachineWorkloadOptions {
 export function machineWorkload(options: MachineWorkloadOptions = {}): Workload {
   return {
     createMachine() {
-      const { config, digester, families, prepare } = options;
+      const { config, digester, modules = [], prepare } = options;
       const machine = createMachine({
         store: new MemoryStore(),
         ...(config === undefined ? {} : { config }),
-        ...(families === undefined ? {} : { families }),
+        modules: [redisModule, ...modules],
         ...(digester === undefined ? {} : { digester }),
       });
       prepare?.(machine);

@@ -3,7 +3,7 @@
 // The newest changes are read once for all watches and kept in a window. A watch that starts at an older revision reads its
 // own pages until it reaches the window. Each watch gets every matching change once and in order, or ends with the reason.
 import type { Change, ChangeStreamEnd, ChangeStreamEvent } from "@quorate/client/api";
-import { type ByteString, type CommandDefinition, databaseOf } from "@quorate/machine";
+import { type ByteString, databaseOf, type TableEntry } from "@quorate/machine";
 import type { Access } from "../../access/access.ts";
 import type { RunningReplica } from "../../running-replica.ts";
 import { ACCESS_REVOKED } from "../connection-errors.ts";
@@ -72,8 +72,8 @@ export class ChangeFeed {
   readonly #replica: RunningReplica;
   readonly #access: Access;
   readonly #limits: FeedOptions["limits"];
-  readonly #command: CommandDefinition;
-  readonly #valueCommand: CommandDefinition;
+  readonly #command: TableEntry;
+  readonly #valueCommand: TableEntry;
   readonly #watchers = new Set<Watcher>();
   #queue: Watcher[] = [];
   /** The newest changes, without gaps, up to the revision before `#head`. */

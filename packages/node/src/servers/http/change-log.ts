@@ -1,9 +1,9 @@
 // Reads pages of the replicated change log, and converts them to JSON. A page has no gaps, or is an end with the reason.
 import type { Change, ChangedValue, ChangeStreamEnd } from "@quorate/client/api";
 import { type ByteString, bytesOf, type Reply } from "@quorate/machine";
+import { splitError } from "../../failure.ts";
 import type { Outcome, RunningReplica, Words } from "../../running-replica.ts";
 import { readable, toJsonBytes, toJsonReply } from "./json-reply.ts";
-import { splitError } from "./problem.ts";
 
 /** A change, and its key in bytes for filters. */
 export interface LoggedChange {

@@ -8,11 +8,11 @@ import type { z } from "zod";
 import type { Access } from "../../access/access.ts";
 import type { RunningReplica } from "../../running-replica.ts";
 import type { Log } from "../../telemetry/log.ts";
-import type { Metrics } from "../../telemetry/metrics.ts";
 import type { ClientControls, Listen } from "../server.ts";
 import type { ChangeFeed } from "./change-feed.ts";
 import { percentDecoded } from "./json-reply.ts";
 import type { ClientMemory, HttpLimits, MemoryUser } from "./limits.ts";
+import type { HttpMetrics } from "./metrics.ts";
 import { badRequest, type HttpProblem, problem, type RefusalLog } from "./problem.ts";
 
 /** Causes faults in a local cluster. */
@@ -29,7 +29,7 @@ export interface ServerContext {
   readonly limits: HttpLimits;
   readonly log: Log;
   readonly feed: ChangeFeed;
-  readonly metrics: Pick<Metrics, "contentType" | "scrape" | "figures">;
+  readonly metrics: Pick<HttpMetrics, "contentType" | "scrape" | "figures">;
   /** Addresses of the HTTP servers of the other members, by name. */
   readonly others: ReadonlyMap<string, Listen>;
   /** Undefined if the replica has no Redis server. */

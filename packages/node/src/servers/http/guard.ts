@@ -6,8 +6,9 @@
 import type { IncomingMessage } from "node:http";
 import { isIPv4 } from "node:net";
 import { CommandError } from "@quorate/machine";
+import { splitError } from "../../failure.ts";
 import type { Exchange, ServerContext } from "./exchange.ts";
-import { type HttpProblem, problem, splitError, WRONG_SECRET } from "./problem.ts";
+import { type HttpProblem, problem, WRONG_SECRET } from "./problem.ts";
 
 export interface GuardOptions {
   /** The address on which the server listens. */

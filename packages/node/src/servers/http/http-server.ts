@@ -11,14 +11,13 @@ import { WebSocketServer } from "ws";
 import type { Access } from "../../access/access.ts";
 import type { RunningReplica } from "../../running-replica.ts";
 import { type Log, SILENT } from "../../telemetry/log.ts";
-import type { Metrics } from "../../telemetry/metrics.ts";
 import { type ServerTls, showCertificate } from "../certificates.ts";
-
 import { type ClientControls, type ClientServer, type Listen, listenAt } from "../server.ts";
 import { ChangeFeed } from "./change-feed.ts";
 import { ClientGone, Exchange, type FaultControls, hasBody, type ServerContext } from "./exchange.ts";
 import { authenticate, Guard } from "./guard.ts";
 import { Admission, ClientMemory, Connections, DEFAULT_HTTP_LIMITS, type HttpLimits } from "./limits.ts";
+import type { HttpMetrics } from "./metrics.ts";
 import { badRequest, HttpProblem, noSuchPath, problem, RefusalLog } from "./problem.ts";
 import { matchRoute, openApiDocument } from "./routes.ts";
 import { ClientSocket } from "./socket.ts";
@@ -39,10 +38,7 @@ export interface HttpServerOptions {
   /** The clients of the Redis server. */
   readonly clients?: ClientControls | undefined;
   readonly faults?: FaultControls | undefined;
-  readonly metrics: Pick<
-    Metrics,
-    "contentType" | "scrape" | "figures" | "httpRequest" | "requestRefused" | "watchesAt"
-  >;
+  readonly metrics: HttpMetrics;
   readonly log?: Log | undefined;
 }
 

@@ -3,7 +3,7 @@
 // One table maps error codes to statuses, so an error has the same status on every route.
 import type { Answer, Problem } from "@quorate/client/api";
 import type { Log } from "../../telemetry/log.ts";
-import type { Metrics } from "../../telemetry/metrics.ts";
+import type { HttpMetrics } from "./metrics.ts";
 
 export class HttpProblem extends Error {
   override readonly name: string = "HttpProblem";
@@ -96,18 +96,12 @@ export function problemOf(answer: Exclude<Answer, { outcome: "committed" }>): Ht
   });
 }
 
-/** Splits an error text of Redis or of the machine. Its first word is the code if it is in capitals. */
-export function splitError(text: string): { readonly code: string; readonly message: string } {
-  const [, code, message] = /^([A-Z][A-Z0-9]+) ([\s\S]+)$/.exec(text) ?? [];
-  return code === undefined ? { code: "ERR", message: text } : { code, message: message! };
-}
-
 /** Counts and logs refused requests. */
 export class RefusalLog {
   readonly #log: Log;
-  readonly #metrics: Pick<Metrics, "requestRefused">;
+  readonly #metrics: Pick<HttpMetrics, "requestRefused">;
 
-  constructor(log: Log, metrics: Pick<Metrics, "requestRefused">) {
+  constructor(log: Log, metrics: Pick<HttpMetrics, "requestRefused">) {
     this.#log = log;
     this.#metrics = metrics;
   }

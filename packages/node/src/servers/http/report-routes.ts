@@ -4,7 +4,6 @@
 // its quorum, one after the other.
 import { once } from "node:events";
 import { setImmediate } from "node:timers/promises";
-import { backupBytes } from "../../backup/backup-file.ts";
 import type { Exchange } from "./exchange.ts";
 import { problem } from "./problem.ts";
 
@@ -78,21 +77,20 @@ export function deleteClient(exchange: Exchange): void {
 export async function getBackup(exchange: Exchange): Promise<void> {
   checkAdministrator(exchange);
   const { isClosing, replica } = exchange.server;
-  const snapshot = replica.snapshot();
-  if (snapshot === undefined)
+  const backup = replica.backup();
+  if (backup === undefined)
     throw problem("LOADING", "this replica has no data, recovers them, or differs from other members; use another one");
   const { response } = exchange;
   try {
     exchange.beginStream("application/octet-stream");
-    const facts = { cluster: replica.genesis.clusterId, index: snapshot.index, time: new Date().toISOString() };
-    for (const bytes of backupBytes(snapshot, facts)) {
+    for (const bytes of backup.bytes) {
       if (response.destroyed || isClosing()) return void response.destroy();
       if (response.write(bytes)) await setImmediate();
       else await Promise.race([once(response, "drain"), once(response, "close")]);
     }
     response.end();
   } finally {
-    snapshot.close();
+    backup.close();
   }
 }
 

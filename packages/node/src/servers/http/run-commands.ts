@@ -4,13 +4,14 @@
 import type { Answer, CommandRequest, JsonWord } from "@quorate/client/api";
 import { SIGNATURE_BYTES } from "@quorate/core";
 import { byteString, bytesOf, type Reply, utf8 } from "@quorate/machine";
+import { failureOf } from "../../failure.ts";
 import type { Words } from "../../running-replica.ts";
 import { auditTo } from "../audit.ts";
 import { Connection } from "../connection.ts";
 import type { Ending, RunOptions } from "../connection-entry.ts";
 import { ClientGone, type Exchange } from "./exchange.ts";
 import { readable, replyBytes, toBytes, toJsonReply } from "./json-reply.ts";
-import { badRequest, type HttpProblem, problem, problemOf, splitError } from "./problem.ts";
+import { badRequest, type HttpProblem, problem, problemOf } from "./problem.ts";
 
 /** A valid command that has not run yet. */
 export interface PreparedCommand {
@@ -135,17 +136,8 @@ function signatureBytes(signature: string, path: string): Uint8Array {
   return bytes;
 }
 
-/**
- * The outcome of a command as JSON.
- *
- * If the session is unknown or has deleted the reply to this number, the command was not applied now. It may have been
- * applied when it was sent before, so the outcome is `indeterminate`.
- */
+/** The outcome of a command as JSON. */
 export function toAnswer({ reply, ending, index, numbered }: FinishedCommand): Answer {
-  if (reply.kind !== "error") return { outcome: "committed", reply: toJsonReply(reply), index };
-  const { code, message } = splitError(readable(reply.text));
-  if (ending === "indeterminate") return { outcome: "indeterminate", code: "INDETERMINATE", message };
-  if (numbered && (code === "NOSESSION" || code === "STALE"))
-    return { outcome: "indeterminate", code: "INDETERMINATE", message: `${code} ${message}` };
-  return { outcome: "rejected", code, message };
+  if (reply.kind === "error") return failureOf(readable(reply.text), ending, numbered);
+  return { outcome: "committed", reply: toJsonReply(reply), index };
 }

@@ -11,10 +11,10 @@ import {
   type ByteString,
   byteString,
   bytesOf,
-  type CommandDefinition,
   CommandError,
   joined,
   type Reply,
+  type TableEntry,
 } from "@quorate/machine";
 import type { Access } from "../../access/access.ts";
 import type { Words } from "../../running-replica.ts";
@@ -342,7 +342,7 @@ export class RedisClient implements ClientView {
   }
 
   /** Fills in the number of subscribers, which is not part of the replicated state. */
-  #publish(words: Words, answer: Answer, command: CommandDefinition): void {
+  #publish(words: Words, answer: Answer, command: TableEntry): void {
     const { subscriptions } = this.#host;
     const finish = (reply: Reply): Reply =>
       reply.kind === "integer"

@@ -1,5 +1,5 @@
 // Finds the server or machine command of a name, and counts the calls.
-import type { CommandDefinition, CommandFlag, CommandTable } from "@quorate/machine";
+import type { CommandFlag, CommandTable, TableEntry } from "@quorate/machine";
 import { NameTable } from "../connection-names.ts";
 import { acl } from "./commands/acl.ts";
 import { client } from "./commands/client.ts";
@@ -30,10 +30,10 @@ export interface Route {
   readonly name: string;
   /** What runs the command: one of the two. */
   readonly serverCommand: ServerCommand | undefined;
-  readonly machineCommand: CommandDefinition | undefined;
+  readonly machineCommand: TableEntry | undefined;
   /** Commands for which the user needs a permission, where the server command administers or reads the state. */
-  readonly adminPermission: CommandDefinition | undefined;
-  readonly readPermission: CommandDefinition | undefined;
+  readonly adminPermission: TableEntry | undefined;
+  readonly readPermission: TableEntry | undefined;
   readonly statistics: CallStatistics;
 }
 
@@ -65,20 +65,23 @@ function routeOf(serverCommand: ServerCommand): Route {
     serverCommand,
     machineCommand: undefined,
     adminPermission:
-      serverCommand.isAdmin === undefined ? undefined : definitionOf(serverCommand, ["connection", "admin"]),
-    readPermission: serverCommand.isRead === undefined ? undefined : definitionOf(serverCommand, ["readonly"]),
+      serverCommand.isAdmin === undefined ? undefined : definitionOf(serverCommand, ["connection", "admin"], "admin"),
+    readPermission: serverCommand.isRead === undefined ? undefined : definitionOf(serverCommand, ["readonly"], "read"),
     statistics: newCallStatistics(),
   };
 }
 
 function definitionOf(
-  { name, arity, summary, syntax }: ServerCommand,
+  { name, arity, group, summary, syntax }: ServerCommand,
   flags: readonly CommandFlag[],
-): CommandDefinition {
+  category: string,
+): TableEntry {
   return {
     name,
     arity,
     flags,
+    family: group,
+    categories: [category],
     keys: { first: 0, last: 0, step: 0 },
     summary,
     syntax,

@@ -6,11 +6,11 @@ import {
   ByteSet,
   type ByteString,
   byteString,
-  type CommandDefinition,
   type KeyChange,
   keysOf,
   RecentChanges,
   type Reply,
+  type TableEntry,
 } from "@quorate/machine";
 import type { RunningReplica, Words } from "../../running-replica.ts";
 import type { WorkQueue } from "../work-queue.ts";
@@ -164,7 +164,7 @@ export class Tracking {
   }
 
   /** Notes what a command reads. Call it before the command runs, and the result after the client has the reply. */
-  begin(client: ClientView, command: CommandDefinition | undefined, words: Words): Answered | undefined {
+  begin(client: ClientView, command: TableEntry | undefined, words: Words): Answered | undefined {
     if (this.#states.size === 0) return undefined;
     const state = this.#states.get(client);
     if (state === undefined || command === undefined) return undefined;

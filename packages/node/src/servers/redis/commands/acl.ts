@@ -3,7 +3,7 @@
 // There are no permissions by command, key or channel. A rule that would restrict these is refused, because a user would
 // otherwise get more permissions than the rule allows.
 import { randomBytes } from "node:crypto";
-import { type ByteString, bytesOf, CommandError, categoriesOf, type Reply } from "@quorate/machine";
+import { type ByteString, bytesOf, CommandError, type Reply } from "@quorate/machine";
 import {
   array,
   bulk,
@@ -127,9 +127,9 @@ function getUser(server: ServerView, name: ByteString): Reply {
 function listCategories({ replica }: ServerView, category: ByteString | undefined): Reply {
   const commands = [...replica.commands];
   if (category === undefined)
-    return array([...new Set(commands.flatMap(([, command]) => categoriesOf(command)))].sort().map(bulk));
+    return array([...new Set(commands.flatMap(([, command]) => command.categories))].sort().map(bulk));
   const wanted = category.toLowerCase();
-  const found = commands.filter(([, command]) => categoriesOf(command).includes(wanted)).map(([name]) => bulk(name));
+  const found = commands.filter(([, command]) => command.categories.includes(wanted)).map(([name]) => bulk(name));
   return found.length === 0 ? error(`ERR Unknown category '${category.slice(0, 128)}'`) : array(found);
 }
 

@@ -2,13 +2,11 @@
 import {
   arityFits,
   type ByteString,
-  type CommandDefinition,
-  categoriesOf,
-  FAMILIES,
   globOf,
   type KeySpec,
   keysOf,
   type Reply,
+  type TableEntry,
   utf8,
 } from "@quorate/machine";
 import {
@@ -43,11 +41,7 @@ interface CommandInfo {
   readonly subcommands: readonly string[];
 }
 
-const GROUPS: ReadonlyMap<string, string> = new Map(
-  FAMILIES.flatMap(({ name, commands }) => commands.map((command) => [command.name, name] as const)),
-);
-
-function machineCommandInfo(definition: CommandDefinition): CommandInfo {
+function machineCommandInfo(definition: TableEntry): CommandInfo {
   const { name, arity, flags, summary, syntax, keys } = definition;
   const redisFlags = [
     ...(flags.includes("write") ? ["write"] : []),
@@ -58,13 +52,13 @@ function machineCommandInfo(definition: CommandDefinition): CommandInfo {
     ...(flags.includes("no-multi") ? ["no_multi"] : []),
     ...(typeof keys === "function" ? ["movablekeys"] : []),
   ];
-  const categories = categoriesOf(definition);
+  const categories = definition.categories;
   return {
     name,
     arity,
     flags: redisFlags,
     categories,
-    group: GROUPS.get(name) ?? "module",
+    group: definition.family,
     summary,
     syntax,
     keys,

@@ -1,0 +1,26 @@
+// The commands that every machine has.
+import type { Module } from "../modules/module.ts";
+import { changeCommands } from "./changes.ts";
+import { evictionCommands } from "./eviction.ts";
+import { leaseCommands } from "./leases.ts";
+import { limitCommands } from "./limits.ts";
+import { partCommands } from "./parts.ts";
+import { sessionCommands } from "./sessions.ts";
+import { timerCommands } from "./timers.ts";
+import { transactionCommands } from "./transactions.ts";
+import { userCommands } from "./users.ts";
+
+export const kernelModule: Module = {
+  name: "kernel",
+  families: [
+    transactionCommands,
+    leaseCommands,
+    timerCommands,
+    limitCommands,
+    evictionCommands,
+    changeCommands,
+    sessionCommands,
+    userCommands,
+    partCommands,
+  ],
+};

@@ -1,0 +1,32 @@
+// A module is the part of a service that runs in the state machine: its commands, and two hooks.
+//
+// A module keeps its state in records only. Undo, budgets, digests, snapshots and backups then cover that state.
+import type { Millis } from "@quorate/core";
+import type { ByteString } from "../bytes/byte-string.ts";
+import type { CommandContext, CommandFamily } from "../commands/command.ts";
+import type { StoreReader } from "../store/store.ts";
+
+export const MODULE_NAME: RegExp = /^[a-z][a-z0-9-]*$/;
+
+/**
+ * Hooks have no budget and all permissions. A hook does bounded work, and sets a deadline for the rest. An exception in a hook
+ * stops the replica.
+ */
+export interface Module {
+  /** The prefix of its records. */
+  readonly name: string;
+  readonly families: readonly CommandFamily[];
+  /** Runs once for each deadline that log time has reached, before the commands of the commit. */
+  onDeadline?(context: CommandContext, id: ByteString): void;
+  /** Runs after the commands of a commit, if the commit used the records of this module. */
+  endCommit?(context: CommandContext): void;
+}
+
+/** The records of one module, ordered by their keys. */
+export interface Records extends StoreReader {
+  put(key: ByteString, value: ByteString): void;
+  delete(key: ByteString): void;
+  /** `at` is log time. A deadline is the pair of `id` and `at`: to move a deadline, clear the old one. */
+  setDeadline(id: ByteString, at: Millis): void;
+  clearDeadline(id: ByteString, at: Millis): void;
+}

@@ -1,0 +1,160 @@
+import { InvariantError } from "@quorate/core";
+import { describe, expect, it } from "vitest";
+import { type CommandDefinition, NO_KEYS } from "../src/commands/command.ts";
+import { type CommandContext, CommandError, guardModules, MemoryStore, type Module } from "../src/index.ts";
+import { array, bulk, OK } from "../src/reply/reply.ts";
+import { Driver } from "./drive.ts";
+
+type Hooks = Pick<Module, "onDeadline" | "endCommit">;
+
+/** A module whose commands are the methods of its records. */
+function notes(name: string, hooks: Hooks = {}): Module {
+  const command = (word: string, flag: "write" | "readonly", run: CommandDefinition["run"]): CommandDefinition => {
+    return {
+      name: `${name}.${word}`,
+      arity: -1,
+      flags: [flag],
+      keys: NO_KEYS,
+      summary: "",
+      syntax: "",
+      examples: [],
+      run,
+    };
+  };
+  const write = (word: string, run: (context: CommandContext, key: string, value: string) => void) =>
+    command(word, "write", (context, [key = "", value = "", end]) => {
+      run(context, key, value);
+      if (end === "fail") throw new CommandError("ERR failed");
+      return OK;
+    });
+  const commands = [
+    write("put", (context, key, value) => context.records({ name }).put(key, value)),
+    write("at", (context, id, at) => context.records({ name }).setDeadline(id, Number(at))),
+    write("clear", (context, id, at) => context.records({ name }).clearDeadline(id, Number(at))),
+    command("all", "readonly", (context) => {
+      const entries = context.records({ name }).range({ from: "", limit: 100 });
+      return array(entries.map((entry) => bulk(entry.join("="))));
+    }),
+  ];
+  return { name, families: [{ name, title: name, commands }], ...hooks };
+}
+
+/** A machine at log time 1000 whose module `a` lists its deadlines in `due`. */
+function withDeadlines(onDeadline?: Hooks["onDeadline"], store = new MemoryStore()) {
+  const due: string[] = [];
+  const module = notes("a", {
+    onDeadline(context, id) {
+      due.push(id);
+      onDeadline?.(context, id);
+    },
+  });
+  const driver = new Driver({ modules: [module], store, time: 1000 });
+  const advance = (time: number): readonly string[] => {
+    driver.time = time;
+    driver.commit([]);
+    return due.splice(0);
+  };
+  return { advance, driver };
+}
+
+describe("the records of a module", () => {
+  it("are invisible to a module whose name is a prefix of its name", () => {
+    const driver = new Driver({ modules: [notes("a"), notes("ab")] });
+    driver.commit([
+      ["a.put", "b", "1"],
+      ["a.put", "\xff\xff", "2"],
+      ["ab.put", "", "3"],
+    ]);
+    expect(driver.query(["a.all"])).toEqual(array([bulk("b=1"), bulk("\xff\xff=2")]));
+    expect(driver.query(["ab.all"])).toEqual(array([bulk("=3")]));
+  });
+
+  it("are undone with a command that fails, and so are its deadlines", () => {
+    const { advance, driver } = withDeadlines();
+    for (const line of ["a.at kept 1100", "a.put k v fail", "a.at undone 1050 fail", "a.clear kept 1100 fail"])
+      driver.cli(line);
+    expect(driver.query(["a.all"])).toEqual(array([]));
+    expect(advance(2000)).toEqual(["kept"]);
+  });
+
+  it.each(["kernel", "a"])("cannot be shared by two modules named %s", (name) => {
+    expect(() => new Driver({ modules: [notes("a"), { name, families: [] }] })).toThrow(
+      `two modules are named ${name}`,
+    );
+  });
+});
+
+describe("a deadline of a module", () => {
+  it("asks for a commit, and runs the hook once when log time has reached it", () => {
+    const { advance, driver } = withDeadlines();
+    for (const line of ["a.at late 1200", "a.at early 1100", "a.at cleared 1050", "a.clear cleared 1050"])
+      driver.cli(line);
+    expect(driver.nextDeadline).toBe(1100);
+    expect([advance(1099), advance(1200), advance(1300)]).toEqual([[], ["early", "late"], []]);
+    expect(driver.nextDeadline).toBeUndefined();
+  });
+
+  it("does not run the hook if an earlier hook of the same commit has cleared it", () => {
+    const { advance, driver } = withDeadlines((context) =>
+      context.records({ name: "a" }).clearDeadline("second", 1100),
+    );
+    for (const line of ["a.at first 1050", "a.at second 1100"]) driver.cli(line);
+    expect(advance(2000)).toEqual(["first"]);
+  });
+
+  it("waits for the next commit if the hook sets it to a time that has passed", () => {
+    const { advance, driver } = withDeadlines((context, id) => context.records({ name: "a" }).setDeadline(id, 0));
+    driver.cli("a.at again 1050");
+    expect([advance(2000), driver.nextDeadline, advance(2001)]).toEqual([["again"], 2001, ["again"]]);
+  });
+
+  it("survives a restart, and stops a machine that lacks the module", () => {
+    const store = new MemoryStore();
+    const { driver } = withDeadlines(undefined, store);
+    driver.cli("a.at kept 1100");
+    driver.machine.flush();
+    expect(() => new Driver({ store, time: 2000 }).commit([])).toThrow("a deadline of the module a");
+    expect(withDeadlines(undefined, store).advance(2000)).toEqual(["kept"]);
+  });
+
+  it.each(["-1", "0.5", "NaN", String(2 ** 48)])("is refused at the time %s", (at) => {
+    expect(withDeadlines().driver.cli(`a.at x ${at}`)).toMatch(/^\(error\) ERR a deadline is a whole number/);
+  });
+
+  it("runs the hook with all permissions, also after the command of a user", () => {
+    const { advance, driver } = withDeadlines((context) => void context.call(["SET", "k", `by ${context.user}`]));
+    driver.user = "ann";
+    driver.cli("a.at x 1100");
+    advance(2000);
+    expect(driver.cli("GET k")).toBe('"by "');
+  });
+});
+
+describe("the hook endCommit", () => {
+  it("runs once after the commands of a commit that used the records, and not because of a query", () => {
+    const seen: (string | undefined)[] = [];
+    const module = notes("a", { endCommit: (context) => void seen.push(context.records(module).get("k")) });
+    const driver = new Driver({ modules: [module] });
+    driver.commit([
+      ["a.put", "k", "1"],
+      ["a.put", "k", "2"],
+    ]);
+    driver.paused = () => driver.query(["a.all"]);
+    driver.cli("SET k v");
+    expect(seen).toEqual(["2"]);
+  });
+
+  it("stops the machine if it throws", () => {
+    const endCommit = (): never => {
+      throw new CommandError("ERR broken");
+    };
+    const driver = new Driver({ modules: [notes("a", { endCommit })] });
+    expect(() => driver.cli("a.put k v")).toThrow("broken");
+    expect(() => driver.commit([])).toThrow("not complete");
+  });
+
+  it("may not read a clock under the guard", () => {
+    const driver = new Driver({ modules: guardModules([notes("a", { endCommit: () => void Date.now() })]) });
+    expect(() => driver.cli("a.put k v")).toThrow(InvariantError);
+  });
+});

@@ -1,0 +1,23 @@
+// What an error reply means for a client: the command was rejected, or its outcome is not known.
+import type { Answer } from "@quorate/client/api";
+import type { Ending } from "./servers/connection-entry.ts";
+
+export type Failure = Exclude<Answer, { readonly outcome: "committed" }>;
+
+/**
+ * `isNumbered`: the command had a number in a session. If the session is unknown or has deleted the reply to this number, the
+ * command was not applied now. It may have been applied when it was sent before, so the outcome is `indeterminate`.
+ */
+export function failureOf(text: string, ending: Ending, isNumbered: boolean): Failure {
+  const { code, message } = splitError(text);
+  if (ending === "indeterminate") return { outcome: "indeterminate", code: "INDETERMINATE", message };
+  if (isNumbered && (code === "NOSESSION" || code === "STALE"))
+    return { outcome: "indeterminate", code: "INDETERMINATE", message: `${code} ${message}` };
+  return { outcome: "rejected", code, message };
+}
+
+/** Splits an error text of Redis or of the machine. Its first word is the code if it is in capitals. */
+export function splitError(text: string): { readonly code: string; readonly message: string } {
+  const [, code, message] = /^([A-Z][A-Z0-9]+) ([\s\S]+)$/.exec(text) ?? [];
+  return code === undefined ? { code: "ERR", message: text } : { code, message: message! };
+}
