@@ -1,9 +1,12 @@
+import { atScale } from "@quorate/test-kit";
+import { SlowestFiles } from "@quorate/test-kit/internals";
 import { configDefaults, defineConfig } from "vitest/config";
-import { atScale } from "./packages/test-kit/src/scale.ts";
-import { SlowestFiles } from "./packages/test-kit/src/slowest-files.ts";
 
-/** Packages without I/O. */
-const PURE = "packages/{core,engine,lua,machine,sim}/{src,test}/**/*.test.ts";
+/** Code without I/O. */
+const PURE = [
+  "packages/{core,engine,lua,machine,sim}/{src,test}/**/*.test.ts",
+  "services/*/{src,test}/module/**/*.test.ts",
+];
 const KIT = "packages/test-kit/src";
 /** Files that only run at a larger scale say so in their names. */
 const exclude = [
@@ -33,15 +36,15 @@ export default defineConfig({
         extends: true,
         test: {
           name: "replicas",
-          include: ["packages/*/{src,test}/**/*.test.ts", "{bench,scripts}/**/*.test.ts"],
-          exclude: [...exclude, PURE],
+          include: ["{packages,services}/*/{src,test}/**/*.test.ts", "{bench,scripts}/**/*.test.ts"],
+          exclude: [...exclude, ...PURE],
         },
       },
       {
         extends: true,
         test: {
           name: "pure",
-          include: [PURE],
+          include: PURE,
           exclude,
           // V8 optimises shared code for the file that ran first; a file that then runs for minutes takes up to twice its time.
           isolate: atScale("all"),

@@ -4,13 +4,13 @@
 // manifests have neither, so no setting of a user's bundler or compiler can select source files that the tarball lacks.
 import { spawnSync } from "node:child_process";
 import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { workspacesOf } from "./workspaces.mjs";
 
 const ROOT = join(dirname(fileURLToPath(import.meta.url)), "..");
 const SOURCE_CONDITION = "@quorate/source";
-/** Folders in `packages`. */
-const PUBLISHED = ["core", "engine", "lua", "machine", "sim", "client", "node"];
+const PUBLISHED = workspacesOf(ROOT).filter(({ manifest }) => manifest.files !== undefined);
 
 export interface BuiltPackage {
   readonly name: string;
@@ -23,9 +23,9 @@ export interface BuiltPackage {
 
 export function buildPackages(destination: string): readonly BuiltPackage[] {
   run(process.execPath, [join(ROOT, "scripts/console.mjs")]);
-  return PUBLISHED.map((name) => {
-    const source = join(ROOT, "packages", name);
-    const folder = join(destination, name);
+  return PUBLISHED.map((workspace) => {
+    const source = join(ROOT, workspace.folder);
+    const folder = join(destination, basename(source));
     rmSync(folder, { recursive: true, force: true });
     mkdirSync(folder, { recursive: true });
     const tsc = join(ROOT, "node_modules/typescript/bin/tsc");
@@ -101,5 +101,5 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
   for (const { name, files, packedBytes, unpackedBytes } of buildPackages(destination))
     console.log(`${name.padEnd(20)}${String(files).padStart(6)}${kilobytes(packedBytes)}${kilobytes(unpackedBytes)}`);
   console.log("\nTo install them in another project: npm install PATH/TO/quorate/dist/*.tgz");
-  console.log("To publish them: npm publish ./dist/core, then engine, lua, machine, sim, client and node");
+  console.log("To publish them: npm publish ./dist/NAME for each, in the order above");
 }

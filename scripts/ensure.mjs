@@ -4,6 +4,7 @@ import { spawn, spawnSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
+import { workspacesOf } from "./workspaces.mjs";
 
 const root = join(dirname(fileURLToPath(import.meta.url)), "..");
 const [task = "", ...rest] = process.argv.slice(2);
@@ -34,12 +35,10 @@ const tasks = {
   },
   bench: () => [node("--expose-gc", join(root, "bench/run.ts"), ...rest)],
   check: () => [
-    ...["core", "engine", "lua", "machine", "sim", "client", "node", "console", "test-kit"].map((name) =>
-      tsc(`packages/${name}/tsconfig.json`),
-    ),
+    ...workspacesOf(root).map(({ folder }) => tsc(`${folder}/tsconfig.json`)),
     tsc("tsconfig.tests.json"),
     tool("@biomejs/biome/bin/biome", "ci", "--error-on-warnings"),
-    tool("dependency-cruiser/bin/dependency-cruise.mjs", "--config", ".dependency-cruiser.cjs", "packages"),
+    tool("dependency-cruiser/bin/dependency-cruise.mjs", "--config", ".dependency-cruiser.cjs", "packages", "services"),
     tool("knip/bin/knip.js"),
   ],
   fix: () => [tool("@biomejs/biome/bin/biome", "check", "--write")],

@@ -1,6 +1,7 @@
 // Finds out whether built files are older than the sources.
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { workspacesOf } from "./workspaces.mjs";
 
 /** The time of the newest change to a source or to an installed package. */
 export function newestSource(root) {
@@ -9,8 +10,8 @@ export function newestSource(root) {
       (path) => statSync(join(root, path)).mtimeMs,
     ),
   );
-  for (const name of readdirSync(join(root, "packages"))) {
-    const folder = join(root, "packages", name);
+  for (const workspace of workspacesOf(root)) {
+    const folder = join(root, workspace.folder);
     for (const path of [join(folder, "package.json"), ...sourcesIn(join(folder, "src"))])
       if (existsSync(path)) newest = Math.max(newest, statSync(path).mtimeMs);
   }

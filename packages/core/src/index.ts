@@ -39,17 +39,26 @@ export {
 } from "./committee/quorum.ts";
 export { isRegion, oneWayDelayMs, REGIONS, type RegionName } from "./committee/regions.ts";
 export { FORMAT_VERSION, type Genesis, genesisHash } from "./genesis.ts";
-export type { AuthorIndex, BlockRef, CommitIndex, Digest, Millis, Round } from "./ids.ts";
-export { authorName } from "./ids.ts";
+export {
+  type AuthorIndex,
+  authorName,
+  type BlockRef,
+  type CommitIndex,
+  type Digest,
+  type Millis,
+  type Round,
+} from "./ids.ts";
 export { InvariantError, invariant, unreachable } from "./invariant.ts";
 export { checkLimits, DEFAULT_LIMITS, FRAME_BYTES_MAX, type Limits, VALUE_BYTES_MAX } from "./limits.ts";
-export type {
-  AppliedCommit,
-  ApplyContext,
-  Command,
-  CommandGroup,
-  Machine,
-  MachineSnapshot,
+export {
+  type AppliedCommit,
+  type ApplyContext,
+  type Command,
+  type CommandGroup,
+  type Crypto,
+  isDigestDue,
+  type Machine,
+  type MachineSnapshot,
+  SIGNATURE_BYTES,
 } from "./ports.ts";
-export { type Crypto, isDigestDue, SIGNATURE_BYTES } from "./ports.ts";
 export { isRejection, printRejection, type Rejection } from "./rejection.ts";

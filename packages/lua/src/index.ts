@@ -1,7 +1,6 @@
 export { LuaEngine, protect, type RunOptions, type Script } from "./engine.ts";
 export { LimitError, LuaError, LuaSyntaxError } from "./errors.ts";
 export { numberText } from "./numbers.ts";
-export type { Limits } from "./runtime.ts";
-export { FRACTION_STEPS } from "./runtime.ts";
+export { FRACTION_STEPS, type Limits } from "./runtime.ts";
 export { LuaTable, listOf, tableOf } from "./table.ts";
 export { type LuaFunction, type LuaResult, type LuaValue, Userdata } from "./value.ts";

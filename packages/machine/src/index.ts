@@ -1,17 +1,18 @@
 export { ByteMap, ByteSet } from "./bytes/byte-map.ts";
 export { type ByteString, byteString, bytesOf, joined, textOf, utf8 } from "./bytes/byte-string.ts";
 export { categoriesIn } from "./commands/categories.ts";
-export type {
-  Arguments,
-  CommandContext,
-  CommandDefinition,
-  CommandExample,
-  CommandFamily,
-  CommandFlag,
-  KeySpec,
-  Message,
+export {
+  type Arguments,
+  arityFits,
+  type CommandContext,
+  type CommandDefinition,
+  type CommandExample,
+  type CommandFamily,
+  type CommandFlag,
+  type KeySpec,
+  type Message,
+  NESTING_MAX,
 } from "./commands/command.ts";
-export { arityFits, NESTING_MAX } from "./commands/command.ts";
 export { CommandError, noPermission, OUT_OF_MEMORY, unknownCommand, wrongArity } from "./commands/command-error.ts";
 export { globOf, PATTERN_BYTES_MAX } from "./commands/glob.ts";
 export { kernelModule } from "./commands/kernel.ts";

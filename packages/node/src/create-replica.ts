@@ -3,18 +3,22 @@
 import { type KeyObject, randomInt } from "node:crypto";
 import { type Genesis, genesisHash } from "@quorate/core";
 import { commandTable } from "@quorate/machine";
-import { createAccess } from "./access/access.ts";
+import {
+  type ClientServer,
+  createAccess,
+  type Listen,
+  type Log,
+  type RunningReplica,
+  type ServerTls,
+  SILENT,
+} from "@quorate/server";
 import { createNodeCrypto } from "./crypto/index.ts";
 import { type ReplicaOptions as OpenOptions, openReplica } from "./replica.ts";
-import type { RunningReplica } from "./running-replica.ts";
-import type { ServerTls } from "./servers/certificates.ts";
 import { type HttpServerOptions, startHttpServer } from "./servers/http/http-server.ts";
 import { type RedisServerOptions, startRedisServer } from "./servers/redis/redis-server.ts";
-import type { ClientServer, Listen } from "./servers/server.ts";
 import { type AdditionalModules, allModules } from "./services.ts";
 import { createDataDirectory } from "./storage/index.ts";
 import { limitLines } from "./telemetry/limited-log.ts";
-import { type Log, SILENT } from "./telemetry/log.ts";
 import { createMetrics, type Metrics } from "./telemetry/metrics.ts";
 import { createTlsTransport, type TlsTransport } from "./transport/index.ts";
 import type { Transport } from "./transport/transport.ts";

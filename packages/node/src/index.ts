@@ -13,7 +13,24 @@ export {
   Refusal,
   type Reply,
 } from "@quorate/machine";
-export { CallError, type CallOutcome, call, type TryCallOptions, tryCall, type Value, type Word } from "./call.ts";
+export {
+  CallError,
+  type CallOutcome,
+  type ClientServer,
+  call,
+  type Listen,
+  type Log,
+  type Outcome,
+  type RunningReplica,
+  ServerError,
+  type ServerTls,
+  type Submission,
+  type TryCallOptions,
+  tryCall,
+  type Value,
+  type Word,
+  type Words,
+} from "@quorate/server";
 export { newGenesis, printGenesis, readGenesis } from "./config/genesis-file.ts";
 export { type ConfigProblem, ConfigProblems } from "./config/problem.ts";
 export {
@@ -37,10 +54,6 @@ export {
 } from "./crypto/keys.ts";
 export { DivergenceError } from "./engine/divergence.ts";
 export { createLocalCluster, type LocalCluster, type LocalClusterOptions, type StartOptions } from "./local-cluster.ts";
-export type { Outcome, RunningReplica, Submission, Words } from "./running-replica.ts";
-export type { ServerTls } from "./servers/certificates.ts";
-export { type ClientServer, type Listen, ServerError } from "./servers/server.ts";
 export type { Durability } from "./storage/data-directory.ts";
 export { StorageError, type StorageErrorCode } from "./storage/storage-error.ts";
-export type { Log } from "./telemetry/log.ts";
 export { TransportError } from "./transport/listener.ts";

@@ -2,11 +2,10 @@
 
 import type { CommitIndex, Committee, Crypto, Genesis } from "@quorate/core";
 import type { Module } from "@quorate/machine";
+import type { Log, SpacePressure } from "@quorate/server";
 import type { Clock } from "./clock.ts";
-import type { SpacePressure } from "./running-replica.ts";
 import type { Durability } from "./storage/data-directory.ts";
 import type { Files } from "./storage/files.ts";
-import type { Log } from "./telemetry/log.ts";
 import type { ReplicaObserver } from "./telemetry/observer.ts";
 import type { Transport } from "./transport/transport.ts";
 

@@ -5,7 +5,7 @@
 import { randomBytes } from "node:crypto";
 import { checkCommand, commandBytesMax, encodeCommand } from "@quorate/core";
 import { bytesOf, type MachineConfig, PART, PARTS_MAX } from "@quorate/machine";
-import type { Outcome, RunningReplica, Submission } from "./running-replica.ts";
+import type { Outcome, RunningReplica, Submission } from "@quorate/server";
 
 const ID_BYTES = 16;
 const OPEN_PARTS = 4;

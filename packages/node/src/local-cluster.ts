@@ -12,10 +12,10 @@ import {
   genesisHash,
   type Limits,
 } from "@quorate/core";
+import type { RunningReplica } from "@quorate/server";
 import { newGenesis } from "./config/genesis-file.ts";
 import { createNodeCrypto, type KeyPair, makeKeyPair } from "./crypto/index.ts";
 import { type OpenedReplica, openReplica, type ReplicaOptions } from "./replica.ts";
-import type { RunningReplica } from "./running-replica.ts";
 import { type AdditionalModules, allModules } from "./services.ts";
 import { createDataDirectory, type KillableFiles, killableFiles, nodeFiles } from "./storage/index.ts";
 import { createMemoryHub, type MemoryHub } from "./transport/index.ts";

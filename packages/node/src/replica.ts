@@ -29,6 +29,18 @@ import {
   type Message,
   type Module,
 } from "@quorate/machine";
+import {
+  type ClientServer,
+  type CommitListener,
+  type Log,
+  type OpenBackup,
+  type Outcome,
+  type RunningReplica,
+  SILENT,
+  type SpacePressure,
+  type Submission,
+  type Words,
+} from "@quorate/server";
 import { openBackup } from "./backup/backup-file.ts";
 import { type Clock, SYSTEM_CLOCK } from "./clock.ts";
 import { createNodeCrypto } from "./crypto/index.ts";
@@ -38,21 +50,10 @@ import { isLarge, submitInParts } from "./large-commands.ts";
 import { explainReport } from "./report/explain.ts";
 import { statusReport } from "./report/status.ts";
 import { type Durations, StatusHistory } from "./report/status-history.ts";
-import type {
-  CommitListener,
-  OpenBackup,
-  Outcome,
-  RunningReplica,
-  SpacePressure,
-  Submission,
-  Words,
-} from "./running-replica.ts";
-import type { ClientServer } from "./servers/server.ts";
 import type { Durability } from "./storage/data-directory.ts";
 import type { Files } from "./storage/files.ts";
 import { StorageError } from "./storage/storage-error.ts";
 import { eventLoopLag } from "./telemetry/event-loop-lag.ts";
-import { type Log, SILENT } from "./telemetry/log.ts";
 import { NO_OBSERVER, type ReplicaObserver } from "./telemetry/observer.ts";
 import { LinkedPeers } from "./transport/peers.ts";
 import type { Transport } from "./transport/transport.ts";

@@ -1,11 +1,11 @@
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { SILENT } from "@quorate/server";
 import { temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 import { checkBackup } from "../src/backup/backup-file.ts";
 import { scheduleBackups } from "../src/backup/backup-schedule.ts";
 import { createLocalCluster } from "../src/local-cluster.ts";
-import { SILENT } from "../src/telemetry/log.ts";
 import { write } from "./power/requests.ts";
 
 it("a replica makes a backup when the last one is old enough, and keeps the newest ones", async () => {

@@ -29,8 +29,8 @@ import {
   type Reply,
   redisModule,
 } from "@quorate/machine";
+import type { CommitListener, Outcome, RunningReplica, Submission, Words } from "@quorate/server";
 import { openBackup } from "../src/backup/backup-file.ts";
-import type { CommitListener, Outcome, RunningReplica, Submission, Words } from "../src/running-replica.ts";
 import { LinkedPeers } from "../src/transport/peers.ts";
 
 export interface SoloOptions {

@@ -1,7 +1,6 @@
 // Collects the typed commands of all families. `cmd` returns them as values for pipelines, transactions and timers; the
 // methods of the client send them.
-import type { Command, Word } from "../command.ts";
-import { byName } from "../command.ts";
+import { byName, type Command, type Word } from "../command.ts";
 import { anything, anythingInBytes, bytes, type Decode, text, type Value } from "../reply.ts";
 import { CoordinationCommands } from "./coordination-commands.ts";
 import { HashCommands } from "./hash-commands.ts";

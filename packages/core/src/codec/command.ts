@@ -2,8 +2,7 @@
 
 import { decodeUtf8, encodeUtf8 } from "../bytes.ts";
 import { invariant } from "../invariant.ts";
-import type { Command } from "../ports.ts";
-import { SIGNATURE_BYTES } from "../ports.ts";
+import { type Command, SIGNATURE_BYTES } from "../ports.ts";
 import { printRejection, type Rejection, reject } from "../rejection.ts";
 import { Reader } from "./reader.ts";
 

@@ -4,7 +4,7 @@ import { createHash, type Hash } from "node:crypto";
 import { closeSync, openSync, readSync } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import type { CommitIndex, MachineSnapshot } from "@quorate/core";
-import type { OpenBackup } from "../running-replica.ts";
+import type { OpenBackup } from "@quorate/server";
 import { StorageError } from "../storage/storage-error.ts";
 
 const FORMAT = "quorate-backup-1";

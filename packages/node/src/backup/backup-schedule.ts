@@ -4,8 +4,7 @@ import { mkdir, readdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import type { RunningReplica } from "../running-replica.ts";
-import type { Log } from "../telemetry/log.ts";
+import type { Log, RunningReplica } from "@quorate/server";
 
 export interface BackupScheduleOptions {
   /** Created if it does not exist. */

@@ -1,6 +1,6 @@
 // Checks that concern several settings at once.
 import { isAbsolute, relative } from "node:path";
-import { type Address, isLoopback, printAddress } from "./address.ts";
+import { type Address, isLoopback, printAddress } from "@quorate/server";
 import type { ReplicaConfig } from "./load-config.ts";
 import type { ConfigProblem } from "./problem.ts";
 

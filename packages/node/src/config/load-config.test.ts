@@ -1,9 +1,9 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { isLoopback, parseAddress, printAddress } from "@quorate/server";
 import { temporaryDirectory } from "@quorate/test-kit";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { isLoopback, parseAddress, printAddress } from "./address.ts";
 import { type LoadedConfig, loadConfig } from "./load-config.ts";
 import { ConfigProblems } from "./problem.ts";
 import { configJsonSchema, flagOf, SETTINGS, variableOf } from "./settings.ts";

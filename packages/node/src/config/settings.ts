@@ -1,7 +1,8 @@
 // The settings of a replica. File keys, variables, flags, their help and the JSON Schema follow from this table; a test
 // compares docs/configuration.md with it.
+
+import { type Address, parseAddress } from "@quorate/server";
 import { z } from "zod";
-import { type Address, parseAddress } from "./address.ts";
 import { nearest } from "./nearest.ts";
 
 export interface Setting {

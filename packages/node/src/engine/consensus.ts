@@ -23,12 +23,11 @@ import {
   type Start,
 } from "@quorate/engine";
 import { byteString, type KeyValueMachine, type Reply } from "@quorate/machine";
+import type { Log, Outcome, RefusalReason, Submission, Words } from "@quorate/server";
 import type { InstanceOptions } from "../instance-options.ts";
-import type { Outcome, RefusalReason, Submission, Words } from "../running-replica.ts";
 import type { BlockLog } from "../storage/block-log.ts";
 import type { LmdbStore } from "../store/index.ts";
 import { limitLines } from "../telemetry/limited-log.ts";
-import type { Log } from "../telemetry/log.ts";
 import type { Transport } from "../transport/transport.ts";
 import { DivergenceError } from "./divergence.ts";
 import { DiskLog, MemoryLog } from "./log.ts";

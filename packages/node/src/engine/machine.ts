@@ -20,10 +20,10 @@ import {
   type Ticket,
 } from "@quorate/engine";
 import type { KeyValueMachine, Reply, Restoration } from "@quorate/machine";
+import type { Log } from "@quorate/server";
 import type { Clock } from "../clock.ts";
 import { StorageError } from "../storage/storage-error.ts";
 import type { LmdbStore } from "../store/index.ts";
-import type { Log } from "../telemetry/log.ts";
 import type { ReplicaObserver } from "../telemetry/observer.ts";
 
 /** A command of a client that waits for its reply. */

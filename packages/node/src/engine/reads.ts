@@ -2,8 +2,8 @@
 import type { Millis } from "@quorate/core";
 import type { Read, Runtime } from "@quorate/engine";
 import type { KeyValueMachine } from "@quorate/machine";
+import type { Outcome, Words } from "@quorate/server";
 import type { Clock } from "../clock.ts";
-import type { Outcome, Words } from "../running-replica.ts";
 import type { ReplicaObserver } from "../telemetry/observer.ts";
 import type { CommandTicket } from "./machine.ts";
 

@@ -1,8 +1,8 @@
 // Since when things are as they are. Nobody tells the moment at which a quorum was lost or a round stopped moving, so it
 // is looked at every second; who asks why something is stuck wants to know for how long.
 import type { StatusReport } from "@quorate/client/api";
+import type { SpacePressure } from "@quorate/server";
 import type { Clock } from "../clock.ts";
-import type { SpacePressure } from "../running-replica.ts";
 
 export interface Observation {
   readonly mode: StatusReport["mode"];

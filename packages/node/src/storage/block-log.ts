@@ -7,7 +7,7 @@
 
 import { performance } from "node:perf_hooks";
 import { invariant, type Round } from "@quorate/core";
-import type { SpacePressure } from "../running-replica.ts";
+import type { SpacePressure } from "@quorate/server";
 import { ENTRY_HEADER_BYTES, type Entry, type EntryKind, type LogRecord, SEQUENCE_MAX, writeEntry } from "./entry.ts";
 import type { LogScan } from "./scan.ts";
 import { CLOSING_BYTES, SEGMENT_HEADER_BYTES, type Segment } from "./segment.ts";

@@ -14,7 +14,7 @@
 import { readFileSync } from "node:fs";
 import { uptime } from "node:os";
 import { dirname, join, resolve } from "node:path";
-import type { SpacePressure } from "../running-replica.ts";
+import type { SpacePressure } from "@quorate/server";
 import { BlockLog } from "./block-log.ts";
 import type { Files } from "./files.ts";
 import { type ClusterIdentity, type Meta, readMeta, writeMeta } from "./meta.ts";

@@ -1,6 +1,6 @@
 // Metrics of consensus: duration and number of its turns, syncs and commits, and the outcomes of commands and reads.
 
-import type { Outcome } from "../running-replica.ts";
+import type { Outcome } from "@quorate/server";
 import { type Instruments, LATENCY_BUCKETS, type SetValue } from "./instruments.ts";
 import type { ReplicaObserver } from "./observer.ts";
 

@@ -1,5 +1,5 @@
 // Limits log lines, so that clients that cause the same message again and again do not fill the disk.
-import type { Log } from "./log.ts";
+import type { Log } from "@quorate/server";
 
 /** Lines with the same text in one window. */
 const LINES_MAX = 20;

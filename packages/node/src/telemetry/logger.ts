@@ -1,8 +1,8 @@
 // The log of a process: lines of JSON on standard error. Every message is limited in size, and fields with secret names are
 // hidden, so callers need not care about either.
 import { toHex } from "@quorate/core";
+import type { Log } from "@quorate/server";
 import { pino } from "pino";
-import type { Log } from "./log.ts";
 
 export type LogLevel = "debug" | "info" | "warn" | "error";
 

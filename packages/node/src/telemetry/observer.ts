@@ -1,5 +1,5 @@
 // What a replica reports while it runs, for metrics.
-import type { Outcome } from "../running-replica.ts";
+import type { Outcome } from "@quorate/server";
 
 export interface ReplicaObserver {
   turned(facts: { readonly tookMs: number }): void;

@@ -3,7 +3,7 @@
 // The requests share the links with consensus. A replica has one unanswered request for each member, and answers one request of
 // each member in a turn of the event loop. So requests cannot fill a link or stop a replica, even those of a Byzantine member.
 import type { AuthorIndex } from "@quorate/core";
-import { PEER_BYTES_MAX, type PeerServer, type Peers } from "../running-replica.ts";
+import { PEER_BYTES_MAX, type PeerServer, type Peers } from "@quorate/server";
 import type { Transport } from "./transport.ts";
 
 /** The first byte of a frame. JSON follows. The engine uses lower numbers. */

@@ -2,9 +2,8 @@
 //
 // Connections that their own peer gave up are logged at level debug: this is normal when a link fails or a process was
 // stopped for a while.
-import type { Log } from "../telemetry/log.ts";
-import type { Refusal } from "./facts.ts";
-import { newRefusalCounters } from "./facts.ts";
+import type { Log } from "@quorate/server";
+import { newRefusalCounters, type Refusal } from "./facts.ts";
 
 /** Given up by the peer, not refused here. */
 const ABANDONED: ReadonlySet<Refusal> = new Set(["abandoned", "stale"]);

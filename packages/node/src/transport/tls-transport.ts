@@ -2,14 +2,11 @@
 // guarantees.
 
 import type { KeyObject } from "node:crypto";
-import type { AuthorIndex, Genesis } from "@quorate/core";
-import { FRAME_BYTES_MAX, invariant } from "@quorate/core";
+import { type AuthorIndex, FRAME_BYTES_MAX, type Genesis, invariant } from "@quorate/core";
 import type { Channel } from "@quorate/engine";
-import { type Log, SILENT } from "../telemetry/log.ts";
-import type { PeerAddress } from "./dialer.ts";
-import { Dialer } from "./dialer.ts";
-import type { LinkEnd, Refusal } from "./facts.ts";
-import { newPeerCounters, type PeerCounters, type TransportFacts } from "./facts.ts";
+import { type Log, SILENT } from "@quorate/server";
+import { Dialer, type PeerAddress } from "./dialer.ts";
+import { type LinkEnd, newPeerCounters, type PeerCounters, type Refusal, type TransportFacts } from "./facts.ts";
 import type { Hello } from "./hello.ts";
 import { Link } from "./link.ts";
 import { Listener } from "./listener.ts";

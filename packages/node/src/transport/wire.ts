@@ -6,7 +6,7 @@
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import type { TLSSocket } from "node:tls";
-import { onInput } from "../socket-input.ts";
+import { onInput } from "@quorate/server";
 import type { LinkEnd } from "./facts.ts";
 import { FrameReader, LENGTH_BYTES, Oversize } from "./frame-reader.ts";
 

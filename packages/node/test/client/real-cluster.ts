@@ -1,10 +1,9 @@
 // A cluster with HTTP servers that keep their addresses after a restart.
+
+import { type ClientServer, createAccess, type RunningReplica } from "@quorate/server";
 import { onTestFinished } from "vitest";
-import { createAccess } from "../../src/access/access.ts";
 import { createLocalCluster, type LocalCluster, type LocalClusterOptions } from "../../src/local-cluster.ts";
-import type { RunningReplica } from "../../src/running-replica.ts";
 import { startHttpServer } from "../../src/servers/http/http-server.ts";
-import type { ClientServer } from "../../src/servers/server.ts";
 import { createMetrics } from "../../src/telemetry/metrics.ts";
 
 export interface RealCluster extends LocalCluster {

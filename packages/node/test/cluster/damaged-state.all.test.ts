@@ -2,6 +2,7 @@
 import { cpSync, readFileSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { genesisHash } from "@quorate/core";
+import { SILENT } from "@quorate/server";
 import { temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { expect, it, onTestFinished } from "vitest";
 import { backupBytes, checkBackup } from "../../src/backup/backup-file.ts";
@@ -9,7 +10,6 @@ import { createNodeCrypto } from "../../src/crypto/index.ts";
 import { createLocalCluster, type LocalCluster, type LocalClusterOptions } from "../../src/local-cluster.ts";
 import { nodeFiles, statePaths } from "../../src/storage/index.ts";
 import { bestState, removeSuperseded, verifyStates } from "../../src/store/stopped-states.ts";
-import { SILENT } from "../../src/telemetry/log.ts";
 import { read, replyValue, write } from "../power/requests.ts";
 
 async function startCluster(options: LocalClusterOptions = {}): Promise<{ cluster: LocalCluster; errors: string[] }> {

@@ -1,11 +1,9 @@
 // Failures before a replica is open. It stops with the error, and can be started again.
 import { rmSync } from "node:fs";
+import { type ClientServer, type RunningReplica, SILENT } from "@quorate/server";
 import { expect, it, onTestFinished } from "vitest";
 import { createLocalCluster, type LocalCluster } from "../../src/local-cluster.ts";
-import type { RunningReplica } from "../../src/running-replica.ts";
-import type { ClientServer } from "../../src/servers/server.ts";
 import { type Files, nodeFiles, type OpenFile, StorageError } from "../../src/storage/index.ts";
-import { SILENT } from "../../src/telemetry/log.ts";
 import { write } from "../power/requests.ts";
 import { overridden } from "../transport/overridden.ts";
 

@@ -1,10 +1,10 @@
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { bytesOf, utf8 } from "@quorate/machine";
+import type { Outcome, RunningReplica } from "@quorate/server";
 import { atScale, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { startCluster } from "@quorate/test-kit/cluster";
 import { describe, expect, it } from "vitest";
-import type { Outcome, RunningReplica } from "../../src/running-replica.ts";
 
 const words = (line: string) => line.split(" ").map((word) => bytesOf(utf8(word)));
 const write = (replica: RunningReplica, line: string): Promise<Outcome> =>

@@ -1,7 +1,7 @@
 import { rmSync } from "node:fs";
+import { createAccess } from "@quorate/server";
 import { waitUntil } from "@quorate/test-kit";
 import { expect, it, onTestFinished } from "vitest";
-import { createAccess } from "../../src/access/access.ts";
 import { openServers } from "../../src/create-replica.ts";
 import { createLocalCluster } from "../../src/local-cluster.ts";
 import { replyValue, wordsOf, write } from "../power/requests.ts";

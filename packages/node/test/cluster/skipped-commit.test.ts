@@ -1,10 +1,9 @@
 import { InvariantError } from "@quorate/core";
 import { bytesOf, defineModule } from "@quorate/machine";
+import { type Outcome, type RunningReplica, SILENT } from "@quorate/server";
 import { waitUntil } from "@quorate/test-kit";
 import { startCluster } from "@quorate/test-kit/cluster";
 import { expect, it } from "vitest";
-import type { Outcome, RunningReplica } from "../../src/running-replica.ts";
-import { SILENT } from "../../src/telemetry/log.ts";
 
 const write = (replica: RunningReplica, line: string): Promise<Outcome> =>
   new Promise((resolve) => {

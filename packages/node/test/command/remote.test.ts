@@ -2,10 +2,9 @@
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { bytesOf } from "@quorate/machine";
+import { type ClientServer, createAccess } from "@quorate/server";
 import { afterEach, describe, expect, it } from "vitest";
-import { createAccess } from "../../src/access/access.ts";
 import { startHttpServer } from "../../src/servers/http/http-server.ts";
-import type { ClientServer } from "../../src/servers/server.ts";
 import { createMetrics } from "../../src/telemetry/metrics.ts";
 import { createSoloReplica, type SoloOptions, type SoloReplica } from "../solo-replica.ts";
 import { start } from "./run.ts";

@@ -2,11 +2,11 @@
 // the bit does not matter. No read ever returns another value than was written.
 import { closeSync, openSync, readdirSync, readFileSync, rmSync, statSync, writeSync } from "node:fs";
 import { join } from "node:path";
+import type { Outcome } from "@quorate/server";
 import { createRng, type Rng } from "@quorate/sim";
 import { waitUntil } from "@quorate/test-kit";
 import { expect, it, onTestFinished } from "vitest";
 import { createLocalCluster, type LocalCluster } from "../../src/local-cluster.ts";
-import type { Outcome } from "../../src/running-replica.ts";
 import { read, replyValue, within, wordsOf, write } from "./requests.ts";
 import { stateOf } from "./state-copies.ts";
 

@@ -3,9 +3,10 @@
 //
 // Afterwards acknowledged writes must be there and refused ones must not. A write with an unknown outcome was applied once at
 // most, in a session also if it was sent again.
+
+import type { Outcome, RunningReplica } from "@quorate/server";
 import { HistoryRecorder, judgeHistory, pairOperations, type Rng } from "@quorate/sim";
 import type { LocalCluster } from "../../src/local-cluster.ts";
-import type { Outcome, RunningReplica } from "../../src/running-replica.ts";
 import { plain, read, replyValue, write } from "./requests.ts";
 
 export interface LoadCounts {

@@ -4,10 +4,10 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { type Log, SILENT } from "@quorate/server";
 import { createRng, type Rng } from "@quorate/sim";
 import { createLocalCluster, type LocalCluster } from "../../src/local-cluster.ts";
 import { nodeFiles } from "../../src/storage/index.ts";
-import { type Log, SILENT } from "../../src/telemetry/log.ts";
 import { type VolatileFiles, volatileFiles } from "../storage/volatile-files.ts";
 import { Load } from "./load.ts";
 import { within } from "./requests.ts";

@@ -1,7 +1,7 @@
 // Requests to a replica in this process: a line of words in, an outcome or a plain value out.
 import { bytesOf, type Reply, utf8 } from "@quorate/machine";
+import type { Outcome, RunningReplica, Submission } from "@quorate/server";
 import { pause } from "@quorate/test-kit";
-import type { Outcome, RunningReplica, Submission } from "../../src/running-replica.ts";
 
 const DEADLINE_MS = 60_000;
 const TIMEOUT_MS = 20_000;

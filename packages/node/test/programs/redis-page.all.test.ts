@@ -4,24 +4,23 @@
 import { readFileSync } from "node:fs";
 import { VALUE_BYTES_MAX } from "@quorate/core";
 import { DEFAULT_CONFIG } from "@quorate/machine";
+import {
+  type Access,
+  createAccess,
+  indeterminateText,
+  type RefusalReason,
+  type RunningReplica,
+  refusalText,
+  SILENT,
+} from "@quorate/server";
+import { isPassing, neverSent, OUT_OF_SPACE, readFailed } from "@quorate/server/internals";
 import { atEnd, waitUntil } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
-import { type Access, createAccess } from "../../src/access/access.ts";
 import { createLocalCluster } from "../../src/local-cluster.ts";
-import type { RefusalReason, RunningReplica } from "../../src/running-replica.ts";
-import {
-  indeterminateText,
-  isPassing,
-  neverSent,
-  OUT_OF_SPACE,
-  readFailed,
-  refusalText,
-} from "../../src/servers/connection-errors.ts";
 import { UNSUPPORTED_COMMANDS } from "../../src/servers/redis/commands/server.ts";
 import { DEFAULT_REDIS_LIMITS } from "../../src/servers/redis/limits.ts";
 import { startRedisServer } from "../../src/servers/redis/redis-server.ts";
 import { SERVER_COMMANDS } from "../../src/servers/redis/router.ts";
-import { SILENT } from "../../src/telemetry/log.ts";
 import { consoleExamples, outputPattern } from "../console-examples.ts";
 import { has, run } from "./tools.ts";
 

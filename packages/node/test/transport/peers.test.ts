@@ -1,5 +1,5 @@
+import { PEER_BYTES_MAX } from "@quorate/server";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { PEER_BYTES_MAX } from "../../src/running-replica.ts";
 import { LinkedPeers, PEER_ANSWER, PEER_REQUEST } from "../../src/transport/peers.ts";
 import type { TransportEvents } from "../../src/transport/transport.ts";
 

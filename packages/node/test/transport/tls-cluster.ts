@@ -3,11 +3,10 @@
 
 import { connect, createServer, type Server, type Socket } from "node:net";
 import type { AuthorIndex } from "@quorate/core";
+import type { Log } from "@quorate/server";
 import { makeKeyPair } from "../../src/crypto/keys.ts";
-import type { Log } from "../../src/telemetry/log.ts";
 import type { PeerAddress } from "../../src/transport/dialer.ts";
-import type { TransportTuning } from "../../src/transport/tls-transport.ts";
-import { createTlsTransport, type TlsTransport } from "../../src/transport/tls-transport.ts";
+import { createTlsTransport, type TlsTransport, type TransportTuning } from "../../src/transport/tls-transport.ts";
 import type { Transport } from "../../src/transport/transport.ts";
 
 export const TEST_TUNING: TransportTuning = {

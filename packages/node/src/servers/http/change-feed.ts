@@ -4,9 +4,7 @@
 // own pages until it reaches the window. Each watch gets every matching change once and in order, or ends with the reason.
 import type { Change, ChangeStreamEnd, ChangeStreamEvent } from "@quorate/client/api";
 import { type ByteString, databaseOf, type TableEntry } from "@quorate/machine";
-import type { Access } from "../../access/access.ts";
-import type { RunningReplica } from "../../running-replica.ts";
-import { ACCESS_REVOKED } from "../connection-errors.ts";
+import { ACCESS_REVOKED, type Access, type RunningReplica } from "@quorate/server";
 import {
   type ChangePage,
   changedValue,

@@ -1,8 +1,7 @@
 // Reads pages of the replicated change log, and converts them to JSON. A page has no gaps, or is an end with the reason.
 import type { Change, ChangedValue, ChangeStreamEnd } from "@quorate/client/api";
 import { type ByteString, bytesOf, type Reply } from "@quorate/machine";
-import { splitError } from "../../failure.ts";
-import type { Outcome, RunningReplica, Words } from "../../running-replica.ts";
+import { type Outcome, type RunningReplica, splitError, type Words } from "@quorate/server";
 import { readable, toJsonBytes, toJsonReply } from "./json-reply.ts";
 
 /** A change, and its key in bytes for filters. */

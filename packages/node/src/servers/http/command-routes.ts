@@ -1,8 +1,7 @@
 // Routes that run commands: `/v1/commands`, `/v1/txn`, `/v1/sessions` and `/v1/ops`.
 import type { CommandRequest, CommandsRequest, Operation } from "@quorate/client/api";
 import type { Reply } from "@quorate/machine";
-import { splitError } from "../../failure.ts";
-import type { Words } from "../../running-replica.ts";
+import { splitError, type Words } from "@quorate/server";
 import type { Exchange } from "./exchange.ts";
 import { readable, toJsonReply } from "./json-reply.ts";
 import { badRequest, problem, problemOf } from "./problem.ts";

@@ -4,11 +4,8 @@
 import { isUtf8 } from "node:buffer";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Fault, MemberCondition } from "@quorate/client/api";
+import type { Access, ClientControls, Listen, Log, RunningReplica } from "@quorate/server";
 import type { z } from "zod";
-import type { Access } from "../../access/access.ts";
-import type { RunningReplica } from "../../running-replica.ts";
-import type { Log } from "../../telemetry/log.ts";
-import type { ClientControls, Listen } from "../server.ts";
 import type { ChangeFeed } from "./change-feed.ts";
 import { percentDecoded } from "./json-reply.ts";
 import type { ClientMemory, HttpLimits, MemoryUser } from "./limits.ts";

@@ -6,7 +6,7 @@
 import type { IncomingMessage } from "node:http";
 import { isIPv4 } from "node:net";
 import { CommandError } from "@quorate/machine";
-import { splitError } from "../../failure.ts";
+import { splitError } from "@quorate/server";
 import type { Exchange, ServerContext } from "./exchange.ts";
 import { type HttpProblem, problem, WRONG_SECRET } from "./problem.ts";
 

@@ -7,12 +7,19 @@ import { createServer, type IncomingMessage, type Server, ServerResponse } from 
 import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo, Socket } from "node:net";
 import type { Duplex } from "node:stream";
+import {
+  type Access,
+  type ClientControls,
+  type ClientServer,
+  type Listen,
+  type Log,
+  listenAt,
+  type RunningReplica,
+  type ServerTls,
+  SILENT,
+  showCertificate,
+} from "@quorate/server";
 import { WebSocketServer } from "ws";
-import type { Access } from "../../access/access.ts";
-import type { RunningReplica } from "../../running-replica.ts";
-import { type Log, SILENT } from "../../telemetry/log.ts";
-import { type ServerTls, showCertificate } from "../certificates.ts";
-import { type ClientControls, type ClientServer, type Listen, listenAt } from "../server.ts";
 import { ChangeFeed } from "./change-feed.ts";
 import { ClientGone, Exchange, type FaultControls, hasBody, type ServerContext } from "./exchange.ts";
 import { authenticate, Guard } from "./guard.ts";

@@ -2,7 +2,7 @@
 // If-None-Match are atomic.
 import type { JsonWord } from "@quorate/client/api";
 import { byteString, type Reply } from "@quorate/machine";
-import type { Words } from "../../running-replica.ts";
+import type { Words } from "@quorate/server";
 import type { Exchange, Headers } from "./exchange.ts";
 import { toJsonBytes } from "./json-reply.ts";
 import { badRequest, problem } from "./problem.ts";

@@ -3,7 +3,7 @@
 // The limits for single clients multiply to more memory than a replica has. Only the limits for all clients together
 // (`…TotalMax`, `heldBytesMax`) bound it.
 import type { Socket } from "node:net";
-import { HELD_BYTES_MAX } from "../connection.ts";
+import { HELD_BYTES_MAX } from "@quorate/server";
 import { type HttpProblem, problem } from "./problem.ts";
 
 export interface HttpLimits {

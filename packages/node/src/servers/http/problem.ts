@@ -2,7 +2,7 @@
 //
 // One table maps error codes to statuses, so an error has the same status on every route.
 import type { Answer, Problem } from "@quorate/client/api";
-import type { Log } from "../../telemetry/log.ts";
+import type { Log } from "@quorate/server";
 import type { HttpMetrics } from "./metrics.ts";
 
 export class HttpProblem extends Error {

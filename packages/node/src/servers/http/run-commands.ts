@@ -4,11 +4,7 @@
 import type { Answer, CommandRequest, JsonWord } from "@quorate/client/api";
 import { SIGNATURE_BYTES } from "@quorate/core";
 import { byteString, bytesOf, type Reply, utf8 } from "@quorate/machine";
-import { failureOf } from "../../failure.ts";
-import type { Words } from "../../running-replica.ts";
-import { auditTo } from "../audit.ts";
-import { Connection } from "../connection.ts";
-import type { Ending, RunOptions } from "../connection-entry.ts";
+import { auditTo, Connection, type Ending, failureOf, type RunOptions, type Words } from "@quorate/server";
 import { ClientGone, type Exchange } from "./exchange.ts";
 import { readable, replyBytes, toBytes, toJsonReply } from "./json-reply.ts";
 import { badRequest, type HttpProblem, problem, problemOf } from "./problem.ts";

@@ -5,10 +5,8 @@
 // it has already read may still grow, up to a limit at which the client is disconnected.
 import type { ChangeStreamEnd, ChangeStreamEvent, SocketRequest, SocketResponse } from "@quorate/client/api";
 import { CommandError, type Reply, utf8 } from "@quorate/machine";
+import { auditTo, Connection, type LocalOptions } from "@quorate/server";
 import type { RawData, WebSocket } from "ws";
-import { auditTo } from "../audit.ts";
-import { Connection } from "../connection.ts";
-import type { LocalOptions } from "../connection-entry.ts";
 import type { Watch } from "./change-feed.ts";
 import { parseJson, type ServerContext } from "./exchange.ts";
 import { replyBytes } from "./json-reply.ts";

@@ -4,8 +4,8 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { AuthorIndex } from "@quorate/core";
 import { type ByteString, CommandError, utf8 } from "@quorate/machine";
+import { PEER_BYTES_MAX } from "@quorate/server";
 import { z } from "zod";
-import { PEER_BYTES_MAX } from "../../running-replica.ts";
 import { describeClient } from "./describe-client.ts";
 import type { ClientView, CommandCall, ServerView } from "./server-command.ts";
 

@@ -1,5 +1,5 @@
 // Limits of the Redis server, for each client and for all clients together.
-import { type ConnectionLimits, DEFAULT_CONNECTION_LIMITS, HELD_BYTES_MAX } from "../connection.ts";
+import { type ConnectionLimits, DEFAULT_CONNECTION_LIMITS, HELD_BYTES_MAX } from "@quorate/server";
 import { DEFAULT_REQUEST_LIMITS, type RequestLimits } from "./request-parser.ts";
 
 export interface RedisLimits extends RequestLimits, ConnectionLimits {

@@ -1,9 +1,7 @@
 // The parameters `maxmemory` and `maxmemory-policy`. They are part of the replicated state, because all replicas must remove the
 // same keys.
 import { bytesOf, type Reply } from "@quorate/machine";
-import type { RunningReplica } from "../../running-replica.ts";
-import { DEFAULT_DEADLINE_MS } from "../connection.ts";
-import { indeterminateText, refusalText } from "../connection-errors.ts";
+import { DEFAULT_DEADLINE_MS, indeterminateText, type RunningReplica, refusalText } from "@quorate/server";
 import { error } from "./replies.ts";
 
 export type ReplicatedParameter = "maxmemory" | "maxmemory-policy";

@@ -1,7 +1,6 @@
 // MONITOR: shows some clients the commands of the others, and those that their scripts run.
 import { type ByteString, byteString, quote } from "@quorate/machine";
-import type { RunningReplica, Words } from "../../running-replica.ts";
-import type { WorkQueue } from "../work-queue.ts";
+import type { RunningReplica, Words, WorkQueue } from "@quorate/server";
 import { withoutSecrets } from "./secret-words.ts";
 import type { ClientView } from "./server-command.ts";
 

@@ -16,14 +16,17 @@ import {
   type Reply,
   type TableEntry,
 } from "@quorate/machine";
-import type { Access } from "../../access/access.ts";
-import type { Words } from "../../running-replica.ts";
-import { onInput } from "../../socket-input.ts";
-import type { Log } from "../../telemetry/log.ts";
-import { type Audit, auditTo } from "../audit.ts";
-import { Connection } from "../connection.ts";
-import type { Answer } from "../connection-entry.ts";
-import type { WorkQueue } from "../work-queue.ts";
+import {
+  type Access,
+  type Answer,
+  type Audit,
+  auditTo,
+  Connection,
+  type Log,
+  onInput,
+  type Words,
+  type WorkQueue,
+} from "@quorate/server";
 import { error, OK, wrongArity } from "./replies.ts";
 import { RequestParser } from "./request-parser.ts";
 import { type Protocol, writeReply } from "./resp-writer.ts";

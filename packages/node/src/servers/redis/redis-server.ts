@@ -4,13 +4,19 @@ import { createServer, type Server, type Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import { createServer as createTlsServer, type TlsOptions } from "node:tls";
 import type { ClientsReport } from "@quorate/client/api";
-import type { Access } from "../../access/access.ts";
-import { printAddress } from "../../config/address.ts";
-import type { RunningReplica } from "../../running-replica.ts";
-import type { Log } from "../../telemetry/log.ts";
-import { type ServerTls, showCertificate } from "../certificates.ts";
-import { type ClientControls, type ClientServer, type Listen, listenAt } from "../server.ts";
-import { WorkQueue } from "../work-queue.ts";
+import {
+  type Access,
+  type ClientControls,
+  type ClientServer,
+  type Listen,
+  type Log,
+  listenAt,
+  printAddress,
+  type RunningReplica,
+  type ServerTls,
+  showCertificate,
+  WorkQueue,
+} from "@quorate/server";
 import { ClientPause } from "./client-pause.ts";
 import { ClusterClients } from "./cluster-clients.ts";
 import { LatencyHistogram, LatencySpikes } from "./latency.ts";

@@ -1,6 +1,6 @@
 // Finds the server or machine command of a name, and counts the calls.
 import type { CommandFlag, CommandTable, TableEntry } from "@quorate/machine";
-import { NameTable } from "../connection-names.ts";
+import { NameTable } from "@quorate/server";
 import { acl } from "./commands/acl.ts";
 import { client } from "./commands/client.ts";
 import { command } from "./commands/command.ts";

@@ -1,6 +1,6 @@
 // Removes passwords and tokens from the commands that MONITOR, SLOWLOG and the console show.
 import { bytesOf } from "@quorate/machine";
-import type { Words } from "../../running-replica.ts";
+import type { Words } from "@quorate/server";
 
 /** Commands whose arguments may be secrets. */
 const SECRET: ReadonlySet<string> = new Set(["acl", "auth", "hello", "user.set"]);

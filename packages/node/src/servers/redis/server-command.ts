@@ -1,9 +1,7 @@
 // The interface of commands that the server answers itself, without the machine: about the connection, the server and the
 // protocol. router.ts lists them.
 import type { ByteString, KeySpec, Reply } from "@quorate/machine";
-import type { RunningReplica } from "../../running-replica.ts";
-import type { Connection } from "../connection.ts";
-import type { LocalOptions } from "../connection-entry.ts";
+import type { Connection, LocalOptions, RunningReplica } from "@quorate/server";
 import type { ClientPause } from "./client-pause.ts";
 import type { ClusterClients } from "./cluster-clients.ts";
 import type { LatencyHistogram, LatencySpikes } from "./latency.ts";

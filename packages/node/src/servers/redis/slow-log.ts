@@ -2,7 +2,7 @@
 // the same second, the log takes only as many as it holds, because each entry costs more time than a plain command.
 import type { ClientsReport } from "@quorate/client/api";
 import { type ByteString, byteString, type Reply } from "@quorate/machine";
-import type { Words } from "../../running-replica.ts";
+import type { Words } from "@quorate/server";
 import { array, bulk, integer } from "./replies.ts";
 import type { ClientView } from "./server-command.ts";
 

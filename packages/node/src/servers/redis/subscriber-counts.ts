@@ -4,8 +4,8 @@
 // member when its link ends. The member may be Byzantine, so the memory for its numbers is limited.
 import type { AuthorIndex } from "@quorate/core";
 import { ByteMap, ByteSet, type ByteString, CommandError, globOf, PATTERN_BYTES_MAX } from "@quorate/machine";
+import type { Peers, RunningReplica } from "@quorate/server";
 import { z } from "zod";
-import type { Peers, RunningReplica } from "../../running-replica.ts";
 
 export const KINDS = ["channel", "pattern", "shard"] as const;
 export type SubscriptionKind = (typeof KINDS)[number];

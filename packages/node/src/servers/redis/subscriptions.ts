@@ -11,8 +11,7 @@ import {
   type Message,
   RecentChanges,
 } from "@quorate/machine";
-import type { RunningReplica } from "../../running-replica.ts";
-import type { WorkQueue } from "../work-queue.ts";
+import type { RunningReplica, WorkQueue } from "@quorate/server";
 import { keyEventsOf } from "./key-events.ts";
 import { bulk } from "./replies.ts";
 import { type Protocol, writePush } from "./resp-writer.ts";

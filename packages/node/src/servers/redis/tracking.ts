@@ -12,8 +12,7 @@ import {
   type Reply,
   type TableEntry,
 } from "@quorate/machine";
-import type { RunningReplica, Words } from "../../running-replica.ts";
-import type { WorkQueue } from "../work-queue.ts";
+import type { RunningReplica, Words, WorkQueue } from "@quorate/server";
 import { array, bulk, integer } from "./replies.ts";
 import { writePush } from "./resp-writer.ts";
 import type { ClientView } from "./server-command.ts";

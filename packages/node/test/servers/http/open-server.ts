@@ -2,15 +2,13 @@
 
 import { request } from "node:http";
 import { connect, type Socket } from "node:net";
+import type { Access, ClientServer, Listen, Log } from "@quorate/server";
+import { createTestAccess } from "@quorate/test-kit/access";
 import { expect, onTestFinished } from "vitest";
-import type { Access } from "../../../src/access/access.ts";
 import { type HttpServerOptions, startHttpServer } from "../../../src/servers/http/http-server.ts";
 import type { HttpLimits } from "../../../src/servers/http/limits.ts";
-import type { ClientServer, Listen } from "../../../src/servers/server.ts";
-import type { Log } from "../../../src/telemetry/log.ts";
 import { createMetrics } from "../../../src/telemetry/metrics.ts";
 import { createSoloReplica, type SoloOptions, type SoloReplica } from "../../solo-replica.ts";
-import { createTestAccess } from "../test-access.ts";
 
 export interface OpenServer {
   readonly server: ClientServer;

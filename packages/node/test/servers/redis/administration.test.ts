@@ -1,6 +1,7 @@
 // ACL, CLIENT PAUSE, LATENCY and SLOWLOG.
+
+import { createTestAccess } from "@quorate/test-kit/access";
 import { describe, expect, it } from "vitest";
-import { createTestAccess } from "../test-access.ts";
 import { openTestServer } from "./open-server.ts";
 
 describe("ACL", () => {

@@ -1,8 +1,9 @@
 // Commands that the server runs itself. The limits of the state machine do not cover them.
+
+import { SILENT } from "@quorate/server";
 import { waitUntil } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 import { SERVER_COMMANDS } from "../../../src/servers/redis/router.ts";
-import { SILENT } from "../../../src/telemetry/log.ts";
 import { openTestServer } from "./open-server.ts";
 
 const times = <T>(count: number, create: (nth: number) => T): T[] =>

@@ -1,9 +1,8 @@
 // Opens a Redis server over a cluster of one replica. Everything is closed after the test.
+
+import { type Access, type ClientServer, SILENT } from "@quorate/server";
 import { atEnd, RespClient } from "@quorate/test-kit";
-import type { Access } from "../../../src/access/access.ts";
 import { type RedisServerOptions, startRedisServer } from "../../../src/servers/redis/redis-server.ts";
-import type { ClientServer } from "../../../src/servers/server.ts";
-import { SILENT } from "../../../src/telemetry/log.ts";
 import { createSoloReplica, type SoloOptions, type SoloReplica } from "../../solo-replica.ts";
 
 export interface TestServer {

@@ -1,8 +1,8 @@
 // Permissions of reads without the log, and of connections that get data without a command for each.
 import { RespClient, waitUntil } from "@quorate/test-kit";
+import { createTestAccess } from "@quorate/test-kit/access";
 import { startCluster } from "@quorate/test-kit/cluster";
 import { describe, expect, it } from "vitest";
-import { createTestAccess } from "../test-access.ts";
 import { openTestServer } from "./open-server.ts";
 
 const tokenOf = (name: string): string => name.padEnd(32, "0");

@@ -2,10 +2,10 @@
 
 import { execFile, spawn, spawnSync } from "node:child_process";
 import { atEnd, atScale, encode, waitUntil } from "@quorate/test-kit";
+import { createTestAccess } from "@quorate/test-kit/access";
 import { Redis } from "ioredis";
 import { createClient } from "redis";
 import { describe, expect, it } from "vitest";
-import { createTestAccess } from "../test-access.ts";
 import { openTestServer } from "./open-server.ts";
 
 const canRun = (program: string): boolean => {

@@ -1,13 +1,12 @@
 import { createConnection } from "node:net";
 import { connect as connectTls } from "node:tls";
+import type { Access, RefusalReason } from "@quorate/server";
 import { atEnd, atScale, encode, pause, RespClient, scaled, waitUntil } from "@quorate/test-kit";
+import { createTestAccess } from "@quorate/test-kit/access";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import type { Access } from "../../../src/access/access.ts";
 import { makeCertificate, makeKeyPair } from "../../../src/crypto/index.ts";
-import type { RefusalReason } from "../../../src/running-replica.ts";
 import type { SoloReplica } from "../../solo-replica.ts";
-import { createTestAccess } from "../test-access.ts";
 import { OPEN, openTestServer } from "./open-server.ts";
 
 /** The memory of all clients, as INFO returns it to this one. */

@@ -1,6 +1,5 @@
 // Helpers for the scripts and checks of scenarios.
-import type { AuthorIndex, Round } from "@quorate/core";
-import { encodeCommand } from "@quorate/core";
+import { type AuthorIndex, encodeCommand, type Round } from "@quorate/core";
 import { wordsOf } from "../../machine/words.ts";
 import type { ScenarioRun } from "../../run/scenario-run.ts";
 import type { Violation } from "../scenario.ts";

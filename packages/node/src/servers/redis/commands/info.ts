@@ -1,7 +1,7 @@
 // INFO: the sections and fields of Redis, and a section `quorate`. Fields of features that Quorate does not have contain what
 // an ordinary Redis server reports, because some programs refuse to work without them.
 import { bytesOf, DATABASES, locatedWords, utf8 } from "@quorate/machine";
-import type { RunningReplica } from "../../../running-replica.ts";
+import type { RunningReplica } from "@quorate/server";
 import { readLimit } from "../memory-limit.ts";
 import type { CommandCall, ServerCommand, ServerView } from "../server-command.ts";
 

@@ -1,7 +1,7 @@
 // Errors for commands without a reply. They say whether the command was not applied, or may have been applied, and what to do.
 import type { MachineConfig } from "@quorate/machine";
 import type { RefusalReason } from "../running-replica.ts";
-import type { RunOptions } from "./connection-entry.ts";
+import type { RunOptions } from "./entry.ts";
 
 export type CommandLimit = Pick<MachineConfig, "commandBytesMax">;
 

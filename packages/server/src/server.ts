@@ -1,7 +1,7 @@
 // A server accepts clients for a replica, in one protocol.
 import type { Server } from "node:net";
 import type { ClientsReport } from "@quorate/client/api";
-import { printAddress } from "../config/address.ts";
+import { printAddress } from "./address.ts";
 import type { ServerTls } from "./certificates.ts";
 
 export interface ClientServer {

@@ -1,5 +1,5 @@
 // The unanswered commands of a connection, in their order. The first ones have been started, the others have not.
-import type { Entry } from "./connection-entry.ts";
+import type { Entry } from "./entry.ts";
 
 export class EntryQueue {
   /** Number and memory of the commands. */

@@ -1,6 +1,6 @@
 // What an error reply means for a client: the command was rejected, or its outcome is not known.
 import type { Answer } from "@quorate/client/api";
-import type { Ending } from "./servers/connection-entry.ts";
+import type { Ending } from "./connection/entry.ts";
 
 export type Failure = Exclude<Answer, { readonly outcome: "committed" }>;
 

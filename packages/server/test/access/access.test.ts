@@ -1,13 +1,13 @@
 // Sign-in, permissions and secrets, with the real machine.
 import { CommandError, type TableEntry } from "@quorate/machine";
+import { createTestAccess } from "@quorate/test-kit/access";
 import fc from "fast-check";
 import { afterEach, describe, expect, it } from "vitest";
+import { createSoloReplica, type SoloReplica } from "../../../node/test/solo-replica.ts";
 import type { Access, AccessOptions } from "../../src/access/access.ts";
 import { costOf } from "../../src/access/secrets.ts";
 import { hashesToCheck, UserDirectory } from "../../src/access/user-directory.ts";
 import type { Outcome, Words } from "../../src/running-replica.ts";
-import { createTestAccess } from "../servers/test-access.ts";
-import { createSoloReplica, type SoloReplica } from "../solo-replica.ts";
 
 const TOKEN = "0123456789abcdef0123456789abcdef";
 const replicas: SoloReplica[] = [];

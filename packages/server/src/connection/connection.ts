@@ -26,9 +26,9 @@ import {
   waitingTime,
 } from "@quorate/machine";
 import type { Access } from "../access/access.ts";
+import type { Audit } from "../audit.ts";
 import type { Outcome, RunningReplica, Words } from "../running-replica.ts";
-import type { Audit } from "./audit.ts";
-import { type Answer, Entry, type LocalOptions, type Make, payloadBytes, type RunOptions } from "./connection-entry.ts";
+import { type Answer, Entry, type LocalOptions, type Make, payloadBytes, type RunOptions } from "./entry.ts";
 import {
   ACCESS_REVOKED,
   EXEC_ABORTED,
@@ -44,11 +44,11 @@ import {
   refusalText,
   TOO_MANY_WAITING,
   transactionTooLarge,
-} from "./connection-errors.ts";
-import { NameTable } from "./connection-names.ts";
-import { EntryQueue } from "./connection-queue.ts";
-import { ConnectionTransaction } from "./connection-transaction.ts";
-import { waitForWitnesses } from "./connection-wait.ts";
+} from "./errors.ts";
+import { NameTable } from "./names.ts";
+import { EntryQueue } from "./queue.ts";
+import { ConnectionTransaction } from "./transaction.ts";
+import { waitForWitnesses } from "./wait.ts";
 import { WorkQueue } from "./work-queue.ts";
 
 export interface ConnectionLimits {

@@ -2,12 +2,12 @@ import { bytesOf, CommandError, type Reply } from "@quorate/machine";
 import { scaled, waitUntil } from "@quorate/test-kit";
 import fc from "fast-check";
 import { describe, expect, it, vi } from "vitest";
-import type { Access } from "../../../src/access/access.ts";
-import type { Outcome, RunningReplica, Words } from "../../../src/running-replica.ts";
-import { Connection, type ConnectionOptions } from "../../../src/servers/connection.ts";
-import type { Ending } from "../../../src/servers/connection-entry.ts";
-import { createSoloReplica, type SoloReplica } from "../../solo-replica.ts";
-import { OPEN } from "./open-server.ts";
+import { OPEN } from "../../node/test/servers/redis/open-server.ts";
+import { createSoloReplica, type SoloReplica } from "../../node/test/solo-replica.ts";
+import type { Access } from "../src/access/access.ts";
+import { Connection, type ConnectionOptions } from "../src/connection/connection.ts";
+import type { Ending } from "../src/connection/entry.ts";
+import type { Outcome, RunningReplica, Words } from "../src/running-replica.ts";
 
 const words = (line: string): Words => line.split(" ").map(bytesOf);
 const textOf = (reply: Reply): string =>

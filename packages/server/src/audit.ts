@@ -1,5 +1,5 @@
 // Writes a log line when a client runs an administrative command, and when a sign-in fails.
-import type { Log } from "../telemetry/log.ts";
+import type { Log } from "./log.ts";
 
 /** The facts contain no secrets. */
 export type Audit = (event: "a sign-in failed" | "an administrative command", facts: object) => void;

@@ -9,8 +9,8 @@ import {
   ConnectionTransaction as MachineTransaction,
 } from "@quorate/machine";
 import type { Words } from "../running-replica.ts";
-import { type Finish, heldBytes, type Make, payloadBytes, type QueuedLocal } from "./connection-entry.ts";
-import { type CommandLimit, watchesTooLarge } from "./connection-errors.ts";
+import { type Finish, heldBytes, type Make, payloadBytes, type QueuedLocal } from "./entry.ts";
+import { type CommandLimit, watchesTooLarge } from "./errors.ts";
 
 /** Each command and each watched key has a number beside it. */
 const NUMBER_BYTES = 2;

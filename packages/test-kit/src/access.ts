@@ -1,5 +1,5 @@
-import { type Access, type AccessOptions, createAccess } from "../../src/access/access.ts";
-import type { RunningReplica } from "../../src/running-replica.ts";
+import { type Access, createAccess, type RunningReplica } from "@quorate/server";
+import type { AccessOptions } from "@quorate/server/internals";
 
 /** Access with cheap password hashes. With the default cost, each check takes 0.2 s. */
 export function createTestAccess(replica: RunningReplica, options: AccessOptions = {}): Access {

@@ -2,10 +2,10 @@
 // commands of any client, but without permissions: such code has the key and the disk of the replica anyway.
 import { type ByteString, bytesOf, type Reply, textOf, utf8 } from "@quorate/machine";
 import { type Access, createAccess } from "./access/access.ts";
+import { Connection } from "./connection/connection.ts";
+import type { RunOptions } from "./connection/entry.ts";
 import { failureOf, splitError } from "./failure.ts";
 import type { RunningReplica, Submission } from "./running-replica.ts";
-import { Connection } from "./servers/connection.ts";
-import type { RunOptions } from "./servers/connection-entry.ts";
 
 /** A word of a command. Strings are sent as UTF-8, numbers in decimal. */
 export type Word = string | number | bigint | Uint8Array;

@@ -1,0 +1,33 @@
+export { type Access, createAccess } from "./access/access.ts";
+export { type Address, isLoopback, parseAddress, printAddress } from "./address.ts";
+export { type Audit, auditTo } from "./audit.ts";
+export { CallError, type CallOutcome, call, type TryCallOptions, tryCall, type Value, type Word } from "./call.ts";
+export { certificateProblem, type ServerTls, showCertificate, validUntil } from "./certificates.ts";
+export {
+  Connection,
+  type ConnectionLimits,
+  DEFAULT_CONNECTION_LIMITS,
+  DEFAULT_DEADLINE_MS,
+  HELD_BYTES_MAX,
+} from "./connection/connection.ts";
+export type { Answer, Ending, LocalOptions, RunOptions } from "./connection/entry.ts";
+export { ACCESS_REVOKED, indeterminateText, refusalText } from "./connection/errors.ts";
+export { NameTable } from "./connection/names.ts";
+export { WorkQueue } from "./connection/work-queue.ts";
+export { failureOf, splitError } from "./failure.ts";
+export { type Log, SILENT } from "./log.ts";
+export {
+  type CommitListener,
+  type OpenBackup,
+  type Outcome,
+  PEER_BYTES_MAX,
+  type PeerServer,
+  type Peers,
+  type RefusalReason,
+  type RunningReplica,
+  type SpacePressure,
+  type Submission,
+  type Words,
+} from "./running-replica.ts";
+export { type ClientControls, type ClientServer, type Listen, listenAt, ServerError } from "./server.ts";
+export { onInput } from "./socket-input.ts";

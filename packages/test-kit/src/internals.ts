@@ -1,0 +1,1 @@
+export { SlowestFiles } from "./slowest-files.ts";
