@@ -3,7 +3,7 @@
 import { mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { LmdbStore } from "../../packages/node/src/store/lmdb-store.ts";
+import { LmdbStore } from "@quorate/replica/internals";
 import { Feeder, NEW_KEYS, type Words } from "./feeder.ts";
 
 const COMMIT_COMMANDS = 500;

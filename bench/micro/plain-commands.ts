@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { MemoryStore, type Store } from "@quorate/machine";
-import { LmdbStore } from "../../packages/node/src/store/lmdb-store.ts";
+import { LmdbStore } from "@quorate/replica/internals";
 import { Feeder, type Words } from "./feeder.ts";
 
 const KEYS = 100_000;

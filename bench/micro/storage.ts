@@ -4,7 +4,8 @@ import { closeSync, fdatasyncSync, mkdtempSync, openSync, rmSync, writeSync } fr
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-import { createDataDirectory, type LogRecord, openDataDirectory } from "../../packages/node/src/storage/index.ts";
+import { createDataDirectory } from "@quorate/replica";
+import { type LogRecord, openDataDirectory } from "@quorate/replica/internals";
 
 export interface StorageRow {
   /** Records that are synced together. */

@@ -4,6 +4,18 @@ import { type KeyObject, randomInt } from "node:crypto";
 import { type Genesis, genesisHash } from "@quorate/core";
 import { commandTable } from "@quorate/machine";
 import {
+  createDataDirectory,
+  createMetrics,
+  createNodeCrypto,
+  createTlsTransport,
+  limitLines,
+  type Metrics,
+  type ReplicaOptions as OpenOptions,
+  openReplica,
+  type TlsTransport,
+  type Transport,
+} from "@quorate/replica";
+import {
   type ClientServer,
   createAccess,
   type Listen,
@@ -12,16 +24,9 @@ import {
   type ServerTls,
   SILENT,
 } from "@quorate/server";
-import { createNodeCrypto } from "./crypto/index.ts";
-import { type ReplicaOptions as OpenOptions, openReplica } from "./replica.ts";
 import { type HttpServerOptions, startHttpServer } from "./servers/http/http-server.ts";
 import { type RedisServerOptions, startRedisServer } from "./servers/redis/redis-server.ts";
 import { type AdditionalModules, allModules } from "./services.ts";
-import { createDataDirectory } from "./storage/index.ts";
-import { limitLines } from "./telemetry/limited-log.ts";
-import { createMetrics, type Metrics } from "./telemetry/metrics.ts";
-import { createTlsTransport, type TlsTransport } from "./transport/index.ts";
-import type { Transport } from "./transport/transport.ts";
 
 export interface ServersOptions {
   readonly redis?: Pick<RedisServerOptions, "listen" | "tls" | "limits" | "deadlineMs"> | undefined;

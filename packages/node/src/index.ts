@@ -14,6 +14,20 @@ export {
   type Reply,
 } from "@quorate/machine";
 export {
+  DivergenceError,
+  type Durability,
+  KeyError,
+  type KeyErrorCode,
+  type KeyPair,
+  makeKeyPair,
+  publicKeyOf,
+  readPrivateKey,
+  StorageError,
+  type StorageErrorCode,
+  TransportError,
+  writePrivateKey,
+} from "@quorate/replica";
+export {
   CallError,
   type CallOutcome,
   type ClientServer,
@@ -43,17 +57,4 @@ export {
   type ServersOptions,
   whenReady,
 } from "./create-replica.ts";
-export {
-  KeyError,
-  type KeyErrorCode,
-  type KeyPair,
-  makeKeyPair,
-  publicKeyOf,
-  readPrivateKey,
-  writePrivateKey,
-} from "./crypto/keys.ts";
-export { DivergenceError } from "./engine/divergence.ts";
 export { createLocalCluster, type LocalCluster, type LocalClusterOptions, type StartOptions } from "./local-cluster.ts";
-export type { Durability } from "./storage/data-directory.ts";
-export { StorageError, type StorageErrorCode } from "./storage/storage-error.ts";
-export { TransportError } from "./transport/listener.ts";

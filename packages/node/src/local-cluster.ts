@@ -12,14 +12,24 @@ import {
   genesisHash,
   type Limits,
 } from "@quorate/core";
+import {
+  createDataDirectory,
+  createMemoryHub,
+  createNodeCrypto,
+  type KeyPair,
+  type KillableFiles,
+  killableFiles,
+  type MemoryHub,
+  makeKeyPair,
+  nodeFiles,
+  type OpenedReplica,
+  openReplica,
+  type ReplicaOptions,
+  type Transport,
+} from "@quorate/replica";
 import type { RunningReplica } from "@quorate/server";
 import { newGenesis } from "./config/genesis-file.ts";
-import { createNodeCrypto, type KeyPair, makeKeyPair } from "./crypto/index.ts";
-import { type OpenedReplica, openReplica, type ReplicaOptions } from "./replica.ts";
 import { type AdditionalModules, allModules } from "./services.ts";
-import { createDataDirectory, type KillableFiles, killableFiles, nodeFiles } from "./storage/index.ts";
-import { createMemoryHub, type MemoryHub } from "./transport/index.ts";
-import type { Transport } from "./transport/transport.ts";
 
 export interface LocalClusterOptions
   extends AdditionalModules,

@@ -1,10 +1,9 @@
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { checkBackup, scheduleBackups } from "@quorate/replica";
 import { SILENT } from "@quorate/server";
 import { temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { expect, it } from "vitest";
-import { checkBackup } from "../src/backup/backup-file.ts";
-import { scheduleBackups } from "../src/backup/backup-schedule.ts";
 import { createLocalCluster } from "../src/local-cluster.ts";
 import { write } from "./power/requests.ts";
 

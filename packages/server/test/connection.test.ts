@@ -1,9 +1,9 @@
 import { bytesOf, CommandError, type Reply } from "@quorate/machine";
 import { scaled, waitUntil } from "@quorate/test-kit";
+import { createSoloReplica, type SoloReplica } from "@quorate/test-kit/solo-replica";
 import fc from "fast-check";
 import { describe, expect, it, vi } from "vitest";
 import { OPEN } from "../../node/test/servers/redis/open-server.ts";
-import { createSoloReplica, type SoloReplica } from "../../node/test/solo-replica.ts";
 import type { Access } from "../src/access/access.ts";
 import { Connection, type ConnectionOptions } from "../src/connection/connection.ts";
 import type { Ending } from "../src/connection/entry.ts";

@@ -5,12 +5,12 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { extname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { checkBackup } from "@quorate/replica";
 import { atEnd, atScale } from "@quorate/test-kit";
 import type { Browser } from "playwright-core";
 import { afterEach, beforeAll, describe, expect, it } from "vitest";
 import { buildConsole } from "../../../../scripts/console.mjs";
 import { findChromium } from "../../../client/test/browser/chromium.ts";
-import { checkBackup } from "../../../node/src/backup/backup-file.ts";
 import { ConsolePage, LocalCluster, openBrowser } from "./open-console.ts";
 
 const chromium = atScale("all") ? findChromium() : undefined;

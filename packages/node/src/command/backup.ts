@@ -5,12 +5,21 @@ import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import type { Command } from "@commander-js/extra-typings";
 import { genesisHash } from "@quorate/core";
-import { type Backup, backupBytes, checkBackup } from "../backup/backup-file.ts";
+import {
+  type Backup,
+  backupBytes,
+  bestState,
+  checkBackup,
+  createNodeCrypto,
+  nodeFiles,
+  openStopped,
+  type StoppedState,
+  StorageError,
+  statePaths,
+  verifyStates,
+} from "@quorate/replica";
 import { loadConfig } from "../config/load-config.ts";
 import { readReplicaFiles } from "../config/replica-files.ts";
-import { createNodeCrypto } from "../crypto/node-crypto.ts";
-import { nodeFiles, StorageError, statePaths } from "../storage/index.ts";
-import { bestState, openStopped, type StoppedState, verifyStates } from "../store/stopped-states.ts";
 import { UsageError } from "./exit-code.ts";
 import type { Context } from "./io.ts";
 import { text } from "./options.ts";

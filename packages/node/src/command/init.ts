@@ -3,8 +3,8 @@
 import { resolve } from "node:path";
 import { type Command, Option } from "@commander-js/extra-typings";
 import { defaultCrash, STAKE_TOTAL_MAX, totalStake } from "@quorate/core";
+import { checkBackup } from "@quorate/replica";
 import { type Address, isLoopback, parseAddress, printAddress } from "@quorate/server";
-import { checkBackup } from "../backup/backup-file.ts";
 import { CONFIG_FILE, makeCluster, type NewClusterOptions, type NewMember } from "../config/new-cluster.ts";
 import { isMemberName } from "../config/settings.ts";
 import { UsageError } from "./exit-code.ts";

@@ -1,5 +1,6 @@
 // The `quorate` command line: parses it, runs the verb, and turns an error into a message and an exit code.
 import { Command, CommanderError } from "@commander-js/extra-typings";
+import { readVersion } from "@quorate/replica";
 import { addBackup } from "./backup.ts";
 import { EXIT, EXIT_MEANINGS, errorCode, exitCodeOf, UsageError } from "./exit-code.ts";
 import { addImport } from "./import.ts";
@@ -10,7 +11,6 @@ import { addPlan } from "./plan.ts";
 import { addCall, addExplain, addStatus } from "./remote-commands.ts";
 import { addStart } from "./start.ts";
 import { columns } from "./text.ts";
-import { readVersion } from "./version.ts";
 
 /** Runs the command line and resolves to the exit code. Never rejects. */
 export async function runCommand(argv: readonly string[], io: Io): Promise<number> {

@@ -11,8 +11,7 @@ import type {
   StatusReport,
 } from "@quorate/client/api";
 import { byteString, printReply, type Reply, utf8 } from "@quorate/machine";
-import { isUndecided } from "../report/explain-replica.ts";
-import { printDuration } from "../report/print-duration.ts";
+import { isUndecided, printDuration } from "@quorate/replica";
 import { EXIT, exitCodeOf } from "./exit-code.ts";
 import type { Context } from "./io.ts";
 import { JSON_HELP } from "./options.ts";

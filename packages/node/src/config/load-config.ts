@@ -2,11 +2,10 @@
 // setting. All problems are reported together, and unknown keys and variables are refused.
 import { readFile } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
+import type { BackupScheduleOptions, Durability } from "@quorate/replica";
 import type { Address } from "@quorate/server";
 import { isMap, isNode, LineCounter, parseDocument } from "yaml";
 import type { z } from "zod";
-import type { BackupScheduleOptions } from "../backup/backup-schedule.ts";
-import type { Durability } from "../storage/data-directory.ts";
 import { checkConfig } from "./check-config.ts";
 import { nearest } from "./nearest.ts";
 import { type ConfigProblem, ConfigProblems } from "./problem.ts";

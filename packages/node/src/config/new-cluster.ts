@@ -5,10 +5,15 @@
 import { copyFile, mkdir, readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type CommitteeOptions, createCommittee, type FaultBounds, type Genesis, genesisHash } from "@quorate/core";
+import {
+  createDataDirectory,
+  createNodeCrypto,
+  type Durability,
+  type KeyPair,
+  makeKeyPair,
+  writePrivateKey,
+} from "@quorate/replica";
 import { type Address, isLoopback, printAddress } from "@quorate/server";
-import { type KeyPair, makeKeyPair, writePrivateKey } from "../crypto/keys.ts";
-import { createNodeCrypto } from "../crypto/node-crypto.ts";
-import { createDataDirectory, type Durability } from "../storage/data-directory.ts";
 import { newGenesis, printGenesis } from "./genesis-file.ts";
 import { ConfigProblems } from "./problem.ts";
 

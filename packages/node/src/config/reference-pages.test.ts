@@ -1,12 +1,12 @@
 // The tables in docs/configuration.md and docs/operations.md match the code.
 import { readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
+import { createMetrics } from "@quorate/replica";
+import { newPeerCounters, newRefusalCounters } from "@quorate/replica/internals";
 import { describe, expect, it } from "vitest";
 import { parseDocument } from "yaml";
-import { statusReport } from "../../test/command/status-report.ts";
+import { statusReport } from "../../../replica/test/status-report.ts";
 import { EXIT_MEANINGS } from "../command/exit-code.ts";
-import { createMetrics } from "../telemetry/metrics.ts";
-import { newPeerCounters, newRefusalCounters } from "../transport/facts.ts";
 import { CONFIG_SCHEMA, flagOf, SETTINGS, variableOf } from "./settings.ts";
 
 const page = (name: string) => readFileSync(new URL(`../../../../docs/${name}.md`, import.meta.url), "utf8");

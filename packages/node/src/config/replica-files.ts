@@ -2,8 +2,8 @@
 import type { KeyObject } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { equalBytes, type Genesis } from "@quorate/core";
+import { KeyError, publicKeyOf, readPrivateKey } from "@quorate/replica";
 import { certificateProblem } from "@quorate/server";
-import { KeyError, publicKeyOf, readPrivateKey } from "../crypto/keys.ts";
 import { readGenesis } from "./genesis-file.ts";
 import type { LoadedConfig, ServerConfig, TlsFiles } from "./load-config.ts";
 import { nearest } from "./nearest.ts";

@@ -1,7 +1,7 @@
 import { connect } from "@quorate/client";
+import { SYSTEM_CLOCK } from "@quorate/replica/internals";
 import { waitUntil } from "@quorate/test-kit";
 import { expect, it, onTestFinished } from "vitest";
-import { SYSTEM_CLOCK } from "../../src/clock.ts";
 import { read, replyValue, write } from "../power/requests.ts";
 import { openRealCluster } from "./real-cluster.ts";
 

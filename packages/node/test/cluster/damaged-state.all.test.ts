@@ -2,14 +2,20 @@
 import { cpSync, readFileSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { genesisHash } from "@quorate/core";
+import {
+  backupBytes,
+  bestState,
+  checkBackup,
+  createNodeCrypto,
+  nodeFiles,
+  statePaths,
+  verifyStates,
+} from "@quorate/replica";
+import { removeSuperseded } from "@quorate/replica/internals";
 import { SILENT } from "@quorate/server";
 import { temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { expect, it, onTestFinished } from "vitest";
-import { backupBytes, checkBackup } from "../../src/backup/backup-file.ts";
-import { createNodeCrypto } from "../../src/crypto/index.ts";
 import { createLocalCluster, type LocalCluster, type LocalClusterOptions } from "../../src/local-cluster.ts";
-import { nodeFiles, statePaths } from "../../src/storage/index.ts";
-import { bestState, removeSuperseded, verifyStates } from "../../src/store/stopped-states.ts";
 import { read, replyValue, write } from "../power/requests.ts";
 
 async function startCluster(options: LocalClusterOptions = {}): Promise<{ cluster: LocalCluster; errors: string[] }> {

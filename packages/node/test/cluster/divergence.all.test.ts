@@ -3,15 +3,13 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { defineModule } from "@quorate/machine";
+import { createMemoryHub, createMetrics, openReplica } from "@quorate/replica";
 import { atEnd, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 import { loadConfig } from "../../src/config/load-config.ts";
 import { INITIAL_STATE_FILE } from "../../src/config/new-cluster.ts";
 import { readReplicaFiles } from "../../src/config/replica-files.ts";
-import { openReplica } from "../../src/replica.ts";
 import { allModules } from "../../src/services.ts";
-import { createMetrics } from "../../src/telemetry/metrics.ts";
-import { createMemoryHub } from "../../src/transport/index.ts";
 import { run } from "../command/run.ts";
 import { read, replyValue, wordsOf, write } from "../power/requests.ts";
 

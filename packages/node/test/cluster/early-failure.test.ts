@@ -1,11 +1,12 @@
 // Failures before a replica is open. It stops with the error, and can be started again.
 import { rmSync } from "node:fs";
+import { nodeFiles, StorageError } from "@quorate/replica";
+import type { Files, OpenFile } from "@quorate/replica/internals";
 import { type ClientServer, type RunningReplica, SILENT } from "@quorate/server";
 import { expect, it, onTestFinished } from "vitest";
+import { overridden } from "../../../replica/test/transport/overridden.ts";
 import { createLocalCluster, type LocalCluster } from "../../src/local-cluster.ts";
-import { type Files, nodeFiles, type OpenFile, StorageError } from "../../src/storage/index.ts";
 import { write } from "../power/requests.ts";
-import { overridden } from "../transport/overridden.ts";
 
 /** Files with a hook before each sync. */
 function checked(files: Files, check: () => void): Files {

@@ -3,9 +3,9 @@
 
 import { decodeMessage, encodeMessage, HEADS } from "@quorate/engine";
 import { afterEach, describe, expect, it } from "vitest";
+import { overridden } from "../../../replica/test/transport/overridden.ts";
 import { createLocalCluster, type LocalCluster } from "../../src/local-cluster.ts";
 import { replyValue, within, write } from "../power/requests.ts";
-import { overridden } from "../transport/overridden.ts";
 
 const READY_MS = 60_000;
 const LIMITS = { gcDepth: 24, weakDepth: 12 };

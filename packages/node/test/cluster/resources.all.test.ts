@@ -2,12 +2,12 @@ import { existsSync, readdirSync, readFileSync, readlinkSync, rmSync } from "nod
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { nodeFiles } from "@quorate/replica";
 import { pause } from "@quorate/test-kit";
 import { expect, it, onTestFinished } from "vitest";
+import { volatileFiles } from "../../../replica/test/disk/log/volatile-files.ts";
 import { createLocalCluster } from "../../src/local-cluster.ts";
-import { nodeFiles } from "../../src/storage/index.ts";
 import { replyValue, within, write } from "../power/requests.ts";
-import { volatileFiles } from "../storage/volatile-files.ts";
 
 /** Open files and mappings in a folder, and active timers and handles. */
 function held(directory: string): { readonly files: string[]; readonly maps: string[]; readonly awake: number } {

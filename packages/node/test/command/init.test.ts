@@ -1,12 +1,12 @@
 import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { genesisHash } from "@quorate/core";
+import { createNodeCrypto } from "@quorate/replica";
+import { openDataDirectory } from "@quorate/replica/internals";
 import { temporaryDirectory } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 import { loadConfig } from "../../src/config/load-config.ts";
 import { readReplicaFiles } from "../../src/config/replica-files.ts";
-import { createNodeCrypto } from "../../src/crypto/node-crypto.ts";
-import { openDataDirectory } from "../../src/storage/index.ts";
 import { run } from "./run.ts";
 
 const fresh = () => temporaryDirectory("init");

@@ -3,10 +3,10 @@ import { appendFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect, type TLSSocket } from "node:tls";
 import { equalBytes } from "@quorate/core";
+import { type KeyPair, makeKeyPair } from "@quorate/replica";
+import { certificateKey, makeCertificate } from "@quorate/replica/internals";
 import { temporaryDirectory } from "@quorate/test-kit";
 import { afterEach, describe, expect, it } from "vitest";
-import { certificateKey, makeCertificate } from "../../src/crypto/certificate.ts";
-import { type KeyPair, makeKeyPair } from "../../src/crypto/keys.ts";
 import { type Run, run, start } from "./run.ts";
 
 const running: Run[] = [];

@@ -1,4 +1,5 @@
 import { waitUntil } from "@quorate/test-kit";
+import { createSoloReplica } from "@quorate/test-kit/solo-replica";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import {
   CallError,
@@ -10,7 +11,6 @@ import {
   Refusal,
   tryCall,
 } from "../../src/index.ts";
-import { createSoloReplica } from "../solo-replica.ts";
 
 const tally = defineModule({
   name: "tally",

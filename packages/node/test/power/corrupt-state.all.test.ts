@@ -18,11 +18,11 @@ import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { genesisHash, toHex } from "@quorate/core";
 import { createMachine, fastDigester } from "@quorate/machine";
+import { createNodeCrypto } from "@quorate/replica";
+import { LmdbStore } from "@quorate/replica/internals";
 import { waitUntil } from "@quorate/test-kit";
 import { expect, it, onTestFinished } from "vitest";
-import { createNodeCrypto } from "../../src/crypto/index.ts";
 import { createLocalCluster, type LocalCluster } from "../../src/local-cluster.ts";
-import { LmdbStore } from "../../src/store/index.ts";
 import { read, replyValue, within, write } from "./requests.ts";
 import { stateOf } from "./state-copies.ts";
 

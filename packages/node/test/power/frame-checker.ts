@@ -3,10 +3,9 @@
 // block of its own, no frontier, and no reply to a recovery request.
 import { type AuthorIndex, concatBytes, fromHex, genesisHash, toHex } from "@quorate/core";
 import { BLOCK_KIND, Block, DIGEST_BYTES, decodeMessage, FRONTIER, RECOVERY, SIGNATURE } from "@quorate/engine";
-import { createNodeCrypto } from "../../src/crypto/index.ts";
+import { createNodeCrypto, type Transport } from "@quorate/replica";
+import { overridden } from "../../../replica/test/transport/overridden.ts";
 import type { LocalCluster } from "../../src/local-cluster.ts";
-import type { Transport } from "../../src/transport/transport.ts";
-import { overridden } from "../transport/overridden.ts";
 
 export class FrameChecker {
   readonly problems: string[] = [];

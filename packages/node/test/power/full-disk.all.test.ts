@@ -2,12 +2,13 @@
 // is left, it stops, and starts again once there is space.
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
+import { nodeFiles } from "@quorate/replica";
+import type { Files } from "@quorate/replica/internals";
 import { SILENT } from "@quorate/server";
 import { createRng } from "@quorate/sim";
 import { waitUntil } from "@quorate/test-kit";
 import { expect, it, onTestFinished } from "vitest";
 import { createLocalCluster, type LocalCluster, type LocalClusterOptions } from "../../src/local-cluster.ts";
-import { type Files, nodeFiles } from "../../src/storage/index.ts";
 import { Load } from "./load.ts";
 import { replyValue, write } from "./requests.ts";
 

@@ -3,12 +3,12 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { nodeFiles } from "@quorate/replica";
 import { createRng } from "@quorate/sim";
 import { pause } from "@quorate/test-kit";
 import { describe, expect, it, onTestFinished } from "vitest";
+import { volatileFiles } from "../../../replica/test/disk/log/volatile-files.ts";
 import { createLocalCluster, type LocalCluster, type LocalClusterOptions } from "../../src/local-cluster.ts";
-import { nodeFiles } from "../../src/storage/index.ts";
-import { volatileFiles } from "../storage/volatile-files.ts";
 import { Load } from "./load.ts";
 import { POWER_KINDS, runPowerRounds } from "./power-rounds.ts";
 import { read, replyValue, within, write } from "./requests.ts";

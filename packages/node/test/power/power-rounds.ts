@@ -4,11 +4,11 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { nodeFiles } from "@quorate/replica";
 import { type Log, SILENT } from "@quorate/server";
 import { createRng, type Rng } from "@quorate/sim";
+import { type VolatileFiles, volatileFiles } from "../../../replica/test/disk/log/volatile-files.ts";
 import { createLocalCluster, type LocalCluster } from "../../src/local-cluster.ts";
-import { nodeFiles } from "../../src/storage/index.ts";
-import { type VolatileFiles, volatileFiles } from "../storage/volatile-files.ts";
 import { Load } from "./load.ts";
 import { within } from "./requests.ts";
 import { type Slowness, slowFiles } from "./slow-files.ts";

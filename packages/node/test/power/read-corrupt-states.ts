@@ -7,8 +7,8 @@
 import { cpSync, readFileSync, rmSync, writeFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { createMachine, fastDigester, type Reply } from "@quorate/machine";
+import { LmdbStore } from "@quorate/replica/internals";
 import { createRng } from "@quorate/sim";
-import { LmdbStore } from "../../src/store/index.ts";
 import { plain, wordsOf } from "./requests.ts";
 
 const [pristine = "", scratch = "", from = "", to = ""] = process.argv.slice(2);

@@ -1,7 +1,7 @@
 // Files whose syncs take longer below one folder. With a slow log, a replica's state can be ahead of the log.
 
+import type { Files, OpenFile } from "@quorate/replica/internals";
 import { pause } from "@quorate/test-kit";
-import type { Files, OpenFile } from "../../src/storage/index.ts";
 
 export interface Slowness {
   directory: string;

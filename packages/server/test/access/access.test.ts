@@ -1,9 +1,9 @@
 // Sign-in, permissions and secrets, with the real machine.
 import { CommandError, type TableEntry } from "@quorate/machine";
 import { createTestAccess } from "@quorate/test-kit/access";
+import { createSoloReplica, type SoloReplica } from "@quorate/test-kit/solo-replica";
 import fc from "fast-check";
 import { afterEach, describe, expect, it } from "vitest";
-import { createSoloReplica, type SoloReplica } from "../../../node/test/solo-replica.ts";
 import type { Access, AccessOptions } from "../../src/access/access.ts";
 import { costOf } from "../../src/access/secrets.ts";
 import { hashesToCheck, UserDirectory } from "../../src/access/user-directory.ts";

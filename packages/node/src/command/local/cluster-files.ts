@@ -5,11 +5,11 @@ import { readFile } from "node:fs/promises";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { defaultCrash, type Genesis } from "@quorate/core";
+import type { Durability } from "@quorate/replica";
 import { type Address, printAddress } from "@quorate/server";
 import { readGenesis } from "../../config/genesis-file.ts";
 import { CONFIG_FILE, GENESIS_FILE, makeCluster } from "../../config/new-cluster.ts";
 import { ConfigProblems } from "../../config/problem.ts";
-import type { Durability } from "../../storage/data-directory.ts";
 
 export interface LocalMember {
   readonly name: string;

@@ -4,9 +4,8 @@
 // (start/run-replica.ts). A replica that refuses to run (configuration, corruption, directory in use) is not restarted.
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, openSync, readFileSync, renameSync, statSync } from "node:fs";
+import { NO_LINK_FAULTS, printDuration } from "@quorate/replica";
 import { flagOf } from "../../config/settings.ts";
-import { printDuration } from "../../report/print-duration.ts";
-import { NO_LINK_FAULTS } from "../../transport/breakable-transport.ts";
 import { EXIT } from "../exit-code.ts";
 import { type Context, commandName } from "../io.ts";
 import type { ReplicaMessage } from "../start/run-replica.ts";

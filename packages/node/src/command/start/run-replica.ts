@@ -1,12 +1,11 @@
 // Runs a replica until a signal stops it. If the process that started this one ends, the replica stops too.
 import { dirname, join } from "node:path";
+import { createLogger, type Logger, scheduleBackups } from "@quorate/replica";
 import { type Log, type RunningReplica, type ServerTls, validUntil } from "@quorate/server";
-import { scheduleBackups } from "../../backup/backup-schedule.ts";
 import type { ReplicaConfig, ServerConfig } from "../../config/load-config.ts";
 import { INITIAL_STATE_FILE } from "../../config/new-cluster.ts";
 import type { ReplicaFiles, TlsPair } from "../../config/replica-files.ts";
 import { createReplica, type DeployedReplica } from "../../create-replica.ts";
-import { createLogger, type Logger } from "../../telemetry/logger.ts";
 import type { HostEvent, Io } from "../io.ts";
 import { LocalFaults } from "../local/faults.ts";
 

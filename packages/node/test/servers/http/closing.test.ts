@@ -1,10 +1,11 @@
 import { get, type IncomingMessage } from "node:http";
 import { request as tlsRequest } from "node:https";
 import { connect } from "node:net";
+import { makeKeyPair } from "@quorate/replica";
+import { makeCertificate } from "@quorate/replica/internals";
 import { waitUntil } from "@quorate/test-kit";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { WebSocket } from "ws";
-import { makeCertificate, makeKeyPair } from "../../../src/crypto/index.ts";
 import { openServer } from "./open-server.ts";
 
 describe("HttpServer.close", () => {

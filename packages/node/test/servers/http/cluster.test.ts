@@ -1,13 +1,13 @@
 // The HTTP servers of a real cluster of three replicas, which stop and restart.
 
 import type { Change } from "@quorate/client/api";
+import { createMetrics } from "@quorate/replica";
 import { type ClientServer, createAccess, type RunningReplica } from "@quorate/server";
 import { atScale, waitUntil } from "@quorate/test-kit";
 import fc from "fast-check";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { createLocalCluster, type LocalCluster } from "../../../src/local-cluster.ts";
 import { startHttpServer } from "../../../src/servers/http/http-server.ts";
-import { createMetrics } from "../../../src/telemetry/metrics.ts";
 import { type FetchInit, type Response, send } from "./open-server.ts";
 import { type Stream, watch } from "./watch-stream.ts";
 

@@ -1,11 +1,12 @@
 // Hostile, invalid and too large requests. The server must refuse them and keep serving others.
+
+import { createMetrics } from "@quorate/replica";
 import { atScale, scaled, waitUntil } from "@quorate/test-kit";
 import { createTestAccess } from "@quorate/test-kit/access";
+import { createSoloReplica } from "@quorate/test-kit/solo-replica";
 import fc from "fast-check";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { startHttpServer } from "../../../src/servers/http/http-server.ts";
-import { createMetrics } from "../../../src/telemetry/metrics.ts";
-import { createSoloReplica } from "../../solo-replica.ts";
 import { openServer, readToEnd, send } from "./open-server.ts";
 
 const json = { "content-type": "application/json" };

@@ -2,13 +2,13 @@
 
 import { request } from "node:http";
 import { connect, type Socket } from "node:net";
+import { createMetrics } from "@quorate/replica";
 import type { Access, ClientServer, Listen, Log } from "@quorate/server";
 import { createTestAccess } from "@quorate/test-kit/access";
+import { createSoloReplica, type SoloOptions, type SoloReplica } from "@quorate/test-kit/solo-replica";
 import { expect, onTestFinished } from "vitest";
 import { type HttpServerOptions, startHttpServer } from "../../../src/servers/http/http-server.ts";
 import type { HttpLimits } from "../../../src/servers/http/limits.ts";
-import { createMetrics } from "../../../src/telemetry/metrics.ts";
-import { createSoloReplica, type SoloOptions, type SoloReplica } from "../../solo-replica.ts";
 
 export interface OpenServer {
   readonly server: ClientServer;

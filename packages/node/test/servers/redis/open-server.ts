@@ -2,8 +2,8 @@
 
 import { type Access, type ClientServer, SILENT } from "@quorate/server";
 import { atEnd, RespClient } from "@quorate/test-kit";
+import { createSoloReplica, type SoloOptions, type SoloReplica } from "@quorate/test-kit/solo-replica";
 import { type RedisServerOptions, startRedisServer } from "../../../src/servers/redis/redis-server.ts";
-import { createSoloReplica, type SoloOptions, type SoloReplica } from "../../solo-replica.ts";
 
 export interface TestServer {
   readonly replica: SoloReplica;

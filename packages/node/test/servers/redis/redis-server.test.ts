@@ -1,12 +1,13 @@
 import { createConnection } from "node:net";
 import { connect as connectTls } from "node:tls";
+import { makeKeyPair } from "@quorate/replica";
+import { makeCertificate } from "@quorate/replica/internals";
 import type { Access, RefusalReason } from "@quorate/server";
 import { atEnd, atScale, encode, pause, RespClient, scaled, waitUntil } from "@quorate/test-kit";
 import { createTestAccess } from "@quorate/test-kit/access";
+import type { SoloReplica } from "@quorate/test-kit/solo-replica";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { makeCertificate, makeKeyPair } from "../../../src/crypto/index.ts";
-import type { SoloReplica } from "../../solo-replica.ts";
 import { OPEN, openTestServer } from "./open-server.ts";
 
 /** The memory of all clients, as INFO returns it to this one. */

@@ -1,0 +1,157 @@
+// Opens the state of a replica.
+//
+// LMDB has no checksums for its index pages, so each start checks the order and the number of the keys. It verifies the whole state
+// if the state is small or suspect, or if the machine has restarted. Otherwise reads and the scrubber verify the records.
+
+import { existsSync } from "node:fs";
+import { setImmediate } from "node:timers/promises";
+import { getHeapStatistics } from "node:v8";
+import type { Genesis } from "@quorate/core";
+import {
+  configOf,
+  createMachine,
+  cryptographicDigester,
+  type Digester,
+  fastDigester,
+  type KeyValueMachine,
+  restoreAsNew,
+} from "@quorate/machine";
+import { backupPieces, checkBackup } from "../../backup/backup-file.ts";
+import { createNodeCrypto, keyStream } from "../../crypto/node-crypto.ts";
+import { verifyClient } from "../../crypto/verify-client.ts";
+import type { InstanceOptions } from "../../instance-options.ts";
+import type { DataDirectory } from "../log/data-directory.ts";
+import { StorageError } from "../log/storage-error.ts";
+import { compactState, LmdbStore } from "./lmdb-store.ts";
+import type { StateTrial } from "./state-trial.ts";
+
+/** The state cannot be used: the replica has to begin without its data. */
+export class StateLost extends Error {}
+
+export interface OpenedState {
+  readonly store: LmdbStore;
+  readonly machine: KeyValueMachine;
+}
+
+const SCRUB_RECORDS = 1_000;
+/** Each start verifies a state up to this size. With small records that takes about a second. */
+const SMALL_STATE_BYTES = 16 * 1024 * 1024;
+/** Memory for keys in use. A process with a small heap needs the rest for its commits. */
+const CACHE_BYTES_MAX = 128 * 1024 * 1024;
+const CACHE_SHARE = 0.15;
+
+/** Throws `StateLost` if the state is corrupt. */
+export async function openState(
+  data: DataDirectory,
+  trial: StateTrial,
+  options: InstanceOptions,
+  flushed: (index: number) => void,
+): Promise<OpenedState> {
+  const { modules, genesis } = options;
+  let store: LmdbStore | undefined;
+  try {
+    const { damage, isSuspect } = await trial.begin();
+    if (damage !== undefined) throw new StateLost(damage);
+    // If the file is corrupt, the next steps find that.
+    await compactState(data.statePath).catch((cause: unknown) =>
+      options.log.warn({ cause }, "cannot shrink the state file"),
+    );
+    store = openStore(data, options, flushed);
+    // Segments of the log are removed when the state holds what they brought.
+    await data.syncState();
+    await checkKeys(store, data.statePath);
+    const digester = digesterOf(genesis);
+    if (genesis.initialState !== undefined && store.index === 0 && store.isEmpty)
+      await fillState(store, digester, options);
+    const cacheBytes = Math.min(CACHE_BYTES_MAX, getHeapStatistics().heap_size_limit * CACHE_SHARE);
+    const machine = openMachine(
+      { store, config: configOf(genesis.limits), digester, modules, verifyClient, cacheBytes },
+      data.statePath,
+    );
+    const isRebooted = data.start.kind === "restart" && !data.start.isSameBoot;
+    if (isSuspect || isRebooted || store.usedBytes <= SMALL_STATE_BYTES)
+      await verifyState(store, machine, data.statePath);
+    return { store, machine };
+  } catch (error) {
+    await store?.close();
+    throw error;
+  }
+}
+
+export function digesterOf({ fault }: Genesis): Digester {
+  if (fault.byzantine === 0) return fastDigester;
+  return cryptographicDigester(createNodeCrypto({ publicKeys: [] }).hash, keyStream);
+}
+
+/** The cluster began with the content of a backup, and this replica has no state yet. */
+async function fillState(store: LmdbStore, digester: Digester, options: InstanceOptions): Promise<void> {
+  const { genesis, initialState: path } = options;
+  const todo = "copy the file that quorate restore wrote beside genesis.json";
+  if (path === undefined || !existsSync(path))
+    throw new StorageError("configuration", `this cluster starts with a backup, which is missing: ${todo}`);
+  const { hash } = await checkBackup(path);
+  if (hash !== genesis.initialState)
+    throw new StorageError("configuration", `${path} is not the backup that this cluster starts with: ${todo}`);
+  restoreAsNew(store, digester, backupPieces(path));
+  store.keepRestored();
+}
+
+function openStore(
+  data: DataDirectory,
+  { genesisHash, onFailure }: InstanceOptions,
+  flushed: (index: number) => void,
+): LmdbStore {
+  try {
+    return LmdbStore.open({
+      path: data.statePath,
+      genesisHash,
+      onFlushed: flushed,
+      onFailure: (error) => onFailure(error instanceof Error ? error : new Error(String(error))),
+    });
+  } catch (error) {
+    if (error instanceof StorageError && error.code !== "corruption") throw error;
+    throw new StateLost(`the state in ${data.statePath} cannot be opened: ${String(error)}`);
+  }
+}
+
+/** The machine reads its first records, which can be corrupt. */
+function openMachine(options: Parameters<typeof createMachine>[0], path: string): KeyValueMachine {
+  try {
+    return createMachine(options);
+  } catch (error) {
+    throw error instanceof StorageError ? unreadable(path, error) : error;
+  }
+}
+
+async function checkKeys(store: LmdbStore, path: string): Promise<void> {
+  try {
+    for (const _ of store.checkKeys()) await setImmediate();
+    if (store.isEmpty && store.index > 0) throw new Error(`it has no record at commit ${store.index}`);
+  } catch (error) {
+    throw unreadable(path, error);
+  }
+}
+
+function unreadable(path: string, cause: unknown): StateLost {
+  return new StateLost(`the state in ${path} cannot be read: ${String(cause)}`);
+}
+
+/** Throws `StateLost` if the state is corrupt. Health checks are answered meanwhile. */
+export async function verifyState(store: LmdbStore, machine: KeyValueMachine, path: string): Promise<void> {
+  let isSound = false;
+  try {
+    const steps = machine.verify();
+    for (let step = steps.next(); ; step = steps.next()) {
+      if (step.done === true) {
+        isSound = step.value;
+        break;
+      }
+      await setImmediate();
+    }
+    for (let from: string | undefined = ""; from !== undefined; await setImmediate())
+      from = store.scrub(from, SCRUB_RECORDS);
+  } catch (error) {
+    throw unreadable(path, error);
+  }
+  if (!isSound) throw new StateLost(`the state in ${path} is not what its commits have made`);
+}

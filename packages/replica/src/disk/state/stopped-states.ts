@@ -1,0 +1,73 @@
+// The states in a data directory that no replica has open. Each recovery begins a new state, so the newest one can be empty while
+// an earlier one is the last copy of the data.
+import { rm } from "node:fs/promises";
+import type { CommitIndex, Genesis } from "@quorate/core";
+import { createMachine } from "@quorate/machine";
+import { StorageError } from "../log/storage-error.ts";
+import { LmdbStore } from "./lmdb-store.ts";
+import { digesterOf, type OpenedState, StateLost, verifyState } from "./open-state.ts";
+import { examineState } from "./state-trial.ts";
+
+export interface Cluster {
+  readonly genesis: Genesis;
+  readonly genesisHash: Uint8Array;
+}
+
+export type StoppedState = { readonly path: string } & (
+  | { readonly kind: "verified"; readonly index: CommitIndex; readonly keys: number }
+  | { readonly kind: "empty" }
+  | { readonly kind: "unusable"; readonly error: StorageError }
+);
+
+/** Reads and verifies each state completely. */
+export async function verifyStates(paths: readonly string[], cluster: Cluster): Promise<readonly StoppedState[]> {
+  const states: StoppedState[] = [];
+  for (const path of paths) {
+    const state = await verifyStopped(path, cluster).catch((cause: unknown): StoppedState => {
+      const message = cause instanceof Error ? cause.message : String(cause);
+      const error = cause instanceof StorageError ? cause : new StorageError("corruption", message, cause);
+      return { path, kind: "unusable", error };
+    });
+    states.push(state);
+  }
+  return states;
+}
+
+async function verifyStopped(path: string, cluster: Cluster): Promise<StoppedState> {
+  const { damage } = await examineState(path, true);
+  if (damage !== undefined) throw new StateLost(damage);
+  const { machine, store } = await openStopped(path, cluster);
+  try {
+    await verifyState(store, machine, path);
+    if (store.isEmpty) return { path, kind: "empty" };
+    return { path, kind: "verified", index: store.index, keys: machine.census.keys };
+  } finally {
+    await store.close();
+  }
+}
+
+/** The verified state with the highest commit; of equal ones, the last. */
+export function bestState(states: readonly StoppedState[]): StoppedState | undefined {
+  const verified = states.filter((state) => state.kind === "verified");
+  return verified.toSorted((left, right) => left.index - right.index).at(-1);
+}
+
+/** Opens a state that was verified. Close its store. */
+export async function openStopped(path: string, { genesis, genesisHash }: Cluster): Promise<OpenedState> {
+  const store = LmdbStore.open({ path, genesisHash });
+  try {
+    return { store, machine: createMachine({ store, digester: digesterOf(genesis) }) };
+  } catch (error) {
+    await store.close();
+    throw error;
+  }
+}
+
+/** Frees the disk after repeated recoveries. Keeps the best state, and each unusable one: it may hold newer data. */
+export async function removeSuperseded(paths: readonly string[], cluster: Cluster): Promise<void> {
+  if (paths.length < 2) return;
+  const states = await verifyStates(paths, cluster);
+  const best = bestState(states);
+  for (const state of states)
+    if (state !== best && state.kind !== "unusable") await rm(state.path, { recursive: true, force: true });
+}

@@ -1,0 +1,54 @@
+// A record in LMDB: the value, then a checksum of key and value. LMDB itself does not detect corrupt pages.
+import { crc32 } from "node:zlib";
+import type { ByteString } from "@quorate/machine";
+import { StorageError } from "../log/storage-error.ts";
+
+const CHECKSUM_BYTES = 4;
+
+/** Options of a database whose keys are byte strings. The keys go directly to the buffers of LMDB. */
+export const RECORD_ENCODING: { readonly encoding: "binary"; readonly keyEncoder: object } = {
+  encoding: "binary",
+  keyEncoder: {
+    writeKey(given: ByteString | Buffer, target: Buffer, start: number): number {
+      // For a range without a lower bound, LMDB passes the lowest key of its own encoding.
+      const key = typeof given === "string" ? given : "\0";
+      // LMDB tries again with another buffer.
+      if (start + key.length > target.length) throw new RangeError("the key does not fit into the buffer");
+      for (let at = 0; at < key.length; at++) target[start + at] = key.charCodeAt(at);
+      return start + key.length;
+    },
+    readKey: (source: Buffer, start: number, end: number): ByteString => source.toString("latin1", start, end),
+  },
+};
+
+/** The CRC-32 of all bytes that end with their own CRC-32. */
+const RESIDUE = 0x2144df1c;
+
+/** FNV-1a, the initial value of the checksum. A second call of `crc32` would take longer than this loop. */
+export function hashKey(key: ByteString): number {
+  let seed = 0x811c9dc5;
+  for (let at = 0; at < key.length; at++) seed = Math.imul(seed ^ key.charCodeAt(at), 0x01000193);
+  return seed >>> 0;
+}
+
+export function seal(key: ByteString, value: ByteString): Buffer {
+  const record = Buffer.allocUnsafe(value.length + CHECKSUM_BYTES);
+  record.write(value, "latin1");
+  record.writeUInt32LE(
+    value === "" ? hashKey(key) : crc32(record.subarray(0, value.length), hashKey(key)),
+    value.length,
+  );
+  return record;
+}
+
+export function unseal(key: ByteString, record: Buffer): ByteString {
+  if (record.length < CHECKSUM_BYTES || crc32(record, hashKey(key)) !== RESIDUE) throw corruptRecord(key);
+  return record.toString("latin1", 0, record.length - CHECKSUM_BYTES);
+}
+
+export function corruptRecord(key: ByteString): StorageError {
+  return new StorageError(
+    "corruption",
+    `the record ${Buffer.from(key, "latin1").toString("hex")} of the state is corrupt`,
+  );
+}

@@ -1,0 +1,30 @@
+export { type Backup, backupBytes, checkBackup } from "./backup/backup-file.ts";
+export { type BackupScheduleOptions, scheduleBackups } from "./backup/backup-schedule.ts";
+export {
+  KeyError,
+  type KeyErrorCode,
+  type KeyPair,
+  makeKeyPair,
+  publicKeyOf,
+  readPrivateKey,
+  writePrivateKey,
+} from "./crypto/keys.ts";
+export { createNodeCrypto } from "./crypto/node-crypto.ts";
+export { createDataDirectory, type Durability, statePaths } from "./disk/log/data-directory.ts";
+export { type KillableFiles, killableFiles } from "./disk/log/killable-files.ts";
+export { nodeFiles } from "./disk/log/node-files.ts";
+export { StorageError, type StorageErrorCode } from "./disk/log/storage-error.ts";
+export { bestState, openStopped, type StoppedState, verifyStates } from "./disk/state/stopped-states.ts";
+export { DivergenceError } from "./ports/divergence.ts";
+export { type OpenedReplica, openReplica, type ReplicaOptions } from "./replica.ts";
+export { isUndecided } from "./report/explain-replica.ts";
+export { printDuration } from "./report/print-duration.ts";
+export { readVersion } from "./report/version.ts";
+export { limitLines } from "./telemetry/limited-log.ts";
+export { createLogger, type Logger } from "./telemetry/logger.ts";
+export { createMetrics, type Metrics } from "./telemetry/metrics.ts";
+export { BreakableTransport, type LinkFaults, NO_LINK_FAULTS } from "./transport/breakable-transport.ts";
+export { TransportError } from "./transport/listener.ts";
+export { createMemoryHub, type MemoryHub } from "./transport/memory-hub.ts";
+export { createTlsTransport, type TlsTransport } from "./transport/tls-transport.ts";
+export type { Transport } from "./transport/transport.ts";

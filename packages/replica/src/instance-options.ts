@@ -1,0 +1,39 @@
+// What one run of a replica needs.
+
+import type { CommitIndex, Committee, Crypto, Genesis } from "@quorate/core";
+import type { Module } from "@quorate/machine";
+import type { Log, SpacePressure } from "@quorate/server";
+import type { Clock } from "./clock.ts";
+import type { Durability } from "./disk/log/data-directory.ts";
+import type { Files } from "./disk/log/files.ts";
+import type { ReplicaObserver } from "./telemetry/observer.ts";
+import type { Transport } from "./transport/transport.ts";
+
+export interface InstanceOptions {
+  readonly genesis: Genesis;
+  readonly genesisHash: Uint8Array;
+  readonly committee: Committee;
+  readonly self: number;
+  readonly crypto: Crypto;
+  readonly directory: string;
+  readonly initialState: string | undefined;
+  readonly durability: Durability;
+  /** If the log is corrupt, recover from the other members instead of throwing. */
+  readonly rebuild: boolean;
+  /** Why the data in the directory must not be used, if so. */
+  readonly distrust: string | undefined;
+  /** Commits whose commands are not applied, because they stop the process. All members must skip the same ones. */
+  readonly skip: ReadonlySet<CommitIndex>;
+  /** Called when no other process can use the directory any more, and before anything is read. */
+  readonly onLocked: () => Promise<void>;
+  readonly modules: readonly Module[];
+  readonly createTransport: (boot: number) => Transport;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly observer: ReplicaObserver;
+  readonly onPressure: (pressure: SpacePressure) => void;
+  readonly onCommit: (index: CommitIndex) => void;
+  readonly onFailure: (failure: Error) => void;
+  readonly files: Files | undefined;
+  readonly bootId: string | undefined;
+}

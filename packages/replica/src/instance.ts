@@ -1,0 +1,127 @@
+// One run of a replica on the data of its directory. If the data are corrupt, the replica ends the instance and opens the
+// next one, which recovers from the other members.
+//
+// Nothing is sent before the data are checked. If the state is corrupt, or the log does not reach back to it, the instance
+// starts as after a lost disk.
+
+import { type DataDirectory, openDataDirectory, statePaths } from "./disk/log/data-directory.ts";
+import { nodeFiles } from "./disk/log/node-files.ts";
+import { StorageError } from "./disk/log/storage-error.ts";
+import { type OpenedState, openState, StateLost } from "./disk/state/open-state.ts";
+import { Scrubber } from "./disk/state/scrubber.ts";
+import { StateTrial } from "./disk/state/state-trial.ts";
+import { removeSuperseded } from "./disk/state/stopped-states.ts";
+import type { InstanceOptions } from "./instance-options.ts";
+import { Consensus } from "./ports/consensus.ts";
+import { prepareConsensus } from "./ports/prepare.ts";
+
+export interface Instance extends OpenedState {
+  readonly data: DataDirectory;
+  readonly consensus: Consensus;
+  /** Ends in order. May be called twice. */
+  end(): Promise<void>;
+  /** Ends at once, as a killed process does. The files must be killed first. */
+  abandon(): Promise<void>;
+}
+
+export async function openInstance(options: InstanceOptions): Promise<Instance> {
+  try {
+    return await open(options, options.distrust);
+  } catch (error) {
+    if (!(error instanceof StateLost)) throw error;
+    options.log.error({ why: error.message }, "the state cannot be used; it is rebuilt from the other members");
+    return await open(options, error.message);
+  }
+}
+
+async function open(options: InstanceOptions, distrust: string | undefined): Promise<Instance> {
+  const { bootId, directory, durability, files, genesis, genesisHash, log, onLocked, onPressure, rebuild } = options;
+  const data = await openDataDirectory({
+    directory,
+    durability,
+    genesisHash,
+    clusterId: genesis.clusterId,
+    rebuild,
+    onLocked,
+    onPressure,
+    ...(distrust === undefined ? {} : { distrust }),
+    ...(files === undefined ? {} : { files }),
+    ...(bootId === undefined ? {} : { bootId }),
+  });
+  let state: OpenedState | undefined;
+  let consensus: Consensus | undefined;
+  const trial = new StateTrial(data.statePath);
+  let isOpen = false;
+  let corruption: Error | undefined;
+  // The commits of the log are applied again during the start, and can read a corrupt record.
+  const onFailure = (failure: Error): void => {
+    if (!isOpen && failure instanceof StorageError && failure.code === "corruption") corruption = failure;
+    else options.onFailure(failure);
+  };
+  try {
+    if (data.start.kind === "amnesia") {
+      log.warn({ why: data.start.why }, "this replica starts without its data");
+      await removeSuperseded(await statePaths(nodeFiles, directory, data.incarnation), options);
+    }
+    state = await openState(data, trial, options, (index) => consensus?.flushed(index));
+    const { consensusOptions, start } = await prepareConsensus(options, data, state);
+    const { store } = state;
+    if (data.blockLog !== undefined) data.blockLog.reusableBytes = () => store.reusableBytes;
+    consensus = new Consensus({ ...consensusOptions, onFailure });
+    await consensus.start(start);
+    if (corruption !== undefined) throw new StateLost(corruption.message);
+    isOpen = true;
+    return new OpenInstance(data, trial, state, consensus);
+  } catch (error) {
+    trial.end();
+    await consensus?.stop();
+    await state?.store.close();
+    await data.close();
+    throw error;
+  }
+}
+
+class OpenInstance implements Instance {
+  readonly data: DataDirectory;
+  readonly store: OpenedState["store"];
+  readonly machine: OpenedState["machine"];
+  readonly consensus: Consensus;
+  readonly #trial: StateTrial;
+  readonly #scrubber: Scrubber;
+  #ending: Promise<void> | undefined;
+
+  constructor(data: DataDirectory, trial: StateTrial, { machine, store }: OpenedState, consensus: Consensus) {
+    this.data = data;
+    this.store = store;
+    this.machine = machine;
+    this.consensus = consensus;
+    this.#trial = trial;
+    this.#scrubber = new Scrubber({
+      blockLog: data.blockLog,
+      store,
+      onCorruption: (error) => consensus.fail(error),
+      onStateRead: () => trial.end(),
+    });
+  }
+
+  end(): Promise<void> {
+    this.#ending ??= this.#end();
+    return this.#ending;
+  }
+
+  abandon(): Promise<void> {
+    this.#scrubber.stop();
+    this.#ending ??= Promise.all([this.consensus.stop(), this.store.abandon()]).then(() => undefined);
+    return this.#ending;
+  }
+
+  async #end(): Promise<void> {
+    this.#scrubber.stop();
+    await this.consensus.stop();
+    this.#trial.end();
+    // What cannot be closed in order is left as after a crash, which every start can handle.
+    const closed = await Promise.allSettled([this.store.close(), this.data.close()]);
+    const failed = closed.find((result) => result.status === "rejected");
+    if (failed !== undefined) throw failed.reason;
+  }
+}

@@ -1,0 +1,517 @@
+// Opens a replica and keeps it running.
+//
+// The replica runs one instance (instance.ts) at a time. If the data of an instance is corrupt, the next
+// instance recovers from the other members, and servers see a recovering replica. Any other error stops the replica.
+
+import type { KeyObject } from "node:crypto";
+import { getHeapStatistics } from "node:v8";
+import type { ExplainReport, GraphRound, StatusReport } from "@quorate/client/api";
+import {
+  type AuthorIndex,
+  type BlockRef,
+  type CommitIndex,
+  type Committee,
+  ConfigurationError,
+  createCommittee,
+  DEFAULT_LIMITS,
+  type Genesis,
+  genesisHash,
+  type Limits,
+  type Millis,
+} from "@quorate/core";
+import {
+  type ByteString,
+  type Census,
+  type CommandTable,
+  commandTable,
+  configOf,
+  type MachineConfig,
+  type Message,
+  type Module,
+} from "@quorate/machine";
+import {
+  type ClientServer,
+  type CommitListener,
+  type Log,
+  type OpenBackup,
+  type Outcome,
+  type RunningReplica,
+  SILENT,
+  type SpacePressure,
+  type Submission,
+  type Words,
+} from "@quorate/server";
+import { openBackup } from "./backup/backup-file.ts";
+import { type Clock, SYSTEM_CLOCK } from "./clock.ts";
+import { createNodeCrypto } from "./crypto/index.ts";
+import type { Durability } from "./disk/log/data-directory.ts";
+import type { Files } from "./disk/log/files.ts";
+import { StorageError } from "./disk/log/storage-error.ts";
+import { type Instance, openInstance } from "./instance.ts";
+import type { InstanceOptions } from "./instance-options.ts";
+import { isLarge, submitInParts } from "./large-commands.ts";
+import { explainReport } from "./report/explain.ts";
+import { statusReport } from "./report/status.ts";
+import { type Durations, StatusHistory } from "./report/status-history.ts";
+import { eventLoopLag } from "./telemetry/event-loop-lag.ts";
+import { NO_OBSERVER, type ReplicaObserver } from "./telemetry/observer.ts";
+import { LinkedPeers } from "./transport/peers.ts";
+import type { Transport } from "./transport/transport.ts";
+
+export interface ReplicaOptions {
+  readonly genesis: Genesis;
+  /** Name of the member in the genesis. */
+  readonly member: string;
+  readonly privateKey: KeyObject;
+  /** Created by `newDataDirectory` or `quorate init`. A replica with an empty directory recovers from the others. */
+  readonly directory: string;
+  readonly durability?: Durability;
+  /** The backup whose content the cluster starts with, if the genesis has one. */
+  readonly initialState?: string | undefined;
+  /** If the log is corrupt or the state has diverged, recover from the other members instead of throwing. */
+  readonly rebuild?: boolean;
+  readonly createTransport: (boot: number) => Transport;
+  /** All replicas of a cluster need the same modules, in the same order. */
+  readonly modules: readonly Module[];
+  /** Commits whose commands are not applied, because they stop the process. All members must skip the same ones. */
+  readonly skip?: readonly CommitIndex[] | undefined;
+  /** Opens the servers, which are closed before anything else. */
+  readonly openServers?: (replica: RunningReplica) => Promise<readonly ClientServer[]>;
+  readonly log?: Log;
+  readonly observer?: ReplicaObserver;
+  /** Reasons for missing links, by member name. */
+  readonly linkProblems?: () => Readonly<Record<string, string>>;
+  readonly clock?: Clock;
+  /** The file system under the block log, for tests. */
+  readonly files?: Files;
+  /** Id of the start of the operating system, for tests. */
+  readonly bootId?: string;
+}
+
+export interface OpenedReplica extends RunningReplica {
+  /** Stops without closing anything, as if the process was killed. The files must be killed first. */
+  abandon(): Promise<void>;
+}
+
+/** Resolves when the replica takes part in consensus. It may not be ready to serve yet. */
+export async function openReplica(options: ReplicaOptions): Promise<OpenedReplica> {
+  const replica = new OpenReplica(options);
+  try {
+    await replica.begin();
+    return replica;
+  } catch (error) {
+    await replica.close();
+    throw error;
+  }
+}
+
+/** Time that `close` waits for pending commands. */
+const DRAIN_MS = 2_000;
+const CONFIRM_RETRY_MS = 20;
+/** A replica that is not ready logs the reason after this time, and then repeats it at the interval. */
+const ADVICE_AFTER_MS = 3_000;
+const ADVICE_EVERY_MS = 60_000;
+
+/** The heap must hold so many of the largest values: 256 MiB for those of the default size. */
+const HEAP_VALUES = 32;
+
+/** With a heap that is too small, one legal command would end the process. */
+function checkHeap({ valueBytesMax }: Limits): void {
+  const heapBytes = getHeapStatistics().heap_size_limit;
+  if (valueBytesMax === DEFAULT_LIMITS.valueBytesMax || heapBytes >= HEAP_VALUES * valueBytesMax) return;
+  const [value, heap] = [valueBytesMax, heapBytes].map((bytes) => Math.ceil(bytes / 2 ** 20)) as [number, number];
+  throw new ConfigurationError(`the cluster allows values of ${value} MiB, but the heap has only ${heap} MiB`, [
+    `start the replica with NODE_OPTIONS=--max-old-space-size=${HEAP_VALUES * value}`,
+  ]);
+}
+
+class OpenReplica implements OpenedReplica {
+  readonly name: string;
+  readonly index: AuthorIndex;
+  readonly genesis: Genesis;
+  readonly machineConfig: MachineConfig;
+  readonly commands: CommandTable;
+  readonly peers = new LinkedPeers();
+  readonly stopped: Promise<{ readonly failure: Error | undefined }>;
+  readonly #options: ReplicaOptions;
+  readonly #committee: Committee;
+  readonly #clock: Clock;
+  readonly #log: Log;
+  readonly #began: Millis;
+  readonly #listeners = new Set<CommitListener>();
+  readonly #scriptListeners = new Set<(words: readonly ByteString[]) => void>();
+  readonly #messageListeners = new Set<(messages: readonly Message[]) => void>();
+  #instance: Instance | undefined;
+  /** Settles when the instance is open, or failed to open. Until then, it may use the directory. */
+  #beginning: Promise<void> = Promise.resolve();
+  #servers: readonly ClientServer[] = [];
+  #areServersOpened = false;
+  #isStarted = false;
+  /** The instance whose state the cluster has confirmed. */
+  #confirmed: Instance | undefined;
+  /** The instance began without its log. */
+  #hasLostLog = false;
+  /** The commit at which the instance was ready for the first time. */
+  #readyIndex: CommitIndex | undefined;
+  #advisedAt: Millis = Number.NEGATIVE_INFINITY;
+  #statusHistory: StatusHistory | undefined;
+  #pressure: SpacePressure = "none";
+  #state: "running" | "closing" | "stopped" = "running";
+  #failure: Error | undefined;
+  #closing: Promise<void> | undefined;
+  #resolveStopped: (stopped: { readonly failure: Error | undefined }) => void = () => undefined;
+
+  constructor(options: ReplicaOptions) {
+    const { genesis, member, clock = SYSTEM_CLOCK, log = SILENT, modules } = options;
+    this.#options = options;
+    this.#committee = createCommittee(genesis);
+    this.#clock = clock;
+    this.#log = log;
+    this.#began = clock.monotonic();
+    this.name = member;
+    this.index = genesis.members.findIndex(({ name }) => name === member);
+    if (this.index === -1) {
+      const names = genesis.members.map(({ name }) => name).join(", ");
+      throw new ConfigurationError(`the genesis has no member ${member}`, [`name one of ${names}`]);
+    }
+    checkHeap(genesis.limits);
+    this.genesis = genesis;
+    this.machineConfig = configOf(genesis.limits);
+    this.commands = commandTable(modules);
+    this.stopped = new Promise((resolve) => {
+      this.#resolveStopped = resolve;
+    });
+  }
+
+  async begin(): Promise<void> {
+    this.#beginning = this.#startInstance(undefined);
+    await this.#beginning;
+    // The disk or the transport may fail before the instance is open.
+    if (this.#failure !== undefined) throw this.#failure;
+    this.#isStarted = true;
+    this.#statusHistory = new StatusHistory(
+      () => this.#observe(),
+      this.#clock,
+      (durations) => this.#advise(durations),
+    );
+  }
+
+  /** The servers are open while a large state is read, so that health checks are answered. */
+  async #openServers(): Promise<void> {
+    if (this.#areServersOpened) return;
+    this.#areServersOpened = true;
+    this.#servers = (await this.#options.openServers?.(this)) ?? [];
+  }
+
+  get isStarted(): boolean {
+    return this.#isStarted;
+  }
+
+  submit(submission: Submission, answer: (outcome: Outcome) => void): void {
+    const consensus = this.#instance?.consensus;
+    const { payloadBytesMax } = this.genesis.limits;
+    if (isLarge(submission, payloadBytesMax))
+      submitInParts(
+        { submit: this.submit.bind(this), payloadBytesMax, config: this.machineConfig },
+        submission,
+        answer,
+      );
+    else if (consensus !== undefined && this.#state === "running") consensus.submit(submission, answer);
+    else answer({ kind: "refused", reason: this.#state === "running" ? "recovering" : "stopping" });
+  }
+
+  read(words: Words, answer: (outcome: Outcome) => void, user = ""): void {
+    const consensus = this.#instance?.consensus;
+    if (consensus !== undefined && this.#state === "running") consensus.read(words, answer, user);
+    else answer({ kind: "refused", reason: this.#state === "running" ? "recovering" : "stopping" });
+  }
+
+  readStale(words: Words, user = ""): Outcome {
+    return this.#instance?.consensus.readStale(words, user) ?? { kind: "refused", reason: "recovering" };
+  }
+
+  now(): Millis {
+    return this.#instance?.consensus.time ?? this.#clock.wall();
+  }
+
+  unixTime(): Millis {
+    return this.now() - (this.#instance?.consensus.aheadMs ?? 0);
+  }
+
+  get appliedIndex(): CommitIndex {
+    return this.#instance?.machine.index ?? 0;
+  }
+
+  get usersRevision(): number | undefined {
+    if (this.#state !== "running" || !this.#knowsUsers) return undefined;
+    try {
+      return this.#instance?.machine.usersRevision;
+    } catch (error) {
+      this.#instance?.consensus.fail(error);
+      return undefined;
+    }
+  }
+
+  /** A replica that lost its disk passes through old states, from before the first user or with revoked secrets. */
+  get #knowsUsers(): boolean {
+    const instance = this.#instance;
+    if (instance === undefined) return false;
+    return instance === this.#confirmed || (instance.machine.index > 0 && !this.#hasLostLog);
+  }
+
+  /** Repeats a linearizable read until the users are known. */
+  #confirmState(instance: Instance): void {
+    if (this.#instance !== instance || this.#state !== "running" || this.#knowsUsers) return;
+    const answer = (outcome: Outcome): void => {
+      if (outcome.kind === "reply") this.#confirmed = instance;
+      else setTimeout(() => this.#confirmState(instance), CONFIRM_RETRY_MS).unref();
+    };
+    instance.consensus.read([Buffer.from("USER.REVISION")], answer, "");
+  }
+
+  witnesses(block: BlockRef): number {
+    return this.#instance?.consensus.witnesses(block) ?? 0;
+  }
+
+  onCommit(listener: CommitListener): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  onMessages(listener: (messages: readonly Message[]) => void): () => void {
+    this.#messageListeners.add(listener);
+    return () => this.#messageListeners.delete(listener);
+  }
+
+  onScriptCall(listener: (words: readonly ByteString[]) => void): () => void {
+    this.#scriptListeners.add(listener);
+    return () => this.#scriptListeners.delete(listener);
+  }
+
+  get pressure(): SpacePressure {
+    return this.#pressure;
+  }
+
+  get isFull(): boolean {
+    return this.#instance?.machine.isFull === true;
+  }
+
+  backup(): OpenBackup | undefined {
+    if (this.#state !== "running" || this.#instance === undefined) return undefined;
+    const { consensus, machine } = this.#instance;
+    const { mode } = consensus.status();
+    const isEmpty = machine.index === 0 && this.genesis.initialState === undefined;
+    // Scheduled backups of such a state would displace the good ones.
+    const snapshot = isEmpty || !this.#knowsUsers || mode !== "normal" ? undefined : consensus.snapshot();
+    return snapshot && openBackup(snapshot, this.genesis.clusterId);
+  }
+
+  census(): Census | undefined {
+    return this.#instance?.machine.census;
+  }
+
+  graph(): readonly GraphRound[] {
+    return this.#instance?.consensus.graph() ?? [];
+  }
+
+  status(): StatusReport {
+    return statusReport({
+      instance: this.#instance,
+      committee: this.#committee,
+      genesis: this.genesis,
+      self: this.index,
+      durability: this.#options.durability ?? "fsync",
+      pressure: this.#pressure,
+      uptimeMs: this.#clock.monotonic() - this.#began,
+      isReady: this.ready().ready,
+      servers: this.#servers.map(({ address, connections, name }) => ({ address, connections, name })),
+    });
+  }
+
+  explain(): ExplainReport {
+    // While the users are not known, any client gets this report. Problems of links contain addresses.
+    return this.#explain(this.#knowsUsers);
+  }
+
+  #explain(hasLinkProblems: boolean): ExplainReport {
+    const { ready, why } = this.ready();
+    const { p99Ms, maxMs } = eventLoopLag();
+    return explainReport({
+      status: this.status(),
+      waiting: this.#instance?.consensus.waitingFor() ?? [],
+      recovering: this.#instance?.consensus.status().recovering ?? [],
+      isOpening: this.#instance === undefined,
+      since: this.#statusHistory?.durations() ?? {},
+      logTimeAheadMs: this.#instance?.consensus.aheadMs ?? 0,
+      eventLoopLagMs: { p99: p99Ms, max: maxMs },
+      linkProblems: hasLinkProblems ? (this.#options.linkProblems?.() ?? {}) : {},
+      ...(ready ? {} : { notReadyBecause: why }),
+      ...(this.#failure === undefined ? {} : { dump: this.#failure.message }),
+    });
+  }
+
+  async alive(): Promise<boolean> {
+    if (this.#state === "stopped") return false;
+    const pressure = await this.#instance?.data.blockLog?.checkSpace();
+    return pressure !== "hard";
+  }
+
+  ready(): { readonly ready: boolean; readonly why: string } {
+    if (this.#state !== "running") return { ready: false, why: "the replica is stopping" };
+    if (this.#pressure === "hard") return { ready: false, why: "its disk is full" };
+    const readiness = this.#instance?.consensus.ready() ?? { ready: false, why: "it reads its data" };
+    if (!readiness.ready || this.#knowsUsers) return readiness;
+    return { ready: false, why: "it asks the other members whether its state is up to date" };
+  }
+
+  close(): Promise<void> {
+    this.#closing ??= this.#close(undefined);
+    return this.#closing;
+  }
+
+  abandon(): Promise<void> {
+    this.#closing ??= this.#abandon();
+    return this.#closing;
+  }
+
+  async #abandon(): Promise<void> {
+    this.#state = "stopped";
+    this.#statusHistory?.stop();
+    this.#listeners.clear();
+    await Promise.all([this.#instance?.abandon(), ...this.#servers.map((server) => server.close())]);
+    this.#resolveStopped({ failure: undefined });
+  }
+
+  async #close(failure: Error | undefined): Promise<void> {
+    try {
+      // Servers first: they wait for pending commands, which needs a running replica.
+      await Promise.all(this.#servers.map((server) => server.close()));
+      if (this.#state === "running") this.#state = "closing";
+      // The caller of `begin` reports the error.
+      await this.#beginning.catch(() => undefined);
+      const instance = this.#instance;
+      const until = this.#clock.monotonic() + DRAIN_MS;
+      while (
+        failure === undefined &&
+        instance !== undefined &&
+        instance.consensus.isWaiting &&
+        this.#clock.monotonic() < until
+      )
+        await new Promise((resolve) => setTimeout(resolve, 5));
+      await instance?.end();
+    } finally {
+      this.#statusHistory?.stop();
+      this.#state = "stopped";
+      this.#listeners.clear();
+      this.#resolveStopped({ failure });
+    }
+  }
+
+  /** Opens an instance, and ends it if the replica was closed in the meantime. */
+  async #startInstance(distrust: string | undefined): Promise<void> {
+    if (this.#closing !== undefined) return;
+    const instance = await openInstance(this.#instanceOptions(distrust));
+    instance.machine.observeScripts((words, author) => {
+      if (author === this.index || author === -1) for (const listener of this.#scriptListeners) listener(words);
+    });
+    if (this.#closing !== undefined) return await this.#discard(instance);
+    this.#instance = instance;
+    this.#hasLostLog = instance.consensus.status().recovering.includes(this.name);
+    this.#readyIndex = undefined;
+    this.#confirmState(instance);
+  }
+
+  /** Ends an instance whose data is not used again, so errors are only logged. */
+  async #discard(instance: Instance): Promise<void> {
+    await instance.end().catch((cause: unknown) => this.#log.warn({ cause }, "cannot close the failed instance"));
+  }
+
+  #instanceOptions(distrust: string | undefined): InstanceOptions {
+    const { bootId, createTransport, directory, durability = "fsync", files, genesis, observer } = this.#options;
+    const publicKeys = genesis.members.map(({ publicKey }) => publicKey);
+    const crypto = createNodeCrypto({ privateKey: this.#options.privateKey, publicKeys });
+    return {
+      genesis,
+      genesisHash: genesisHash(genesis, crypto),
+      committee: this.#committee,
+      self: this.index,
+      crypto,
+      directory,
+      initialState: this.#options.initialState,
+      durability,
+      rebuild: this.#options.rebuild === true || distrust !== undefined,
+      distrust,
+      skip: new Set(this.#options.skip),
+      onLocked: () => this.#openServers(),
+      modules: this.#options.modules,
+      createTransport: (boot) => this.peers.share(createTransport(boot)),
+      clock: this.#clock,
+      log: this.#log,
+      observer: observer ?? NO_OBSERVER,
+      onPressure: (pressure) => {
+        this.#log.warn({ pressure }, "free space of the data directory");
+        this.#pressure = pressure;
+      },
+      onCommit: (index) => this.#committed(index),
+      onFailure: (failure) => void this.#failed(failure),
+      files,
+      bootId,
+    };
+  }
+
+  /** Handles the failure of an instance. Corruption leads to a recovery, any other failure stops the replica. */
+  async #failed(failure: Error): Promise<void> {
+    this.#log.error({ error: failure.message, code: (failure as { code?: unknown }).code }, "replica failed");
+    if (this.#state !== "running") return;
+    const isCorruption = failure instanceof StorageError && failure.code === "corruption";
+    const failed = this.#instance;
+    if (!isCorruption || failed === undefined) {
+      this.#failure = failure;
+      this.#closing ??= this.#close(failure);
+      return;
+    }
+    this.#instance = undefined;
+    this.#beginning = this.#discard(failed).then(() => this.#startInstance(failure.message));
+    try {
+      await this.#beginning;
+    } catch (cause) {
+      this.#failure = cause instanceof Error ? cause : new Error(String(cause));
+      this.#closing ??= this.#close(this.#failure);
+    }
+  }
+
+  #committed(index: CommitIndex): void {
+    const { commandCount = 0, messages = [] } = this.#instance?.machine ?? {};
+    for (const listener of this.#listeners) listener(index, commandCount);
+    if (messages.length > 0) for (const listener of this.#messageListeners) listener(messages);
+  }
+
+  #advise({ notReadyMs = 0 }: Durations): void {
+    const now = this.#clock.monotonic();
+    if (notReadyMs < ADVICE_AFTER_MS) this.#advisedAt = Number.NEGATIVE_INFINITY;
+    else if (now >= this.#advisedAt + ADVICE_EVERY_MS) {
+      this.#advisedAt = now;
+      const [finding] = this.#explain(true).findings;
+      this.#log.warn({ why: finding?.what, todo: finding?.todo }, "not ready");
+    }
+  }
+
+  #observe(): ReturnType<ConstructorParameters<typeof StatusHistory>[0]> {
+    const { commitIndex, mode, quorum, ready, storage, undecidedRound } = this.status();
+    if (ready) this.#readyIndex ??= commitIndex;
+    // Until the recovered state is durable, an earlier one may be the best copy on this disk.
+    if (ready && storage.flushedIndex >= Math.max(1, this.#readyIndex!))
+      this.#instance?.data.removeEarlier().catch((cause: unknown) => {
+        this.#log.warn({ cause }, "cannot remove the data from before the recovery");
+      });
+    return {
+      mode,
+      ready,
+      quorum: quorum.reached,
+      undecidedRound,
+      // An idle cluster leaves slots undecided, which matters only if a command waits.
+      undecided: this.#instance?.consensus.isWaiting === true,
+      pressure: this.#pressure,
+    };
+  }
+}

@@ -1,0 +1,217 @@
+// Findings about the replica itself: its mode, its disk, undecided rounds, and the load of its process.
+import type { Finding, StatusReport } from "@quorate/client/api";
+import { thresholds } from "@quorate/core";
+import { catchUpMs } from "@quorate/engine";
+import { CONTINUE_FROM_ONE } from "../ports/divergence.ts";
+import type { ExplainInput } from "./explain.ts";
+import { downMembers } from "./explain-members.ts";
+import { printDuration } from "./print-duration.ts";
+
+const UNDECIDED_MS = 5_000;
+const BEHIND_COMMITS = 256;
+const LAG_P99_MS = 100;
+const DUMP_CHARS_MAX = 400;
+const NEW_CLUSTER_TODO = "in a new cluster, start every member with the data directory that quorate init created";
+const RECOVERY_RULE = "a member that lost its log must not vote before it knows its earlier votes";
+
+export function findInReplica(input: ExplainInput): readonly Finding[] {
+  const lostLogs = explainLostLogs(input);
+  return [
+    ...(lostLogs.length > 0 && input.status.mode === "recovering" ? [] : explainMode(input)),
+    ...lostLogs,
+    ...explainSpace(input),
+    ...explainUndecided(input),
+    ...explainApplying(input),
+    ...explainLogTime(input),
+    ...explainLag(input),
+    ...explainDurability(input),
+  ];
+}
+
+/** A recovery needs replies of members that have their logs. If too few such members exist, no recovery can end. */
+function explainLostLogs({ status, recovering = [] }: ExplainInput): readonly Finding[] {
+  const { needed } = recoveryStake(status, recovering);
+  const intact = status.members.reduce((sum, { name, stake }) => sum + (recovering.includes(name) ? 0 : stake), 0);
+  if (recovering.length === 0 || intact >= needed || status.ready) return [];
+  return [
+    {
+      severity: "critical",
+      members: recovering,
+      what: `too many members have lost their logs (${recovering.join(", ")}): a recovery needs replies of stake ${needed}, and the other members have stake ${intact}`,
+      rule: RECOVERY_RULE,
+      todo: `if this lasts, keep the data directories and stop all members; run quorate backup --config on each, then quorate restore with the backup of the highest commit; ${NEW_CLUSTER_TODO}`,
+    },
+  ];
+}
+
+function explainMode({ status, since, dump, notReadyBecause, recovering = [] }: ExplainInput): readonly Finding[] {
+  const { mode, replica, members } = status;
+  const forMs = since?.modeMs;
+  const common = { members: [replica.name], ...(forMs === undefined ? {} : { forMs }) };
+  const reason = dump === undefined ? "" : `: ${shorten(dump)}`;
+  const down = downMembers(members);
+  const downNames = down.length === 0 ? "" : ` (${down.map(({ name }) => name).join(", ")})`;
+  switch (mode) {
+    case "normal":
+      return [];
+    case "halted":
+      return [
+        {
+          severity: "critical",
+          ...common,
+          what: `${replica.name} has stopped itself to avoid wrong results${reason}`,
+          todo: "keep its log and its data directory, and report the problem; then start it with an empty data directory, from which it recovers",
+        },
+      ];
+    case "suspicious":
+      return [
+        {
+          severity: "critical",
+          ...common,
+          what: `${replica.name} answers nothing, because another member reports a different state for the same commit${notReadyBecause === undefined ? reason : `: ${notReadyBecause}`}`,
+          rule: "it continues when more members agree with it than differ, and stops when a majority differs",
+          todo: `start the members that are down, so that a majority can decide${downNames}; if no majority agrees, ${CONTINUE_FROM_ONE}`,
+        },
+      ];
+    case "recovering": {
+      const { needed, reachable } = recoveryStake(status, recovering);
+      const missing = needed - reachable;
+      return [
+        {
+          severity: "critical",
+          ...common,
+          what: `${replica.name} has lost its disk, and answers nothing until other members report its earlier votes: it needs replies of stake ${needed}, and stake ${reachable} is reachable`,
+          rule: RECOVERY_RULE,
+          todo:
+            missing > 0
+              ? `start members with stake ${missing} or more${downNames}; ${NEW_CLUSTER_TODO}`
+              : "wait until it has recovered",
+        },
+      ];
+    }
+    case "restoring":
+      return [
+        {
+          severity: status.ready ? "warning" : "critical",
+          ...common,
+          what: `${replica.name} fetches a snapshot, because the other members have deleted the blocks that it missed`,
+          todo: "wait until it has the snapshot; the other members serve clients",
+        },
+      ];
+  }
+}
+
+function explainSpace({ status, since }: ExplainInput): readonly Finding[] {
+  const { pressure } = status.storage;
+  if (pressure === "none") return [];
+  const forMs = since?.pressureMs;
+  const common = { members: [status.replica.name], ...(forMs === undefined ? {} : { forMs }) };
+  return pressure === "hard"
+    ? [
+        {
+          severity: "critical",
+          ...common,
+          what: `the disk of ${status.replica.name} is full`,
+          todo: "free space on its file system, then start it again",
+        },
+      ]
+    : [
+        {
+          severity: "warning",
+          ...common,
+          what: `the disk of ${status.replica.name} is nearly full: its servers refuse commands that add data`,
+          todo: "free space on its file system, or delete keys",
+        },
+      ];
+}
+
+function explainUndecided({ status, since, waiting }: ExplainInput): readonly Finding[] {
+  const forMs = since?.undecidedMs;
+  if (forMs === undefined || forMs < UNDECIDED_MS || !status.quorum.reached || status.mode !== "normal") return [];
+  const oldest = waiting?.[0];
+  const slot = oldest?.because.find(isUndecided) ?? oldest?.because[0];
+  const reason = slot === undefined ? "" : `: ${slot}`;
+  return [
+    {
+      severity: "critical",
+      forMs,
+      what: `nothing was committed for ${printDuration(forMs)}, although a quorum is connected; round ${oldest?.round ?? status.undecidedRound} is the oldest undecided one${reason}`,
+      todo: "run explain on the other members, because only they see links that fail in one direction; then check the network",
+    },
+  ];
+}
+
+/** The core describes all slots of a round. This selects the undecided ones. */
+export function isUndecided(slot: string): boolean {
+  return / is undecided: /.test(slot);
+}
+
+function explainApplying({ status }: ExplainInput): readonly Finding[] {
+  const behind = status.commitIndex - status.appliedIndex;
+  if (behind < BEHIND_COMMITS) return [];
+  return [
+    {
+      severity: "warning",
+      members: [status.replica.name],
+      what: `${status.replica.name} has ${behind} decided commits that are not applied yet`,
+      todo: "look for commands that take long, and check the disk of the state",
+    },
+  ];
+}
+
+function explainLogTime({ logTimeAheadMs = 0 }: ExplainInput): readonly Finding[] {
+  if (logTimeAheadMs === 0) return [];
+  return [
+    {
+      severity: "warning",
+      what: `log time is ${printDuration(logTimeAheadMs)} ahead of the clocks: it jumped while most clocks were ahead, or most clocks are behind now`,
+      rule: `log time never goes back; it runs 5 % slower until it meets the clocks in ${printDuration(catchUpMs(logTimeAheadMs))}, and meanwhile keys, locks and timers last 5 % longer`,
+      todo: "correct the clocks with NTP or chrony, and find out why they were wrong; keys and locks may have expired early at the jump",
+    },
+  ];
+}
+
+function explainLag({ status, eventLoopLagMs }: ExplainInput): readonly Finding[] {
+  if (eventLoopLagMs === undefined || eventLoopLagMs.p99 < LAG_P99_MS) return [];
+  const { p99, max } = eventLoopLagMs;
+  return [
+    {
+      severity: "warning",
+      members: [status.replica.name],
+      what: `the event loop of ${status.replica.name} is late by ${Math.round(p99)} ms (99th percentile; maximum ${Math.round(max)} ms)`,
+      todo: "look for other load on its CPU, very large commands, and slow modules",
+    },
+  ];
+}
+
+function explainDurability({ status }: ExplainInput): readonly Finding[] {
+  const { durability, name } = status.replica;
+  if (durability === "fsync") return [];
+  const risk =
+    durability === "os"
+      ? "acknowledged commands can be lost if a quorum loses power at the same time"
+      : "all data are lost if a quorum stops at the same time";
+  return [
+    {
+      severity: "note",
+      members: [name],
+      what: `${name} runs with durability ${durability}: ${risk}`,
+      todo: "nothing, if this is intended; otherwise set durability to fsync",
+    },
+  ];
+}
+
+function recoveryStake(
+  { members, cluster }: StatusReport,
+  recovering: readonly string[],
+): { readonly needed: number; readonly reachable: number } {
+  const stakes = members.map(({ stake }) => stake);
+  const replying = members.filter(({ name, self, up }) => !self && up && !recovering.includes(name));
+  const reachable = replying.reduce((sum, { stake }) => sum + stake, 0);
+  return { needed: thresholds(stakes, cluster.fault).overlap, reachable };
+}
+
+function shorten(text: string): string {
+  const line = text.split("\n")[0]!;
+  return line.length <= DUMP_CHARS_MAX ? line : `${line.slice(0, DUMP_CHARS_MAX)}…`;
+}

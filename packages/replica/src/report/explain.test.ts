@@ -1,0 +1,225 @@
+// Properties of `explainReport` for random statuses, and the findings of typical situations.
+import type { Finding, MemberReport, StatusReport } from "@quorate/client/api";
+import { scaled } from "@quorate/test-kit";
+import fc from "fast-check";
+import { describe, expect, it } from "vitest";
+import { statusReport as status } from "../../test/status-report.ts";
+import { type ExplainInput, explainReport } from "./explain.ts";
+
+const down = (silentMs: number): Partial<MemberReport> => ({ up: false, silentMs });
+
+const anyMember = fc.record({
+  stake: fc.integer({ min: 1, max: 5 }),
+  up: fc.boolean(),
+  round: fc.nat(300),
+  silentMs: fc.nat(1_000_000),
+  rttMs: fc.option(fc.double({ min: 0, max: 2_000, noNaN: true })),
+  clockOffsetMs: fc.option(fc.integer({ min: -3_000, max: 3_000 })),
+  ownsSlots: fc.boolean(),
+  isIgnored: fc.boolean(),
+  equivocations: fc.nat(2),
+});
+
+const anyInput: fc.Arbitrary<ExplainInput> = fc
+  .record({
+    members: fc.array(anyMember, { minLength: 1, maxLength: 9 }),
+    mode: fc.constantFrom<StatusReport["mode"][]>("normal", "recovering", "restoring", "suspicious", "halted"),
+    ready: fc.boolean(),
+    pressure: fc.constantFrom<("none" | "soft" | "hard")[]>("none", "soft", "hard"),
+    durability: fc.constantFrom<("fsync" | "os" | "memory")[]>("fsync", "os", "memory"),
+    commitIndex: fc.nat(2_000),
+    undecidedMs: fc.option(fc.nat(60_000), { nil: undefined }),
+    waiting: fc.array(
+      fc.record({ round: fc.nat(99), because: fc.array(fc.constant("1 of 3 votes"), { maxLength: 2 }) }),
+      {
+        maxLength: 2,
+      },
+    ),
+    lag: fc.option(fc.record({ p99: fc.nat(900), max: fc.nat(2_000) }), { nil: undefined }),
+  })
+  .map(({ members, mode, ready, pressure, durability, commitIndex, undecidedMs, waiting, lag }) => {
+    const plain = status({ members, count: members.length, mode, commitIndex });
+    return {
+      status: {
+        ...plain,
+        ready: ready && plain.quorum.reached && mode === "normal",
+        replica: { ...plain.replica, durability },
+        storage: { ...plain.storage, pressure },
+      },
+      waiting,
+      since: undecidedMs === undefined ? {} : { undecidedMs },
+      ...(lag === undefined ? {} : { eventLoopLagMs: lag }),
+    };
+  });
+
+describe("explainReport for any status", () => {
+  it("has a critical finding if the replica is not ready", () => {
+    fc.assert(
+      fc.property(anyInput, (input) => {
+        const { healthy, findings, summary } = explainReport(input);
+        if (input.status.ready) return;
+        expect(healthy).toBe(false);
+        expect(findings[0]?.severity).toBe("critical");
+        expect(summary).toMatch(/^Cannot serve: /);
+      }),
+      { numRuns: scaled({ small: 60, all: 500 }) },
+    );
+  });
+
+  it("names every member without a link, and how long it has been silent", () => {
+    fc.assert(
+      fc.property(anyInput, (input) => {
+        const { findings } = explainReport(input);
+        for (const { name, self, up } of input.status.members) {
+          if (self || up) continue;
+          const about = findings.filter(({ members }) => members?.includes(name));
+          expect(about.some(({ what }) => new RegExp(`\\b${name}\\b`).test(what))).toBe(true);
+          expect(about.some(({ forMs }) => forMs !== undefined)).toBe(true);
+        }
+      }),
+      { numRuns: scaled({ small: 60, all: 500 }) },
+    );
+  });
+
+  it("sorts findings by severity, and writes complete sentences", () => {
+    fc.assert(
+      fc.property(anyInput, (input) => {
+        const { findings, summary, healthy } = explainReport(input);
+        const order: readonly Finding["severity"][] = ["critical", "warning", "note"];
+        const ranks = findings.map(({ severity }) => order.indexOf(severity));
+        expect(ranks).toEqual(ranks.toSorted((left, right) => left - right));
+        expect(healthy).toBe(!ranks.some((rank) => rank < 2));
+        for (const { what, todo } of findings) {
+          expect(todo.length).toBeGreaterThan(3);
+          for (const text of [what, todo, summary]) expect(text).not.toMatch(/undefined|NaN|\[object|\s$|; $|^\s/);
+        }
+      }),
+      { numRuns: scaled({ small: 60, all: 500 }) },
+    );
+  });
+});
+
+describe("explainReport", () => {
+  const first = (input: ExplainInput) => explainReport(input).findings[0];
+
+  it("has no findings for a healthy cluster", () => {
+    const input = { status: status() };
+    expect(explainReport(input)).toEqual({
+      healthy: true,
+      summary: "Healthy: 5 of 5 members are up, commit 40 is applied.",
+      findings: [],
+      waiting: [],
+    });
+  });
+
+  it("names the members that are missing from the quorum, and how many must return", () => {
+    const found = first({
+      status: status({ members: [{}, {}, down(12_000), down(300_000), { ...down(600_000), rttMs: null }] }),
+    });
+    expect(found).toEqual({
+      severity: "critical",
+      what: "no quorum: a reaches stake 2 of the 3 needed; c has been silent for 12 s, d has been silent for 5 min and e has been silent for 10 min, since a started",
+      rule: "a quorum is n − c = 5 − 2 = 3",
+      members: ["c", "d", "e"],
+      forMs: 600_000,
+      todo: "start one of c, d, e; if they run, check the network between them and a, and their logs for refused connections",
+    });
+  });
+
+  it("contains the reason for a missing link, if known", () => {
+    const found = first({
+      status: status({ members: [{}, {}, {}, {}, down(9_000)] }),
+      linkProblems: { e: "127.0.0.1:9005: ECONNREFUSED" },
+    });
+    expect(found?.what).toMatch(/^e .*\(127\.0\.0\.1:9005: ECONNREFUSED\); /);
+  });
+
+  it("names a member whose stake alone restores the quorum", () => {
+    const members = [{ stake: 2 }, { ...down(1_000), stake: 5 }, { ...down(1_000), stake: 1 }];
+    expect(first({ status: status({ members, count: 3 }) })?.todo).toMatch(
+      /^start b, or others with stake 3 together;/,
+    );
+  });
+
+  it("warns about a missing member, and says how much more stake may fail", () => {
+    const one = explainReport({ status: status({ members: [{}, {}, {}, {}, down(9_000)] }) });
+    expect(one.summary).toMatch(/^Works with 1 warning: 4 of 5 members/);
+    expect(one.findings[0]).toMatchObject({ severity: "warning", members: ["e"], forMs: 9_000 });
+    expect(one.findings[0]!.what).toMatch(/stake 1 more may fail$/);
+    const two = first({ status: status({ members: [{}, {}, {}, down(1), down(9_000)] }) });
+    expect(two?.what).toMatch(/no further member may fail$/);
+  });
+
+  it("names the oldest undecided slot if nothing is committed although there is a quorum", () => {
+    const found = first({
+      status: status(),
+      since: { undecidedMs: 7_000 },
+      waiting: [
+        {
+          round: 88,
+          because: [
+            "A88 is skipped: blames",
+            "B88 is undecided: 2 of 3 votes, 0 of 5 blames; its anchor would be B90, which is undecided",
+          ],
+        },
+      ],
+    });
+    expect(found?.what).toContain("round 88");
+    expect(found?.what).toContain(": B88 is undecided: 2 of 3 votes");
+    expect(explainReport({ status: status(), since: { undecidedMs: 4_000 } }).healthy).toBe(true);
+  });
+
+  it("says which replies a replica that lost its disk needs, and which members to start", () => {
+    const found = first({
+      status: status({ mode: "recovering", ready: false, members: [{}, {}, {}, down(1), down(1)] }),
+    });
+    expect(found?.what).toContain("needs replies of stake 3, and stake 2 is reachable");
+    expect(found?.todo).toMatch(/^start members with stake 1 or more \(d, e\)/);
+  });
+
+  it("names backup and restore when too many members have lost their logs", () => {
+    const recovering = ["a", "b", "c"];
+    for (const mode of ["recovering", "normal"] as const)
+      expect(first({ status: status({ mode, ready: false }), recovering })?.todo).toMatch(/backup --config.*restore/);
+    const recoverable = first({ status: status({ mode: "recovering", ready: false }), recovering: ["a", "b"] });
+    expect(recoverable?.todo).toBe("wait until it has recovered");
+  });
+
+  it("warns about members that equivocate or send false signatures", () => {
+    const members = [{}, { equivocations: 1 }, { isIgnored: true }];
+    const { findings } = explainReport({ status: status({ members }) });
+    expect(findings.map(({ severity, what }) => [severity, what])).toEqual([
+      ["warning", "b proposed different blocks for the same round"],
+      ["warning", "c sent a false signature, so a reads nothing of it until it restarts"],
+    ]);
+  });
+
+  it("warns about a wrong clock, and notes members without slots", () => {
+    const members = [{}, { clockOffsetMs: -700 }, { ownsSlots: false }, { ownsSlots: false, ...down(1_000) }];
+    const { findings } = explainReport({ status: status({ members }) });
+    expect(findings.map(({ severity, what }) => [severity, what])).toEqual([
+      ["warning", expect.stringMatching(/^d has been silent/)],
+      ["warning", "the clock of b is 700 ms behind the clock of a"],
+      ["note", "the blocks of c were late, so commits do not wait for them"],
+    ]);
+  });
+
+  it("names a jump of log time, and says how long it lasts", () => {
+    const { findings, healthy } = explainReport({ status: status({}), logTimeAheadMs: 86_400_000 });
+    expect(healthy).toBe(false);
+    expect(findings).toMatchObject([
+      {
+        severity: "warning",
+        what: expect.stringMatching(/^log time is 24 h ahead of the clocks: it jumped/),
+        rule: expect.stringContaining("meets the clocks in 480 h"),
+      },
+    ]);
+  });
+
+  it("notes the risk of a lower durability, but reports a healthy cluster", () => {
+    const weak = explainReport({
+      status: status({ replica: { name: "a", index: 0, uptimeSeconds: 1, incarnation: 1, durability: "os" } }),
+    });
+    expect(weak).toMatchObject({ healthy: true, findings: [{ severity: "note" }] });
+  });
+});

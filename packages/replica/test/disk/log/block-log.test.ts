@@ -1,0 +1,134 @@
+// The block log on several kinds of files, in normal operation and after it is opened again.
+import { temporaryDirectory } from "@quorate/test-kit";
+import { describe, expect, it, vi } from "vitest";
+import { type BlockLog, type Files, nodeFiles } from "../../../src/disk/log/index.ts";
+import { MemoryFiles } from "./memory-files.ts";
+import { openLog, record, recordsOf } from "./open-log.ts";
+import { volatileFiles } from "./volatile-files.ts";
+
+interface Subject {
+  readonly log: BlockLog;
+  /** Opens the log again. */
+  again(): Promise<BlockLog>;
+}
+
+const records = (from: number, to: number) =>
+  Array.from({ length: to - from + 1 }, (_, nth) => record(from + nth, ((from + nth) * 61) % 900));
+
+/** Every third sector of the unsynced writes survives. */
+function halfLost(files: MemoryFiles): MemoryFiles {
+  let sector = 0;
+  return files.afterPowerLoss({ sector: () => sector++ % 3 === 0, names: (count) => count >> 1 });
+}
+
+async function onMemory(wrap: (files: MemoryFiles) => Files, crash: (files: MemoryFiles) => MemoryFiles) {
+  const files = new MemoryFiles();
+  return { log: await openLog(wrap(files)), again: () => openLog(crash(files)) };
+}
+
+describe.each<{ readonly name: string; readonly open: () => Promise<Subject> }>([
+  {
+    name: "a block log that is closed in order",
+    async open() {
+      const directory = temporaryDirectory("log");
+      const log = await openLog(nodeFiles, directory);
+      const again = async () => {
+        await log.close();
+        return await openLog(nodeFiles, directory);
+      };
+      return { log, again };
+    },
+  },
+  { name: "a block log whose process is killed", open: () => onMemory(volatileFiles, (files) => files.afterKill()) },
+  { name: "a block log that loses power", open: () => onMemory((files) => files, halfLost) },
+])("$name", ({ open }) => {
+  it("resolves each sync when all records that were appended before it are durable", async () => {
+    const { again, log } = await open();
+    expect([await log.sync(), await recordsOf(log)]).toEqual([0, []]);
+    const syncs: Promise<number>[] = [];
+    for (const [nth, one] of records(1, 60).entries()) {
+      log.append([one]);
+      if (nth % 3 === 2) syncs.push(log.sync());
+      if (nth % 7 === 0) await Promise.resolve();
+    }
+    const durable = await Promise.all(syncs);
+    for (const [nth, upTo] of durable.entries()) {
+      expect(upTo).toBeGreaterThanOrEqual(3 * (nth + 1));
+      expect(upTo).toBeGreaterThanOrEqual(durable[nth - 1] ?? 0);
+    }
+    expect(await recordsOf(log)).toEqual(records(1, 60));
+    const opened = await again();
+    expect(await recordsOf(opened)).toEqual(records(1, 60));
+    await opened.close();
+  });
+
+  it("has a prefix of the appended records when it is opened again, and continues", async () => {
+    const { again, log } = await open();
+    log.append(records(1, 40));
+    await log.sync();
+    log.append(records(41, 90));
+    const opened = await again();
+    const kept = await recordsOf(opened);
+    expect(kept.length).toBeGreaterThanOrEqual(40);
+    expect(kept).toEqual(records(1, kept.length));
+    opened.append([record(kept.length + 1)]);
+    expect(await opened.sync()).toBe(kept.length + 1);
+    await opened.close();
+  });
+
+  it("keeps all records above a forgotten round, and the newest one", async () => {
+    const { again, log } = await open();
+    log.append(records(1, 300));
+    await log.sync();
+    log.forget(200);
+    const [first] = await recordsOf(log);
+    expect(first!.sequence).toBeGreaterThan(1);
+    const opened = await again();
+    const kept = await recordsOf(opened);
+    // A crash may bring removed records back.
+    expect(kept[0]!.sequence).toBeLessThanOrEqual(201);
+    expect(kept).toEqual(records(kept[0]!.sequence, 300));
+    opened.forget(1_000);
+    expect((await recordsOf(opened)).at(-1)).toEqual(records(300, 300)[0]);
+    await opened.close();
+  });
+});
+
+it("a block log refuses a record with a wrong sequence", async () => {
+  const log = await openLog(new MemoryFiles());
+  log.append([record(1)]);
+  expect(() => log.append([record(3)])).toThrow("out of sequence");
+  expect(() => log.append([record(1)])).toThrow("out of sequence");
+  await log.close();
+});
+
+it("a block log uses obsolete segments again instead of creating new ones", async () => {
+  const files = new MemoryFiles();
+  const create = vi.spyOn(files, "create");
+  const log = await openLog(files);
+  const write = async (from: number, to: number): Promise<void> => {
+    for (let at = from; at <= to; at += 10) {
+      log.append(records(at, at + 9));
+      await log.sync();
+      log.forget(at - 100);
+      await log.checkSpace();
+    }
+  };
+  await write(1, 1_000);
+  create.mockClear();
+  await write(1_001, 3_000);
+  expect(create).not.toHaveBeenCalled();
+  const kept = await recordsOf(await openLog(files.afterKill()));
+  expect(kept).toEqual(records(kept[0]!.sequence, 3_000));
+  await log.close();
+});
+
+it("a block log loses acknowledged records if syncs do nothing", async () => {
+  const files = new MemoryFiles();
+  await (await openLog(files)).close();
+  const log = await openLog(volatileFiles(files, { ignoreSyncs: true }));
+  log.append([record(1)]);
+  expect(await log.sync()).toBe(1);
+  expect(await recordsOf(log)).toEqual([record(1)]);
+  expect(await recordsOf(await openLog(files.afterKill()))).toEqual([]);
+});
