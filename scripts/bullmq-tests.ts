@@ -7,8 +7,8 @@ import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { endScope, isFree, startProcess } from "@quorate/test-kit";
 import { startProcessCluster } from "@quorate/test-kit/process-cluster";
-import { hasHaproxy, startHaproxy } from "../packages/node/test/programs/haproxy.ts";
-import { RollingKills } from "../packages/node/test/programs/rolling-kills.ts";
+import { hasHaproxy, startHaproxy } from "../services/redis/test/programs/haproxy.ts";
+import { RollingKills } from "../services/redis/test/programs/rolling-kills.ts";
 
 const USAGE = "use: npm run test:bullmq -- CLONE [--replicas N] [--kills] [FILE ...]";
 /** Most of the tests cannot use another port. */

@@ -8,10 +8,10 @@ import {
   MemoryStore,
   type Range,
   type Reply,
-  redisModule,
   type Store,
   type Write,
 } from "@quorate/machine";
+import { redisModule } from "@quorate/redis/module";
 
 export type Words = readonly string[];
 

@@ -112,7 +112,7 @@ export const differential: Campaign = {
   to: 300,
   size: 10,
   async run(from, to) {
-    const { compareSeeds } = await import("../../packages/machine/test/differential/workload.ts");
+    const { compareSeeds } = await import("../../services/redis/test/module/differential/workload.ts");
     const seeds = Array.from({ length: to - from }, (_, at) => from + at);
     return compareSeeds(seeds, { commands: 2_000, programs: 100, attacks: 5 });
   },

@@ -1,5 +1,6 @@
 // The typed commands against the real state machine: each method sends a valid command, and its reply has the declared type.
-import { commandTable, redisModule } from "@quorate/machine";
+import { commandTable } from "@quorate/machine";
+import { redisModule } from "@quorate/redis/module";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { READS } from "../src/command.ts";
 import { bytesCmd, type Client, check, cmd, connect, ReplyError } from "../src/index.ts";

@@ -12,8 +12,8 @@ import {
   type MachineConfig,
   MemoryStore,
   type Reply,
-  redisModule,
 } from "@quorate/machine";
+import { redisModule } from "@quorate/redis/module";
 import type { Answer, Change, CommandRequest, JsonReply, JsonWord, Operation, Problem } from "../src/api.ts";
 
 /** The state machine that all replicas share, and its log. */

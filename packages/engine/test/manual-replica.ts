@@ -1,5 +1,6 @@
 // A replica on ports that are driven by hand.
-import { createMachine, MemoryStore, redisModule } from "@quorate/machine";
+import { createMachine, MemoryStore } from "@quorate/machine";
+import { redisModule } from "@quorate/redis/module";
 import { type CommandTicket, ReplicatedState } from "@quorate/sim";
 import { BLOCK_KIND } from "../src/block.ts";
 import { DEFAULT_RULES, DEFAULT_TUNING } from "../src/options.ts";

@@ -2,7 +2,7 @@
 //
 // The real stack ends at a depth that depends on the processor, the version of Node.js and the optimized code. So the runtime counts
 // these estimates, and ends recursion at the same depth on every replica. The estimates are upper bounds of measured frames.
-// `packages/machine/test/differential/stack.test.ts` runs each kind to its limit with half of the default stack.
+// `services/redis/test/module/differential/stack.test.ts` runs each kind to its limit with half of the default stack.
 
 /**
  * Node.js has 984 KiB on x64 and 864 KiB on arm64. Half of the smaller size also has to hold the callers of a script, one library

@@ -223,9 +223,9 @@ describe("the same result in every process", () => {
     );
   });
 
-  it("uses no function of Math that an engine may approximate, in this package and in the machine", () => {
+  it("uses no function of Math that an engine may approximate, in this package, the machine and the module of Redis", () => {
     const approximated = /Math\.(?:a?(?:sin|cos|tan)h?|atan2|cbrt|exp|expm1|hypot|log(?:1p|2|10)?|pow)\b/;
-    const files = ["../src", "../../machine/src"].flatMap((path) => {
+    const files = ["../src", "../../machine/src", "../../../services/redis/src/module"].flatMap((path) => {
       const directory = fileURLToPath(new URL(path, import.meta.url));
       return readdirSync(directory, { encoding: "utf8", recursive: true }).map((name) => join(directory, name));
     });

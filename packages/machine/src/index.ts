@@ -1,7 +1,35 @@
 export { ByteMap, ByteSet } from "./bytes/byte-map.ts";
-export { type ByteString, byteString, bytesOf, joined, textOf, utf8 } from "./bytes/byte-string.ts";
+export {
+  afterPrefix,
+  type ByteString,
+  byteString,
+  bytesOf,
+  joined,
+  textOf,
+  utf8,
+  withoutLineBreaks,
+} from "./bytes/byte-string.ts";
+export { readU48, sized, U48_MAX, Unpacker, u48, varint } from "./bytes/packing.ts";
+export { sha1 } from "./bytes/sha1.ts";
+export {
+  doubleArgument,
+  INT64_MAX,
+  INT64_MIN,
+  int64,
+  integerArgument,
+  multiPopArguments,
+  parseDouble,
+  parseInt64,
+  popCount,
+  positionOf,
+  positionRange,
+  rangedInteger,
+  strtod,
+  word,
+} from "./commands/arguments.ts";
 export { categoriesIn } from "./commands/categories.ts";
 export {
+  ALL_KEYS,
   type Arguments,
   arityFits,
   type CommandContext,
@@ -9,14 +37,35 @@ export {
   type CommandExample,
   type CommandFamily,
   type CommandFlag,
+  countedKeys,
+  FIRST_KEY,
   type KeySpec,
   type Message,
   NESTING_MAX,
+  NO_KEYS,
+  TWO_KEYS,
 } from "./commands/command.ts";
-export { CommandError, noPermission, OUT_OF_MEMORY, unknownCommand, wrongArity } from "./commands/command-error.ts";
+export {
+  CommandError,
+  errorWith,
+  indexOutOfRange,
+  invalidExpire,
+  NOT_FROM_SCRIPT,
+  noPermission,
+  noSuchKey,
+  notAFloat,
+  OUT_OF_MEMORY,
+  OverBudget,
+  syntaxError,
+  unknownCommand,
+  untilZero,
+  wouldExceed,
+  wrongArity,
+  wrongType,
+} from "./commands/command-error.ts";
 export { globOf, PATTERN_BYTES_MAX } from "./commands/glob.ts";
 export { kernelModule } from "./commands/kernel.ts";
-export { redisModule } from "./commands/redis-module.ts";
+export { choiceCount, distinctRanks, repeatedChoices } from "./commands/random.ts";
 export { commandReference } from "./commands/reference.ts";
 export { PART } from "./commands/runner.ts";
 export {
@@ -46,11 +95,33 @@ export type { Module, Records } from "./modules/module.ts";
 export { type EntriesOptions, type Json, type ModuleState, Refusal } from "./modules/module-state.ts";
 export { packReply, unpackReply } from "./reply/pack-reply.ts";
 export { formatDouble, printReply, quote } from "./reply/print-reply.ts";
-export { type Reply, replyBytes } from "./reply/reply.ts";
+export {
+  array,
+  bulk,
+  bulkOrNull,
+  double,
+  EMPTY_ARRAY,
+  errorReply,
+  integer,
+  NULL,
+  NULL_ARRAY,
+  OK,
+  type Reply,
+  replyBytes,
+  simple,
+  VALUE_BYTES,
+} from "./reply/reply.ts";
+export { Budget, SCRIPT_BYTES_MAX } from "./state/budget.ts";
 export { configOf, DEFAULT_CONFIG, type MachineConfig } from "./state/config.ts";
+export { CountedIndex, filtered, isBulk, isLargePart, type TreeEntry } from "./state/counted-index.ts";
 export { DATABASES, databaseOf, databasePrefix, locatedWords } from "./state/databases.ts";
 export { EVICTION_POLICIES } from "./state/eviction.ts";
+export type { KeyEntry } from "./state/headers.ts";
+export { type Collection, EXPIRE_AT_MAX, Keyspace } from "./state/keyspace.ts";
+export { cursorOf, memberKey, memberOf } from "./state/layout.ts";
+export { isLease } from "./state/leases.ts";
 export { PARTS_MAX } from "./state/parts.ts";
+export { State } from "./state/state.ts";
 export { permits, type User } from "./state/users.ts";
 export { Batch } from "./store/batch.ts";
 export { MemoryStore } from "./store/memory-store.ts";

@@ -1,8 +1,8 @@
 import { scaled } from "@quorate/test-kit";
+import { Driver } from "@quorate/test-kit/driver";
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import type { Reply } from "../src/index.ts";
-import { Driver } from "./drive.ts";
 
 const key = fc.constantFrom("a", "b", "c");
 const owner = fc.constantFrom("alice", "bob");

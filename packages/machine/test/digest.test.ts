@@ -1,9 +1,9 @@
 import { createCipheriv, createHash } from "node:crypto";
 import { scaled } from "@quorate/test-kit";
+import { Driver } from "@quorate/test-kit/driver";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { byteString, cryptographicDigester, type Digester, fastDigester } from "../src/index.ts";
-import { Driver } from "./drive.ts";
 
 const sha256 = (bytes: Uint8Array): Uint8Array => createHash("sha256").update(bytes).digest();
 

@@ -1,9 +1,9 @@
 // The limit for keys and values: which keys are removed, and that all replicas remove the same ones.
 import { scaled } from "@quorate/test-kit";
+import { Driver } from "@quorate/test-kit/driver";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { EVICTION_POLICIES } from "../src/state/eviction.ts";
-import { Driver } from "./drive.ts";
 
 function sizeOf(driver: Driver): number {
   return Number(/3\) \(integer\) (\d+)/.exec(driver.cli("EVICTION.GET"))![1]);

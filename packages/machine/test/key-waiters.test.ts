@@ -1,8 +1,8 @@
+import { Driver } from "@quorate/test-kit/driver";
 import { expect, it } from "vitest";
 import { bytesOf } from "../src/bytes/byte-string.ts";
 import { errorReply, NULL_ARRAY } from "../src/reply/reply.ts";
 import { KeyWaiters } from "../src/waiting/key-waiters.ts";
-import { Driver } from "./drive.ts";
 
 it.each([
   ["keeps waiting", "WRONGTYPE Operation against a key holding the wrong kind of value", false],

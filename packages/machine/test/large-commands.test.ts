@@ -1,6 +1,6 @@
+import { Driver, encoded as logged } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 import { byteString } from "../src/index.ts";
-import { Driver, encoded as logged } from "./drive.ts";
 
 const encoded = (...words: readonly string[]): string => byteString(logged(words));
 const partsOf = (driver: Driver): unknown => driver.entries().filter(([key]) => key[0] === "p" || key[0] === "x");

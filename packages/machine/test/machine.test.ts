@@ -2,8 +2,17 @@
 
 import { type CommandGroup, encodeCommand } from "@quorate/core";
 import { scaled } from "@quorate/test-kit";
+import { Driver, moduleOf } from "@quorate/test-kit/driver";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { Chance } from "../../../services/redis/test/module/compare/chance.ts";
+import type { Generator } from "../../../services/redis/test/module/compare/compare.ts";
+import { hashes } from "../../../services/redis/test/module/compare/hashes.ts";
+import { keys } from "../../../services/redis/test/module/compare/keys.ts";
+import { lists } from "../../../services/redis/test/module/compare/lists.ts";
+import { sets } from "../../../services/redis/test/module/compare/sets.ts";
+import { strings } from "../../../services/redis/test/module/compare/strings.ts";
+import { zsets } from "../../../services/redis/test/module/compare/zsets.ts";
 import { bytesOf } from "../src/bytes/byte-string.ts";
 import {
   type CommandFamily,
@@ -17,15 +26,6 @@ import {
 import { printReply } from "../src/reply/print-reply.ts";
 import { integer } from "../src/reply/reply.ts";
 import { DeadlinePassed } from "../src/state/keyspace.ts";
-import { Driver, moduleOf } from "./drive.ts";
-import { Chance } from "./redis/chance.ts";
-import type { Generator } from "./redis/compare.ts";
-import { hashes } from "./redis/hashes.ts";
-import { keys } from "./redis/keys.ts";
-import { lists } from "./redis/lists.ts";
-import { sets } from "./redis/sets.ts";
-import { strings } from "./redis/strings.ts";
-import { zsets } from "./redis/zsets.ts";
 
 /** A store with an independent implementation: a sorted array. */
 class ArrayStore extends MemoryStore {

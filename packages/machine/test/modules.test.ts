@@ -1,7 +1,7 @@
 import { InvariantError } from "@quorate/core";
+import { Driver } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 import { defineModule, guardModules, type Json, MemoryStore, type ModuleCommand, Refusal } from "../src/index.ts";
-import { Driver } from "./drive.ts";
 
 const auction = defineModule({
   name: "auction",

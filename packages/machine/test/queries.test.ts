@@ -1,9 +1,9 @@
 // A query runs on one replica and changes nothing, so its failure must not stop the replica.
 import { invariant } from "@quorate/core";
+import { Driver } from "@quorate/test-kit/driver";
 import { describe, expect, it, vi } from "vitest";
 import { defineModule, MemoryStore, type ModuleCommand, StoreFailure } from "../src/index.ts";
 import { Headers } from "../src/state/headers.ts";
-import { Driver } from "./drive.ts";
 
 const dig = (depth: number): number => 1 + dig(depth + 1);
 

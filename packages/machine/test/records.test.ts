@@ -1,9 +1,9 @@
 import { InvariantError } from "@quorate/core";
+import { Driver } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 import { type CommandDefinition, NO_KEYS } from "../src/commands/command.ts";
 import { type CommandContext, CommandError, guardModules, MemoryStore, type Module } from "../src/index.ts";
 import { array, bulk, OK } from "../src/reply/reply.ts";
-import { Driver } from "./drive.ts";
 
 type Hooks = Pick<Module, "onDeadline" | "endCommit">;
 

@@ -1,11 +1,11 @@
 import { type CommandGroup, encodeCommand } from "@quorate/core";
 import { scaled } from "@quorate/test-kit";
+import { type DriveOptions, Driver } from "@quorate/test-kit/driver";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { bytesOf } from "../src/bytes/byte-string.ts";
 import type { Reply } from "../src/index.ts";
 import { printReply } from "../src/reply/print-reply.ts";
-import { type DriveOptions, Driver } from "./drive.ts";
 
 interface Numbered {
   readonly sequence: number;

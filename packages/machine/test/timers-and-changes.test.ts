@@ -1,10 +1,10 @@
 import { scaled } from "@quorate/test-kit";
+import { Driver, moduleOf } from "@quorate/test-kit/driver";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { utf8 } from "../src/bytes/byte-string.ts";
 import type { CommandFamily } from "../src/index.ts";
 import { bulk, integer } from "../src/reply/reply.ts";
-import { Driver, moduleOf } from "./drive.ts";
 
 const HASH = "scrypt$15$8$1$c2FsdHNhbHRzYWx0$aGFzaGhhc2hoYXNo";
 const ROOT = `USER.SET root HASH ${HASH} ALLOW all`;

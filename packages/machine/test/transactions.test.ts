@@ -1,5 +1,5 @@
+import { Driver } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
-import { Driver } from "./drive.ts";
 
 const watch = (driver: Driver): string => String(/2\) \(integer\) (\d+)/.exec(driver.cli("CHANGES.RANGE"))![1]);
 

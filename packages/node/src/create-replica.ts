@@ -3,6 +3,7 @@
 import { type KeyObject, randomInt } from "node:crypto";
 import { type Genesis, genesisHash } from "@quorate/core";
 import { commandTable } from "@quorate/machine";
+import { type RedisServerOptions, startRedisServer } from "@quorate/redis";
 import {
   createDataDirectory,
   createMetrics,
@@ -25,7 +26,6 @@ import {
   SILENT,
 } from "@quorate/server";
 import { type HttpServerOptions, startHttpServer } from "./servers/http/http-server.ts";
-import { type RedisServerOptions, startRedisServer } from "./servers/redis/redis-server.ts";
 import { type AdditionalModules, allModules } from "./services.ts";
 
 export interface ServersOptions {

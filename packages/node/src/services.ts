@@ -1,5 +1,6 @@
 // The services of a replica. Every replica loads all their modules; the configuration only turns servers on or off.
-import { guardModules, type Module, redisModule } from "@quorate/machine";
+import { guardModules, type Module } from "@quorate/machine";
+import { redisModule } from "@quorate/redis/module";
 
 export interface AdditionalModules {
   /** Additional modules. All replicas of a cluster need the same ones, in the same order. */

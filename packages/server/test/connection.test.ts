@@ -3,7 +3,7 @@ import { scaled, waitUntil } from "@quorate/test-kit";
 import { createSoloReplica, type SoloReplica } from "@quorate/test-kit/solo-replica";
 import fc from "fast-check";
 import { describe, expect, it, vi } from "vitest";
-import { OPEN } from "../../node/test/servers/redis/open-server.ts";
+import { OPEN } from "../../../services/redis/test/server/open-server.ts";
 import type { Access } from "../src/access/access.ts";
 import { Connection, type ConnectionOptions } from "../src/connection/connection.ts";
 import type { Ending } from "../src/connection/entry.ts";

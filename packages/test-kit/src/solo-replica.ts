@@ -27,8 +27,8 @@ import {
   type Message,
   type Module,
   type Reply,
-  redisModule,
 } from "@quorate/machine";
+import { redisModule } from "@quorate/redis/module";
 import { LinkedPeers, openBackup } from "@quorate/replica/internals";
 import type { CommitListener, Outcome, RunningReplica, Submission, Words } from "@quorate/server";
 

@@ -1,6 +1,6 @@
+import { parseCursor } from "@quorate/redis/internals";
 import { describe, expect, it } from "vitest";
 import { parseDouble } from "./arguments.ts";
-import { parseCursor } from "./scan.ts";
 
 const DIGITS = "1".repeat(1_000_000);
 

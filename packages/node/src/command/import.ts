@@ -1,7 +1,6 @@
 // `quorate import`: copies a running Redis server into a running cluster.
 import type { Command } from "@commander-js/extra-typings";
-import { type ImportCounts, importRedis } from "../import/import-redis.ts";
-import { ConnectionLost, type RespAddress, RespError } from "../import/resp-client.ts";
+import { ConnectionLost, type ImportCounts, importRedis, type RespAddress, RespError } from "@quorate/redis";
 import { EXIT, UsageError } from "./exit-code.ts";
 import type { Context } from "./io.ts";
 import { text } from "./options.ts";

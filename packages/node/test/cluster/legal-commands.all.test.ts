@@ -4,12 +4,13 @@ import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { join } from "node:path";
-import { commandTable, redisModule } from "@quorate/machine";
+import { commandTable } from "@quorate/machine";
+import { redisModule } from "@quorate/redis/module";
 import { atEnd, encode, pause, RespClient, scaled, waitUntil } from "@quorate/test-kit";
 import { type ProcessCluster, startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { expect, it } from "vitest";
-import { filling, LegalCommands, type Words } from "../../../machine/test/legal-commands.ts";
-import { Chance } from "../../../machine/test/redis/chance.ts";
+import { Chance } from "../../../../services/redis/test/module/compare/chance.ts";
+import { filling, LegalCommands, type Words } from "../../../../services/redis/test/module/legal-commands.ts";
 
 const RUN_MS = Number(process.env["LEGAL_COMMANDS_MINUTES"] ?? scaled({ small: 0, all: 0.5, long: 60 })) * 60_000;
 const MEMBERS = scaled({ small: 0, all: 5000, long: 20_000 });

@@ -2,11 +2,11 @@
 import { RespClient } from "@quorate/test-kit";
 import { startCluster } from "@quorate/test-kit/cluster";
 import { expect, it } from "vitest";
-import { agree } from "../../../machine/test/redis/agreement.ts";
-import { exchange, type Words } from "../../../machine/test/redis/compare.ts";
-import { RedisServer, redisVersion } from "../../../machine/test/redis/redis-server.ts";
-import { VALUES } from "../../../machine/test/redis/values.ts";
-import { printWire, type Wire } from "../../../machine/test/redis/wire.ts";
+import { agree } from "../../../../services/redis/test/module/compare/agreement.ts";
+import { exchange, type Words } from "../../../../services/redis/test/module/compare/compare.ts";
+import { RedisServer, redisVersion } from "../../../../services/redis/test/module/compare/redis-server.ts";
+import { VALUES } from "../../../../services/redis/test/module/compare/values.ts";
+import { printWire, type Wire } from "../../../../services/redis/test/module/compare/wire.ts";
 import { start } from "./run.ts";
 
 const PASSWORD = "p@ss/word é";

@@ -2,7 +2,8 @@
 import { spawnSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { commandTable, redisModule } from "@quorate/machine";
+import { commandTable } from "@quorate/machine";
+import { redisModule } from "@quorate/redis/module";
 import { atScale, temporaryDirectory } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 import { statusReport } from "../../test/status-report.ts";

@@ -2,7 +2,8 @@
 // session, and once.
 import { generateKeyPairSync, type KeyObject, sign } from "node:crypto";
 import { type Command, type CommandGroup, encodeCommand } from "@quorate/core";
-import { createMachine, type KeyValueMachine, MemoryStore, type Reply, redisModule } from "@quorate/machine";
+import { createMachine, type KeyValueMachine, MemoryStore, type Reply } from "@quorate/machine";
+import { redisModule } from "@quorate/redis/module";
 import { beforeEach, describe, expect, it } from "vitest";
 import { verifyClient } from "../../src/crypto/verify-client.ts";
 

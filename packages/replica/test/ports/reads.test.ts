@@ -1,6 +1,6 @@
 import { bytesOf } from "@quorate/machine";
+import { Driver } from "@quorate/test-kit/driver";
 import { expect, it } from "vitest";
-import { Driver } from "../../../machine/test/drive.ts";
 import { Reads, type ReadsOptions } from "../../src/ports/reads.ts";
 
 it("a stale read is answered when the log has passed an expiry in a commit that is not applied yet", () => {

@@ -7,9 +7,9 @@ import {
   type MachineConfig,
   MemoryStore,
   type Module,
-  redisModule,
   waitingTime,
 } from "@quorate/machine";
+import { redisModule } from "@quorate/redis/module";
 import { checkLinearizable } from "../checkers/linearizable.ts";
 import { checkDurability, checkRepetitions } from "../checkers/log-checkers.ts";
 import { checkSerializable } from "../checkers/serializable.ts";

@@ -1,7 +1,8 @@
 // The simulated world: virtual time, a network, and one replica for each member. Everything follows from the options and the seed.
 import type { AuthorIndex, Committee, Millis } from "@quorate/core";
 import { DEFAULT_RULES, DEFAULT_TUNING, type Rules, type Tuning } from "@quorate/engine";
-import { createMachine, type KeyValueMachine, MemoryStore, redisModule } from "@quorate/machine";
+import { createMachine, type KeyValueMachine, MemoryStore } from "@quorate/machine";
+import { redisModule } from "@quorate/redis/module";
 import { type Behaviour, Coalition } from "../adversary/adversary.ts";
 import { ByzantineMember, falsify } from "../adversary/byzantine-member.ts";
 import { createRng, type Rng } from "../rng.ts";

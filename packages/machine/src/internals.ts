@@ -1,0 +1,5 @@
+export { Ledger } from "./digest/ledger.ts";
+export { META_KEY } from "./state/layout.ts";
+export { unpackMeta } from "./state/meta.ts";
+export { ENTRIES_MAX } from "./state/tree-node.ts";
+export { isFullPage, SMALL_RECORD_BYTES } from "./store/store.ts";

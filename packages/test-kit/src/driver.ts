@@ -1,0 +1,155 @@
+// Applies commits to a machine. Commands and replies can be written as in redis-cli.
+import { type Command, encodeCommand } from "@quorate/core";
+import {
+  bytesOf,
+  type CommandFamily,
+  ConnectionTransaction,
+  createMachine,
+  type Entry,
+  type KeyValueMachine,
+  type MachineOptions,
+  MemoryStore,
+  type Module,
+  OK,
+  printReply,
+  type Reply,
+  type Store,
+  utf8,
+  type Write,
+} from "@quorate/machine";
+import { redisModule } from "@quorate/redis/internals";
+
+/** Rejects characters above 0xff. A disk would store only their low eight bits. */
+class ByteStore extends MemoryStore {
+  override commit(index: number, writes: readonly Write[]): void {
+    for (const [key, value] of writes) {
+      if (!/^[\0-\xff]*$/.test(key + (value ?? ""))) throw new Error(`a record is no bytes: ${key} ${value}`);
+    }
+    super.commit(index, writes);
+  }
+}
+
+/** A command as it stands in the log. */
+export function encoded(words: readonly string[], fields: Partial<Command> = {}): Uint8Array {
+  const plain = { notAfter: Number.MAX_SAFE_INTEGER, session: undefined, user: "", clientSignature: undefined };
+  return encodeCommand({ ...plain, ...fields, words: words.map(bytesOf) });
+}
+
+/** A module that consists of one family. */
+export const moduleOf = (family: CommandFamily): Module => ({ name: family.name, families: [family] });
+
+export interface DriveOptions extends Partial<MachineOptions> {
+  /** Log time of the first commit. */
+  readonly time?: number;
+}
+
+export class Driver {
+  readonly machine: KeyValueMachine;
+  readonly #store: Store;
+  /** Log time of the next commit. */
+  time: number;
+  /** Log time minus Unix time. */
+  aheadMs = 0;
+  author = 0;
+  /** Called between the steps of each commit. */
+  paused: (() => void) | undefined;
+  /** The authenticated user. */
+  user = "";
+  nextDeadline: number | undefined;
+  readonly #transaction: ConnectionTransaction;
+
+  constructor({ time = 1_000_000, modules = [], ...options }: DriveOptions = {}) {
+    this.#store = options.store ?? new ByteStore();
+    this.machine = createMachine({ ...options, modules: [redisModule, ...modules], store: this.#store });
+    this.time = time;
+    this.#transaction = new ConnectionTransaction(this.machine.commands);
+  }
+
+  /** The store with the state after the last commit. */
+  get store(): Store {
+    this.machine.flush();
+    return this.#store;
+  }
+
+  /** Applies a commit with one block that contains these commands. */
+  commit(commands: readonly (readonly string[])[], timestamp = this.time): readonly Reply[] {
+    return this.apply(
+      commands.map((words) => encoded(words, { user: this.user })),
+      timestamp,
+    );
+  }
+
+  /** Applies a commit with one block that contains these bytes. */
+  apply(payload: readonly Uint8Array[], timestamp = this.time): readonly Reply[] {
+    const index = this.machine.index + 1;
+    const steps = this.machine.applyInSteps({ index, time: this.time, chainDigest: `chain ${index}` }, [
+      { author: this.author, timestamp, aheadMs: this.aheadMs, payload },
+    ]);
+    for (;;) {
+      const { done, value: applied } = steps.next();
+      if (done !== true) this.paused?.();
+      else {
+        this.nextDeadline = applied.nextDeadline;
+        return applied.replies[0]!;
+      }
+    }
+  }
+
+  /** Applies a commit with one command. */
+  run(...words: string[]): Reply {
+    return this.commit([words])[0]!;
+  }
+
+  /** Runs a command line and returns the output of redis-cli. */
+  cli(line: string): string {
+    return printReply(this.connection(splitLine(line)));
+  }
+
+  /** Runs a command of a client connection, which can be inside a transaction. */
+  connection(words: readonly string[]): Reply {
+    const step = this.#transaction.take(words);
+    if (step.kind === "reply") return step.reply;
+    if (step.kind === "submit") return this.run(...step.words);
+    if (step.kind === "run") return this.run(...words);
+    const range = this.query(["CHANGES.RANGE"]);
+    const last = "kind" in range && range.kind === "array" ? range.items[1] : undefined;
+    const isMissing = (key: string): boolean => {
+      const found = this.query(["EXISTS", key]);
+      return "kind" in found && found.kind === "integer" && found.value === 0;
+    };
+    this.#transaction.watched(step.keys, last?.kind === "integer" ? Number(last.value) : 0, isMissing);
+    return OK;
+  }
+
+  /** Reads without a commit. */
+  query(words: readonly string[], wall: number = this.time): Reply | { readonly deadline: number } {
+    const answer = this.machine.query(words.map(bytesOf), wall, this.user, this.aheadMs);
+    return "reply" in answer ? answer.reply : answer;
+  }
+
+  /** All records of the state. */
+  entries(): readonly Entry[] {
+    return this.store.range({ from: "", limit: 1e9 });
+  }
+
+  snapshot(): { pieces: Uint8Array[]; index: number; digest: string } {
+    const snapshot = this.machine.snapshot();
+    const taken = { pieces: [...snapshot.pieces], index: snapshot.index, digest: snapshot.digest };
+    snapshot.close();
+    return taken;
+  }
+}
+
+/** Splits a command line at spaces. Double quotes allow spaces and escapes. */
+export function splitLine(line: string): string[] {
+  return [...line.matchAll(/"((?:[^"\\]|\\.)*)"|(\S+)/g)].map(([, quoted, bare]) =>
+    quoted === undefined ? utf8(bare!) : unescapeText(utf8(quoted)),
+  );
+}
+
+function unescapeText(text: string): string {
+  return text.replace(/\\(x[0-9a-f]{2}|.)/g, (_, code: string) => {
+    if (code.startsWith("x")) return String.fromCharCode(Number.parseInt(code.slice(1), 16));
+    return { n: "\n", r: "\r", t: "\t", a: "\x07", b: "\b" }[code] ?? code;
+  });
+}

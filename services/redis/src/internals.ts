@@ -1,0 +1,2 @@
+export { parseCursor } from "./module/commands/scan.ts";
+export { redisModule } from "./module/index.ts";

@@ -1,0 +1,95 @@
+// DUMP and RESTORE. A dump has the format of Redis 7.0, so that values can move between Redis and Quorate.
+
+import {
+  type Arguments,
+  bulk,
+  type CommandContext,
+  type CommandDefinition,
+  CommandError,
+  FIRST_KEY,
+  int64,
+  NULL,
+  OK,
+  syntaxError,
+  word,
+} from "@quorate/machine";
+import { sealed, unsealed } from "../rdb/seal.ts";
+import { readValue, writeValue } from "../rdb/values.ts";
+import { expireTime, hasPassed } from "./expiry.ts";
+
+interface RestoreOptions {
+  readonly replace: boolean;
+  readonly absolute: boolean;
+}
+
+/** IDLETIME and FREQ are accepted and have no effect, because reads leave no trace in the state. */
+function restoreOptions(args: Arguments): RestoreOptions {
+  let [replace, absolute] = [false, false];
+  let statistic: string | undefined;
+  for (let at = 0; at < args.length; at++) {
+    const option = word(args[at]);
+    if (option === "replace") replace = true;
+    else if (option === "absttl") absolute = true;
+    else if ((option === "idletime" || option === "freq") && at + 1 < args.length && (statistic ?? option) === option) {
+      statistic = option;
+      const value = int64(args[++at]!);
+      if (option === "idletime" && value < 0n) throw new CommandError("ERR Invalid IDLETIME value, must be >= 0");
+      if (option === "freq" && (value < 0n || value > 255n))
+        throw new CommandError("ERR Invalid FREQ value, must be >= 0 and <= 255");
+    } else throw syntaxError();
+  }
+  return { replace, absolute };
+}
+
+function restore(context: CommandContext, [key, ttl, dump, ...options]: Arguments): void {
+  const { keys } = context;
+  const { replace, absolute } = restoreOptions(options);
+  const before = keys.read(key!);
+  if (!replace && before !== undefined) throw new CommandError("BUSYKEY Target key name already exists.");
+  if (int64(ttl!) < 0n) throw new CommandError("ERR Invalid TTL value, must be >= 0");
+  // The checksum, and reading the elements.
+  context.state.budget.readBytes(2 * dump!.length);
+  const value = readValue(context, unsealed(dump!));
+  const form = { unit: 1, absolute } as const;
+  const expireAt = ttl === "0" ? 0 : expireTime(context, "RESTORE", form, ttl!);
+  if (expireAt !== 0 && hasPassed(context, form, expireAt)) {
+    if (before !== undefined) keys.remove(key!, "del");
+  } else if (typeof value === "string") keys.writeString(key!, value, "restore", expireAt);
+  else keys.saveCollection(key!, { ...value, expireAt }, "restore");
+}
+
+export const dumpCommands: readonly CommandDefinition[] = [
+  {
+    name: "DUMP",
+    arity: 2,
+    flags: ["readonly"],
+    keys: FIRST_KEY,
+    summary: "Returns the value of a key in the format of Redis 7.0, for RESTORE here or in Redis.",
+    syntax: "DUMP key",
+    examples: [
+      { run: "SET city Delft", reply: "OK" },
+      { run: "DUMP city", reply: '"\\x00\\x05Delft\\n\\x00C\\xb3J\\x8c\\xc0\\xa7\\x1e\\x15"' },
+    ],
+    run(context, [key]) {
+      const entry = context.keys.read(key!);
+      if (entry === undefined) return NULL;
+      const value = writeValue(context, entry);
+      context.state.budget.readBytes(2 * value.length);
+      return bulk(sealed(value));
+    },
+  },
+  {
+    name: "RESTORE",
+    arity: -4,
+    flags: ["write", "grows"],
+    keys: FIRST_KEY,
+    summary:
+      "Creates a key from the result of DUMP, also of Redis 5.0 to 7.0. A time to live of 0 means none. IDLETIME and FREQ have no effect.",
+    syntax: "RESTORE key ttl-milliseconds serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]",
+    examples: [{ run: "RESTORE city 0 x", reply: "(error) ERR DUMP payload version or checksum are wrong" }],
+    run(context, args) {
+      restore(context, args);
+      return OK;
+    },
+  },
+];

@@ -1,0 +1,59 @@
+// Parsers for expiry times: in seconds or milliseconds, relative or absolute. Relative times start at `context.start`.
+// Times after the year 10889 do not fit into records and are rejected with Redis's error for invalid expire times.
+import type { Millis } from "@quorate/core";
+import {
+  type ByteString,
+  type CommandContext,
+  EXPIRE_AT_MAX,
+  INT64_MAX,
+  INT64_MIN,
+  int64,
+  invalidExpire,
+} from "@quorate/machine";
+
+export interface TimeForm {
+  /** Milliseconds per unit of the argument. */
+  readonly unit: 1 | 1000;
+  readonly absolute: boolean;
+}
+
+/** The options of SET and GETEX. */
+export const TIME_OPTIONS: ReadonlyMap<string, TimeForm> = new Map([
+  ["ex", { unit: 1000, absolute: false }],
+  ["px", { unit: 1, absolute: false }],
+  ["exat", { unit: 1000, absolute: true }],
+  ["pxat", { unit: 1, absolute: true }],
+] as const);
+
+/** The log time of a positive argument, as in SET and GETEX. */
+export function positiveTime(
+  context: CommandContext,
+  name: string,
+  { unit, absolute }: TimeForm,
+  arg: ByteString,
+): Millis {
+  const amount = int64(arg);
+  if (amount <= 0n) throw invalidExpire(name);
+  return timeOf(context, name, { unit, absolute }, amount);
+}
+
+/** The log time of an argument of EXPIRE and its variants. Zero and negative values are in the past. */
+export function expireTime(context: CommandContext, name: string, form: TimeForm, arg: ByteString): Millis {
+  return timeOf(context, name, form, int64(arg));
+}
+
+function timeOf(context: CommandContext, name: string, { unit, absolute }: TimeForm, amount: bigint): Millis {
+  const scaled = amount * BigInt(unit);
+  if (scaled > INT64_MAX || scaled < INT64_MIN) throw invalidExpire(name);
+  const at = scaled + BigInt(absolute ? context.aheadMs : context.start);
+  if (at > BigInt(EXPIRE_AT_MAX)) throw invalidExpire(name);
+  return Number(at);
+}
+
+/**
+ * Whether the key expires immediately. A relative time is compared with its start, an absolute one with log time, so
+ * that no key expires early.
+ */
+export function hasPassed(context: CommandContext, { absolute }: TimeForm, at: Millis): boolean {
+  return at <= (absolute ? context.time : context.start);
+}

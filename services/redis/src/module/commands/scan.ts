@@ -1,0 +1,106 @@
+// SCAN, HSCAN, SSCAN and ZSCAN. A cursor is a position in the order of hashes. A step ends between two positions, never
+// inside one. Therefore a scan returns every entry that exists during the whole scan at least once, also if other
+// entries are added or removed.
+import {
+  type Arguments,
+  array,
+  type ByteString,
+  bulk,
+  type CommandContext,
+  CommandError,
+  type CountedIndex,
+  globOf,
+  integerArgument,
+  memberOf,
+  type Reply,
+  readU48,
+  syntaxError,
+  type TreeEntry,
+  u48,
+  untilZero,
+  word,
+} from "@quorate/machine";
+
+/** The highest cursor position. */
+export const CURSOR_MAX: number = 2 ** 48 - 1;
+
+interface ScanOptions {
+  /** Whether a key, member or field matches the pattern. */
+  readonly matches: (text: string) => boolean;
+  readonly count: number;
+  readonly type: string | undefined;
+}
+
+/** Parses a cursor like `strtoul`. Values above `CURSOR_MAX` are past the end. */
+export function parseCursor(arg: string): number {
+  const digits = untilZero(arg);
+  if (digits === "") return 0;
+  const [, sign, number] = /^([+-]?)([0-9]+)$/.exec(digits) ?? [];
+  const significant = number?.replace(/^0+(?=.)/, "");
+  // Longer numbers do not fit into 64 bits.
+  const value = significant === undefined || significant.length > 20 ? 2n ** 64n : BigInt(significant);
+  if (value >= 2n ** 64n) throw new CommandError("ERR invalid cursor");
+  return Number(BigInt.asUintN(64, sign === "-" ? -value : value));
+}
+
+export function parseScanOptions({ state }: CommandContext, args: Arguments, withType = false): ScanOptions {
+  let matches = (_: string): boolean => true;
+  let type: string | undefined;
+  let count = 10;
+  for (let at = 0; at < args.length; at += 2) {
+    const option = word(args[at]);
+    const value = args[at + 1];
+    if (value === undefined) throw syntaxError();
+    if (option === "count") {
+      count = integerArgument(value);
+      if (count < 1) throw syntaxError();
+    } else if (option === "match") matches = globOf(value, state.budget);
+    else if (option === "type" && withType) type = value;
+    else throw syntaxError();
+  }
+  return { matches, count, type };
+}
+
+/** One step over a hash, a set or a sorted set. `print` returns the part of the reply for an entry. */
+export function scanMembers(
+  context: CommandContext,
+  [key, cursor, ...options]: Arguments,
+  type: "hash" | "set" | "zset",
+  print: (member: ByteString, value: ByteString) => readonly ByteString[],
+): Reply {
+  const position = parseCursor(cursor!);
+  const collection = context.keys.readCollection(key!, type);
+  // Redis does not parse the options if the key is missing.
+  if (collection === undefined) return reply(0, []);
+  const { count, matches } = parseScanOptions(context, options);
+  const { entries, next } = step(collection.scores ?? collection.index, position, count);
+  const found: ByteString[] = [];
+  for (const [treeKey, value] of entries) {
+    const member = memberOf(treeKey);
+    if (matches(member)) found.push(...print(member, value));
+  }
+  return reply(next, found);
+}
+
+/**
+ * The entries from a position on, and the position of the next ones. Entries with the same position are returned
+ * together.
+ */
+function step(index: CountedIndex, position: number, count: number): { entries: readonly TreeEntry[]; next: number } {
+  const entries: TreeEntry[] = [];
+  if (position > CURSOR_MAX) return { entries, next: 0 };
+  // Redis also returns small hashes at once.
+  if (index.isUnsorted) return { entries: [...index.walk()].filter(([key]) => readU48(key, 0) >= position), next: 0 };
+  let last = -1;
+  for (const entry of index.walk(index.rank(u48(position)))) {
+    const at = readU48(entry[0], 0);
+    if (entries.length >= count && at !== last) return { entries, next: at };
+    entries.push(entry);
+    last = at;
+  }
+  return { entries, next: 0 };
+}
+
+function reply(next: number, found: readonly ByteString[]): Reply {
+  return array([bulk(String(next)), array(found.map(bulk))]);
+}

@@ -1,0 +1,460 @@
+// Scripts and functions in Lua. They are part of the replicated state: what is loaded on one replica is known to all.
+
+import { LuaSyntaxError } from "@quorate/lua";
+import {
+  type Arguments,
+  array,
+  type ByteString,
+  bulk,
+  type CommandContext,
+  type CommandDefinition,
+  CommandError,
+  type CommandFamily,
+  countedKeys,
+  globOf,
+  integer,
+  integerArgument,
+  NO_KEYS,
+  NULL,
+  OK,
+  OUT_OF_MEMORY,
+  type Reply,
+  word,
+} from "@quorate/machine";
+import { DumpReader } from "../rdb/reader.ts";
+import { sealed, unsealed } from "../rdb/seal.ts";
+import { dumpString } from "../rdb/writer.ts";
+import {
+  type Call,
+  compileScript,
+  functionsOf,
+  runFunction,
+  runScript,
+  SCRIPT_FLAGS,
+  shaOfScript,
+} from "../scripts/run-script.ts";
+import { subcommandSyntaxError } from "./subcommands.ts";
+
+const SCRIPT_KEYS = countedKeys(2);
+/** Steps to hash and compile each byte of a script. */
+const COMPILE_STEPS = 0.5;
+/** The regular expression for its words needs stack for each character. */
+const FIRST_LINE_BYTES_MAX = 4096;
+
+function callOf(
+  name: ByteString,
+  [count, ...rest]: Arguments,
+  isReadonly: boolean,
+  refusal?: () => CommandError,
+): Call {
+  const keyCount = integerArgument(count!, refusal);
+  if (keyCount > rest.length) throw new CommandError("ERR Number of keys can't be greater than number of args");
+  if (keyCount < 0) throw new CommandError("ERR Number of keys can't be negative");
+  return { name, keys: rest.slice(0, keyCount), args: rest.slice(keyCount), isReadonly, mayExceedMemory: false };
+}
+
+/** Words of the first line. A value may be in quotation marks. */
+function firstWords(source: ByteString): readonly ByteString[] {
+  const line = source.slice(0, source.indexOf("\n") >>> 0);
+  if (line.length > FIRST_LINE_BYTES_MAX)
+    throw new CommandError(`ERR the first line of a script with #! may have at most ${FIRST_LINE_BYTES_MAX} bytes`);
+  return (line.match(/(?:[^\s"]|"[^"]*")+/g) ?? []).map((text) => text.replaceAll('"', ""));
+}
+
+/** The options in the first line of a script: `#!lua flags=no-writes`. */
+function flagsOf(source: ByteString): readonly ByteString[] {
+  const [engine = "", ...options] = firstWords(source);
+  if (word(engine) !== "#!lua") throw new CommandError(`ERR Unexpected engine in script shebang: ${engine}`);
+  const unknown = options.find((option) => !option.startsWith("flags="));
+  if (unknown !== undefined) throw new CommandError(`ERR Unknown lua shebang option: ${unknown}`);
+  const flags = options.flatMap((option) => option.slice("flags=".length).split(",")).filter((flag) => flag !== "");
+  const unexpected = flags.find((flag) => !SCRIPT_FLAGS.includes(flag));
+  if (unexpected !== undefined) throw new CommandError(`ERR Unexpected flag in script shebang: ${unexpected}`);
+  return flags;
+}
+
+/** The name in the first line of a library: `#!lua name=maths`. */
+function libraryNameOf(source: ByteString): ByteString {
+  if (!source.startsWith("#!")) throw new CommandError("ERR Missing library metadata");
+  const [engine = "", ...options] = firstWords(source.slice(2));
+  const engineName = source[2] === " " ? "" : engine;
+  if (word(engineName) !== "lua") throw new CommandError(`ERR Engine '${engineName}' not found`);
+  const unknown = options.find((option) => !option.startsWith("name="));
+  if (unknown !== undefined) throw new CommandError(`ERR Invalid metadata value given: ${unknown}`);
+  if (options.length > 1) throw new CommandError("ERR Invalid metadata value, name argument was given multiple times");
+  const name = options[0]?.slice("name=".length);
+  if (name === undefined) throw new CommandError("ERR Library name was not given");
+  if (!/^[A-Za-z0-9_]+$/.test(name))
+    throw new CommandError(
+      "ERR Library names can only contain letters, numbers, or underscores(_) and must be at least one character long",
+    );
+  return name;
+}
+
+const mayWrite = (): CommandError =>
+  new CommandError("ERR Can not execute a script with write flag using *_ro command.");
+
+function evaluate(context: CommandContext, source: ByteString, call: Call): Reply {
+  if (!source.startsWith("#!")) return runScript(context, source, call);
+  const flags = flagsOf(source);
+  const isReadonly = flags.includes("no-writes");
+  if (call.isReadonly && !isReadonly) throw mayWrite();
+  return runScript(context, source, { ...call, isReadonly, mayExceedMemory: checkMemory(context, flags) });
+}
+
+/**
+ * Whether a script with these flags may add data although the state is full. Throws if the state is full and the script needs `allow-oom`
+ * or `no-writes` to begin.
+ */
+function checkMemory({ state }: CommandContext, flags: readonly ByteString[]): boolean {
+  const isAllowed = flags.includes("allow-oom");
+  if (state.meta.isFull !== 0 && !isAllowed && !flags.includes("no-writes")) throw new CommandError(OUT_OF_MEMORY);
+  return isAllowed;
+}
+
+/**
+ * Counts the time to hash a script and to compile it. A replica may have compiled it already, but all have to count the same: so
+ * each script is compiled at the cost of the command that brought it.
+ */
+function prepare({ state: { budget } }: CommandContext, source: ByteString, isKnown: boolean): void {
+  budget.hash(source.length);
+  if (!isKnown) budget.step(Math.ceil(source.length * COMPILE_STEPS));
+}
+
+function evalCommand(name: "EVAL" | "EVAL_RO", flags: CommandDefinition["flags"]): CommandDefinition {
+  const isReadonly = name === "EVAL_RO";
+  return {
+    name,
+    arity: -3,
+    flags,
+    runsScript: true,
+    keys: SCRIPT_KEYS,
+    summary: isReadonly
+      ? "Runs a Lua script that does not write. Any replica can run it without the log."
+      : "Runs a Lua script atomically, and keeps it for EVALSHA.",
+    syntax: `${name} script numkeys [key ...] [argument ...]`,
+    examples: [
+      { run: `${name} "return {KEYS[1], ARGV[1]}" 1 city Utrecht`, reply: '1) "city"\n2) "Utrecht"' },
+      { run: `${name} "return redis.call('GET', KEYS[1])" 1 city`, reply: "(nil)" },
+    ],
+    run(context, [source, ...args]) {
+      const sha = shaOfScript(source!);
+      prepare(context, source!, context.state.scripts.read(sha) !== undefined);
+      const reply = evaluate(context, source!, callOf(sha, args, isReadonly));
+      context.state.scripts.remember(sha, source!);
+      return reply;
+    },
+  };
+}
+
+function evalShaCommand(name: "EVALSHA" | "EVALSHA_RO", flags: CommandDefinition["flags"]): CommandDefinition {
+  const sha = "e0e1f9fabfc9d4800c877a703b823ac0578ff8db";
+  return {
+    name,
+    arity: -3,
+    flags,
+    runsScript: true,
+    keys: SCRIPT_KEYS,
+    summary: `Runs a script by the SHA-1 of its text${name === "EVALSHA" ? "" : ". The script does not write"}.`,
+    syntax: `${name} sha1 numkeys [key ...] [argument ...]`,
+    examples: [
+      { run: 'SCRIPT LOAD "return 1"', reply: `"${sha}"` },
+      { run: `${name} ${sha} 0`, reply: "(integer) 1" },
+      { run: `${name} unknown 0`, reply: "(error) NOSCRIPT No matching script. Please use EVAL." },
+    ],
+    run(context, [digest, ...args]) {
+      const found = word(digest);
+      const call = callOf(found, args, name === "EVALSHA_RO");
+      const source = context.state.scripts.read(found);
+      if (source === undefined) throw new CommandError("NOSCRIPT No matching script. Please use EVAL.");
+      return evaluate(context, source, call);
+    },
+  };
+}
+
+function callCommand(name: "FCALL" | "FCALL_RO", flags: CommandDefinition["flags"]): CommandDefinition {
+  return {
+    name,
+    arity: -3,
+    flags,
+    runsScript: true,
+    keys: SCRIPT_KEYS,
+    summary: `Runs a function of a library${name === "FCALL" ? "" : ". The function must have the flag `no-writes`"}.`,
+    syntax: `${name} function numkeys [key ...] [argument ...]`,
+    examples: [{ run: `${name} missing 0`, reply: "(error) ERR Function not found" }],
+    run(context, [called, ...args]) {
+      const found = findFunction(context, called!);
+      if (found === undefined) throw new CommandError("ERR Function not found");
+      const isReadonly = found.flags.includes("no-writes");
+      const call = callOf(called!, args, isReadonly, () => new CommandError("ERR Bad number of keys provided"));
+      if (name === "FCALL_RO" && !isReadonly) throw mayWrite();
+      return runFunction(context, found.source, {
+        ...call,
+        mayExceedMemory: checkMemory(context, found.flags),
+      });
+    },
+  };
+}
+
+interface FoundFunction {
+  readonly source: ByteString;
+  readonly flags: readonly ByteString[];
+}
+
+function findFunction(context: CommandContext, called: ByteString): FoundFunction | undefined {
+  const name = called.toLowerCase();
+  const library = context.state.scripts.libraryOf(name);
+  const source = library && context.state.scripts.library(library);
+  return source === undefined ? undefined : { source, flags: functionsOf(context, source).get(name)!.flags };
+}
+
+/** The number of words of each subcommand, as for `arity`. */
+const SUBCOMMANDS = {
+  SCRIPT: new Map([
+    ["load", 3],
+    ["exists", -3],
+    ["flush", -2],
+    ["kill", 2],
+  ]),
+  FUNCTION: new Map([
+    ["load", -3],
+    ["delete", 3],
+    ["flush", -2],
+    ["list", -2],
+    ["dump", 2],
+    ["restore", -3],
+    ["stats", 2],
+    ["kill", 2],
+  ]),
+};
+
+function checkSubcommand(command: keyof typeof SUBCOMMANDS, [subcommand, ...args]: Arguments): void {
+  const arity = SUBCOMMANDS[command].get(word(subcommand));
+  const words = args.length + 2;
+  if (arity !== undefined && (arity > 0 ? words !== arity : words < -arity))
+    throw arityOf(command.toLowerCase(), subcommand!);
+  if (arity === undefined) throw new CommandError(`ERR unknown subcommand '${subcommand}'. Try ${command} HELP.`);
+}
+
+const arityOf = (command: string, subcommand: ByteString): CommandError =>
+  new CommandError(`ERR wrong number of arguments for '${command}|${word(subcommand)}' command`);
+
+const isFlushOption = (args: Arguments): boolean =>
+  args.length === 0 || (args.length === 1 && ["sync", "async"].includes(word(args[0])));
+
+function runScriptCommand(context: CommandContext, [subcommand, ...args]: Arguments): Reply {
+  const { scripts } = context.state;
+  switch (word(subcommand)) {
+    case "load": {
+      if (args.length !== 1) throw arityOf("script", subcommand!);
+      prepare(context, args[0]!, false);
+      if (args[0]!.startsWith("#!")) flagsOf(args[0]!);
+      try {
+        compileScript(args[0]!, "user_script");
+      } catch (error) {
+        if (!(error instanceof LuaSyntaxError)) throw error;
+        throw new CommandError(`ERR Error compiling script (new function): ${error.message}`);
+      }
+      return bulk(scripts.load(args[0]!));
+    }
+    case "exists":
+      if (args.length === 0) throw arityOf("script", subcommand!);
+      return array(args.map((name) => integer(scripts.read(word(name)) === undefined ? 0 : 1)));
+    case "flush":
+      if (!isFlushOption(args)) throw new CommandError("ERR SCRIPT FLUSH only support SYNC|ASYNC option");
+      scripts.flush();
+      return OK;
+    default:
+      throw new CommandError("NOTBUSY No scripts in execution right now.");
+  }
+}
+
+function loadLibrary(context: CommandContext, args: Arguments): Reply {
+  const options = args.slice(0, -1);
+  const unknown = options.find((option) => word(option) !== "replace");
+  if (unknown !== undefined) throw new CommandError(`ERR Unknown option given: ${unknown}`);
+  return bulk(addLibrary(context, args.at(-1)!, options.length > 0));
+}
+
+function addLibrary(context: CommandContext, source: ByteString, isReplaced: boolean): ByteString {
+  prepare(context, source, false);
+  const name = libraryNameOf(source);
+  const { scripts } = context.state;
+  if (!isReplaced && scripts.library(name) !== undefined)
+    throw new CommandError(`ERR Library '${name}' already exists`);
+  const functions = [...functionsOf(context, source, true).keys()];
+  const taken = functions.find((each) => (scripts.libraryOf(each) ?? name) !== name);
+  if (taken !== undefined) throw new CommandError(`ERR Function ${taken} already exists`);
+  removeLibrary(context, name);
+  scripts.addLibrary(name, source, functions);
+  return name;
+}
+
+/** The byte before a library in a dump. */
+const LIBRARY = "\xf5";
+const POLICIES = ["flush", "append", "replace"];
+
+function restoreLibraries(context: CommandContext, dump: ByteString, policy: string): void {
+  if (!POLICIES.includes(policy))
+    throw new CommandError("ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.");
+  context.state.budget.readBytes(dump.length);
+  const reader = new DumpReader(unsealed(dump), context);
+  if (policy === "flush") context.state.scripts.removeLibraries();
+  while (!reader.done) {
+    if (reader.take(1) !== LIBRARY) throw new CommandError("ERR given type is not a function");
+    const source = reader.string();
+    const name = libraryNameOf(source);
+    if (policy !== "replace" && context.state.scripts.library(name) !== undefined)
+      throw new CommandError(`ERR Library ${name} already exists`);
+    addLibrary(context, source, true);
+  }
+}
+
+function statistics(context: CommandContext): Reply {
+  const libraries = context.state.scripts.libraries();
+  const functions = libraries.reduce((sum, [, source]) => sum + functionsOf(context, source).size, 0);
+  const counts: Reply = {
+    kind: "map",
+    entries: [
+      [bulk("libraries_count"), integer(libraries.length)],
+      [bulk("functions_count"), integer(functions)],
+    ],
+  };
+  return {
+    kind: "map",
+    entries: [
+      [bulk("running_script"), NULL],
+      [bulk("engines"), { kind: "map", entries: [[bulk("LUA"), counts]] }],
+    ],
+  };
+}
+
+function removeLibrary(context: CommandContext, name: ByteString): boolean {
+  const { scripts } = context.state;
+  const source = scripts.library(name);
+  if (source === undefined) return false;
+  scripts.removeLibrary(name, [...functionsOf(context, source).keys()]);
+  return true;
+}
+
+function listLibraries(context: CommandContext, args: Arguments): Reply {
+  let matches: ((name: string) => boolean) | undefined;
+  let withCode = false;
+  for (let at = 0; at < args.length; at++) {
+    if (word(args[at]) === "withcode" && !withCode) withCode = true;
+    else if (word(args[at]) === "libraryname" && matches === undefined) {
+      if (at + 1 >= args.length) throw new CommandError("ERR library name argument was not given");
+      matches = globOf(args[++at]!, context.state.budget);
+    } else throw new CommandError(`ERR Unknown argument ${args[at]}`);
+  }
+  const libraries = context.state.scripts.libraries().filter(([name]) => matches?.(name) !== false);
+  return array(
+    libraries.map(([name, source]) => {
+      const functions = [...functionsOf(context, source).values()].map(
+        ({ name, description, flags }): Reply => ({
+          kind: "map",
+          entries: [
+            [bulk("name"), bulk(name)],
+            [bulk("description"), description === undefined ? NULL : bulk(description)],
+            [bulk("flags"), { kind: "set", items: flags.map(bulk) }],
+          ],
+        }),
+      );
+      const entries: [Reply, Reply][] = [
+        [bulk("library_name"), bulk(name)],
+        [bulk("engine"), bulk("LUA")],
+        [bulk("functions"), array(functions)],
+      ];
+      if (withCode) entries.push([bulk("library_code"), bulk(source)]);
+      return { kind: "map", entries };
+    }),
+  );
+}
+
+function runFunctionCommand(context: CommandContext, [subcommand, ...args]: Arguments): Reply {
+  switch (word(subcommand)) {
+    case "load":
+      return loadLibrary(context, args);
+    case "delete":
+      if (args.length !== 1) throw arityOf("function", subcommand!);
+      if (!removeLibrary(context, args[0]!)) throw new CommandError("ERR Library not found");
+      return OK;
+    case "flush":
+      if (args.length > 1) throw subcommandSyntaxError("FUNCTION", subcommand!);
+      if (!isFlushOption(args)) throw new CommandError("ERR FUNCTION FLUSH only supports SYNC|ASYNC option");
+      context.state.scripts.removeLibraries();
+      return OK;
+    case "list":
+      return listLibraries(context, args);
+    case "dump":
+      return bulk(
+        sealed(
+          context.state.scripts
+            .libraries()
+            .map(([, source]) => LIBRARY + dumpString(source))
+            .join(""),
+        ),
+      );
+    case "restore":
+      if (args.length > 2) throw subcommandSyntaxError("FUNCTION", subcommand!);
+      restoreLibraries(context, args[0]!, word(args[1] ?? "append"));
+      return OK;
+    case "stats":
+      return statistics(context);
+    default:
+      throw new CommandError("NOTBUSY No scripts in execution right now.");
+  }
+}
+
+export const scriptCommands: CommandFamily = {
+  name: "scripting",
+  title: "Scripts",
+  commands: [
+    evalCommand("EVAL", ["write", "grows", "no-script"]),
+    evalCommand("EVAL_RO", ["readonly", "no-script"]),
+    evalShaCommand("EVALSHA", ["write", "grows", "no-script"]),
+    evalShaCommand("EVALSHA_RO", ["readonly", "no-script"]),
+    callCommand("FCALL", ["write", "grows", "no-script"]),
+    callCommand("FCALL_RO", ["readonly", "no-script"]),
+    {
+      name: "SCRIPT",
+      arity: -2,
+      flags: ["write", "no-script"],
+      keys: NO_KEYS,
+      summary: "Loads scripts for EVALSHA, on all replicas; checks which ones are loaded; or removes all.",
+      syntax: "SCRIPT LOAD script | EXISTS sha1 [sha1 ...] | FLUSH [SYNC | ASYNC]",
+      examples: [
+        { run: 'SCRIPT LOAD "return 1"', reply: '"e0e1f9fabfc9d4800c877a703b823ac0578ff8db"' },
+        {
+          run: "SCRIPT EXISTS e0e1f9fabfc9d4800c877a703b823ac0578ff8db other",
+          reply: "1) (integer) 1\n2) (integer) 0",
+        },
+        { run: "SCRIPT FLUSH", reply: "OK" },
+      ],
+      subcommands: [...SUBCOMMANDS.SCRIPT.keys()],
+      validate: (args) => checkSubcommand("SCRIPT", args),
+      run: runScriptCommand,
+    },
+    {
+      name: "FUNCTION",
+      arity: -2,
+      flags: ["write", "grows", "no-script"],
+      keys: NO_KEYS,
+      summary: "Loads, lists and removes libraries of functions for FCALL, on all replicas.",
+      syntax:
+        "FUNCTION LOAD [REPLACE] library | DELETE name | FLUSH [SYNC | ASYNC] | LIST [LIBRARYNAME pattern] [WITHCODE] | DUMP | RESTORE dump [FLUSH | APPEND | REPLACE] | STATS",
+      examples: [
+        {
+          run: "FUNCTION LOAD \"#!lua name=maths\\nredis.register_function('double', function(keys, args) return 2 * args[1] end)\"",
+          reply: '"maths"',
+        },
+        { run: "FCALL double 0 21", reply: "(integer) 42" },
+        { run: "FUNCTION DELETE maths", reply: "OK" },
+      ],
+      onlyRemoves: ([subcommand]) => !["load", "restore"].includes(word(subcommand)),
+      subcommands: [...SUBCOMMANDS.FUNCTION.keys()],
+      validate: (args) => checkSubcommand("FUNCTION", args),
+      run: runFunctionCommand,
+    },
+  ],
+};

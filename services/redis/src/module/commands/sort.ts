@@ -1,0 +1,226 @@
+// SORT: the elements of a list, set or sorted set in another order, or values of keys that are named after them.
+import {
+  type Arguments,
+  array,
+  type ByteString,
+  bulkOrNull,
+  type CommandContext,
+  type CommandDefinition,
+  CommandError,
+  integer,
+  integerArgument,
+  type KeyEntry,
+  type KeySpec,
+  memberKey,
+  memberOf,
+  parseDouble,
+  type Reply,
+  syntaxError,
+  type TreeEntry,
+  untilZero,
+  VALUE_BYTES,
+  word,
+  wouldExceed,
+  wrongType,
+} from "@quorate/machine";
+import { SortedSet } from "./sorted-set.ts";
+
+interface SortOptions {
+  readonly by: ByteString | undefined;
+  /** A pattern of BY had no `*`. As in Redis, a later BY does not change that. */
+  readonly keepsOrder: boolean;
+  readonly get: readonly ByteString[];
+  readonly offset: number;
+  /** Negative: no limit. */
+  readonly limit: number;
+  readonly descending: boolean;
+  readonly alpha: boolean;
+  readonly target: ByteString | undefined;
+}
+
+function sortOptions(args: Arguments, canStore: boolean): SortOptions {
+  const get: ByteString[] = [];
+  let by: ByteString | undefined;
+  let target: ByteString | undefined;
+  let [offset, limit, descending, alpha, keepsOrder] = [0, -1, false, false, false];
+  for (let at = 0; at < args.length; at++) {
+    const option = word(args[at]);
+    const left = args.length - at - 1;
+    if (option === "asc" || option === "desc") descending = option === "desc";
+    else if (option === "alpha") alpha = true;
+    else if (option === "limit" && left >= 2) {
+      offset = integerArgument(args[++at]!);
+      limit = integerArgument(args[++at]!);
+    } else if (option === "by" && left >= 1) {
+      by = args[++at]!;
+      keepsOrder ||= !by.includes("*");
+    } else if (option === "get" && left >= 1) get.push(args[++at]!);
+    else if (canStore && option === "store" && left >= 1) target = args[++at]!;
+    else throw syntaxError();
+  }
+  return { by, keepsOrder, get, offset: Math.max(0, offset), limit, descending, alpha, target };
+}
+
+/** The value that a pattern names: `*` stands for the element, `->` precedes a hash field, `#` is the element itself. */
+function lookUp({ keys, config }: CommandContext, pattern: ByteString, element: ByteString): ByteString | undefined {
+  if (pattern === "#") return element;
+  const star = pattern.indexOf("*");
+  if (star < 0) return undefined;
+  const arrow = pattern.indexOf("->", star + 1);
+  const hasField = arrow >= 0 && arrow + 2 < pattern.length;
+  const key = pattern.slice(0, star) + element + pattern.slice(star + 1, hasField ? arrow : undefined);
+  const entry = key.length > config.keyBytesMax ? undefined : keys.read(key);
+  if (entry?.type !== (hasField ? "hash" : "string")) return undefined;
+  return hasField ? keys.open(entry).index.get(memberKey(pattern.slice(arrow + 2))) : keys.bodyOf(entry);
+}
+
+/** The elements in the order of the collection, from `offset` on. Sets are in no useful order. */
+function elementsOf(
+  { keys }: CommandContext,
+  entry: KeyEntry,
+  { offset, limit, descending }: Pick<SortOptions, "offset" | "limit" | "descending">,
+): readonly ByteString[] {
+  const collection = keys.open(entry);
+  const { index } = collection;
+  if (entry.type === "set") return Array.from(index.walk(), ([key]) => memberOf(key));
+  const count = Math.min(limit < 0 ? Infinity : limit, index.size - offset);
+  if (count <= 0) return [];
+  if (entry.type === "list")
+    return index.slice(descending ? index.size - 1 - offset : offset, count, descending).map(([, element]) => element);
+  const first = descending ? index.size - offset - count : offset;
+  return new SortedSet(collection).slice({ first, count }, descending).map(({ member }) => member);
+}
+
+interface Weighted {
+  readonly element: ByteString;
+  /** A number, or a text with ALPHA. Undefined texts are lowest. */
+  readonly weight: number | ByteString | undefined;
+}
+
+function compareWeighted(left: Weighted, right: Weighted): number {
+  if (left.weight === right.weight)
+    return typeof left.weight === "number"
+      ? left.element < right.element
+        ? -1
+        : left.element > right.element
+          ? 1
+          : 0
+      : 0;
+  if (left.weight === undefined) return -1;
+  return right.weight !== undefined && left.weight < right.weight ? -1 : 1;
+}
+
+/** Smaller numbers have less precision. `strtod` reports them as an underflow. */
+const SMALLEST_NORMAL = 2 ** -1022;
+
+/** Parses a weight like `strtod`, which accepts leading spaces and an empty text. */
+function weightOf(text: ByteString): number {
+  const number = untilZero(text);
+  const value = number === "" ? 0 : parseDouble(number.replace(/^[ \t\n\v\f\r]+/, ""));
+  if (value === undefined || (value !== 0 && Math.abs(value) < SMALLEST_NORMAL))
+    throw new CommandError("ERR One or more scores can't be converted into double");
+  return value;
+}
+
+function sortedElements(context: CommandContext, entry: KeyEntry, options: SortOptions): readonly ByteString[] {
+  const { by, keepsOrder, offset, limit, descending } = options;
+  if (keepsOrder && entry.type !== "set") return elementsOf(context, entry, options);
+  // A set has no order to keep, so its members are sorted as texts.
+  const pattern = keepsOrder ? undefined : by;
+  const alpha = options.alpha || keepsOrder;
+  const weighted = elementsOf(context, entry, { offset: 0, limit: -1, descending: false }).map((element): Weighted => {
+    const text = pattern === undefined ? element : lookUp(context, pattern, element);
+    context.state.budget.readBytes(1 + element.length + (text?.length ?? 0));
+    return { element, weight: alpha ? text : text === undefined ? 0 : weightOf(text) };
+  });
+  weighted.sort(descending ? (left, right) => compareWeighted(right, left) : compareWeighted);
+  return weighted.slice(offset, limit < 0 ? undefined : offset + limit).map(({ element }) => element);
+}
+
+/** Replaces each element by the values that the patterns of GET name. */
+function selectValues(
+  context: CommandContext,
+  elements: readonly ByteString[],
+  patterns: readonly ByteString[],
+): readonly (ByteString | undefined)[] {
+  if (patterns.length === 0) return elements;
+  const { replyBytesMax } = context.config;
+  const values: (ByteString | undefined)[] = [];
+  let bytes = 0;
+  for (const element of elements) {
+    for (const pattern of patterns) {
+      const value = lookUp(context, pattern, element);
+      bytes += VALUE_BYTES + (value?.length ?? 0);
+      if (bytes > replyBytesMax) throw wouldExceed(replyBytesMax);
+      values.push(value);
+    }
+  }
+  return values;
+}
+
+function sort(context: CommandContext, [key, ...args]: Arguments, canStore: boolean): Reply {
+  const { keys } = context;
+  const options = sortOptions(args, canStore);
+  const entry = keys.read(key!);
+  if (entry !== undefined && !["list", "set", "zset"].includes(entry.type)) throw wrongType();
+  const elements = entry === undefined ? [] : sortedElements(context, entry, options);
+  const values = selectValues(context, elements, options.get);
+  const { target } = options;
+  if (target === undefined) return array(values.map(bulkOrNull));
+  if (values.length > 0) {
+    const list = keys.newCollection("list");
+    list.index.replaceAll(values.map((value = ""): TreeEntry => ["", value]));
+    keys.saveCollection(target, list, "sortstore");
+  } else if (keys.read(target) !== undefined) keys.remove(target, "del");
+  return integer(values.length);
+}
+
+/** The sorted key, and the last key after STORE. The keys that patterns name depend on the elements. */
+const SORT_KEYS: KeySpec = (words) => {
+  let target: number | undefined;
+  for (let at = 2; at < words.length; at++) {
+    const option = word(words[at]);
+    if (option === "limit") at += 2;
+    else if (option === "get" || option === "by") at++;
+    else if (option === "store" && at + 1 < words.length) target = ++at;
+  }
+  return target === undefined ? [1] : [1, target];
+};
+
+export const sortCommands: readonly CommandDefinition[] = [
+  {
+    name: "SORT",
+    arity: -2,
+    flags: ["write", "grows"],
+    keys: SORT_KEYS,
+    summary:
+      "Returns the elements of a list, set or sorted set, sorted as numbers, or as texts with ALPHA. BY sorts by the values of other keys, GET returns them; `*` in a pattern stands for the element, `key->field` names a hash field, and `#` is the element itself. STORE stores the result as a list.",
+    syntax:
+      "SORT key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC | DESC] [ALPHA] [STORE destination]",
+    examples: [
+      { run: "RPUSH ids 3 1 2", reply: "(integer) 3" },
+      { run: "SORT ids DESC LIMIT 0 2", reply: '1) "3"\n2) "2"' },
+      { run: "MSET name:1 zoe name:2 ann name:3 bob", reply: "OK" },
+      {
+        run: "SORT ids BY name:* ALPHA GET # GET name:*",
+        reply: '1) "2"\n2) "ann"\n3) "3"\n4) "bob"\n5) "1"\n6) "zoe"',
+      },
+      { run: "SORT ids STORE sorted", reply: "(integer) 3" },
+      { run: "LRANGE sorted 0 -1", reply: '1) "1"\n2) "2"\n3) "3"' },
+    ],
+    run: (context, args) => sort(context, args, true),
+  },
+  {
+    name: "SORT_RO",
+    arity: -2,
+    flags: ["readonly"],
+    keys: SORT_KEYS,
+    summary: "Same as SORT without STORE.",
+    syntax: "SORT_RO key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC | DESC] [ALPHA]",
+    examples: [
+      { run: "RPUSH ids 3 1 2", reply: "(integer) 3" },
+      { run: "SORT_RO ids", reply: '1) "1"\n2) "2"\n3) "3"' },
+    ],
+    run: (context, args) => sort(context, args, false),
+  },
+];

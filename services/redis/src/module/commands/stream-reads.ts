@@ -1,0 +1,246 @@
+// XREAD and XREADGROUP: new entries of several streams.
+//
+// With BLOCK, the server repeats the command while the reply is null.
+import type { Millis } from "@quorate/core";
+import {
+  type Arguments,
+  array,
+  type ByteString,
+  bulk,
+  type CommandContext,
+  type CommandDefinition,
+  CommandError,
+  errorWith,
+  int64,
+  integerArgument,
+  type KeySpec,
+  NULL_ARRAY,
+  type Reply,
+  syntaxError,
+  word,
+} from "@quorate/machine";
+import {
+  CONSUMER_CREATED,
+  type Entry,
+  entryReply,
+  type Group,
+  readStream,
+  type Stream,
+  takeEntries,
+} from "./stream.ts";
+import { HIGHEST_ID, LOWEST_ID, nextId, parseId, type StreamId } from "./stream-id.ts";
+
+type Name = "XREAD" | "XREADGROUP";
+
+interface ReadOptions {
+  readonly keys: readonly ByteString[];
+  readonly ids: readonly ByteString[];
+  /** 0: all entries. */
+  readonly count: number;
+  /** How long to wait for entries; 0: without limit, undefined: not at all. */
+  readonly block: Millis | undefined;
+  readonly group: { readonly name: ByteString; readonly consumer: ByteString } | undefined;
+  /** XREADGROUP: do not keep the entries as pending. */
+  readonly noAck: boolean;
+}
+
+function readOptions(name: Name, args: Arguments): ReadOptions {
+  let count = 0;
+  let block: Millis | undefined;
+  let group: ReadOptions["group"];
+  let noAck = false;
+  for (let at = 0; at < args.length; at++) {
+    const option = word(args[at]);
+    const left = args.length - at - 1;
+    if (option === "block" && left >= 1) block = timeout(args[++at]!);
+    else if (option === "count" && left >= 1) count = Math.max(0, integerArgument(args[++at]!));
+    else if (option === "streams" && left >= 1) {
+      if (left % 2 !== 0)
+        throw new CommandError(
+          "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.",
+        );
+      if (name === "XREADGROUP" && group === undefined)
+        throw new CommandError("ERR Missing GROUP option for XREADGROUP");
+      const ids = at + 1 + left / 2;
+      return { keys: args.slice(at + 1, ids), ids: args.slice(ids), count, block, group, noAck };
+    } else if (option === "group" && left >= 2) {
+      checkGroupOption(name, "GROUP");
+      group = { name: args[at + 1]!, consumer: args[at + 2]! };
+      at += 2;
+    } else if (option === "noack") {
+      checkGroupOption(name, "NOACK");
+      noAck = true;
+    } else throw syntaxError();
+  }
+  throw syntaxError();
+}
+
+function checkGroupOption(name: Name, option: string): void {
+  if (name === "XREAD")
+    throw new CommandError(`ERR The ${option} option is only supported by XREADGROUP. You called XREAD instead.`);
+}
+
+function timeout(arg: ByteString): Millis {
+  const value = int64(arg, () => new CommandError("ERR timeout is not an integer or out of range"));
+  if (value < 0n) throw new CommandError("ERR timeout is negative");
+  return Number(value);
+}
+
+/** Replaces each ID `$` by the last ID of its stream. Otherwise a repeated XREAD would skip the entries that it waits for. */
+function fixLastIds(args: Arguments, query: (words: Arguments) => Reply): Arguments {
+  const { ids, keys } = readOptions("XREAD", args);
+  const fixed = ids.map((id, at) => {
+    if (id !== "$") return id;
+    const info = query(["XINFO", "STREAM", keys[at]!]);
+    const last =
+      info.kind === "map" ? info.entries.find(([name]) => isText(name, "last-generated-id"))?.[1] : undefined;
+    return last?.kind === "bulk" ? last.value : "0-0";
+  });
+  return [...args.slice(0, args.length - ids.length), ...fixed];
+}
+
+const isText = (reply: Reply, text: string): boolean => reply.kind === "bulk" && reply.value === text;
+
+const STREAM_KEYS: KeySpec = (words) => {
+  const first = words.findIndex((each, at) => at > 0 && word(each) === "streams") + 1;
+  const count = first === 0 ? 0 : Math.floor((words.length - first) / 2);
+  return Array.from({ length: count }, (_, at) => first + at);
+};
+
+/** A stream, and the ID after which to read. */
+interface Source {
+  readonly key: ByteString;
+  readonly stream: Stream | undefined;
+  readonly after: StreamId;
+}
+
+function readNew(context: CommandContext, args: Arguments): Reply {
+  const { keys, ids, count } = readOptions("XREAD", args);
+  const sources = keys.map((key, at): Source => {
+    const stream = readStream(context, key);
+    const id = ids[at]!;
+    if (id === ">")
+      throw new CommandError(
+        "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.",
+      );
+    return { key, stream, after: id === "$" ? (stream?.lastId ?? LOWEST_ID) : parseId(id) };
+  });
+  const found = sources.flatMap(({ key, stream, after }) => {
+    if (stream === undefined || stream.length === 0 || stream.lastEntryId <= after) return [];
+    const entries = takeEntries(context, stream.range(nextId(after)!, HIGHEST_ID), count);
+    return [[bulk(key), array(entries.map(entryReply))] as const];
+  });
+  return found.length === 0 ? NULL_ARRAY : { kind: "named", entries: found };
+}
+
+/** The entries that no consumer of the group has received. They become pending entries of this consumer. */
+function deliver(context: CommandContext, stream: Stream, group: Group, options: ReadOptions): readonly Entry[] {
+  const consumer = stream.seeConsumer(group, options.group!.consumer, context.start);
+  const entries = takeEntries(context, stream.range(nextId(group.lastId)!, HIGHEST_ID), options.count);
+  for (const { id } of entries) {
+    const isCounted = group.entriesRead !== undefined && !stream.hasGap(id);
+    group.entriesRead = isCounted ? group.entriesRead! + 1 : stream.entriesUpTo(id);
+    group.lastId = id;
+    const pending = { id, consumer: consumer.number, deliveredAt: context.start, deliveries: 1 };
+    if (!options.noAck) stream.savePending(group, pending, stream.pending(group, id));
+  }
+  stream.saveGroup(group);
+  return entries;
+}
+
+/** The pending entries of the consumer after an ID. */
+function deliverAgain(
+  context: CommandContext,
+  stream: Stream,
+  group: Group,
+  { group: reader, count }: ReadOptions,
+  after: StreamId,
+): readonly Entry[] {
+  const consumer = stream.seeConsumer(group, reader!.consumer, context.start);
+  const entries = takeEntries(context, stream.pendingEntries(group, nextId(after)!, consumer), count);
+  for (const { id, words } of entries) {
+    if (words === undefined) continue;
+    const before = stream.pending(group, id)!;
+    stream.savePending(group, { ...before, deliveredAt: context.start, deliveries: before.deliveries + 1 }, before);
+  }
+  return entries;
+}
+
+function readAsGroup(context: CommandContext, args: Arguments): Reply {
+  const options = readOptions("XREADGROUP", args);
+  const { name } = options.group!;
+  const open = (key: ByteString): { readonly stream: Stream; readonly group: Group } => {
+    const stream = readStream(context, key);
+    const group = stream?.group(name);
+    if (stream !== undefined && group !== undefined) return { stream, group };
+    throw errorWith`NOGROUP No such key '${key}' or consumer group '${name}' in XREADGROUP with GROUP option`;
+  };
+  const after = options.keys.map((key, at) => {
+    open(key);
+    const id = options.ids[at]!;
+    if (id === "$")
+      throw new CommandError(
+        "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set.",
+      );
+    return id === ">" ? HIGHEST_ID : parseId(id);
+  });
+  const found = options.keys.flatMap((key, at) => {
+    // A key can occur twice, so each stream is opened after the previous one was saved.
+    const { stream, group } = open(key);
+    const isNew = after[at] === HIGHEST_ID;
+    if (isNew && stream.lastEntryId <= group.lastId) return [];
+    const event = stream.consumer(group, options.group!.consumer) === undefined ? CONSUMER_CREATED : "xreadgroup";
+    const entries = isNew
+      ? deliver(context, stream, group, options)
+      : deliverAgain(context, stream, group, options, after[at]!);
+    stream.save(context, key, event);
+    return [[bulk(key), array(entries.map(entryReply))] as const];
+  });
+  return found.length === 0 ? NULL_ARRAY : { kind: "named", entries: found };
+}
+
+export const readCommands: readonly CommandDefinition[] = [
+  {
+    name: "XREAD",
+    arity: -4,
+    flags: ["readonly"],
+    keys: STREAM_KEYS,
+    summary:
+      "Returns the entries of several streams after an ID each; null if there are none. `$` is the last ID of a stream.",
+    syntax: "XREAD [COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]",
+    examples: [
+      { run: "XADD trips 5-1 to Utrecht", reply: '"5-1"' },
+      {
+        run: "XREAD COUNT 10 STREAMS trips 0",
+        reply: '1) 1) "trips"\n   2) 1) 1) "5-1"\n         2) 1) "to"\n            2) "Utrecht"',
+      },
+      { run: "XREAD STREAMS trips 5-1", reply: "(nil)" },
+    ],
+    blocks: (args) => readOptions("XREAD", args).block,
+    repeatedArguments: fixLastIds,
+    run: readNew,
+  },
+  {
+    name: "XREADGROUP",
+    arity: -7,
+    flags: ["write"],
+    keys: STREAM_KEYS,
+    summary:
+      "Returns entries to a consumer of a group. With the ID `>`, these are entries that no consumer has received; they stay pending until XACK, unless NOACK is given. With another ID, these are the consumer's pending entries after it.",
+    syntax:
+      "XREADGROUP GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS key [key ...] id [id ...]",
+    examples: [
+      { run: "XADD trips 5-1 to Utrecht", reply: '"5-1"' },
+      { run: "XGROUP CREATE trips drivers 0", reply: "OK" },
+      {
+        run: "XREADGROUP GROUP drivers ann STREAMS trips >",
+        reply: '1) 1) "trips"\n   2) 1) 1) "5-1"\n         2) 1) "to"\n            2) "Utrecht"',
+      },
+      { run: "XREADGROUP GROUP drivers bob STREAMS trips >", reply: "(nil)" },
+      { run: "XACK trips drivers 5-1", reply: "(integer) 1" },
+    ],
+    needsStreams: true,
+    blocks: (args) => readOptions("XREADGROUP", args).block,
+    run: readAsGroup,
+  },
+];

@@ -1,0 +1,409 @@
+// A stream as two counted indexes: the entries by ID, and the stream's state with its consumer groups.
+//
+// Keys of the second index:
+//
+//   s                        last ID, highest deleted ID, number of entries ever added, next group or consumer number
+//   g name                   consumer group
+//   m group c name           consumer: its number
+//   m group n consumer       consumer: name, and when it was last seen
+//   m group p id             entry that was delivered and not acknowledged
+//   m group q consumer id    the same entries by consumer
+//
+// The first record always exists, so an empty stream keeps its key.
+import type { Millis } from "@quorate/core";
+import {
+  afterPrefix,
+  array,
+  type Budget,
+  type ByteString,
+  bulk,
+  type Collection,
+  type CommandContext,
+  type CountedIndex,
+  integerArgument,
+  joined,
+  NULL_ARRAY,
+  type Reply,
+  sized,
+  Unpacker,
+  u48,
+  VALUE_BYTES,
+  varint,
+  wouldExceed,
+} from "@quorate/machine";
+import { formatId, HIGHEST_ID, LOWEST_ID, nextId, type StreamId } from "./stream-id.ts";
+
+const STATE_KEY = "s";
+const ID_BYTES = LOWEST_ID.length;
+/** As a node of a stream in Redis. */
+export const BLOCK_ENTRIES = 100;
+
+export interface Entry {
+  readonly id: StreamId;
+  /** Fields and values, alternating. Undefined if the entry was deleted, but is still pending. */
+  readonly words: readonly ByteString[] | undefined;
+}
+
+export interface Group {
+  readonly name: ByteString;
+  readonly number: number;
+  lastId: StreamId;
+  /** Number of entries up to `lastId` that were ever added, if known. */
+  entriesRead: number | undefined;
+}
+
+export interface Consumer {
+  readonly name: ByteString;
+  readonly number: number;
+  readonly seenAt: Millis;
+}
+
+/** An entry that was delivered and not acknowledged. */
+export interface Pending {
+  readonly id: StreamId;
+  /** The number of the consumer. */
+  readonly consumer: number;
+  readonly deliveredAt: Millis;
+  readonly deliveries: number;
+}
+
+/** The event when a group gets a new consumer. */
+export const CONSUMER_CREATED = "xgroup-createconsumer";
+
+export class Stream {
+  lastId: StreamId = LOWEST_ID;
+  maxDeletedId: StreamId = LOWEST_ID;
+  entriesAdded = 0;
+  #nextNumber = 1;
+  readonly #collection: Collection;
+  readonly #budget: Budget;
+
+  constructor(collection: Collection, budget: Budget) {
+    this.#budget = budget;
+    this.#collection = collection;
+    const record = collection.index.get(STATE_KEY);
+    if (record === undefined) return;
+    this.lastId = record.slice(0, ID_BYTES);
+    this.maxDeletedId = record.slice(ID_BYTES, 2 * ID_BYTES);
+    const unpacker = new Unpacker(record, 2 * ID_BYTES);
+    this.entriesAdded = unpacker.varint();
+    this.#nextNumber = unpacker.varint();
+  }
+
+  save({ keys }: CommandContext, key: ByteString, event: string): void {
+    this.pack();
+    keys.saveCollection(key, this.#collection, event);
+  }
+
+  /** Writes the state into the collection. */
+  pack(): void {
+    const numbers = varint(this.entriesAdded) + varint(this.#nextNumber);
+    this.#state.put(STATE_KEY, this.lastId + this.maxDeletedId + numbers);
+  }
+
+  get length(): number {
+    return this.#entries.size;
+  }
+
+  /** The ID of the first entry; 0-0 if there is none. */
+  get firstId(): StreamId {
+    return this.#entries.at(0)?.[0] ?? LOWEST_ID;
+  }
+
+  /** The ID of the last entry that still exists; 0-0 if there is none. */
+  get lastEntryId(): StreamId {
+    return this.#entries.at(this.length - 1)?.[0] ?? LOWEST_ID;
+  }
+
+  /** Adds an entry. Its ID must be above `lastId`. */
+  append(id: StreamId, words: readonly ByteString[]): void {
+    let record = "";
+    for (const word of words) record += sized(word);
+    this.#entries.putLast(id, joined(record));
+    this.entriesAdded++;
+    this.lastId = id;
+  }
+
+  entry(id: StreamId): Entry | undefined {
+    const record = this.#entries.get(id);
+    return record === undefined ? undefined : unpackEntry(id, record, this.#budget);
+  }
+
+  has(id: StreamId): boolean {
+    return this.#entries.has(id);
+  }
+
+  /** The entries between two IDs, both included, from the lowest or from the highest. */
+  *range(start: StreamId, end: StreamId, reverse = false): Generator<Entry> {
+    const after = nextId(end);
+    const rank = reverse
+      ? (after === undefined ? this.length : this.#entries.rank(after)) - 1
+      : this.#entries.rank(start);
+    for (const [id, record] of this.#entries.walk(rank, reverse)) {
+      if (reverse ? id < start : id > end) return;
+      yield unpackEntry(id, record, this.#budget);
+    }
+  }
+
+  delete(id: StreamId): boolean {
+    if (!this.#entries.delete(id)) return false;
+    if (id > this.maxDeletedId) this.maxDeletedId = id;
+    return true;
+  }
+
+  /** The number of entries before an ID. */
+  rank(id: StreamId): number {
+    return this.#entries.rank(id);
+  }
+
+  /**
+   * The number of entries in the oldest blocks that contain at most `count`. A block has the places of `BLOCK_ENTRIES` entries, in the
+   * order in which they were added, or of half the entries that should remain, if these are fewer, but at least 2.
+   */
+  inWholeBlocks(count: number): number {
+    if (count === this.length) return count;
+    const size = Math.min(BLOCK_ENTRIES, Math.max(2, Math.ceil((this.length - count) / 2)));
+    const removed = Math.max(0, this.entriesAdded - this.length);
+    const first = size - (removed % size);
+    return count < first ? 0 : first + Math.floor((count - first) / size) * size;
+  }
+
+  /** Removes the oldest entries. */
+  trim(count: number): void {
+    this.#entries.removeRange(0, count);
+  }
+
+  /** Whether an entry at or after `start` was deleted, so that counting the entries after it is not exact. */
+  hasGap(start: StreamId): boolean {
+    const { maxDeletedId } = this;
+    return this.length > 0 && maxDeletedId !== LOWEST_ID && this.firstId <= maxDeletedId && start <= maxDeletedId;
+  }
+
+  /** The number of entries up to this ID that were ever added, or undefined if it cannot be derived. */
+  entriesUpTo(id: StreamId): number | undefined {
+    const { entriesAdded, length, lastId, maxDeletedId, firstId } = this;
+    if (entriesAdded === 0) return 0;
+    if (id === lastId || (length === 0 && id < lastId)) return entriesAdded;
+    if (id > lastId || (maxDeletedId !== LOWEST_ID && maxDeletedId >= firstId) || id > firstId) return undefined;
+    return entriesAdded - length + (id === firstId ? 1 : 0);
+  }
+
+  group(name: ByteString): Group | undefined {
+    const record = this.#state.get(`g${name}`);
+    return record === undefined ? undefined : unpackGroup(name, record);
+  }
+
+  /** The groups, sorted by name. */
+  get groups(): readonly Group[] {
+    return Array.from(this.#withPrefix("g"), ([name, record]) => unpackGroup(name, record));
+  }
+
+  createGroup(name: ByteString, lastId: StreamId, entriesRead: number | undefined): void {
+    this.saveGroup({ name, number: this.#nextNumber++, lastId, entriesRead });
+  }
+
+  saveGroup({ name, number, lastId, entriesRead }: Group): void {
+    this.#state.put(`g${name}`, lastId + varint(number) + (entriesRead === undefined ? "" : varint(entriesRead)));
+  }
+
+  deleteGroup(group: Group): void {
+    this.#state.delete(`g${group.name}`);
+    this.#deletePrefix(membersOf(group));
+  }
+
+  consumer(group: Group, name: ByteString): Consumer | undefined {
+    const number = this.#state.get(`${membersOf(group)}c${name}`);
+    return number === undefined ? undefined : this.consumerOf(group, new Unpacker(number).u48());
+  }
+
+  consumerOf(group: Group, number: number): Consumer {
+    const record = new Unpacker(this.#state.get(`${membersOf(group)}n${u48(number)}`)!);
+    return { number, seenAt: record.u48(), name: record.rest() };
+  }
+
+  /** The consumers of a group, sorted by name. */
+  consumers(group: Group): readonly Consumer[] {
+    const numbers = Array.from(this.#withPrefix(`${membersOf(group)}c`), ([, record]) => new Unpacker(record).u48());
+    return numbers.map((number) => this.consumerOf(group, number));
+  }
+
+  consumerCount(group: Group): number {
+    return this.#countPrefix(`${membersOf(group)}c`);
+  }
+
+  /** Updates when a consumer was last seen, or creates it. */
+  seeConsumer(group: Group, name: ByteString, seenAt: Millis): Consumer {
+    const known = this.consumer(group, name);
+    if (known === undefined) return this.createConsumer(group, name, seenAt);
+    this.#saveConsumer(group, { ...known, seenAt });
+    return known;
+  }
+
+  createConsumer(group: Group, name: ByteString, seenAt: Millis): Consumer {
+    const consumer = { name, number: this.#nextNumber++, seenAt };
+    this.#state.put(`${membersOf(group)}c${name}`, u48(consumer.number));
+    this.#saveConsumer(group, consumer);
+    return consumer;
+  }
+
+  #saveConsumer(group: Group, { name, number, seenAt }: Consumer): void {
+    this.#state.put(`${membersOf(group)}n${u48(number)}`, u48(seenAt) + name);
+  }
+
+  /** Removes a consumer with its pending entries. */
+  deleteConsumer(group: Group, { name, number }: Consumer): void {
+    const members = membersOf(group);
+    const queue = `${members}q${u48(number)}`;
+    for (const id of Array.from(this.#withPrefix(queue), ([key]) => key)) this.#state.delete(`${members}p${id}`);
+    this.#deletePrefix(queue);
+    this.#state.delete(`${members}c${name}`);
+    this.#state.delete(`${members}n${u48(number)}`);
+  }
+
+  pending(group: Group, id: StreamId): Pending | undefined {
+    const record = this.#state.get(`${membersOf(group)}p${id}`);
+    return record === undefined ? undefined : unpackPending(id, record);
+  }
+
+  pendingCount(group: Group, consumer?: Consumer): number {
+    return this.#countPrefix(pendingPrefix(group, consumer));
+  }
+
+  /** The pending entries of a group, or of one consumer, from an ID on. The stream must not change during the iteration. */
+  *pendingFrom(group: Group, start: StreamId, consumer?: Consumer): Generator<Pending> {
+    for (const [id, record] of this.#withPrefix(pendingPrefix(group, consumer), start))
+      yield consumer === undefined ? unpackPending(id, record) : this.pending(group, id)!;
+  }
+
+  /** The first pending entry of a group from an ID on. */
+  nextPending(group: Group, start: StreamId): Pending | undefined {
+    for (const pending of this.pendingFrom(group, start)) return pending;
+    return undefined;
+  }
+
+  /** The pending entries of a consumer from an ID on, with their content. */
+  *pendingEntries(group: Group, start: StreamId, consumer: Consumer): Generator<Entry> {
+    for (const { id } of this.pendingFrom(group, start, consumer)) yield this.entry(id) ?? { id, words: undefined };
+  }
+
+  lastPendingId(group: Group): StreamId | undefined {
+    const prefix = pendingPrefix(group);
+    const [key] = this.#state.at(this.#state.rank(`${prefix}${HIGHEST_ID}\0`) - 1)!;
+    return key.startsWith(prefix) ? key.slice(prefix.length) : undefined;
+  }
+
+  /** Adds or replaces a pending entry. `before` is the current one; undefined if it is new. */
+  savePending(group: Group, { id, consumer, deliveredAt, deliveries }: Pending, before: Pending | undefined): void {
+    const members = membersOf(group);
+    this.#state.put(`${members}p${id}`, u48(consumer) + u48(deliveredAt) + varint(deliveries));
+    if (before?.consumer === consumer) return;
+    if (before !== undefined) this.#state.delete(`${members}q${u48(before.consumer)}${id}`);
+    this.#state.put(`${members}q${u48(consumer)}${id}`);
+  }
+
+  deletePending(group: Group, { id, consumer }: Pending): void {
+    this.#state.delete(`${membersOf(group)}p${id}`);
+    this.#state.delete(`${membersOf(group)}q${u48(consumer)}${id}`);
+  }
+
+  get #state(): CountedIndex {
+    return this.#collection.index;
+  }
+
+  get #entries(): CountedIndex {
+    return this.#collection.scores!;
+  }
+
+  /** The records with this prefix, from `start` on. Keys are returned without the prefix. */
+  *#withPrefix(prefix: ByteString, start: ByteString = ""): Generator<readonly [ByteString, ByteString]> {
+    for (const [key, record] of this.#state.walk(this.#state.rank(prefix + start))) {
+      if (!key.startsWith(prefix)) return;
+      yield [key.slice(prefix.length), record];
+    }
+  }
+
+  #countPrefix(prefix: ByteString): number {
+    return this.#state.rank(afterPrefix(prefix)!) - this.#state.rank(prefix);
+  }
+
+  #deletePrefix(prefix: ByteString): void {
+    this.#state.removeRange(this.#state.rank(prefix), this.#countPrefix(prefix));
+  }
+}
+
+function membersOf({ number }: Group): ByteString {
+  return `m${u48(number)}`;
+}
+
+function pendingPrefix(group: Group, consumer?: Consumer): ByteString {
+  return membersOf(group) + (consumer === undefined ? "p" : `q${u48(consumer.number)}`);
+}
+
+function unpackEntry(id: StreamId, record: ByteString, budget: Budget): Entry {
+  const words: ByteString[] = [];
+  for (const unpacker = new Unpacker(record); !unpacker.done; ) {
+    budget.unpack();
+    words.push(unpacker.sized());
+  }
+  return { id, words };
+}
+
+function unpackGroup(name: ByteString, record: ByteString): Group {
+  const unpacker = new Unpacker(record, ID_BYTES);
+  const number = unpacker.varint();
+  return {
+    name,
+    number,
+    lastId: record.slice(0, ID_BYTES),
+    entriesRead: unpacker.done ? undefined : unpacker.varint(),
+  };
+}
+
+function unpackPending(id: StreamId, record: ByteString): Pending {
+  const unpacker = new Unpacker(record);
+  return { id, consumer: unpacker.u48(), deliveredAt: unpacker.u48(), deliveries: unpacker.varint() };
+}
+
+/** Larger numbers of entries are not reached. Records can store all integers up to 2^53. */
+const ENTRY_COUNT_MAX = 2 ** 52;
+
+/** A number of entries, as arguments set it. */
+export function entryCount(arg: ByteString): number {
+  return Math.min(integerArgument(arg), ENTRY_COUNT_MAX);
+}
+
+/** The stream of a key, or undefined if the key is missing. */
+export function readStream({ keys, state }: CommandContext, key: ByteString): Stream | undefined {
+  const collection = keys.readCollection(key, "stream");
+  return collection === undefined ? undefined : new Stream(collection, state.budget);
+}
+
+/** The stream of a key, or a new one if the key is missing. */
+export function editStream({ keys, state }: CommandContext, key: ByteString): Stream {
+  return new Stream(keys.editCollection(key, "stream"), state.budget);
+}
+
+export function entryReply({ id, words }: Entry): Reply {
+  return array([bulk(formatId(id)), words === undefined ? NULL_ARRAY : array(words.map(bulk))]);
+}
+
+const ENTRY_STEPS = 6;
+
+/** Up to `count` entries; 0: all. Fails as soon as they are too large for a reply. */
+export function takeEntries(
+  { config, state }: CommandContext,
+  entries: Iterable<Entry>,
+  count: number,
+): readonly Entry[] {
+  const taken: Entry[] = [];
+  let bytes = 0;
+  for (const entry of entries) {
+    state.budget.step(ENTRY_STEPS);
+    bytes += 3 * VALUE_BYTES;
+    for (const { length } of entry.words ?? []) bytes += VALUE_BYTES + length;
+    if (bytes > config.replyBytesMax) throw wouldExceed(config.replyBytesMax);
+    taken.push(entry);
+    if (taken.length === count) break;
+  }
+  return taken;
+}

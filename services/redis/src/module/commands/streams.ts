@@ -1,0 +1,318 @@
+// Stream commands. Consumer groups are in stream-groups.ts, reading from several streams is in stream-reads.ts.
+import {
+  type Arguments,
+  array,
+  type ByteString,
+  bulk,
+  type CommandContext,
+  CommandError,
+  type CommandFamily,
+  EMPTY_ARRAY,
+  FIRST_KEY,
+  int64,
+  integer,
+  integerArgument,
+  NULL,
+  NULL_ARRAY,
+  noSuchKey,
+  OK,
+  type Reply,
+  syntaxError,
+  word,
+  wrongArity,
+} from "@quorate/machine";
+import { BLOCK_ENTRIES, editStream, entryCount, entryReply, readStream, type Stream, takeEntries } from "./stream.ts";
+import { groupCommands } from "./stream-groups.ts";
+import {
+  formatId,
+  HIGHEST_ID,
+  idAt,
+  isSameTime,
+  LOWEST_ID,
+  nextId,
+  parseBound,
+  parseId,
+  parseNewId,
+  type StreamId,
+} from "./stream-id.ts";
+import { infoCommand } from "./stream-info.ts";
+import { readCommands } from "./stream-reads.ts";
+
+interface Trim {
+  /** The number of entries to remove. */
+  excess(stream: Stream): number;
+}
+
+interface TrimOptions {
+  readonly trim: Trim | undefined;
+  /** XADD: create the stream if it is missing. */
+  readonly creates: boolean;
+  /** The position after the options. */
+  readonly end: number;
+}
+
+/** Removed entries with `~` and without LIMIT. */
+const APPROXIMATE_MAX = 100 * BLOCK_ENTRIES;
+
+/**
+ * Parses the options of XTRIM, or those of XADD before the ID. With `~` only whole blocks are removed, so that few commands have to
+ * trim.
+ */
+function trimOptions(args: Arguments, isAdd: boolean): TrimOptions {
+  let trim: Trim | undefined;
+  let approximate = false;
+  let limit: number | undefined;
+  let creates = true;
+  let at = 0;
+  for (; at < args.length; at++) {
+    const option = word(args[at]);
+    const left = args.length - at - 1;
+    if ((option === "maxlen" || option === "minid") && left >= 1) {
+      if (trim !== undefined)
+        throw new CommandError("ERR syntax error, MAXLEN and MINID options at the same time are not compatible");
+      approximate = left >= 2 && args[at + 1] === "~";
+      if (approximate || (left >= 2 && args[at + 1] === "=")) at++;
+      trim = option === "maxlen" ? toLength(args[++at]!) : toId(args[++at]!);
+    } else if (option === "limit" && left >= 1) {
+      limit = integerArgument(args[++at]!);
+      if (limit < 0) throw new CommandError("ERR The LIMIT argument must be >= 0.");
+    } else if (isAdd && option === "nomkstream") creates = false;
+    else if (isAdd) break;
+    else throw syntaxError();
+  }
+  if (isAdd && args[at] !== undefined && args[at] !== "*") parseNewId(args[at]!);
+  if (limit !== undefined && limit > 0 && trim === undefined)
+    throw new CommandError("ERR syntax error, LIMIT cannot be used without specifying a trimming strategy");
+  if (!isAdd && trim === undefined)
+    throw new CommandError("ERR syntax error, XTRIM must be called with a trimming strategy");
+  if (limit !== undefined && !approximate)
+    throw new CommandError("ERR syntax error, LIMIT cannot be used without the special ~ option");
+  if (!approximate) return { trim, creates, end: at };
+  const most = limit === undefined ? APPROXIMATE_MAX : limit || Infinity;
+  const inBlocks = trim && {
+    excess: (stream: Stream): number => stream.inWholeBlocks(Math.min(most, trim.excess(stream))),
+  };
+  return { trim: inBlocks, creates, end: at };
+}
+
+function toLength(arg: ByteString): Trim {
+  const length = integerArgument(arg);
+  if (length < 0) throw new CommandError("ERR The MAXLEN argument must be >= 0.");
+  return { excess: (stream) => Math.max(0, stream.length - length) };
+}
+
+function toId(arg: ByteString): Trim {
+  const id = parseId(arg);
+  return { excess: (stream) => stream.rank(id) };
+}
+
+/** Removes old entries and returns their number. */
+function trimStream(context: CommandContext, key: ByteString, stream: Stream, trim: Trim): number {
+  const count = trim.excess(stream);
+  if (count === 0) return 0;
+  stream.trim(count);
+  stream.save(context, key, "xtrim");
+  return count;
+}
+
+/** The ID of a new entry. `*` is the Unix time of the commit, or the ID after the last one if that is higher. */
+function newId({ aheadMs, time }: CommandContext, { lastId }: Stream, arg: ByteString): StreamId {
+  if (lastId === HIGHEST_ID)
+    throw new CommandError("ERR The stream has exhausted the last possible ID, unable to add more items");
+  if (arg === "*") {
+    const first = idAt(time - aheadMs);
+    return first > lastId ? first : nextId(lastId)!;
+  }
+  const given = parseNewId(arg);
+  const id = !given.isComplete && isSameTime(given.id, lastId) ? nextId(lastId)! : given.id;
+  if (id <= lastId || !isSameTime(id, given.id))
+    throw new CommandError("ERR The ID specified in XADD is equal or smaller than the target stream top item");
+  return id;
+}
+
+function rangeReply(context: CommandContext, [key, from, to, ...options]: Arguments, reverse: boolean): Reply {
+  const start = parseBound(reverse ? to! : from!, "start");
+  const end = parseBound(reverse ? from! : to!, "end");
+  let count: number | undefined;
+  for (let at = 0; at < options.length; at += 2) {
+    if (word(options[at]) !== "count" || at + 1 >= options.length) throw syntaxError();
+    count = Math.max(0, integerArgument(options[at + 1]!));
+  }
+  const stream = readStream(context, key!);
+  if (stream === undefined) return EMPTY_ARRAY;
+  if (count === 0) return NULL_ARRAY;
+  return array(takeEntries(context, stream.range(start, end, reverse), count ?? 0).map(entryReply));
+}
+
+export const streamCommands: CommandFamily = {
+  name: "stream",
+  title: "Streams",
+  commands: [
+    ...readCommands,
+    ...groupCommands,
+    infoCommand,
+    {
+      name: "XADD",
+      arity: -5,
+      flags: ["write", "grows", "fast"],
+      keys: FIRST_KEY,
+      summary:
+        "Adds an entry with fields and values to a stream and returns its ID. `*` makes an ID from the time of the commit, `ms-*` only the sequence number. MAXLEN and MINID remove the oldest entries.",
+      syntax:
+        "XADD key [NOMKSTREAM] [<MAXLEN | MINID> [= | ~] threshold [LIMIT count]] <* | id> field value [field value ...]",
+      examples: [
+        { run: "XADD trips * from Delft to Utrecht", reply: '"1000000-0"' },
+        { run: "XADD trips MAXLEN 1 * from Leiden", reply: '"1000000-1"' },
+        { run: "XRANGE trips - +", reply: '1) 1) "1000000-1"\n   2) 1) "from"\n      2) "Leiden"' },
+      ],
+      run(context, [key, ...args]) {
+        const { trim, creates, end } = trimOptions(args, true);
+        const words = args.slice(end + 1);
+        if (words.length === 0 || words.length % 2 !== 0) throw wrongArity("XADD");
+        const idWord = args[end]!;
+        if (idWord !== "*" && !idWord.endsWith("-*") && parseId(idWord) === LOWEST_ID)
+          throw new CommandError("ERR The ID specified in XADD must be greater than 0-0");
+        if (!creates && context.keys.readAs(key!, "stream") === undefined) return NULL;
+        const stream = editStream(context, key!);
+        const id = newId(context, stream, idWord);
+        stream.append(id, words);
+        stream.save(context, key!, "xadd");
+        if (trim !== undefined) trimStream(context, key!, stream, trim);
+        return bulk(formatId(id));
+      },
+    },
+    {
+      name: "XDEL",
+      arity: -3,
+      flags: ["write", "fast"],
+      keys: FIRST_KEY,
+      summary: "Removes entries from a stream and returns how many existed. An empty stream keeps its key.",
+      syntax: "XDEL key id [id ...]",
+      examples: [
+        { run: "XADD trips 5-1 to Utrecht", reply: '"5-1"' },
+        { run: "XDEL trips 5-1 6-1", reply: "(integer) 1" },
+        { run: "EXISTS trips", reply: "(integer) 1" },
+      ],
+      run(context, [key, ...args]) {
+        const stream = readStream(context, key!);
+        if (stream === undefined) return integer(0);
+        const deleted = args.map((id) => parseId(id)).filter((id) => stream.delete(id)).length;
+        if (deleted > 0) stream.save(context, key!, "xdel");
+        return integer(deleted);
+      },
+    },
+    {
+      name: "XLEN",
+      arity: 2,
+      flags: ["readonly", "fast"],
+      keys: FIRST_KEY,
+      summary: "Returns the number of entries of a stream.",
+      syntax: "XLEN key",
+      examples: [
+        { run: "XADD trips 5-1 to Utrecht", reply: '"5-1"' },
+        { run: "XLEN trips", reply: "(integer) 1" },
+      ],
+      run: (context, [key]) => integer(readStream(context, key!)?.length ?? 0),
+    },
+    {
+      name: "XRANGE",
+      arity: -4,
+      flags: ["readonly"],
+      keys: FIRST_KEY,
+      summary:
+        "Returns the entries between two IDs. The prefix `(` excludes a bound; `-` and `+` are the lowest and the highest ID.",
+      syntax: "XRANGE key start end [COUNT count]",
+      examples: [
+        { run: "XADD trips 5-1 to Utrecht", reply: '"5-1"' },
+        { run: "XADD trips 6-1 to Delft", reply: '"6-1"' },
+        { run: "XRANGE trips (5-1 +", reply: '1) 1) "6-1"\n   2) 1) "to"\n      2) "Delft"' },
+      ],
+      run: (context, args) => rangeReply(context, args, false),
+    },
+    {
+      name: "XREVRANGE",
+      arity: -4,
+      flags: ["readonly"],
+      keys: FIRST_KEY,
+      summary: "Returns the entries between two IDs in reverse order. The higher bound comes first.",
+      syntax: "XREVRANGE key end start [COUNT count]",
+      examples: [
+        { run: "XADD trips 5-1 to Utrecht", reply: '"5-1"' },
+        { run: "XADD trips 6-1 to Delft", reply: '"6-1"' },
+        { run: "XREVRANGE trips + - COUNT 1", reply: '1) 1) "6-1"\n   2) 1) "to"\n      2) "Delft"' },
+      ],
+      run: (context, args) => rangeReply(context, args, true),
+    },
+    {
+      name: "XSETID",
+      arity: -3,
+      flags: ["write", "grows", "fast"],
+      keys: FIRST_KEY,
+      summary: "Sets the last ID of a stream. New entries get higher IDs.",
+      syntax: "XSETID key last-id [ENTRIESADDED entries-added] [MAXDELETEDID max-deleted-id]",
+      examples: [
+        { run: "XADD trips 5-1 to Utrecht", reply: '"5-1"' },
+        { run: "XSETID trips 90-0", reply: "OK" },
+        { run: "XADD trips 90-* to Delft", reply: '"90-1"' },
+      ],
+      run(context, [key, idWord, ...options]) {
+        const id = parseId(idWord!);
+        const { added, deleted } = setIdOptions(options, id);
+        const stream = readStream(context, key!);
+        if (stream === undefined) throw noSuchKey();
+        if (stream.length > 0 && id < stream.lastEntryId)
+          throw new CommandError("ERR The ID specified in XSETID is smaller than the target stream top item");
+        if (stream.length > 0 && added !== undefined && added < stream.length)
+          throw new CommandError("ERR The entries_added specified in XSETID is smaller than the target stream length");
+        stream.lastId = id;
+        stream.entriesAdded = added ?? stream.entriesAdded;
+        if (deleted !== LOWEST_ID) stream.maxDeletedId = deleted;
+        stream.save(context, key!, "xsetid");
+        return OK;
+      },
+    },
+    {
+      name: "XTRIM",
+      arity: -4,
+      flags: ["write"],
+      keys: FIRST_KEY,
+      summary:
+        "Removes the oldest entries until MAXLEN are left, or those before the ID MINID, and returns their number. LIMIT is the highest number to remove; it requires `~`.",
+      syntax: "XTRIM key <MAXLEN | MINID> [= | ~] threshold [LIMIT count]",
+      examples: [
+        { run: "XADD trips 5-1 to Utrecht", reply: '"5-1"' },
+        { run: "XADD trips 6-1 to Delft", reply: '"6-1"' },
+        { run: "XTRIM trips MAXLEN 1", reply: "(integer) 1" },
+        { run: "XTRIM trips MINID 7", reply: "(integer) 1" },
+      ],
+      run(context, [key, ...args]) {
+        const { trim } = trimOptions(args, false);
+        const stream = readStream(context, key!);
+        return integer(stream === undefined ? 0 : trimStream(context, key!, stream, trim!));
+      },
+    },
+  ],
+};
+
+interface SetIdOptions {
+  readonly added: number | undefined;
+  readonly deleted: StreamId;
+}
+
+function setIdOptions(args: Arguments, id: StreamId): SetIdOptions {
+  let added: number | undefined;
+  let deleted = LOWEST_ID;
+  for (let at = 0; at < args.length; at += 2) {
+    const value = args[at + 1];
+    if (value === undefined) throw syntaxError();
+    if (word(args[at]) === "entriesadded") {
+      if (int64(value) < 0n) throw new CommandError("ERR entries_added must be positive");
+      added = entryCount(value);
+    } else if (word(args[at]) === "maxdeletedid") {
+      deleted = parseId(value);
+      if (id < deleted)
+        throw new CommandError("ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id");
+    } else throw syntaxError();
+  }
+  return { added, deleted };
+}

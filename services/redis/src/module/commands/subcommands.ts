@@ -1,0 +1,55 @@
+// Commands whose first argument names a subcommand: OBJECT, XGROUP, XINFO.
+import {
+  type Arguments,
+  array,
+  type ByteString,
+  type CommandContext,
+  type CommandDefinition,
+  type CommandError,
+  errorWith,
+  type Reply,
+  simple,
+  word,
+  wrongArity,
+} from "@quorate/machine";
+
+export interface Subcommand {
+  /** Number of words, including the names of the command and the subcommand. Negative: a minimum. */
+  readonly arity: number;
+  readonly help: string;
+  /** `args` are the words after the subcommand, `typed` is the subcommand as the client wrote it. */
+  run(context: CommandContext, args: Arguments, typed: ByteString): Reply;
+}
+
+/** The functions of a command with these subcommands, and with HELP. */
+export function withSubcommands(
+  name: string,
+  subcommands: Readonly<Record<string, Subcommand>>,
+): Pick<CommandDefinition, "subcommands" | "validate" | "run"> {
+  const help: Subcommand = {
+    arity: 2,
+    help: "",
+    run: () => array(Object.values(subcommands).map((each) => simple(each.help))),
+  };
+  const table = new Map(Object.entries({ ...subcommands, help }));
+  return {
+    subcommands: [...table.keys()],
+    validate([subcommand, ...rest]) {
+      const found = table.get(word(subcommand));
+      if (found === undefined) throw unknownSubcommand(name, subcommand!);
+      const words = rest.length + 2;
+      if (found.arity > 0 ? words !== found.arity : words < -found.arity)
+        throw wrongArity(`${name}|${word(subcommand)}`);
+    },
+    run: (context, [subcommand, ...rest]) => table.get(word(subcommand))!.run(context, rest, subcommand!),
+  };
+}
+
+function unknownSubcommand(name: string, subcommand: ByteString): CommandError {
+  return errorWith`ERR unknown subcommand '${subcommand.slice(0, 128)}'. Try ${name} HELP.`;
+}
+
+/** The error if a subcommand has arguments that it does not know. */
+export function subcommandSyntaxError(name: string, subcommand: ByteString): CommandError {
+  return errorWith`ERR unknown subcommand or wrong number of arguments for '${subcommand.slice(0, 128)}'. Try ${name} HELP.`;
+}

@@ -1,0 +1,36 @@
+// The commands of Redis in the state machine. They keep their data in the keys of the kernel, which locks, transactions and
+// watches also use. So this module has no records, and every replica loads it.
+import type { Module } from "@quorate/machine";
+import { bitCommands } from "./commands/bits.ts";
+import { blockingListCommands, blockingSortedSetCommands } from "./commands/blocking.ts";
+import { connectionCommands } from "./commands/connection.ts";
+import { geoCommands } from "./commands/geo.ts";
+import { hashCommands } from "./commands/hashes.ts";
+import { hyperLogLogCommands } from "./commands/hyperloglog.ts";
+import { keyCommands } from "./commands/keys.ts";
+import { listCommands } from "./commands/lists.ts";
+import { messageCommands } from "./commands/messages.ts";
+import { scriptCommands } from "./commands/scripts.ts";
+import { setCommands } from "./commands/sets.ts";
+import { streamCommands } from "./commands/streams.ts";
+import { stringCommands } from "./commands/strings.ts";
+import { sortedSetCommands } from "./commands/zsets.ts";
+
+export const redisModule: Module = {
+  name: "redis",
+  families: [
+    keyCommands,
+    stringCommands,
+    bitCommands,
+    { ...listCommands, commands: [...listCommands.commands, ...blockingListCommands] },
+    hashCommands,
+    setCommands,
+    { ...sortedSetCommands, commands: [...sortedSetCommands.commands, ...blockingSortedSetCommands] },
+    messageCommands,
+    streamCommands,
+    geoCommands,
+    hyperLogLogCommands,
+    scriptCommands,
+    connectionCommands,
+  ],
+};

@@ -1,0 +1,144 @@
+// Reads the encodings of Redis's dumps. A dump comes from a client, so every length is checked.
+//
+// A compressed dump can stand for millions of elements. Readers count a step for each element before they build it.
+import { type ByteString, byteString, type CommandContext, CommandError } from "@quorate/machine";
+
+export const badFormat = (): CommandError => new CommandError("ERR Bad data format");
+
+/** Reads bytes in order. Numbers are little-endian unless stated. */
+export class ByteReader {
+  readonly #bytes: ByteString;
+  #offset = 0;
+
+  constructor(bytes: ByteString) {
+    this.#bytes = bytes;
+  }
+
+  get done(): boolean {
+    return this.#offset === this.#bytes.length;
+  }
+
+  take(length: number): ByteString {
+    const end = this.#offset + length;
+    if (!(end <= this.#bytes.length)) throw badFormat();
+    const taken = this.#bytes.slice(this.#offset, end);
+    this.#offset = end;
+    return taken;
+  }
+
+  byte(): number {
+    return this.take(1).charCodeAt(0);
+  }
+
+  unsigned(length: number): number {
+    const bytes = this.take(length);
+    let value = 0;
+    for (let at = length - 1; at >= 0; at--) value = value * 256 + bytes.charCodeAt(at);
+    return value;
+  }
+
+  /** A signed number as decimal text. */
+  signed(length: number): ByteString {
+    if (length === 8) {
+      const low = BigInt(this.unsigned(4));
+      return String(BigInt.asIntN(64, low + (BigInt(this.unsigned(4)) << 32n)));
+    }
+    const value = this.unsigned(length);
+    return String(value < 2 ** (8 * length - 1) ? value : value - 2 ** (8 * length));
+  }
+
+  /** Big-endian, up to six bytes exact. */
+  bigEndian(length: number): number {
+    let value = 0;
+    for (let left = length; left > 0; left--) value = value * 256 + this.byte();
+    return value;
+  }
+}
+
+const INTEGER_BYTES = [1, 2, 4];
+const COMPRESSED = 3;
+/** Three bytes can stand for 264. */
+const EXPANSION_MAX = 88;
+
+/** Reads the lengths and strings of a dump. */
+export class DumpReader extends ByteReader {
+  readonly #context: CommandContext;
+
+  constructor(bytes: ByteString, context: CommandContext) {
+    super(bytes);
+    this.#context = context;
+  }
+
+  /** Counts elements that the caller is about to read. */
+  count(elements = 1): void {
+    this.#context.state.budget.step(elements);
+  }
+
+  /** A length. Up to 2^53 it is exact. */
+  length(): number {
+    const { length, encoding } = this.#lengthOrEncoding();
+    if (encoding !== undefined) throw badFormat();
+    return length;
+  }
+
+  /** A 64-bit number as eight bytes, big-endian. */
+  u64(): ByteString {
+    const first = this.byte();
+    if (first === 0x81) return this.take(8);
+    if (first === 0x80) return `\0\0\0\0${this.take(4)}`;
+    const low = first < 0x40 ? String.fromCharCode(0, first) : String.fromCharCode(first & 63, this.byte());
+    if (first >= 0x80) throw badFormat();
+    return `\0\0\0\0\0\0${low}`;
+  }
+
+  string(): ByteString {
+    const { valueBytesMax } = this.#context.config;
+    this.count();
+    const { length, encoding } = this.#lengthOrEncoding();
+    if (encoding === undefined) {
+      if (length > valueBytesMax) throw badFormat();
+      return this.take(length);
+    }
+    const integer = INTEGER_BYTES[encoding];
+    if (integer !== undefined) return this.signed(integer);
+    if (encoding !== COMPRESSED) throw badFormat();
+    const compressed = this.length();
+    const size = this.length();
+    if (size > Math.min(valueBytesMax, EXPANSION_MAX * compressed)) throw badFormat();
+    this.#context.state.budget.readBytes(size);
+    return decompress(this.take(compressed), size);
+  }
+
+  #lengthOrEncoding(): { readonly length: number; readonly encoding: number | undefined } {
+    const first = this.byte();
+    if (first < 0x40) return { length: first, encoding: undefined };
+    if (first < 0x80) return { length: (first & 63) * 256 + this.byte(), encoding: undefined };
+    if (first === 0x80) return { length: this.bigEndian(4), encoding: undefined };
+    if (first === 0x81) return { length: this.bigEndian(8), encoding: undefined };
+    if (first < 0xc0) throw badFormat();
+    return { length: 0, encoding: first & 63 };
+  }
+}
+
+/** The LZF format: runs of literal bytes, and copies of earlier output. */
+function decompress(bytes: ByteString, size: number): ByteString {
+  const output = new Uint8Array(size);
+  const reader = new ByteReader(bytes);
+  let end = 0;
+  while (!reader.done) {
+    const control = reader.byte();
+    if (control < 32) {
+      const run = reader.take(control + 1);
+      if (end + run.length > size) throw badFormat();
+      for (let at = 0; at < run.length; at++) output[end++] = run.charCodeAt(at);
+      continue;
+    }
+    const length = (control >>> 5 === 7 ? 7 + reader.byte() : control >>> 5) + 2;
+    let from = end - ((control & 31) * 256 + reader.byte()) - 1;
+    if (from < 0 || end + length > size) throw badFormat();
+    // The copy can overlap with its source.
+    for (let left = length; left > 0; left--) output[end++] = output[from++]!;
+  }
+  if (end !== size) throw badFormat();
+  return byteString(output);
+}

@@ -1,0 +1,23 @@
+// The end of a dump: the version of the format, and a checksum.
+import { type ByteString, CommandError } from "@quorate/machine";
+import { crc64 } from "./crc64.ts";
+
+/** The version of Redis's file format. Higher versions are refused. */
+const VERSION = 10;
+const VERSION_BYTES = 2;
+const CHECKSUM_BYTES = 8;
+
+/** Adds the version, little-endian, and a checksum. */
+export function sealed(value: ByteString): ByteString {
+  const content = `${value}${String.fromCharCode(VERSION, 0)}`;
+  return content + crc64(content);
+}
+
+/** Checks and removes them. */
+export function unsealed(dump: ByteString): ByteString {
+  const end = dump.length - CHECKSUM_BYTES;
+  const version = dump.charCodeAt(end - 2) + 256 * dump.charCodeAt(end - 1);
+  if (!(version <= VERSION) || crc64(dump.slice(0, end)) !== dump.slice(end))
+    throw new CommandError("ERR DUMP payload version or checksum are wrong");
+  return dump.slice(0, end - VERSION_BYTES);
+}

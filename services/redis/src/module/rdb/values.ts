@@ -1,0 +1,217 @@
+// The values of keys as Redis's dumps contain them. Values are written in Redis's general form of their type, and read in
+// all forms of Redis 5.0 to 7.0.
+import {
+  ByteSet,
+  type ByteString,
+  type Collection,
+  type CommandContext,
+  type KeyEntry,
+  memberKey,
+  memberOf,
+  parseDouble,
+  wouldExceed,
+  wrongType,
+} from "@quorate/machine";
+import { compareScored, type ScoredMember, SortedSet } from "../commands/sorted-set.ts";
+import { Stream } from "../commands/stream.ts";
+import { readIntegerSet, readListpack, readZiplist } from "./compact.ts";
+import { badFormat, DumpReader } from "./reader.ts";
+import { readStreamDump, writeStreamDump } from "./streams.ts";
+import { dumpLength, dumpString } from "./writer.ts";
+
+/** The type codes, with the names of Redis. */
+const TYPE = {
+  string: 0,
+  list: 1,
+  set: 2,
+  hash: 4,
+  zset2: 5,
+  listZiplist: 10,
+  setIntset: 11,
+  zsetZiplist: 12,
+  hashZiplist: 13,
+  listQuicklist: 14,
+  streamListpacks: 15,
+  hashListpack: 16,
+  zsetListpack: 17,
+  listQuicklist2: 18,
+  streamListpacks2: 19,
+} as const;
+
+export function writeValue(context: CommandContext, entry: KeyEntry): ByteString {
+  const { keys, config } = context;
+  if (entry.type === "string") return String.fromCharCode(TYPE.string) + dumpString(keys.bodyOf(entry));
+  if (entry.trees === undefined) throw wrongType();
+  const collection = keys.open(entry);
+  const { index } = collection;
+  const all = (type: number, parts: Iterable<ByteString>): ByteString => {
+    let text = String.fromCharCode(type) + dumpLength(index.size);
+    for (const part of parts) {
+      text += part;
+      if (text.length > config.replyBytesMax) throw wouldExceed(config.replyBytesMax);
+    }
+    return text;
+  };
+  const mapped = (print: (key: ByteString, value: ByteString) => ByteString): Iterable<ByteString> =>
+    (function* () {
+      for (const [key, value] of index.walk()) yield print(key, value);
+    })();
+  switch (entry.type) {
+    case "list":
+      return all(
+        TYPE.list,
+        mapped((_, element) => dumpString(element)),
+      );
+    case "set":
+      return all(
+        TYPE.set,
+        mapped((key) => dumpString(memberOf(key))),
+      );
+    case "hash":
+      return all(
+        TYPE.hash,
+        mapped((key, value) => dumpString(memberOf(key)) + dumpString(value)),
+      );
+    case "zset":
+      return all(TYPE.zset2, scoredStrings(new SortedSet(collection)));
+    case "stream":
+      return (
+        String.fromCharCode(TYPE.streamListpacks2) +
+        writeStreamDump(context, new Stream(collection, context.state.budget))
+      );
+    default:
+      throw wrongType();
+  }
+}
+
+const view = new DataView(new ArrayBuffer(8));
+
+function* scoredStrings(set: SortedSet): Generator<ByteString> {
+  for (const { member, score } of set) {
+    view.setFloat64(0, score, true);
+    yield dumpString(member) + String.fromCharCode(...new Uint8Array(view.buffer));
+  }
+}
+
+/** The value in a dump: a string, or a new collection. */
+export function readValue(context: CommandContext, dump: ByteString): ByteString | Collection {
+  const reader = new DumpReader(dump, context);
+  const type = reader.byte();
+  const value = readTyped(context, reader, type);
+  if (!reader.done) throw badFormat();
+  return value;
+}
+
+function readTyped(context: CommandContext, reader: DumpReader, type: number): ByteString | Collection {
+  const strings = (perElement: number): readonly ByteString[] => {
+    const found: ByteString[] = [];
+    for (let left = perElement * reader.length(); left > 0; left--) found.push(reader.string());
+    return found;
+  };
+  switch (type) {
+    case TYPE.string:
+      return reader.string();
+    case TYPE.list:
+      return newList(context, strings(1));
+    case TYPE.listZiplist:
+      return newList(context, readZiplist(reader));
+    case TYPE.listQuicklist:
+      return newList(context, ziplistElements(reader));
+    case TYPE.listQuicklist2:
+      return newList(context, quicklistElements(reader));
+    case TYPE.set:
+      return newSet(context, strings(1));
+    case TYPE.setIntset:
+      return newSet(context, readIntegerSet(reader));
+    case TYPE.hash:
+      return newHash(context, strings(2));
+    case TYPE.hashZiplist:
+      return newHash(context, readZiplist(reader));
+    case TYPE.hashListpack:
+      return newHash(context, readListpack(reader));
+    case TYPE.zset2:
+      return newSortedSet(context, binaryScores(reader));
+    case TYPE.zsetZiplist:
+      return newSortedSet(context, textScores(readZiplist(reader)));
+    case TYPE.zsetListpack:
+      return newSortedSet(context, textScores(readListpack(reader)));
+    case TYPE.streamListpacks:
+    case TYPE.streamListpacks2:
+      return readStreamDump(context, reader, type === TYPE.streamListpacks);
+    default:
+      throw badFormat();
+  }
+}
+
+function ziplistElements(reader: DumpReader): readonly ByteString[] {
+  const nodes: (readonly ByteString[])[] = [];
+  for (let left = reader.length(); left > 0; left--) nodes.push(readZiplist(reader));
+  return nodes.flat();
+}
+
+const PLAIN = 1;
+const PACKED = 2;
+
+/** Large elements are nodes of their own, the others are in listpacks. */
+function quicklistElements(reader: DumpReader): readonly ByteString[] {
+  const elements: ByteString[] = [];
+  for (let left = reader.length(); left > 0; left--) {
+    const container = reader.length();
+    if (container !== PLAIN && container !== PACKED) throw badFormat();
+    for (const element of container === PLAIN ? [reader.string()] : readListpack(reader)) elements.push(element);
+  }
+  return elements;
+}
+
+function binaryScores(reader: DumpReader): readonly ScoredMember[] {
+  const members: ScoredMember[] = [];
+  for (let left = reader.length(); left > 0; left--) {
+    const member = reader.string();
+    const bytes = reader.take(8);
+    for (let at = 0; at < 8; at++) view.setUint8(at, bytes.charCodeAt(at));
+    members.push({ member, score: view.getFloat64(0, true) });
+  }
+  return members;
+}
+
+function textScores(words: readonly ByteString[]): readonly ScoredMember[] {
+  const members: ScoredMember[] = [];
+  for (let at = 0; at < words.length; at += 2)
+    members.push({ member: words[at]!, score: parseDouble(words[at + 1] ?? "") ?? Number.NaN });
+  return members;
+}
+
+function newList({ keys }: CommandContext, elements: readonly ByteString[]): Collection {
+  const list = keys.newCollection("list");
+  list.index.replaceAll(elements.map((element) => ["", element] as const));
+  return checked(list, elements.length);
+}
+
+function newSet({ keys }: CommandContext, members: readonly ByteString[]): Collection {
+  const set = keys.newCollection("set");
+  for (const member of members) set.index.put(memberKey(member));
+  return checked(set, members.length);
+}
+
+function newHash({ keys }: CommandContext, words: readonly ByteString[]): Collection {
+  const hash = keys.newCollection("hash");
+  for (let at = 0; at < words.length; at += 2) hash.index.put(memberKey(words[at]!), words[at + 1] ?? "");
+  return checked(hash, words.length / 2);
+}
+
+function newSortedSet({ keys }: CommandContext, members: readonly ScoredMember[]): Collection {
+  if (
+    members.some(({ score }) => Number.isNaN(score)) ||
+    new ByteSet(members.map(({ member }) => member)).size < members.length
+  )
+    throw badFormat();
+  const set = new SortedSet(keys.newCollection("zset"));
+  set.replaceAll(members.toSorted(compareScored));
+  return checked(set.collection, members.length);
+}
+
+/** A collection without elements or with equal members is not valid. */
+function checked(collection: Collection, size: number): Collection {
+  if (size === 0 || collection.index.size !== size) throw badFormat();
+  return collection;
+}

@@ -1,0 +1,141 @@
+// Converts replies to Lua values and back, as Redis does. `protocol` is the version that the script selected with
+// `redis.setresp`; it decides how maps, sets, doubles and nulls look in Lua.
+import { LuaTable, type LuaValue, listOf, tableOf } from "@quorate/lua";
+import {
+  array,
+  type ByteString,
+  bulk,
+  double,
+  errorReply,
+  formatDouble,
+  integer,
+  NULL,
+  type Reply,
+  simple,
+  untilZero,
+  withoutLineBreaks,
+} from "@quorate/machine";
+
+export type Protocol = 2 | 3;
+
+/** Counts the elements of a reply. A table that contains itself, or another one many times, would not end. */
+type Visit = (copiedBytes?: number) => void;
+
+const DEPTH_MAX = 100;
+const TOO_DEEP = errorReply("ERR reached lua stack limit");
+
+export function toLua(reply: Reply, protocol: Protocol): LuaValue {
+  switch (reply.kind) {
+    case "simple":
+      return tableOf({ ok: reply.text });
+    case "error":
+      return tableOf({ err: reply.text });
+    case "integer":
+      return Number(reply.value);
+    case "bulk":
+      return reply.value;
+    case "null":
+    case "null-array":
+      return protocol === 2 ? false : undefined;
+    case "array":
+      return list([reply.items], protocol);
+    case "set":
+      return protocol === 2 ? list([reply.items], protocol) : tableOf({ set: keyed(reply.items, protocol) });
+    case "map":
+      return protocol === 2 ? list(reply.entries, protocol) : tableOf({ map: mapped(reply.entries, protocol) });
+    case "named":
+      return protocol === 2 ? lists(reply.entries, protocol) : tableOf({ map: mapped(reply.entries, protocol) });
+    case "pairs":
+      return protocol === 2 ? list(reply.entries, protocol) : lists(reply.entries, protocol);
+    case "double":
+      return protocol === 2 ? formatDouble(reply.value) : tableOf({ double: reply.value });
+    case "decimal":
+      return protocol === 2 ? reply.text : tableOf({ double: Number(reply.text) });
+    case "boolean":
+      return protocol === 2 ? Number(reply.value) : reply.value;
+    case "verbatim":
+      if (protocol === 2) return reply.text;
+      return tableOf({ verbatim_string: tableOf({ format: reply.format, string: reply.text }) });
+  }
+}
+
+/** All items of all groups in one list. */
+function list(groups: readonly (readonly Reply[])[], protocol: Protocol): LuaTable {
+  const table = new LuaTable();
+  let at = 0;
+  for (const group of groups) for (const item of group) table.set(++at, toLua(item, protocol));
+  return table;
+}
+
+function lists(groups: readonly (readonly Reply[])[], protocol: Protocol): LuaTable {
+  return listOf(groups.map((group) => list([group], protocol)));
+}
+
+function keyed(items: readonly Reply[], protocol: Protocol): LuaTable {
+  const table = new LuaTable();
+  for (const item of items) table.set(toLua(item, protocol), true);
+  return table;
+}
+
+function mapped(entries: readonly (readonly [Reply, Reply])[], protocol: Protocol): LuaTable {
+  const table = new LuaTable();
+  for (const [key, value] of entries) table.set(toLua(key, protocol), toLua(value, protocol));
+  return table;
+}
+
+export function toReply(value: LuaValue, protocol: Protocol, visit: Visit, depth = 0): Reply {
+  visit();
+  if (depth > DEPTH_MAX) return TOO_DEEP;
+  if (typeof value === "string") return bulk(value);
+  if (typeof value === "number") return integer(truncated(value));
+  if (typeof value === "boolean" && protocol === 3) return { kind: "boolean", value };
+  if (value === true) return integer(1);
+  return value instanceof LuaTable ? tableReply(value, protocol, visit, depth) : NULL;
+}
+
+/** A table with one of these fields is a reply of that kind. Any other table is an array that ends before the first nil. */
+function tableReply(table: LuaTable, protocol: Protocol, visit: Visit, depth: number): Reply {
+  const convert = (value: LuaValue): Reply => toReply(value, protocol, visit, depth + 1);
+  const failure = table.get("err");
+  if (typeof failure === "string") return errorReply(oneLine(failure, visit));
+  const status = table.get("ok");
+  if (typeof status === "string") return simple(oneLine(status, visit));
+  const number = table.get("double");
+  if (typeof number === "number") return double(number);
+  const map = table.get("map");
+  if (map instanceof LuaTable)
+    return { kind: "map", entries: entriesOf(map, visit).map(([key, value]) => [convert(key), convert(value)]) };
+  const set = table.get("set");
+  if (set instanceof LuaTable) return { kind: "set", items: entriesOf(set, visit).map(([key]) => convert(key)) };
+  const big = table.get("big_number");
+  if (typeof big === "string") return bulk(oneLine(big, visit));
+  const verbatim = table.get("verbatim_string");
+  if (verbatim instanceof LuaTable) {
+    const text = verbatim.get("string");
+    const format = verbatim.get("format") === "mkd" ? "mkd" : "txt";
+    if (typeof text === "string") return { kind: "verbatim", format, text };
+  }
+  const items: Reply[] = [];
+  for (let at = 1; table.get(at) !== undefined; at++) items.push(convert(table.get(at)));
+  return array(items);
+}
+
+function entriesOf(table: LuaTable, visit: Visit): (readonly [LuaValue, LuaValue])[] {
+  const entries: (readonly [LuaValue, LuaValue])[] = [];
+  for (let entry = table.next(undefined, visit); entry !== undefined; entry = table.next(entry[0], visit))
+    entries.push(entry);
+  return entries;
+}
+
+/** As C converts a double to a signed 64-bit integer on common processors. */
+function truncated(value: number): number | bigint {
+  if (Number.isSafeInteger(value)) return value === 0 ? 0 : value;
+  if (!(Math.abs(value) < 2 ** 63)) return -(2n ** 63n);
+  return BigInt(Math.trunc(value));
+}
+
+/** Redis prints these texts as C strings. */
+function oneLine(text: ByteString, visit: Visit): ByteString {
+  visit(text.length);
+  return withoutLineBreaks(untilZero(text));
+}

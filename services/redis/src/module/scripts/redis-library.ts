@@ -1,0 +1,185 @@
+// The table `redis` of scripts. Its functions act for the script that runs now; scripts do not run inside each other.
+import {
+  FRACTION_STEPS,
+  type LuaEngine,
+  LuaError,
+  type LuaFunction,
+  type LuaTable,
+  type LuaValue,
+  tableOf,
+} from "@quorate/lua";
+import {
+  arityFits,
+  type ByteString,
+  type CommandContext,
+  type CommandFlag,
+  DATABASES,
+  errorReply,
+  formatDouble,
+  NOT_FROM_SCRIPT,
+  OK,
+  type Reply,
+  sha1,
+} from "@quorate/machine";
+import { type Protocol, toLua } from "./convert.ts";
+
+export interface RunningScript {
+  readonly context: CommandContext;
+  /** The script may not write. */
+  readonly isReadonly: boolean;
+  protocol: Protocol;
+}
+
+/** An error of a library function. Unlike other errors, its text does not begin with a place in the script. */
+export class LibraryError extends LuaError {}
+
+/** A command may read each byte of its arguments. */
+const ARGUMENT_BYTES_PER_STEP = 16;
+const REPLY_TABLE_BYTES = 256;
+
+const NO_ARGUMENTS = "ERR Please specify at least one argument for this redis lib call";
+const WRONG_ARGUMENT = "ERR Lua redis lib command arguments must be strings or integers";
+
+const LOG_LEVELS = { LOG_DEBUG: 0, LOG_VERBOSE: 1, LOG_NOTICE: 2, LOG_WARNING: 3 };
+const REPLICATION = { REPL_NONE: 0, REPL_AOF: 1, REPL_SLAVE: 2, REPL_REPLICA: 2, REPL_ALL: 3 };
+const VERSION = { REDIS_VERSION: "7.0.15", REDIS_VERSION_NUM: 0x07000f };
+
+const isForbidden = (flag: CommandFlag): boolean =>
+  flag === "connection" || flag === "no-multi" || flag === "no-script";
+
+/** Redis has commands that scripts cannot call, and that are not commands of the state. */
+const OF_SERVER: ReadonlySet<string> = new Set(
+  "acl asking auth bgrewriteaof bgsave client cluster config debug failover hello latency memory module monitor psubscribe psync punsubscribe quit readonly readwrite replconf replicaof reset role save shutdown slaveof slowlog ssubscribe subscribe sunsubscribe swapdb sync unsubscribe wait".split(
+    " ",
+  ),
+);
+
+/** The table `redis` of a library while its text runs. */
+export const loadingLibrary = (register: LuaFunction): LuaTable =>
+  tableOf({ ...LOG_LEVELS, ...VERSION, log: checkLog, register_function: register });
+
+/** The log of one replica would not help: the script runs on all of them. */
+const checkLog: LuaFunction = (...args) => {
+  if (args.length < 2) throw new LibraryError("ERR redis.log() requires two arguments or more.");
+  if (!Object.values(LOG_LEVELS).includes(args[0] as number)) throw new LibraryError("ERR Invalid debug level.");
+  return [];
+};
+
+/**
+ * `running` returns the script that runs now. `charged` runs something whose steps the machine counts, and not the runtime of
+ * the script.
+ */
+export function createRedisLibrary(
+  runtime: LuaEngine["runtime"],
+  running: () => RunningScript,
+  charged: <T>(run: () => T) => T,
+): LuaTable {
+  const textOf = (value: number): ByteString => {
+    runtime.work(Number.isSafeInteger(value) ? 1 : FRACTION_STEPS);
+    return formatDouble(value);
+  };
+  const call = (args: LuaValue[]): Reply => {
+    if (args.length === 0) return errorReply(NO_ARGUMENTS);
+    for (let at = 0; at < args.length; at++) {
+      const arg = args[at];
+      if (typeof arg === "number") args[at] = textOf(arg);
+      else if (typeof arg === "string") runtime.work(1 + Math.floor(arg.length / ARGUMENT_BYTES_PER_STEP));
+      else return errorReply(WRONG_ARGUMENT);
+    }
+    return charged(() => run(running(), args as ByteString[]));
+  };
+  const table = tableOf({
+    ...LOG_LEVELS,
+    ...REPLICATION,
+    ...VERSION,
+    call: (...args) => {
+      const reply = call(args);
+      if (reply.kind === "error") throw new LibraryError(reply.text);
+      return toLua(reply, running().protocol);
+    },
+    pcall: (...args) => {
+      const reply = call(args);
+      if (reply.kind === "error") runtime.allocate(REPLY_TABLE_BYTES);
+      return toLua(reply, running().protocol);
+    },
+    error_reply: replyTable(runtime, "err", (text) => {
+      const message = runtime.string(text.startsWith("-") ? text.slice(1) : text);
+      return message.includes(" ") ? message : `ERR ${message}`;
+    }),
+    status_reply: replyTable(runtime, "ok", (text) => text),
+    sha1hex: (...args) => {
+      const [text] = args;
+      if (args.length !== 1) throw new LibraryError("ERR wrong number of arguments");
+      const hashed = typeof text === "number" ? textOf(text) : typeof text === "string" ? text : "";
+      return charged(() => {
+        running().context.state.budget.hash(hashed.length);
+        return sha1(hashed);
+      });
+    },
+    log: checkLog,
+    setresp: (version) => {
+      if (version !== 2 && version !== 3) throw new LibraryError("ERR RESP version must be 2 or 3.");
+      running().protocol = version;
+      return [];
+    },
+    set_repl: (flags) => {
+      if (typeof flags !== "number" || (flags & ~REPLICATION.REPL_ALL) !== 0)
+        throw new LibraryError("ERR Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.");
+      return [];
+    },
+    replicate_commands: () => true,
+    breakpoint: () => false,
+    debug: () => [],
+    acl_check_cmd: (...args) => {
+      if (args.length === 0) throw new LibraryError(NO_ARGUMENTS);
+      const name = runtime.toText(args[0]);
+      if (name === undefined) throw new LibraryError(WRONG_ARGUMENT);
+      const command = running().context.find(runtime.scanned(name));
+      if (command === undefined) throw new LibraryError("ERR Invalid command passed to redis.acl_check_cmd()");
+      return running().context.permits(command);
+    },
+  });
+  table.isReadonly = true;
+  return table;
+}
+
+function run({ context, isReadonly }: RunningScript, words: readonly ByteString[]): Reply {
+  const command = context.find(words[0]!);
+  if (command === undefined) {
+    const name = words[0]!.toLowerCase();
+    if (name === "select") return select(context, words);
+    return errorReply(OF_SERVER.has(name) ? NOT_FROM_SCRIPT : "ERR Unknown Redis command called from script");
+  }
+  if (!arityFits(command, words.length))
+    return errorReply("ERR Wrong number of args calling Redis command from script");
+  if (command.flags.some(isForbidden)) return errorReply(NOT_FROM_SCRIPT);
+  if (isReadonly && !command.flags.includes("readonly"))
+    return errorReply("ERR Write commands are not allowed from read-only scripts.");
+  if (command.blocks !== undefined && command.name.startsWith("XREAD") && command.blocks(words.slice(1)) !== undefined)
+    return errorReply(`ERR ${command.name.toLowerCase()} command is not allowed with BLOCK option from scripts`);
+  context.reportScriptCall(words);
+  return context.call(words, command);
+}
+
+/** For the rest of the script. */
+function select({ state }: CommandContext, [, index, ...rest]: readonly ByteString[]): Reply {
+  if (index === undefined || rest.length > 0)
+    return errorReply("ERR Wrong number of args calling Redis command from script");
+  if (!/^-?\d{1,10}$/.test(index)) return errorReply("ERR value is not an integer or out of range");
+  if (Number(index) < 0 || Number(index) >= DATABASES) return errorReply("ERR DB index is out of range");
+  state.select(Number(index));
+  return OK;
+}
+
+function replyTable(
+  runtime: LuaEngine["runtime"],
+  field: "err" | "ok",
+  edit: (text: ByteString) => ByteString,
+): LuaFunction {
+  return (...args) => {
+    const [text] = args;
+    runtime.allocate(REPLY_TABLE_BYTES);
+    const isValid = args.length === 1 && typeof text === "string";
+    return isValid ? tableOf({ [field]: edit(text) }) : tableOf({ err: "ERR wrong number or type of arguments" });
+  };
+}

@@ -1,0 +1,310 @@
+// Runs Lua scripts and functions for EVAL and FCALL.
+//
+// Nothing of a run remains except what it wrote with `redis.call`: variables outside of functions would otherwise differ
+// between replicas. A script that fails keeps its earlier writes, as in Redis. One that exceeds a limit is undone.
+
+import {
+  LimitError,
+  LuaEngine,
+  LuaError,
+  type LuaFunction,
+  LuaSyntaxError,
+  LuaTable,
+  type LuaValue,
+  listOf,
+  protect,
+  type Script,
+} from "@quorate/lua";
+import {
+  ByteMap,
+  type ByteString,
+  type CommandContext,
+  CommandError,
+  errorReply,
+  OverBudget,
+  type Reply,
+  SCRIPT_BYTES_MAX,
+  sha1,
+  withoutLineBreaks,
+} from "@quorate/machine";
+import { toReply } from "./convert.ts";
+import { createRedisLibrary, LibraryError, loadingLibrary, type RunningScript } from "./redis-library.ts";
+
+/** Script steps that take as long as a step of the machine. */
+const STEPS_PER_STEP = 10;
+/** Steps of a `redis.call`, besides those of the command that it runs. */
+const CALL_STEPS = 2;
+/** A script may create strings and tables of so many times the size of the largest value. */
+const MEMORY_VALUES = 4;
+/** Memory of an element of a reply, besides its text. */
+const ELEMENT_BYTES = 128;
+/** Limits for the number of compiled scripts and for the size of their sources. */
+const COMPILED_MAX = 1000;
+const COMPILED_BYTES_MAX = 2 * SCRIPT_BYTES_MAX;
+
+/** The flags of scripts and functions. */
+export const SCRIPT_FLAGS: readonly string[] = [
+  "no-writes",
+  "allow-oom",
+  "allow-stale",
+  "no-cluster",
+  "allow-cross-slot-keys",
+];
+
+const engine = new LuaEngine();
+/** By source. */
+const compiled = new ByteMap<{ readonly script: Script; sha?: string }>();
+let compiledBytes = 0;
+let running: RunningScript | undefined;
+/** Steps that the running script had when it got its share of the budget. */
+let granted = 0;
+const redis = createRedisLibrary(
+  engine.runtime,
+  () => running!,
+  (run) => {
+    const { context } = running!;
+    context.state.budget.step(CALL_STEPS);
+    charge(context);
+    try {
+      return run();
+    } finally {
+      grant(context);
+    }
+  },
+);
+
+export interface Call {
+  /** In error messages: the script's SHA-1, or the function's name. */
+  readonly name: string;
+  readonly keys: readonly ByteString[];
+  readonly args: readonly ByteString[];
+  readonly isReadonly: boolean;
+  readonly mayExceedMemory: boolean;
+}
+
+/** Compiles the text of a script. Throws a `LuaSyntaxError`. */
+export function compileScript(source: ByteString, chunk: "user_script" | "user_function"): Script {
+  const known = compiled.get(source)?.script;
+  if (known?.chunk === chunk) return known;
+  // The first line can name the engine. The line numbers must not change.
+  const script = engine.compile(source.startsWith("#!") ? source.replace(/^[^\n]*/, "") : source, chunk);
+  if (compiled.size >= COMPILED_MAX || compiledBytes > COMPILED_BYTES_MAX) {
+    compiled.clear();
+    compiledBytes = 0;
+  }
+  compiledBytes += source.length;
+  compiled.set(source, { script });
+  return script;
+}
+
+/** The SHA-1 of a script. Clients send the whole text on each new connection, and some with each call. */
+export function shaOfScript(source: ByteString): string {
+  const known = compiled.get(source);
+  return known === undefined ? sha1(source) : (known.sha ??= sha1(source));
+}
+
+export function runScript(context: CommandContext, source: ByteString, call: Call): Reply {
+  context.state.budget.useScript(source);
+  let script: Script;
+  try {
+    script = compileScript(source, "user_script");
+  } catch (error) {
+    if (!(error instanceof LuaSyntaxError)) throw error;
+    throw new CommandError(`ERR Error compiling script (new function): ${error.message}`);
+  }
+  return run(context, script, call, { KEYS: listOf(call.keys), ARGV: listOf(call.args), redis, server: redis });
+}
+
+export interface RegisteredFunction {
+  readonly name: ByteString;
+  readonly callback: LuaFunction;
+  readonly description: ByteString | undefined;
+  readonly flags: readonly ByteString[];
+}
+
+/** Runs a function of a library. */
+export function runFunction(context: CommandContext, library: ByteString, call: Call): Reply {
+  context.state.budget.useScript(library);
+  const script = compileScript(library, "user_function");
+  const registration = new Registration();
+  const begin = (): LuaValue => {
+    script.main();
+    registration.isOver = true;
+    engine.setGlobal("redis", redis);
+    const { callback } = registration.functions.get(nameOf(call.name))!;
+    return callback(listOf(call.keys), listOf(call.args)) as LuaValue;
+  };
+  return run(context, { ...script, main: begin }, call, { redis: registration.library });
+}
+
+/** Redis finds functions by their names in any case. */
+const nameOf = (name: ByteString): ByteString => name.toLowerCase();
+
+/**
+ * The functions that a library registers, by name in lower case. Throws a `CommandError` if it fails. A new library may use
+ * only `redis` outside of its functions, as in Redis.
+ */
+export function functionsOf(context: CommandContext, library: ByteString, isNew = false): ByteMap<RegisteredFunction> {
+  context.state.budget.useScript(library);
+  const { functions, library: redis } = new Registration();
+  let script: Script;
+  try {
+    script = compileScript(library, "user_function");
+  } catch (error) {
+    if (!(error instanceof LuaSyntaxError)) throw error;
+    throw new CommandError(`ERR Error compiling function: ${error.message}`);
+  }
+  const run = (): void => {
+    try {
+      engine.run(script, { limits: limitsOf(context), seed: () => 0, globals: { redis }, isBare: isNew });
+    } catch (error) {
+      if (!(error instanceof LuaError)) throw error;
+      const text = textOf(error.value);
+      throw new CommandError(
+        `ERR Error registering functions: ${error instanceof LibraryError ? text : `ERR ${text}`}`,
+      );
+    }
+  };
+  limited(context, run, () => "ERR FUNCTION LOAD timeout");
+  if (functions.size === 0) throw new CommandError("ERR No functions registered");
+  return functions;
+}
+
+/** Collects the functions of a library while its text runs. */
+class Registration {
+  readonly functions = new ByteMap<RegisteredFunction>();
+  /** The global `redis` until the text of the library has run. */
+  readonly library: LuaTable;
+  isOver = false;
+
+  constructor() {
+    this.library = loadingLibrary((...args) => {
+      if (this.isOver)
+        throw new LibraryError("ERR redis.register_function can only be called on FUNCTION LOAD command");
+      const found = registeredFunction(args);
+      const name = nameOf(engine.runtime.scanned(found.name));
+      if (this.functions.has(name)) throw new LibraryError("ERR Function already exists in the library");
+      this.functions.set(name, found);
+      return [];
+    });
+    protect(this.library);
+  }
+}
+
+const ARGUMENTS = ["function_name", "callback", "description", "flags"];
+
+function registeredFunction(args: readonly LuaValue[]): RegisteredFunction {
+  if (args.length < 1 || args.length > 2)
+    throw new LibraryError("ERR wrong number of arguments to redis.register_function");
+  const [first, callback] = args;
+  if (args.length === 1) return namedFunction(first);
+  if (typeof first !== "string")
+    throw new LibraryError("ERR first argument to redis.register_function must be a string");
+  if (typeof callback !== "function")
+    throw new LibraryError("ERR second argument to redis.register_function must be a function");
+  return { name: checkedName(first), callback, description: undefined, flags: [] };
+}
+
+function namedFunction(table: LuaValue): RegisteredFunction {
+  if (!(table instanceof LuaTable))
+    throw new LibraryError(
+      "ERR calling redis.register_function with a single argument is only applicable to Lua table (representing named arguments).",
+    );
+  const { runtime } = engine;
+  for (let entry = runtime.next(table, undefined); entry !== undefined; entry = runtime.next(table, entry[0]))
+    if (!ARGUMENTS.includes(entry[0] as string))
+      throw new LibraryError("ERR unknown argument given to redis.register_function");
+  const [name, callback, description, flags] = ARGUMENTS.map((field) => table.get(field));
+  const wrongType = (field: string, type: string): LibraryError =>
+    new LibraryError(`ERR ${field} argument given to redis.register_function must be a ${type}`);
+  if (name !== undefined && typeof name !== "string") throw wrongType("function_name", "string");
+  if (description !== undefined && typeof description !== "string") throw wrongType("description", "string");
+  if (callback !== undefined && typeof callback !== "function") throw wrongType("callback", "function");
+  if (flags !== undefined && !(flags instanceof LuaTable))
+    throw new LibraryError("ERR flags argument to redis.register_function must be a table representing function flags");
+  if (name === undefined) throw new LibraryError("ERR redis.register_function must get a function name argument");
+  if (callback === undefined) throw new LibraryError("ERR redis.register_function must get a callback argument");
+  const words = runtime.copied(flags?.array ?? []);
+  if (!words.every((flag) => SCRIPT_FLAGS.includes(flag as string))) throw new LibraryError("ERR unknown flag given");
+  // A new list: the script can change its table afterwards.
+  return { name: checkedName(name), callback, description, flags: SCRIPT_FLAGS.filter((flag) => words.includes(flag)) };
+}
+
+function checkedName(name: ByteString): ByteString {
+  if (/^[A-Za-z0-9_]+$/.test(name)) return name;
+  throw new LibraryError(
+    "ERR Library names can only contain letters, numbers, or underscores(_) and must be at least one character long",
+  );
+}
+
+function run(context: CommandContext, script: Script, call: Call, globals: Record<string, LuaValue>): Reply {
+  const { database } = context.state.meta;
+  return limited(context, () => {
+    running = { context, isReadonly: call.isReadonly, protocol: 2 };
+    context.mayExceedMemory = call.mayExceedMemory;
+    try {
+      const result = engine.run(script, {
+        limits: limitsOf(context),
+        seed: () => context.random.below(2 ** 32),
+        globals,
+      });
+      return toReply(result, running.protocol, (bytes = 0) => engine.runtime.allocate(ELEMENT_BYTES + bytes));
+    } catch (error) {
+      if (!(error instanceof LuaError)) throw error;
+      return errorReply(failureText(error, script.chunk, call.name));
+    } finally {
+      running = undefined;
+      context.mayExceedMemory = false;
+      // A script can select another one for itself.
+      context.state.select(database);
+    }
+  });
+}
+
+const limitsOf = ({ config, state }: CommandContext): { steps: number; memoryBytes: number } => ({
+  steps: state.budget.steps * STEPS_PER_STEP,
+  memoryBytes: MEMORY_VALUES * config.valueBytesMax,
+});
+
+/** A script and the commands that it calls share the steps of one command. */
+function grant(context: CommandContext): void {
+  granted = context.state.budget.steps * STEPS_PER_STEP;
+  engine.runtime.steps = granted;
+}
+
+const usedSteps = (): number => Math.ceil((granted - engine.runtime.steps) / STEPS_PER_STEP);
+
+function charge({ state }: CommandContext): void {
+  state.budget.step(usedSteps());
+}
+
+function limited<Result>(context: CommandContext, run: () => Result, refusal = exceeded): Result {
+  const { memoryBytes, steps } = limitsOf(context);
+  granted = steps;
+  try {
+    const result = run();
+    charge(context);
+    return result;
+  } catch (error) {
+    // The work counts however the script fails. Otherwise a commit could contain any number of such scripts.
+    const { budget } = context.state;
+    if (budget.steps > 0) budget.step(Math.min(budget.steps, usedSteps()));
+    if (!(error instanceof LimitError)) throw error;
+    throw new OverBudget(refusal(error.limit === "steps" ? `${steps} steps` : `${memoryBytes} bytes of memory`));
+  }
+}
+
+const exceeded = (limit: string): string => `ERR the script exceeds the limit of ${limit}`;
+
+/** The error of Redis: the message, the script, and the line. */
+function failureText(error: LuaError, chunk: string, name: string): ByteString {
+  const text = textOf(error.value);
+  const line = new RegExp(`^${chunk}:([0-9]+): `).exec(text)?.[1] ?? engine.runtime.site.line;
+  const isCoded = error instanceof LibraryError || error.value instanceof LuaTable;
+  return withoutLineBreaks(`${isCoded ? text : `ERR ${text}`} script: ${name}, on @${chunk}:${line}.`);
+}
+
+function textOf(value: LuaValue): ByteString {
+  const text = value instanceof LuaTable ? value.get("err") : value;
+  return typeof text === "string" ? text : typeof text === "number" ? String(text) : "unknown error";
+}

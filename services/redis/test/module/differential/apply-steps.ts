@@ -1,0 +1,47 @@
+// The program of a child process. It reads a `Job` from one file, applies it to new machines, and writes a line for each step to another.
+import { createHash } from "node:crypto";
+import { readFileSync, writeFileSync } from "node:fs";
+import { Budget, packReply, printReply, type Reply } from "@quorate/machine";
+import { Driver } from "@quorate/test-kit/driver";
+import type { Job, Step } from "./processes.ts";
+
+const SHOWN_BYTES = 2000;
+
+// A difference in the counted work changes a reply only at a limit, so the lines show the count too.
+let stepsLeft: number[] = [];
+const { endCommand } = Budget.prototype;
+Budget.prototype.endCommand = function (this: Budget): void {
+  stepsLeft.push(this.steps);
+  endCommand.call(this);
+};
+
+function show(reply: Reply): string {
+  const packed = packReply(reply);
+  if (packed.length <= SHOWN_BYTES) return printReply(reply);
+  return `${packed.slice(0, SHOWN_BYTES)}… ${createHash("sha1").update(packed).digest("hex")}`;
+}
+
+function apply(driver: Driver, step: Step): string {
+  if (step.kind === "digest") return driver.machine.digest;
+  stepsLeft = [];
+  driver.time += 100;
+  const reply = step.kind === "query" ? driver.query(step.words) : driver.connection(step.words);
+  return `${"kind" in reply ? show(reply) : `deadline ${reply.deadline}`} (steps left: ${stepsLeft.join()})`;
+}
+
+function run({ cacheBytes, config, runs }: Job): string[] {
+  const lines: string[] = [];
+  try {
+    for (const steps of runs) {
+      const driver = new Driver({ cacheBytes, config });
+      for (const step of steps) lines.push(apply(driver, step));
+    }
+  } catch (error) {
+    lines.push(`the replica stops: ${String(error)}`);
+  }
+  return lines;
+}
+
+const job = JSON.parse(readFileSync(process.argv[2]!, "utf8")) as Job;
+if (job.warmsUp) run(job);
+writeFileSync(process.argv[3]!, JSON.stringify(run(job)));

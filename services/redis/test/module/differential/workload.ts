@@ -1,0 +1,76 @@
+// The steps of a seed: commands of all families, transactions, Lua programs, and legal commands with the worst arguments.
+import { commandTable } from "@quorate/machine";
+import { redisModule } from "@quorate/redis/module";
+import { Chance } from "../compare/chance.ts";
+import type { Generator, Words } from "../compare/compare.ts";
+import { GENERATORS, largeValues } from "../compare/families.ts";
+import { transactions } from "../compare/transactions.ts";
+import { LegalCommands } from "../legal-commands.ts";
+import { compareProcesses, type Step } from "./processes.ts";
+import { Programs } from "./programs.ts";
+
+/** How many of each kind a seed has. */
+export interface Size {
+  readonly commands: number;
+  readonly programs: number;
+  /** Most of them run to their limit of steps, which takes the interpreter up to a second. */
+  readonly attacks: number;
+}
+
+const TABLE = commandTable([redisModule]);
+const REDIS = Object.values(GENERATORS);
+const EXAMPLES = [...TABLE.values()].map(({ examples }) => examples.map(({ run }) => wordsOf(run)));
+
+function wordsOf(line: string): Words {
+  return [...line.matchAll(/"([^"]*)"|\S+/g)].map(([bare, quoted]) => (quoted ?? bare).replace(/[^\0-~]/g, "?"));
+}
+
+/** The examples of a command, with some random arguments. They reach the families that Redis does not have. */
+const examples: Generator = (chance) =>
+  chance.pick(EXAMPLES).map((words) => words.map((word, at) => (at > 0 && chance.once(10) ? chance.value() : word)));
+
+const anyCommands: Generator = (chance) =>
+  chance.weighted<Generator>([12, chance.pick(REDIS)], [4, examples], [1, largeValues])(chance);
+
+export function stepsOf(seed: number, { attacks, commands, programs }: Size): readonly Step[] {
+  const chance = new Chance(seed);
+  const [lua, legal] = [new Programs(chance, anyCommands), new LegalCommands(chance, TABLE)];
+  const transaction: Generator = () => [...transactions(REDIS)(chance), ["DISCARD"]];
+  const groups: (readonly Words[])[] = [];
+  const insert = (count: number, make: () => readonly Words[]): void => {
+    for (let made = 0; made < count; made++) groups.splice(chance.below(groups.length + 1), 0, make());
+  };
+  insert(commands, () => (chance.once(30) ? transaction : anyCommands)(chance));
+  insert(programs, () => [[chance.once(8) ? "EVAL_RO" : "EVAL", lua.one(), "1", chance.key()]]);
+  insert(attacks, () => [legal.one()]);
+  const steps = groups.flatMap((group): Step[] => {
+    const isQuery = group.length === 1 && TABLE.get(group[0]![0]!.toLowerCase())?.flags.includes("readonly") === true;
+    const kind = isQuery && chance.once(2) ? "query" : "command";
+    return [
+      ...group.map((words): Step => ({ kind, words })),
+      ...(chance.once(50) ? [{ kind: "digest" } as const] : []),
+    ];
+  });
+  return [...steps, { kind: "digest" }];
+}
+
+/** Compares two processes on these seeds. */
+export async function compareSeeds(
+  seeds: readonly number[],
+  size: Size,
+): Promise<{ readonly counts: Readonly<Record<string, number>>; readonly problems: readonly string[] }> {
+  const runs = seeds.map((seed) => stepsOf(seed, size));
+  const { lines, problems } = await compareProcesses({ runs, config: { stepsPerQuery: 200_000 } });
+  const matching = (pattern: RegExp): number => lines.filter((line) => pattern.test(line)).length;
+  const counts = {
+    seeds: seeds.length,
+    "compared replies and digests": lines.length,
+    programs: seeds.length * size.programs,
+    "replies with NaN": matching(/-nan/),
+    "replies with a limit of the stack": matching(
+      /stack overflow|too complex|too many (?:nested|syntax)|excessive depth/i,
+    ),
+    "replies with a limit of steps or memory": matching(/exceeds the limit/),
+  };
+  return { counts, problems: problems.map(({ run, text }) => `seed ${seeds[run]}, ${text}`) };
+}

@@ -1,0 +1,143 @@
+// No legal command can stop a replica: the machine limits the work of each commit.
+import { execFile } from "node:child_process";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { DEFAULT_CONFIG, type Reply } from "@quorate/machine";
+import { atScale, scaled } from "@quorate/test-kit";
+import { Driver } from "@quorate/test-kit/driver";
+import { describe, expect, it } from "vitest";
+import { Chance } from "./compare/chance.ts";
+import { lengthen } from "./legal-commands.ts";
+
+type Words = readonly string[];
+
+const transaction = (count: number, words: Words): Words => [
+  "TXN.EXEC",
+  "0",
+  ...Array.from({ length: count }, () => [String(words.length), ...words]).flat(),
+];
+const errorOf = (reply: Reply): string => (reply.kind === "error" ? reply.text : `no error but ${reply.kind}`);
+
+function filled(options = {}): Driver {
+  const driver = new Driver(options);
+  const members = Array.from({ length: 1000 }, (_, n) => `m${n}`);
+  driver.run("SADD", "set", ...members);
+  driver.run("ZADD", "zset", ...members.flatMap((member, n) => [String(n), member]));
+  driver.run("SET", "text", "x".repeat(1_000_000));
+  return driver;
+}
+
+/** Each of these once ended the processes of all replicas. */
+const ATTACKS: readonly (readonly [what: string, limit: string, Words])[] = [
+  ["long strings", "written bytes", transaction(40, ["SETRANGE", "k", "7000000", "x"])],
+  ["many changes of a long string", "written bytes", transaction(100, ["APPEND", "text", "x"])],
+  ["many scans", "steps", transaction(200, ["SSCAN", "set", "0", "COUNT", "100000000"])],
+  ["many copies", "steps", transaction(2000, ["COPY", "set", "copy", "REPLACE"])],
+  ["many unions", "steps", transaction(200, ["SUNIONSTORE", "union", "set", "zset2"])],
+  ["many replies", "bytes", transaction(100, ["GET", "text"])],
+];
+
+describe("the limits of a commit", () => {
+  it.each(ATTACKS)("undo %s with an error that names the limit of %s", (_, limit, words) => {
+    const driver = filled();
+    const before = driver.entries().filter(([key]) => key !== "d");
+    const reply = driver.run(...words);
+    expect(errorOf(reply)).toMatch(/^ERR .* exceeds? the (limit|maximum) of [0-9]+ /);
+    expect(errorOf(reply)).toContain(limit);
+    expect(driver.entries().filter(([key]) => key !== "d")).toEqual(before);
+  });
+
+  it("do not reject plain commands and short scripts after a command that has used everything", () => {
+    const driver = filled({ config: { stepsPerCommit: DEFAULT_CONFIG.stepsPerCommand } });
+    const plain: Words[] = Array.from({ length: 200 }, (_, n) => [
+      ["SET", `k${n}`, "x".repeat(2000)],
+      ["SADD", "set", `new ${n}`],
+      ["ZADD", "zset", "1", `new ${n}`],
+      ["GET", `k${n}`],
+      ["EVAL", "for at = 1, 20 do redis.call('HSET', KEYS[1], at, ARGV[1]) end", "1", "h", String(n)],
+    ]).flat();
+    const [attack, ...replies] = driver.commit([ATTACKS[2]![2], ...plain, ["SSCAN", "set", "0", "COUNT", "1000"]]);
+    expect(attack!.kind).toBe("error");
+    expect(errorOf(replies.pop()!)).toMatch(/the commands of one commit exceed the limit of [0-9]+ steps; retry/);
+    expect(replies.filter(({ kind }) => kind === "error")).toEqual([]);
+  });
+
+  it("leave room for many expensive commands of different clients", () => {
+    const driver = filled();
+    driver.run("RPUSH", "list", ...Array.from({ length: 2000 }, (_, n) => `e${n}`));
+    const removals = Array.from({ length: 100 }, (_, n) => ["LREM", "list", "0", `e${n}`]);
+    expect(driver.commit(removals).filter(({ kind }) => kind === "error")).toEqual([]);
+  });
+
+  it("do not reject plain commands after very large ones", () => {
+    const driver = new Driver();
+    const large = Array.from({ length: 8 }, (_, n) => ["SET", `large${n}`, "x".repeat(8_000_000)]);
+    const replies = driver.commit([...large, ["RPUSH", "list", "element"], ["SET", "k", "x".repeat(2000)]]);
+    expect(errorOf(replies[7]!)).toContain("retry");
+    expect(replies.slice(8).map(({ kind }) => kind)).toEqual(["integer", "simple"]);
+  });
+
+  it("do not reject data that many clients load at the same time", () => {
+    const driver = new Driver();
+    const load = Array.from({ length: 50 }, (_, client) => {
+      const keys = Array.from({ length: 1000 }, (_, n) => `client:${client}:key:${n}`);
+      return client % 2 === 0 ? ["MSET", ...keys.flatMap((key) => [key, "value"])] : ["SADD", `set:${client}`, ...keys];
+    });
+    expect(driver.commit(load).filter(({ kind }) => kind === "error")).toEqual([]);
+  });
+
+  it("reject the same commands with any cache", () => {
+    const drivers = [filled({ cacheBytes: 1 }), filled()];
+    const [without, cached] = drivers.map((driver) => {
+      const replies = ATTACKS.flatMap(([, , words]) => driver.commit([words, ["SADD", "set", "new"], words]));
+      return { replies, digest: driver.machine.digest };
+    });
+    expect(without).toEqual(cached);
+  });
+
+  // JavaScript has the arguments of a call on its stack, which ends at a different depth on each replica.
+  it("allow commands with very many arguments, and commands that read what these wrote", () => {
+    const driver = new Driver();
+    const chance = new Chance(Math.floor(Math.random() * 1e9));
+    const commands = [...driver.machine.commands.values()].filter(({ examples, name }) =>
+      atScale("all") ? examples.length > 0 : ["BITFIELD", "XADD"].includes(name),
+    );
+    for (const { examples } of commands) {
+      const example = chance.pick(examples).run.split(" ");
+      const words = lengthen(example, Math.min(chance.between(1, 3), example.length));
+      expect(() => driver.commit([words]), words.slice(0, example.length + 3).join(" ")).not.toThrow();
+      const [, key = ""] = words;
+      for (const read of [
+        ["DUMP", key],
+        ["COPY", key, "copy", "REPLACE"],
+        ["DEL", key],
+      ])
+        driver.run(...read);
+    }
+  });
+
+  it("let a transaction copy a stream entry with very many fields", () => {
+    const driver = new Driver();
+    const entry = lengthen(["XADD", "stream", "*", "field", "value"], 2);
+    expect(driver.commit([entry])[0]!.kind).toBe("bulk");
+    expect(driver.run("TXN.EXEC", "0", "2", "DUMP", "stream").kind).toBe("array");
+  });
+
+  it("hold for the worst arguments of every command in a process with a heap of 256 MB", async () => {
+    const script = fileURLToPath(new URL("worst-commands.ts", import.meta.url));
+    const loader = ["--conditions=@quorate/source", "--import", import.meta.resolve("tsx")];
+    const { commits, members } = scaled({
+      small: { commits: 40, members: 2000 },
+      all: { commits: 500, members: 20_000 },
+      long: { commits: 20_000, members: 60_000 },
+    });
+    const seed = Math.floor(Math.random() * 1e9);
+    const run = promisify(execFile)(process.execPath, [
+      "--max-old-space-size=256",
+      ...loader,
+      script,
+      ...[seed, commits, members].map(String),
+    ]);
+    await expect(run, `seed ${seed}`).resolves.toMatchObject({ stdout: expect.stringContaining(" ms ") });
+  });
+});

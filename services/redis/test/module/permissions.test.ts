@@ -1,0 +1,199 @@
+// Every command on every path to it. The paths follow from the command table: a new command that runs others fails the first
+// test until it has an entry in `WRAPPERS`.
+
+import { byteString, type CommandDefinition, commandTable, defineModule, type Reply, sha1 } from "@quorate/machine";
+import { redisModule } from "@quorate/redis/module";
+import { atScale, scaled } from "@quorate/test-kit";
+import { Driver, encoded, moduleOf } from "@quorate/test-kit/driver";
+import { describe, expect, it } from "vitest";
+import { examplesOf } from "./hostile-commands.ts";
+import type { Words } from "./legal-commands.ts";
+
+const HASH = "scrypt$15$8$1$c2FsdHNhbHRzYWx0$aGFzaGhhc2hoYXNo";
+const SCRIPT = "return redis.call(unpack(ARGV))";
+const LIBRARY = `#!lua name=paths
+local function run(_, args) return redis.call(unpack(args)) end
+redis.register_function('write', run)
+redis.register_function{function_name = 'read', callback = run, flags = {'no-writes'}}`;
+
+const forward = defineModule({
+  name: "module",
+  commands: { call: (_, words, { call }) => call(...words) },
+});
+const COMMANDS = [...commandTable([redisModule]).values()];
+
+/** The words before those of the inner command, which has `count` words. */
+const WRAPPERS: Readonly<Record<string, (count: string) => Words>> = {
+  FENCE: () => ["lock", "1"],
+  TXN: (count) => ["THEN", count],
+  "TXN.EXEC": (count) => ["0", count],
+  "TXN.EXEC_RO": (count) => ["0", count],
+  "TIMER.SET": () => ["timer", "1"],
+  "TIMER.AT": () => ["timer", "1"],
+  EVAL: () => [SCRIPT, "0"],
+  EVAL_RO: () => [SCRIPT, "0"],
+  EVALSHA: () => [sha1(SCRIPT), "0"],
+  EVALSHA_RO: () => [sha1(SCRIPT), "0"],
+  FCALL: () => ["write", "0"],
+  FCALL_RO: () => ["read", "0"],
+  "module.call": () => [],
+};
+const NAMES = Object.keys(WRAPPERS);
+
+function wrapped([name, ...path]: Words, words: Words): Words {
+  if (name === undefined) return words;
+  const inner = wrapped(path, words);
+  return [name, ...WRAPPERS[name]!(String(inner.length)), ...inner];
+}
+
+/** A machine whose commands come from the user `ann` with these rules. */
+function withUser(rules: string, ...probes: readonly CommandDefinition[]): Driver {
+  const driver = new Driver({ modules: [forward, moduleOf({ name: "probe", title: "", commands: probes })] });
+  for (const words of [
+    ["LOCK.TRY", "lock", "ann", "1000000000"],
+    ["SCRIPT", "LOAD", SCRIPT],
+    ["FUNCTION", "LOAD", LIBRARY],
+    ["USER.SET", "root", "HASH", HASH, "ALLOW", "all"],
+    ["USER.SET", "ann", ...rules.split(" ")],
+  ])
+    expect(driver.run(...words).kind).not.toBe("error");
+  driver.user = "ann";
+  return driver;
+}
+
+function commitInSession(driver: Driver, words: Words): void {
+  const [opened] = driver.apply([encoded(["SESSION.OPEN"])]);
+  const session = { id: opened?.kind === "bulk" ? opened.value : "", sequence: 1, acknowledgedUpTo: 0 };
+  driver.apply([encoded(words, { user: driver.user, session }), encoded(["SESSION.CLOSE", session.id])]);
+}
+
+/** The ways in which a command reaches the machine. */
+const ENTRANCES: Readonly<Record<string, (driver: Driver, words: Words) => unknown>> = {
+  log: (driver, words) => driver.commit([words]),
+  query: (driver, words) => driver.query(words),
+  database: (driver, words) => driver.commit([["\0\x01", ...words]]),
+  session: commitInSession,
+  parts: (driver, words) =>
+    driver.apply([encoded(["PART", "id", "0", "1", byteString(encoded(words, { user: driver.user }))])]),
+  multi: (driver, words) => [["MULTI"], words, ["EXEC"]].map((each) => driver.connection(each)),
+};
+
+/** Sends a command, and lets its timers run. */
+function send(driver: Driver, entrance: string, words: Words): void {
+  ENTRANCES[entrance]!(driver, words);
+  while (driver.nextDeadline !== undefined && driver.nextDeadline <= driver.time + 1) {
+    driver.time += 1;
+    driver.commit([]);
+  }
+}
+
+const textOf = (reply: Reply | { readonly deadline: number }): string => JSON.stringify(reply);
+
+describe("permissions", () => {
+  const single = [[], ...NAMES.map((name) => [name])];
+  const double = NAMES.flatMap((outer) => NAMES.map((inner) => [outer, inner]));
+
+  it("are tested for each command that runs others", () => {
+    const wrappers = COMMANDS.filter(({ within, runsScript }) => within !== undefined || runsScript === true);
+    expect([...wrappers.map(({ name }) => name), "module.call"].sort()).toEqual(NAMES.toSorted());
+  });
+
+  it("hold on every path of up to two wrappers, through every entrance", () => {
+    let runs = 0;
+    const probe: CommandDefinition = {
+      ...COMMANDS.find(({ name }) => name === "DBSIZE")!,
+      name: "PROBE",
+      categories: ["secret"],
+      run: () => ({ kind: "integer", value: ++runs }),
+    };
+    const reached = (rules: string): readonly string[] => {
+      const driver = withUser(rules, probe);
+      return Object.keys(ENTRANCES).flatMap((entrance) =>
+        (entrance === "log" || atScale("all") ? [...single, ...double] : single).flatMap((path) => {
+          runs = 0;
+          send(driver, entrance, wrapped(path, ["PROBE"]));
+          return runs === 0 ? [] : [[entrance, ...path].join(" ")];
+        }),
+      );
+    };
+    const open = [...Object.keys(ENTRANCES), ...NAMES.map((name) => `log ${name}`), "query EVAL_RO", "log EVAL FENCE"];
+    expect(reached("ALLOW all")).toEqual(expect.arrayContaining(open));
+    expect(reached("ALLOW all DENY secret")).toEqual([]);
+    expect(reached("ALLOW all OFF")).toEqual([]);
+  });
+
+  it("hold for every command on every path", () => {
+    const ran: string[] = [];
+    // The wrappers must stay allowed. So each command has a twin with its flags, its categories and one that is denied.
+    const twins = COMMANDS.map(
+      (command): CommandDefinition => ({
+        ...command,
+        name: `TWIN-${command.name}`,
+        categories: [...command.categories, "secret"],
+        run: () => ({ kind: "integer", value: ran.push(command.name) }),
+      }),
+    );
+    const driver = withUser("ALLOW all DENY secret", ...twins);
+    const paths = scaled({
+      small: [[], ["EVAL_RO"], ["EVAL", "FENCE"]],
+      all: [...single, ...NAMES.map((inner) => ["EVAL", inner])],
+      long: [...single, ...double],
+    });
+    for (const command of COMMANDS) {
+      const [, ...args] = examplesOf(command).find(([name]) => name === command.name)!;
+      for (const path of paths)
+        for (const entrance of ["log", "query"])
+          send(driver, entrance, wrapped(path, [`TWIN-${command.name}`, ...args]));
+    }
+    expect(ran).toEqual([]);
+  });
+
+  it("keep a script from running FLUSHALL through FENCE, and KEYS in a query", () => {
+    const driver = withUser("ALLOW read ALLOW write DENY dangerous");
+    const refusal = "The user executing the script can't run this command";
+    expect(textOf(driver.run(...wrapped(["EVAL", "FENCE"], ["FLUSHALL"])))).toContain(refusal);
+    expect(textOf(driver.query(wrapped(["EVAL_RO"], ["KEYS", "*"])))).toContain(refusal);
+    expect(driver.cli("DBSIZE")).toBe("(integer) 1");
+  });
+
+  it("allow only administrators to send parts, because parts name their own user", () => {
+    const driver = withUser("ALLOW read ALLOW write");
+    expect(textOf(driver.run("PART", "id", "0", "1", byteString(encoded(["FLUSHALL"]))))).toContain("NOPERM");
+  });
+
+  it("hide the values in CHANGES.VALUES that the user may not read", () => {
+    const driver = withUser("ALLOW all DENY hash");
+    driver.apply([encoded(["HSET", "h", "field", "classified"])]);
+    expect(driver.cli("CHANGES.VALUES h")).toContain('2) "hash"\n   3) (nil)');
+  });
+});
+
+describe("a script", () => {
+  it("starts no other script through any wrapper, but may set a timer for one", () => {
+    const scripts = COMMANDS.filter(({ runsScript }) => runsScript === true).map(({ name }) => name);
+    const driver = withUser("ALLOW all");
+    for (const outer of ["EVAL", "FCALL"])
+      for (const between of [[], ["FENCE"], ["module.call"], ["FENCE", "FENCE"]])
+        for (const inner of scripts) {
+          const reply = driver.run(...wrapped([outer, ...between, inner], ["DBSIZE"]));
+          expect(textOf(reply)).toContain("not allowed from script");
+        }
+    send(driver, "log", wrapped(["EVAL", "TIMER.SET", "EVAL"], ["INCR", "n"]));
+    expect(driver.cli("GET n")).toBe('"1"');
+  });
+});
+
+describe("a timer", () => {
+  it("is cancelled or replaced only by its user or an administrator", () => {
+    const driver = withUser("ALLOW read ALLOW write");
+    driver.cli("TIMER.SET own 1000 DEL a");
+    driver.user = "root";
+    driver.cli("TIMER.SET rotate 1000 DEL a");
+    driver.user = "ann";
+    for (const line of ["TIMER.CANCEL rotate", "TIMER.SET rotate 1 DBSIZE", "TIMER.AT rotate 1 DBSIZE"])
+      expect(driver.cli(line)).toMatch(/^\(error\) NOPERM the timer belongs to another user/);
+    expect(driver.cli("TIMER.SET own 2000 DEL a")).toBe("OK");
+    driver.user = "root";
+    expect(["own", "rotate"].map((name) => driver.cli(`TIMER.CANCEL ${name}`))).toEqual(["(integer) 1", "(integer) 1"]);
+  });
+});

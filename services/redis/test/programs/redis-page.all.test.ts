@@ -1,0 +1,130 @@
+// docs/redis.md tells the truth: its examples are run as they stand, and print what they say; its tables are those of the
+// code.
+
+import { readFileSync } from "node:fs";
+import { VALUE_BYTES_MAX } from "@quorate/core";
+import { DEFAULT_CONFIG } from "@quorate/machine";
+import {
+  type Access,
+  createAccess,
+  indeterminateText,
+  type RefusalReason,
+  type RunningReplica,
+  refusalText,
+  SILENT,
+} from "@quorate/server";
+import { isPassing, neverSent, OUT_OF_SPACE, readFailed } from "@quorate/server/internals";
+import { atEnd, waitUntil } from "@quorate/test-kit";
+import { createLocalCluster } from "quorate";
+import { describe, expect, it } from "vitest";
+import { consoleExamples, outputPattern } from "../../../../packages/node/test/console-examples.ts";
+import { UNSUPPORTED_COMMANDS } from "../../src/server/commands/server.ts";
+import { DEFAULT_REDIS_LIMITS } from "../../src/server/limits.ts";
+import { startRedisServer } from "../../src/server/redis-server.ts";
+import { SERVER_COMMANDS } from "../../src/server/router.ts";
+import { has, run } from "./tools.ts";
+
+const page = readFileSync(new URL("../../../../docs/redis.md", import.meta.url), "utf8");
+
+const examples = consoleExamples(page);
+
+/** A new cluster of three; answers the ports of its Redis servers. */
+async function openCluster(): Promise<readonly number[]> {
+  const ports: number[] = [];
+  const accesses: Access[] = [];
+  const openServers = async (replica: RunningReplica) => {
+    const access = createAccess(replica);
+    accesses.push(access);
+    const server = await startRedisServer({ replica, access, listen: { host: "127.0.0.1", port: 0 }, log: SILENT });
+    ports[replica.index] = Number(server.address.split(":")[1]);
+    return [server];
+  };
+  const cluster = await createLocalCluster({ replicas: 3, durability: "memory", openServers });
+  atEnd(() => cluster.close());
+  await waitUntil(() => accesses.every(({ open }) => open));
+  return ports;
+}
+
+/** What stands in code in the first column of the rows below a heading. */
+function firstColumn(heading: string): string[] {
+  const [, section = ""] = page.split(`${heading}\n`);
+  const [table = ""] = section.split(/^#/m);
+  return [...table.matchAll(/^\| ([^|]+) \|/gm)].flatMap(([, cell = ""]) =>
+    [...cell.matchAll(/`([^`]+)`/g)].map(([, word]) => word!),
+  );
+}
+
+const REASONS = Object.keys({
+  "no-quorum": true,
+  recovering: true,
+  diverged: true,
+  stopping: true,
+  overloaded: true,
+  "too-large": true,
+  "bad-command": true,
+} satisfies Record<RefusalReason, true>) as RefusalReason[];
+
+describe("docs/redis.md", () => {
+  it.skipIf(!has("redis-cli"))("shows what its examples print", async () => {
+    const ports = await openCluster();
+    expect(examples.length).toBeGreaterThan(12);
+    for (const { line, output } of examples) {
+      const command = line
+        .replace(/\b700([123])\b/g, (_, nth: string) => String(ports[Number(nth) - 1]))
+        // As in a terminal, though the output goes into a pipe.
+        .replaceAll("redis-cli ", "redis-cli --no-raw ");
+      const { stdout } = await run("sh", ["-c", command]);
+      expect(stdout.trim(), line).toMatch(outputPattern(output));
+    }
+  });
+
+  it("lists the errors that are ours", () => {
+    const texts = [
+      ...REASONS.map((reason) => refusalText(reason, DEFAULT_CONFIG)),
+      indeterminateText("x", {}),
+      readFailed("x"),
+      neverSent("x"),
+      OUT_OF_SPACE,
+      "LOADING",
+      "FENCED",
+      "REJECTED",
+    ];
+    const words = new Set(texts.map((text) => text.split(" ")[0]!));
+    words.delete("ERR");
+    expect(firstColumn("## Errors, and what to do").sort()).toEqual([...words].sort());
+    expect(REASONS.filter(isPassing).map((reason) => refusalText(reason, DEFAULT_CONFIG))).toEqual(
+      REASONS.filter(isPassing).map(() => expect.stringMatching(/^NOQUORUM .*not applied/)),
+    );
+  });
+
+  it("lists what is not here yet, and names only what is here about the server", () => {
+    const listed = [...(page.split("## Not here yet\n")[1] ?? "").split(/^## /m)[0]!.matchAll(/`([A-Z_]+)`/g)];
+    expect(listed.map(([, name]) => name).sort()).toEqual(UNSUPPORTED_COMMANDS.map(({ name }) => name).sort());
+    const own = new Set([...SERVER_COMMANDS.values()].map(({ name }) => name));
+    const about = firstColumn("## Commands about the server");
+    expect(about.length).toBeGreaterThan(12);
+    for (const name of about) expect(own).toContain(name.split(" ")[0]);
+  });
+
+  it("has the limits as they are", () => {
+    const limits = DEFAULT_REDIS_LIMITS;
+    const kibi = (bytes: number): string => `${bytes / 1024} KiB`;
+    const mebi = (bytes: number): string => `${bytes / 1024 / 1024} MiB`;
+    const count = (value: number): string => value.toLocaleString("en-US");
+    for (const row of [
+      `| a value | ${mebi(DEFAULT_CONFIG.valueBytesMax)}, or [up to ${mebi(VALUE_BYTES_MAX)}](#larger-values) |`,
+      `| different large values that one command reads | ${mebi(DEFAULT_CONFIG.readBytesPerCommit)} |`,
+      `| one command, transactions whole | ${mebi(DEFAULT_CONFIG.commandBytesMax)} |`,
+      `| a request as it is received | ${mebi(limits.requestBytesMax)}, ${count(limits.wordsMax)} words |`,
+      `| a line typed | ${kibi(limits.inlineBytesMax)} |`,
+      `| unanswered commands of a connection | ${count(limits.pendingMax)}, or ${mebi(limits.pendingBytesMax)} |`,
+      `| answers that a client does not read | ${mebi(limits.unsentBytesSoft)}; ${mebi(limits.unsentBytesMax)} |`,
+      `| all connections together | 512 MiB, or a quarter of the process's heap if that is less |`,
+      `| connections | ${count(limits.clientsMax)} |`,
+      `| no progress: half a request, or nothing read | ${limits.stallMs / 1000} s |`,
+    ])
+      expect(page).toContain(row);
+    expect(limits.openingMs).toBe(3000);
+    expect(page).toContain("three seconds at most");
+  });
+});

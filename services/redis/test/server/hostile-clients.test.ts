@@ -1,0 +1,88 @@
+// Commands that the server runs itself. The limits of the state machine do not cover them.
+
+import { SILENT } from "@quorate/server";
+import { waitUntil } from "@quorate/test-kit";
+import { describe, expect, it } from "vitest";
+import { SERVER_COMMANDS } from "../../src/server/router.ts";
+import { openTestServer } from "./open-server.ts";
+
+const times = <T>(count: number, create: (nth: number) => T): T[] =>
+  Array.from({ length: count }, (_, nth) => create(nth));
+
+const ARGUMENTS = [
+  [],
+  [""],
+  ["*".repeat(3000)],
+  ["__proto__", "constructor"],
+  ["-1", "9".repeat(30)],
+  ["on", "x", "["],
+];
+/** These end the connection or change its replies. */
+const SKIPPED = /^(QUIT|MONITOR|[PS]?SUBSCRIBE)$/;
+
+it("no command of the server fails internally, alone or in a transaction", async () => {
+  const defects: unknown[] = [];
+  const { connect } = await openTestServer({ log: { ...SILENT, error: (facts) => void defects.push(facts) } });
+  const client = await connect();
+  const replyTo = async (...commands: string[][]): Promise<string> => {
+    client.send(...commands, ["ECHO", "the end"]);
+    let text = "";
+    while (!text.endsWith('"the end"')) text += await client.reply();
+    return text;
+  };
+  for (const { name, syntax } of SERVER_COMMANDS.values()) {
+    if (SKIPPED.test(name)) continue;
+    const words = new Set(`${syntax} ${await replyTo([name, "HELP"])}`.match(/\b[A-Z][A-Z-]+\b/g));
+    const commands = [[name], ...[...words].map((word) => [name, word])].flatMap((head) =>
+      ARGUMENTS.map((rest) => [...head, ...rest]),
+    );
+    await replyTo(...commands.flatMap((command) => [command, ["MULTI"], command, ["EXEC"]]));
+  }
+  expect(defects).toEqual([]);
+  expect(await client.run("SET", "a", "1")).toBe("OK");
+});
+
+describe("a replica serves other clients", () => {
+  it("during a pipeline of long stale reads", async () => {
+    const { connect } = await openTestServer();
+    const [hostile, other] = [await connect(), await connect()];
+    hostile.send(["READ.MODE", "STALE"], ...times(1000, () => ["EVAL_RO", "while true do end", "0"]), [
+      "SET",
+      "ended",
+      "1",
+    ]);
+    await hostile.replies(2);
+    expect(await other.run("SELECT", "0")).toBe("OK");
+    expect(await other.run("GET", "ended")).toBe("nil");
+    await other.run("CLIENT", "KILL", "TYPE", "normal");
+  });
+
+  it("after a transaction whose replies about the server are too large", async () => {
+    const client = await (await openTestServer()).connect();
+    client.send(["MULTI"], ...times(100, () => ["COMMAND"]), ["INCR", "a"], ["EXEC"], ["GET", "a"]);
+    const [exec, value] = (await client.replies(104)).slice(-2);
+    expect(exec!.slice(-200)).toMatch(/are too large.* :1]$/);
+    expect(value).toBe('"1"');
+  });
+});
+
+it("a server limits client names, the words of its commands, and the lines of MONITOR", async () => {
+  const { connect } = await openTestServer();
+  const [client, monitor] = [await connect(), await connect()];
+  await monitor.run("MONITOR");
+  expect(await client.run("CLIENT", "SETNAME", "x".repeat(200_000))).toContain("more than 1024 bytes");
+  expect((await monitor.reply()).length).toBeLessThan(70_000);
+  expect(await client.run("COMMAND", "DOCS", ...times(3000, () => "set"))).toContain("at most 2048 words");
+});
+
+it("a replica refuses to wait for too many keys until other waits end", async () => {
+  const { connect } = await openTestServer();
+  const [first, second] = [await connect(), await connect()];
+  const keys = (prefix: string) => times(33_000, (nth) => prefix + nth);
+  first.send(["BLPOP", ...keys("a"), "0"]);
+  await waitUntil(async () => (await second.run("INFO", "clients")).includes("blocked_clients:1"));
+  expect(await second.run("BLPOP", ...keys("b"), "0")).toContain("too many keys");
+  for (const key of ["a0", "b0"]) await second.run("RPUSH", key, "x");
+  await first.reply();
+  expect(await second.run("BLPOP", ...keys("b"), "0")).toBe('["b0" "x"]');
+});

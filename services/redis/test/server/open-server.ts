@@ -1,0 +1,46 @@
+// Opens a Redis server over a cluster of one replica. Everything is closed after the test.
+
+import { type Access, type ClientServer, SILENT } from "@quorate/server";
+import { atEnd, RespClient } from "@quorate/test-kit";
+import { createSoloReplica, type SoloOptions, type SoloReplica } from "@quorate/test-kit/solo-replica";
+import { type RedisServerOptions, startRedisServer } from "../../src/server/redis-server.ts";
+
+export interface TestServer {
+  readonly replica: SoloReplica;
+  readonly server: ClientServer;
+  readonly port: number;
+  /** The reasons for which the server refused clients. */
+  readonly refusals: readonly string[];
+  connect(): Promise<RespClient>;
+}
+
+export interface TestServerOptions extends Partial<Omit<RedisServerOptions, "replica">> {
+  readonly solo?: SoloOptions;
+  readonly makeAccess?: (replica: SoloReplica) => Access;
+}
+
+/** Every client may do everything. */
+export const OPEN: Access = {
+  open: true,
+  signIn: async () => undefined,
+  refusal: () => undefined,
+  onRevoked: () => () => {},
+  seal: (words) => words,
+};
+
+export async function openTestServer({ solo, makeAccess, ...options }: TestServerOptions = {}): Promise<TestServer> {
+  const replica = createSoloReplica(solo);
+  atEnd(() => replica.close());
+  const refusals: string[] = [];
+  const server = await startRedisServer({
+    access: makeAccess?.(replica) ?? OPEN,
+    listen: { host: "127.0.0.1", port: 0 },
+    log: SILENT,
+    observer: { redisCommand() {}, requestRefused: (_, reason) => refusals.push(reason) },
+    ...options,
+    replica,
+  });
+  atEnd(() => server.close());
+  const port = Number(server.address.split(":")[1]);
+  return { replica, server, port, refusals, connect: () => RespClient.connect(port) };
+}
