@@ -2,6 +2,7 @@
 
 import { type KeyObject, randomInt } from "node:crypto";
 import { type Genesis, genesisHash } from "@quorate/core";
+import { type HttpServerOptions, startHttpServer } from "@quorate/http";
 import { commandTable } from "@quorate/machine";
 import { type RedisServerOptions, startRedisServer } from "@quorate/redis";
 import {
@@ -25,7 +26,7 @@ import {
   type ServerTls,
   SILENT,
 } from "@quorate/server";
-import { type HttpServerOptions, startHttpServer } from "./servers/http/http-server.ts";
+import { CONSOLE_DIRECTORY } from "./config/console-directory.ts";
 import { type AdditionalModules, allModules } from "./services.ts";
 
 export interface ServersOptions {
@@ -151,7 +152,10 @@ async function startServers(
   const opened = clients === undefined ? [] : [clients];
   if (http === undefined) return opened;
   try {
-    return [...opened, await startHttpServer({ ...http, replica, access, log, metrics, clients })];
+    return [
+      ...opened,
+      await startHttpServer({ ...http, replica, access, log, metrics, clients, consoleDirectory: CONSOLE_DIRECTORY }),
+    ];
   } catch (error) {
     await clients?.close();
     throw error;

@@ -1,4 +1,3 @@
-import { parseCursor } from "@quorate/redis/internals";
 import { describe, expect, it } from "vitest";
 import { parseDouble } from "./arguments.ts";
 
@@ -20,15 +19,4 @@ describe("a double", () => {
       expect(parseDouble(text)).toBeUndefined();
     },
   );
-});
-
-describe("a cursor", () => {
-  it("may have leading zeros and must fit into 64 bits", () => {
-    expect(parseCursor(`${"0".repeat(200_000)}18446744073709551615`)).toBe(2 ** 64);
-    expect(parseCursor("-1")).toBe(2 ** 64);
-    expect(parseCursor("+7")).toBe(7);
-    expect(parseCursor("0")).toBe(0);
-    for (const text of ["18446744073709551616", "-18446744073709551616", DIGITS, `${DIGITS}x`, "+", "1 "])
-      expect(() => parseCursor(text)).toThrow(/invalid cursor/);
-  });
 });

@@ -1,10 +1,10 @@
 // A cluster with HTTP servers that keep their addresses after a restart.
 
+import { startHttpServer } from "@quorate/http";
 import { createMetrics } from "@quorate/replica";
 import { type ClientServer, createAccess, type RunningReplica } from "@quorate/server";
 import { onTestFinished } from "vitest";
 import { createLocalCluster, type LocalCluster, type LocalClusterOptions } from "../../src/local-cluster.ts";
-import { startHttpServer } from "../../src/servers/http/http-server.ts";
 
 export interface RealCluster extends LocalCluster {
   readonly urls: readonly string[];

@@ -1,12 +1,12 @@
 // `quorate call`, `status` and `explain` against an HTTP server.
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
+import { startHttpServer } from "@quorate/http";
 import { bytesOf } from "@quorate/machine";
 import { createMetrics } from "@quorate/replica";
 import { type ClientServer, createAccess } from "@quorate/server";
 import { createSoloReplica, type SoloOptions, type SoloReplica } from "@quorate/test-kit/solo-replica";
 import { afterEach, describe, expect, it } from "vitest";
-import { startHttpServer } from "../../src/servers/http/http-server.ts";
 import { start } from "./run.ts";
 
 const opened: ClientServer[] = [];

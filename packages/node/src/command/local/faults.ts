@@ -2,8 +2,8 @@
 // A replica offers these controls only after its supervisor has said that the cluster is a local one.
 
 import type { Fault, MemberCondition } from "@quorate/client/api";
+import type { FaultControls } from "@quorate/http";
 import { BreakableTransport, type LinkFaults, NO_LINK_FAULTS, type Transport } from "@quorate/replica";
-import type { FaultControls } from "../../servers/http/exchange.ts";
 import type { Host } from "../io.ts";
 
 /** Sent by the supervisor to each replica, and again after each change. */

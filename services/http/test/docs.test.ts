@@ -3,13 +3,13 @@ import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { promisify } from "node:util";
 import { describe, expect, it } from "vitest";
-import { DEFAULT_HTTP_LIMITS } from "../../../src/servers/http/limits.ts";
-import { problem } from "../../../src/servers/http/problem.ts";
-import { ROUTES } from "../../../src/servers/http/routes.ts";
-import { consoleExamples, outputPattern } from "../../console-examples.ts";
+import { consoleExamples, outputPattern } from "../../../packages/node/test/console-examples.ts";
+import { DEFAULT_HTTP_LIMITS } from "../src/limits.ts";
+import { problem } from "../src/problem.ts";
+import { ROUTES } from "../src/routes.ts";
 import { openServer } from "./open-server.ts";
 
-const page = readFileSync(new URL("../../../../../docs/http.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../../docs/http.md", import.meta.url), "utf8");
 const run = promisify(execFile);
 
 const examples = consoleExamples(page);

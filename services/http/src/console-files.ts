@@ -3,7 +3,6 @@ import { readFile } from "node:fs/promises";
 import { extname, join } from "node:path";
 import { promisify } from "node:util";
 import { gzip } from "node:zlib";
-import { CONSOLE_DIRECTORY } from "../console-directory.ts";
 import type { Exchange, Headers } from "./exchange.ts";
 import { type HttpProblem, problem } from "./problem.ts";
 
@@ -31,8 +30,8 @@ interface ConsoleFile {
 const files = new Map<string, ConsoleFile>();
 
 export async function getPage(exchange: Exchange): Promise<void> {
-  const page = await readFile(join(CONSOLE_DIRECTORY, "index.html")).catch(() => {
-    throw problem("NOTFOUND", "the console is not built; run npm run build, or use /v1/status and /v1/explain");
+  const page = await readFile(pathOf(exchange, "index.html")).catch(() => {
+    throw notBuilt();
   });
   exchange.send(200, "text/html; charset=utf-8", page, PAGE_HEADERS);
 }
@@ -41,7 +40,8 @@ export async function getConsoleFile(exchange: Exchange): Promise<void> {
   const name = exchange.paramText("file");
   const type = TYPES[extname(name)];
   if (type === undefined || !/^[\w.-]+$/.test(name)) throw noSuchFile();
-  const { plain, compressed } = files.get(name) ?? (await load(name));
+  const path = pathOf(exchange, name);
+  const { plain, compressed } = files.get(path) ?? (await load(path));
   const isCompressed = /\bgzip\b/.test(exchange.header("accept-encoding") ?? "");
   exchange.send(200, type, isCompressed ? compressed : plain, {
     ...FILE_HEADERS,
@@ -49,13 +49,21 @@ export async function getConsoleFile(exchange: Exchange): Promise<void> {
   });
 }
 
-async function load(name: string): Promise<ConsoleFile> {
-  const plain = await readFile(join(CONSOLE_DIRECTORY, name)).catch(() => {
+function pathOf({ server: { consoleDirectory } }: Exchange, name: string): string {
+  if (consoleDirectory === undefined) throw notBuilt();
+  return join(consoleDirectory, name);
+}
+
+async function load(path: string): Promise<ConsoleFile> {
+  const plain = await readFile(path).catch(() => {
     throw noSuchFile();
   });
   const file = { plain, compressed: await promisify(gzip)(plain, { level: 9 }) };
-  files.set(name, file);
+  files.set(path, file);
   return file;
 }
 
 const noSuchFile = (): HttpProblem => problem("NOTFOUND", "the console has no such file; reload the page");
+
+const notBuilt = (): HttpProblem =>
+  problem("NOTFOUND", "the console is not built; run npm run build, or use /v1/status and /v1/explain");

@@ -5,9 +5,9 @@ import { createMetrics } from "@quorate/replica";
 import { type ClientServer, createAccess, type RunningReplica } from "@quorate/server";
 import { atScale, waitUntil } from "@quorate/test-kit";
 import fc from "fast-check";
+import { createLocalCluster, type LocalCluster } from "quorate";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { createLocalCluster, type LocalCluster } from "../../../src/local-cluster.ts";
-import { startHttpServer } from "../../../src/servers/http/http-server.ts";
+import { startHttpServer } from "../src/http-server.ts";
 import { type FetchInit, type Response, send } from "./open-server.ts";
 import { type Stream, watch } from "./watch-stream.ts";
 

@@ -6,8 +6,8 @@ import type { ClusterReport } from "@quorate/client/api";
 import { atScale, waitUntil } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 import { z } from "zod";
-import { buildConsole } from "../../../../../scripts/console.mjs";
-import { ROUTES } from "../../../src/servers/http/routes.ts";
+import { buildConsole } from "../../../scripts/console.mjs";
+import { ROUTES } from "../src/routes.ts";
 import { type OpenServer, openServer, type Response } from "./open-server.ts";
 import { watch } from "./watch-stream.ts";
 
@@ -99,8 +99,8 @@ describe("metrics of watches", () => {
 
 describe("the console", () => {
   it("may load and contact its own replica only", async () => {
-    await buildConsole(fileURLToPath(new URL("../../../../..", import.meta.url)));
-    const { fetch } = await openServer();
+    const consoleDirectory = await buildConsole(fileURLToPath(new URL("../../..", import.meta.url)));
+    const { fetch } = await openServer({ consoleDirectory });
     const { headers, status, text } = await fetch("/");
     expect([status, headers["content-type"]]).toEqual([200, "text/html; charset=utf-8"]);
     expect(headers["content-security-policy"]).toContain("default-src 'none'; script-src 'self'; style-src 'self'");

@@ -6,7 +6,7 @@ import { createTestAccess } from "@quorate/test-kit/access";
 import { createSoloReplica } from "@quorate/test-kit/solo-replica";
 import fc from "fast-check";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { startHttpServer } from "../../../src/servers/http/http-server.ts";
+import { startHttpServer } from "../src/http-server.ts";
 import { openServer, readToEnd, send } from "./open-server.ts";
 
 const json = { "content-type": "application/json" };

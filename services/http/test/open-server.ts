@@ -7,8 +7,8 @@ import type { Access, ClientServer, Listen, Log } from "@quorate/server";
 import { createTestAccess } from "@quorate/test-kit/access";
 import { createSoloReplica, type SoloOptions, type SoloReplica } from "@quorate/test-kit/solo-replica";
 import { expect, onTestFinished } from "vitest";
-import { type HttpServerOptions, startHttpServer } from "../../../src/servers/http/http-server.ts";
-import type { HttpLimits } from "../../../src/servers/http/limits.ts";
+import { type HttpServerOptions, startHttpServer } from "../src/http-server.ts";
+import type { HttpLimits } from "../src/limits.ts";
 
 export interface OpenServer {
   readonly server: ClientServer;
@@ -44,7 +44,7 @@ export interface Response {
 
 export interface OpenOptions
   extends SoloOptions,
-    Pick<HttpServerOptions, "faults" | "hosts" | "origins" | "others" | "tls"> {
+    Pick<HttpServerOptions, "consoleDirectory" | "faults" | "hosts" | "origins" | "others" | "tls"> {
   readonly limits?: Partial<HttpLimits>;
   readonly listen?: Listen;
 }
@@ -55,6 +55,7 @@ export async function openServer({
   origins,
   others,
   faults,
+  consoleDirectory,
   tls,
   listen = { host: "127.0.0.1", port: 0 },
   ...solo
@@ -73,6 +74,7 @@ export async function openServer({
     origins,
     others,
     faults,
+    consoleDirectory,
     tls,
     metrics,
     log: logTo(lines),

@@ -30,6 +30,7 @@ export interface ServerContext {
   /** Addresses of the HTTP servers of the other members, by name. */
   readonly others: ReadonlyMap<string, Listen>;
   /** Undefined if the replica has no Redis server. */
+  readonly consoleDirectory: string | undefined;
   readonly clients: ClientControls | undefined;
   readonly scheme: "http" | "https";
   readonly faults: FaultControls | undefined;

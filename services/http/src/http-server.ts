@@ -44,6 +44,8 @@ export interface HttpServerOptions {
   readonly others?: ReadonlyMap<string, Listen> | undefined;
   /** The clients of the Redis server. */
   readonly clients?: ClientControls | undefined;
+  /** The folder with the files of the console. */
+  readonly consoleDirectory?: string | undefined;
   readonly faults?: FaultControls | undefined;
   readonly metrics: HttpMetrics;
   readonly log?: Log | undefined;
@@ -84,6 +86,7 @@ class HttpServer implements ClientServer {
     origins = [],
     others = new Map(),
     clients,
+    consoleDirectory,
     faults,
     limits,
     metrics,
@@ -108,6 +111,7 @@ class HttpServer implements ClientServer {
       metrics,
       others,
       clients,
+      consoleDirectory,
       faults,
       scheme: tls === undefined ? "http" : "https",
       feed,

@@ -1,0 +1,2 @@
+export type { FaultControls } from "./exchange.ts";
+export { type HttpServerOptions, startHttpServer } from "./http-server.ts";

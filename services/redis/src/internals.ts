@@ -1,2 +1,0 @@
-export { parseCursor } from "./module/commands/scan.ts";
-export { redisModule } from "./module/index.ts";
