@@ -1,6 +1,15 @@
-// Who may import whom. The manifests say it per package; these rules say it per folder. Import cycles are Biome's
+// The allowed imports. The manifests say it per package; these rules say it per folder. Import cycles are Biome's
 // (noImportCycles): it tells imports of types, which may go both ways, from those that load a file.
 const inside = (path) => `^packages/${path}`;
+const API_TYPES = inside("client/src/api\\.ts");
+
+/** Of the workspace, the source files at `path` may import only the files at `allowed`. */
+const only = (name, path, allowed) => ({
+  name,
+  severity: "error",
+  from: { path, pathNot: "\\.test\\.ts$" },
+  to: { path: "^(packages|services)/", pathNot: [...allowed, "/node_modules/"] },
+});
 
 module.exports = {
   forbidden: [
@@ -24,44 +33,41 @@ module.exports = {
       from: { path: inside("engine/src/"), pathNot: "\\.test\\.ts$" },
       to: { pathNot: [inside("engine/src/"), inside("core/src/index\\.ts")] },
     },
-    {
-      name: "machine-is-given-the-order",
-      severity: "error",
-      from: { path: inside("machine/src/"), pathNot: "\\.test\\.ts$" },
-      to: { path: "^packages/(sim|node)/" },
-    },
-    {
-      name: "sim-is-pure",
-      severity: "error",
-      from: { path: inside("sim/src/"), pathNot: "\\.test\\.ts$" },
-      to: { path: "^packages/node/" },
-    },
+    only("the-kernel-knows-no-service", "^packages/machine/src/", [inside("(core|machine)/")]),
+    only("server-knows-no-service", "^packages/server/src/", [inside("(core|machine|server)/"), API_TYPES]),
+    only("replica-knows-no-service", "^packages/replica/src/", [
+      inside("(core|engine|machine|server|replica)/"),
+      API_TYPES,
+    ]),
+    only("sim-is-pure", "^packages/sim/src/", [inside("(core|engine|machine|sim)/"), "^services/[^/]+/src/module/"]),
+    // `$1` is the service of the importing file.
+    only("a-service-knows-no-other-service", "^services/([^/]+)/src/", [
+      "^services/$1/",
+      inside("(core|lua|machine|server)/"),
+      API_TYPES,
+    ]),
+    only("a-module-is-deterministic", "^services/([^/]+)/src/module/", [
+      "^services/$1/src/module/",
+      inside("(core|lua|machine)/"),
+    ]),
     {
       name: "client-imports-no-other-package",
       comment: "The client runs in browsers.",
       severity: "error",
       from: { path: inside("client/src/"), pathNot: "\\.test\\.ts$" },
-      to: { path: "^packages/", pathNot: inside("client/src/") },
+      to: { path: "^(packages|services)/", pathNot: inside("client/src/") },
     },
     {
       name: "through-the-package-name",
       comment: "A package is imported by its name, never by a path into its folders.",
       severity: "error",
-      from: { path: "^packages/([^/]+)/" },
+      from: { path: "^(packages|services)/([^/]+)/" },
       to: {
-        path: "^packages/([^/]+)/src/",
-        pathNot: [
-          "^packages/$1/",
-          "/src/(index|api|conformance|cluster|process-cluster|internals|world/index|command/plan/plan)\\.ts$",
-        ],
+        path: "^(packages|services)/[^/]+/src/",
+        pathNot: "^$1/$2/",
+        dependencyTypes: ["local"],
+        dependencyTypesNot: ["aliased"],
       },
-    },
-    {
-      name: "servers-see-a-running-replica",
-      comment: "A server knows what a running replica offers, never the engine, the log or the links behind it.",
-      severity: "error",
-      from: { path: inside("node/src/servers/"), pathNot: "\\.test\\.ts$" },
-      to: { path: inside("node/src/(engine|transport|storage|store|command)/") },
     },
     {
       name: "no-orphans",

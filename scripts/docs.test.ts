@@ -3,9 +3,8 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { atScale } from "@quorate/test-kit";
+import { createProgram, EXIT, runCommand } from "quorate/internals";
 import { describe, expect, it } from "vitest";
-import { EXIT } from "../packages/node/src/command/exit-code.ts";
-import { createProgram, runCommand } from "../packages/node/src/command/program.ts";
 import { main as runSim } from "../packages/sim/src/cli/main.ts";
 
 const root = join(dirname(fileURLToPath(import.meta.url)), "..");

@@ -4,7 +4,7 @@ import { type AppliedCommit, encodeCommand } from "@quorate/core";
 import {
   createMachine,
   type Entry,
-  type KeyValueMachine,
+  type Machine,
   MemoryStore,
   type Range,
   type Reply,
@@ -27,7 +27,7 @@ function millisSince(start: NodeJS.CpuUsage): number {
 
 export class Feeder<S extends Store> {
   readonly store: S;
-  readonly machine: KeyValueMachine;
+  readonly machine: Machine;
   /** Log time. */
   time = 1_000_000;
 

@@ -8,7 +8,7 @@ import {
   bytesOf,
   commandTable,
   createMachine,
-  type KeyValueMachine,
+  type Machine,
   type MachineConfig,
   MemoryStore,
   type Reply,
@@ -18,7 +18,7 @@ import type { Answer, Change, CommandRequest, JsonReply, JsonWord, Operation, Pr
 
 /** The state machine that all replicas share, and its log. */
 export class SharedState {
-  readonly machine: KeyValueMachine;
+  readonly machine: Machine;
   /** The words of every applied command. */
   readonly applied: string[][] = [];
   /** Added to the wall clock. Increase it to let leases, sessions and timers expire. */

@@ -57,7 +57,6 @@ export {
   type CommandGroup,
   type Crypto,
   isDigestDue,
-  type Machine,
   type MachineSnapshot,
   SIGNATURE_BYTES,
 } from "./ports.ts";

@@ -59,29 +59,6 @@ export interface AppliedCommit<Reply> {
   readonly nextDeadline: Millis | undefined;
 }
 
-/** The state machine. Deterministic: equal commits give equal replies and digests. */
-export interface Machine<Reply = unknown> {
-  /** The last commit that the state reflects, 0 if none. */
-  readonly index: CommitIndex;
-  /** Digest of the log, its results and the state. */
-  readonly digest: Digest;
-  apply(context: ApplyContext, groups: readonly CommandGroup[]): AppliedCommit<Reply>;
-  /**
-   * Executes a read-only command. `wall` is the log time that a commit would have now. If a deadline has passed by `wall` but not by log
-   * time, the result is that deadline: repeat the query once log time has passed it. `aheadMs` is as in `CommandGroup`.
-   */
-  query(
-    words: readonly Uint8Array[],
-    wall: Millis,
-    user?: string,
-    aheadMs?: Millis,
-  ): { readonly reply: Reply } | { readonly deadline: Millis };
-  /** The present state, in pieces. Later commits do not change them. */
-  snapshot(): MachineSnapshot;
-  /** Replaces the state. If the pieces do not match the digest, throws and changes nothing. */
-  restore(pieces: Iterable<Uint8Array>, expected: { readonly index: CommitIndex; readonly digest: Digest }): void;
-}
-
 export interface MachineSnapshot {
   readonly index: CommitIndex;
   readonly digest: Digest;

@@ -1,4 +1,4 @@
-export { Ledger } from "./digest/ledger.ts";
+export { Digests } from "./digest/digests.ts";
 export { META_KEY } from "./state/layout.ts";
 export { unpackMeta } from "./state/meta.ts";
 export { ENTRIES_MAX } from "./state/tree-node.ts";

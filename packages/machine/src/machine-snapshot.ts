@@ -5,7 +5,7 @@ import type { CommitIndex, Digest, MachineSnapshot } from "@quorate/core";
 import { type ByteString, byteString, bytesOf } from "./bytes/byte-string.ts";
 import { sized, Unpacker } from "./bytes/packing.ts";
 import type { ContentHash, Digester } from "./digest/digester.ts";
-import { LEDGER_KEY, packLedger, readLedger, stateDigest } from "./digest/ledger.ts";
+import { DIGESTS_KEY, packDigests, readDigests, stateDigest } from "./digest/digests.ts";
 import { META_KEY } from "./state/layout.ts";
 import { packMeta, unpackMeta } from "./state/meta.ts";
 import { type Entry, pagesOf, type Store, type StoreReplacement, type StoreSnapshot } from "./store/store.ts";
@@ -37,12 +37,12 @@ export function snapshotOf(store: Store, digest: Digest): MachineSnapshot {
 export function* verify(snapshot: StoreSnapshot, digester: Digester): Generator<undefined, boolean> {
   const content = digester.content();
   for (const page of pagesOf(snapshot, "")) {
-    for (const [key, value] of page) if (key !== LEDGER_KEY) content.add(content.hash(key, value));
+    for (const [key, value] of page) if (key !== DIGESTS_KEY) content.add(content.hash(key, value));
     yield;
   }
-  const ledger = readLedger(snapshot.get(LEDGER_KEY), digester);
+  const digests = readDigests(snapshot.get(DIGESTS_KEY), digester);
   // The index is not part of the content hash. A wrong index would repeat or skip commits.
-  return ledger.index === snapshot.index && ledger.content === content.value();
+  return digests.index === snapshot.index && digests.content === content.value();
 }
 
 /** Joins entries until a piece is full. An entry is never split, so a large value makes a large piece. */
@@ -65,7 +65,7 @@ export class Restoration {
   readonly #content: ContentHash;
   readonly #replacement: StoreReplacement;
   readonly #reader = new EntryReader();
-  #ledger: ByteString | undefined;
+  #digests: ByteString | undefined;
 
   constructor(store: Store, digester: Digester) {
     this.#digester = digester;
@@ -76,7 +76,7 @@ export class Restoration {
   write(piece: Uint8Array): void {
     const entries = this.#reader.read(piece);
     for (const [key, value] of entries) {
-      if (key === LEDGER_KEY) this.#ledger = value;
+      if (key === DIGESTS_KEY) this.#digests = value;
       else this.#content.add(this.#content.hash(key, value));
     }
     this.#replacement.add(entries);
@@ -85,7 +85,7 @@ export class Restoration {
   /** Replaces the content of the store. Throws a `SnapshotError` if the pieces are not the expected snapshot. */
   finish({ digest, index }: { readonly index: CommitIndex; readonly digest: Digest }): void {
     this.#reader.end();
-    const record = parseOrThrow(() => readLedger(this.#ledger, this.#digester));
+    const record = parseOrThrow(() => readDigests(this.#digests, this.#digester));
     const matches = record.content === this.#content.value() && record.index === index;
     if (!matches || stateDigest(this.#digester, record) !== digest) {
       throw new SnapshotError(
@@ -110,14 +110,14 @@ export function restoreAsNew(store: Store, digester: Digester, from: Iterable<Ui
     const content = digester.content();
     for (const piece of from) {
       const kept = reader.read(piece).flatMap(([key, value]): Entry[] => {
-        if (key === LEDGER_KEY) return [];
+        if (key === DIGESTS_KEY) return [];
         return [[key, key === META_KEY ? packMeta({ ...unpackMeta(value), time: 0 }) : value]];
       });
       for (const [key, value] of kept) content.add(content.hash(key, value));
       replacement.add(kept);
     }
     reader.end();
-    replacement.add([[LEDGER_KEY, packLedger({ index: 0, running: digester.digest(""), content: content.value() })]]);
+    replacement.add([[DIGESTS_KEY, packDigests({ index: 0, running: digester.digest(""), content: content.value() })]]);
     replacement.finish(0);
   } catch (error) {
     replacement.abort();

@@ -14,7 +14,6 @@ import {
   invariant,
   isDigestDue,
   isRejection,
-  type Machine,
   type MachineSnapshot,
   type Millis,
   printRejection,
@@ -27,7 +26,7 @@ import { Random } from "./commands/random.ts";
 import { isStackOverflow, Runner, type VerifyClient } from "./commands/runner.ts";
 import { type CommandTable, commandTable } from "./commands/table.ts";
 import { type Digester, fastDigester } from "./digest/digester.ts";
-import { Ledger } from "./digest/ledger.ts";
+import { Digests } from "./digest/digests.ts";
 import { Restoration, snapshotOf, verify } from "./machine-snapshot.ts";
 import type { Module } from "./modules/module.ts";
 import { ownerOfDeadline } from "./modules/module-records.ts";
@@ -76,11 +75,11 @@ export interface Census {
 }
 
 /** Opens the machine with the state in `store`. */
-export function createMachine(options: MachineOptions): KeyValueMachine {
-  return new KeyValueMachine(options);
+export function createMachine(options: MachineOptions): Machine {
+  return new Machine(options);
 }
 
-export class KeyValueMachine implements Machine<Reply> {
+export class Machine {
   readonly config: MachineConfig;
   /** All commands by lower-case name. */
   readonly commands: CommandTable;
@@ -116,8 +115,8 @@ export class KeyValueMachine implements Machine<Reply> {
 
   #open(): { index: CommitIndex; state: State; runner: Runner; reader: Runner } {
     const { cacheBytes = CACHE_BYTES, verifyClient } = this.#options;
-    const ledger = new Ledger(this.#store, this.#digester);
-    const state = new State(this.#store, ledger, this.config, cacheBytes);
+    const digests = new Digests(this.#store, this.#digester);
+    const state = new State(this.#store, digests, this.config, cacheBytes);
     const runner = new Runner(this.commands, state, verifyClient);
     const reader = new Runner(this.commands, state, verifyClient);
     for (const each of [runner, reader]) each.scriptObserver = this.#scriptObserver;
@@ -139,7 +138,7 @@ export class KeyValueMachine implements Machine<Reply> {
   get digest(): Digest {
     invariant(!this.isApplying, "a digest in the middle of a commit");
     this.flush();
-    return this.#state.ledger.digest(this.#index);
+    return this.#state.digests.digest(this.#index);
   }
 
   /** Log time at which deadlines, garbage or keys over the limit need a commit. If that time has come: the next millisecond. */
@@ -225,7 +224,7 @@ export class KeyValueMachine implements Machine<Reply> {
     const records = reclaimPerCommit + reclaimPerCommand * upkeepCount + added;
     yield* state.garbage.reclaim(records, state.budget.writtenBytes);
     state.seal(context.index);
-    state.ledger.add(context, replies);
+    state.digests.add(context, replies);
     if (state.isFull || isFlushDue) yield* state.flush(context.index);
     this.#index = context.index;
     this.messages = runner.messages;
@@ -237,6 +236,9 @@ export class KeyValueMachine implements Machine<Reply> {
   /**
    * Runs a read with the permissions of `user`; empty: with all. It changes nothing, so an exception becomes its error reply. Only
    * a store that cannot be read throws.
+   *
+   * `wall` is the log time that a commit would have now. If a deadline has passed by `wall` but not by log time, the result is that
+   * deadline: repeat the query once log time has passed it. `aheadMs` is as in `CommandGroup`.
    */
   query(
     words: readonly Uint8Array[],
@@ -247,7 +249,7 @@ export class KeyValueMachine implements Machine<Reply> {
     const state = this.#state;
     // A read runs on one replica only, so its random numbers need not be equal on all replicas, only different each
     // time.
-    const chainDigest = `${this.#state.ledger.running}/${wall}/${this.#queries++}`;
+    const chainDigest = `${this.#state.digests.running}/${wall}/${this.#queries++}`;
     const before = state.mark();
     try {
       const reply = this.#reader.runQuery(
@@ -291,10 +293,12 @@ export class KeyValueMachine implements Machine<Reply> {
     return runSteps(this.verify());
   }
 
+  /** The present state, in pieces. Later commits do not change them. */
   snapshot(): MachineSnapshot {
     return snapshotOf(this.#store, this.digest);
   }
 
+  /** Replaces the state. If the pieces do not match the digest, throws and changes nothing. */
   restore(pieces: Iterable<Uint8Array>, expected: { readonly index: CommitIndex; readonly digest: Digest }): void {
     const restoration = this.beginRestore();
     try {

@@ -2,8 +2,8 @@
 // The `quorate` command: connects `command/` to the process.
 import { fileURLToPath } from "node:url";
 import { setFlagsFromString } from "node:v8";
-import type { HostEvent } from "./command/io.ts";
-import { runCommand } from "./command/program.ts";
+import type { HostEvent } from "./cli/io.ts";
+import { runCommand } from "./cli/program.ts";
 
 // Few young objects survive in a replica. To share their collection among threads takes more CPU time than it saves.
 setFlagsFromString("--no-parallel-scavenge");

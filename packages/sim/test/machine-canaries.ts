@@ -2,7 +2,7 @@
 
 import { decodeCommand, encodeCommand, isRejection } from "@quorate/core";
 import { ClusterClock } from "@quorate/engine/internals";
-import { type KeyValueMachine, KeyWaiters, type TableEntry } from "@quorate/machine";
+import { KeyWaiters, type Machine, type TableEntry } from "@quorate/machine";
 import type { TimedFault } from "../src/fault/fault.ts";
 import type { ExerciseFactory } from "../src/machine/exercise.ts";
 import { changes } from "../src/machine/exercises/changes.ts";
@@ -18,7 +18,7 @@ import { defineScenario } from "../src/scenario/scenario.ts";
 import { DEFAULT_WORKLOAD } from "../src/workload/workload.ts";
 import { type Canary, replace } from "./canary.ts";
 
-type Prepare = (machine: KeyValueMachine) => void;
+type Prepare = (machine: Machine) => void;
 
 interface Parts extends Pick<Canary, "name" | "about" | "report" | "sabotage" | "verdict"> {
   readonly exercises: readonly ExerciseFactory[];

@@ -6,7 +6,7 @@ import {
   ConnectionTransaction,
   createMachine,
   type Entry,
-  type KeyValueMachine,
+  type Machine,
   type MachineOptions,
   MemoryStore,
   type Module,
@@ -17,7 +17,7 @@ import {
   utf8,
   type Write,
 } from "@quorate/machine";
-import { redisModule } from "@quorate/redis/internals";
+import { redisModule } from "@quorate/redis/module";
 
 /** Rejects characters above 0xff. A disk would store only their low eight bits. */
 class ByteStore extends MemoryStore {
@@ -44,7 +44,7 @@ export interface DriveOptions extends Partial<MachineOptions> {
 }
 
 export class Driver {
-  readonly machine: KeyValueMachine;
+  readonly machine: Machine;
   readonly #store: Store;
   /** Log time of the next commit. */
   time: number;

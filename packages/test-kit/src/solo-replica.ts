@@ -21,7 +21,7 @@ import {
 import {
   type ByteString,
   createMachine,
-  type KeyValueMachine,
+  type Machine,
   type MachineConfig,
   MemoryStore,
   type Message,
@@ -49,7 +49,7 @@ export interface SoloOptions {
 export type SoloRefusal = Extract<Outcome, { kind: "refused" }>["reason"];
 
 export interface SoloReplica extends RunningReplica {
-  readonly machine: KeyValueMachine;
+  readonly machine: Machine;
   /** Commands submitted, and reads asked for, until now. */
   readonly submissions: readonly Submission[];
   readonly reads: readonly Words[];
@@ -85,7 +85,7 @@ class Solo implements SoloReplica {
   readonly name: string;
   readonly index = 0;
   readonly genesis: Genesis;
-  readonly machine: KeyValueMachine;
+  readonly machine: Machine;
   readonly machineConfig: MachineConfig;
   readonly commands: RunningReplica["commands"];
   readonly submissions: Submission[] = [];

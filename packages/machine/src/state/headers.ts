@@ -10,7 +10,7 @@ import type { ByteString } from "../bytes/byte-string.ts";
 import { readU48, Unpacker, u48 } from "../bytes/packing.ts";
 import { keyTooLong } from "../commands/command-error.ts";
 import type { EntryHash } from "../digest/digester.ts";
-import type { Ledger } from "../digest/ledger.ts";
+import type { Digests } from "../digest/digests.ts";
 import { runSteps } from "../steps.ts";
 import type { Batch } from "../store/batch.ts";
 import type { Budget } from "./budget.ts";
@@ -75,7 +75,7 @@ const RECORDED_PER_STEP = 64;
 
 export class Headers {
   readonly #batch: Batch;
-  readonly #ledger: Ledger;
+  readonly #digests: Digests;
   readonly #budget: Budget;
   readonly #bytesMax: number;
   readonly #keyBytesMax: number;
@@ -95,9 +95,9 @@ export class Headers {
   readonly #undoHeaders: Header[] = [];
   readonly #undoEntries: (KeyEntry | undefined)[] = [];
 
-  constructor(batch: Batch, ledger: Ledger, budget: Budget, keyspace: number, bytesMax: number, keyBytesMax: number) {
+  constructor(batch: Batch, digests: Digests, budget: Budget, keyspace: number, bytesMax: number, keyBytesMax: number) {
     this.#batch = batch;
-    this.#ledger = ledger;
+    this.#digests = digests;
     this.#budget = budget;
     this.#keyspace = keyspace;
     this.#bytesMax = bytesMax;
@@ -157,8 +157,8 @@ export class Headers {
       if (entry === recorded) continue;
       const recordKey = headerKey(header.keyspace, header.key);
       const record = entry && packHeader(entry);
-      const hash = this.#ledger.hash(recordKey, record);
-      this.#ledger.replace(header.hash ?? this.#ledger.hash(recordKey, recorded && packHeader(recorded)), hash);
+      const hash = this.#digests.hash(recordKey, record);
+      this.#digests.replace(header.hash ?? this.#digests.hash(recordKey, recorded && packHeader(recorded)), hash);
       this.#batch.set(recordKey, record);
       header.recorded = entry;
       header.hash = hash;
@@ -168,7 +168,7 @@ export class Headers {
 
   /** Deletes a record of another keyspace. */
   forget(recordKey: ByteString, record: ByteString): void {
-    this.#ledger.replace(this.#ledger.hash(recordKey, record), undefined);
+    this.#digests.replace(this.#digests.hash(recordKey, record), undefined);
     this.#batch.delete(recordKey);
   }
 

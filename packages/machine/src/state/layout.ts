@@ -24,7 +24,7 @@
 //   p id number                    part of a large command
 //   f f name                       the library of a function
 //   q kind user                    number of the user's sessions or timers
-//   d                              digests of the state after the last commit (digest/ledger.ts)
+//   d                              digests of the state after the last commit (digest/digests.ts)
 import { afterPrefix, type ByteString } from "../bytes/byte-string.ts";
 import { readU48, sized, u48 } from "../bytes/packing.ts";
 

@@ -1,7 +1,7 @@
 // The state: a batch over the store, and the modules that read and write its records. Savepoints cover all of them, so a
 // failed command is undone completely.
 import type { CommitIndex } from "@quorate/core";
-import type { Ledger } from "../digest/ledger.ts";
+import type { Digests } from "../digest/digests.ts";
 import type { Batch, BatchSavepoint } from "../store/batch.ts";
 import { RecordCache } from "../store/record-cache.ts";
 import type { Store, Write } from "../store/store.ts";
@@ -39,7 +39,7 @@ export interface Savepoint {
 }
 
 export class State {
-  readonly ledger: Ledger;
+  readonly digests: Digests;
   readonly batch: Batch;
   readonly budget: Budget;
   readonly headers: Headers;
@@ -58,17 +58,17 @@ export class State {
   readonly #records: RecordCache;
 
   /** `cacheBytes` limits the memory for records that the store also has. */
-  constructor(store: Store, ledger: Ledger, config: MachineConfig, cacheBytes: number) {
+  constructor(store: Store, digests: Digests, config: MachineConfig, cacheBytes: number) {
     this.config = config;
     this.#store = store;
-    this.ledger = ledger;
+    this.digests = digests;
     this.#records = new RecordCache(store, cacheBytes / 4, config.readBytesPerCommit);
     this.budget = new Budget(config);
     this.batch = new LimitedBatch(this.#records, this.budget);
     this.meta = unpackMeta(store.get(META_KEY));
     this.headers = new Headers(
       this.batch,
-      ledger,
+      digests,
       this.budget,
       this.meta.keyspace,
       (cacheBytes * 3) / 4,
@@ -183,18 +183,18 @@ export class State {
         yield;
       }
       const [key, record] = write;
-      // The ledger already has the headers.
+      // The digests already have the headers.
       if (key[0] !== HEADER) {
         const before = this.#records.peek(key);
         // For example, a deadline was added and removed again.
         if (before === record) continue;
-        this.ledger.replace(this.ledger.hash(key, before), this.ledger.hash(key, record));
+        this.digests.replace(this.digests.hash(key, before), this.digests.hash(key, record));
         this.#records.add(key, record);
         bytes += (before?.length ?? 0) + (record?.length ?? 0);
       }
       writes.push(write);
     }
-    writes.push(this.ledger.record(index));
+    writes.push(this.digests.record(index));
     this.#store.commit(index, writes);
     this.batch.clear();
     this.headers.mark();

@@ -6,7 +6,7 @@ import { newPeerCounters, newRefusalCounters } from "@quorate/replica/internals"
 import { describe, expect, it } from "vitest";
 import { parseDocument } from "yaml";
 import { statusReport } from "../../../replica/test/status-report.ts";
-import { EXIT_MEANINGS } from "../command/exit-code.ts";
+import { EXIT_MEANINGS } from "../cli/exit-code.ts";
 import { CONFIG_SCHEMA, flagOf, SETTINGS, variableOf } from "./settings.ts";
 
 const page = (name: string) => readFileSync(new URL(`../../../../docs/${name}.md`, import.meta.url), "utf8");

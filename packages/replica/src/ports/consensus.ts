@@ -22,7 +22,7 @@ import {
   type Runtime,
   type Start,
 } from "@quorate/engine";
-import { byteString, type KeyValueMachine, type Reply } from "@quorate/machine";
+import { byteString, type Machine, type Reply } from "@quorate/machine";
 import type { Log, Outcome, RefusalReason, Submission, Words } from "@quorate/server";
 import type { BlockLog } from "../disk/log/block-log.ts";
 import type { LmdbStore } from "../disk/state/index.ts";
@@ -38,7 +38,7 @@ import { type ConsensusStatus, readinessOf, type Standing, statusOf, waitingOf }
 
 export interface ConsensusOptions
   extends Pick<InstanceOptions, "clock" | "log" | "observer" | "onCommit" | "onFailure" | "skip"> {
-  readonly machine: KeyValueMachine;
+  readonly machine: Machine;
   readonly store: LmdbStore;
   /** Undefined with durability `memory`. */
   readonly blockLog: BlockLog | undefined;

@@ -19,7 +19,7 @@ import {
   type StateSnapshot,
   type Ticket,
 } from "@quorate/engine";
-import type { KeyValueMachine, Reply, Restoration } from "@quorate/machine";
+import type { Machine, Reply, Restoration } from "@quorate/machine";
 import type { Log } from "@quorate/server";
 import type { Clock } from "../clock.ts";
 import { StorageError } from "../disk/log/storage-error.ts";
@@ -33,7 +33,7 @@ export interface CommandTicket extends Ticket {
 }
 
 export interface MachineOptions {
-  readonly machine: KeyValueMachine;
+  readonly machine: Machine;
   readonly store: LmdbStore;
   /** Bytes that the state of another member may still take from the disk: the log and the present state need the rest. */
   readonly room: () => number;

@@ -1,14 +1,14 @@
 // Linearizable reads of clients, until they are answered from the state.
 import type { Millis } from "@quorate/core";
 import type { Read, Runtime } from "@quorate/engine";
-import type { KeyValueMachine } from "@quorate/machine";
+import type { Machine } from "@quorate/machine";
 import type { Outcome, Words } from "@quorate/server";
 import type { Clock } from "../clock.ts";
 import type { ReplicaObserver } from "../telemetry/observer.ts";
 import type { CommandTicket } from "./machine.ts";
 
 export interface ReadsOptions {
-  readonly machine: KeyValueMachine;
+  readonly machine: Machine;
   readonly runtime: Runtime<CommandTicket>;
   readonly clock: Clock;
   readonly observer: Pick<ReplicaObserver, "read">;

@@ -2,7 +2,7 @@
 // session, and once.
 import { generateKeyPairSync, type KeyObject, sign } from "node:crypto";
 import { type Command, type CommandGroup, encodeCommand } from "@quorate/core";
-import { createMachine, type KeyValueMachine, MemoryStore, type Reply } from "@quorate/machine";
+import { createMachine, type Machine, MemoryStore, type Reply } from "@quorate/machine";
 import { redisModule } from "@quorate/redis/module";
 import { beforeEach, describe, expect, it } from "vitest";
 import { verifyClient } from "../../src/crypto/verify-client.ts";
@@ -29,7 +29,7 @@ const signed = (command: Command, key: ClientKey): Command => ({
 });
 
 describe("a session bound to an Ed25519 key", () => {
-  let machine: KeyValueMachine;
+  let machine: Machine;
   let session: string;
 
   beforeEach(() => {

@@ -1,6 +1,6 @@
 // The place of a Byzantine member in the network: a replica, and an adversary between it and its links.
 import { encodeCommand } from "@quorate/core";
-import type { KeyValueMachine } from "@quorate/machine";
+import type { Machine } from "@quorate/machine";
 import { wordsOf } from "../machine/words.ts";
 import type { Rng } from "../rng.ts";
 import type { Events } from "../world/events.ts";
@@ -72,7 +72,7 @@ export class ByzantineMember implements Endpoint {
 }
 
 /** Adds a command to each commit that no member has proposed. The digests of the machine match its false state. */
-export function falsify(machine: KeyValueMachine): KeyValueMachine {
+export function falsify(machine: Machine): Machine {
   const { applyInSteps } = machine;
   const session = undefined;
   machine.applyInSteps = (context, groups) => {

@@ -3,7 +3,7 @@ import {
   byteString,
   createMachine,
   type Digester,
-  type KeyValueMachine,
+  type Machine,
   type MachineConfig,
   MemoryStore,
   type Module,
@@ -44,7 +44,7 @@ export interface MachineWorkloadOptions {
   readonly config?: Partial<MachineConfig>;
   readonly digester?: Digester;
   /** Changes each new machine, for canaries. */
-  readonly prepare?: (machine: KeyValueMachine) => void;
+  readonly prepare?: (machine: Machine) => void;
 }
 
 export function machineWorkload(options: MachineWorkloadOptions = {}): Workload {

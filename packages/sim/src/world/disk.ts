@@ -2,7 +2,7 @@
 // from some point on.
 import type { Millis, Round } from "@quorate/core";
 import type { Log, LogRecord } from "@quorate/engine";
-import type { KeyValueMachine } from "@quorate/machine";
+import type { Machine } from "@quorate/machine";
 import type { Rng } from "../rng.ts";
 import type { Events } from "./events.ts";
 
@@ -32,7 +32,7 @@ export class Disk implements Log {
   readonly #rng: Rng;
   model: DiskModel;
   records: LogRecord[] = [];
-  state: ReturnType<KeyValueMachine["snapshot"]> | undefined;
+  state: ReturnType<Machine["snapshot"]> | undefined;
   /** Records before this position are durable. */
   #durable = 1;
   #next = 1;

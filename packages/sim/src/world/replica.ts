@@ -21,7 +21,7 @@ import {
   type Runtime,
   type Tuning,
 } from "@quorate/engine";
-import type { KeyValueMachine, Reply } from "@quorate/machine";
+import type { Machine, Reply } from "@quorate/machine";
 import type { Rng } from "../rng.ts";
 import type { Clock } from "./clock.ts";
 import type { Disk } from "./disk.ts";
@@ -73,7 +73,7 @@ export interface ReplicaOptions {
   readonly rng: Rng;
   readonly trace: Trace;
   readonly wire: Wire;
-  readonly createMachine: () => KeyValueMachine;
+  readonly createMachine: () => Machine;
   readonly observer: Partial<ReplicaObserver>;
 }
 
@@ -104,7 +104,7 @@ export class Replica implements Endpoint {
   readonly #options: ReplicaOptions;
   #state: "stopped" | "running" | "paused" = "stopped";
   #runtime: Runtime<CommandTicket> | undefined;
-  machine: KeyValueMachine;
+  machine: Machine;
   #server: Server;
   /** Changes with each start and crash: events of the process before are dropped. */
   #generation = 0;

@@ -1,14 +1,7 @@
 // The server of a simulated replica: it repeats the commands that wait for a key, by the rules of the real servers.
 
 import { type CommitIndex, decodeCommand, isRejection, type Millis } from "@quorate/core";
-import {
-  byteString,
-  bytesOf,
-  type KeyValueMachine,
-  KeyWaiters,
-  type ObservedState,
-  waitingTime,
-} from "@quorate/machine";
+import { byteString, bytesOf, KeyWaiters, type Machine, type ObservedState, waitingTime } from "@quorate/machine";
 import type { Answer } from "./replica.ts";
 import type { CommandTicket } from "./state.ts";
 
@@ -23,7 +16,7 @@ export interface WaitingRequest {
 }
 
 export interface ServerOptions {
-  readonly machine: KeyValueMachine;
+  readonly machine: Machine;
   submit(command: Uint8Array, ticket: CommandTicket): void;
   read(words: Words, answer: (answer: Answer) => void): void;
   /** Whether commands of this replica wait for their commit. */

@@ -10,7 +10,7 @@ import {
   type StateSnapshot,
   type Ticket,
 } from "@quorate/engine";
-import type { KeyValueMachine, Reply } from "@quorate/machine";
+import type { Machine, Reply } from "@quorate/machine";
 
 export interface CommandTicket extends Ticket {
   reply(reply: Reply): void;
@@ -49,12 +49,12 @@ const groupOf = ({ aheadMs, author, payload, round, time }: CommittedBlock): App
 });
 
 export class ReplicatedState implements StateMachine<CommandTicket> {
-  readonly #machine: KeyValueMachine;
+  readonly #machine: Machine;
   readonly #observer: StateObserver;
   nextDeadline: Millis;
   #current: Generator<undefined, Results<Reply>> | undefined;
 
-  constructor(machine: KeyValueMachine, observer: StateObserver) {
+  constructor(machine: Machine, observer: StateObserver) {
     this.#machine = machine;
     this.#observer = observer;
     this.nextDeadline = machine.nextDeadline ?? Number.POSITIVE_INFINITY;

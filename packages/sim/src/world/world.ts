@@ -1,7 +1,7 @@
 // The simulated world: virtual time, a network, and one replica for each member. Everything follows from the options and the seed.
 import type { AuthorIndex, Committee, Millis } from "@quorate/core";
 import { DEFAULT_RULES, DEFAULT_TUNING, type Rules, type Tuning } from "@quorate/engine";
-import { createMachine, type KeyValueMachine, MemoryStore } from "@quorate/machine";
+import { createMachine, type Machine, MemoryStore } from "@quorate/machine";
 import { redisModule } from "@quorate/redis/module";
 import { type Behaviour, Coalition } from "../adversary/adversary.ts";
 import { ByzantineMember, falsify } from "../adversary/byzantine-member.ts";
@@ -31,7 +31,7 @@ export interface WorldOptions {
   readonly noticeMs?: readonly [Millis, Millis];
   readonly disk?: DiskModel;
   readonly adversaries?: Adversaries;
-  readonly createMachine?: () => KeyValueMachine;
+  readonly createMachine?: () => Machine;
   /** Gets what the honest replicas do. */
   readonly observer?: Partial<ReplicaObserver>;
   /** Receives the lines of the trace. */
@@ -131,6 +131,6 @@ export class World {
   }
 }
 
-function newMachine(): KeyValueMachine {
+function newMachine(): Machine {
   return createMachine({ modules: [redisModule], store: new MemoryStore() });
 }

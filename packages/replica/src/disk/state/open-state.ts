@@ -13,7 +13,7 @@ import {
   cryptographicDigester,
   type Digester,
   fastDigester,
-  type KeyValueMachine,
+  type Machine,
   restoreAsNew,
 } from "@quorate/machine";
 import { backupPieces, checkBackup } from "../../backup/backup-file.ts";
@@ -30,7 +30,7 @@ export class StateLost extends Error {}
 
 export interface OpenedState {
   readonly store: LmdbStore;
-  readonly machine: KeyValueMachine;
+  readonly machine: Machine;
 }
 
 const SCRUB_RECORDS = 1_000;
@@ -115,7 +115,7 @@ function openStore(
 }
 
 /** The machine reads its first records, which can be corrupt. */
-function openMachine(options: Parameters<typeof createMachine>[0], path: string): KeyValueMachine {
+function openMachine(options: Parameters<typeof createMachine>[0], path: string): Machine {
   try {
     return createMachine(options);
   } catch (error) {
@@ -137,7 +137,7 @@ function unreadable(path: string, cause: unknown): StateLost {
 }
 
 /** Throws `StateLost` if the state is corrupt. Health checks are answered meanwhile. */
-export async function verifyState(store: LmdbStore, machine: KeyValueMachine, path: string): Promise<void> {
+export async function verifyState(store: LmdbStore, machine: Machine, path: string): Promise<void> {
   let isSound = false;
   try {
     const steps = machine.verify();

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { DEFAULT_CONFIG, fastDigester, MemoryStore, memberOf, State } from "@quorate/machine";
-import { Ledger } from "@quorate/machine/internals";
+import { Digests } from "@quorate/machine/internals";
 import { scaled } from "@quorate/test-kit";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
@@ -8,7 +8,7 @@ import { afterScore, compareScored, packScore, readScore, type ScoredMember, Sor
 
 const newSet = (): SortedSet => {
   const store = new MemoryStore();
-  const state = new State(store, new Ledger(store, fastDigester), DEFAULT_CONFIG, 1e6);
+  const state = new State(store, new Digests(store, fastDigester), DEFAULT_CONFIG, 1e6);
   return new SortedSet(state.keys.newCollection("zset"));
 };
 

@@ -1,7 +1,7 @@
 // Runs the command in this process, records its output, and sends it signals.
 
-import type { Host, HostEvent } from "../../src/command/io.ts";
-import { runCommand } from "../../src/command/program.ts";
+import type { Host, HostEvent } from "../../src/cli/io.ts";
+import { runCommand } from "../../src/cli/program.ts";
 
 export interface Run {
   readonly code: Promise<number>;

@@ -9,23 +9,23 @@ import type { Reply } from "../reply/reply.ts";
 import type { Store, Write } from "../store/store.ts";
 import { type ContentHash, type Digester, type EntryHash, hexDigest } from "./digester.ts";
 
-export const LEDGER_KEY = "d";
+export const DIGESTS_KEY = "d";
 
-interface LedgerRecord {
+interface DigestsRecord {
   /** The commit that wrote the record. */
   readonly index: CommitIndex;
   readonly running: ByteString;
   readonly content: ByteString;
 }
 
-export class Ledger {
+export class Digests {
   readonly #digester: Digester;
   readonly #content: ContentHash;
   #running: ByteString;
 
   constructor(store: Store, digester: Digester) {
     this.#digester = digester;
-    const { running, content } = readLedger(store.get(LEDGER_KEY), digester);
+    const { running, content } = readDigests(store.get(DIGESTS_KEY), digester);
     this.#running = running;
     this.#content = digester.content(content);
   }
@@ -59,24 +59,24 @@ export class Ledger {
 
   /** The record with the digests after a commit. */
   record(index: CommitIndex): Write {
-    return [LEDGER_KEY, packLedger(this.#state(index))];
+    return [DIGESTS_KEY, packDigests(this.#state(index))];
   }
 
-  #state(index: CommitIndex): LedgerRecord {
+  #state(index: CommitIndex): DigestsRecord {
     return { index, running: this.#running, content: this.#content.value() };
   }
 }
 
-export function stateDigest(digester: Digester, record: LedgerRecord): Digest {
-  return hexDigest(digester.digest(packLedger(record)));
+export function stateDigest(digester: Digester, record: DigestsRecord): Digest {
+  return hexDigest(digester.digest(packDigests(record)));
 }
 
-export function packLedger({ index, running, content }: LedgerRecord): ByteString {
+export function packDigests({ index, running, content }: DigestsRecord): ByteString {
   return varint(index) + sized(running) + sized(content);
 }
 
 /** The hashes in a record, or those of an empty state. */
-export function readLedger(record: ByteString | undefined, digester: Digester): LedgerRecord {
+export function readDigests(record: ByteString | undefined, digester: Digester): DigestsRecord {
   if (record === undefined) return { index: 0, running: digester.digest(""), content: digester.content().value() };
   const unpacker = new Unpacker(record);
   return { index: unpacker.varint(), running: unpacker.sized(), content: unpacker.sized() };

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { run } from "../../test/command/run.ts";
+import { run } from "../../test/cli/run.ts";
 import { EXIT, EXIT_MEANINGS, exitCodeOf } from "./exit-code.ts";
 import { runCommand } from "./program.ts";
 

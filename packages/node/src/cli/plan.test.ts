@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { thresholds } from "@quorate/core";
 import { describe, expect, it } from "vitest";
-import { run as runCommand } from "../../test/command/run.ts";
+import { run as runCommand } from "../../test/cli/run.ts";
 import { EXIT } from "./exit-code.ts";
 import type { Plan } from "./plan/plan.ts";
 
