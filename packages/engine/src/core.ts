@@ -1,22 +1,22 @@
 // The protocol of one replica and one epoch, without I/O. Inputs are pushed in; `turn` then works once. The runtime takes what is
 // to be done: records for the log, own blocks for the other members, and commits for the state machine.
 import { type AuthorIndex, allocateBytes, type Committee, type Millis, type Round } from "@quorate/core";
-import { Block, headerBytesMax, NO_DIGEST, STAMP_MAX, withSignatures, writeHeader } from "./block.ts";
-import type { CommitPoint, EngineCommit } from "./commit.ts";
-import { CommitLog } from "./commit-log.ts";
-import { Dag } from "./dag.ts";
-import { Intake } from "./intake.ts";
+import { Block, headerBytesMax, NO_DIGEST, STAMP_MAX, withSignatures, writeHeader } from "./dag/block.ts";
+import { Dag } from "./dag/dag.ts";
+import { Intake } from "./dag/intake.ts";
+import { addMember, hasMember, makeMask } from "./dag/mask.ts";
 import type { MarkListener } from "./marks.ts";
-import { addMember, hasMember, makeMask } from "./mask.ts";
 import type { EngineOptions, Rules } from "./options.ts";
-import { OwnBlocks } from "./own-blocks.ts";
-import { Pace } from "./pace.ts";
-import type { PayloadSource } from "./submissions.ts";
+import type { CommitPoint, EngineCommit } from "./order/commit.ts";
+import { CommitLog } from "./order/commit-log.ts";
+import { OwnBlocks } from "./propose/own-blocks.ts";
+import { Pace } from "./propose/pace.ts";
+import type { PayloadSource } from "./propose/submissions.ts";
 
 const NO_SIGNATURES = new Uint8Array(0);
 const NO_BLOCKS: readonly Block[] = [];
 
-export class EngineCore {
+export class EpochCore {
   readonly committee: Committee;
   readonly self: AuthorIndex;
   readonly rules: Rules;

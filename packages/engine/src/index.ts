@@ -1,9 +1,7 @@
 // The public surface of the engine.
-export { BLOCK_KIND, Block, DIGEST_BYTES, isProposal } from "./block.ts";
-export { firstCheckpoint } from "./checkpoints.ts";
-export { catchUpMs } from "./cluster-clock.ts";
-export { type Divergence, divergenceIn } from "./divergence.ts";
-export type { GraphBlock, GraphRound, SlotState } from "./graph.ts";
+export { BLOCK_KIND, Block, DIGEST_BYTES, isProposal } from "./dag/block.ts";
+export type { GraphBlock, GraphRound, SlotState } from "./dag/graph.ts";
+export { commandsOf } from "./dag/payload.ts";
 export { MARKS, type Mark, type MarkFacts, type MarkListener } from "./marks.ts";
 export { decodeMessage, encodeMessage, FRONTIER, HEADS, type Message, RECOVERY, SIGNATURE } from "./messages.ts";
 export {
@@ -13,7 +11,8 @@ export {
   type Rules,
   type Tuning,
 } from "./options.ts";
-export { commandsOf } from "./payload.ts";
+export { firstCheckpoint } from "./order/checkpoints.ts";
+export { type Divergence, divergenceIn } from "./order/divergence.ts";
 export type {
   Channel,
   Commit,
@@ -41,3 +40,4 @@ export type {
   RuntimeStatus,
   Start,
 } from "./runtime-interface.ts";
+export { catchUpMs } from "./time/cluster-clock.ts";

@@ -1,6 +1,10 @@
 // For the simulator and for tests only: frames, so that Byzantine members can forge them, and the rules, so that they can be applied
 // to a given DAG or broken on purpose.
-export { Answers } from "./answers.ts";
+
+export { Certifier } from "./byzantine/certifier.ts";
+export { type BlockSignature, encodeSignatures, isFor, Signatures } from "./byzantine/signatures.ts";
+export { Signer } from "./byzantine/signer.ts";
+export { EpochCore } from "./core.ts";
 export {
   BLOCK_KIND,
   Block,
@@ -14,17 +18,12 @@ export {
   withoutSignatures,
   withSignatures,
   writeHeader,
-} from "./block.ts";
-export { Certifier } from "./certifier.ts";
-export { ClusterClock } from "./cluster-clock.ts";
-export type { EngineCommit } from "./commit.ts";
-export { CommitLog } from "./commit-log.ts";
-export { EngineCore } from "./core.ts";
-export { CoveredBlocks, isCoveredBy } from "./covered-blocks.ts";
-export { Dag } from "./dag.ts";
-export { graphOf, type SlotState } from "./graph.ts";
-export { Intake } from "./intake.ts";
-export { addMember, hasMember, makeMask } from "./mask.ts";
+} from "./dag/block.ts";
+export { CoveredBlocks, isCoveredBy } from "./dag/covered-blocks.ts";
+export { Dag } from "./dag/dag.ts";
+export { graphOf, type SlotState } from "./dag/graph.ts";
+export { Intake } from "./dag/intake.ts";
+export { addMember, hasMember, makeMask } from "./dag/mask.ts";
 export {
   ALL,
   DIGEST,
@@ -46,9 +45,11 @@ export {
   STATE_REQUEST,
   WANT,
 } from "./messages.ts";
-export { OwnBlocks } from "./own-blocks.ts";
-export { Recovery } from "./recovery.ts";
-export { type BlockSignature, encodeSignatures, isFor, Signatures } from "./signatures.ts";
-export { Signer } from "./signer.ts";
-export { StateReceiver } from "./state-transfer.ts";
-export { Verdicts } from "./verdicts.ts";
+export type { EngineCommit } from "./order/commit.ts";
+export { CommitLog } from "./order/commit-log.ts";
+export { Verdicts } from "./order/verdicts.ts";
+export { OwnBlocks } from "./propose/own-blocks.ts";
+export { Answers } from "./sync/answers.ts";
+export { Recovery } from "./sync/recovery.ts";
+export { StateReceiver } from "./sync/state-transfer.ts";
+export { ClusterClock } from "./time/cluster-clock.ts";

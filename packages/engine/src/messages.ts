@@ -9,10 +9,10 @@ import {
   SIGNATURE_BYTES,
   Writer,
 } from "@quorate/core";
-import { DIGEST_BYTES } from "./block.ts";
-import type { Majority } from "./cluster-clock.ts";
-import type { BlockName, CommitPoint } from "./commit.ts";
-import { type BlockSignature, SIGNED_TOGETHER_MAX, Signatures } from "./signatures.ts";
+import { type BlockSignature, SIGNED_TOGETHER_MAX, Signatures } from "./byzantine/signatures.ts";
+import { DIGEST_BYTES } from "./dag/block.ts";
+import type { BlockName, CommitPoint } from "./order/commit.ts";
+import type { Majority } from "./time/cluster-clock.ts";
 
 export const HEADS = 2;
 export const WANT = 3;

@@ -1,7 +1,7 @@
 // What servers, links and the owner of a replica call. `createRuntime` makes the implementation.
 import type { AuthorIndex, CommitIndex, Millis, Round } from "@quorate/core";
-import type { Divergence } from "./divergence.ts";
-import type { GraphRound } from "./graph.ts";
+import type { GraphRound } from "./dag/graph.ts";
+import type { Divergence } from "./order/divergence.ts";
 import type { LogRecord, Read, Ticket } from "./ports.ts";
 
 /**

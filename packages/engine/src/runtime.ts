@@ -10,20 +10,14 @@ import {
   type Millis,
   type Round,
 } from "@quorate/core";
-import { Answers } from "./answers.ts";
-import { BLOCK_KIND, Block, isBlock, isProposal } from "./block.ts";
-import { Budgets } from "./budgets.ts";
-import { CatchUp } from "./catch-up.ts";
-import { Certifier } from "./certifier.ts";
-import { type Checkpoint, Checkpoints, decodeCheckpoint } from "./checkpoints.ts";
-import { ClusterClock } from "./cluster-clock.ts";
-import type { CommitPoint, EngineCommit } from "./commit.ts";
-import { EngineCore } from "./core.ts";
-import { decodeBlock } from "./decode-block.ts";
-import { Comparison, VERDICT_KIND } from "./divergence.ts";
-import { Fetcher } from "./fetcher.ts";
-import { type GraphRound, graphOf } from "./graph.ts";
-import { hasMember } from "./mask.ts";
+import { Certifier } from "./byzantine/certifier.ts";
+import { Signatures } from "./byzantine/signatures.ts";
+import { SIGNED_KIND, Signer } from "./byzantine/signer.ts";
+import { EpochCore } from "./core.ts";
+import { BLOCK_KIND, Block, isBlock, isProposal } from "./dag/block.ts";
+import { decodeBlock } from "./dag/decode-block.ts";
+import { type GraphRound, graphOf } from "./dag/graph.ts";
+import { hasMember } from "./dag/mask.ts";
 import {
   DIGEST,
   DIGEST_REQUEST,
@@ -45,15 +39,21 @@ import {
   WANT,
 } from "./messages.ts";
 import type { EngineOptions } from "./options.ts";
+import { type Checkpoint, Checkpoints, decodeCheckpoint } from "./order/checkpoints.ts";
+import type { CommitPoint, EngineCommit } from "./order/commit.ts";
+import { Comparison, VERDICT_KIND } from "./order/divergence.ts";
+import { Reads } from "./order/reads.ts";
 import type { Commit, LogRecord, Ports, Progress, Read, Ticket } from "./ports.ts";
-import { Reads } from "./reads.ts";
-import { RECOVERY_KIND, Recovery } from "./recovery.ts";
-import { RoundTrips } from "./round-trips.ts";
+import { Submissions } from "./propose/submissions.ts";
 import type { Availability, CommandWriter, Counters, Runtime, RuntimeStatus, Start } from "./runtime-interface.ts";
-import { Signatures } from "./signatures.ts";
-import { SIGNED_KIND, Signer } from "./signer.ts";
-import { replayMs, StateReceiver, StateSource } from "./state-transfer.ts";
-import { Submissions } from "./submissions.ts";
+import { Answers } from "./sync/answers.ts";
+import { Budgets } from "./sync/budgets.ts";
+import { CatchUp } from "./sync/catch-up.ts";
+import { Fetcher } from "./sync/fetcher.ts";
+import { RECOVERY_KIND, Recovery } from "./sync/recovery.ts";
+import { replayMs, StateReceiver, StateSource } from "./sync/state-transfer.ts";
+import { ClusterClock } from "./time/cluster-clock.ts";
+import { RoundTrips } from "./time/round-trips.ts";
 
 /** Without a quorum for so long, the replica refuses clients. Shorter interruptions only delay them. */
 const QUORUM_PATIENCE_MS = 1000;
@@ -82,7 +82,7 @@ export function createRuntime<T extends Ticket>(options: EngineOptions, ports: P
 class EngineRuntime<T extends Ticket> implements Runtime<T> {
   readonly #options: EngineOptions;
   readonly #ports: Ports<T>;
-  readonly #core: EngineCore;
+  readonly #core: EpochCore;
   readonly #submissions: Submissions<T>;
   readonly #clock: ClusterClock;
   readonly #roundTrips: RoundTrips;
@@ -136,7 +136,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     this.#ports = ports;
     this.#submissions = new Submissions<T>(committee.members.length, rules, tuning, () => this.#plan());
     const { links, log, machine, mark = () => undefined } = ports;
-    this.#core = new EngineCore(options, this.#submissions, mark);
+    this.#core = new EpochCore(options, this.#submissions, mark);
     this.#clock = new ClusterClock(committee, self);
     const core = this.#core;
     const send = (to: AuthorIndex, message: Message) => this.#send(to, message);

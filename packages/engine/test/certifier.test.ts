@@ -2,10 +2,18 @@
 import { concatBytes } from "@quorate/core";
 import { createToyCrypto, World } from "@quorate/sim";
 import { expect, it } from "vitest";
-import { BLOCK_KIND, Block, headerBytesMax, isProposal, NO_DIGEST, withSignatures, writeHeader } from "../src/block.ts";
-import { addMember, makeMask } from "../src/mask.ts";
+import { encodeSignatures } from "../src/byzantine/signatures.ts";
+import {
+  BLOCK_KIND,
+  Block,
+  headerBytesMax,
+  isProposal,
+  NO_DIGEST,
+  withSignatures,
+  writeHeader,
+} from "../src/dag/block.ts";
+import { addMember, makeMask } from "../src/dag/mask.ts";
 import { SIGNATURE } from "../src/messages.ts";
-import { encodeSignatures } from "../src/signatures.ts";
 import { committeeOf } from "./committee.ts";
 
 /** A first block of member 3, without signatures. */

@@ -1,6 +1,6 @@
 import { type Committee, createCommittee } from "@quorate/core";
 import { expect, it } from "vitest";
-import { ClusterClock, STAMP_AHEAD_MS_MAX } from "../src/cluster-clock.ts";
+import { ClusterClock, STAMP_AHEAD_MS_MAX } from "../src/time/cluster-clock.ts";
 import { committeeOf } from "./committee.ts";
 
 it("the time is unknown until the clocks of a quorum are measured", () => {

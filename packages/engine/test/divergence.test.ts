@@ -2,9 +2,9 @@ import { type Committee, encodeCommand } from "@quorate/core";
 import { type Answer, type Replica, ReplicatedState, World, wordsOf } from "@quorate/sim";
 import { scaled } from "@quorate/test-kit";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { VERDICT_KIND } from "../src/divergence.ts";
 import { decodeMessage, encodeMessage, HEADS } from "../src/messages.ts";
 import type { Rules } from "../src/options.ts";
+import { VERDICT_KIND } from "../src/order/divergence.ts";
 import { committeeOf } from "./committee.ts";
 
 const commandOf = (...words: readonly string[]): Uint8Array =>

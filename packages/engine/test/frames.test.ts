@@ -2,11 +2,18 @@
 import { concatBytes } from "@quorate/core";
 import { World } from "@quorate/sim";
 import { expect, it } from "vitest";
-import { type BlockHeader, headerBytesMax, NO_DIGEST, withSignatures, writeHeader, writeWord } from "../src/block.ts";
-import { decodeBlock } from "../src/decode-block.ts";
+import { encodeSignatures } from "../src/byzantine/signatures.ts";
+import {
+  type BlockHeader,
+  headerBytesMax,
+  NO_DIGEST,
+  withSignatures,
+  writeHeader,
+  writeWord,
+} from "../src/dag/block.ts";
+import { decodeBlock } from "../src/dag/decode-block.ts";
 import { decodeMessage, END, encodeMessage, FETCH, type Message, SIGNATURE, STATE, WANT } from "../src/messages.ts";
 import { DEFAULT_RULES } from "../src/options.ts";
-import { encodeSignatures } from "../src/signatures.ts";
 import { committeeOf } from "./committee.ts";
 
 const COMMITTEE = committeeOf(4, 0, 1);

@@ -2,7 +2,7 @@
 import { createMachine, MemoryStore } from "@quorate/machine";
 import { redisModule } from "@quorate/redis/module";
 import { type CommandTicket, ReplicatedState } from "@quorate/sim";
-import { BLOCK_KIND } from "../src/block.ts";
+import { BLOCK_KIND } from "../src/dag/block.ts";
 import { DEFAULT_RULES, DEFAULT_TUNING } from "../src/options.ts";
 import type { LogRecord } from "../src/ports.ts";
 import { createRuntime } from "../src/runtime.ts";

@@ -1,6 +1,5 @@
 import { Reader, Writer } from "@quorate/core";
 import { expect, it } from "vitest";
-import type { CommitPoint } from "../src/commit.ts";
 import {
   decodeMessage,
   END,
@@ -21,6 +20,7 @@ import {
   WANT,
   writePoint,
 } from "../src/messages.ts";
+import type { CommitPoint } from "../src/order/commit.ts";
 
 const MESSAGES: readonly Message[] = [
   {

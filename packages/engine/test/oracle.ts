@@ -4,7 +4,7 @@
 import { activeStakeMin, type Committee } from "@quorate/core";
 import type { BlockSpec } from "@quorate/sim";
 import type { Rules } from "../src/options.ts";
-import { WAVE } from "../src/slots.ts";
+import { WAVE } from "../src/order/slots.ts";
 
 export interface OracleCommit {
   readonly anchor: BlockSpec;

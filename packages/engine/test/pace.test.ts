@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { Dag } from "../src/dag.ts";
-import { Pace } from "../src/pace.ts";
+import { Dag } from "../src/dag/dag.ts";
+import { Pace } from "../src/propose/pace.ts";
 import { committeeOf } from "./committee.ts";
 
 it("a member makes no block after a snapshot until the block can have a parent quorum", () => {

@@ -1,5 +1,5 @@
 // Commits as text, to compare the engine with the oracle.
-import type { EngineCommit } from "../src/commit.ts";
+import type { EngineCommit } from "../src/order/commit.ts";
 import type { OracleCommit } from "./oracle.ts";
 
 const name = ({ author, round }: { readonly author: number; readonly round: number }) => `${author}:${round}`;

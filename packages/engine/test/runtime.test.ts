@@ -1,7 +1,7 @@
 // The order in which the runtime may act, on ports that are driven by hand.
 import { expect, it } from "vitest";
-import { firstCheckpoint } from "../src/checkpoints.ts";
 import { decodeMessage, END, encodeMessage, GONE, HEADS, MORE, WANT } from "../src/messages.ts";
+import { firstCheckpoint } from "../src/order/checkpoints.ts";
 import { ManualReplica } from "./manual-replica.ts";
 
 it("a single member applies a command when its block is durable, not before", () => {

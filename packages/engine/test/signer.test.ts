@@ -1,8 +1,8 @@
 // Whatever Byzantine members propose and sign, the certified blocks of an author form one chain.
 import { createRng } from "@quorate/sim";
 import { expect, it } from "vitest";
-import type { Block } from "../src/block.ts";
-import { Signer } from "../src/signer.ts";
+import { Signer } from "../src/byzantine/signer.ts";
+import type { Block } from "../src/dag/block.ts";
 import { committeeOf } from "./committee.ts";
 
 type Proposal = Pick<Block, "round" | "previous" | "recovered">;

@@ -1,7 +1,7 @@
 import { type BlockSpec, DagLog, parseBlocks } from "@quorate/sim";
 import { describe, expect, it } from "vitest";
 import type { Rules } from "../src/options.ts";
-import { ownersOf } from "../src/slots.ts";
+import { ownersOf } from "../src/order/slots.ts";
 import { committeeOf, LETTERS } from "./committee.ts";
 
 const name = ({ author, round }: { readonly author: number; readonly round: number }) => `${"ABCDE"[author]}${round}`;

@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
+import { COMMAND_OVERHEAD, commandEnd } from "../src/dag/payload.ts";
 import { DEFAULT_RULES, DEFAULT_TUNING } from "../src/options.ts";
-import { COMMAND_OVERHEAD, commandEnd } from "../src/payload.ts";
 import type { Ticket } from "../src/ports.ts";
-import { type Payload, Submissions } from "../src/submissions.ts";
+import { type Payload, Submissions } from "../src/propose/submissions.ts";
 
 class Answer implements Ticket {
   outcome = "";

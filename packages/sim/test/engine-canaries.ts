@@ -3,7 +3,7 @@ import type { Thresholds } from "@quorate/core";
 import {
   CoveredBlocks,
   decodeMessage,
-  EngineCore,
+  EpochCore,
   encodeMessage,
   FRONTIER,
   Signer,
@@ -108,8 +108,8 @@ export const ENGINE_CANARIES: readonly Canary[] = [
     about: "members answer a read with their newest block that has a certificate here",
     scenario: () => findScenario("far-signatures", 1)!,
     sabotage() {
-      const { durable } = EngineCore.prototype;
-      replace(EngineCore.prototype, "durable", function (this: EngineCore, upTo) {
+      const { durable } = EpochCore.prototype;
+      replace(EpochCore.prototype, "durable", function (this: EpochCore, upTo) {
         durable.call(this, upTo);
         Object.defineProperty(this.own, "durableRound", {
           get: () => this.dag.headRound(this.self),

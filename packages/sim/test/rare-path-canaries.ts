@@ -3,7 +3,7 @@ import {
   Answers,
   type Block,
   Certifier,
-  EngineCore,
+  EpochCore,
   hasMember,
   Intake,
   OwnBlocks,
@@ -35,13 +35,13 @@ function endRecoveryAtOldBlock(): void {
 
 /** A member takes snapshots that it does not need, drops own blocks afterwards, and accepts the next one without them. */
 function dropOwnBlocks(): void {
-  const { durable } = EngineCore.prototype;
+  const { durable } = EpochCore.prototype;
   const { lacksAbove } = Answers.prototype;
   replace(Answers.prototype, "lacksAbove", function (this: Answers, round, author) {
     return Number.isFinite(lacksAbove.call(this, round, author)) ? round : Number.POSITIVE_INFINITY;
   });
   replace(Intake.prototype, "mustKeep", () => false);
-  replace(EngineCore.prototype, "durable", function (this: EngineCore, upTo) {
+  replace(EpochCore.prototype, "durable", function (this: EpochCore, upTo) {
     const { dag, intake, log, own, self } = this;
     intake.offer = (block) => {
       const parents: (Block | undefined)[] = [];
@@ -119,7 +119,7 @@ export const RARE_PATH_CANARIES: readonly RarePathCanary[] = [
     scenario: () => findScenario("recovered-signer-old-chain", 1)!,
     sabotage() {
       replace(Certifier.prototype, "refused", () => undefined);
-      replace(EngineCore.prototype, "leavesOutRounds", () => false);
+      replace(EpochCore.prototype, "leavesOutRounds", () => false);
     },
     verdict: "no-progress",
     appliesTo: (scenario) => isByzantine(scenario) && scenario.adversaries.members.length === 0,

@@ -9,8 +9,8 @@
 //
 // Commands are applied in the order of their submission, or fail. So later commands wait while the fate of an earlier block is open.
 import { equalBytes, invariant, type Millis, type Round } from "@quorate/core";
-import { type Block, isProposal } from "./block.ts";
-import type { MarkListener } from "./marks.ts";
+import { type Block, isProposal } from "../dag/block.ts";
+import type { MarkListener } from "../marks.ts";
 import type { PayloadSource } from "./submissions.ts";
 
 /** How the next own block relates to the earlier ones. */

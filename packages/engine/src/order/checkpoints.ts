@@ -1,10 +1,10 @@
 // Points of the log from which a restart goes on, and their digests, which confirm snapshots.
 import { type CommitIndex, type Digest, Reader, type Round, toHex, Writer } from "@quorate/core";
+import type { EpochCore } from "../core.ts";
+import { readPoint, writePoint } from "../messages.ts";
+import type { Crypto, Log, LogRecord } from "../ports.ts";
 import type { CommitPoint } from "./commit.ts";
-import type { EngineCore } from "./core.ts";
 import { digestText } from "./log-digest.ts";
-import { readPoint, writePoint } from "./messages.ts";
-import type { Crypto, Log, LogRecord } from "./ports.ts";
 
 /** First byte of a checkpoint's record. */
 export const CHECKPOINT_KIND = 32;
@@ -55,7 +55,7 @@ interface Kept {
 }
 
 export class Checkpoints {
-  readonly #core: EngineCore;
+  readonly #core: EpochCore;
   readonly #log: Log;
   readonly #crypto: Crypto | undefined;
   #kept: Kept[] = [];
@@ -63,7 +63,7 @@ export class Checkpoints {
   readonly #digests = new Map<CommitIndex, Digest>();
 
   /** `crypto` in Byzantine mode: members then rely on the digests. */
-  constructor(core: EngineCore, log: Log, crypto: Crypto | undefined) {
+  constructor(core: EpochCore, log: Log, crypto: Crypto | undefined) {
     this.#core = core;
     this.#log = log;
     this.#crypto = crypto;

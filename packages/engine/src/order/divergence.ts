@@ -12,8 +12,8 @@ import {
   Reader,
   Writer,
 } from "@quorate/core";
-import type { EngineCore } from "./core.ts";
-import type { Commit, Log, LogRecord, Ports, StateMachine } from "./ports.ts";
+import type { EpochCore } from "../core.ts";
+import type { Commit, Log, LogRecord, Ports, StateMachine } from "../ports.ts";
 
 /** First byte of the record of a verdict. */
 export const VERDICT_KIND = 40;
@@ -91,7 +91,7 @@ function stakeOf(peers: readonly Peer[], counts: (peer: Peer) => boolean): numbe
 }
 
 export class Comparison {
-  readonly #core: EngineCore;
+  readonly #core: EpochCore;
   readonly #log: Log;
   readonly #machine: StateMachine;
   readonly #isApplying: () => boolean;
@@ -111,7 +111,7 @@ export class Comparison {
   isWriting = false;
 
   /** `isApplying`: whether a commit is partly applied. The state then has no digest. */
-  constructor(core: EngineCore, { log, machine }: Pick<Ports, "log" | "machine">, isApplying: () => boolean) {
+  constructor(core: EpochCore, { log, machine }: Pick<Ports, "log" | "machine">, isApplying: () => boolean) {
     this.#core = core;
     this.#log = log;
     this.#machine = machine;

@@ -1,8 +1,8 @@
 // What each member may cost this replica per second. A request is served while its member has budget left, and charged afterwards.
 // So a member exceeds its budget by one request at most, and never uses the budget of another member.
 import type { AuthorIndex, Millis } from "@quorate/core";
-import type { MarkListener } from "./marks.ts";
-import type { Tuning } from "./options.ts";
+import type { MarkListener } from "../marks.ts";
+import type { Tuning } from "../options.ts";
 
 /**
  * - `bytes`: bytes of blocks that are read from the log or sent for the member.

@@ -1,8 +1,8 @@
 // Fetches all blocks of many rounds from another member: after a restart, a partition or a lost frame. One member is asked at a
 // time. It sends from memory, or from its log. If no member's log goes back far enough, a snapshot of the state is needed.
 import { type AuthorIndex, type CommitIndex, honestStake, type Millis, type Round } from "@quorate/core";
-import type { EngineCore } from "./core.ts";
-import { GONE, type Message, MORE, type Outcome, WANT } from "./messages.ts";
+import type { EpochCore } from "../core.ts";
+import { GONE, type Message, MORE, type Outcome, WANT } from "../messages.ts";
 
 /** A source without an answer for so long is left for another. */
 const TIMEOUT_MS = 500;
@@ -12,7 +12,7 @@ const TURN_MS = 10_000;
 const PAUSE_MS = 20;
 
 export class CatchUp {
-  readonly #core: EngineCore;
+  readonly #core: EpochCore;
   readonly #send: (to: AuthorIndex, message: Message) => void;
   /** Newest round by author that each member reported. */
   readonly #reported: (readonly Round[])[];
@@ -34,7 +34,7 @@ export class CatchUp {
   #pauseUntil: Millis = 0;
   wakeAt: Millis = Number.POSITIVE_INFINITY;
 
-  constructor(core: EngineCore, send: (to: AuthorIndex, message: Message) => void) {
+  constructor(core: EpochCore, send: (to: AuthorIndex, message: Message) => void) {
     this.#core = core;
     this.#send = send;
     this.#reported = core.committee.members.map(() => []);

@@ -1,12 +1,12 @@
 // Checks a block from another member completely, before any part of it is stored. Only the checks that need other blocks or
 // cryptography come later: in `Intake`, `Signer` and `Certifier`.
 import type { Committee } from "@quorate/core";
+import { decodeSignatures } from "../byzantine/signatures.ts";
+import type { Rules } from "../options.ts";
 import { Block, isBlock, isProposal, isSigned, STAMP_MAX } from "./block.ts";
 import { COVERED_PAYLOAD_BYTES_MAX } from "./covered-blocks.ts";
 import { hasMember } from "./mask.ts";
-import type { Rules } from "./options.ts";
 import { isPayload } from "./payload.ts";
-import { decodeSignatures } from "./signatures.ts";
 
 /** Undefined if no honest member of this committee sends these bytes. */
 export function decodeBlock(bytes: Uint8Array, committee: Committee, rules: Rules): Block | undefined {

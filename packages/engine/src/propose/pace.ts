@@ -3,7 +3,7 @@
 // A member opens a round if its clients have commands, or if marked blocks stay open. All other members join that round once.
 // Without either the cluster is silent.
 import type { AuthorIndex, Committee, Millis, Round } from "@quorate/core";
-import type { Dag } from "./dag.ts";
+import type { Dag } from "../dag/dag.ts";
 
 /** What the pace depends on, besides the DAG. */
 export interface PaceInputs {

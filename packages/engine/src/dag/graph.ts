@@ -1,7 +1,7 @@
 // The recent rounds as plain data, to show them: blocks, votes, and what became of each slot.
 import type { AuthorIndex, Committee, Round } from "@quorate/core";
+import type { CommitLog } from "../order/commit-log.ts";
 import type { Block } from "./block.ts";
-import type { CommitLog } from "./commit-log.ts";
 import { COMMIT, type Dag, type RoundState, SKIP } from "./dag.ts";
 import { hasMember, type Mask } from "./mask.ts";
 

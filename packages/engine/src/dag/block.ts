@@ -8,8 +8,8 @@
 //
 // Numbers are little-endian. A mask has one bit for each member, in whole bytes.
 import { type AuthorIndex, concatBytes, type Millis, type Round } from "@quorate/core";
+import type { CommittedBlock, Ticket } from "../ports.ts";
 import { type Mask, makeMask } from "./mask.ts";
-import type { CommittedBlock, Ticket } from "./ports.ts";
 
 /** First byte of a block's bytes. Other frames and records begin with other values. */
 export const BLOCK_KIND = 1;

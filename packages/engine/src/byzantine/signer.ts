@@ -3,13 +3,13 @@
 // An honest member signs the blocks of an author in the order of their rounds, one in each round, and only if they continue the
 // author's chain. Two certificates share an honest signer, so all certified blocks of an author form one chain.
 import { type AuthorIndex, equalBytes, type Millis, Reader, type Round, Writer } from "@quorate/core";
-import type { Block } from "./block.ts";
-import { type ClusterClock, STAMP_AHEAD_MS_MAX } from "./cluster-clock.ts";
-import type { BlockName } from "./commit.ts";
-import type { EngineCore } from "./core.ts";
-import { hasMember } from "./mask.ts";
-import { FETCH, type Message, REFUSAL, SIGNATURE } from "./messages.ts";
-import type { Log } from "./ports.ts";
+import type { EpochCore } from "../core.ts";
+import type { Block } from "../dag/block.ts";
+import { hasMember } from "../dag/mask.ts";
+import { FETCH, type Message, REFUSAL, SIGNATURE } from "../messages.ts";
+import type { BlockName } from "../order/commit.ts";
+import type { Log } from "../ports.ts";
+import { type ClusterClock, STAMP_AHEAD_MS_MAX } from "../time/cluster-clock.ts";
 import { type BlockSignature, nameOf, SIGNED_TOGETHER_MAX, type Signatures } from "./signatures.ts";
 
 /** First byte of the record of a signature. */
@@ -38,7 +38,7 @@ interface SignedBlock {
 }
 
 export class Signer {
-  readonly #core: EngineCore;
+  readonly #core: EpochCore;
   readonly #clock: ClusterClock;
   readonly #log: Log;
   readonly #signatures: Signatures;
@@ -60,7 +60,7 @@ export class Signer {
   wakeAt: Millis = Number.POSITIVE_INFINITY;
 
   constructor(
-    core: EngineCore,
+    core: EpochCore,
     clock: ClusterClock,
     { log, signatures }: { readonly log: Log; readonly signatures: Signatures },
     send: (to: AuthorIndex, message: Message) => void,

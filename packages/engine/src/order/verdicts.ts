@@ -1,9 +1,9 @@
 // The verdict on each slot: its block is committed, the slot is skipped, or that is open. A function of the DAG and of the
 // list of slot owners; a verdict that is reached never changes while the list stays the same.
 import type { AuthorIndex, Committee, Round } from "@quorate/core";
-import type { Block } from "./block.ts";
-import { COMMIT, type Dag, type RoundState, SKIP, UNDECIDED } from "./dag.ts";
-import { hasMember } from "./mask.ts";
+import type { Block } from "../dag/block.ts";
+import { COMMIT, type Dag, type RoundState, SKIP, UNDECIDED } from "../dag/dag.ts";
+import { hasMember } from "../dag/mask.ts";
 import { type Slots, WAVE } from "./slots.ts";
 
 export class Verdicts {

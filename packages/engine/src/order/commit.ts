@@ -1,8 +1,8 @@
 // A commit, and the point behind it from which the log goes on.
 import type { AuthorIndex, CommitIndex, Digest, Millis, Round } from "@quorate/core";
-import type { Block } from "./block.ts";
+import type { Block } from "../dag/block.ts";
+import type { Commit } from "../ports.ts";
 import { digestText } from "./log-digest.ts";
-import type { Commit } from "./ports.ts";
 
 /** Names a block; an author makes one block in a round. */
 export interface BlockName {

@@ -7,12 +7,12 @@
 //
 // A restart during the copy begins anew. After the copy, a checkpoint in the log lets a restart go on from the new state.
 import { type AuthorIndex, type CommitIndex, type Digest, honestStake, type Millis, type Round } from "@quorate/core";
+import type { EpochCore } from "../core.ts";
+import type { MarkListener } from "../marks.ts";
+import { DIGEST_REQUEST, type Message, STATE, STATE_REQUEST } from "../messages.ts";
+import type { CommitPoint } from "../order/commit.ts";
+import type { StateMachine, StateRestore, StateSnapshot } from "../ports.ts";
 import type { Budgets } from "./budgets.ts";
-import type { CommitPoint } from "./commit.ts";
-import type { EngineCore } from "./core.ts";
-import type { MarkListener } from "./marks.ts";
-import { DIGEST_REQUEST, type Message, STATE, STATE_REQUEST } from "./messages.ts";
-import type { StateMachine, StateRestore, StateSnapshot } from "./ports.ts";
 
 type Send = (to: AuthorIndex, message: Message) => void;
 type StateMessage = Extract<Message, { kind: typeof STATE }>;
@@ -190,7 +190,7 @@ interface Transfer {
 
 /** The side that needs the state. */
 export class StateReceiver {
-  readonly #core: EngineCore;
+  readonly #core: EpochCore;
   readonly #machine: StateMachine;
   readonly #budgets: Budgets;
   readonly #digestOf: (point: CommitPoint, state: Digest) => Digest;
@@ -201,7 +201,7 @@ export class StateReceiver {
 
   /** `digestOf`: the digest that members report for a checkpoint. */
   constructor(
-    core: EngineCore,
+    core: EpochCore,
     { budgets, machine }: { readonly budgets: Budgets; readonly machine: StateMachine },
     digestOf: (point: CommitPoint, state: Digest) => Digest,
     send: Send,

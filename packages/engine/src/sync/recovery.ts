@@ -16,9 +16,9 @@
 // In Byzantine mode it leaves out one round more. It cannot sign some proposals up to round M + 2. Their authors withdraw them, and
 // then need a parent quorum in round M + 3.
 import type { AuthorIndex, Millis, Round } from "@quorate/core";
-import type { EngineCore } from "./core.ts";
-import { type Message, RECOVERY_REQUEST } from "./messages.ts";
-import type { Log } from "./ports.ts";
+import type { EpochCore } from "../core.ts";
+import { type Message, RECOVERY_REQUEST } from "../messages.ts";
+import type { Log } from "../ports.ts";
 
 /** First byte of a record of the recovery. The second byte is `BEGUN` or `ENDED`. */
 export const RECOVERY_KIND = 33;
@@ -47,7 +47,7 @@ const MARGIN = 3;
 const BYZANTINE_MARGIN = 4;
 
 export class Recovery {
-  readonly #core: EngineCore;
+  readonly #core: EpochCore;
   readonly #log: Log;
   readonly #send: (to: AuthorIndex, message: Message) => void;
   readonly #known: (lastRound: Round) => void;
@@ -62,7 +62,7 @@ export class Recovery {
 
   /** `known` is called with the highest round that this member can have taken part in. */
   constructor(
-    core: EngineCore,
+    core: EpochCore,
     log: Log,
     send: (to: AuthorIndex, message: Message) => void,
     known: (lastRound: Round) => void,

@@ -1,11 +1,11 @@
 // Commands of local clients, from the server that reads them to the block that carries them. Their bytes are written once,
 // behind the room for a block's header: the same buffer becomes the record, the frame and the state machine's input.
 import { allocateBytes, type Millis } from "@quorate/core";
-import { headerBytesMax, writeWord } from "./block.ts";
-import type { Rules, Tuning } from "./options.ts";
-import { COMMAND_OVERHEAD } from "./payload.ts";
-import type { Ticket } from "./ports.ts";
-import type { CommandWriter } from "./runtime-interface.ts";
+import { headerBytesMax, writeWord } from "../dag/block.ts";
+import { COMMAND_OVERHEAD } from "../dag/payload.ts";
+import type { Rules, Tuning } from "../options.ts";
+import type { Ticket } from "../ports.ts";
+import type { CommandWriter } from "../runtime-interface.ts";
 
 const BUFFER_BYTES_MIN = 512;
 /** More commands wait only if they can be committed in this time. */

@@ -1,8 +1,8 @@
 // Byzantine mode: signatures for blocks. One signature covers all blocks that a member signs at the same time. Under
 // load, a member therefore makes one or two signatures in a round. It checks only as many of the others as it needs.
 import { type AuthorIndex, concatBytes, equalBytes, SIGNATURE_BYTES, Writer } from "@quorate/core";
-import { DIGEST_BYTES } from "./block.ts";
-import type { Crypto } from "./ports.ts";
+import { DIGEST_BYTES } from "../dag/block.ts";
+import type { Crypto } from "../ports.ts";
 
 /** A member's signature for the hash of several digests. */
 export interface BlockSignature {

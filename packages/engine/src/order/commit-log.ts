@@ -3,11 +3,11 @@
 // The same blocks give the same commits on every replica, whatever order they came in. Only blocks with commands or a tick
 // make commits. A slot whose block is here and empty is passed before its verdict, unless older marked blocks are open.
 import type { Committee, Round } from "@quorate/core";
-import type { Block } from "./block.ts";
+import type { Block } from "../dag/block.ts";
+import { COMMIT, type Dag, SKIP } from "../dag/dag.ts";
+import type { Rules } from "../options.ts";
 import { type CommitPoint, EngineCommit } from "./commit.ts";
-import { COMMIT, type Dag, SKIP } from "./dag.ts";
 import { LogDigest } from "./log-digest.ts";
-import type { Rules } from "./options.ts";
 import { Slots } from "./slots.ts";
 import { Verdicts } from "./verdicts.ts";
 

@@ -1,11 +1,11 @@
 // Byzantine mode: blocks count by certificates, which are the signatures of a quorum. Every member sends its signatures to all,
 // so each one makes the certificates itself.
 import { type AuthorIndex, type Committee, equalBytes, type Millis, type Round } from "@quorate/core";
-import { Block, isProposal, withSignatures } from "./block.ts";
-import type { Budgets } from "./budgets.ts";
-import type { EngineCore } from "./core.ts";
-import { CoveredBlocks } from "./covered-blocks.ts";
-import type { Crypto, Links } from "./ports.ts";
+import type { EpochCore } from "../core.ts";
+import { Block, isProposal, withSignatures } from "../dag/block.ts";
+import { CoveredBlocks } from "../dag/covered-blocks.ts";
+import type { Crypto, Links } from "../ports.ts";
+import type { Budgets } from "../sync/budgets.ts";
 import {
   type BlockSignature,
   decodeSignatures,
@@ -32,7 +32,7 @@ interface CertifierPorts {
 }
 
 export class Certifier {
-  readonly #core: EngineCore;
+  readonly #core: EpochCore;
   readonly #committee: Committee;
   readonly #signer: Signer;
   readonly #budgets: Budgets;
@@ -50,7 +50,7 @@ export class Certifier {
   readonly isIgnored: boolean[];
   wakeAt: Millis = Number.POSITIVE_INFINITY;
 
-  constructor(core: EngineCore, signer: Signer, { budgets, crypto, links, signatures }: CertifierPorts) {
+  constructor(core: EpochCore, signer: Signer, { budgets, crypto, links, signatures }: CertifierPorts) {
     this.#budgets = budgets;
     this.#core = core;
     this.#committee = core.committee;

@@ -1,10 +1,10 @@
 // Which members own slots: a function of the committed log. Members that are down or slow lose their slots, and others
 // need not wait for them.
 import { type AuthorIndex, activeStakeMin, type Committee, type Round } from "@quorate/core";
-import type { Block } from "./block.ts";
-import type { Dag } from "./dag.ts";
-import { hasMember } from "./mask.ts";
-import type { Rules } from "./options.ts";
+import type { Block } from "../dag/block.ts";
+import type { Dag } from "../dag/dag.ts";
+import { hasMember } from "../dag/mask.ts";
+import type { Rules } from "../options.ts";
 
 /** Rounds directly below an anchor are not counted: a single author chooses which votes it shows there. */
 export const SLOT_LAG = 3;

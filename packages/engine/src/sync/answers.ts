@@ -2,14 +2,14 @@
 //
 // Each member has one queue of limited size, at most one read of the log at a time, and a budget of bytes.
 import type { AuthorIndex, Millis, Round } from "@quorate/core";
-import { BLOCK_KIND, Block, isProposal, readWord, withoutSignatures } from "./block.ts";
+import type { EpochCore } from "../core.ts";
+import { BLOCK_KIND, Block, isProposal, readWord, withoutSignatures } from "../dag/block.ts";
+import { isCoveredBy, lastRoundOfChain } from "../dag/covered-blocks.ts";
+import { ALL, END, FETCH_MAX, GONE, type Message, MORE, type Outcome } from "../messages.ts";
+import type { Checkpoints } from "../order/checkpoints.ts";
+import type { BlockName } from "../order/commit.ts";
+import type { LogRecord, Ports } from "../ports.ts";
 import type { Budgets } from "./budgets.ts";
-import type { Checkpoints } from "./checkpoints.ts";
-import type { BlockName } from "./commit.ts";
-import type { EngineCore } from "./core.ts";
-import { isCoveredBy, lastRoundOfChain } from "./covered-blocks.ts";
-import { ALL, END, FETCH_MAX, GONE, type Message, MORE, type Outcome } from "./messages.ts";
-import type { LogRecord, Ports } from "./ports.ts";
 
 /** The search for an answer costs as much as so many bytes, also if it finds no block. */
 const SEARCH_BYTES = 4096;
@@ -33,7 +33,7 @@ interface AnswersOptions {
 }
 
 export class Answers {
-  readonly #core: EngineCore;
+  readonly #core: EpochCore;
   readonly #ports: Pick<Ports, "links" | "log" | "loop">;
   readonly #budgets: Budgets;
   readonly #checkpoints: Checkpoints;
@@ -44,7 +44,7 @@ export class Answers {
   wakeAt: Millis = Number.POSITIVE_INFINITY;
 
   constructor(
-    core: EngineCore,
+    core: EpochCore,
     ports: Pick<Ports, "links" | "log" | "loop">,
     { budgets, bytesMax, checkpoints, readDone }: AnswersOptions,
     send: (to: AuthorIndex, message: Message) => void,

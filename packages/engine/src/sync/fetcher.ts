@@ -1,9 +1,9 @@
 // Asks for single blocks that others name and that are not here: first a member that has the block, then the others in turn.
 import type { AuthorIndex, Millis } from "@quorate/core";
-import type { BlockName } from "./commit.ts";
-import type { EngineCore } from "./core.ts";
-import type { MissingBlock } from "./intake.ts";
-import { FETCH, type Message } from "./messages.ts";
+import type { EpochCore } from "../core.ts";
+import type { MissingBlock } from "../dag/intake.ts";
+import { FETCH, type Message } from "../messages.ts";
+import type { BlockName } from "../order/commit.ts";
 
 interface Attempt {
   count: number;
@@ -14,13 +14,13 @@ const BLOCKS_PER_REQUEST = 256;
 const RETRY_MS_MAX = 2000;
 
 export class Fetcher {
-  readonly #core: EngineCore;
+  readonly #core: EpochCore;
   readonly #send: (to: AuthorIndex, message: Message) => void;
   readonly #attempts = new Map<MissingBlock, Attempt>();
   fetches = 0;
   wakeAt: Millis = Number.POSITIVE_INFINITY;
 
-  constructor(core: EngineCore, send: (to: AuthorIndex, message: Message) => void) {
+  constructor(core: EpochCore, send: (to: AuthorIndex, message: Message) => void) {
     this.#core = core;
     this.#send = send;
   }

@@ -7,11 +7,11 @@
 // Each answer is judged by itself, and any answers with enough stake pass the barrier. A Byzantine member can report a block that
 // no commit will order.
 import type { AuthorIndex, CommitIndex, Millis, Round } from "@quorate/core";
-import type { Block } from "./block.ts";
-import type { EngineCore } from "./core.ts";
-import { hasMember } from "./mask.ts";
-import { FRONTIER_REQUEST, type Message } from "./messages.ts";
-import type { Loop, Read } from "./ports.ts";
+import type { EpochCore } from "../core.ts";
+import type { Block } from "../dag/block.ts";
+import { hasMember } from "../dag/mask.ts";
+import { FRONTIER_REQUEST, type Message } from "../messages.ts";
+import type { Loop, Read } from "../ports.ts";
 
 interface Barrier {
   readonly id: number;
@@ -35,7 +35,7 @@ const RESEND_MS = 100;
 const ANSWER_MS_MAX = 10;
 
 export class Reads {
-  readonly #core: EngineCore;
+  readonly #core: EpochCore;
   readonly #send: (to: AuthorIndex, message: Message) => void;
   #reads: Read[] = [];
   #barriers: Barrier[] = [];
@@ -43,7 +43,7 @@ export class Reads {
   /** Reads whose barrier is passed, in their order. */
   #passed: Read[] = [];
 
-  constructor(core: EngineCore, send: (to: AuthorIndex, message: Message) => void) {
+  constructor(core: EpochCore, send: (to: AuthorIndex, message: Message) => void) {
     this.#core = core;
     this.#send = send;
   }
