@@ -1,6 +1,6 @@
-import { atScale } from "@quorate/test-kit";
-import { SlowestFiles } from "@quorate/test-kit/internals";
 import { configDefaults, defineConfig } from "vitest/config";
+import { atScale } from "./packages/test-kit/src/scale.ts";
+import { SlowestFiles } from "./packages/test-kit/src/slowest-files.ts";
 
 /** Code without I/O. */
 const PURE = [

@@ -3,8 +3,9 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { atScale } from "@quorate/test-kit";
-import { createProgram, EXIT, runCommand } from "quorate/internals";
 import { describe, expect, it } from "vitest";
+import { EXIT } from "../packages/node/src/cli/exit-code.ts";
+import { createProgram, runCommand } from "../packages/node/src/cli/program.ts";
 import { main as runSim } from "../packages/sim/src/cli/main.ts";
 
 const root = join(dirname(fileURLToPath(import.meta.url)), "..");

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { toHex } from "./bytes.ts";
-import { decodeGenesis, encodeGenesis, FORMAT_VERSION, type Genesis, genesisHash } from "./genesis.ts";
+import { encodeGenesis, FORMAT_VERSION, type Genesis, genesisHash } from "./genesis.ts";
 import { DEFAULT_LIMITS } from "./limits.ts";
 
 const genesis: Genesis = {
@@ -19,10 +19,6 @@ const genesis: Genesis = {
 const crypto = { hash: (bytes: Uint8Array) => bytes };
 
 describe("a genesis", () => {
-  it("is equal after encoding and decoding", () => {
-    expect(decodeGenesis(encodeGenesis(genesis))).toEqual(genesis);
-  });
-
   it("has a hash that depends on every field", () => {
     const [first, ...rest] = genesis.members;
     const changed: Genesis[] = [
@@ -57,10 +53,5 @@ describe("a genesis", () => {
       clusterId,
     };
     expect(encodeGenesis(reordered)).toEqual(encodeGenesis(genesis));
-  });
-
-  it("is rejected if it has another format version", () => {
-    const bytes = encodeGenesis({ ...genesis, formatVersion: FORMAT_VERSION + 1 });
-    expect(decodeGenesis(bytes)).toMatchObject({ code: "bad-version" });
   });
 });

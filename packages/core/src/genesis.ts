@@ -1,15 +1,13 @@
 // The genesis: the settings that all members agree on before the first block. Its hash is part of every handshake, log
 // segment, store and snapshot, so that data of two clusters cannot be mixed.
 
-import { concatBytes, decodeUtf8, encodeUtf8 } from "./bytes.ts";
-import { Reader } from "./codec/reader.ts";
+import { concatBytes, encodeUtf8 } from "./bytes.ts";
 import { Writer } from "./codec/writer.ts";
-import { MEMBERS_MAX, type Member } from "./committee/committee.ts";
+import type { Member } from "./committee/committee.ts";
 import type { FaultBounds } from "./committee/quorum.ts";
 import { invariant } from "./invariant.ts";
 import type { Limits } from "./limits.ts";
 import type { Crypto } from "./ports.ts";
-import { type Rejection, reject } from "./rejection.ts";
 
 /** One version for the formats of blocks, messages, cursors, commands and the block log. */
 export const FORMAT_VERSION = 5;
@@ -30,9 +28,6 @@ export interface Genesis {
 /** Separates this hash from those of other inputs. */
 const DOMAIN = encodeUtf8("quorate genesis 1\0");
 const CLUSTER_ID_BYTES = 16;
-const HASH_BYTES = 32;
-const NAME_BYTES_MAX = 256;
-const PUBLIC_KEY_BYTES_MAX = 256;
 
 // The order in which limits are encoded. A missing limit is a compile error.
 const LIMITS = Object.keys({
@@ -61,34 +56,6 @@ export function encodeGenesis(genesis: Genesis): Uint8Array {
   for (const limit of LIMITS) writer.varint(genesis.limits[limit]);
   if (genesis.initialState !== undefined) writer.hex(genesis.initialState);
   return writer.finish();
-}
-
-/** Decodes a genesis. Does not validate the committee and the limits: `createCommittee` and `checkLimits` do. */
-export function decodeGenesis(bytes: Uint8Array): Genesis | Rejection {
-  const reader = new Reader(bytes);
-  const clusterId = reader.hex(CLUSTER_ID_BYTES);
-  const formatVersion = reader.varint();
-  // The rest of the layout depends on the version.
-  if (reader.failure === undefined && formatVersion !== FORMAT_VERSION) {
-    return reject("bad-version", { formatVersion, expected: FORMAT_VERSION });
-  }
-  const machineVersion = reader.varint();
-  const count = reader.count(MEMBERS_MAX, 3);
-  const members: Member[] = [];
-  for (let index = 0; index < count && reader.failure === undefined; index++) {
-    const name = decodeUtf8(reader.sized(NAME_BYTES_MAX));
-    if (name === undefined) reader.fail("non-canonical", { member: index, name: "not UTF-8" });
-    members.push({
-      name: name ?? "",
-      stake: reader.varint(),
-      publicKey: reader.sized(PUBLIC_KEY_BYTES_MAX).slice(),
-    });
-  }
-  const fault: FaultBounds = { crash: reader.varint(), byzantine: reader.varint() };
-  const limits = Object.fromEntries(LIMITS.map((limit) => [limit, reader.varint()])) as unknown as Limits;
-  const initialState = reader.remaining > 0 ? { initialState: reader.hex(HASH_BYTES) } : {};
-  reader.end();
-  return reader.failure ?? { clusterId, formatVersion, machineVersion, members, fault, limits, ...initialState };
 }
 
 /** 32 bytes that identify the cluster. */

@@ -12,10 +12,10 @@ import { type RunningReplica, SILENT } from "@quorate/server";
 import { pause } from "@quorate/test-kit";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { volatileFiles } from "../../../replica/test/disk/log/volatile-files.ts";
+import { stateOf } from "../../../replica/test/disk/state/state-copies.ts";
 import { overridden } from "../../../replica/test/transport/overridden.ts";
 import { createLocalCluster, type LocalCluster } from "../../src/local-cluster.ts";
 import { read, replyValue, within, write } from "../power/requests.ts";
-import { stateOf } from "../power/state-copies.ts";
 
 const READY_MS = 60_000;
 const LIMITS = { gcDepth: 24, weakDepth: 12, checkpointCommits: 32 };

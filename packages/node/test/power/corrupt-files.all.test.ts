@@ -6,9 +6,9 @@ import type { Outcome } from "@quorate/server";
 import { createRng, type Rng } from "@quorate/sim";
 import { waitUntil } from "@quorate/test-kit";
 import { expect, it, onTestFinished } from "vitest";
+import { stateOf } from "../../../replica/test/disk/state/state-copies.ts";
 import { createLocalCluster, type LocalCluster } from "../../src/local-cluster.ts";
 import { read, replyValue, within, wordsOf, write } from "./requests.ts";
-import { stateOf } from "./state-copies.ts";
 
 const READY_MS = 30_000;
 const FLIPS = 40;

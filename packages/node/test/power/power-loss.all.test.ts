@@ -8,11 +8,11 @@ import { createRng } from "@quorate/sim";
 import { pause } from "@quorate/test-kit";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { volatileFiles } from "../../../replica/test/disk/log/volatile-files.ts";
+import { StateCopies } from "../../../replica/test/disk/state/state-copies.ts";
 import { createLocalCluster, type LocalCluster, type LocalClusterOptions } from "../../src/local-cluster.ts";
 import { Load } from "./load.ts";
 import { POWER_KINDS, runPowerRounds } from "./power-rounds.ts";
 import { read, replyValue, within, write } from "./requests.ts";
-import { StateCopies } from "./state-copies.ts";
 
 /** Rounds of each kind of cluster. */
 const ROUNDS = [4, 3, 3];

@@ -1,2 +1,1 @@
-export { createMemoryHub, type MemoryHub } from "./memory-hub.ts";
-export { createTlsTransport, type TlsTransport } from "./tls-transport.ts";
+export { createTlsTransport } from "./tls-transport.ts";

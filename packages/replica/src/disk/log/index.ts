@@ -8,6 +8,5 @@ export {
 } from "./data-directory.ts";
 export type { LogRecord } from "./entry.ts";
 export type { Files, OpenFile } from "./files.ts";
-export { type KillableFiles, killableFiles } from "./killable-files.ts";
 export { nodeFiles } from "./node-files.ts";
 export { StorageError } from "./storage-error.ts";

@@ -1,1 +1,0 @@
-export { SlowestFiles } from "./slowest-files.ts";
