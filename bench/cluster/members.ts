@@ -153,7 +153,12 @@ export async function startReplicas(
   try {
     await makeCluster({
       directory: join(replicas.directory, "cluster"),
-      members: network.members.map((addresses, index) => ({ name: nameOf(index), stake: 1, ...addresses })),
+      members: network.members.map(({ http, peer, redis }, index) => ({
+        name: nameOf(index),
+        stake: 1,
+        peer,
+        servers: { redis, http },
+      })),
       fault: { byzantine, crash: defaultCrash(network.members.length, byzantine) },
       durability: "fsync",
       valueMib,

@@ -2,41 +2,20 @@
 
 import { type KeyObject, randomInt } from "node:crypto";
 import { type Genesis, genesisHash } from "@quorate/core";
-import { type HttpServerOptions, startHttpServer } from "@quorate/http";
-import { commandTable } from "@quorate/machine";
-import { type RedisServerOptions, startRedisServer } from "@quorate/redis";
 import {
   createDataDirectory,
   createMetrics,
   createNodeCrypto,
   createTlsTransport,
   limitLines,
-  type Metrics,
   type ReplicaOptions as OpenOptions,
   openReplica,
   type TlsTransport,
   type Transport,
 } from "@quorate/replica";
-import {
-  type ClientServer,
-  createAccess,
-  type Listen,
-  type Log,
-  type RunningReplica,
-  type ServerTls,
-  SILENT,
-} from "@quorate/server";
-import { CONSOLE_DIRECTORY } from "./config/console-directory.ts";
+import { type ClientServer, type Listen, type Log, type RunningReplica, type ServerTls, SILENT } from "@quorate/server";
 import { type AdditionalModules, allModules } from "./services.ts";
-
-export interface ServersOptions {
-  readonly redis?: Pick<RedisServerOptions, "listen" | "tls" | "limits" | "deadlineMs"> | undefined;
-  readonly http?:
-    | Pick<HttpServerOptions, "listen" | "tls" | "hosts" | "origins" | "limits" | "others" | "faults">
-    | undefined;
-  /** Clients must sign in, even if there are no users. */
-  readonly signInRequired?: boolean;
-}
+import { type ServersOptions, startServers } from "./start-servers.ts";
 
 export interface ReplicaOptions
   extends AdditionalModules,
@@ -77,10 +56,7 @@ export async function createReplica(options: ReplicaOptions): Promise<DeployedRe
   const modules = allModules(options);
   const log = limitLines(options.log ?? SILENT);
   const { wrapTransport = (create) => create() } = options;
-  const metrics = createMetrics({
-    members: genesis.members.map(({ name }) => name),
-    commands: commandTable(modules).keys(),
-  });
+  const metrics = createMetrics(genesis.members.map(({ name }) => name));
   let transport: TlsTransport | undefined;
   let opened: readonly ClientServer[] = [];
   const replica = await openReplica({
@@ -92,7 +68,7 @@ export async function createReplica(options: ReplicaOptions): Promise<DeployedRe
     log,
     observer: metrics.observer,
     openServers: async (running) => {
-      opened = await startServers(running, servers, metrics, log);
+      opened = await startServers(servers, { replica: running, log, instruments: metrics.instruments });
       return opened;
     },
     linkProblems: () => {
@@ -128,7 +104,7 @@ export async function createReplica(options: ReplicaOptions): Promise<DeployedRe
     transport: () => transport?.facts(),
     directory: options.directory,
   });
-  void replica.stopped.then(() => metrics.figures.stop());
+  void replica.stopped.then(() => metrics.stop());
   return Object.assign(replica, {
     renewCertificates(certificates: Readonly<Record<string, ServerTls>>): void {
       for (const [name, tls] of Object.entries(certificates)) {
@@ -138,28 +114,6 @@ export async function createReplica(options: ReplicaOptions): Promise<DeployedRe
       }
     },
   });
-}
-
-/** Opens all servers or none. */
-async function startServers(
-  replica: RunningReplica,
-  { http, redis, signInRequired = false }: ServersOptions,
-  metrics: Metrics,
-  log: NonNullable<ReplicaOptions["log"]>,
-): Promise<readonly ClientServer[]> {
-  const access = createAccess(replica, { required: signInRequired });
-  const clients = redis && (await startRedisServer({ ...redis, replica, access, log, observer: metrics }));
-  const opened = clients === undefined ? [] : [clients];
-  if (http === undefined) return opened;
-  try {
-    return [
-      ...opened,
-      await startHttpServer({ ...http, replica, access, log, metrics, clients, consoleDirectory: CONSOLE_DIRECTORY }),
-    ];
-  } catch (error) {
-    await clients?.close();
-    throw error;
-  }
 }
 
 export interface NewDataDirectoryOptions {
@@ -186,11 +140,8 @@ export function openServers(
   replica: RunningReplica,
   { log = SILENT, ...servers }: ServersOptions & { readonly log?: Log },
 ): Promise<readonly ClientServer[]> {
-  const metrics = createMetrics({
-    members: replica.genesis.members.map(({ name }) => name),
-    commands: replica.commands.keys(),
-  });
-  return startServers(replica, servers, metrics, limitLines(log));
+  const { instruments } = createMetrics(replica.genesis.members.map(({ name }) => name));
+  return startServers(servers, { replica, log: limitLines(log), instruments });
 }
 
 const READY_POLL_MS = 10;

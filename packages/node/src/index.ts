@@ -37,7 +37,9 @@ export {
   type Outcome,
   type RunningReplica,
   ServerError,
+  type ServerHost,
   type ServerTls,
+  type Service,
   type Submission,
   type TryCallOptions,
   tryCall,
@@ -54,7 +56,8 @@ export {
   newDataDirectory,
   openServers,
   type ReplicaOptions,
-  type ServersOptions,
   whenReady,
 } from "./create-replica.ts";
 export { createLocalCluster, type LocalCluster, type LocalClusterOptions, type StartOptions } from "./local-cluster.ts";
+export { SERVICES } from "./services.ts";
+export type { ServerOptions, ServersOptions } from "./start-servers.ts";

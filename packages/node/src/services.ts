@@ -1,6 +1,22 @@
 // The services of a replica. Every replica loads all their modules; the configuration only turns servers on or off.
+import { httpService } from "@quorate/http";
 import { guardModules, type Module } from "@quorate/machine";
-import { redisModule } from "@quorate/redis/module";
+import { redisService } from "@quorate/redis";
+import type { ServerDefinition, Service } from "@quorate/server";
+import { CONSOLE_DIRECTORY } from "./config/console-directory.ts";
+
+/** Modules run their hooks in this order, and servers start in it. */
+export const SERVICES: readonly Service[] = [redisService, httpService(CONSOLE_DIRECTORY)];
+
+export interface NamedServer extends ServerDefinition {
+  readonly name: string;
+}
+
+export function serversOf(services: readonly Service[]): readonly NamedServer[] {
+  return services.flatMap(({ name, server }) => (server === undefined ? [] : { ...server, name }));
+}
+
+export const SERVERS: readonly NamedServer[] = serversOf(SERVICES);
 
 export interface AdditionalModules {
   /** Additional modules. All replicas of a cluster need the same ones, in the same order. */
@@ -14,5 +30,5 @@ export function allModules({
   modules = [],
   guard = process.env["NODE_ENV"] !== "production",
 }: AdditionalModules = {}): readonly Module[] {
-  return [redisModule, ...(guard ? guardModules(modules) : modules)];
+  return [...SERVICES.flatMap(({ module }) => module ?? []), ...(guard ? guardModules(modules) : modules)];
 }

@@ -15,6 +15,14 @@ export { ACCESS_REVOKED, indeterminateText, refusalText } from "./connection/err
 export { NameTable } from "./connection/names.ts";
 export { WorkQueue } from "./connection/work-queue.ts";
 export { failureOf, splitError } from "./failure.ts";
+export {
+  type Counter,
+  countRefusals,
+  type Histogram,
+  type Instruments,
+  type Labels,
+  type SetValue,
+} from "./instruments.ts";
 export { type Log, SILENT } from "./log.ts";
 export {
   type CommitListener,
@@ -29,5 +37,15 @@ export {
   type Submission,
   type Words,
 } from "./running-replica.ts";
-export { type ClientControls, type ClientServer, type Listen, listenAt, ServerError } from "./server.ts";
+export {
+  type ClientControls,
+  type ClientServer,
+  clientIds,
+  type Listen,
+  listenAt,
+  memberOfClient,
+  ServerError,
+} from "./server.ts";
+export type { ServerDefinition, ServerHost, Service } from "./service.ts";
+export { addressSchema, commaList, listenSchema, MEMBER_ADDRESSES, type Setting } from "./settings.ts";
 export { onInput } from "./socket-input.ts";

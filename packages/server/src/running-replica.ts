@@ -53,10 +53,15 @@ export const PEER_BYTES_MAX: number = 256 * 1024;
 export interface Peers {
   /** The members whose link is up. */
   readonly linked: readonly AuthorIndex[];
-  /** Sets the one server that answers requests. Returns a function that removes it. */
-  serve(server: PeerServer): () => void;
+  /** Sets the server that answers the requests for a service. Returns a function that removes it. */
+  serve(service: string, server: PeerServer): () => void;
   /** Resolves with undefined if the member has no link or no server. Without `waitsIfSlow`, also if it is silent for a second. */
-  request(member: AuthorIndex, body: unknown, options?: { readonly waitsIfSlow?: boolean }): Promise<unknown>;
+  request(
+    service: string,
+    member: AuthorIndex,
+    body: unknown,
+    options?: { readonly waitsIfSlow?: boolean },
+  ): Promise<unknown>;
 }
 
 export interface PeerServer {

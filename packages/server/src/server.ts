@@ -1,16 +1,20 @@
 // A server accepts clients for a replica, in one protocol.
 import type { Server } from "node:net";
 import type { ClientsReport } from "@quorate/client/api";
+import type { AuthorIndex } from "@quorate/core";
 import { printAddress } from "./address.ts";
 import type { ServerTls } from "./certificates.ts";
+import type { RunningReplica } from "./running-replica.ts";
 
 export interface ClientServer {
-  /** `redis` or `http`. */
+  /** The name of the service. */
   readonly name: string;
   /** `127.0.0.1:7001` */
   readonly address: string;
   /** Open connections. */
   readonly connections: number;
+  /** Set if administrators can list and disconnect the clients. */
+  readonly clients?: ClientControls;
   /** Uses this certificate for new connections. Throws if it is invalid, or if the server has no TLS. */
   renewCertificate(tls: ServerTls): void;
   /** Accepts no new clients, gives running commands a moment to finish, then closes. May be called twice. */
@@ -22,6 +26,16 @@ export interface ClientControls {
   report(): ClientsReport;
   /** Returns false if there is no such client. */
   disconnect(id: number): boolean;
+}
+
+/** Returns a function that numbers the clients of one replica. The remainder of an id names the member, so ids differ between members. */
+export function clientIds({ genesis, index }: RunningReplica): () => number {
+  let count = 0;
+  return () => count++ * genesis.members.length + index + 1;
+}
+
+export function memberOfClient({ genesis }: RunningReplica, id: number): AuthorIndex {
+  return (id - 1) % genesis.members.length;
 }
 
 export interface Listen {

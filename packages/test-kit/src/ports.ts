@@ -7,8 +7,7 @@ const PORTS_FROM = 14_000;
 const PORTS_TO = 32_000;
 /** Each test worker searches a part of the range: two workers could find the same port free at the same moment. */
 const PARTS = 6;
-/** Replica i of `quorate local` listens at these ports plus i, plus `--port-offset`: Redis, HTTP, peers. */
-const LOCAL_BASES = [7_000, 8_000, 9_000];
+const PEER_PORT = 9_000;
 
 /** Consecutive ports that are free now. Another program may still take one before it is used. */
 export async function freePorts(count: number): Promise<readonly number[]> {
@@ -17,10 +16,11 @@ export async function freePorts(count: number): Promise<readonly number[]> {
 
 /** A `--port-offset` with which `quorate local` finds all ports of that many replicas free. */
 export async function freeOffset(replicas: number): Promise<number> {
-  const lowest = Math.min(...LOCAL_BASES) + 1;
-  const steps = LOCAL_BASES.flatMap((base) =>
-    Array.from({ length: replicas }, (_, index) => base + 1 + index - lowest),
-  );
+  // Loaded here, because most tests need no replica.
+  const { SERVICES } = await import("quorate");
+  const bases = [...SERVICES.flatMap(({ server }) => server?.localPort ?? []), PEER_PORT];
+  const lowest = Math.min(...bases) + 1;
+  const steps = bases.flatMap((base) => Array.from({ length: replicas }, (_, index) => base + 1 + index - lowest));
   const [first = 0] = await findFree(Math.max(...steps) + 1, (from) => steps.map((step) => from + step));
   return first - lowest;
 }

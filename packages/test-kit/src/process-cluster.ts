@@ -5,6 +5,7 @@ import { once } from "node:events";
 import { closeSync, openSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { SERVICES } from "quorate";
 import { copyCommand } from "../../../scripts/bundle.mjs";
 import { atEnd } from "./clean-up.ts";
 import { redisServes } from "./cluster.ts";
@@ -13,6 +14,9 @@ import { endProcess, spawnGuarded, startProcess } from "./process.ts";
 import { temporaryDirectory } from "./temporary-directory.ts";
 
 const LOG_LINES = 8;
+const SERVERS = SERVICES.flatMap(({ name, server }) => (server === undefined ? [] : name));
+/** Each replica has a port for its peers, and then one for each server. */
+const PORTS = 1 + SERVERS.length;
 
 export interface ProcessClusterOptions {
   readonly replicas?: number;
@@ -53,10 +57,10 @@ export async function startProcessCluster({
 }: ProcessClusterOptions = {}): Promise<ProcessCluster> {
   const [node = "", entry = ""] = await quorateCommand();
   const command = [node, ...nodeFlags, entry];
-  const free = await freePorts(3 * replicas);
-  const ports = firstRedisPort === undefined ? free : free.with(1, firstRedisPort);
+  const free = await freePorts(PORTS * replicas);
+  const ports = firstRedisPort === undefined ? free : free.with(1 + SERVERS.indexOf("redis"), firstRedisPort);
   const directory = join(temporaryDirectory("cluster"), "cluster");
-  const members = Array.from({ length: replicas }, (_, index) => `r${index + 1}=127.0.0.1:${ports[3 * index]}`);
+  const members = Array.from({ length: replicas }, (_, index) => `r${index + 1}=127.0.0.1:${ports[PORTS * index]}`);
   const init = startProcess(
     [
       ...[
@@ -82,7 +86,6 @@ interface Parts {
   readonly command: readonly string[];
   readonly directory: string;
   readonly flags: readonly string[];
-  /** Of each replica: peers, Redis, HTTP. */
   readonly ports: readonly number[];
   readonly readyMs: number;
 }
@@ -95,17 +98,21 @@ export class ProcessCluster {
 
   constructor(parts: Parts) {
     this.#parts = parts;
-    this.size = parts.ports.length / 3;
+    this.size = parts.ports.length / PORTS;
     // A restarted replica must also outlive the clients that connected before its restart.
     atEnd(() => Promise.all(this.#started.map((child) => endProcess(child, "SIGKILL"))));
   }
 
+  port(index: number, service: string): number {
+    return this.#parts.ports[PORTS * index + 1 + SERVERS.indexOf(service)]!;
+  }
+
   redisPort(index: number): number {
-    return this.#parts.ports[3 * index + 1]!;
+    return this.port(index, "redis");
   }
 
   httpPort(index: number): number {
-    return this.#parts.ports[3 * index + 2]!;
+    return this.port(index, "http");
   }
 
   httpUrl(index: number): string {
@@ -131,8 +138,9 @@ export class ProcessCluster {
     const child = spawnGuarded(
       [
         ...[...command, "start", "--config", join(this.directoryOf(index), "quorate.yaml")],
-        ...["--redis-listen", `127.0.0.1:${this.redisPort(index)}`],
-        ...["--http-listen", `127.0.0.1:${this.httpPort(index)}`, ...flags, ...more],
+        ...SERVERS.flatMap((name) => [`--${name}-listen`, `127.0.0.1:${this.port(index, name)}`]),
+        ...flags,
+        ...more,
       ],
       { stdio: ["ignore", log, log, "ipc"] },
     );

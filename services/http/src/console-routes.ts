@@ -61,7 +61,7 @@ export function getCommands(exchange: Exchange): void {
 }
 
 function ownFigures(exchange: Exchange): FiguresReport {
-  const figures = exchange.server.metrics.figures.report(exchange.queryWhole("after", 0) ?? 0);
+  const figures = exchange.server.instruments.figures(exchange.queryWhole("after", 0) ?? 0);
   if (figures === undefined) throw problem("NOQUORUM", "the replica is still starting; try again in a moment");
   return figures;
 }

@@ -4,12 +4,11 @@
 import { isUtf8 } from "node:buffer";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Fault, MemberCondition } from "@quorate/client/api";
-import type { Access, ClientControls, Listen, Log, RunningReplica } from "@quorate/server";
+import type { Access, ClientServer, Instruments, Listen, Log, RunningReplica } from "@quorate/server";
 import type { z } from "zod";
 import type { ChangeFeed } from "./change-feed.ts";
 import { percentDecoded } from "./json-reply.ts";
 import type { ClientMemory, HttpLimits, MemoryUser } from "./limits.ts";
-import type { HttpMetrics } from "./metrics.ts";
 import { badRequest, type HttpProblem, problem, type RefusalLog } from "./problem.ts";
 
 /** Causes faults in a local cluster. */
@@ -26,12 +25,12 @@ export interface ServerContext {
   readonly limits: HttpLimits;
   readonly log: Log;
   readonly feed: ChangeFeed;
-  readonly metrics: Pick<HttpMetrics, "contentType" | "scrape" | "figures">;
+  readonly instruments: Instruments;
   /** Addresses of the HTTP servers of the other members, by name. */
   readonly others: ReadonlyMap<string, Listen>;
-  /** Undefined if the replica has no Redis server. */
   readonly consoleDirectory: string | undefined;
-  readonly clients: ClientControls | undefined;
+  /** All servers of the replica. */
+  readonly servers: readonly ClientServer[];
   readonly scheme: "http" | "https";
   readonly faults: FaultControls | undefined;
   /** Bytes of request bodies in memory. */

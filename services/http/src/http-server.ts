@@ -8,15 +8,13 @@ import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo, Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import {
-  type Access,
-  type ClientControls,
   type ClientServer,
+  type Counter,
   type Listen,
   type Log,
   listenAt,
-  type RunningReplica,
+  type ServerHost,
   type ServerTls,
-  SILENT,
   showCertificate,
 } from "@quorate/server";
 import { WebSocketServer } from "ws";
@@ -24,17 +22,11 @@ import { ChangeFeed } from "./change-feed.ts";
 import { ClientGone, Exchange, type FaultControls, hasBody, type ServerContext } from "./exchange.ts";
 import { authenticate, Guard } from "./guard.ts";
 import { Admission, ClientMemory, Connections, DEFAULT_HTTP_LIMITS, type HttpLimits } from "./limits.ts";
-import type { HttpMetrics } from "./metrics.ts";
 import { badRequest, HttpProblem, noSuchPath, problem, RefusalLog } from "./problem.ts";
 import { matchRoute, openApiDocument } from "./routes.ts";
 import { ClientSocket } from "./socket.ts";
 
-export interface HttpServerOptions {
-  readonly replica: RunningReplica;
-  readonly access: Access;
-  readonly listen: Listen;
-  /** If left out, the server speaks plain HTTP. */
-  readonly tls?: ServerTls | undefined;
+export interface HttpSettings {
   /** Accepted names in the Host header, besides loopback names and the address of `listen`. */
   readonly hosts?: readonly string[] | undefined;
   /** Allowed origins of web pages from other sites. */
@@ -42,13 +34,12 @@ export interface HttpServerOptions {
   readonly limits?: Partial<HttpLimits> | undefined;
   /** Addresses of the HTTP servers of the other members, by name. They are expected to use TLS if this one does. */
   readonly others?: ReadonlyMap<string, Listen> | undefined;
-  /** The clients of the Redis server. */
-  readonly clients?: ClientControls | undefined;
+  readonly faults?: FaultControls | undefined;
+}
+
+export interface HttpServerOptions extends Omit<ServerHost, "settings">, HttpSettings {
   /** The folder with the files of the console. */
   readonly consoleDirectory?: string | undefined;
-  readonly faults?: FaultControls | undefined;
-  readonly metrics: HttpMetrics;
-  readonly log?: Log | undefined;
 }
 
 /** Resolves when the server listens. Rejects with a `ServerError` if it cannot. */
@@ -68,7 +59,7 @@ class HttpServer implements ClientServer {
   readonly #guard: Guard;
   readonly #admission: Admission;
   readonly #refusals: RefusalLog;
-  readonly #metrics: HttpServerOptions["metrics"];
+  readonly #requests: Counter;
   readonly #log: Log;
   readonly #server: Server;
   readonly #connections: Connections;
@@ -85,32 +76,38 @@ class HttpServer implements ClientServer {
     hosts = [],
     origins = [],
     others = new Map(),
-    clients,
+    servers,
     consoleDirectory,
     faults,
     limits,
-    metrics,
-    log = SILENT,
+    instruments,
+    log,
   }: HttpServerOptions) {
     this.#limits = { ...DEFAULT_HTTP_LIMITS, ...limits };
     this.#guard = new Guard({ host: listen.host, hosts, origins });
     this.#connections = new Connections(this.#limits.connectionsMax);
     const memory = new ClientMemory(this.#limits.heldBytesMax);
     this.#admission = new Admission(this.#limits, memory);
-    this.#refusals = new RefusalLog(log, metrics);
-    this.#metrics = metrics;
+    this.#refusals = new RefusalLog(log, instruments);
+    this.#requests = instruments.counter("http_requests_total", "HTTP requests, by route and status.", [
+      "route",
+      "code",
+    ]);
     this.#log = log;
     const feed = new ChangeFeed({ replica, access, limits: this.#limits });
-    metrics.watchesAt(() => feed);
+    instruments.gauge("watchers", "Open watches over HTTP and WebSocket.", (set) => set(feed.count));
+    instruments.gauge("watch_lag_revisions", "Revisions by which the slowest watch is behind.", (set) =>
+      set(feed.lagRevisions),
+    );
     let openApi: string | undefined;
     this.#context = {
       replica,
       access,
       limits: this.#limits,
       log,
-      metrics,
+      instruments,
       others,
-      clients,
+      servers,
       consoleDirectory,
       faults,
       scheme: tls === undefined ? "http" : "https",
@@ -221,7 +218,7 @@ class HttpServer implements ClientServer {
       await closed;
       const { route } = exchange;
       const { statusCode } = response;
-      this.#metrics.httpRequest(route, statusCode);
+      this.#requests.inc({ route, code: String(statusCode) });
       const ms = Math.round(performance.now() - began);
       this.#log.debug({ server: "http", method: request.method, route, status: statusCode, ms }, "answered a request");
     }
@@ -316,7 +313,7 @@ class HttpServer implements ClientServer {
         const client = new ClientSocket(webSocket, request.socket.remoteAddress, this.#context, user);
         this.#sockets.add(client);
         webSocket.once("close", () => this.#sockets.delete(client));
-        this.#metrics.httpRequest(SOCKET_PATH, 101);
+        this.#requests.inc({ route: SOCKET_PATH, code: "101" });
         if (this.#closing !== undefined) client.end();
       });
     } catch (error) {

@@ -1,2 +1,56 @@
+// The HTTP service. It has no module: its routes run the commands of all services.
+import { commaList, MEMBER_ADDRESSES, type Service, type Setting } from "@quorate/server";
+import { z } from "zod";
+import type { HttpSettings } from "./http-server.ts";
+
 export type { FaultControls } from "./exchange.ts";
-export { type HttpServerOptions, startHttpServer } from "./http-server.ts";
+export type { HttpSettings };
+
+const SETTINGS: readonly Setting[] = [
+  {
+    key: "hosts",
+    help: "additional host names of the HTTP server",
+    value: "NAME,…",
+    fromText: commaList,
+    schema: z.array(z.string(), { error: "give a list of host names" }),
+  },
+  {
+    key: "origins",
+    help: "origins of web pages that may use the HTTP server: https://app.example",
+    value: "ORIGIN,…",
+    fromText: commaList,
+    schema: z.array(
+      z.string().refine(isOrigin, { error: "give origins such as https://app.example, without a path" }),
+      { error: "give a list of origins" },
+    ),
+  },
+  {
+    key: "others",
+    help: "HTTP address of each other member, so that the console shows all replicas",
+    ...MEMBER_ADDRESSES,
+    listsServers: true,
+  },
+];
+
+/** `consoleDirectory` is the folder with the files of the console. */
+export function httpService(consoleDirectory?: string): Service<"http", HttpSettings> {
+  return {
+    name: "http",
+    server: {
+      title: "HTTP",
+      clients: "HTTP, WebSocket and Prometheus",
+      localPort: 8_000,
+      scheme: "http",
+      settings: SETTINGS,
+      async start({ settings, ...host }) {
+        // Loaded here, because most verbs of the command line only need the settings.
+        const { startHttpServer } = await import("./http-server.ts");
+        return await startHttpServer({ ...settings, ...host, consoleDirectory });
+      },
+    },
+  };
+}
+
+function isOrigin(input: string): boolean {
+  return URL.canParse(input) && new URL(input).origin === input;
+}

@@ -2,8 +2,7 @@
 //
 // One table maps error codes to statuses, so an error has the same status on every route.
 import type { Answer, Problem } from "@quorate/client/api";
-import type { Log } from "@quorate/server";
-import type { HttpMetrics } from "./metrics.ts";
+import { countRefusals, type Instruments, type Log } from "@quorate/server";
 
 export class HttpProblem extends Error {
   override readonly name: string = "HttpProblem";
@@ -99,16 +98,16 @@ export function problemOf(answer: Exclude<Answer, { outcome: "committed" }>): Ht
 /** Counts and logs refused requests. */
 export class RefusalLog {
   readonly #log: Log;
-  readonly #metrics: Pick<HttpMetrics, "requestRefused">;
+  readonly #count: (reason: string) => void;
 
-  constructor(log: Log, metrics: Pick<HttpMetrics, "requestRefused">) {
+  constructor(log: Log, instruments: Instruments) {
     this.#log = log;
-    this.#metrics = metrics;
+    this.#count = countRefusals(instruments, "http");
   }
 
   /** `facts` must not contain secrets: neither the URL nor the body. */
   add(reason: string, facts: object): void {
-    this.#metrics.requestRefused("http", reason);
+    this.#count(reason);
     this.#log.warn({ server: "http", reason, ...facts }, "refused a request");
   }
 }

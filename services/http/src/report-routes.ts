@@ -52,8 +52,8 @@ export function getStarted(exchange: Exchange): void {
 }
 
 export async function getMetrics(exchange: Exchange): Promise<void> {
-  const { metrics } = exchange.server;
-  exchange.send(200, metrics.contentType, await metrics.scrape());
+  const { contentType, text } = await exchange.server.instruments.scrape();
+  exchange.send(200, contentType, text);
 }
 
 /** Refuses users without the permission for USER.SET. */
@@ -64,12 +64,16 @@ function checkAdministrator({ server, user }: Exchange): void {
 
 export function getClients(exchange: Exchange): void {
   checkAdministrator(exchange);
-  exchange.sendJson(200, exchange.server.clients?.report() ?? { clients: [], slow: [] });
+  const reports = exchange.server.servers.flatMap(({ clients }) => clients?.report() ?? []);
+  const slow = reports.flatMap((report) => report.slow).sort((a, b) => b.at - a.at);
+  exchange.sendJson(200, { clients: reports.flatMap(({ clients }) => clients), slow });
 }
 
 export function deleteClient(exchange: Exchange): void {
   checkAdministrator(exchange);
-  const disconnected = exchange.server.clients?.disconnect(Number(exchange.params["client"])) === true;
+  const disconnected = exchange.server.servers.some(({ clients }) =>
+    clients?.disconnect(Number(exchange.params["client"])),
+  );
   exchange.sendJson(200, { disconnected });
 }
 

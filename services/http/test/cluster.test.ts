@@ -1,9 +1,9 @@
 // The HTTP servers of a real cluster of three replicas, which stop and restart.
 
 import type { Change } from "@quorate/client/api";
-import { createMetrics } from "@quorate/replica";
 import { type ClientServer, createAccess, type RunningReplica } from "@quorate/server";
 import { atScale, waitUntil } from "@quorate/test-kit";
+import { testHost } from "@quorate/test-kit/host";
 import fc from "fast-check";
 import { createLocalCluster, type LocalCluster } from "quorate";
 import { describe, expect, it, onTestFinished } from "vitest";
@@ -21,9 +21,8 @@ async function openCluster(): Promise<TestServerCluster> {
   const servers = new Map<string, ClientServer>();
   const openServers = async (replica: RunningReplica): Promise<readonly ClientServer[]> => {
     const access = createAccess(replica);
-    const metrics = createMetrics({ members: [], commands: replica.commands.keys() });
     const limits = { heartbeatMs: 50 };
-    const server = await startHttpServer({ replica, access, listen: { host: "127.0.0.1", port: 0 }, metrics, limits });
+    const server = await startHttpServer({ ...testHost(replica, { access }), limits });
     servers.set(replica.name, server);
     return [server];
   };

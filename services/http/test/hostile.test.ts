@@ -1,8 +1,7 @@
 // Hostile, invalid and too large requests. The server must refuse them and keep serving others.
 
-import { createMetrics } from "@quorate/replica";
 import { atScale, scaled, waitUntil } from "@quorate/test-kit";
-import { createTestAccess } from "@quorate/test-kit/access";
+import { testHost } from "@quorate/test-kit/host";
 import { createSoloReplica } from "@quorate/test-kit/solo-replica";
 import fc from "fast-check";
 import { describe, expect, it, onTestFinished } from "vitest";
@@ -134,9 +133,8 @@ describe("authentication", () => {
   it("fails with LOADING while the replica does not know its users", async () => {
     const replica = createSoloReplica();
     replica.refuse("recovering");
-    const metrics = createMetrics({ members: [], commands: [] });
     const listen = { host: "127.0.0.1", port: 0 };
-    const server = await startHttpServer({ replica, access: createTestAccess(replica), listen, metrics });
+    const server = await startHttpServer(testHost(replica, { listen }));
     onTestFinished(() => server.close());
     const response = await send(Number(server.address.split(":")[1]), "/v1/status");
     expect([response.status, response.json.code]).toEqual([503, "LOADING"]);

@@ -2,13 +2,18 @@
 
 import { request } from "node:http";
 import { connect, type Socket } from "node:net";
+import { fileURLToPath } from "node:url";
 import { createMetrics } from "@quorate/replica";
 import type { Access, ClientServer, Listen, Log } from "@quorate/server";
 import { createTestAccess } from "@quorate/test-kit/access";
+import { testHost } from "@quorate/test-kit/host";
 import { createSoloReplica, type SoloOptions, type SoloReplica } from "@quorate/test-kit/solo-replica";
 import { expect, onTestFinished } from "vitest";
 import { type HttpServerOptions, startHttpServer } from "../src/http-server.ts";
 import type { HttpLimits } from "../src/limits.ts";
+
+/** The console is built before the first test. */
+const CONSOLE_DIRECTORY = fileURLToPath(new URL("../../../packages/node/console", import.meta.url));
 
 export interface OpenServer {
   readonly server: ClientServer;
@@ -44,7 +49,7 @@ export interface Response {
 
 export interface OpenOptions
   extends SoloOptions,
-    Pick<HttpServerOptions, "consoleDirectory" | "faults" | "hosts" | "origins" | "others" | "tls"> {
+    Partial<Pick<HttpServerOptions, "faults" | "hosts" | "origins" | "others" | "tls">> {
   readonly limits?: Partial<HttpLimits>;
   readonly listen?: Listen;
 }
@@ -55,33 +60,28 @@ export async function openServer({
   origins,
   others,
   faults,
-  consoleDirectory,
   tls,
   listen = { host: "127.0.0.1", port: 0 },
   ...solo
 }: OpenOptions = {}): Promise<OpenServer> {
   const replica = createSoloReplica(solo);
   const access = createTestAccess(replica);
-  const metrics = createMetrics({ members: [replica.name], commands: replica.commands.keys() });
+  const metrics = createMetrics([replica.name]);
   metrics.watch({ status: () => replica.status(), census: () => undefined, transport: () => undefined });
   const lines: string[] = [];
   const server = await startHttpServer({
-    replica,
-    access,
-    listen,
+    ...testHost(replica, { access, instruments: metrics.instruments, listen, log: logTo(lines), tls }),
     limits,
     hosts,
     origins,
     others,
     faults,
-    consoleDirectory,
-    tls,
-    metrics,
-    log: logTo(lines),
+    consoleDirectory: CONSOLE_DIRECTORY,
   });
   const port = Number(server.address.split(":").at(-1));
   onTestFinished(async () => {
     await server.close();
+    metrics.stop();
     await replica.close();
   });
   // A replica that has reported its users once still knows them when a test lets it recover.

@@ -99,8 +99,8 @@ describe("metrics of watches", () => {
 
 describe("the console", () => {
   it("may load and contact its own replica only", async () => {
-    const consoleDirectory = await buildConsole(fileURLToPath(new URL("../../..", import.meta.url)));
-    const { fetch } = await openServer({ consoleDirectory });
+    await buildConsole(fileURLToPath(new URL("../../..", import.meta.url)));
+    const { fetch } = await openServer();
     const { headers, status, text } = await fetch("/");
     expect([status, headers["content-type"]]).toEqual([200, "text/html; charset=utf-8"]);
     expect(headers["content-security-policy"]).toContain("default-src 'none'; script-src 'self'; style-src 'self'");

@@ -1,3 +1,23 @@
+// The Redis service.
+import type { Service } from "@quorate/server";
+import { redisModule } from "./module/index.ts";
+import type { RedisSettings } from "./server/redis-server.ts";
+
 export { type ImportCounts, importRedis } from "./import/import-redis.ts";
 export { ConnectionLost, type RespAddress, RespError } from "./import/resp-client.ts";
-export { type RedisServerOptions, startRedisServer } from "./server/redis-server.ts";
+export type { RedisSettings };
+
+export const redisService: Service<"redis", RedisSettings> = {
+  name: "redis",
+  module: redisModule,
+  server: {
+    title: "Redis",
+    clients: "Redis clients",
+    localPort: 7_000,
+    async start({ settings, ...host }) {
+      // Loaded here, because most verbs of the command line need no server.
+      const { startRedisServer } = await import("./server/redis-server.ts");
+      return await startRedisServer({ ...settings, ...host });
+    },
+  },
+};

@@ -4,16 +4,23 @@ import { resolve } from "node:path";
 import { type Command, Option } from "@commander-js/extra-typings";
 import { defaultCrash, STAKE_TOTAL_MAX, totalStake } from "@quorate/core";
 import { checkBackup } from "@quorate/replica";
-import { type Address, isLoopback, parseAddress, printAddress } from "@quorate/server";
-import { CONFIG_FILE, makeCluster, type NewClusterOptions, type NewMember } from "../config/new-cluster.ts";
+import { isLoopback, parseAddress, printAddress } from "@quorate/server";
+import {
+  CONFIG_FILE,
+  localServers,
+  makeCluster,
+  type NewClusterOptions,
+  type NewMember,
+  printServers,
+} from "../config/new-cluster.ts";
 import { isMemberName } from "../config/settings.ts";
+import { SERVERS } from "../services.ts";
 import { UsageError } from "./exit-code.ts";
 import type { Context } from "./io.ts";
 import { JSON_HELP, list, text, VALUE_MIB_HELP, valueMib, wholeNumber } from "./options.ts";
 import { columns } from "./text.ts";
 
-const REDIS_PORT = 7_000;
-const HTTP_PORT = 8_000;
+const SERVER_NAMES = SERVERS.map(({ name }) => name);
 
 export function addInit(program: Command, context: Context): void {
   const command = program
@@ -31,11 +38,11 @@ Files:
     key.pem             private key, mode 600: keep it secret
     data/               data directory; start never creates one, so that a lost disk is noticed
 
-  Nothing is overwritten. Servers listen on 127.0.0.1:7001 and :8001 of each machine. Members on the same host
-  get 7001, 7002, … and 8001, 8002, … in order.
+  Nothing is overwritten. Servers listen on 127.0.0.1 of each machine: ${SERVERS.map(({ localPort, title }) => `${title} at ${localPort + 1}`).join(", ")}.
+  Further members on the same host get the following ports, in order.
 
 --json prints one object:
-  { clusterId, directory, members: [{ name, stake, config, peer, redis, http }] }
+  { clusterId, directory, members: [{ name, stake, config, peer, ${SERVER_NAMES.join(", ")} }] }
 
 Examples:
   quorate init --members a=10.0.0.1:9001,b=10.0.0.2:9001,c=10.0.0.3:9001 --dir cluster
@@ -102,12 +109,11 @@ async function createCluster(
     valueMib: options.valueMib,
     backup,
   });
-  const written = members.map(({ name, stake, peer, redis, http }) => ({
+  const written = members.map(({ name, stake, peer, servers }) => ({
     name,
     stake,
     peer: printAddress(peer),
-    redis: printAddress(redis),
-    http: printAddress(http),
+    ...printServers({ servers }),
     config: `${directory}/${name}/${CONFIG_FILE}`,
   }));
   if (json) {
@@ -118,8 +124,12 @@ async function createCluster(
     `cluster ${clusterId}: ${members.length} members, tolerates ${crash} crashed and ${byzantine} Byzantine stake`,
     "",
     ...columns([
-      ["member", "stake", "peers", "redis", "http"],
-      ...written.map(({ name, stake, peer, redis, http }) => [name, String(stake), peer, redis, http]),
+      ["member", "stake", "peers", ...SERVER_NAMES],
+      ...members.map(({ name, stake, peer, servers }) => [
+        name,
+        String(stake),
+        ...[peer, ...Object.values(servers)].map(printAddress),
+      ]),
     ]),
     "",
     "Copy each folder to the machine of its member, keep the mode of the key, and delete the folder here:",
@@ -150,7 +160,6 @@ function readMembers(words: readonly string[], stakes: readonly number[] = words
     const host = isLoopback(peer.host) ? "localhost" : peer.host;
     hosts.push(host);
     const number = hosts.filter((other) => other === host).length;
-    const server = (base: number): Address => ({ host: "127.0.0.1", port: base + number });
-    return { name, stake: stakes[index]!, peer, redis: server(REDIS_PORT), http: server(HTTP_PORT) };
+    return { name, stake: stakes[index]!, peer, servers: localServers(number) };
   });
 }

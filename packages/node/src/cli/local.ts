@@ -7,9 +7,11 @@ import { MEMBERS_MAX } from "@quorate/core";
 import { createLogger, type Logger } from "@quorate/replica";
 import { printAddress, type RunningReplica } from "@quorate/server";
 import { loadConfig } from "../config/load-config.ts";
+import { printServers } from "../config/new-cluster.ts";
 import { readReplicaFiles } from "../config/replica-files.ts";
+import { SERVERS } from "../services.ts";
 import { type Context, commandName, type Io } from "./io.ts";
-import { checkPorts, type LocalClusterFiles, openLocalCluster } from "./local/cluster-files.ts";
+import { checkPorts, type LocalClusterFiles, openLocalCluster, PEER_PORT } from "./local/cluster-files.ts";
 import { type StopRequests, Supervisor } from "./local/supervisor.ts";
 import { JSON_HELP, text, VALUE_MIB_HELP, valueMib, wholeNumber } from "./options.ts";
 import { columns } from "./text.ts";
@@ -51,9 +53,8 @@ export function addLocal(program: Command, context: Context): void {
       "after",
       `
 Ports of replica i, all on 127.0.0.1:
-  7000 + i  Redis
-  8000 + i  HTTP, WebSocket, console and metrics
-  9000 + i  other replicas
+${SERVERS.map(({ clients, localPort }) => `  ${localPort} + i  ${clients}`).join("\n")}
+  ${PEER_PORT} + i  other replicas
 
 Processes:
   Each replica is a process. DIR/r1/ holds the configuration, key, data and log.jsonl of replica r1.
@@ -62,7 +63,7 @@ Processes:
   Ctrl-C stops all replicas in order; a second Ctrl-C kills them. No replica outlives this process.
 
 --json prints one object when the cluster is ready:
-  { directory, clusterId, members: [{ name, pid, redis, http, peers }] }
+  { directory, clusterId, members: [{ name, pid, ${SERVERS.map(({ name }) => name).join(", ")}, peers }] }
 
 Examples:
   quorate local
@@ -102,8 +103,9 @@ function printCluster(cluster: LocalClusterFiles, { pids, isTemporary, command }
   const { crash, byzantine } = genesis.fault;
   const first = members[0]!;
   const last = members.at(-1)!;
-  const url = `http://${printAddress(first.http)}`;
-  const target = first.http.port === 8_001 ? "" : ` --url ${url}`;
+  const [http, redis, lastRedis] = [first.servers["http"]!, first.servers["redis"]!, last.servers["redis"]!];
+  const url = `http://${printAddress(http)}`;
+  const target = http.port === 8_001 ? "" : ` --url ${url}`;
   const tolerated =
     byzantine === 0 ? `${crash} may crash` : `${byzantine} may be Byzantine and ${crash} more may crash`;
   return [
@@ -111,15 +113,19 @@ function printCluster(cluster: LocalClusterFiles, { pids, isTemporary, command }
     `  ${isExisting ? "Existing" : "New"} cluster of ${members.length} replicas; ${tolerated}. Every replica accepts every command.`,
     "",
     ...columns([
-      ["", "redis", "http", "process"],
-      ...members.map(({ name, redis, http }) => {
-        return [name, printAddress(redis), `http://${printAddress(http)}`, String(pids.get(name) ?? process.pid)];
-      }),
+      ["", ...SERVERS.map(({ name }) => name), "process"],
+      ...members.map((member) => [
+        member.name,
+        ...SERVERS.map(
+          ({ name, scheme }) => `${scheme === undefined ? "" : `${scheme}://`}${printAddress(member.servers[name]!)}`,
+        ),
+        String(pids.get(member.name) ?? process.pid),
+      ]),
     ]),
     "",
     "  Try:",
     ...columns([
-      [`  redis-cli -p ${first.redis.port} SET a 1`, `then: redis-cli -p ${last.redis.port} GET a`],
+      [`  redis-cli -p ${redis.port} SET a 1`, `then: redis-cli -p ${lastRedis.port} GET a`],
       [`  ${command} call${target} INCR counter`, "the same over HTTP"],
       [`  ${command} status${target}`, "members and quorum; explain gives reasons and remedies"],
       [`  open ${url}/`, "the console; also /metrics and /openapi.json"],
@@ -136,11 +142,10 @@ function printCluster(cluster: LocalClusterFiles, { pids, isTemporary, command }
 }
 
 function toJson({ directory, genesis, members }: LocalClusterFiles, pids: ReadonlyMap<string, number>): string {
-  const shown = members.map(({ name, redis, http, peer }) => ({
+  const shown = members.map(({ name, peer, servers }) => ({
     name,
     pid: pids.get(name),
-    redis: printAddress(redis),
-    http: printAddress(http),
+    ...printServers({ servers }),
     peers: printAddress(peer),
   }));
   return `${JSON.stringify({ directory, clusterId: genesis.clusterId, members: shown })}\n`;

@@ -8,10 +8,7 @@ import type { ConfigProblem } from "./problem.ts";
 export function checkConfig(config: ReplicaConfig, where: (key: string) => string): readonly ConfigProblem[] {
   const problems: ConfigProblem[] = [];
   const report = (key: string, what: string) => void problems.push({ key, where: where(key), what });
-  for (const name of ["redis", "http"] as const) {
-    const server = config[name];
-    if (server === undefined) continue;
-    const { listen, tls } = server;
+  for (const [name, { listen, tls }] of config.servers) {
     if (tls !== undefined && (tls.certificate === "") !== (tls.key === "")) {
       const [given, missing] = tls.key === "" ? ["certificate", "key"] : ["key", "certificate"];
       report(`${name}.tls.${given}`, `${name}.tls.${missing} is missing: set both, or neither`);
@@ -30,13 +27,12 @@ export function checkConfig(config: ReplicaConfig, where: (key: string) => strin
   }
   const listeners = [
     ["peers.listen", config.peers.listen],
-    ["redis.listen", config.redis?.listen],
-    ["http.listen", config.http?.listen],
+    ...[...config.servers].map(([name, { listen }]) => [`${name}.listen`, listen] as const),
   ] as const;
   for (const [index, [key, address]] of listeners.entries()) {
     const earlier = listeners.slice(0, index).find(([, other]) => collide(address, other));
     if (earlier !== undefined)
-      report(key, `${printAddress(address!)} is the port of ${earlier[0]}; choose another port`);
+      report(key, `${printAddress(address)} is the port of ${earlier[0]}; choose another port`);
   }
   const path = relative(config.data, config.key);
   if (path === "" || !(path.startsWith("..") || isAbsolute(path))) {
@@ -45,8 +41,8 @@ export function checkConfig(config: ReplicaConfig, where: (key: string) => strin
   return problems;
 }
 
-function collide(one: Address | undefined, other: Address | undefined): boolean {
-  if (one === undefined || other === undefined || one.port === 0 || one.port !== other.port) return false;
+function collide(one: Address, other: Address): boolean {
+  if (one.port === 0 || one.port !== other.port) return false;
   return one.host === other.host || isWildcard(one.host) || isWildcard(other.host);
 }
 

@@ -51,7 +51,7 @@ describe("loadConfig", () => {
     });
     expect(config.durability).toBe("os");
     expect(config.log.level).toBe("error");
-    expect(config.http?.listen).toEqual({ host: "::1", port: 0 });
+    expect(config.servers.get("http")?.listen).toEqual({ host: "::1", port: 0 });
     const origin = (key: string) => settings.find((one) => one.key === key)?.origin;
     expect(origin("durability")).toBe(`${files}.yaml:5`);
     expect(origin("log.level")).toBe("QUORATE_LOG_LEVEL");
@@ -123,7 +123,7 @@ describe("loadConfig", () => {
     };
     const { config } = await loadConfig({ env, flags: new Map(), directory: "/x" });
     expect(config.peers.addresses).toEqual(new Map([["b", { host: "b.example", port: 9001 }]]));
-    expect(config.redis).toBeUndefined();
+    expect(config.servers.get("redis")).toBeUndefined();
   });
 
   it("reads JSON, and the file that QUORATE_CONFIG names", async () => {

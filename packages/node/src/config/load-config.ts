@@ -3,13 +3,14 @@
 import { readFile } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import type { BackupScheduleOptions, Durability } from "@quorate/replica";
-import type { Address } from "@quorate/server";
+import type { Address, Setting } from "@quorate/server";
 import { isMap, isNode, LineCounter, parseDocument } from "yaml";
 import type { z } from "zod";
+import { SERVERS } from "../services.ts";
 import { checkConfig } from "./check-config.ts";
 import { nearest } from "./nearest.ts";
 import { type ConfigProblem, ConfigProblems } from "./problem.ts";
-import { CONFIG_SCHEMA, flagOf, keysAt, SETTINGS, type Setting, variableOf } from "./settings.ts";
+import { CONFIG_SCHEMA, flagOf, keysAt, SETTINGS, variableOf } from "./settings.ts";
 
 export interface TlsFiles {
   readonly certificate: string;
@@ -19,6 +20,8 @@ export interface TlsFiles {
 export interface ServerConfig {
   readonly listen: Address;
   readonly tls: TlsFiles | undefined;
+  /** The settings of the service. */
+  readonly settings: object;
 }
 
 type LogLevel = "debug" | "info" | "warn" | "error";
@@ -31,14 +34,8 @@ export interface ReplicaConfig {
   readonly data: string;
   readonly durability: Durability;
   readonly peers: { readonly listen: Address; readonly addresses: ReadonlyMap<string, Address> };
-  readonly redis: ServerConfig | undefined;
-  readonly http:
-    | (ServerConfig & {
-        readonly hosts: readonly string[];
-        readonly origins: readonly string[];
-        readonly others: ReadonlyMap<string, Address>;
-      })
-    | undefined;
+  /** The servers that are on, by the name of their service. */
+  readonly servers: ReadonlyMap<string, ServerConfig>;
   readonly skip: readonly number[];
   /** `users`: clients must sign in. */
   readonly access: "open" | "users";
@@ -203,22 +200,12 @@ function pathOf(setting: Setting, sourced: SourcedValue | undefined, base: strin
 interface Parsed {
   readonly member: string;
   readonly durability?: Durability;
-  readonly peers: { readonly listen: Address; readonly addresses?: Readonly<Record<string, Address>> };
-  readonly redis?: ParsedServer;
-  readonly http?: ParsedServer & {
-    readonly hosts?: readonly string[];
-    readonly origins?: readonly string[];
-    readonly others?: Readonly<Record<string, Address>>;
-  };
+  readonly peers: { readonly listen: Address; readonly addresses?: ReadonlyMap<string, Address> };
   readonly skip?: readonly number[];
   readonly access?: "open" | "users";
   readonly insecure?: boolean;
   readonly backup?: { readonly hours?: number; readonly keep?: number };
   readonly log?: { readonly level?: LogLevel };
-}
-
-interface ParsedServer {
-  readonly listen?: Address | undefined;
 }
 
 function assemble(data: unknown, pathOf: (setting: Setting) => string | undefined): ReplicaConfig {
@@ -230,11 +217,17 @@ function assemble(data: unknown, pathOf: (setting: Setting) => string | undefine
     if (certificate === undefined && key === undefined) return undefined;
     return { certificate: certificate ?? "", key: key ?? "" };
   };
-  const server = (name: "redis" | "http"): ServerConfig | undefined => {
-    const listen = parsed[name]?.listen;
-    return listen && { listen, tls: tls(name) };
-  };
-  const http = server("http");
+  const servers = new Map<string, ServerConfig>();
+  for (const { name, settings = [] } of SERVERS) {
+    const group = (data as Record<string, Record<string, unknown> | undefined>)[name] ?? {};
+    const listen = group["listen"] as Address | undefined;
+    const values = settings.map((setting) => [
+      setting.key,
+      setting.path ? path(`${name}.${setting.key}`) : (group[setting.key] ?? defaultOf(setting)),
+    ]);
+    const given = values.filter(([, value]) => value !== undefined);
+    if (listen !== undefined) servers.set(name, { listen, tls: tls(name), settings: Object.fromEntries(given) });
+  }
   const backupDirectory = path("backup.directory");
   const { hours = 24, keep = 7 } = parsed.backup ?? {};
   return {
@@ -243,20 +236,18 @@ function assemble(data: unknown, pathOf: (setting: Setting) => string | undefine
     key: path("key")!,
     data: path("data")!,
     durability: parsed.durability ?? "fsync",
-    peers: { listen: parsed.peers.listen, addresses: new Map(Object.entries(parsed.peers.addresses ?? {})) },
-    redis: server("redis"),
-    http: http && {
-      ...http,
-      hosts: parsed.http?.hosts ?? [],
-      origins: parsed.http?.origins ?? [],
-      others: new Map(Object.entries(parsed.http?.others ?? {})),
-    },
+    peers: { listen: parsed.peers.listen, addresses: parsed.peers.addresses ?? new Map() },
+    servers,
     skip: parsed.skip ?? [],
     access: parsed.access ?? "open",
     insecure: parsed.insecure ?? false,
     backup: backupDirectory === undefined ? undefined : { directory: backupDirectory, everyHours: hours, keep },
     log: { level: parsed.log?.level ?? "info" },
   };
+}
+
+function defaultOf({ default: text, fromText = String, schema }: Setting): unknown {
+  return text === undefined ? undefined : schema.parse(fromText(text));
 }
 
 interface ConfigFile {

@@ -14,6 +14,7 @@ import {
   writePrivateKey,
 } from "@quorate/replica";
 import { type Address, isLoopback, printAddress } from "@quorate/server";
+import { SERVERS } from "../services.ts";
 import { newGenesis, printGenesis } from "./genesis-file.ts";
 import { ConfigProblems } from "./problem.ts";
 
@@ -22,8 +23,19 @@ export interface NewMember {
   readonly stake: number;
   /** Address for the other members. */
   readonly peer: Address;
-  readonly redis: Address;
-  readonly http: Address;
+  /** Addresses for clients, by the name of the service. The other servers are off. */
+  readonly servers: Readonly<Record<string, Address>>;
+}
+
+/** The address of each server on loopback: its local port plus `offset`. */
+export function localServers(offset: number): NewMember["servers"] {
+  return Object.fromEntries(
+    SERVERS.map(({ localPort, name }) => [name, { host: "127.0.0.1", port: localPort + offset }]),
+  );
+}
+
+export function printServers({ servers }: Pick<NewMember, "servers">): Readonly<Record<string, string>> {
+  return Object.fromEntries(Object.entries(servers).map(([name, address]) => [name, printAddress(address)]));
 }
 
 export interface NewClusterOptions {
@@ -93,6 +105,9 @@ function printConfigFile(member: NewMember, { members, durability, genesis }: Co
   const { peer } = member;
   // The member's own host name may not resolve on its machine. Peers must prove their key on every interface.
   const listen = isLoopback(peer.host) ? peer : { host: "0.0.0.0", port: peer.port };
+  const servers = Object.entries(printServers(member)).map(
+    ([name, address]) => `\n${name}:\n  listen: ${quote(address)}\n`,
+  );
   return `# Member ${member.name} of cluster ${genesis.clusterId}. docs/configuration.md lists all settings.
 # Environment variables override this file, and flags override both.
 member: ${quote(member.name)}
@@ -105,13 +120,7 @@ peers:
   listen: ${quote(printAddress(listen))}
   addresses:
 ${members.map(({ name, peer }) => `    ${quote(name)}: ${quote(printAddress(peer))}`).join("\n")}
-
-redis:
-  listen: ${quote(printAddress(member.redis))}
-
-http:
-  listen: ${quote(printAddress(member.http))}
-`;
+${servers.join("")}`;
 }
 
 /** Without quotes, YAML reads member names such as `no` and `1` as other types. */

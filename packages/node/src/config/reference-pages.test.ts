@@ -3,10 +3,13 @@ import { readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { createMetrics } from "@quorate/replica";
 import { newPeerCounters, newRefusalCounters } from "@quorate/replica/internals";
+import { testHost } from "@quorate/test-kit/host";
+import { createSoloReplica } from "@quorate/test-kit/solo-replica";
 import { describe, expect, it } from "vitest";
 import { parseDocument } from "yaml";
 import { statusReport } from "../../../replica/test/status-report.ts";
 import { EXIT_MEANINGS } from "../cli/exit-code.ts";
+import { SERVERS } from "../services.ts";
 import { CONFIG_SCHEMA, flagOf, SETTINGS, variableOf } from "./settings.ts";
 
 const page = (name: string) => readFileSync(new URL(`../../../../docs/${name}.md`, import.meta.url), "utf8");
@@ -54,7 +57,10 @@ describe("docs/operations.md", () => {
   });
 
   it("lists every metric", async () => {
-    const made = createMetrics({ members: ["a", "b"], commands: [] });
+    const made = createMetrics(["a", "b"]);
+    const { instruments } = made;
+    const replica = createSoloReplica();
+    for (const { start } of SERVERS) await (await start(testHost(replica, { instruments }))).close();
     const peers = [{ ...newPeerCounters(), peer: 1, up: true, queuedBytes: { blocks: 0, bulk: 0 } }];
     const transport = () => ({ peers, refused: newRefusalCounters(), handshakes: 0 });
     made.watch({
@@ -63,7 +69,8 @@ describe("docs/operations.md", () => {
       transport,
       directory: tmpdir(),
     });
-    const text = await made.scrape();
+    made.stop();
+    const { text } = await instruments.scrape();
     const rows = [...text.matchAll(/^# HELP (\S+) (.*)\n# TYPE \S+ (\S+)$/gm)].map(([, name, help, type]) => {
       return `| \`${name}\` | ${type} | ${help} |`;
     });

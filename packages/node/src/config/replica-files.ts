@@ -3,23 +3,18 @@ import type { KeyObject } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { equalBytes, type Genesis } from "@quorate/core";
 import { KeyError, publicKeyOf, readPrivateKey } from "@quorate/replica";
-import { certificateProblem } from "@quorate/server";
+import { certificateProblem, type ServerTls } from "@quorate/server";
 import { readGenesis } from "./genesis-file.ts";
-import type { LoadedConfig, ServerConfig, TlsFiles } from "./load-config.ts";
+import type { LoadedConfig, TlsFiles } from "./load-config.ts";
 import { nearest } from "./nearest.ts";
 import { type ConfigProblem, ConfigProblems } from "./problem.ts";
 import { variableOf } from "./settings.ts";
 
-/** PEM texts. */
-export interface TlsPair {
-  readonly certificate: string;
-  readonly key: string;
-}
-
 export interface ReplicaFiles {
   readonly genesis: Genesis;
   readonly privateKey: KeyObject;
-  readonly tls: { readonly redis: TlsPair | undefined; readonly http: TlsPair | undefined };
+  /** For the servers that use TLS, by name. */
+  readonly tls: ReadonlyMap<string, ServerTls>;
 }
 
 /** Throws `ConfigProblems` with every problem. */
@@ -36,14 +31,12 @@ export async function readReplicaFiles({ config, settings }: LoadedConfig): Prom
       return undefined;
     }
   };
-  const readPair = async (server: "redis" | "http", of: ServerConfig | undefined): Promise<TlsPair | undefined> => {
-    const files: TlsFiles | undefined = of?.tls;
-    if (files === undefined) return undefined;
+  const readPair = async (server: string, files: TlsFiles): Promise<ServerTls | undefined> => {
     const certificate = await read(`${server}.tls.certificate`, files.certificate);
     const key = await read(`${server}.tls.key`, files.key);
     if (certificate === undefined || key === undefined) return undefined;
     const why = certificateProblem({ cert: certificate, key });
-    if (why === undefined) return { certificate, key };
+    if (why === undefined) return { cert: certificate, key };
     const what = `${files.certificate} and ${files.key} cannot be used together (${why})`;
     problem(`${server}.tls.certificate`, `${what}; provide a certificate chain and its private key, both as PEM`);
     return undefined;
@@ -57,7 +50,11 @@ export async function readReplicaFiles({ config, settings }: LoadedConfig): Prom
     return undefined;
   });
   if (genesis !== undefined) checkMember(genesis, privateKey);
-  const tls = { redis: await readPair("redis", config.redis), http: await readPair("http", config.http) };
+  const tls = new Map<string, ServerTls>();
+  for (const [name, server] of config.servers) {
+    const pair = server.tls && (await readPair(name, server.tls));
+    if (pair !== undefined) tls.set(name, pair);
+  }
   if (problems.length > 0 || genesis === undefined || privateKey === undefined) throw new ConfigProblems(problems);
   return { genesis, privateKey, tls };
 

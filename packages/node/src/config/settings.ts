@@ -1,24 +1,10 @@
 // The settings of a replica. File keys, variables, flags, their help and the JSON Schema follow from this table; a test
 // compares docs/configuration.md with it.
 
-import { type Address, parseAddress } from "@quorate/server";
+import { addressSchema, commaList, listenSchema, MEMBER_ADDRESSES, type Setting } from "@quorate/server";
 import { z } from "zod";
+import { type NamedServer, SERVERS } from "../services.ts";
 import { nearest } from "./nearest.ts";
-
-export interface Setting {
-  /** `redis.tls.key`: the path in the file; QUORATE_REDIS_TLS_KEY in the environment; --redis-tls-key as a flag. */
-  readonly key: string;
-  readonly help: string;
-  /** Placeholder of the value in the help; undefined for a switch. */
-  readonly value?: string;
-  /** Converts the text of a variable or a flag to the value that a file would hold. */
-  readonly fromText?: (text: string) => unknown;
-  readonly schema: z.ZodType;
-  readonly default?: string;
-  readonly required?: true;
-  /** Whether the value is a path. A relative path in a file starts at the file, others at the working directory. */
-  readonly path?: true;
-}
 
 const NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
 const DURABILITIES = ["fsync", "os", "memory"] as const;
@@ -73,87 +59,20 @@ export const SETTINGS: readonly Setting[] = [
     key: "peers.listen",
     help: "address for connections from the other members",
     value: "HOST:PORT",
-    schema: address(0),
+    schema: addressSchema(0),
     required: true,
   },
   {
     key: "peers.addresses",
     help: "address of each other member",
-    value: "a=HOST:PORT,…",
-    fromText: pairs,
-    schema: z.record(z.string(), address(1), { error: "give a host:port for each member" }),
+    ...MEMBER_ADDRESSES,
   },
-  {
-    key: "redis.listen",
-    help: "address for Redis clients; off: no Redis server",
-    value: "HOST:PORT",
-    schema: server(),
-    default: "off",
-  },
-  {
-    key: "redis.tls.certificate",
-    help: "certificate chain of the Redis server, PEM",
-    value: "FILE",
-    schema: text("the path of a certificate"),
-    path: true,
-  },
-  {
-    key: "redis.tls.key",
-    help: "private key of the certificate, PEM",
-    value: "FILE",
-    schema: text("the path of a private key"),
-    path: true,
-  },
-  {
-    key: "http.listen",
-    help: "address for HTTP, WebSocket and Prometheus; off: no HTTP server",
-    value: "HOST:PORT",
-    schema: server(),
-    default: "off",
-  },
-  {
-    key: "http.tls.certificate",
-    help: "certificate chain of the HTTP server, PEM",
-    value: "FILE",
-    schema: text("the path of a certificate"),
-    path: true,
-  },
-  {
-    key: "http.tls.key",
-    help: "private key of the certificate, PEM",
-    value: "FILE",
-    schema: text("the path of a private key"),
-    path: true,
-  },
-  {
-    key: "http.hosts",
-    help: "additional host names of the HTTP server",
-    value: "NAME,…",
-    fromText: list,
-    schema: z.array(z.string(), { error: "give a list of host names" }),
-  },
-  {
-    key: "http.origins",
-    help: "origins of web pages that may use the HTTP server: https://app.example",
-    value: "ORIGIN,…",
-    fromText: list,
-    schema: z.array(
-      z.string().refine(isOrigin, { error: "give origins such as https://app.example, without a path" }),
-      { error: "give a list of origins" },
-    ),
-  },
-  {
-    key: "http.others",
-    help: "HTTP address of each other member, so that the console shows all replicas",
-    value: "a=HOST:PORT,…",
-    fromText: pairs,
-    schema: z.record(z.string(), address(1), { error: "give a host:port for each member" }),
-  },
+  ...SERVERS.flatMap(settingsOf),
   {
     key: "skip",
     help: "commits whose commands are not applied, because they stop replicas; the same for all members",
     value: "COMMIT,…",
-    fromText: (input) => list(input).map(Number),
+    fromText: (input) => commaList(input).map(Number),
     schema: z.array(z.int().min(1), { error: "give a list of commit numbers" }),
   },
   {
@@ -202,6 +121,34 @@ export const SETTINGS: readonly Setting[] = [
   },
 ];
 
+function settingsOf({ clients, name, settings = [], title }: NamedServer): readonly Setting[] {
+  const own: readonly Setting[] = [
+    {
+      key: "listen",
+      help: `address for ${clients}; off: no ${title} server`,
+      value: "HOST:PORT",
+      schema: listenSchema(),
+      default: "off",
+    },
+    {
+      key: "tls.certificate",
+      help: `certificate chain of the ${title} server, PEM`,
+      value: "FILE",
+      schema: text("the path of a certificate"),
+      path: true,
+    },
+    {
+      key: "tls.key",
+      help: "private key of the certificate, PEM",
+      value: "FILE",
+      schema: text("the path of a private key"),
+      path: true,
+    },
+    ...settings,
+  ];
+  return own.map((setting) => ({ ...setting, key: `${name}.${setting.key}` }));
+}
+
 export function flagOf(key: string): string {
   return key.replaceAll(".", "-");
 }
@@ -248,43 +195,6 @@ function oneOf(words: readonly string[]): z.ZodType<string> {
       return `${JSON.stringify(input)} is not ${allowed}${near === undefined ? "" : `; did you mean ${near}?`}`;
     },
   });
-}
-
-function address(portMin: number): z.ZodType<Address, string> {
-  return addressText((input) => read(input, portMin)).transform((input) => parseAddress(input)!);
-}
-
-function server(): z.ZodType<Address | undefined, string> {
-  return addressText((input) => input === "off" || read(input, 0), "host:port, or off").transform(parseAddress);
-}
-
-function addressText(fits: (input: string) => boolean, wanted = "host:port"): z.ZodString {
-  const example = "as in 127.0.0.1:7001 or [::1]:7001";
-  return z
-    .string({ error: `give ${wanted}, ${example}` })
-    .refine(fits, { error: ({ input }) => `${JSON.stringify(input)} is not ${wanted}, ${example}` });
-}
-
-function read(input: string, portMin: number): boolean {
-  return (parseAddress(input)?.port ?? -1) >= portMin;
-}
-
-function isOrigin(input: string): boolean {
-  return URL.canParse(input) && new URL(input).origin === input;
-}
-
-function list(input: string): readonly string[] {
-  return input.split(",").map((word) => word.trim());
-}
-
-/** Reads `a=1,b=2`. A word without `=` becomes a key with an empty value, which the schema refuses. */
-function pairs(input: string): Readonly<Record<string, string>> {
-  return Object.fromEntries(
-    list(input).map((word) => {
-      const at = word.indexOf("=");
-      return at < 0 ? [word, ""] : [word.slice(0, at).trim(), word.slice(at + 1).trim()];
-    }),
-  );
 }
 
 function yesNo(input: string): unknown {

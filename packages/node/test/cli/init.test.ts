@@ -54,8 +54,8 @@ describe("quorate init", () => {
       });
       expect(data.start).toEqual({ kind: "fresh" });
       await data.close();
-      expect(loaded.config.redis?.listen).toEqual({ host: "127.0.0.1", port: 7001 });
-      expect(loaded.config.http?.listen).toEqual({ host: "127.0.0.1", port: 8001 });
+      expect(loaded.config.servers.get("redis")?.listen).toEqual({ host: "127.0.0.1", port: 7001 });
+      expect(loaded.config.servers.get("http")?.listen).toEqual({ host: "127.0.0.1", port: 8001 });
     }
     expect((await load(dir, "c")).config.peers.listen).toEqual({ host: "0.0.0.0", port: 9005 });
   });
@@ -73,7 +73,7 @@ describe("quorate init", () => {
     const dir = fresh();
     await run("init", "--members", "a=127.0.0.1:1,b=localhost:2,c=10.0.0.1:3", "--dir", dir);
     const ports = await Promise.all(
-      ["a", "b", "c"].map(async (name) => (await load(dir, name)).config.redis?.listen.port),
+      ["a", "b", "c"].map(async (name) => (await load(dir, name)).config.servers.get("redis")?.listen.port),
     );
     expect(ports).toEqual([7001, 7002, 7001]);
   });

@@ -1,10 +1,10 @@
 // `quorate call`, `status` and `explain` against an HTTP server.
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
-import { startHttpServer } from "@quorate/http";
+import { httpService } from "@quorate/http";
 import { bytesOf } from "@quorate/machine";
-import { createMetrics } from "@quorate/replica";
 import { type ClientServer, createAccess } from "@quorate/server";
+import { testHost } from "@quorate/test-kit/host";
 import { createSoloReplica, type SoloOptions, type SoloReplica } from "@quorate/test-kit/solo-replica";
 import { afterEach, describe, expect, it } from "vitest";
 import { start } from "./run.ts";
@@ -21,13 +21,9 @@ interface Place {
 
 async function place(options: SoloOptions = {}): Promise<Place> {
   const replica = createSoloReplica(options);
-  const server = await startHttpServer({
-    replica,
-    access: createAccess(replica),
-    listen: { host: "127.0.0.1", port: 0 },
-    limits: { deadlineMs: 300 },
-    metrics: createMetrics({ members: [replica.name], commands: [] }),
-  });
+  const server = await httpService().server!.start(
+    testHost(replica, { access: createAccess(replica), settings: { limits: { deadlineMs: 300 } } }),
+  );
   opened.push(server);
   const url = `http://${server.address}`;
   return { replica, url, ask: (verb, ...words) => askAt(url, verb!, ...words) };

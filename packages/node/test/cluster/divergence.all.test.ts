@@ -26,7 +26,7 @@ async function createCluster(command: readonly string[], rolls: readonly number[
   const configOf = (index: number): string => join(directory, NAMES[index]!, "quorate.yaml");
   const open = async (index: number, rebuild = false) => {
     const loaded = await loadConfig({ file: configOf(index), env: {}, flags: new Map(), directory });
-    const metrics = createMetrics({ members: NAMES, commands: [] });
+    const metrics = createMetrics(NAMES);
     const dice = defineModule({ name: "dice", commands: { roll: (state) => void state.set("last", rolls[index]!) } });
     const replica = await openReplica({
       ...(await readReplicaFiles(loaded)),
@@ -55,7 +55,7 @@ it("a diverged replica stops, refuses a plain restart, and has all data after --
   await write(replicas[0]!, "dice.roll");
   const { failure } = await replicas[2]!.stopped;
   expect(failure?.message).toMatch(/^the log or the state differs from that of a, b at commit \d+\..* --rebuild/);
-  expect(await replicas[2]!.metrics.scrape()).toMatch(/^quorate_divergence_total 1$/m);
+  expect((await replicas[2]!.metrics.instruments.scrape()).text).toMatch(/^quorate_divergence_total 1$/m);
   await expect(open(2)).rejects.toMatchObject({ code: "corruption", message: failure!.message });
   expect(replyValue(await write(replicas[0]!, "SET later 1"))).toBe("OK");
   const size = replyValue(await read(replicas[1]!, "DBSIZE"));

@@ -1,7 +1,7 @@
 // Metrics of consensus: duration and number of its turns, syncs and commits, and the outcomes of commands and reads.
 
-import type { Outcome } from "@quorate/server";
-import { type Instruments, LATENCY_BUCKETS, type SetValue } from "./instruments.ts";
+import type { Instruments, Outcome, SetValue } from "@quorate/server";
+import { LATENCY_BUCKETS } from "./instruments.ts";
 import type { ReplicaObserver } from "./observer.ts";
 
 const OUTCOMES: Readonly<Record<Outcome["kind"], string>> = {

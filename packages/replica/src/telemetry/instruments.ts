@@ -1,22 +1,12 @@
 // Creates Prometheus metrics in one registry. All names begin with `quorate_`.
-import { Counter, Gauge, type Metric, type Registry } from "prom-client";
+import type { Counter, Instruments } from "@quorate/server";
+import { Gauge, type Metric, Counter as PrometheusCounter, Registry } from "prom-client";
 
-type Labels = Readonly<Record<string, string>>;
-
-/** Sets the value for these labels. */
-export type SetValue = (value: number, labels?: Labels) => void;
-
-export interface Instruments {
-  counter(name: string, help: string, labels?: readonly string[]): Counter;
-  histogram(name: string, help: string, buckets: readonly number[]): Histogram;
-  /** `read` is called at every scrape. */
-  gauge(name: string, help: string, read: (set: SetValue) => void, labels?: readonly string[]): void;
-  /** A counter whose total is read at every scrape. */
-  counterOf(name: string, help: string, read: (set: SetValue) => void, labels?: readonly string[]): void;
-}
+const LABEL_VALUES_MAX = 64;
+const OTHER = "other";
 
 /** Only counts when a value is observed: the text is made at every scrape. */
-export class Histogram {
+class Histogram {
   readonly #name: string;
   readonly #help: string;
   readonly #limits: readonly number[];
@@ -61,7 +51,9 @@ export const LATENCY_BUCKETS: readonly number[] = [
   0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10,
 ];
 
-export function instrumentsOf(registry: Registry): Instruments {
+export function createInstruments(figures: Instruments["figures"]): Instruments {
+  const registry = new Registry();
+  const counters = new Map<string, Counter>();
   const named = (name: string, help: string, labels: readonly string[] = []) => ({
     name: `quorate_${name}`,
     help,
@@ -69,7 +61,13 @@ export function instrumentsOf(registry: Registry): Instruments {
     registers: [registry],
   });
   return {
-    counter: (name, help, labels) => new Counter(named(name, help, labels)),
+    figures,
+    scrape: async () => ({ contentType: registry.contentType, text: await registry.metrics() }),
+    counter(name, help, labels = [], valuesMax = LABEL_VALUES_MAX) {
+      if (!counters.has(name))
+        counters.set(name, bounded(new PrometheusCounter(named(name, help, labels)), labels, valuesMax));
+      return counters.get(name)!;
+    },
     histogram(name, help, buckets) {
       const histogram = new Histogram(`quorate_${name}`, help, buckets);
       // The registry needs only a name and `get`.
@@ -86,13 +84,29 @@ export function instrumentsOf(registry: Registry): Instruments {
       });
     },
     counterOf(name, help, read, labels) {
-      new Counter({
+      new PrometheusCounter({
         ...named(name, help, labels),
         collect() {
           this.reset();
           read((value, of) => (of === undefined ? this.inc(value) : this.inc(of, value)));
         },
       });
+    },
+  };
+}
+
+/** Replaces all but the first `valuesMax` distinct values of each label by `other`. */
+function bounded(counter: PrometheusCounter, names: readonly string[], valuesMax: number): Counter {
+  const known = names.map((name) => ({ name, values: new Set<string>() }));
+  return {
+    inc(labels = {}, amount = 1) {
+      const allowed: Record<string, string> = {};
+      for (const { name, values } of known) {
+        const value = labels[name] ?? "";
+        if (values.size < valuesMax) values.add(value);
+        allowed[name] = values.has(value) ? value : OTHER;
+      }
+      counter.inc(allowed, amount);
     },
   };
 }

@@ -2,13 +2,12 @@
 import { spawnSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { commandTable } from "@quorate/machine";
-import { redisModule } from "@quorate/redis/module";
+import { countRefusals } from "@quorate/server";
 import { atScale, temporaryDirectory } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 import { statusReport } from "../../test/status-report.ts";
 import { newPeerCounters, newRefusalCounters, type TransportFacts } from "../transport/facts.ts";
-import { createMetrics } from "./metrics.ts";
+import { createMetrics, type Metrics } from "./metrics.ts";
 
 const hasPromtool = spawnSync("promtool", ["--version"]).status === 0;
 
@@ -34,7 +33,7 @@ function facts(): TransportFacts {
 }
 
 function metrics() {
-  const made = createMetrics({ members: MEMBERS, commands: commandTable([redisModule]).keys() });
+  const made = createMetrics(MEMBERS);
   made.watch({
     status: () => STATUS,
     census: () => ({ keys: 7, leases: 2, sessions: 3, scripts: 0 }),
@@ -55,12 +54,11 @@ async function scrapeWithEvents(): Promise<string> {
     made.observer.read(kind, 1);
   }
   made.observer.diverged();
-  made.redisCommand("SET", 1);
-  made.httpRequest("/v1/kv/{key}", 200);
-  made.requestRefused("http", "host");
-  return made.scrape();
+  countRefusals(made.instruments, "http")("host");
+  return scrape(made);
 }
 
+const scrape = async ({ instruments }: Metrics): Promise<string> => (await instruments.scrape()).text;
 const samples = (text: string) => text.split("\n").filter((line) => line !== "" && !line.startsWith("#"));
 const value = (text: string, sample: string) =>
   Number(
@@ -108,7 +106,7 @@ describe("createMetrics", () => {
   });
 
   it("reads the status once per scrape", async () => {
-    const made = createMetrics({ members: MEMBERS, commands: [] });
+    const made = createMetrics(MEMBERS);
     let reads = 0;
     let status = STATUS;
     made.watch({
@@ -120,7 +118,7 @@ describe("createMetrics", () => {
       transport: () => undefined,
       directory: DIRECTORY,
     });
-    const first = await made.scrape();
+    const first = await scrape(made);
     expect(reads).toBe(1);
     expect(value(first, "quorate_server_ready")).toBe(1);
     expect(value(first, 'quorate_members{state="down"}')).toBe(1);
@@ -133,7 +131,7 @@ describe("createMetrics", () => {
     expect(value(first, "quorate_disk_free_bytes")).toBeGreaterThan(0);
     expect(first).not.toContain('quorate_peer_up{peer="a"}');
     status = statusReport({ mode: "recovering", ready: false });
-    const second = await made.scrape();
+    const second = await scrape(made);
     expect(value(second, "quorate_server_ready")).toBe(0);
     expect(value(second, 'quorate_mode{mode="normal"}')).toBe(0);
     expect(value(second, 'quorate_mode{mode="recovering"}')).toBe(1);
@@ -145,7 +143,7 @@ describe("createMetrics", () => {
     for (let times = 0; times < 3; times++) made.observer.answered("reply", 2);
     made.observer.answered("indeterminate", 1);
     for (let times = 0; times < 2; times++) {
-      const text = await made.scrape();
+      const text = await scrape(made);
       expect(value(text, 'quorate_proposals_total{outcome="committed"}')).toBe(3);
       expect(value(text, 'quorate_proposals_total{outcome="rejected"}')).toBe(0);
       expect(value(text, "quorate_propose_to_commit_seconds_count")).toBe(3);
@@ -157,16 +155,16 @@ describe("createMetrics", () => {
 
   it("limits the number of label values that clients can cause", async () => {
     const made = metrics();
+    const commands = made.instruments.counter("commands_total", "Commands.", ["cmd"], 100);
     for (let index = 0; index < 500; index++) {
-      made.redisCommand(`unknown${index}`, 2);
-      made.httpRequest(`/route${index}`, 404);
-      made.requestRefused("http", `reason${index}`);
+      commands.inc({ cmd: `c${index}` }, 2);
+      // Each server asks for the same counter.
+      countRefusals(made.instruments, "http")(`reason${index}`);
     }
-    made.redisCommand("sEt", 7);
-    const text = await made.scrape();
-    expect(value(text, 'quorate_resp_commands_total{cmd="other"}')).toBe(1_000);
-    expect(value(text, 'quorate_resp_commands_total{cmd="set"}')).toBe(7);
-    expect(text.match(/^quorate_http_requests_total\{/gm)!.length).toBeLessThan(70);
-    expect(text.match(/^quorate_requests_refused_total\{/gm)!.length).toBeLessThan(70);
+    commands.inc({ cmd: "c0" }, 7);
+    const text = await scrape(made);
+    expect(value(text, 'quorate_commands_total{cmd="other"}')).toBe(800);
+    expect(value(text, 'quorate_commands_total{cmd="c0"}')).toBe(9);
+    expect(text.match(/^quorate_requests_refused_total\{/gm)).toHaveLength(65);
   });
 });

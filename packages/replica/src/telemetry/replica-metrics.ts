@@ -3,9 +3,9 @@ import { readdirSync, statfsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { MemberReport, StatusReport } from "@quorate/client/api";
 import type { Census } from "@quorate/machine";
+import type { Instruments, SetValue } from "@quorate/server";
 import type { PeerFacts, TransportFacts } from "../transport/facts.ts";
 import { eventLoopLag } from "./event-loop-lag.ts";
-import type { Instruments, SetValue } from "./instruments.ts";
 
 /** Replicas in the same process report the same values. */
 export function addProcessMetrics({ gauge, counterOf }: Instruments): void {

@@ -6,7 +6,7 @@ import type { AuthorIndex } from "@quorate/core";
 import { PEER_BYTES_MAX, type PeerServer, type Peers } from "@quorate/server";
 import type { Transport } from "./transport.ts";
 
-/** The first byte of a frame. JSON follows. The engine uses lower numbers. */
+/** The first byte of a frame. JSON follows: for a request, the name of the service and the body. The engine uses lower numbers. */
 export const PEER_REQUEST = 64;
 export const PEER_ANSWER = 65;
 
@@ -21,24 +21,29 @@ interface Request {
 
 export class LinkedPeers implements Peers {
   readonly #peers = new Map<AuthorIndex, Peer>();
-  #server: PeerServer | undefined;
+  readonly #servers = new Map<unknown, PeerServer>();
 
   get linked(): readonly AuthorIndex[] {
     return [...this.#peers.keys()].sort((a, b) => a - b);
   }
 
-  serve(server: PeerServer): () => void {
-    this.#server = server;
+  serve(service: string, server: PeerServer): () => void {
+    this.#servers.set(service, server);
     for (const member of this.linked) server.up(member);
     return () => {
-      if (this.#server === server) this.#server = undefined;
+      if (this.#servers.get(service) === server) this.#servers.delete(service);
     };
   }
 
-  request(member: AuthorIndex, body: unknown, { waitsIfSlow = false }: Partial<Request> = {}): Promise<unknown> {
+  request(
+    service: string,
+    member: AuthorIndex,
+    body: unknown,
+    { waitsIfSlow = false }: Partial<Request> = {},
+  ): Promise<unknown> {
     const peer = this.#peers.get(member);
     return new Promise((resolve) =>
-      peer === undefined ? resolve(undefined) : peer.add({ body, waitsIfSlow, resolve }),
+      peer === undefined ? resolve(undefined) : peer.add({ body: [service, body], waitsIfSlow, resolve }),
     );
   }
 
@@ -75,14 +80,16 @@ export class LinkedPeers implements Peers {
       transport.send(member, "bulk", Buffer.from(String.fromCharCode(kind) + (JSON.stringify(body) ?? "")));
       transport.flush();
     };
-    this.#peers.set(member, new Peer(send, (request) => this.#server?.answer(member, request)));
-    this.#server?.up(member);
+    const answer = (request: unknown): unknown =>
+      Array.isArray(request) ? this.#servers.get(request[0])?.answer(member, request[1]) : undefined;
+    this.#peers.set(member, new Peer(send, answer));
+    for (const server of this.#servers.values()) server.up(member);
   }
 
   #down(member: AuthorIndex): void {
     this.#peers.get(member)?.close();
     this.#peers.delete(member);
-    this.#server?.down(member);
+    for (const server of this.#servers.values()) server.down(member);
   }
 }
 

@@ -18,7 +18,7 @@ async function link() {
     });
     void shared.open({ up() {}, down() {}, frame() {} });
   });
-  peers.serve({ up() {}, down() {}, answer: (_, request) => request });
+  peers.serve("echo", { up() {}, down() {}, answer: (_, request) => request });
   events.up(1);
   const receive = (kind: number, text: string) => events.frame(1, Buffer.from(String.fromCharCode(kind) + text));
   return { events, peers, receive, sent };
@@ -26,28 +26,49 @@ async function link() {
 
 it("requests to a slow member end without an answer, and its late answer goes to no other request", async () => {
   const { peers, receive, sent } = await link();
-  const early = [peers.request(1, 1), peers.request(1, 2)];
-  const patient = peers.request(1, 3, { waitsIfSlow: true });
+  const early = [peers.request("echo", 1, 1), peers.request("echo", 1, 2)];
+  const patient = peers.request("echo", 1, 3, { waitsIfSlow: true });
   vi.runAllTimers();
-  expect(await Promise.all([...early, peers.request(1, 4)])).toEqual([undefined, undefined, undefined]);
-  expect(sent).toEqual(["1"]);
+  expect(await Promise.all([...early, peers.request("echo", 1, 4)])).toEqual([undefined, undefined, undefined]);
+  expect(sent).toEqual(['["echo",1]']);
   receive(PEER_ANSWER, "10");
   receive(PEER_ANSWER, "30");
-  expect([sent, await patient]).toEqual([["1", "3"], 30]);
+  expect([sent, await patient]).toEqual([['["echo",1]', '["echo",3]'], 30]);
 });
 
 it("requests end when their link ends", async () => {
   const { events, peers } = await link();
-  const request = peers.request(1, 1, { waitsIfSlow: true });
+  const request = peers.request("echo", 1, 1, { waitsIfSlow: true });
   events.down(1);
-  expect([await request, await peers.request(1, 2), vi.getTimerCount()]).toEqual([undefined, undefined, 0]);
+  expect([await request, await peers.request("echo", 1, 2), vi.getTimerCount()]).toEqual([undefined, undefined, 0]);
 });
 
 it("a replica answers one request of a flood in a turn, and reads no invalid or large request", async () => {
   const { receive, sent } = await link();
-  for (const text of ["1", "{", JSON.stringify("x".repeat(PEER_BYTES_MAX))]) {
+  for (const text of ['["echo",1]', "{", JSON.stringify(["echo", "x".repeat(PEER_BYTES_MAX)])]) {
     for (const kind of [PEER_REQUEST, PEER_ANSWER, PEER_REQUEST]) receive(kind, text);
     vi.runAllTimers();
   }
   expect(sent).toEqual(["1", "", ""]);
+});
+
+it("a request reaches only the server of its service, and each server learns of the links", async () => {
+  const { events, peers, receive, sent } = await link();
+  const links: string[] = [];
+  const stop = peers.serve("other", {
+    up: () => links.push("up"),
+    down: () => links.push("down"),
+    answer: () => "other",
+  });
+  const ask = (text: string): void => {
+    receive(PEER_REQUEST, text);
+    vi.runAllTimers();
+  };
+  for (const text of ['["other",1]', '["echo",2]', '["unknown",3]', '"echo"']) ask(text);
+  events.down(1);
+  events.up(1);
+  stop();
+  ask('["other",4]');
+  expect(sent).toEqual(['"other"', "2", "", "", ""]);
+  expect(links).toEqual(["up", "down", "up"]);
 });

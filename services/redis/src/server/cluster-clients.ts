@@ -4,9 +4,10 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { AuthorIndex } from "@quorate/core";
 import { type ByteString, CommandError, utf8 } from "@quorate/machine";
-import { PEER_BYTES_MAX } from "@quorate/server";
+import { memberOfClient, PEER_BYTES_MAX } from "@quorate/server";
 import { z } from "zod";
 import { describeClient } from "./describe-client.ts";
+import { SERVICE } from "./name.ts";
 import type { ClientView, CommandCall, ServerView } from "./server-command.ts";
 
 /** JSON can double the size of a line. */
@@ -54,7 +55,6 @@ const resultSchema = z.object({ count: z.int(), lines: z.string(), next: z.int()
 
 export class ClusterClients {
   readonly #server: ServerView;
-  #connections = 0;
   /** Commands run one after the other, because a list can have many megabytes. */
   #last: Promise<unknown> = Promise.resolve();
   #waiting = 0;
@@ -63,14 +63,8 @@ export class ClusterClients {
     this.#server = server;
   }
 
-  /** No other replica uses this ID. */
-  nextId(): number {
-    const { genesis, index } = this.#server.replica;
-    return this.#connections++ * genesis.members.length + index + 1;
-  }
-
   memberOf(id: number): AuthorIndex {
-    return (id - 1) % this.#server.replica.genesis.members.length;
+    return memberOfClient(this.#server.replica, id);
   }
 
   /** Members without a link, and slow ones, are missing in the result. */
@@ -113,7 +107,7 @@ export class ClusterClients {
       const page: Result | undefined =
         member === index
           ? this.#runHere(action, filter, from, call)
-          : resultSchema.safeParse(await peers.request(member, { action, filter, from })).data;
+          : resultSchema.safeParse(await peers.request(SERVICE, member, { action, filter, from })).data;
       if (page !== undefined) sum = sumOf(sum, page);
       if (page?.next === undefined || call.client.isEnding) return sum;
       if (sum.lines.length > LIST_BYTES_MAX)

@@ -8,11 +8,13 @@ import {
   type Access,
   type ClientControls,
   type ClientServer,
-  type Listen,
+  type Counter,
+  countRefusals,
   type Log,
   listenAt,
   printAddress,
   type RunningReplica,
+  type ServerHost,
   type ServerTls,
   showCertificate,
   WorkQueue,
@@ -23,6 +25,7 @@ import { LatencyHistogram, LatencySpikes } from "./latency.ts";
 import { DEFAULT_REDIS_LIMITS, type RedisLimits } from "./limits.ts";
 import { readLimit } from "./memory-limit.ts";
 import { Monitors } from "./monitors.ts";
+import { SERVICE } from "./name.ts";
 import { Parameters } from "./parameters.ts";
 import { type AnsweredCall, type ClientHost, RedisClient } from "./redis-client.ts";
 import { createRouter, type Route, SERVER_COMMANDS } from "./router.ts";
@@ -33,26 +36,14 @@ import { printable, SlowLog } from "./slow-log.ts";
 import { Subscriptions } from "./subscriptions.ts";
 import { Tracking } from "./tracking.ts";
 
-export interface RedisServerObserver {
-  /** Reports the calls of a command since the last report, every second. */
-  redisCommand(name: string, calls: number): void;
-  requestRefused(server: string, reason: string): void;
-}
-
-export interface RedisServerOptions {
-  readonly replica: RunningReplica;
-  readonly access: Access;
-  readonly listen: Listen;
-  /** If left out, the server uses no TLS. */
-  readonly tls?: TlsOptions | undefined;
+export interface RedisSettings {
   readonly limits?: Partial<RedisLimits> | undefined;
   /** A write without an outcome after this time is answered as indeterminate. */
   readonly deadlineMs?: number | undefined;
-  readonly log: Log;
-  readonly observer?: RedisServerObserver | undefined;
 }
 
-const NAME = "redis";
+export type RedisServerOptions = Omit<ServerHost, "settings"> & RedisSettings;
+
 const KEY_EVENTS = "notify-keyspace-events";
 const TOO_MANY = "-ERR max number of clients reached\r\n";
 const SWEEP_MS = 1000;
@@ -64,7 +55,7 @@ const HANDSHAKE_MS = 10_000;
 const EXTRA_CONNECTIONS = 256;
 
 /** Resolves when the server listens. Rejects with a `ServerError` if it cannot. */
-export async function startRedisServer(options: RedisServerOptions): Promise<ClientServer & ClientControls> {
+export async function startRedisServer(options: RedisServerOptions): Promise<ClientServer> {
   const requestBytesMax = options.replica.machineConfig.commandBytesMax;
   const limits = { ...DEFAULT_REDIS_LIMITS, requestBytesMax, ...options.limits };
   const clients = new Clients(options, limits);
@@ -75,8 +66,8 @@ export async function startRedisServer(options: RedisServerOptions): Promise<Cli
       ? createServer(socketOptions, accept)
       : createTlsServer({ handshakeTimeout: HANDSHAKE_MS, ...options.tls, ...socketOptions }, accept);
   server.maxConnections = limits.clientsMax + EXTRA_CONNECTIONS;
-  server.on("tlsClientError", () => options.observer?.requestRefused(NAME, "handshake"));
-  await listenAt({ ...options.listen, backlog: BACKLOG }, server, NAME);
+  server.on("tlsClientError", () => clients.countRefusal("handshake"));
+  await listenAt({ ...options.listen, backlog: BACKLOG }, server, SERVICE);
   const address = server.address();
   if (address === null || typeof address === "string") throw new TypeError("the Redis server needs a host and a port");
   clients.begin(address.port);
@@ -85,8 +76,9 @@ export async function startRedisServer(options: RedisServerOptions): Promise<Cli
 }
 
 class RedisServer implements ClientServer, ClientControls {
-  readonly name = NAME;
+  readonly name = SERVICE;
   readonly address: string;
+  readonly clients: ClientControls = this;
   readonly #server: Server;
   readonly #tls: TlsOptions;
   readonly #clients: Clients;
@@ -184,7 +176,9 @@ class Clients implements ClientHost {
   spikeMicroseconds = 0;
   coarseNow: number = performance.now();
   isOpening = true;
-  readonly #observer: RedisServerObserver | undefined;
+  readonly countRefusal: (reason: string) => void;
+  readonly #nextId: () => number;
+  readonly #calls: Counter;
   readonly #reportedCalls = new Map<string, number>();
   readonly #stopCounting: () => void;
   #stopServing = (): void => {};
@@ -192,7 +186,10 @@ class Clients implements ClientHost {
   #sweep: NodeJS.Timeout | undefined;
   #readyCheck: NodeJS.Timeout | undefined;
 
-  constructor({ replica, access, log, deadlineMs, observer }: RedisServerOptions, limits: RedisLimits) {
+  constructor(
+    { replica, access, log, deadlineMs, instruments, nextClientId }: RedisServerOptions,
+    limits: RedisLimits,
+  ) {
     this.replica = replica;
     this.pushes = new WorkQueue({
       bytesMax: limits.heldBytesMax / 2,
@@ -214,7 +211,14 @@ class Clients implements ClientHost {
       if (route !== undefined) route.statistics.calls++;
     });
     this.parameters = this.#createParameters();
-    this.#observer = observer;
+    this.#nextId = nextClientId;
+    this.countRefusal = countRefusals(instruments, SERVICE);
+    this.#calls = instruments.counter(
+      "resp_commands_total",
+      "Commands of Redis clients, by name.",
+      ["cmd"],
+      routes.size,
+    );
   }
 
   get isAccessOpen(): boolean {
@@ -224,7 +228,7 @@ class Clients implements ClientHost {
   begin(port: number): void {
     this.port = port;
     const { counts } = this.subscriptions;
-    this.#stopServing = this.replica.peers.serve({
+    this.#stopServing = this.replica.peers.serve(SERVICE, {
       up: (member) => counts.up(member),
       down: (member) => {
         counts.down(member);
@@ -288,14 +292,14 @@ class Clients implements ClientHost {
     this.statistics.connectionsReceived++;
     if (this.open.size >= this.limits.clientsMax) {
       this.statistics.connectionsRejected++;
-      this.#observer?.requestRefused(NAME, "too-many-clients");
+      this.countRefusal("too-many-clients");
       socket.on("error", () => {});
       socket.end(TOO_MANY);
       // Disconnect clients that do not close the connection themselves.
       socket.setTimeout(SWEEP_MS, () => socket.destroy());
       return;
     }
-    const client = new RedisClient(this.cluster.nextId(), socket, this);
+    const client = new RedisClient(this.#nextId(), socket, this);
     this.clients.set(client.id, client);
     this.open.add(client);
   }
@@ -321,8 +325,8 @@ class Clients implements ClientHost {
   }
 
   logRefusal(reason: string, { id, address }: ClientView): void {
-    this.#observer?.requestRefused(NAME, reason);
-    this.log.info({ server: NAME, client: id, address, reason }, "disconnected a client");
+    this.countRefusal(reason);
+    this.log.info({ server: SERVICE, client: id, address, reason }, "disconnected a client");
   }
 
   /** These clients may have missed messages. They learn it from the end of their connection. */
@@ -379,13 +383,12 @@ class Clients implements ClientHost {
   }
 
   #reportCalls(): void {
-    if (this.#observer === undefined) return;
     for (const { name, statistics } of this.router.routes) {
       const calls = statistics.calls + statistics.rejected;
       const reported = this.#reportedCalls.get(name) ?? 0;
       // CONFIG RESETSTAT begins again.
       const more = calls < reported ? calls : calls - reported;
-      if (more > 0) this.#observer.redisCommand(name, more);
+      if (more > 0) this.#calls.inc({ cmd: name }, more);
       this.#reportedCalls.set(name, calls);
     }
   }

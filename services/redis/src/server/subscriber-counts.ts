@@ -6,6 +6,7 @@ import type { AuthorIndex } from "@quorate/core";
 import { ByteMap, ByteSet, type ByteString, CommandError, globOf, PATTERN_BYTES_MAX } from "@quorate/machine";
 import type { Peers, RunningReplica } from "@quorate/server";
 import { z } from "zod";
+import { SERVICE } from "./name.ts";
 
 export const KINDS = ["channel", "pattern", "shard"] as const;
 export type SubscriptionKind = (typeof KINDS)[number];
@@ -188,7 +189,7 @@ export class SubscriberCounts {
       const report = this.#nextReport(member);
       if (!report.isFirst && report.counts.length === 0) break;
       member.isFirst = false;
-      await this.#peers.request(index, report, { waitsIfSlow: true });
+      await this.#peers.request(SERVICE, index, report, { waitsIfSlow: true });
     }
     member.isReporting = false;
   }

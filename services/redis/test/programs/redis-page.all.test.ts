@@ -11,10 +11,10 @@ import {
   type RefusalReason,
   type RunningReplica,
   refusalText,
-  SILENT,
 } from "@quorate/server";
 import { isPassing, neverSent, OUT_OF_SPACE, readFailed } from "@quorate/server/internals";
 import { atEnd, waitUntil } from "@quorate/test-kit";
+import { testHost } from "@quorate/test-kit/host";
 import { createLocalCluster } from "quorate";
 import { describe, expect, it } from "vitest";
 import { consoleExamples, outputPattern } from "../../../../packages/node/test/console-examples.ts";
@@ -35,7 +35,7 @@ async function openCluster(): Promise<readonly number[]> {
   const openServers = async (replica: RunningReplica) => {
     const access = createAccess(replica);
     accesses.push(access);
-    const server = await startRedisServer({ replica, access, listen: { host: "127.0.0.1", port: 0 }, log: SILENT });
+    const server = await startRedisServer(testHost(replica, { access }));
     ports[replica.index] = Number(server.address.split(":")[1]);
     return [server];
   };

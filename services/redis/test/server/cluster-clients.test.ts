@@ -62,7 +62,7 @@ describe("CLIENT", () => {
     const { ann, bob, cluster } = await start({ replicas: 4, byzantine: 1 });
     expect(await listed(ann)).toEqual(["ann"]);
     for (const action of ["list", "kill"])
-      expect(await cluster.replicas[0]!.peers.request(1, { action, filter: {}, from: 0 })).toBeUndefined();
+      expect(await cluster.replicas[0]!.peers.request("redis", 1, { action, filter: {}, from: 0 })).toBeUndefined();
     expect(await bob.run("PING")).toBe("PONG");
   });
 });

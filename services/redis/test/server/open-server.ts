@@ -1,7 +1,8 @@
 // Opens a Redis server over a cluster of one replica. Everything is closed after the test.
 
-import { type Access, type ClientServer, SILENT } from "@quorate/server";
+import type { Access, ClientServer, Counter } from "@quorate/server";
 import { atEnd, RespClient } from "@quorate/test-kit";
+import { testHost } from "@quorate/test-kit/host";
 import { createSoloReplica, type SoloOptions, type SoloReplica } from "@quorate/test-kit/solo-replica";
 import { type RedisServerOptions, startRedisServer } from "../../src/server/redis-server.ts";
 
@@ -32,14 +33,9 @@ export async function openTestServer({ solo, makeAccess, ...options }: TestServe
   const replica = createSoloReplica(solo);
   atEnd(() => replica.close());
   const refusals: string[] = [];
-  const server = await startRedisServer({
-    access: makeAccess?.(replica) ?? OPEN,
-    listen: { host: "127.0.0.1", port: 0 },
-    log: SILENT,
-    observer: { redisCommand() {}, requestRefused: (_, reason) => refusals.push(reason) },
-    ...options,
-    replica,
-  });
+  const host = testHost(replica, { access: makeAccess?.(replica) ?? OPEN });
+  const counter = (): Counter => ({ inc: ({ reason } = {}) => void (reason && refusals.push(reason)) });
+  const server = await startRedisServer({ ...host, instruments: { ...host.instruments, counter }, ...options });
   atEnd(() => server.close());
   const port = Number(server.address.split(":")[1]);
   return { replica, server, port, refusals, connect: () => RespClient.connect(port) };

@@ -8,14 +8,13 @@ import { defaultCrash, type Genesis } from "@quorate/core";
 import type { Durability } from "@quorate/replica";
 import { type Address, printAddress } from "@quorate/server";
 import { readGenesis } from "../../config/genesis-file.ts";
-import { CONFIG_FILE, GENESIS_FILE, makeCluster } from "../../config/new-cluster.ts";
+import { CONFIG_FILE, GENESIS_FILE, localServers, makeCluster, type NewMember } from "../../config/new-cluster.ts";
 import { ConfigProblems } from "../../config/problem.ts";
+import { SERVERS } from "../../services.ts";
 
-export interface LocalMember {
-  readonly name: string;
-  readonly peer: Address;
-  readonly redis: Address;
-  readonly http: Address;
+export const PEER_PORT = 9_000;
+
+export interface LocalMember extends Omit<NewMember, "stake"> {
   /** Settings that the replica receives as flags, by key. */
   readonly flags: ReadonlyMap<string, string>;
   readonly config: string;
@@ -47,17 +46,23 @@ export async function openLocalCluster(request: LocalClusterRequest): Promise<Lo
   const genesis = isExisting ? readGenesis(await readFile(path, "utf8"), path) : await createCluster(request);
   if (isExisting) checkRequest(genesis, request);
   const places = genesis.members.map(({ name }, index) => ({ name, ...portsOf(index, portOffset) }));
-  const addressesOf = (server: "http" | "peer") =>
-    places.map((place) => `${place.name}=${printAddress(place[server])}`).join(",");
+  const listOf = (addressOf: (place: (typeof places)[number]) => Address): string =>
+    places.map((place) => `${place.name}=${printAddress(addressOf(place))}`).join(",");
   const members = places.map((place): LocalMember => {
     const folder = join(directory, place.name);
     const flags = new Map([
       ["peers.listen", printAddress(place.peer)],
-      ["peers.addresses", addressesOf("peer")],
-      ["redis.listen", printAddress(place.redis)],
-      ["http.listen", printAddress(place.http)],
-      ["http.others", addressesOf("http")],
+      ["peers.addresses", listOf(({ peer }) => peer)],
     ]);
+    for (const { name, settings = [] } of SERVERS) {
+      flags.set(`${name}.listen`, printAddress(place.servers[name]!));
+      for (const { key, listsServers } of settings)
+        if (listsServers)
+          flags.set(
+            `${name}.${key}`,
+            listOf(({ servers }) => servers[name]!),
+          );
+    }
     if (durability !== undefined) flags.set("durability", durability);
     return { ...place, flags, config: join(folder, CONFIG_FILE), log: join(folder, "log.jsonl") };
   });
@@ -73,9 +78,11 @@ function createCluster(request: LocalClusterRequest): Promise<Genesis> {
   return makeCluster({ directory, members, fault, durability, valueMib });
 }
 
-function portsOf(index: number, offset: number): Record<"redis" | "http" | "peer", Address> {
-  const at = (base: number): Address => ({ host: "127.0.0.1", port: base + offset + index + 1 });
-  return { redis: at(7_000), http: at(8_000), peer: at(9_000) };
+function portsOf(index: number, offset: number): Pick<NewMember, "peer" | "servers"> {
+  return {
+    peer: { host: "127.0.0.1", port: PEER_PORT + offset + index + 1 },
+    servers: localServers(offset + index + 1),
+  };
 }
 
 function checkRequest({ members, fault, limits }: Genesis, { directory, ...request }: LocalClusterRequest): void {
@@ -101,12 +108,9 @@ export class PortError extends Error {
 /** Throws a `PortError` with the ports that are in use. Without this check, only a replica's log would name them. */
 export async function checkPorts(members: readonly LocalMember[]): Promise<void> {
   const taken: string[] = [];
-  for (const { name, redis, http, peer } of members) {
-    for (const [use, address] of [
-      ["Redis", redis],
-      ["HTTP", http],
-      ["peers", peer],
-    ] as const) {
+  for (const { name, peer, servers } of members) {
+    const uses = [...SERVERS.map((server) => [server.title, servers[server.name]!] as const), ["peers", peer] as const];
+    for (const [use, address] of uses) {
       const code = await listenError(address);
       if (code !== undefined) taken.push(`${printAddress(address)} (${use} of ${name}, ${code})`);
     }

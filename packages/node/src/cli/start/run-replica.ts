@@ -2,9 +2,9 @@
 import { dirname, join } from "node:path";
 import { createLogger, type Logger, scheduleBackups } from "@quorate/replica";
 import { type Log, type RunningReplica, type ServerTls, validUntil } from "@quorate/server";
-import type { ReplicaConfig, ServerConfig } from "../../config/load-config.ts";
+import type { ReplicaConfig } from "../../config/load-config.ts";
 import { INITIAL_STATE_FILE } from "../../config/new-cluster.ts";
-import type { ReplicaFiles, TlsPair } from "../../config/replica-files.ts";
+import type { ReplicaFiles } from "../../config/replica-files.ts";
 import { createReplica, type DeployedReplica } from "../../create-replica.ts";
 import type { HostEvent, Io } from "../io.ts";
 import { LocalFaults } from "../local/faults.ts";
@@ -98,8 +98,15 @@ export function openReplica({
   log,
   rebuild,
 }: ReplicaOptions & { readonly log: Log; readonly faults?: LocalFaults | undefined }): Promise<DeployedReplica> {
-  const { access, data, durability, http, member, peers, redis, skip } = config;
-  const serverOf = ({ listen }: ServerConfig, tls: TlsPair | undefined) => ({ listen, tls: tls && serverTls(tls) });
+  const { access, data, durability, member, peers, skip } = config;
+  const servers = Object.fromEntries(
+    [...config.servers].map(([name, { listen, settings }]) => [
+      name,
+      { ...settings, listen, tls: files.tls.get(name) },
+    ]),
+  );
+  // The console causes the faults of a local cluster.
+  const http = servers["http"] && { ...servers["http"], faults };
   return createReplica({
     genesis: files.genesis,
     member,
@@ -111,24 +118,10 @@ export function openReplica({
     skip,
     listen: peers.listen,
     peers: peers.addresses,
-    servers: {
-      redis: redis && serverOf(redis, files.tls.redis),
-      http: http && {
-        ...serverOf(http, files.tls.http),
-        hosts: http.hosts,
-        origins: http.origins,
-        others: http.others,
-        faults,
-      },
-      signInRequired: access === "users",
-    },
+    servers: { ...servers, http, signInRequired: access === "users" },
     log,
     wrapTransport: faults && ((create) => faults.transport(create)),
   });
-}
-
-function serverTls({ certificate, key }: TlsPair): ServerTls {
-  return { cert: certificate, key };
 }
 
 interface ReloadOptions extends Pick<RunOptions, "reload"> {
@@ -144,12 +137,11 @@ async function applyReload({ reload, replica, files: initial, log }: ReloadOptio
     const { config, files } = await reload();
     const certificates: Record<string, ServerTls> = {};
     const expiry: Record<string, string> = {};
-    for (const server of ["redis", "http"] as const) {
-      const pair = files.tls[server];
+    for (const [server, tls] of files.tls) {
       // A server that started without TLS gets it after a restart only.
-      if (initial.tls[server] === undefined || pair === undefined) continue;
-      certificates[server] = serverTls(pair);
-      expiry[server] = validUntil(certificates[server]);
+      if (!initial.tls.has(server)) continue;
+      certificates[server] = tls;
+      expiry[server] = validUntil(tls);
     }
     replica.renewCertificates(certificates);
     const { level } = config.log;

@@ -1,0 +1,69 @@
+// Starts the servers of a replica.
+import { ConfigurationError } from "@quorate/core";
+import type { HttpSettings } from "@quorate/http";
+import type { RedisSettings } from "@quorate/redis";
+import {
+  type ClientServer,
+  clientIds,
+  createAccess,
+  type Listen,
+  type ServerHost,
+  type ServerTls,
+  type Service,
+} from "@quorate/server";
+import { SERVICES, serversOf } from "./services.ts";
+
+/** The other fields are the settings of the service. */
+export interface ServerOptions {
+  readonly listen: Listen;
+  readonly tls?: ServerTls | undefined;
+}
+
+/** The servers to open, by the name of their service. */
+export interface ServersOptions {
+  readonly redis?: (ServerOptions & RedisSettings) | undefined;
+  readonly http?: (ServerOptions & HttpSettings) | undefined;
+  readonly [service: string]: unknown;
+  /** Services besides the built-in ones. Their modules must be among the `modules` of every replica. */
+  readonly services?: readonly Service[];
+  /** Clients must sign in, even if there are no users. */
+  readonly signInRequired?: boolean;
+}
+
+/** Opens all servers or none. */
+export async function startServers(
+  { services = [], signInRequired = false, ...wanted }: ServersOptions,
+  { replica, log, instruments }: Pick<ServerHost, "replica" | "log" | "instruments">,
+): Promise<readonly ClientServer[]> {
+  const known = serversOf([...SERVICES, ...services]);
+  checkNames(
+    Object.keys(wanted),
+    known.map(({ name }) => name),
+  );
+  const servers: ClientServer[] = [];
+  const access = createAccess(replica, { required: signInRequired });
+  const shared = { replica, access, log, instruments, servers, nextClientId: clientIds(replica) };
+  try {
+    for (const server of known) {
+      const options = wanted[server.name] as ServerOptions | undefined;
+      if (options === undefined) continue;
+      const { listen, tls, ...settings } = options;
+      servers.push(await server.start({ ...shared, listen, tls, settings }));
+    }
+    return servers;
+  } catch (error) {
+    await Promise.all(servers.map((server) => server.close()));
+    throw error;
+  }
+}
+
+function checkNames(wanted: readonly string[], known: readonly string[]): void {
+  const twice = known.find((name, at) => known.indexOf(name) !== at);
+  if (twice !== undefined) throw new ConfigurationError(`two services are named ${twice}`, ["rename yours"]);
+  const unknown = wanted.find((name) => !known.includes(name));
+  if (unknown !== undefined)
+    throw new ConfigurationError(`no service ${unknown} has a server`, [
+      `use ${known.join(" or ")}`,
+      "add the service to `services`",
+    ]);
+}

@@ -1,0 +1,49 @@
+// A service is one protocol for clients. It has a server and, if it has state, a module. docs/architecture.md shows how to add one.
+import type { Module } from "@quorate/machine";
+import type { Access } from "./access/access.ts";
+import type { ServerTls } from "./certificates.ts";
+import type { Instruments } from "./instruments.ts";
+import type { Log } from "./log.ts";
+import type { RunningReplica } from "./running-replica.ts";
+import type { ClientServer, Listen } from "./server.ts";
+import type { Setting } from "./settings.ts";
+
+export interface Service<Name extends string = string, Settings extends object = object> {
+  /** In quorate.yaml, logs, metrics and the status. */
+  readonly name: Name;
+  /** Every replica loads it, also if the server is off. */
+  readonly module?: Module;
+  readonly server?: ServerDefinition<Settings>;
+}
+
+export interface ServerDefinition<Settings extends object = object> {
+  /** For help texts: `Redis`. */
+  readonly title: string;
+  /** For help texts: what connects to the server. */
+  readonly clients: string;
+  /** Replica i of `quorate local` listens at this port plus i. */
+  readonly localPort: number;
+  /** Set if people use the address as a URL: `http`. */
+  readonly scheme?: string;
+  /** Besides `listen` and `tls`. Keys have no dot: `hosts` is `NAME.hosts` in the configuration, and `settings.hosts` of the host. */
+  readonly settings?: readonly Setting[];
+  /** Resolves when the server listens. Rejects with a `ServerError` if it cannot. */
+  start(host: ServerHost<Settings>): Promise<ClientServer>;
+}
+
+/** What a replica gives to each of its servers. */
+export interface ServerHost<Settings extends object = object> {
+  readonly replica: RunningReplica;
+  readonly access: Access;
+  readonly listen: Listen;
+  /** Undefined: the server uses no TLS. */
+  readonly tls: ServerTls | undefined;
+  /** Only the settings that have a value. */
+  readonly settings: Settings;
+  readonly log: Log;
+  readonly instruments: Instruments;
+  /** The open servers of the replica. The list grows while the replica starts. */
+  readonly servers: readonly ClientServer[];
+  /** Returns an id that no other client of any server in the cluster has. */
+  readonly nextClientId: () => number;
+}

@@ -1,0 +1,20 @@
+// The host for a server under test, without the other servers of a replica.
+import { createMetrics } from "@quorate/replica";
+import { clientIds, type RunningReplica, type ServerHost, SILENT } from "@quorate/server";
+import { createTestAccess } from "./access.ts";
+
+/** The server listens on a free port of loopback. */
+export function testHost(replica: RunningReplica, fields: Partial<ServerHost> = {}): ServerHost {
+  return {
+    replica,
+    access: fields.access ?? createTestAccess(replica),
+    listen: { host: "127.0.0.1", port: 0 },
+    tls: undefined,
+    settings: {},
+    log: SILENT,
+    instruments: fields.instruments ?? createMetrics([]).instruments,
+    servers: [],
+    nextClientId: clientIds(replica),
+    ...fields,
+  };
+}
