@@ -27,6 +27,10 @@ describe("examples", () => {
     checkAuction(runExample("auction"));
   });
 
+  it("presence: a deadline of the service passes although a replica was killed, and the simulator finds no violation", () => {
+    expect(runExample("presence")).toMatch(/the valve is lost once[\s\S]*seed 3: held/);
+  });
+
   it("tell how to run each of them", () => {
     const folders = readdirSync(join(root, "examples"), { withFileTypes: true }).filter((entry) => entry.isDirectory());
     for (const { name } of folders)
