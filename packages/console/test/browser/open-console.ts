@@ -45,9 +45,13 @@ export class LocalCluster {
     return `http://127.0.0.1:${8000 + this.#offset + replica}/`;
   }
 
+  connect(replica: number): Promise<RespClient> {
+    return RespClient.connect(7000 + this.#offset + replica);
+  }
+
   /** Runs a Redis command on a replica. Returns the reply as text. */
   async redis(replica: number, ...words: readonly string[]): Promise<string> {
-    const client = await RespClient.connect(7000 + this.#offset + replica);
+    const client = await this.connect(replica);
     const reply = await client.run(...words);
     client.close();
     return reply;
