@@ -1,7 +1,5 @@
-// Writes docs/commands.md from the machine's table of commands.
+// Writes the command reference into docs/.
 import { writeFileSync } from "node:fs";
-import { commandReference, kernelModule } from "@quorate/machine";
-import { redisModule } from "@quorate/redis/module";
+import { commandPages } from "./command-pages.ts";
 
-const page = new URL("../docs/commands.md", import.meta.url);
-writeFileSync(page, commandReference([redisModule, kernelModule].flatMap(({ families }) => families)));
+for (const [path, text] of commandPages()) writeFileSync(new URL(`../docs/${path}`, import.meta.url), text);

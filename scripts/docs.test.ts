@@ -1,12 +1,13 @@
 // Checks the documentation against the repository: links, commands and scripts.
 import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { dirname, join, relative } from "node:path";
+import { basename, dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { atScale } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 import { EXIT } from "../packages/node/src/cli/exit-code.ts";
 import { createProgram, runCommand } from "../packages/node/src/cli/program.ts";
 import { main as runSim } from "../packages/sim/src/cli/main.ts";
+import { workspacesOf } from "./workspaces.mjs";
 
 const root = join(dirname(fileURLToPath(import.meta.url)), "..");
 const SKIPPED = ["node_modules", ".git", ".campaign", "dist"];
@@ -94,6 +95,22 @@ describe("documentation", () => {
     // Some pages show a configuration that is refused.
     expect([EXIT.ok, EXIT.configuration], output).toContain(code);
     expect(output).not.toBe("");
+  });
+
+  it("shows every package in the architecture", () => {
+    const [page, picture] = ["architecture.md", "pictures/layout.svg"].map((path) =>
+      readFileSync(join(root, "docs", path), "utf8"),
+    );
+    for (const { folder } of workspacesOf(root)) {
+      expect(page).toContain(`| \`${folder}\` |`);
+      if (folder !== "packages/test-kit") expect(picture).toContain(`>${basename(folder)}</text>`);
+    }
+  });
+
+  it("names only paths that exist", () => {
+    for (const { path, text } of pages)
+      for (const [, named = ""] of text.matchAll(/`((?:packages|services|scripts)\/[\w./-]+)`/g))
+        if (!/NAME|node\/console/.test(named)) expect(existsSync(join(root, named)), `${path}: ${named}`).toBe(true);
   });
 
   it("explains every verb of the quorate command", () => {

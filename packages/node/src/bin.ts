@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// The `quorate` command: connects `command/` to the process.
+// The `quorate` command: connects `cli/` to the process.
 import { fileURLToPath } from "node:url";
 import { setFlagsFromString } from "node:v8";
 import type { HostEvent } from "./cli/io.ts";

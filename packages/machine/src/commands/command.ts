@@ -3,7 +3,7 @@
 // To add a command:
 //
 // 1. Add a `CommandDefinition` to the family's file, for example `strings.ts`. A new family must also be listed in its
-//    module. Arity checks, COMMAND DOCS and docs/commands.md follow from the definition.
+//    module. Arity checks, COMMAND DOCS and the command reference follow from the definition.
 // 2. `run` receives the words after the name. A word is a `ByteString`: one character per byte. Compare options with
 //    `word(arg) === "nx"`. Parse numbers with `commands/arguments.ts`, which returns the error texts of Redis.
 // 3. Read and change keys only through `context.keys`. Open a collection with `readCollection` (undefined if the key is

@@ -1,19 +1,13 @@
-// Generates docs/commands.md from the command definitions. A test runs all examples.
+// Generates a page of the command reference from the command definitions. A test runs all examples.
 import type { CommandDefinition, CommandFamily } from "./command.ts";
 
-const HEAD = `# Commands
-
-Generated from the command definitions by \`npm run docs\`. The tests run all examples; the output is that of \`redis-cli\`.
-Commands that exist in Redis behave as in version 7.0, except for [these differences](reference/redis-compatibility.md).
-Commands with a dot in their name are specific to Quorate.`;
-
-/** The page for these families. docs/commands.md contains only the built-in ones. */
-export function commandReference(families: readonly CommandFamily[]): string {
+/** The page for these families. `head` is its title and introduction. */
+export function commandReference(head: string, families: readonly CommandFamily[]): string {
   const index = families.map(({ title, commands }) => {
     const names = commands.map(({ name }) => `[${name}](#${anchor(name)})`).sort();
     return `- **${title}** (${commands.length}): ${names.join(", ")}`;
   });
-  return `${[HEAD, index.join("\n"), ...families.map(section)].join("\n\n")}\n`;
+  return `${[head, index.join("\n"), ...families.map(section)].join("\n\n")}\n`;
 }
 
 function section({ title, commands }: CommandFamily): string {

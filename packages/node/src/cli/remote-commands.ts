@@ -162,7 +162,7 @@ export function addCall(program: Command, context: Context): void {
   program
     .command("call")
     .description("run one command on a replica: quorate call SET a 1")
-    .argument("<word...>", "the command and its arguments; see docs/commands.md")
+    .argument("<word...>", "the command and its arguments; see docs/commands.md and docs/commands/")
     // Every word after the command's name belongs to the command, also those that look like flags.
     .passThroughOptions()
     .option("--url <url>", URL_HELP)

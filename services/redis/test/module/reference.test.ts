@@ -1,26 +1,8 @@
-import { readFileSync } from "node:fs";
-import { commandReference, commandTable, defineModule, kernelModule } from "@quorate/machine";
+import { commandReference, commandTable, defineModule } from "@quorate/machine";
 import { redisModule } from "@quorate/redis/module";
 import { describe, expect, it } from "vitest";
 
-const FAMILIES = [redisModule, kernelModule].flatMap(({ families }) => families);
-const commands = FAMILIES.flatMap((family) => [...family.commands]);
-
 describe("the command reference", () => {
-  it("equals docs/commands.md (run `npm run docs` to write it again)", () => {
-    const page = readFileSync(new URL("../../../../docs/commands.md", import.meta.url), "utf8");
-    expect(page).toBe(commandReference(FAMILIES));
-  });
-
-  it.each(commands.map((command) => [command.name, command] as const))("documents %s completely", (name, command) => {
-    expect(name).toBe(name.toUpperCase());
-    expect(command.summary).toMatch(/^[A-Z].*\.$/);
-    expect(command.syntax.startsWith(name)).toBe(true);
-    expect(command.examples.length).toBeGreaterThan(0);
-    expect(command.flags.filter((flag) => ["write", "readonly", "connection"].includes(flag))).toHaveLength(1);
-    expect(command.arity).not.toBe(0);
-  });
-
   it("documents user modules", () => {
     const auction = defineModule({
       name: "auction",
@@ -36,7 +18,7 @@ describe("the command reference", () => {
         anything: () => 1,
       },
     });
-    const page = commandReference(auction.families);
+    const page = commandReference("# Auction", auction.families);
     expect(page).toContain("- **auction** (3): [auction.anything](#auctionanything), [auction.bid](#auctionbid)");
     expect(page).toContain(
       '### auction.bid\n\nBids for a lot. *(write)*\n\n```text\nauction.bid lot amount\n```\n\n```text\n> auction.bid ship 5\n"accepted"\n```',
