@@ -19,6 +19,6 @@ export function flawsOf(
     ...findings.map(({ what }) => what),
     ...(writes < WRITES_PER_SECOND_MIN ? [`${writes} writes a second, fewer than ${WRITES_PER_SECOND_MIN}`] : []),
     ...(writeMs > WRITE_MS_MAX ? [`a write takes ${writeMs} ms, more than ${WRITE_MS_MAX}`] : []),
-    ...(samples.failed.some((count) => count !== null && count > 0) ? ["commands have failed"] : []),
+    ...(recent(samples.failed).some((count) => count > 0) ? ["commands have failed"] : []),
   ].map((flaw) => `${member}: ${flaw}`);
 }
