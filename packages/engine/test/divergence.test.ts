@@ -1,7 +1,8 @@
 import { type Committee, encodeCommand } from "@quorate/core";
-import { type Answer, type Replica, ReplicatedState, World, wordsOf } from "@quorate/sim";
+import { type Answer, type Replica, World, wordsOf } from "@quorate/sim";
 import { scaled } from "@quorate/test-kit";
 import { expect, it, onTestFinished, vi } from "vitest";
+import { MachineAdapter } from "../src/machine-adapter.ts";
 import { decodeMessage, encodeMessage, HEADS } from "../src/messages.ts";
 import type { Rules } from "../src/options.ts";
 import { VERDICT_KIND } from "../src/order/divergence.ts";
@@ -187,7 +188,7 @@ it("false digests of a Byzantine member stop no replica, and cause neither recor
     if (message?.kind !== HEADS) receive(from, frame);
     else lie = (checkpoint) => receive(from, encodeMessage({ ...message, checkpoint, digest: "00" }));
   };
-  const digest = vi.spyOn(ReplicatedState.prototype, "digest");
+  const digest = vi.spyOn(MachineAdapter.prototype, "digest");
   onTestFinished(() => digest.mockRestore());
   for (let step = 0; step < 30; step++) {
     for (const ahead of [1, -1, 0, 2]) lie(victim.index + ahead);

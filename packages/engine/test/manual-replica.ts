@@ -1,7 +1,7 @@
 // A replica on ports that are driven by hand.
 import { createMachine, MemoryStore } from "@quorate/machine";
 import { redisModule } from "@quorate/redis/module";
-import { type CommandTicket, ReplicatedState } from "@quorate/sim";
+import { adaptMachine, type CommandTicket } from "@quorate/sim";
 import { BLOCK_KIND } from "../src/dag/block.ts";
 import { DEFAULT_RULES, DEFAULT_TUNING } from "../src/options.ts";
 import type { LogRecord } from "../src/ports.ts";
@@ -13,12 +13,10 @@ import { committeeOf } from "./committee.ts";
 export class ManualReplica {
   /** The commands that are applied, in order. */
   readonly applied: string[] = [];
-  readonly machine = new ReplicatedState(createMachine({ modules: [redisModule], store: new MemoryStore() }), {
+  readonly machine = adaptMachine(createMachine({ modules: [redisModule], store: new MemoryStore() }), {
     committed: ({ blocks }) => {
       for (const { payload } of blocks) this.applied.push(...payload.map((bytes) => new TextDecoder().decode(bytes)));
     },
-    answered: () => undefined,
-    restored: () => undefined,
   });
   readonly records: LogRecord[] = [];
   readonly sent: { readonly to: number; readonly frame: Uint8Array }[] = [];

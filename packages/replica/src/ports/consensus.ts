@@ -17,6 +17,7 @@ import {
   createRuntime,
   type EngineOptions,
   MARKS,
+  MachineAdapter,
   type Mark,
   type MarkFacts,
   type Runtime,
@@ -32,7 +33,7 @@ import type { Transport } from "../transport/transport.ts";
 import { DivergenceError } from "./divergence.ts";
 import { DiskLog, MemoryLog } from "./log.ts";
 import { NodeLoop } from "./loop.ts";
-import { type CommandTicket, ReplicatedMachine } from "./machine.ts";
+import { type CommandTicket, machineHooks, type ReplicaHooks } from "./machine.ts";
 import { Reads } from "./reads.ts";
 import { type ConsensusStatus, readinessOf, type Standing, statusOf, waitingOf } from "./status.ts";
 
@@ -72,7 +73,8 @@ interface ClientCommandOptions extends Pick<InstanceOptions, "clock" | "observer
 export class Consensus {
   readonly #options: ConsensusOptions;
   readonly #runtime: Runtime<CommandTicket>;
-  readonly #machine: ReplicatedMachine;
+  readonly #hooks: ReplicaHooks;
+  readonly #machine: MachineAdapter<Reply>;
   readonly #loop: NodeLoop;
   readonly #reads: Reads;
   readonly #pending: ClientCommandOptions;
@@ -94,13 +96,14 @@ export class Consensus {
     this.#heardAt = engine.committee.members.map(() => clock.monotonic());
     this.#pending = { clock, observer, refusal: this.#refusal };
     this.#loop = new NodeLoop(clock, this.#turn);
-    this.#machine = new ReplicatedMachine({
+    this.#hooks = machineHooks({
       ...options,
       applied: (index) => {
         this.#reads.applied();
         onCommit(index);
       },
     });
+    this.#machine = new MachineAdapter(machine, this.#hooks);
     this.#runtime = createRuntime<CommandTicket>(engine, {
       loop: this.#loop,
       log: blockLog === undefined ? new MemoryLog() : new DiskLog({ blockLog, guard: this.#guard, failed, synced }),
@@ -129,7 +132,7 @@ export class Consensus {
       },
     });
     await begun;
-    this.#machine.started();
+    this.#hooks.started();
   }
 
   get #standing(): Standing {
@@ -201,7 +204,7 @@ export class Consensus {
   snapshot(): MachineSnapshot | undefined {
     let snapshot: MachineSnapshot | undefined;
     this.#guard(() => {
-      snapshot = this.#machine.wholeSnapshot();
+      snapshot = this.#machine.machineSnapshot();
     });
     return snapshot;
   }

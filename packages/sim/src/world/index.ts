@@ -6,6 +6,6 @@ export { type DiskModel, FAST_DISK } from "./disk.ts";
 export { Events } from "./events.ts";
 export { type Endpoint, Network } from "./network.ts";
 export type { Answer, Replica, ReplicaObserver, StartKind } from "./replica.ts";
-export { type AppliedCommit, type CommandTicket, ReplicatedState } from "./state.ts";
+export { type AppliedCommit, adaptMachine, type CommandTicket } from "./state.ts";
 export { createToyCrypto } from "./toy-crypto.ts";
 export { type Adversaries, World, type WorldOptions } from "./world.ts";

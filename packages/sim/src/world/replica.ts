@@ -28,7 +28,7 @@ import type { Disk } from "./disk.ts";
 import type { Events } from "./events.ts";
 import type { Endpoint } from "./network.ts";
 import { Server, type WaitingRequest } from "./server.ts";
-import { type AppliedCommit, type CommandTicket, ReplicatedState } from "./state.ts";
+import { type AppliedCommit, adaptMachine, type CommandTicket } from "./state.ts";
 import { describeFrame, EVENT, type Trace } from "./trace.ts";
 
 /** How a process started: for the first time, with its log, or without what its log had contained. */
@@ -310,7 +310,7 @@ export class Replica implements Endpoint {
         },
         flush: () => undefined,
       },
-      machine: new ReplicatedState(this.machine, {
+      machine: adaptMachine(this.machine, {
         committed: (commit) => {
           this.#act();
           trace.add(EVENT.commit, self, commit.index, commit.blocks.length);
@@ -319,11 +319,7 @@ export class Replica implements Endpoint {
           for (const read of this.#overdue.splice(0)) this.#query(read);
           this.#flushLater();
         },
-        answered: ({ blocks, index }) =>
-          this.#server.committed(
-            index,
-            blocks.reduce((count, { payload }) => count + payload.length, 0),
-          ),
+        answered: (index, commands) => this.#server.committed(index, commands),
         restored: (index, digest) => {
           trace.add(EVENT.restored, self, index, 0);
           trace.line(self, () => `takes over the state of commit ${index}`);

@@ -1,15 +1,6 @@
-// The state machine behind the engine's port, in memory.
-import type { CommandGroup, CommitIndex, Digest, Millis, AppliedCommit as Results, Round } from "@quorate/core";
-import {
-  type Commit,
-  type CommittedBlock,
-  commandsOf,
-  type Progress,
-  type StateMachine,
-  type StateRestore,
-  type StateSnapshot,
-  type Ticket,
-} from "@quorate/engine";
+// The simulator's hooks for the engine's `MachineAdapter`: they report commits to the checkers, and pause long commits.
+import type { CommandGroup, CommitIndex, Digest, Millis, Round } from "@quorate/core";
+import { type CommittedBlock, commandsOf, MachineAdapter, type Ticket, WORK_MS_MAX } from "@quorate/engine";
 import type { Machine, Reply } from "@quorate/machine";
 
 export interface CommandTicket extends Ticket {
@@ -36,7 +27,7 @@ export interface StateObserver {
   /** Called before the replies to the commands. */
   committed(commit: AppliedCommit): void;
   /** Called after the replies. */
-  answered(commit: AppliedCommit): void;
+  answered(index: CommitIndex, commands: number): void;
   restored(index: CommitIndex, digest: Digest): void;
 }
 
@@ -48,75 +39,23 @@ const groupOf = ({ aheadMs, author, payload, round, time }: CommittedBlock): App
   payload: commandsOf(payload),
 });
 
-export class ReplicatedState implements StateMachine<CommandTicket> {
-  readonly #machine: Machine;
-  readonly #observer: StateObserver;
-  nextDeadline: Millis;
-  #current: Generator<undefined, Results<Reply>> | undefined;
-
-  constructor(machine: Machine, observer: StateObserver) {
-    this.#machine = machine;
-    this.#observer = observer;
-    this.nextDeadline = machine.nextDeadline ?? Number.POSITIVE_INFINITY;
-  }
-
-  get index(): CommitIndex {
-    return this.#machine.index;
-  }
-
-  /** Every third commit takes several turns. */
-  apply(commit: Commit<CommandTicket>): Progress {
-    this.#current ??= this.#begin(commit);
-    const stepsMax = commit.index % 3 === 0 ? 2 : Number.POSITIVE_INFINITY;
-    for (let steps = 0; steps < stepsMax; steps++) {
-      const { done, value } = this.#current.next();
-      if (done !== true) continue;
-      this.#current = undefined;
-      this.#finish(commit, value);
-      return "done";
-    }
-    return "working";
-  }
-
-  #begin({ blocks, digest, index, time }: Commit<CommandTicket>): Generator<undefined, Results<Reply>> {
-    return this.#machine.applyInSteps({ index, time, chainDigest: digest }, blocks.map(groupOf));
-  }
-
-  #finish({ blocks, digest, index, time }: Commit<CommandTicket>, { nextDeadline, replies }: Results<Reply>): void {
-    this.nextDeadline = nextDeadline ?? Number.POSITIVE_INFINITY;
-    const commit = { index, time, digest, blocks: blocks.map(groupOf), replies };
-    this.#observer.committed(commit);
-    for (const [at, { tickets }] of blocks.entries())
-      for (const [nth, ticket] of (tickets ?? []).entries()) ticket.reply(replies[at]![nth]!);
-    this.#observer.answered(commit);
-  }
-
-  digest(): Digest {
-    return this.#machine.digest;
-  }
-
-  snapshot(): StateSnapshot {
-    const { close, pieces } = this.#machine.snapshot();
-    return { pieces: pieces[Symbol.iterator](), close };
-  }
-
-  restore(): StateRestore {
-    const pieces: Uint8Array[] = [];
-    return {
-      write: (piece) => void pieces.push(piece),
-      finish: (index, digest) => {
-        try {
-          this.#machine.restore(pieces, { index, digest });
-        } catch {
-          // The pieces do not match the digest.
-          return false;
-        }
-        this.#current = undefined;
-        this.nextDeadline = this.#machine.nextDeadline ?? Number.POSITIVE_INFINITY;
-        this.#observer.restored(index, digest);
-        return true;
-      },
-      abort: () => undefined,
-    };
-  }
+export function adaptMachine(machine: Machine, observer: Partial<StateObserver>): MachineAdapter<Reply> {
+  // Steps take no virtual time. By this clock of their own, every third commit pauses after two steps.
+  let workMs = 0;
+  let stepMs = 0;
+  return new MachineAdapter<Reply>(machine, {
+    now: () => (workMs += stepMs),
+    begin(index) {
+      stepMs = index % 3 === 0 ? WORK_MS_MAX / 2 : 0;
+      return undefined;
+    },
+    applied: ({ blocks, digest, index, time }, replies) =>
+      observer.committed?.({ index, time, digest, blocks: blocks.map(groupOf), replies }),
+    answered: ({ blocks, index }) =>
+      observer.answered?.(
+        index,
+        blocks.reduce((count, block) => count + block.commands, 0),
+      ),
+    restored: (index, digest) => observer.restored?.(index, digest),
+  });
 }
