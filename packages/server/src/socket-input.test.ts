@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import { connect as connectTls, createServer as createTlsServer } from "node:tls";
 import { expect, it, onTestFinished } from "vitest";
 import { onInput } from "./socket-input.ts";
 
@@ -15,6 +16,45 @@ async function socketPair(): Promise<readonly [Socket, Socket]> {
   });
   return [sender, receiver];
 }
+
+/** A shared key takes the place of a certificate. */
+async function tlsSocketPair(): Promise<readonly [Socket, Socket]> {
+  const psk = randomBytes(32);
+  const server = createTlsServer({ pskCallback: () => psk }).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  const sender = connectTls({
+    host: "127.0.0.1",
+    port: (server.address() as AddressInfo).port,
+    pskCallback: () => ({ psk, identity: "test" }),
+    checkServerIdentity: () => undefined,
+  });
+  const [[receiver]] = await Promise.all([once(server, "secureConnection"), once(sender, "secureConnect")]);
+  server.close();
+  onTestFinished(() => {
+    for (const socket of [sender, receiver]) socket.destroy();
+  });
+  return [sender, receiver];
+}
+
+// This test fails if a version of Node.js changes the internals that `onInput` uses. Sockets then work, but more slowly.
+it.each([
+  ["plain", socketPair],
+  ["TLS", tlsSocketPair],
+])("onInput bypasses the stream at both ends of a %s connection", async (_, createPair) => {
+  const sockets = await createPair();
+  const sent = randomBytes(200_000);
+  let streamEvents = 0;
+  const received = sockets.map(async (socket) => {
+    const pieces: Buffer[] = [];
+    onInput(socket, (bytes) => pieces.push(bytes));
+    socket.on("data", () => streamEvents++);
+    socket.end(sent);
+    await once(socket, "end");
+    return Buffer.concat(pieces).equals(sent);
+  });
+  expect(await Promise.all(received)).toEqual([true, true]);
+  expect(streamEvents).toBe(0);
+});
 
 it("onInput delivers all bytes in order and buffers few when the listener pauses", async () => {
   const [sender, receiver] = await socketPair();
