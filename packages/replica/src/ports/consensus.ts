@@ -124,8 +124,14 @@ export class Consensus {
     this.#checking = setInterval(() => this.#check(), CHECK_MS).unref();
     const { clock, transport } = this.#options;
     await transport.open({
-      up: (peer) => this.#guard(() => this.#runtime.linkUp(peer)),
-      down: (peer) => this.#guard(() => this.#runtime.linkDown(peer)),
+      up: (peer, isLoopback) => {
+        if (isLoopback) this.#loop.loopbackPeers.add(peer);
+        this.#guard(() => this.#runtime.linkUp(peer));
+      },
+      down: (peer) => {
+        this.#loop.loopbackPeers.delete(peer);
+        this.#guard(() => this.#runtime.linkDown(peer));
+      },
       frame: (from, bytes) => {
         this.#heardAt[from] = clock.monotonic();
         this.#guard(() => this.#runtime.receive(from, bytes));

@@ -1,4 +1,5 @@
 // The event loop as the engine uses it: one turn for each pass.
+import type { AuthorIndex } from "@quorate/core";
 import type { Loop } from "@quorate/engine";
 import type { Clock } from "../clock.ts";
 
@@ -12,6 +13,8 @@ const NEVER_NOTIFIED = new Int32Array(new SharedArrayBuffer(4));
 export class NodeLoop implements Loop {
   readonly now: () => number;
   readonly wall: () => number;
+  /** The members whose link is up and on loopback. */
+  readonly loopbackPeers: Set<AuthorIndex> = new Set();
   readonly #guard: (run: () => void) => void;
   #run: () => void = () => undefined;
   #time = Number.POSITIVE_INFINITY;
@@ -42,10 +45,10 @@ export class NodeLoop implements Loop {
 
   /**
    * Linux usually wakes the reader of a local socket on the writer's processor, where the reader waits until the writer sleeps.
-   * Node.js has no `sched_yield`, so this is a short sleep.
+   * Node.js has no `sched_yield`, so this is a short sleep. It only helps peers on this machine.
    */
   yieldProcessor(): void {
-    Atomics.wait(NEVER_NOTIFIED, 0, 0, YIELD_MS);
+    if (this.loopbackPeers.size > 0) Atomics.wait(NEVER_NOTIFIED, 0, 0, YIELD_MS);
   }
 
   stop(): void {

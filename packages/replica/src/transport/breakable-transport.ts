@@ -90,9 +90,9 @@ export class BreakableTransport implements Transport {
   #eventsOf(transport: Transport, events: TransportEvents): TransportEvents {
     const isCurrent = () => this.#transport === transport && !this.#isClosed;
     return {
-      up: (peer) => {
+      up: (peer, isLoopback) => {
         this.#up.add(peer);
-        events.up(peer);
+        events.up(peer, isLoopback);
       },
       down: (peer) => {
         if (isCurrent() && this.#up.delete(peer)) events.down(peer);

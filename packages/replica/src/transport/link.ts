@@ -50,6 +50,10 @@ export class Link {
     return this.#ended;
   }
 
+  get isLoopback(): boolean {
+    return this.#wires.blocks?.isLoopback === true;
+  }
+
   has(channel: Channel): boolean {
     return this.#wires[channel] !== undefined;
   }

@@ -234,7 +234,7 @@ class MemoryTransport implements Transport {
   up(peer: AuthorIndex, link: PairLink): void {
     if (this.#closed || !link.alive) return;
     this.#up.set(peer, link);
-    this.#events?.up(peer);
+    this.#events?.up(peer, false);
   }
 
   down(peer: AuthorIndex, link: PairLink): void {

@@ -54,8 +54,8 @@ export class LinkedPeers implements Peers {
       flush: () => transport.flush(),
       open: (events) =>
         transport.open({
-          up: (member) => {
-            events.up(member);
+          up: (member, isLoopback) => {
+            events.up(member, isLoopback);
             this.#up(member, transport);
           },
           down: (member) => {

@@ -246,7 +246,7 @@ class Links implements TlsTransport {
     this.#reported[peer] = link;
     this.#dialers[peer]?.up();
     this.#log.info({ peer: this.#name(peer) }, "link up");
-    this.#report((events) => events.up(peer));
+    this.#report((events) => events.up(peer, link.isLoopback));
   }
 
   #frame(link: Link, bytes: Uint8Array): void {

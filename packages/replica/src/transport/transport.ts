@@ -3,7 +3,8 @@ import type { AuthorIndex } from "@quorate/core";
 import type { Links } from "@quorate/engine";
 
 export interface TransportEvents {
-  up(peer: AuthorIndex): void;
+  /** `isLoopback`: the link is a connection to a loopback address, so the peer runs on this machine. */
+  up(peer: AuthorIndex, isLoopback: boolean): void;
   down(peer: AuthorIndex): void;
   frame(from: AuthorIndex, bytes: Uint8Array): void;
 }

@@ -6,7 +6,7 @@
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import type { TLSSocket } from "node:tls";
-import { onInput } from "@quorate/server";
+import { isLoopback, onInput } from "@quorate/server";
 import type { LinkEnd } from "./facts.ts";
 import { FrameReader, LENGTH_BYTES, Oversize } from "./frame-reader.ts";
 
@@ -56,6 +56,11 @@ export class Wire {
     socket.on("end", () => this.#end("closed", "the peer closed the connection"));
     socket.on("error", (error: NodeJS.ErrnoException) => this.#end("failed", error.code ?? error.message));
     socket.on("close", () => this.#end("closed", "the connection was closed"));
+  }
+
+  get isLoopback(): boolean {
+    // A listener on `::` reports an IPv4 address with this prefix.
+    return isLoopback(this.#raw.remoteAddress?.replace(/^::ffff:/, "") ?? "");
   }
 
   /** Bytes that the socket has not taken yet. */

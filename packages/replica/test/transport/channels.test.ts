@@ -1,5 +1,8 @@
 import { setTimeout as sleep, setImmediate as turn } from "node:timers/promises";
+import { atEnd, waitUntil } from "@quorate/test-kit";
 import { expect, it } from "vitest";
+import { BreakableTransport, NO_LINK_FAULTS } from "../../src/transport/breakable-transport.ts";
+import { LinkedPeers } from "../../src/transport/peers.ts";
 import { framed, greet, rawTls } from "./raw-peer.ts";
 import { TEST_TUNING, TlsCluster } from "./tls-cluster.ts";
 
@@ -81,4 +84,16 @@ it("the TLS transport sends some bulk frames even if blocks always wait", async 
   expect(queued().blocks).toBeGreaterThan(0);
   expect(isUp()).toBe(true);
   await close();
+});
+
+it("both ends of a TLS link to 127.0.0.1 report a peer on loopback, also through the wrappers", async () => {
+  const cluster = new TlsCluster(2);
+  const reports: boolean[] = [];
+  for (const index of [1, 0]) {
+    const transport = new LinkedPeers().share(new BreakableTransport(() => cluster.transport(index), NO_LINK_FAULTS));
+    atEnd(() => transport.close());
+    await transport.open({ up: (_, isLoopback) => reports.push(isLoopback), down: () => {}, frame: () => {} });
+  }
+  await waitUntil(() => reports.length === 2);
+  expect(reports).toEqual([true, true]);
 });

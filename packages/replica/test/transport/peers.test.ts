@@ -19,7 +19,7 @@ async function link() {
     void shared.open({ up() {}, down() {}, frame() {} });
   });
   peers.serve("echo", { up() {}, down() {}, answer: (_, request) => request });
-  events.up(1);
+  events.up(1, false);
   const receive = (kind: number, text: string) => events.frame(1, Buffer.from(String.fromCharCode(kind) + text));
   return { events, peers, receive, sent };
 }
@@ -66,7 +66,7 @@ it("a request reaches only the server of its service, and each server learns of 
   };
   for (const text of ['["other",1]', '["echo",2]', '["unknown",3]', '"echo"']) ask(text);
   events.down(1);
-  events.up(1);
+  events.up(1, false);
   stop();
   ask('["other",4]');
   expect(sent).toEqual(['"other"', "2", "", "", ""]);
