@@ -1,7 +1,7 @@
 // The allowed imports. The manifests say it per package; these rules say it per folder. Import cycles are Biome's
 // (noImportCycles): it tells imports of types, which may go both ways, from those that load a file.
 const inside = (path) => `^packages/${path}`;
-const API_TYPES = inside("client/src/api\\.ts");
+const API_TYPES = inside("client/src/base/api\\.ts");
 
 /** Of the workspace, the source files at `path` may import only the files at `allowed`. */
 const only = (name, path, allowed) => ({

@@ -4,7 +4,7 @@ import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { endScope } from "@quorate/test-kit";
 import { type ProcessCluster, startProcessCluster } from "@quorate/test-kit/process-cluster";
-import { now, pause } from "./clock.ts";
+import { now, pause } from "./load/clock.ts";
 import { ConnectionEnded, RedisClient, RespError } from "./load/redis.ts";
 
 const REPLICAS = 5;

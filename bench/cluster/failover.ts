@@ -5,10 +5,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { main as runSimCommand } from "../../packages/sim/src/cli/main.ts";
 import { type Bundle, copyBundle } from "./bundle.ts";
-import { now } from "./clock.ts";
 import { etcdVersion, startEtcd } from "./etcd.ts";
 import { commonNotes, failoverTable, printRun, sum } from "./failover-table.ts";
 import { type Durations, type Fault, type FaultRunReport, type Injection, runWithFaults } from "./fault-run.ts";
+import { now } from "./load/clock.ts";
 import { startReplicas } from "./members.ts";
 import type { Network } from "./network.ts";
 

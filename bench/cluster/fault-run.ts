@@ -4,9 +4,9 @@
 // A member is unhealthy from the start of its fault until its clients are served again. The report covers the clients of all
 // other members.
 import { loadavg } from "node:os";
-import { now, pause } from "./clock.ts";
-import { LoadGenerator } from "./load/generator.ts";
+import { now, pause } from "./load/clock.ts";
 import type { LoadReport, ProtocolName, Window, WindowReport } from "./load/messages.ts";
+import { LoadGenerator } from "./load-generator.ts";
 import type { Members } from "./members.ts";
 import { type Cut, inNamespaces, type Network, namespacesProblem, onLoopback } from "./network.ts";
 

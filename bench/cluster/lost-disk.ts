@@ -3,7 +3,7 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { endScope } from "@quorate/test-kit";
 import { type ProcessCluster, startProcessCluster } from "@quorate/test-kit/process-cluster";
-import { now, pause } from "./clock.ts";
+import { now, pause } from "./load/clock.ts";
 import { RedisClient } from "./load/redis.ts";
 
 const MIB = 2 ** 20;

@@ -8,7 +8,7 @@ import { defaultCrash } from "@quorate/core";
 import { endProcess, startProcess } from "@quorate/test-kit";
 import { CONFIG_FILE, makeCluster } from "../../packages/node/src/config/new-cluster.ts";
 import type { Bundle } from "./bundle.ts";
-import { now, pause } from "./clock.ts";
+import { now, pause } from "./load/clock.ts";
 import type { Network } from "./network.ts";
 
 const READY_MS = 120_000;

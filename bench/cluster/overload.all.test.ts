@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { expect, it } from "vitest";
 import { copyBundle } from "./bundle.ts";
-import { now, pause } from "./clock.ts";
+import { now, pause } from "./load/clock.ts";
 import { startReplicas } from "./members.ts";
 import { type Address, onLoopback } from "./network.ts";
 

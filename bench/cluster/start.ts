@@ -1,7 +1,7 @@
 // The time that a replica takes to start, with a small and with a large state. The process includes Node.js itself.
 import { endScope } from "@quorate/test-kit";
 import { type ProcessCluster, startProcessCluster } from "@quorate/test-kit/process-cluster";
-import { now, pause } from "./clock.ts";
+import { now, pause } from "./load/clock.ts";
 import { RedisClient } from "./load/redis.ts";
 
 const MIB = 2 ** 20;

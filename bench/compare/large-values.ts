@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { Redis } from "ioredis";
 import { copyBundle } from "../cluster/bundle.ts";
-import { now, pause } from "../cluster/clock.ts";
+import { now, pause } from "../cluster/load/clock.ts";
 import { startReplicas } from "../cluster/members.ts";
 import { onLoopback } from "../cluster/network.ts";
 import { type System, startRedis } from "./jobs.ts";

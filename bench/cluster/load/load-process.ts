@@ -3,7 +3,7 @@
 import { writeFileSync } from "node:fs";
 import { printHistory } from "../../../packages/sim/src/history/event.ts";
 import { HistoryRecorder } from "../../../packages/sim/src/history/recorder.ts";
-import { now, pause } from "../clock.ts";
+import { now, pause } from "./clock.ts";
 import type { ConnectOptions, LoadReport, Request, Response, Target } from "./messages.ts";
 import { type Protocol, protocols, type Reader } from "./protocol.ts";
 import { RecordedClient } from "./recorded-client.ts";

@@ -1,7 +1,7 @@
 // Clients whose operations are recorded for the linearizability checker: they read, write, compare-and-set and append on a
 // few shared keys. Every few seconds they use new keys, so that the history of each key stays short enough to check.
 import type { HistoryRecorder } from "../../../packages/sim/src/history/recorder.ts";
-import { now, pause } from "../clock.ts";
+import { now, pause } from "./clock.ts";
 import type { Target } from "./messages.ts";
 import { ConnectionEnded, RedisClient, type Reply, RespError } from "./redis.ts";
 import type { ErrorLog } from "./writer.ts";

@@ -2,7 +2,7 @@
 //
 // A write is due at the time that the schedule gives, and its delay counts from then. The schedule does not wait for answers:
 // otherwise the load would stop during a pause, and the pause would look shorter than it is.
-import { now, pause } from "../clock.ts";
+import { now, pause } from "./clock.ts";
 import type { Target } from "./messages.ts";
 import type { Line, Protocol } from "./protocol.ts";
 

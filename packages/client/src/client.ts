@@ -1,10 +1,11 @@
 // The client: typed commands, pipelines, transactions, watches and leases.
-import type { ChangeStreamEvent, StatusReport } from "./api.ts";
-import { Deadline } from "./clock.ts";
-import type { Command, RepliesOf, ReplyOf, Word } from "./command.ts";
+import type { ChangeStreamEvent, StatusReport } from "./base/api.ts";
+import { Deadline } from "./base/clock.ts";
+import type { Command, RepliesOf, ReplyOf, Word } from "./base/command.ts";
+import { mapOutcome, type Outcome, QuorateError, RejectedError, unwrap, unwrapAll } from "./base/errors.ts";
+import type { Log } from "./base/log.ts";
 import { addMethods, bytesCmd, type Sender, type Sent, textCommands } from "./commands/commands.ts";
 import { type SentJson, sentJson } from "./commands/json-commands.ts";
-import { mapOutcome, type Outcome, QuorateError, RejectedError, unwrap, unwrapAll } from "./errors.ts";
 import {
   acquire,
   type LeaseClient,
@@ -15,7 +16,6 @@ import {
   type Winner,
 } from "./lease/acquire.ts";
 import type { Lease } from "./lease/lease.ts";
-import type { Log } from "./log.ts";
 import type { Http } from "./request/http.ts";
 import type { Call, RequestSender } from "./request/request-sender.ts";
 import { lastRevision, type Transaction, type TransactionReply, transactionCommand, update } from "./transaction.ts";

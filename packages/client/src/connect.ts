@@ -1,8 +1,9 @@
 // Creates a client from URLs and options. Validates both, and sends nothing before the first command.
+
+import { Deadline, sleep } from "./base/clock.ts";
+import { QuorateError, RejectedError } from "./base/errors.ts";
+import type { Log } from "./base/log.ts";
 import { type Client, createClient } from "./client.ts";
-import { Deadline, sleep } from "./clock.ts";
-import { QuorateError, RejectedError } from "./errors.ts";
-import type { Log } from "./log.ts";
 import { discoverFaults } from "./request/discover-faults.ts";
 import { Http } from "./request/http.ts";
 import { QuorumSender } from "./request/quorum-sender.ts";

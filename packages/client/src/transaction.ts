@@ -1,10 +1,10 @@
 // Atomic groups of commands: transactions with conditions, and optimistic updates.
-import type { JsonReply } from "./api.ts";
+import type { JsonReply } from "./base/api.ts";
+import { type Deadline, sleep } from "./base/clock.ts";
+import { type Command, type RepliesOf, read, type Word, write } from "./base/command.ts";
+import { mapOutcome, type Outcome, QuorateError, RejectedError, unwrapAll } from "./base/errors.ts";
+import { errorIn, integer, list, tuple } from "./base/reply.ts";
 import type { Client } from "./client.ts";
-import { type Deadline, sleep } from "./clock.ts";
-import { type Command, type RepliesOf, read, type Word, write } from "./command.ts";
-import { mapOutcome, type Outcome, QuorateError, RejectedError, unwrapAll } from "./errors.ts";
-import { errorIn, integer, list, tuple } from "./reply.ts";
 
 /** A condition of a transaction, created by `check`. */
 export interface Condition {

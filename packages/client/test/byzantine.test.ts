@@ -4,7 +4,7 @@ import { encodeCommand } from "@quorate/core";
 import { pause, scaled } from "@quorate/test-kit";
 import fc from "fast-check";
 import { afterEach, describe, expect, it, onTestFinished, vi } from "vitest";
-import type { CommandRequest } from "../src/api.ts";
+import type { CommandRequest } from "../src/base/api.ts";
 import {
   type Change,
   type Client,

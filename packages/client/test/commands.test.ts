@@ -2,7 +2,7 @@
 import { commandTable } from "@quorate/machine";
 import { redisModule } from "@quorate/redis/module";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { READS } from "../src/command.ts";
+import { READS } from "../src/base/command.ts";
 import { bytesCmd, type Client, check, cmd, connect, ReplyError } from "../src/index.ts";
 import { FakeCluster } from "./fake-cluster.ts";
 

@@ -14,7 +14,7 @@ import {
   type Reply,
 } from "@quorate/machine";
 import { redisModule } from "@quorate/redis/module";
-import type { Answer, Change, CommandRequest, JsonReply, JsonWord, Operation, Problem } from "../src/api.ts";
+import type { Answer, Change, CommandRequest, JsonReply, JsonWord, Operation, Problem } from "../src/base/api.ts";
 
 /** The state machine that all replicas share, and its log. */
 export class SharedState {

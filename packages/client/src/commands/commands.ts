@@ -1,7 +1,7 @@
 // Collects the typed commands of all families. `cmd` returns them as values for pipelines, transactions and timers; the
 // methods of the client send them.
-import { byName, type Command, type Word } from "../command.ts";
-import { anything, anythingInBytes, bytes, type Decode, text, type Value } from "../reply.ts";
+import { byName, type Command, type Word } from "../base/command.ts";
+import { anything, anythingInBytes, bytes, type Decode, text, type Value } from "../base/reply.ts";
 import { CoordinationCommands } from "./coordination-commands.ts";
 import { HashCommands } from "./hash-commands.ts";
 import { type JsonCommands, jsonCommands } from "./json-commands.ts";

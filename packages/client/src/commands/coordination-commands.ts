@@ -1,6 +1,6 @@
 // Commands without an equivalent in Redis: rate limits, bounded counters, timers, fences, and the holders of leases.
-import { type Command, read, type Word, write } from "../command.ts";
-import { type Decode, flag, integer, list, nothing, orNull, text, tuple } from "../reply.ts";
+import { type Command, read, type Word, write } from "../base/command.ts";
+import { type Decode, flag, integer, list, nothing, orNull, text, tuple } from "../base/reply.ts";
 import { Family, option } from "./family.ts";
 
 export interface RateResult {

@@ -1,6 +1,6 @@
 // The base class of the command families, and helpers for arguments. A method returns a command and sends nothing.
-import type { Word } from "../command.ts";
-import { type Decode, orNull } from "../reply.ts";
+import type { Word } from "../base/command.ts";
+import { type Decode, orNull } from "../base/reply.ts";
 
 export class Family<V> {
   protected readonly value: Decode<V>;

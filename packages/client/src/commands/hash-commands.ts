@@ -1,6 +1,6 @@
 // Hashes: one key with several fields.
-import { type Command, read, type Word, write } from "../command.ts";
-import { flag, float, integer, list, record, text, tuple } from "../reply.ts";
+import { type Command, read, type Word, write } from "../base/command.ts";
+import { flag, float, integer, list, record, text, tuple } from "../base/reply.ts";
 import { type Entries, Family, flat, type ScanOptions, scanWords } from "./family.ts";
 
 /** The cursor of the next page is `"0"` after the last one. */

@@ -1,6 +1,6 @@
 // Strings that contain JSON.
-import { type Command, read, type Word, write } from "../command.ts";
-import { done, orNull, text } from "../reply.ts";
+import { type Command, read, type Word, write } from "../base/command.ts";
+import { done, orNull, text } from "../base/reply.ts";
 import type { Sender } from "./commands.ts";
 import { type SetOptions, setWords } from "./string-commands.ts";
 

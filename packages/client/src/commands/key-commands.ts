@@ -1,6 +1,6 @@
 // Commands for keys of any type.
-import { type Command, read, type Word, write } from "../command.ts";
-import { flag, integer, list, nothing, orNull, text, tuple } from "../reply.ts";
+import { type Command, read, type Word, write } from "../base/command.ts";
+import { flag, integer, list, nothing, orNull, text, tuple } from "../base/reply.ts";
 import { Family, option, type ScanOptions, scanWords, when } from "./family.ts";
 
 /** The cursor of the next page is `"0"` after the last one. */

@@ -1,6 +1,6 @@
 // Lists: ordered elements, with fast access at both ends.
-import { type Command, read, type Word, write } from "../command.ts";
-import { type Decode, integer, list, nothing, orNull, text, tuple } from "../reply.ts";
+import { type Command, read, type Word, write } from "../base/command.ts";
+import { type Decode, integer, list, nothing, orNull, text, tuple } from "../base/reply.ts";
 import { Family } from "./family.ts";
 
 type End = "LEFT" | "RIGHT";

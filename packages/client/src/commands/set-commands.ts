@@ -1,6 +1,6 @@
 // Sets: unordered, unique members.
-import { type Command, read, type Word, write } from "../command.ts";
-import { flag, integer, list } from "../reply.ts";
+import { type Command, read, type Word, write } from "../base/command.ts";
+import { flag, integer, list } from "../base/reply.ts";
 import { Family } from "./family.ts";
 
 export class SetCommands<V> extends Family<V> {

@@ -1,6 +1,6 @@
 // Sorted sets: members ordered by score.
-import { type Command, read, type Word, write } from "../command.ts";
-import { type Decode, float, integer, list, orNull, pairs } from "../reply.ts";
+import { type Command, read, type Word, write } from "../base/command.ts";
+import { type Decode, float, integer, list, orNull, pairs } from "../base/reply.ts";
 import { type Entries, Family, flat, when } from "./family.ts";
 
 export interface Scored<V> {

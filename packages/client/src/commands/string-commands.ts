@@ -1,6 +1,6 @@
 // Strings and numbers.
-import { type Command, read, type Word, write } from "../command.ts";
-import { done, flag, float, integer, list, nothing } from "../reply.ts";
+import { type Command, read, type Word, write } from "../base/command.ts";
+import { done, flag, float, integer, list, nothing } from "../base/reply.ts";
 import { type Entries, Family, flat, option, when } from "./family.ts";
 
 export interface SetOptions extends Lifetime {

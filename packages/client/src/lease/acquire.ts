@@ -1,12 +1,13 @@
 // Acquires locks, permits and elected offices. The cluster keeps the queue of each and grants leases in its order. A
 // waiting client needs one watch on the name, and polls only rarely.
+
+import { Deadline, Stopwatch, sleep } from "../base/clock.ts";
+import { type Command, write } from "../base/command.ts";
+import { LeaseError, QuorateError } from "../base/errors.ts";
+import type { Log } from "../base/log.ts";
+import { type Decode, integer, nothing, orNull, tuple } from "../base/reply.ts";
 import type { Client } from "../client.ts";
-import { Deadline, Stopwatch, sleep } from "../clock.ts";
-import { type Command, write } from "../command.ts";
 import { cmd } from "../commands/commands.ts";
-import { LeaseError, QuorateError } from "../errors.ts";
-import type { Log } from "../log.ts";
-import { type Decode, integer, nothing, orNull, tuple } from "../reply.ts";
 import type { Watch } from "../watch/watch.ts";
 import { Lease, type LeaseKind, type LeaseTerms } from "./lease.ts";
 

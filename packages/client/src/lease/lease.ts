@@ -4,14 +4,15 @@
 // Invariant: the signal is aborted before the cluster can grant the lease to another client. Therefore the lease counts
 // from before its request was sent, and ends early by a margin for different clocks. `fenced` writes carry the token, so
 // the cluster also rejects them if the holder ignores the signal.
+
+import { backgroundTimer, Stopwatch } from "../base/clock.ts";
+import { type Command, write } from "../base/command.ts";
+import { LeaseError, RejectedError } from "../base/errors.ts";
+import type { Log } from "../base/log.ts";
+import { nothing } from "../base/reply.ts";
 import type { Client } from "../client.ts";
-import { backgroundTimer, Stopwatch } from "../clock.ts";
-import { type Command, write } from "../command.ts";
 import { addMethods, cmd, type Sender, type Sent, textCommands } from "../commands/commands.ts";
 import { type SentJson, sentJson } from "../commands/json-commands.ts";
-import { LeaseError, RejectedError } from "../errors.ts";
-import type { Log } from "../log.ts";
-import { nothing } from "../reply.ts";
 
 /** The prefix of the commands for a type of lease. */
 export type LeaseKind = "LOCK" | "SEMAPHORE" | "ELECTION";

@@ -1,6 +1,6 @@
 // Sends a request to replicas until f + 1 give the same answer: at least one of these replicas is correct. It starts with
 // f + 1 replicas, and adds another whenever one is slow, fails or differs.
-import { type Deadline, sleep } from "../clock.ts";
+import { type Deadline, sleep } from "../base/clock.ts";
 import type { Replica } from "./replicas.ts";
 
 export type ReplicaAnswer<T> =

@@ -1,6 +1,6 @@
 // Parses the answers of replicas. A rejection can be temporary: it then depends on the replica, not on the command.
-import type { Answer, JsonReply, Operation } from "../api.ts";
-import { splitError } from "../reply.ts";
+import type { Answer, JsonReply, Operation } from "../base/api.ts";
+import { splitError } from "../base/reply.ts";
 import type { Exchange } from "./http.ts";
 
 /** A replica's answer to one command. */

@@ -3,9 +3,9 @@
 // Byzantine replicas answer too. Therefore f is accepted only if a majority of all given replicas reports it, or if more
 // than f replicas report the highest value. This does not help if all reachable replicas are Byzantine: then the caller
 // must pass the number to `connect`.
-import type { StatusReport } from "../api.ts";
-import { Deadline } from "../clock.ts";
-import { QuorateError, RejectedError } from "../errors.ts";
+import type { StatusReport } from "../base/api.ts";
+import { Deadline } from "../base/clock.ts";
+import { QuorateError, RejectedError } from "../base/errors.ts";
 import { isTemporary } from "./answers.ts";
 import type { Http } from "./http.ts";
 

@@ -1,6 +1,6 @@
 // Sends one HTTP request to one replica. The result distinguishes requests that were certainly not sent: such a write is
 // certainly not applied.
-import { type Deadline, monotonic, orAborted } from "../clock.ts";
+import { type Deadline, monotonic, orAborted } from "../base/clock.ts";
 import { isTemporary } from "./answers.ts";
 import type { Replica, Replicas } from "./replicas.ts";
 

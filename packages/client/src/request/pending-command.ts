@@ -1,9 +1,9 @@
 // One command until its outcome is known: the failed attempts, and whether a replica may have applied it.
-import type { JsonReply } from "../api.ts";
-import { Deadline } from "../clock.ts";
-import { type Command, nameOf } from "../command.ts";
-import { IndeterminateError, mapOutcome, type Outcome, type QuorateError, RejectedError } from "../errors.ts";
-import { type CommandError, errorIn } from "../reply.ts";
+import type { JsonReply } from "../base/api.ts";
+import { Deadline } from "../base/clock.ts";
+import { type Command, nameOf } from "../base/command.ts";
+import { IndeterminateError, mapOutcome, type Outcome, type QuorateError, RejectedError } from "../base/errors.ts";
+import { type CommandError, errorIn } from "../base/reply.ts";
 import type { OperationAnswer } from "./answers.ts";
 import type { HttpRequest } from "./http.ts";
 import type { Call } from "./request-sender.ts";

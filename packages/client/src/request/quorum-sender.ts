@@ -6,12 +6,12 @@
 // A write goes to one replica at a time. Other replicas then confirm the state of its number. Every session has its own
 // key, and its commands are signed. A Byzantine replica can therefore withhold a command, but not change it, replace it, or
 // return a session in which numbers are already used.
-import type { CommandRequest, JsonReply, StatusReport } from "../api.ts";
-import { type Deadline, monotonic } from "../clock.ts";
-import { type Command, nameOf, toJsonWord } from "../command.ts";
-import { DisagreementError, type Outcome } from "../errors.ts";
-import type { Log } from "../log.ts";
-import { bytes, type CommandError } from "../reply.ts";
+import type { CommandRequest, JsonReply, StatusReport } from "../base/api.ts";
+import { type Deadline, monotonic } from "../base/clock.ts";
+import { type Command, nameOf, toJsonWord } from "../base/command.ts";
+import { DisagreementError, type Outcome } from "../base/errors.ts";
+import type { Log } from "../base/log.ts";
+import { bytes, type CommandError } from "../base/reply.ts";
 import { type Agreement, agree, type ReplicaAnswer } from "./agreement.ts";
 import { type CommandAnswer, isTemporary, type OperationAnswer, readAnswers, readOperation } from "./answers.ts";
 import type { Http } from "./http.ts";

@@ -1,7 +1,7 @@
 // Selects the replica for the next request: the one that answered last, because its connection is open. A replica that
 // failed is avoided for a time that doubles with each failure and is randomized, so that clients do not return together.
-import { type Deadline, monotonic, sleep } from "../clock.ts";
-import type { Log } from "../log.ts";
+import { type Deadline, monotonic, sleep } from "../base/clock.ts";
+import type { Log } from "../base/log.ts";
 
 export interface Replica {
   readonly url: string;

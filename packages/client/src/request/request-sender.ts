@@ -1,8 +1,8 @@
 // The interface between the client and the two ways to send commands: through one replica, or confirmed by f + 1.
-import type { JsonReply } from "../api.ts";
-import type { Deadline } from "../clock.ts";
-import type { Command } from "../command.ts";
-import type { Outcome } from "../errors.ts";
+import type { JsonReply } from "../base/api.ts";
+import type { Deadline } from "../base/clock.ts";
+import type { Command } from "../base/command.ts";
+import type { Outcome } from "../base/errors.ts";
 
 /** The options of one call. */
 export interface Call {

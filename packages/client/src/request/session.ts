@@ -3,8 +3,8 @@
 //
 // Invariant: a number is acknowledged only if the outcomes of it and of all lower numbers are known. If an outcome stays
 // unknown, the session is retired: later writes use a new session, and the old one remains for `resolve()`.
-import { type Deadline, Stopwatch, sleep } from "../clock.ts";
-import type { Outcome } from "../errors.ts";
+import { type Deadline, Stopwatch, sleep } from "../base/clock.ts";
+import type { Outcome } from "../base/errors.ts";
 import type { Signer } from "./signed-command.ts";
 
 /** Unacknowledged numbers of a session. The cluster's own limit is higher. */

@@ -1,8 +1,8 @@
 // Signs the commands of a session, so that a Byzantine replica can neither change a command nor replace it by another.
 // The signature covers the command as the log encodes it (version 1). A test compares the encoding with the core's codec.
-import type { CommandRequest } from "../api.ts";
-import { type Command, toBase64, toBytes, toJsonWord, type Word } from "../command.ts";
-import { QuorateError } from "../errors.ts";
+import type { CommandRequest } from "../base/api.ts";
+import { type Command, toBase64, toBytes, toJsonWord, type Word } from "../base/command.ts";
+import { QuorateError } from "../base/errors.ts";
 import type { CommandId } from "./session.ts";
 
 /** The key of one session. */

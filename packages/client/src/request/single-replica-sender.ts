@@ -2,12 +2,12 @@
 //
 // The sender repeats a read until a replica answers. A write first gets a number in a session, so it can be repeated too.
 // If a replica may have received a write, only an answer about its number is an outcome.
-import type { CommandRequest, JsonReply } from "../api.ts";
-import { type Deadline, monotonic } from "../clock.ts";
-import { byName, type Command, toJsonWord, type Word } from "../command.ts";
-import { mapOutcome, type Outcome } from "../errors.ts";
-import type { Log } from "../log.ts";
-import { text } from "../reply.ts";
+import type { CommandRequest, JsonReply } from "../base/api.ts";
+import { type Deadline, monotonic } from "../base/clock.ts";
+import { byName, type Command, toJsonWord, type Word } from "../base/command.ts";
+import { mapOutcome, type Outcome } from "../base/errors.ts";
+import type { Log } from "../base/log.ts";
+import { text } from "../base/reply.ts";
 import { type CommandAnswer, isTemporary, type OperationAnswer, readAnswers, readOperation } from "./answers.ts";
 import type { Http } from "./http.ts";
 import { type Operations, operationRequest, PendingCommand } from "./pending-command.ts";

@@ -1,7 +1,7 @@
 // Reads the messages of a watch from a response with server-sent events. It reads only when the caller asks for the next
 // message, so a slow caller applies back-pressure.
-import type { Change, ChangeStreamEnd, ChangeStreamEvent } from "../api.ts";
-import { orAborted } from "../clock.ts";
+import type { Change, ChangeStreamEnd, ChangeStreamEvent } from "../base/api.ts";
+import { orAborted } from "../base/clock.ts";
 
 export type StreamMessage = ChangeStreamEvent | ChangeStreamEnd;
 

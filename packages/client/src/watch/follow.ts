@@ -1,11 +1,11 @@
 // Streams the change log from a revision on. If a replica fails, the stream continues at another.
 //
 // Invariant: each change is delivered once, in the order of revisions, without gaps. If that is impossible, it throws.
-import type { Change, ChangeStreamEnd, ChangeStreamEvent } from "../api.ts";
-import { Deadline, monotonic, orAborted } from "../clock.ts";
-import type { Word } from "../command.ts";
-import { WatchError } from "../errors.ts";
-import type { Log } from "../log.ts";
+import type { Change, ChangeStreamEnd, ChangeStreamEvent } from "../base/api.ts";
+import { Deadline, monotonic, orAborted } from "../base/clock.ts";
+import type { Word } from "../base/command.ts";
+import { WatchError } from "../base/errors.ts";
+import type { Log } from "../base/log.ts";
 import { isTemporary } from "../request/answers.ts";
 import type { Http } from "../request/http.ts";
 import type { Replica } from "../request/replicas.ts";

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import type { Change, ChangeStreamEvent } from "../api.ts";
+import type { Change, ChangeStreamEvent } from "../base/api.ts";
 import { merge } from "./merge.ts";
 
 const change = (revision: number, event = "set"): Change => ({

@@ -3,8 +3,8 @@
 // Invariant: a change is delivered once, in order, and only if f + 1 streams contain it as their next change. In the same
 // way, f + 1 streams must agree that there is no change before a revision. The first change of a stream implies both: the
 // change itself, and that no change precedes it.
-import type { Change, ChangeStreamEvent } from "../api.ts";
-import { WatchError } from "../errors.ts";
+import type { Change, ChangeStreamEvent } from "../base/api.ts";
+import { WatchError } from "../base/errors.ts";
 
 /** Undelivered changes that are buffered per stream. */
 const BUFFERED_MAX = 10_000;

@@ -1,9 +1,9 @@
 // The values of watched keys, and the current state that a watch can begin with.
-import type { Change, ChangedValue, ChangeStreamEvent, JsonWord } from "../api.ts";
+import type { Change, ChangedValue, ChangeStreamEvent, JsonWord } from "../base/api.ts";
+import { type Command, fromJsonWord, read, toBytes, toJsonWord, type Word } from "../base/command.ts";
+import { anything, type Decode, float, integer, list, pairs, record, text, tuple } from "../base/reply.ts";
 import type { Client } from "../client.ts";
-import { type Command, fromJsonWord, read, toBytes, toJsonWord, type Word } from "../command.ts";
 import type { Scored } from "../commands/sorted-set-commands.ts";
-import { anything, type Decode, float, integer, list, pairs, record, text, tuple } from "../reply.ts";
 import type { WatchFilter } from "./follow.ts";
 
 /** The type of a key, and its value. */

@@ -1,7 +1,7 @@
 // The async iterator that `client.watch` returns. It requests changes only while the caller iterates, and can be cancelled
 // while it waits.
-import type { ChangeStreamEvent, Change as JsonChange } from "../api.ts";
-import { fromJsonWord } from "../command.ts";
+import type { ChangeStreamEvent, Change as JsonChange } from "../base/api.ts";
+import { fromJsonWord } from "../base/command.ts";
 import { type KeyValue, keyValue } from "./values.ts";
 
 export interface Change {

@@ -3,9 +3,9 @@ import type { ChildProcess } from "node:child_process";
 import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { endProcess, startProcess } from "@quorate/test-kit";
-import { ROOT } from "../bundle.ts";
-import type { Network } from "../network.ts";
-import type { LoadReport, ProtocolName, Request, Response, Window } from "./messages.ts";
+import { ROOT } from "./bundle.ts";
+import type { LoadReport, ProtocolName, Request, Response, Window } from "./load/messages.ts";
+import type { Network } from "./network.ts";
 
 export class LoadGenerator {
   readonly #network: Network;
@@ -16,7 +16,7 @@ export class LoadGenerator {
   constructor(network: Network) {
     this.#network = network;
     const loader = pathToFileURL(join(ROOT, "node_modules/tsx/dist/loader.mjs")).href;
-    const program = fileURLToPath(new URL("load-process.ts", import.meta.url));
+    const program = fileURLToPath(new URL("load/load-process.ts", import.meta.url));
     const command = [process.execPath, "--conditions=@quorate/source", "--import", loader, program];
     this.#process = startProcess(network.atClients(command), { stdio: ["ignore", "inherit", "inherit", "ipc"] });
     this.#process.on("message", (response: Response) => this.#resolve?.(response));

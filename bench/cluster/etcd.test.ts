@@ -4,10 +4,10 @@ import { createServer, type Http2Server, type ServerHttp2Stream } from "node:htt
 import type { AddressInfo, Socket } from "node:net";
 import { waitUntil } from "@quorate/test-kit";
 import { afterEach, describe, expect, it } from "vitest";
-import { etcdVersion, startEtcd } from "../etcd.ts";
-import { onLoopback } from "../network.ts";
-import { bytesField, bytesOf, etcd, numberOf } from "./etcd.ts";
-import type { Target } from "./messages.ts";
+import { etcdVersion, startEtcd } from "./etcd.ts";
+import { bytesField, bytesOf, etcd, numberOf } from "./load/etcd.ts";
+import type { Target } from "./load/messages.ts";
+import { onLoopback } from "./network.ts";
 
 let server: Http2Server | undefined;
 
