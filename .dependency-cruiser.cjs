@@ -1,7 +1,8 @@
-// The allowed imports. The manifests say it per package; these rules say it per folder. Import cycles are Biome's
-// (noImportCycles): it tells imports of types, which may go both ways, from those that load a file.
+// The allowed imports. The manifests say it per package; these rules say it per folder. Biome rejects all cycles of
+// imports that load a file (noImportCycles). In the client and the benchmarks, imports of types must not form cycles either.
 const inside = (path) => `^packages/${path}`;
 const API_TYPES = inside("client/src/base/api\\.ts");
+const ACYCLIC = "^(packages/client/src|bench)/";
 
 /** Of the workspace, the source files at `path` may import only the files at `allowed`. */
 const only = (name, path, allowed) => ({
@@ -56,6 +57,26 @@ module.exports = {
       severity: "error",
       from: { path: inside("client/src/"), pathNot: "\\.test\\.ts$" },
       to: { path: "^(packages|services)/", pathNot: inside("client/src/") },
+    },
+    {
+      name: "no-cycles",
+      severity: "error",
+      from: { path: ACYCLIC },
+      to: { circular: true },
+    },
+    {
+      name: "no-cycles-of-folders",
+      severity: "error",
+      scope: "folder",
+      from: { path: ACYCLIC },
+      to: { circular: true },
+    },
+    {
+      name: "no-import-from-a-parent-folder",
+      comment: "A folder imports its subfolders, so this would be a cycle. The rule above does not see such cycles.",
+      severity: "error",
+      from: { path: "^(packages/client/src|bench/cluster|bench)/[^/]+/" },
+      to: { path: "^$1/[^/]+$" },
     },
     {
       name: "through-the-package-name",

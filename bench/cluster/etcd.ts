@@ -2,8 +2,9 @@
 // Quorate has it too.
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
+import type { Address } from "@quorate/server";
 import { Members, nameOf } from "./members.ts";
-import type { Address, Network } from "./network.ts";
+import type { Network } from "./network.ts";
 
 /** The installed version; undefined if etcd is not installed. */
 export function etcdVersion(): string | undefined {

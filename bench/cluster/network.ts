@@ -1,12 +1,8 @@
 // The networks of a run: loopback, or a network namespace for each member, whose links can be cut.
 import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
+import type { Address } from "@quorate/server";
 import { freePorts } from "@quorate/test-kit";
-
-export interface Address {
-  readonly host: string;
-  readonly port: number;
-}
 
 export interface MemberAddresses {
   readonly redis: Address;

@@ -2,11 +2,12 @@
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { connect } from "node:net";
+import type { Address } from "@quorate/server";
 import { expect, it } from "vitest";
 import { copyBundle } from "./bundle.ts";
 import { now, pause } from "./load/clock.ts";
 import { startReplicas } from "./members.ts";
-import { type Address, onLoopback } from "./network.ts";
+import { onLoopback } from "./network.ts";
 
 const CONNECTIONS = 48;
 const FLOOD_MS = 15_000;

@@ -1,8 +1,8 @@
 // The least that a client of either system must do, so that the load generator takes little of the machine from the servers.
 // Requests are prepared bytes; of the answers only their number and success are read.
 import { connect, type Socket } from "node:net";
+import type { Address } from "@quorate/server";
 import { bytesField } from "../cluster/load/etcd.ts";
-import type { Address } from "../cluster/network.ts";
 import { KEYS, type LoadOptions, VALUE_BYTES } from "./messages.ts";
 
 export interface Client {

@@ -1,5 +1,5 @@
 // What the benchmark asks of its load generator, and the answer.
-import type { Address } from "../cluster/network.ts";
+import type { Address } from "@quorate/server";
 
 export interface LoadOptions {
   readonly protocol: "redis" | "etcd";

@@ -2,7 +2,7 @@
 // never repeats a call. (The HTTP gateway of etcd would need one connection for each open write.)
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, type IncomingHttpHeaders } from "node:http2";
 import { setTimeout as pause } from "node:timers/promises";
-import type { Address } from "../network.ts";
+import type { Address } from "@quorate/server";
 import type { Target } from "./messages.ts";
 import type { Line, LineListener, Protocol, Reader } from "./protocol.ts";
 

@@ -4,9 +4,11 @@ import { writeFileSync } from "node:fs";
 import { printHistory } from "../../../packages/sim/src/history/event.ts";
 import { HistoryRecorder } from "../../../packages/sim/src/history/recorder.ts";
 import { now, pause } from "./clock.ts";
+import { etcd } from "./etcd.ts";
 import type { ConnectOptions, LoadReport, Request, Response, Target } from "./messages.ts";
-import { type Protocol, protocols, type Reader } from "./protocol.ts";
+import type { Protocol, Reader } from "./protocol.ts";
 import { RecordedClient } from "./recorded-client.ts";
+import { redis } from "./redis.ts";
 import { SessionClient } from "./session-client.ts";
 import { reportWindow } from "./window-report.ts";
 import { ErrorLog, Schedule, Writer } from "./writer.ts";
@@ -35,7 +37,7 @@ class Load {
 
   private constructor({ connections, protocol, targets }: ConnectOptions) {
     this.#targets = targets;
-    this.#protocol = protocols[protocol];
+    this.#protocol = { redis, etcd }[protocol];
     this.#writers = Array.from({ length: connections }, (_, index) => {
       const replica = index % targets.length;
       return new Writer({

@@ -1,5 +1,5 @@
 // The messages between the benchmark and the load generator, which is a separate process. Each request has one response.
-import type { Address } from "../network.ts";
+import type { Address } from "@quorate/server";
 
 export type ProtocolName = "redis" | "etcd";
 

@@ -1,8 +1,6 @@
 // The interface of the database protocols. The schedule and the report use only this interface, so that both systems are
 // measured by the same code.
-import { etcd } from "./etcd.ts";
-import type { ProtocolName, Target } from "./messages.ts";
-import { redis } from "./redis.ts";
+import type { Target } from "./messages.ts";
 
 export interface LineListener {
   opened(): void;
@@ -33,5 +31,3 @@ export interface Protocol {
   /** The index of the leader. Missing if the system has none. */
   leader?(targets: readonly Target[]): Promise<number>;
 }
-
-export const protocols: Readonly<Record<ProtocolName, Protocol>> = { redis, etcd };

@@ -1,7 +1,7 @@
 // A minimal Redis client. It never repeats a command, so it cannot cause duplicates.
 import { connect, type Socket } from "node:net";
+import type { Address } from "@quorate/server";
 import { decode, encode, type Wire } from "@quorate/test-kit";
-import type { Address } from "../network.ts";
 import type { Target } from "./messages.ts";
 import type { Line, LineListener, Protocol, Reader } from "./protocol.ts";
 

@@ -2,7 +2,7 @@
 // sometimes on purpose. It is the only writer of its counter, so the reply to number n must be n. A smaller reply shows a lost
 // command, a larger one a duplicate.
 import { Agent, request } from "node:http";
-import type { Address } from "../network.ts";
+import type { Address } from "@quorate/server";
 import { pause } from "./clock.ts";
 import type { Target } from "./messages.ts";
 import type { ErrorLog } from "./writer.ts";

@@ -1,21 +1,13 @@
 // The client: typed commands, pipelines, transactions, watches and leases.
 import type { ChangeStreamEvent, StatusReport } from "./base/api.ts";
 import { Deadline } from "./base/clock.ts";
-import type { Command, RepliesOf, ReplyOf, Word } from "./base/command.ts";
+import type { Command, RepliesOf, ReplyOf, Sender, Word } from "./base/command.ts";
 import { mapOutcome, type Outcome, QuorateError, RejectedError, unwrap, unwrapAll } from "./base/errors.ts";
 import type { Log } from "./base/log.ts";
-import { addMethods, bytesCmd, type Sender, type Sent, textCommands } from "./commands/commands.ts";
+import { addMethods, bytesCmd, type Sent, textCommands } from "./commands/commands.ts";
 import { type SentJson, sentJson } from "./commands/json-commands.ts";
-import {
-  acquire,
-  type LeaseClient,
-  type LeaseOptions,
-  leaseTerms,
-  observeElection,
-  tryAcquire,
-  type Winner,
-} from "./lease/acquire.ts";
-import type { Lease } from "./lease/lease.ts";
+import { acquire, type LeaseOptions, leaseTerms, observeElection, tryAcquire, type Winner } from "./lease/acquire.ts";
+import type { Lease, LeaseContext } from "./lease/lease.ts";
 import type { Http } from "./request/http.ts";
 import type { Call, RequestSender } from "./request/request-sender.ts";
 import { lastRevision, type Transaction, type TransactionReply, transactionCommand, update } from "./transaction.ts";
@@ -194,7 +186,7 @@ class ConnectedClient implements Sender {
     keys: readonly Word[],
     decide: (client: Client) => Promise<C | undefined> | C | undefined,
   ): Promise<RepliesOf<C> | undefined> {
-    return update(asClient(this), keys, decide, this.#call().deadline);
+    return update(this, keys, () => decide(asClient(this)), this.#call().deadline);
   }
 
   watch({ from, signal, initial = false, values = initial, ...filter }: WatchOptions): Watch {
@@ -232,11 +224,11 @@ class ConnectedClient implements Sender {
   }
 
   async lock(name: string, options: LeaseOptions = {}): Promise<Lease> {
-    return await acquire(leaseTerms("LOCK", name, options), options, this.#leaseClient);
+    return await acquire(leaseTerms("LOCK", name, options), options, this.#leaseContext);
   }
 
   tryLock(name: string, options: LeaseOptions = {}): Promise<Lease | undefined> {
-    return tryAcquire(leaseTerms("LOCK", name, options), this.#leaseClient);
+    return tryAcquire(leaseTerms("LOCK", name, options), this.#leaseContext);
   }
 
   async withLock<R>(name: string, run: (lease: Lease) => Promise<R> | R, options: LeaseOptions = {}): Promise<R> {
@@ -250,22 +242,22 @@ class ConnectedClient implements Sender {
   }
 
   async permit(name: string, permits: number, options: LeaseOptions = {}): Promise<Lease> {
-    return await acquire(leaseTerms("SEMAPHORE", name, options, permits), options, this.#leaseClient);
+    return await acquire(leaseTerms("SEMAPHORE", name, options, permits), options, this.#leaseContext);
   }
 
   tryPermit(name: string, permits: number, options: LeaseOptions = {}): Promise<Lease | undefined> {
-    return tryAcquire(leaseTerms("SEMAPHORE", name, options, permits), this.#leaseClient);
+    return tryAcquire(leaseTerms("SEMAPHORE", name, options, permits), this.#leaseContext);
   }
 
   async campaign(name: string, options: LeaseOptions = {}): Promise<Lease> {
-    return await acquire(leaseTerms("ELECTION", name, options), options, this.#leaseClient);
+    return await acquire(leaseTerms("ELECTION", name, options), options, this.#leaseContext);
   }
 
   observe(name: string, { signal }: { readonly signal?: AbortSignal } = {}): AsyncIterableIterator<Winner | null> {
     return observeElection(asClient(this), name, signal);
   }
 
-  get #leaseClient(): LeaseClient {
+  get #leaseContext(): LeaseContext {
     return { client: asClient(this), log: this.#shared.log };
   }
 

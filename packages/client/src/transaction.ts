@@ -1,10 +1,9 @@
 // Atomic groups of commands: transactions with conditions, and optimistic updates.
 import type { JsonReply } from "./base/api.ts";
 import { type Deadline, sleep } from "./base/clock.ts";
-import { type Command, type RepliesOf, read, type Word, write } from "./base/command.ts";
+import { type Command, type RepliesOf, read, type Sender, type Word, write } from "./base/command.ts";
 import { mapOutcome, type Outcome, QuorateError, RejectedError, unwrapAll } from "./base/errors.ts";
 import { errorIn, integer, list, tuple } from "./base/reply.ts";
-import type { Client } from "./client.ts";
 
 /** A condition of a transaction, created by `check`. */
 export interface Condition {
@@ -79,15 +78,15 @@ const RETRY_MS_MAX = 200;
 
 /** Runs the commands that `decide` returns, and starts again if one of the keys has changed since `decide` was called. */
 export async function update<const C extends readonly Command[]>(
-  client: Client,
+  client: Sender,
   keys: readonly Word[],
-  decide: (client: Client) => Promise<C | undefined> | C | undefined,
+  decide: () => Promise<C | undefined> | C | undefined,
   deadline: Deadline,
 ): Promise<RepliesOf<C> | undefined> {
   for (let attempt = 1; ; attempt++) {
     // Read before `decide` reads the keys, so that no later change is missed.
     const revision = await client.run(lastRevision);
-    const commands = await decide(client);
+    const commands = await decide();
     if (commands === undefined) return undefined;
     const watched = keys.flatMap((key) => [key, revision]);
     const replies = await client.run(write((reply) => reply, "TXN.EXEC", keys.length, ...watched, ...nested(commands)));

@@ -91,3 +91,8 @@ export function toBase64(bytes: Uint8Array): string {
 export function fromBase64(text: string): Uint8Array {
   return Uint8Array.from(atob(text), (char) => char.charCodeAt(0));
 }
+
+/** Sends commands: a client, or a view of one. */
+export interface Sender {
+  run<R>(command: Command<R>): Promise<R>;
+}

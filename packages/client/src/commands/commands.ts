@@ -1,6 +1,6 @@
 // Collects the typed commands of all families. `cmd` returns them as values for pipelines, transactions and timers; the
 // methods of the client send them.
-import { byName, type Command, type Word } from "../base/command.ts";
+import { byName, type Command, type Sender, type Word } from "../base/command.ts";
 import { anything, anythingInBytes, bytes, type Decode, text, type Value } from "../base/reply.ts";
 import { CoordinationCommands } from "./coordination-commands.ts";
 import { HashCommands } from "./hash-commands.ts";
@@ -83,8 +83,4 @@ export function addMethods<V>(prototype: Sender, commands: Commands<V>): void {
     };
     Object.defineProperty(prototype, name, { value });
   }
-}
-
-export interface Sender {
-  run<R>(command: Command<R>): Promise<R>;
 }

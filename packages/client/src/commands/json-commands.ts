@@ -1,7 +1,6 @@
 // Strings that contain JSON.
-import { type Command, read, type Word, write } from "../base/command.ts";
+import { type Command, read, type Sender, type Word, write } from "../base/command.ts";
 import { done, orNull, text } from "../base/reply.ts";
-import type { Sender } from "./commands.ts";
 import { type SetOptions, setWords } from "./string-commands.ts";
 
 export interface JsonCommands {

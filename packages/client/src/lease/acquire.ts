@@ -4,12 +4,10 @@
 import { Deadline, Stopwatch, sleep } from "../base/clock.ts";
 import { type Command, write } from "../base/command.ts";
 import { LeaseError, QuorateError } from "../base/errors.ts";
-import type { Log } from "../base/log.ts";
 import { type Decode, integer, nothing, orNull, tuple } from "../base/reply.ts";
-import type { Client } from "../client.ts";
 import { cmd } from "../commands/commands.ts";
 import type { Watch } from "../watch/watch.ts";
-import { Lease, type LeaseKind, type LeaseTerms } from "./lease.ts";
+import { Lease, type LeaseClient, type LeaseContext, type LeaseKind, type LeaseTerms } from "./lease.ts";
 
 export interface LeaseOptions {
   /** The lease ends after this time unless it is extended. Default: 30 s. */
@@ -24,11 +22,6 @@ export interface LeaseOptions {
   readonly owner?: string;
   /** The client considers the lease lost this long before its end, because clocks differ. Default: 500 ms + 1 %. */
   readonly marginMs?: number;
-}
-
-export interface LeaseClient {
-  readonly client: Client;
-  readonly log: Log;
 }
 
 /** Events after which the lease has the same holder. */
@@ -55,15 +48,15 @@ export function leaseTerms(kind: LeaseKind, name: string, options: LeaseOptions,
 export async function acquire(
   terms: LeaseTerms,
   { waitMs = Number.POSITIVE_INFINITY, signal }: LeaseOptions,
-  leaseClient: LeaseClient,
+  context: LeaseContext,
 ): Promise<Lease> {
   const leaveQueue = (): Promise<void> => {
     const name = terms.kind === "ELECTION" ? "ELECTION.RESIGN" : `${terms.kind}.LEAVE`;
-    return leaseClient.client.run(write(nothing, name, terms.name, terms.owner));
+    return context.client.run(write(nothing, name, terms.name, terms.owner));
   };
   let lease: Lease | undefined;
   try {
-    lease = await waitForLease(terms, new Deadline(waitMs, signal), leaseClient);
+    lease = await waitForLease(terms, new Deadline(waitMs, signal), context);
     signal?.throwIfAborted();
     if (lease === undefined) await leaveQueue();
   } catch (error) {
@@ -75,17 +68,13 @@ export async function acquire(
   throw new LeaseError("NOTGRANTED", `${terms.name} was not granted within ${waitMs} ms; another client holds it`);
 }
 
-async function waitForLease(
-  terms: LeaseTerms,
-  deadline: Deadline,
-  leaseClient: LeaseClient,
-): Promise<Lease | undefined> {
-  const { client } = leaseClient;
+async function waitForLease(terms: LeaseTerms, deadline: Deadline, context: LeaseContext): Promise<Lease | undefined> {
+  const { client } = context;
   let watch: Watch | undefined;
   let change: Promise<void> | undefined;
   try {
     for (;;) {
-      const lease = await requestLease(terms, waitCommand(terms, deadline), leaseClient);
+      const lease = await requestLease(terms, waitCommand(terms, deadline), context);
       if (lease !== undefined) return lease;
       if (deadline.isOver) return undefined;
       if (watch === undefined) {
@@ -118,16 +107,16 @@ function waitCommand({ kind, name, owner, leaseMs, permits }: LeaseTerms, deadli
 }
 
 /** Acquires the lease if it is free. Does not enter the queue. */
-export function tryAcquire(terms: LeaseTerms, leaseClient: LeaseClient): Promise<Lease | undefined> {
+export function tryAcquire(terms: LeaseTerms, context: LeaseContext): Promise<Lease | undefined> {
   const { kind, name, permits, owner, leaseMs } = terms;
   const words = kind === "LOCK" ? ["LOCK.TRY", name, owner, leaseMs] : ["SEMAPHORE.TRY", name, permits, owner, leaseMs];
-  return requestLease(terms, write(orNull(integer), ...words), leaseClient);
+  return requestLease(terms, write(orNull(integer), ...words), context);
 }
 
 async function requestLease(
   terms: LeaseTerms,
   command: Command<number | null>,
-  { client, log }: LeaseClient,
+  { client, log }: LeaseContext,
 ): Promise<Lease | undefined> {
   // Started before the request is sent: the lease cannot have begun earlier.
   const since = new Stopwatch();
@@ -135,7 +124,7 @@ async function requestLease(
   return token === null ? undefined : new Lease({ ...terms, token }, since, { client, log });
 }
 
-async function isFreeOrOwn({ kind, name, owner }: LeaseTerms, client: Client): Promise<boolean> {
+async function isFreeOrOwn({ kind, name, owner }: LeaseTerms, client: LeaseClient): Promise<boolean> {
   const held = await client.run(HOLDERS[kind](name));
   return held === null || held.holders.some((holder) => holder.owner === owner);
 }
@@ -170,7 +159,7 @@ export interface Winner {
 
 /** Yields the current winner of an election, then each new one; null if there is none. */
 export function observeElection(
-  client: Client,
+  client: LeaseClient,
   name: string,
   signal?: AbortSignal,
 ): AsyncIterableIterator<Winner | null> {

@@ -6,13 +6,13 @@
 // the cluster also rejects them if the holder ignores the signal.
 
 import { backgroundTimer, Stopwatch } from "../base/clock.ts";
-import { type Command, write } from "../base/command.ts";
+import { type Command, type Sender, write } from "../base/command.ts";
 import { LeaseError, RejectedError } from "../base/errors.ts";
 import type { Log } from "../base/log.ts";
 import { nothing } from "../base/reply.ts";
-import type { Client } from "../client.ts";
-import { addMethods, cmd, type Sender, type Sent, textCommands } from "../commands/commands.ts";
+import { addMethods, cmd, type Sent, textCommands } from "../commands/commands.ts";
 import { type SentJson, sentJson } from "../commands/json-commands.ts";
+import type { Watch } from "../watch/watch.ts";
 
 /** The prefix of the commands for a type of lease. */
 export type LeaseKind = "LOCK" | "SEMAPHORE" | "ELECTION";
@@ -28,6 +28,17 @@ export interface LeaseTerms {
   readonly autoExtend: boolean;
 }
 
+/** The part of `Client` that leases use. */
+export interface LeaseClient extends Sender, Pick<Sent<string>, "command" | "electionWinner"> {
+  with(options: { readonly timeoutMs: number }): Sender;
+  watch(options: { readonly key: string; readonly signal?: AbortSignal }): Watch;
+}
+
+export interface LeaseContext {
+  readonly client: LeaseClient;
+  readonly log: Log;
+}
+
 export class Lease {
   readonly name: string;
   /** The name of the holder, which other clients can read. */
@@ -37,7 +48,7 @@ export class Lease {
   /** The commands of the client. The cluster rejects its writes (`FENCED`) if the lease has ended. */
   readonly fenced: Sent<string> & Sender & { readonly json: SentJson };
   readonly #terms: LeaseTerms;
-  readonly #client: Client;
+  readonly #client: LeaseClient;
   readonly #log: Log;
   readonly #end = new AbortController();
   #since: Stopwatch;
@@ -46,11 +57,7 @@ export class Lease {
   #cancelExtension: () => void = () => {};
 
   /** `since` must have been started before the request for the lease was sent. */
-  constructor(
-    terms: LeaseTerms & { readonly token: number },
-    since: Stopwatch,
-    { client, log }: { readonly client: Client; readonly log: Log },
-  ) {
+  constructor(terms: LeaseTerms & { readonly token: number }, since: Stopwatch, { client, log }: LeaseContext) {
     this.name = terms.name;
     this.owner = terms.owner;
     this.token = terms.token;

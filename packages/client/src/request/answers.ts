@@ -1,4 +1,4 @@
-// Parses the answers of replicas. A rejection can be temporary: it then depends on the replica, not on the command.
+// Parses the answers of replicas.
 import type { Answer, JsonReply, Operation } from "../base/api.ts";
 import { splitError } from "../base/reply.ts";
 import type { Exchange } from "./http.ts";
@@ -15,22 +15,6 @@ export type OperationAnswer =
   /** The session is unknown or has ended. */
   | { readonly state: "no-session"; readonly message: string }
   | { readonly state: "none"; readonly reason: string };
-
-const TEMPORARY = new Set([
-  "NOQUORUM",
-  "OVERLOADED",
-  "LOADING",
-  "TOOMANYREQUESTS",
-  "TIMEOUT",
-  "INTERNAL",
-  "MISDIRECTED",
-  "WINDOW",
-]);
-
-/** Another replica, or the same one later, may accept the command. */
-export function isTemporary(code: string): boolean {
-  return TEMPORARY.has(code);
-}
 
 export function readAnswers(exchange: Exchange, count: number): readonly CommandAnswer[] {
   const repeat = (answer: CommandAnswer): readonly CommandAnswer[] => Array.from({ length: count }, () => answer);

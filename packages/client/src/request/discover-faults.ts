@@ -6,8 +6,8 @@
 import type { StatusReport } from "../base/api.ts";
 import { Deadline } from "../base/clock.ts";
 import { QuorateError, RejectedError } from "../base/errors.ts";
-import { isTemporary } from "./answers.ts";
 import type { Http } from "./http.ts";
+import { isTemporary } from "./temporary.ts";
 
 /** The last attempt ends so long before the deadline. Otherwise the caller gets a timeout without the reasons. */
 const MARGIN_MS = 200;

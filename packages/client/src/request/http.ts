@@ -1,8 +1,8 @@
 // Sends one HTTP request to one replica. The result distinguishes requests that were certainly not sent: such a write is
 // certainly not applied.
 import { type Deadline, monotonic, orAborted } from "../base/clock.ts";
-import { isTemporary } from "./answers.ts";
 import type { Replica, Replicas } from "./replicas.ts";
+import { isTemporary } from "./temporary.ts";
 
 export type Exchange =
   | { readonly kind: "response"; readonly status: number; readonly body: unknown }

@@ -13,13 +13,14 @@ import { DisagreementError, type Outcome } from "../base/errors.ts";
 import type { Log } from "../base/log.ts";
 import { bytes, type CommandError } from "../base/reply.ts";
 import { type Agreement, agree, type ReplicaAnswer } from "./agreement.ts";
-import { type CommandAnswer, isTemporary, type OperationAnswer, readAnswers, readOperation } from "./answers.ts";
+import { type CommandAnswer, type OperationAnswer, readAnswers, readOperation } from "./answers.ts";
 import type { Http } from "./http.ts";
 import { type Operations, operationRequest, PendingCommand, unresolvedReason } from "./pending-command.ts";
 import type { Replica } from "./replicas.ts";
 import type { Call, RequestSender } from "./request-sender.ts";
 import { type CommandId, Session, SessionPool } from "./session.ts";
 import { createSigner, signedRequest } from "./signed-command.ts";
+import { isTemporary } from "./temporary.ts";
 
 export interface QuorumSenderOptions {
   /** f, the number of replicas that may be Byzantine. */

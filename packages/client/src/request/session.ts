@@ -5,10 +5,15 @@
 // unknown, the session is retired: later writes use a new session, and the old one remains for `resolve()`.
 import { type Deadline, Stopwatch, sleep } from "../base/clock.ts";
 import type { Outcome } from "../base/errors.ts";
-import type { Signer } from "./signed-command.ts";
 
 /** Unacknowledged numbers of a session. The cluster's own limit is higher. */
 export const WINDOW = 512;
+
+/** The key of one session. */
+export interface Signer {
+  readonly publicKey: Uint8Array;
+  sign(message: Uint8Array): Promise<Uint8Array>;
+}
 
 export interface CommandId {
   readonly session: Session;

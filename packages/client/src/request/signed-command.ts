@@ -3,13 +3,7 @@
 import type { CommandRequest } from "../base/api.ts";
 import { type Command, toBase64, toBytes, toJsonWord, type Word } from "../base/command.ts";
 import { QuorateError } from "../base/errors.ts";
-import type { CommandId } from "./session.ts";
-
-/** The key of one session. */
-export interface Signer {
-  readonly publicKey: Uint8Array;
-  sign(message: Uint8Array): Promise<Uint8Array>;
-}
+import type { CommandId, Signer } from "./session.ts";
 
 type Key = Parameters<typeof globalThis.crypto.subtle.sign>[1];
 

@@ -8,12 +8,13 @@ import { byName, type Command, toJsonWord, type Word } from "../base/command.ts"
 import { mapOutcome, type Outcome } from "../base/errors.ts";
 import type { Log } from "../base/log.ts";
 import { text } from "../base/reply.ts";
-import { type CommandAnswer, isTemporary, type OperationAnswer, readAnswers, readOperation } from "./answers.ts";
+import { type CommandAnswer, type OperationAnswer, readAnswers, readOperation } from "./answers.ts";
 import type { Http } from "./http.ts";
 import { type Operations, operationRequest, PendingCommand } from "./pending-command.ts";
 import type { Replica } from "./replicas.ts";
 import type { Call, RequestSender } from "./request-sender.ts";
 import { type CommandId, Session, SessionPool, type Sessions } from "./session.ts";
+import { isTemporary } from "./temporary.ts";
 
 /** The size of one request. Longer pipelines need several, which are sent one after the other. */
 const BATCH_COMMANDS_MAX = 256;

@@ -6,9 +6,9 @@ import { Deadline, monotonic, orAborted } from "../base/clock.ts";
 import type { Word } from "../base/command.ts";
 import { WatchError } from "../base/errors.ts";
 import type { Log } from "../base/log.ts";
-import { isTemporary } from "../request/answers.ts";
 import type { Http } from "../request/http.ts";
 import type { Replica } from "../request/replicas.ts";
+import { isTemporary } from "../request/temporary.ts";
 import { readMessages, type StreamMessage } from "./event-stream.ts";
 
 /** One key, all keys with a prefix, or all keys. */

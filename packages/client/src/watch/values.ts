@@ -1,8 +1,7 @@
 // The values of watched keys, and the current state that a watch can begin with.
 import type { Change, ChangedValue, ChangeStreamEvent, JsonWord } from "../base/api.ts";
-import { type Command, fromJsonWord, read, toBytes, toJsonWord, type Word } from "../base/command.ts";
+import { type Command, fromJsonWord, read, type Sender, toBytes, toJsonWord, type Word } from "../base/command.ts";
 import { anything, type Decode, float, integer, list, pairs, record, text, tuple } from "../base/reply.ts";
-import type { Client } from "../client.ts";
 import type { Scored } from "../commands/sorted-set-commands.ts";
 import type { WatchFilter } from "./follow.ts";
 
@@ -59,7 +58,7 @@ export function readValues(keys: readonly JsonWord[]): Command<ReadValue[]> {
 /** Reads the values of changes that f + 1 replicas have reported. Leaves out the changes of keys that have changed again. */
 export async function* addValues(
   events: AsyncIterable<ChangeStreamEvent>,
-  client: Client,
+  client: Sender,
 ): AsyncGenerator<ChangeStreamEvent> {
   for await (const event of events) {
     if (event.kind === "progress") yield event;
@@ -75,7 +74,7 @@ export async function* addValues(
 const PAGE = 50;
 
 /** Reads the watched keys that exist. */
-export async function* readState(client: Client, { key, prefix = "" }: WatchFilter): AsyncGenerator<Change> {
+export async function* readState(client: Sender, { key, prefix = "" }: WatchFilter): AsyncGenerator<Change> {
   let cursor = "0";
   do {
     let keys: readonly JsonWord[] = key === undefined ? [] : [toJsonWord(key)];
