@@ -119,7 +119,7 @@ export class EpochCore {
         ownRound: own.round,
         roundMin: own.chain.kind === "broken" ? own.chain.roundMin : 0,
         isWriting: this.#isBusy,
-        front: this.log.front,
+        undecidedRound: this.log.undecidedRound,
         commands: own.takesCommands(this.log.horizon) ? this.#submissions.count : 0,
         isTicking,
         isNeeded: this.#areRoundsWanted || own.needsRounds || this.#hasOpen(),
@@ -131,14 +131,14 @@ export class EpochCore {
 
   #advance(now: Millis): void {
     const { intake, log } = this;
-    const { front } = log;
+    const { undecidedRound } = log;
     const known = this.#commits.length;
     log.advance(this.#commits);
     for (let at = known; at < this.#commits.length; at++)
       for (const { tickets } of this.#commits[at]!.blocks)
         if (tickets !== undefined) this.pace.committed(tickets.length, now);
     this.own.advanced(log.horizon, now);
-    if (log.front === front) return;
+    if (log.undecidedRound === undecidedRound) return;
     log.expire();
     if (intake.isWaiting || intake.missing.size > 0) intake.horizonRose();
   }
@@ -150,7 +150,7 @@ export class EpochCore {
 
   /** Byzantine mode: members do not sign blocks of this round, because they may have forgotten blocks that these name. */
   isTooOld(round: Round): boolean {
-    return round <= this.log.front - this.rules.gcDepth + this.#reach;
+    return round <= this.log.undecidedRound - this.rules.gcDepth + this.#reach;
   }
 
   /** Whether a block of a round may name one of another round. */
@@ -163,10 +163,10 @@ export class EpochCore {
     const { commits, dag, log } = this;
     // The state machine still needs the blocks of waiting commits.
     const { round } = commits[0]?.point ?? log.point;
-    dag.forget(Math.min(log.front, round) - this.rules.gcDepth);
+    dag.forget(Math.min(log.undecidedRound, round) - this.rules.gcDepth);
     if (dag.bytes <= bytesMax) return;
     const waiting = [...log.open, ...commits.flatMap(({ blocks }) => blocks)];
-    const oldest = waiting.reduce((least, { round }) => Math.min(least, round), log.front);
+    const oldest = waiting.reduce((least, { round }) => Math.min(least, round), log.undecidedRound);
     dag.releaseBytes(oldest, bytesMax, this.self);
   }
 
@@ -198,7 +198,7 @@ export class EpochCore {
     if (block.position < 0) this.#records.push(block);
     this.log.accepted(block);
     if (block.author !== this.self) return;
-    this.#name(block.parents);
+    this.#addToOwnHistory(block.parents);
     this.own.accepted(block);
   }
 
@@ -225,8 +225,8 @@ export class EpochCore {
   /** Whether a marked block is open that the next own block helps to order. */
   #hasOpen(): boolean {
     const oldest = this.own.round + 1 - this.rules.weakDepth;
-    for (const { author, named, round } of this.log.open)
-      if (author === this.self || named || round >= oldest) return true;
+    for (const { author, inOwnHistory, round } of this.log.open)
+      if (author === this.self || inOwnHistory || round >= oldest) return true;
     return false;
   }
 
@@ -260,16 +260,16 @@ export class EpochCore {
         continue;
       }
       const older = this.#newestBelow(round - 1, member);
-      if (older === undefined || older.named || older.round < round - rules.weakDepth) continue;
+      if (older === undefined || older.inOwnHistory || older.round < round - rules.weakDepth) continue;
       late.push(older);
       parents.push(older);
     }
-    this.#name(parents);
+    this.#addToOwnHistory(parents);
     const payload = own.takesCommands(log.horizon) ? this.#submissions.take() : undefined;
     const buffer = payload?.buffer ?? allocateBytes(this.#headerBytes);
     const end = payload?.start ?? buffer.length;
     // Without commits the cursor of the log would stay behind for ever while rounds go on.
-    const tick = isTicking || this.#isCheckpointWanted || log.front - log.point.round > rules.gcDepth / 4;
+    const tick = isTicking || this.#isCheckpointWanted || log.undecidedRound - log.point.round > rules.gcDepth / 4;
     const start = writeHeader(
       buffer,
       end,
@@ -314,13 +314,13 @@ export class EpochCore {
   }
 
   /** Marks what is in the history of an own block now. */
-  #name(blocks: readonly Block[]): void {
-    const open = blocks.filter(({ named }) => !named);
-    for (const block of open) block.named = true;
+  #addToOwnHistory(blocks: readonly Block[]): void {
+    const open = blocks.filter(({ inOwnHistory }) => !inOwnHistory);
+    for (const block of open) block.inOwnHistory = true;
     for (let block = open.pop(); block !== undefined; block = open.pop()) {
       for (const parent of block.parents) {
-        if (parent.named) continue;
-        parent.named = true;
+        if (parent.inOwnHistory) continue;
+        parent.inOwnHistory = true;
         open.push(parent);
       }
     }

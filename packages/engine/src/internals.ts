@@ -19,11 +19,11 @@ export {
   withSignatures,
   writeHeader,
 } from "./dag/block.ts";
-export { CoveredBlocks, isCoveredBy } from "./dag/covered-blocks.ts";
 export { Dag } from "./dag/dag.ts";
 export { graphOf, type SlotState } from "./dag/graph.ts";
 export { Intake } from "./dag/intake.ts";
 export { addMember, hasMember, makeMask } from "./dag/mask.ts";
+export { isProvedBy, StrippedBlocks } from "./dag/stripped-blocks.ts";
 export {
   ALL,
   DIGEST,

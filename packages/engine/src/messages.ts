@@ -1,6 +1,6 @@
 // Frames between members, besides blocks. The first byte tells the kind.
 import {
-  type AuthorIndex,
+  type BlockRef,
   type CommitIndex,
   type Digest,
   type Millis,
@@ -11,7 +11,7 @@ import {
 } from "@quorate/core";
 import { type BlockSignature, SIGNED_TOGETHER_MAX, Signatures } from "./byzantine/signatures.ts";
 import { DIGEST_BYTES } from "./dag/block.ts";
-import type { BlockName, CommitPoint } from "./order/commit.ts";
+import type { CommitPoint } from "./order/commit.ts";
 import type { Majority } from "./time/cluster-clock.ts";
 
 export const HEADS = 2;
@@ -57,7 +57,7 @@ export type Message =
   | { readonly kind: typeof WANT; readonly rounds: readonly Round[]; readonly position: number }
   /** Ends an answer to `want`. After `MORE`, ask again with this position. */
   | { readonly kind: typeof END; readonly outcome: Outcome; readonly position: number }
-  | { readonly kind: typeof FETCH; readonly blocks: readonly BlockName[] }
+  | { readonly kind: typeof FETCH; readonly blocks: readonly BlockRef[] }
   /** What is the round of your newest durable block? */
   | { readonly kind: typeof FRONTIER_REQUEST; readonly id: number }
   | { readonly kind: typeof FRONTIER; readonly id: number; readonly round: Round }
@@ -110,7 +110,7 @@ export function encodeMessage(message: Message): Uint8Array {
       break;
     case FETCH:
       writer.varint(message.blocks.length);
-      for (const name of message.blocks) writeName(writer, name);
+      for (const ref of message.blocks) writeRef(writer, ref);
       break;
     case FRONTIER_REQUEST:
       writer.varint(message.id);
@@ -184,7 +184,7 @@ function readMessage(reader: Reader, members: number): Message | undefined {
       return { kind, outcome: reader.varintUpTo(GONE, "bad-tag") as Outcome, position: reader.varint() };
     case FETCH: {
       const count = reader.count(FETCH_MAX, 2);
-      return { kind, blocks: Array.from({ length: count }, () => readName(reader, members)) };
+      return { kind, blocks: Array.from({ length: count }, () => readRef(reader, members)) };
     }
     case FRONTIER_REQUEST:
       return { kind, id: reader.varint() };
@@ -227,12 +227,12 @@ function readMessage(reader: Reader, members: number): Message | undefined {
 /** A commit point as a record of the log and as the beginning of a snapshot. */
 export function writePoint(writer: Writer, point: CommitPoint): void {
   writer.varint(point.index);
-  writeName(writer, point);
+  writeRef(writer, point);
   writer.varint(point.time);
   writer.varint(point.digestHigh >>> 0);
   writer.varint(point.digestLow >>> 0);
   writer.varint(point.covering.length);
-  for (const name of point.covering) writeName(writer, name);
+  for (const ref of point.covering) writeRef(writer, ref);
   for (const credit of point.credits) {
     writer.flag(credit > 0);
     writer.varint(Math.abs(credit));
@@ -242,7 +242,7 @@ export function writePoint(writer: Writer, point: CommitPoint): void {
 
 export function readPoint(reader: Reader, members: number): CommitPoint {
   const index = reader.varint();
-  const { author, round } = readName(reader, members);
+  const { author, round } = readRef(reader, members);
   return {
     index,
     author,
@@ -250,7 +250,7 @@ export function readPoint(reader: Reader, members: number): CommitPoint {
     time: reader.varint(),
     digestHigh: reader.varintUpTo(0xffff_ffff, "too-large") | 0,
     digestLow: reader.varintUpTo(0xffff_ffff, "too-large") | 0,
-    covering: Array.from({ length: reader.count(65_536, 2) }, () => readName(reader, members)),
+    covering: Array.from({ length: reader.count(65_536, 2) }, () => readRef(reader, members)),
     credits: Array.from({ length: members }, () => (reader.flag() ? 1 : -1) * reader.varint()),
     ownersChanged: reader.flag(),
   };
@@ -264,12 +264,12 @@ function readRounds(reader: Reader, members: number): Round[] {
   return Array.from({ length: members }, () => reader.round());
 }
 
-function writeName(writer: Writer, { author, round }: BlockName): void {
+function writeRef(writer: Writer, { author, round }: BlockRef): void {
   writer.varint(round);
   writer.varint(author);
 }
 
-function readName(reader: Reader, members: number): { readonly round: Round; readonly author: AuthorIndex } {
+function readRef(reader: Reader, members: number): BlockRef {
   return { round: reader.round(), author: reader.varintUpTo(members - 1, "too-large") };
 }
 

@@ -49,7 +49,7 @@ export interface RuntimeStatus {
   /** Round of the newest own block. */
   readonly round: Round;
   /** Round of the first slot that is not passed. */
-  readonly front: Round;
+  readonly undecidedRound: Round;
   /** Rounds that honest members have and this one lacks. Commands wait until it has them. */
   readonly roundsBehind: Round;
   readonly commitIndex: CommitIndex;

@@ -294,7 +294,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
       isRestoring: this.#isRestoring,
       divergence: this.#comparison.verdict,
       round: own.durableRound,
-      front: log.front,
+      undecidedRound: log.undecidedRound,
       roundsBehind: this.#catchUp.roundsBehind,
       commitIndex: log.point.index,
       logTime: log.point.time,

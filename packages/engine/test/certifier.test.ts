@@ -86,17 +86,17 @@ it("a member that was away gets most blocks without signatures", () => {
   const write = () => present.submit(new Uint8Array(8), write);
   write();
   world.events.runUntil(600);
-  const blocks = { signed: 0, covered: 0 };
+  const blocks = { signed: 0, stripped: 0 };
   const receive = away.receive.bind(away);
   away.receive = (from, frame) => {
     if (frame[0] === BLOCK_KIND && !isProposal(frame))
-      blocks[new Block(frame, 4).isCovered ? "covered" : "signed"] += 1;
+      blocks[new Block(frame, 4).isStripped ? "stripped" : "signed"] += 1;
     receive(from, frame);
   };
   away.start();
   world.events.runUntil(700);
   expect(away.runtime!.status().round).toBeGreaterThan(present.runtime!.status().round - 5);
-  expect(blocks.covered).toBeGreaterThan(10 * blocks.signed);
+  expect(blocks.stripped).toBeGreaterThan(10 * blocks.signed);
 });
 
 // Found by seed 1997.

@@ -1,4 +1,4 @@
-// Every DAG of a few rounds: each choice of absent members and of parents, and each choice of one marked block. Votes in the same
+// Every DAG of a few rounds: each choice of absent members and of parents, and each choice of one block with commands. Votes in the same
 // round are one pattern of all possible ones for each DAG, so that all patterns occur.
 
 import type { Committee } from "@quorate/core";
@@ -7,8 +7,8 @@ import type { BlockSpec } from "@quorate/sim";
 export function* everyDag(committee: Committee, rounds: number): Generator<readonly BlockSpec[]> {
   let pattern = 0;
   for (const blocks of grow(committee, rounds, [], () => ++pattern))
-    for (const marked of blocks)
-      if (marked.round < 3) yield blocks.map((block) => (block === marked ? { ...block, marked: true } : block));
+    for (const chosen of blocks)
+      if (chosen.round < 3) yield blocks.map((block) => (block === chosen ? { ...block, hasCommands: true } : block));
 }
 
 function* grow(
@@ -46,7 +46,7 @@ function* grow(
         round,
         strong: parents[author]!,
         same: order.slice(0, at).filter((other) => (pattern >> (1 + at + other)) & 1),
-        marked: false,
+        hasCommands: false,
         previous: before.findLast((block) => block.author === author)?.round ?? 0,
       }),
     );

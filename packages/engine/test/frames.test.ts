@@ -35,13 +35,13 @@ function content(changes: Partial<BlockHeader> = {}, commandBytes = 1): Uint8Arr
 }
 
 const proposal = (changes: Partial<BlockHeader>, bytes?: number) => withSignatures(content(changes, bytes), NONE);
-const covered = (commandBytes: number) => concatBytes([content({}, commandBytes), Uint8Array.of(0xff, 0xff)]);
+const stripped = (commandBytes: number) => concatBytes([content({}, commandBytes), Uint8Array.of(0xff, 0xff)]);
 const late = (...authors: number[]) => ({ late: authors.map((author) => ({ author, round: 5 })) });
 
 it.each([
   ["a proposal", proposal({})],
   ["a block with a certificate", withSignatures(content(), CERTIFICATE)],
-  ["a small block without signatures", covered(100)],
+  ["a small block without signatures", stripped(100)],
 ])("%s is well-formed", (_, frame) => {
   expect(decodeBlock(frame, COMMITTEE, DEFAULT_RULES)?.round).toBe(9);
 });
@@ -51,7 +51,7 @@ it.each([
   ["the format of crash mode", content({ previousDigest: undefined as never })],
   ["a wrong number of commands", proposal({ commands: 2 })],
   ["too large a payload", proposal({}, DEFAULT_RULES.payloadBytesMax)],
-  ["a large payload and no signatures", covered(20_000)],
+  ["a large payload and no signatures", stripped(20_000)],
   ["a stamp of 48 bits", proposal({ time: 2 ** 48 })],
   ["one late parent twice", proposal(late(2, 2))],
   ["two parents of one member", proposal(late(1))],

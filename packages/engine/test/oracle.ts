@@ -60,7 +60,7 @@ export class Oracle {
         const verdict = verdicts(round, author);
         if (verdict === "skip") continue;
         const fresh = [...(block === undefined ? [] : this.historyOf(block))].filter(
-          (older) => older.marked && !ordered.has(older) && older.round > round - gcDepth,
+          (older) => older.hasCommands && !ordered.has(older) && older.round > round - gcDepth,
         );
         if (verdict === "undecided") {
           if (block === undefined || passing === "careful" || fresh.length > 0) return commits;

@@ -11,12 +11,12 @@ it("a member makes no block after a snapshot until the block can have a parent q
     ownRound: 0,
     roundMin: 0,
     isWriting: false,
-    front: 1,
+    undecidedRound: 1,
     commands: 1,
     isTicking: false,
     isNeeded: true,
   };
   expect(pace.next(0, inputs)).toBe(1);
   dag.restart(172);
-  expect(pace.next(0, { ...inputs, ownRound: 138, front: 196 })).toBe(0);
+  expect(pace.next(0, { ...inputs, ownRound: 138, undecidedRound: 196 })).toBe(0);
 });

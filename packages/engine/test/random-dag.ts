@@ -18,7 +18,7 @@ export function randomDag(rng: Rng, committee: Committee, { rounds, weakDepth }:
   const density = rng.next();
   const absence = rng.next() * 0.3;
   const listing = rng.next();
-  const marking = rng.next() * rng.next();
+  const commandShare = rng.next() * rng.next();
   const forgetting = rng.pick([0, 0, 0.5]);
   const clocks = members.map(() => rng.integer(50));
   for (let round = 1; round <= rounds; round++) {
@@ -56,7 +56,7 @@ export function randomDag(rng: Rng, committee: Committee, { rounds, weakDepth }:
         strong: [...strong],
         same: [...present.keys()].filter(() => rng.chance(listing)),
         late,
-        marked: rng.chance(marking),
+        hasCommands: rng.chance(commandShare),
         previous: recovered ? 0 : (own?.round ?? 0),
         recovered,
         time: clocks[author]!,

@@ -31,7 +31,7 @@ it("a member that is away loses its slots after 8 counted rounds, and has them b
       if (!isHere(author, round)) continue;
       const strong = [0, 1, 2].filter((member) => isHere(member, round - 1));
       const previous = author === 2 ? last : round - 1;
-      blocks.push({ author, round, strong, same: [], marked: true, previous });
+      blocks.push({ author, round, strong, same: [], hasCommands: true, previous });
       if (author === 2) last = round;
     }
   }

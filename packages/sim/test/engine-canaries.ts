@@ -1,13 +1,13 @@
 // Broken rules of the engine.
 import type { Thresholds } from "@quorate/core";
 import {
-  CoveredBlocks,
   decodeMessage,
   EpochCore,
   encodeMessage,
   FRONTIER,
   Signer,
   StateReceiver,
+  StrippedBlocks,
   Verdicts,
 } from "@quorate/engine/internals";
 import { createRng } from "../src/rng.ts";
@@ -149,7 +149,7 @@ export const ENGINE_CANARIES: readonly Canary[] = [
     name: "unchecked-digest",
     about: "a member takes over unsigned blocks without comparing their digests",
     scenario: returnToForger,
-    sabotage: () => replace(CoveredBlocks.prototype, "isNamed", () => true),
+    sabotage: () => replace(StrippedBlocks.prototype, "isPrevious", () => true),
     report: /log/,
   },
   {

@@ -70,7 +70,7 @@ export class SimulatedCluster {
   /** The recent rounds, as the running replica that knows most sees them. */
   graph(rounds: number): readonly GraphRound[] {
     const runtimes = this.world.replicas.flatMap(({ runtime }) => runtime ?? []);
-    const [best] = runtimes.toSorted((a, b) => b.status().front - a.status().front);
+    const [best] = runtimes.toSorted((a, b) => b.status().undecidedRound - a.status().undecidedRound);
     return best?.graph(best.status().round - rounds) ?? [];
   }
 }

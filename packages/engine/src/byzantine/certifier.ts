@@ -3,7 +3,7 @@
 import { type AuthorIndex, type Committee, equalBytes, type Millis, type Round } from "@quorate/core";
 import type { EpochCore } from "../core.ts";
 import { Block, isProposal, withSignatures } from "../dag/block.ts";
-import { CoveredBlocks } from "../dag/covered-blocks.ts";
+import { StrippedBlocks } from "../dag/stripped-blocks.ts";
 import type { Crypto, Links } from "../ports.ts";
 import type { Budgets } from "../sync/budgets.ts";
 import {
@@ -11,7 +11,7 @@ import {
   decodeSignatures,
   encodeSignatures,
   isFor,
-  nameOf,
+  keyOf,
   type Signatures,
 } from "./signatures.ts";
 import type { Signer } from "./signer.ts";
@@ -45,7 +45,7 @@ export class Certifier {
   /** When to withdraw the own proposal; `Infinity` while no member has refused it. */
   #withdrawAt: Millis = Number.POSITIVE_INFINITY;
   #withdrawalsInRow = 0;
-  readonly #covered: CoveredBlocks;
+  readonly #stripped: StrippedBlocks;
   /** Members that sent a false signature. No honest member does, so nothing of theirs is read any more. */
   readonly isIgnored: boolean[];
   wakeAt: Millis = Number.POSITIVE_INFINITY;
@@ -58,7 +58,7 @@ export class Certifier {
     this.#crypto = crypto;
     this.#links = links;
     this.#signatures = signatures;
-    this.#covered = new CoveredBlocks(core.dag.members);
+    this.#stripped = new StrippedBlocks(core.dag.members);
     this.isIgnored = core.committee.members.map(() => false);
   }
 
@@ -75,15 +75,15 @@ export class Certifier {
     if (isProposal(block.bytes!)) {
       if (block.author !== from) return;
       this.#signer.proposed(block, now);
-      this.#signatures.proposed(nameOf(block.digest));
-    } else if (block.isCovered) this.#covered.add(from, block);
+      this.#signatures.proposed(keyOf(block.digest));
+    } else if (block.isStripped) this.#stripped.add(from, block);
     else this.#receiveSigned(block, from, now);
   }
 
   /** Checks a certificate only if it proves a block that the intake takes. */
   #receiveSigned(block: Block, from: AuthorIndex, now: Millis): void {
     const { dag, intake } = this.#core;
-    const chain = [...this.#covered.take(from, block), block];
+    const chain = [...this.#stripped.take(from, block), block];
     const needed = chain.find((proved) => intake.admits(proved, from));
     if (needed === undefined || !this.#budgets.allows(from, "certificates", now)) return;
     const accepted = dag.get(block.round, block.author);
@@ -126,11 +126,11 @@ export class Certifier {
       this.identify(own);
     }
     // A proposal that waits for long needs a new own signature: signatures for later blocks of others displace the first one.
-    if (own !== undefined && now >= this.#resendAt && !this.#signatures.of(nameOf(own.digest)).has(this.#core.self))
+    if (own !== undefined && now >= this.#resendAt && !this.#signatures.of(keyOf(own.digest)).has(this.#core.self))
       this.#signer.signOwn(own, now);
-    for (const name of this.#signatures.takeChanged()) {
-      const block = this.#signer.proposal(name);
-      if (block !== undefined && this.#core.intake.isNew(block)) this.#certify(block, name);
+    for (const key of this.#signatures.takeChanged()) {
+      const block = this.#signer.proposal(key);
+      if (block !== undefined && this.#core.intake.isNew(block)) this.#certify(block, key);
     }
     if (now >= this.#withdrawAt) this.#withdraw(now);
   }
@@ -149,15 +149,15 @@ export class Certifier {
     this.wakeAt = block === undefined ? Number.POSITIVE_INFINITY : this.#resendAt;
     if (block === undefined || now < this.#resendAt) return;
     this.wakeAt = this.#resendAt = now + RESEND_MS + 4 * this.#core.pace.messageMs;
-    const signers = this.#signatures.of(nameOf(block.digest));
+    const signers = this.#signatures.of(keyOf(block.digest));
     for (const [member, isLinked] of this.#core.pace.linked.entries())
       if (isLinked && !signers.has(member)) this.#links.send(member, "blocks", block.bytes!);
   }
 
   /** Accepts a proposal if a quorum signed it. Checks no more signatures than that takes. */
-  #certify(block: Block, name: string): void {
+  #certify(block: Block, key: string): void {
     const { stakes, thresholds } = this.#committee;
-    const known = this.#signatures.of(name);
+    const known = this.#signatures.of(key);
     let offeredStake = 0;
     for (const member of known.keys()) if (!this.isIgnored[member]) offeredStake += stakes[member]!;
     if (offeredStake < thresholds.quorum) return;
@@ -170,7 +170,7 @@ export class Certifier {
       if (stake >= thresholds.quorum) break;
       if (!this.#signatures.isValid(member, signed)) {
         this.#ignore(member);
-        this.#certify(block, name);
+        this.#certify(block, key);
         return;
       }
       signatures.set(member, signed);

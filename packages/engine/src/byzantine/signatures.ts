@@ -18,7 +18,7 @@ const KEPT_ROUNDS = 2;
 
 export interface KeptSignature extends BlockSignature {
   /** The names (`nameOf`) of the blocks that the signature covers. */
-  readonly names: readonly string[];
+  readonly keys: readonly string[];
   isValid: boolean;
 }
 
@@ -59,13 +59,13 @@ export class Signatures {
   }
 
   /** The remembered signatures for a block, by member. */
-  of(name: string): ReadonlyMap<AuthorIndex, KeptSignature> {
-    return this.#byBlock.get(name) ?? NONE;
+  of(key: string): ReadonlyMap<AuthorIndex, KeptSignature> {
+    return this.#byBlock.get(key) ?? NONE;
   }
 
   /** A proposal has arrived. Signatures that came before it count as new. */
-  proposed(name: string): void {
-    if (this.#byBlock.has(name)) this.#changed.add(name);
+  proposed(key: string): void {
+    if (this.#byBlock.has(key)) this.#changed.add(key);
   }
 
   /** The names of the blocks for which signatures came since the last call. */
@@ -95,12 +95,12 @@ export class Signatures {
 
   #keep(member: AuthorIndex, { digests, signature }: BlockSignature, isValid: boolean): BlockSignature {
     const kept = this.#kept[member]!;
-    const signed = { digests, signature, names: namesIn(digests), isValid };
+    const signed = { digests, signature, keys: keysIn(digests), isValid };
     kept.push(signed);
-    for (const name of signed.names) {
-      this.#changed.add(name);
-      const signatures = this.#byBlock.get(name);
-      if (signatures === undefined) this.#byBlock.set(name, new Map([[member, signed]]));
+    for (const key of signed.keys) {
+      this.#changed.add(key);
+      const signatures = this.#byBlock.get(key);
+      if (signatures === undefined) this.#byBlock.set(key, new Map([[member, signed]]));
       else signatures.set(member, signed);
     }
     if (kept.length > KEPT_ROUNDS * this.#kept.length) this.#forget(member, kept.shift()!);
@@ -108,23 +108,23 @@ export class Signatures {
   }
 
   #forget(member: AuthorIndex, signed: KeptSignature): void {
-    for (const name of signed.names) {
-      const signatures = this.#byBlock.get(name);
+    for (const key of signed.keys) {
+      const signatures = this.#byBlock.get(key);
       if (signatures?.get(member) !== signed) continue;
       signatures.delete(member);
-      if (signatures.size === 0) this.#byBlock.delete(name);
+      if (signatures.size === 0) this.#byBlock.delete(key);
     }
   }
 }
 
-function namesIn(digests: Uint8Array): readonly string[] {
-  const names: string[] = [];
-  for (let at = 0; at < digests.length; at += DIGEST_BYTES) names.push(nameOf(digests.subarray(at, at + DIGEST_BYTES)));
-  return names;
+function keysIn(digests: Uint8Array): readonly string[] {
+  const keys: string[] = [];
+  for (let at = 0; at < digests.length; at += DIGEST_BYTES) keys.push(keyOf(digests.subarray(at, at + DIGEST_BYTES)));
+  return keys;
 }
 
 /** The digest of a block as a key of a map. */
-export const nameOf = (digest: Uint8Array): string =>
+export const keyOf = (digest: Uint8Array): string =>
   String.fromCharCode.apply(undefined, digest as unknown as number[]);
 
 export function isFor({ digests }: BlockSignature, digest: Uint8Array): boolean {

@@ -2,15 +2,14 @@
 //
 // An honest member signs the blocks of an author in the order of their rounds, one in each round, and only if they continue the
 // author's chain. Two certificates share an honest signer, so all certified blocks of an author form one chain.
-import { type AuthorIndex, equalBytes, type Millis, Reader, type Round, Writer } from "@quorate/core";
+import { type AuthorIndex, type BlockRef, equalBytes, type Millis, Reader, type Round, Writer } from "@quorate/core";
 import type { EpochCore } from "../core.ts";
 import type { Block } from "../dag/block.ts";
 import { hasMember } from "../dag/mask.ts";
 import { FETCH, type Message, REFUSAL, SIGNATURE } from "../messages.ts";
-import type { BlockName } from "../order/commit.ts";
 import type { Log } from "../ports.ts";
 import { type ClusterClock, STAMP_AHEAD_MS_MAX } from "../time/cluster-clock.ts";
-import { type BlockSignature, nameOf, SIGNED_TOGETHER_MAX, type Signatures } from "./signatures.ts";
+import { type BlockSignature, keyOf, SIGNED_TOGETHER_MAX, type Signatures } from "./signatures.ts";
 
 /** First byte of the record of a signature. */
 export const SIGNED_KIND = 34;
@@ -46,8 +45,8 @@ export class Signer {
   /** The newest proposals of each author, oldest first. The next one may come before the signatures for the last. */
   readonly #proposals: Proposal[][];
   /** These proposals and the newest one of this member, by their names (`nameOf`). */
-  readonly #byName = new Map<string, Block>();
-  #ownName = "";
+  readonly #byKey = new Map<string, Block>();
+  #ownKey = "";
   readonly #signed: SignedBlock[];
   /** Blocks to sign whose records are not durable yet. */
   #unsent: SignedBlock[] = [];
@@ -106,13 +105,13 @@ export class Signer {
     const proposals = this.#proposals[block.author]!;
     if (proposals.some((proposal) => equalBytes(proposal.block.digest, digest))) return;
     proposals.push({ block, fetchAt: now + this.#patienceMs, isSigned });
-    this.#byName.set(nameOf(digest), block);
-    if (proposals.length > PROPOSALS_MAX) this.#byName.delete(nameOf(proposals.shift()!.block.digest));
+    this.#byKey.set(keyOf(digest), block);
+    if (proposals.length > PROPOSALS_MAX) this.#byKey.delete(keyOf(proposals.shift()!.block.digest));
   }
 
   /** The proposal with this name (`nameOf`). */
-  proposal(name: string): Block | undefined {
-    return this.#byName.get(name);
+  proposal(key: string): Block | undefined {
+    return this.#byKey.get(key);
   }
 
   /** Signs the proposals that can be signed now. */
@@ -225,9 +224,9 @@ export class Signer {
 
   /** Signs the block that this member proposes, together with proposals of other members that are about to come. */
   signOwn(block: Block, now: Millis): void {
-    this.#byName.delete(this.#ownName);
-    this.#ownName = nameOf(block.digest);
-    this.#byName.set(this.#ownName, block);
+    this.#byKey.delete(this.#ownKey);
+    this.#ownKey = keyOf(block.digest);
+    this.#byKey.set(this.#ownKey, block);
     this.#hold(now);
     this.#own = { author: block.author, round: block.round, digest: block.digest, isDurable: true };
   }
@@ -257,17 +256,17 @@ export class Signer {
   }
 
   /** What the block names and is not accepted here. */
-  #lackingOf(block: Block): BlockName[] {
+  #lackingOf(block: Block): BlockRef[] {
     const { dag } = this.#core;
-    const lacking: BlockName[] = [];
-    const look = (round: Round, author: AuthorIndex) => {
+    const lacking: BlockRef[] = [];
+    const check = (round: Round, author: AuthorIndex) => {
       if (dag.get(round, author) === undefined) lacking.push({ round, author });
     };
     for (let member = 0; member < dag.members; member++) {
-      if (block.round > 1 && hasMember(block.strong, member)) look(block.round - 1, member);
-      if (member !== block.author && hasMember(block.same, member)) look(block.round, member);
+      if (block.round > 1 && hasMember(block.strong, member)) check(block.round - 1, member);
+      if (member !== block.author && hasMember(block.same, member)) check(block.round, member);
     }
-    block.forEachLate(dag.members, look);
+    block.forEachLate(dag.members, check);
     return lacking;
   }
 

@@ -32,7 +32,7 @@ const LATE_BYTES = 5;
 export const DIGEST_BYTES = 32;
 const SIZE_BYTES = 2;
 /** In place of the size of the signatures: those of the author's next block also prove this one. */
-const COVERED = 0xffff;
+const STRIPPED = 0xffff;
 const NO_PARENTS: readonly Block[] = [];
 export const NO_DIGEST: Uint8Array = new Uint8Array(DIGEST_BYTES);
 
@@ -64,15 +64,15 @@ export class Block implements CommittedBlock {
   readonly votes: Mask;
   voteStake = 0;
   /** The block is in the history of a commit's anchor: later commits order nothing below it. */
-  covered = false;
+  inCommittedHistory = false;
   /** The block is in the history of a block that this replica made. */
-  named = false;
+  inOwnHistory = false;
   /** Mark of the last search that reached the block. */
   reached = 0;
   /** In Byzantine mode: the hash of `content`, once it is known. */
   digest: Uint8Array = NO_DIGEST;
   /** The block has no signatures, because those of the author's next block also prove it. */
-  readonly isCovered: boolean;
+  readonly isStripped: boolean;
   readonly #lateEnd: number;
   readonly #payloadAt: number;
   readonly #payloadEnd: number;
@@ -96,13 +96,13 @@ export class Block implements CommittedBlock {
     this.votes = makeMask(members);
     this.#lateEnd = FIXED_BYTES + 2 * maskBytes + bytes[3]! * LATE_BYTES;
     this.#payloadAt = this.#lateEnd + digestSize(bytes);
-    this.isCovered = this.#payloadAt > this.#lateEnd && sizeAtEnd(bytes) === COVERED;
+    this.isStripped = this.#payloadAt > this.#lateEnd && sizeAtEnd(bytes) === STRIPPED;
     this.#payloadEnd = bytes.length - signaturesSize(bytes);
   }
 
   /** Marked blocks are ordered by commits. All others only carry votes. */
-  get marked(): boolean {
-    return this.commands > 0 || this.tick;
+  get isEmpty(): boolean {
+    return this.commands === 0 && !this.tick;
   }
 
   get payload(): Uint8Array {
@@ -145,7 +145,7 @@ function digestSize(bytes: Uint8Array): number {
 function signaturesSize(bytes: Uint8Array): number {
   if (!isSigned(bytes)) return 0;
   const size = sizeAtEnd(bytes);
-  return SIZE_BYTES + (size === COVERED ? 0 : size);
+  return SIZE_BYTES + (size === STRIPPED ? 0 : size);
 }
 
 function sizeAtEnd(bytes: Uint8Array): number {
@@ -164,7 +164,7 @@ export function withSignatures(content: Uint8Array, signatures: Uint8Array): Uin
 
 /** The bytes of a block whose signatures are left out, because those of the author's next block also prove it. */
 export function withoutSignatures({ content }: Block): Uint8Array {
-  return concatBytes([content, Uint8Array.of(COVERED & 0xff, COVERED >>> 8)]);
+  return concatBytes([content, Uint8Array.of(STRIPPED & 0xff, STRIPPED >>> 8)]);
 }
 
 export interface BlockHeader {
@@ -244,8 +244,8 @@ export function isBlock(bytes: Uint8Array, epoch: number, members: number): bool
   const previous = readWord(bytes, 12);
   if (author >= members || round < 1 || round > 0x7fff_ffff || previous >= round) return false;
   const own = 1 << (author & 7);
-  const namesOwn = (bytes[FIXED_BYTES + (author >>> 3)]! & own) !== 0;
-  if (namesOwn !== (previous === round - 1 && previous > 0)) return false;
+  const referencesOwn = (bytes[FIXED_BYTES + (author >>> 3)]! & own) !== 0;
+  if (referencesOwn !== (previous === round - 1 && previous > 0)) return false;
   if ((bytes[FIXED_BYTES + maskBytes + (author >>> 3)]! & own) === 0) return false;
   const unused = members & 7 ? 0xff << (members & 7) : 0;
   if (((bytes[FIXED_BYTES + maskBytes - 1]! | bytes[FIXED_BYTES + 2 * maskBytes - 1]!) & unused & 0xff) !== 0)

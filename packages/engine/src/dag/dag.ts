@@ -105,13 +105,13 @@ export class Dag {
 
   /** Marks these blocks and what is in their histories, down to a round. `isReached` tells until the next search. */
   search(from: readonly Block[], lowest: Round): void {
-    const mark = ++this.#searches;
-    for (const block of from) block.reached = mark;
+    const search = ++this.#searches;
+    for (const block of from) block.reached = search;
     const open = [...from];
     for (let block = open.pop(); block !== undefined; block = open.pop()) {
       for (const parent of block.parents) {
-        if (parent.reached === mark || parent.round < lowest) continue;
-        parent.reached = mark;
+        if (parent.reached === search || parent.round < lowest) continue;
+        parent.reached = search;
         open.push(parent);
       }
     }
@@ -157,7 +157,7 @@ export class Dag {
     while (this.bytes > bytesMax && this.#released + 1 < below) {
       this.#released += 1;
       for (const block of this.at(this.#released)?.blocks ?? [])
-        if (block !== undefined && (block.covered || block.author !== self)) this.#release(block);
+        if (block !== undefined && (block.inCommittedHistory || block.author !== self)) this.#release(block);
     }
   }
 

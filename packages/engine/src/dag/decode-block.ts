@@ -4,9 +4,9 @@ import type { Committee } from "@quorate/core";
 import { decodeSignatures } from "../byzantine/signatures.ts";
 import type { Rules } from "../options.ts";
 import { Block, isBlock, isProposal, isSigned, STAMP_MAX } from "./block.ts";
-import { COVERED_PAYLOAD_BYTES_MAX } from "./covered-blocks.ts";
 import { hasMember } from "./mask.ts";
 import { isPayload } from "./payload.ts";
+import { STRIPPED_PAYLOAD_BYTES_MAX } from "./stripped-blocks.ts";
 
 /** Undefined if no honest member of this committee sends these bytes. */
 export function decodeBlock(bytes: Uint8Array, committee: Committee, rules: Rules): Block | undefined {
@@ -14,10 +14,10 @@ export function decodeBlock(bytes: Uint8Array, committee: Committee, rules: Rule
   const isByzantine = committee.fault.byzantine > 0;
   if (!isBlock(bytes, committee.epoch, members) || isSigned(bytes) !== isByzantine) return undefined;
   const block = new Block(bytes, members);
-  const { commands, isCovered, payload, time } = block;
-  if (payload.length > (isCovered ? COVERED_PAYLOAD_BYTES_MAX : rules.payloadBytesMax)) return undefined;
+  const { commands, isStripped, payload, time } = block;
+  if (payload.length > (isStripped ? STRIPPED_PAYLOAD_BYTES_MAX : rules.payloadBytesMax)) return undefined;
   if (!isPayload(payload, commands) || time > STAMP_MAX || !hasOrderedParents(block, members)) return undefined;
-  const hasCertificate = isByzantine && !isCovered && !isProposal(bytes);
+  const hasCertificate = isByzantine && !isStripped && !isProposal(bytes);
   return hasCertificate && decodeSignatures(block.signatures, members) === undefined ? undefined : block;
 }
 

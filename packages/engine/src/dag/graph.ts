@@ -45,7 +45,7 @@ export function graphOf(committee: Committee, dag: Dag, log: CommitLog, from: Ro
       round,
       blocks: committee.members.map((_, author) => describe(state?.blocks[author], dag.members)),
       slots: committee.members.map((_, author) =>
-        owners.includes(author) ? slotOf(state, author, round < log.front, committee.thresholds.quorum) : null,
+        owners.includes(author) ? slotOf(state, author, round < log.undecidedRound, committee.thresholds.quorum) : null,
       ),
     });
   }
@@ -54,14 +54,14 @@ export function graphOf(committee: Committee, dag: Dag, log: CommitLog, from: Ro
 
 function describe(block: Block | undefined, members: number): GraphBlock | null {
   if (block === undefined) return null;
-  const { author, commands, covered, marked, round, voteStake } = block;
+  const { author, commands, inCommittedHistory, isEmpty, round, voteStake } = block;
   return {
     author,
     round,
     commands,
     parents: membersOf(block.strong, members),
     votes: voteStake,
-    isOrdered: covered || !marked,
+    isOrdered: inCommittedHistory || isEmpty,
   };
 }
 

@@ -22,7 +22,7 @@ export class CommitLog {
   /** Rank of the next slot in round `front`. */
   #rank = 0;
   /** Round of the first slot that is not passed. */
-  front: Round = 1;
+  undecidedRound: Round = 1;
   /** After the last commit. */
   point: CommitPoint;
   /** After a restore, until it is known what is ordered. */
@@ -50,29 +50,33 @@ export class CommitLog {
 
   /** Blocks of this round and below can never be ordered any more. */
   get horizon(): Round {
-    return Math.max(0, this.front - this.#rules.gcDepth);
+    return Math.max(0, this.undecidedRound - this.#rules.gcDepth);
   }
 
   /** A block is in the DAG now. */
   accepted(block: Block): void {
-    if (block.marked && block.round > this.horizon) this.open.push(block);
+    if (!block.isEmpty && block.round > this.horizon) this.open.push(block);
   }
 
   /** Passes slots as far as possible and adds the commits to `commits`. */
   advance(commits: EngineCommit[]): void {
     if (this.isRestoring && !this.#findCovering()) return;
-    for (let state = this.#dag.at(this.front); state !== undefined; state = this.#dag.at(this.front)) {
-      const author = this.slots.of(this.front)[this.#rank];
+    for (
+      let state = this.#dag.at(this.undecidedRound);
+      state !== undefined;
+      state = this.#dag.at(this.undecidedRound)
+    ) {
+      const author = this.slots.of(this.undecidedRound)[this.#rank];
       if (author === undefined) {
-        this.front += 1;
+        this.undecidedRound += 1;
         this.#rank = 0;
         continue;
       }
       const block = state.blocks[author];
       if (block !== undefined && this.#verdicts.isCommitted(block)) this.#commit(block, commits);
-      else if (block !== undefined && !block.marked && !this.#isOpenBelow(block.round)) this.#rank += 1;
+      else if (block?.isEmpty === true && !this.#isOpenBelow(block.round)) this.#rank += 1;
       else {
-        const verdict = this.#verdicts.of(this.front, author);
+        const verdict = this.#verdicts.of(this.undecidedRound, author);
         if (verdict === SKIP) this.#rank += 1;
         else if (verdict === COMMIT) this.#commit(block!, commits);
         else return;
@@ -86,7 +90,7 @@ export class CommitLog {
     this.#digest.high = point.digestHigh;
     this.#digest.low = point.digestLow;
     this.slots.use(point.credits);
-    this.front = Math.max(1, point.round + (point.ownersChanged ? 1 : 0));
+    this.undecidedRound = Math.max(1, point.round + (point.ownersChanged ? 1 : 0));
     this.#rank = point.ownersChanged || point.index === 0 ? 0 : this.slots.of(point.round).indexOf(point.author) + 1;
     this.#covering = [];
     this.open = [];
@@ -102,11 +106,11 @@ export class CommitLog {
   /** After a restore: learns what is ordered, if the covering anchors are here. */
   #findCovering(): boolean {
     const { covering, round } = this.point;
-    const anchors = covering.flatMap((name) => this.#dag.get(name.round, name.author) ?? []);
+    const anchors = covering.flatMap((ref) => this.#dag.get(ref.round, ref.author) ?? []);
     if (anchors.length < covering.length) return false;
     for (const anchor of anchors) this.#cover(anchor, round - this.#rules.gcDepth, [], []);
     this.#covering = anchors;
-    this.open = this.open.filter((block) => !block.covered);
+    this.open = this.open.filter((block) => !block.inCommittedHistory);
     this.isRestoring = false;
     return true;
   }
@@ -119,21 +123,21 @@ export class CommitLog {
   /** Passes the slot of a committed block. Without anything to order this changes nothing else. */
   #commit(anchor: Block, commits: EngineCommit[]): void {
     this.#rank += 1;
-    if (!anchor.marked && !this.#isOpenBelow(anchor.round)) return;
+    if (anchor.isEmpty && !this.#isOpenBelow(anchor.round)) return;
     const horizon = anchor.round - this.#rules.gcDepth;
     const reached: Block[] = [];
     const within: Block[] = [];
     this.#cover(anchor, horizon, reached, within);
-    const blocks = reached.filter((block) => block.marked);
+    const blocks = reached.filter((block) => !block.isEmpty);
     if (blocks.length === 0) {
-      for (const block of reached) block.covered = false;
+      for (const block of reached) block.inCommittedHistory = false;
       return;
     }
     const { members } = this.#dag;
     blocks.sort(
       (a, b) => a.round - b.round || ((a.author + anchor.round) % members) - ((b.author + anchor.round) % members),
     );
-    this.open = this.open.filter((block) => !block.covered);
+    this.open = this.open.filter((block) => !block.inCommittedHistory);
     this.#covering = this.#covering.filter((block) => block.round > horizon && !within.includes(block));
     this.#covering.push(anchor);
     this.#append(anchor, blocks, commits);
@@ -167,7 +171,7 @@ export class CommitLog {
     commits.push(new EngineCommit(this.point, blocks));
     if (!ownersChanged) return;
     // The rest of the anchor's round is void; all rounds above it are read again with the new owners.
-    this.front = round + 1;
+    this.undecidedRound = round + 1;
     this.#rank = 0;
     this.#verdicts.reset(round);
   }
@@ -177,13 +181,13 @@ export class CommitLog {
    * are in the history to `within`: no other covered block can lie between, because none is in another's history.
    */
   #cover(anchor: Block, horizon: Round, reached: Block[], within: Block[]): void {
-    anchor.covered = true;
+    anchor.inCommittedHistory = true;
     reached.push(anchor);
     for (let at = 0; at < reached.length; at++) {
       for (const parent of reached[at]!.parents) {
         if (parent.round <= horizon) continue;
-        if (!parent.covered) {
-          parent.covered = true;
+        if (!parent.inCommittedHistory) {
+          parent.inCommittedHistory = true;
           reached.push(parent);
         } else if (this.#covering.includes(parent)) within.push(parent);
       }

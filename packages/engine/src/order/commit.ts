@@ -1,14 +1,8 @@
 // A commit, and the point behind it from which the log goes on.
-import type { AuthorIndex, CommitIndex, Digest, Millis, Round } from "@quorate/core";
+import type { AuthorIndex, BlockRef, CommitIndex, Digest, Millis, Round } from "@quorate/core";
 import type { Block } from "../dag/block.ts";
 import type { Commit } from "../ports.ts";
 import { digestText } from "./log-digest.ts";
-
-/** Names a block; an author makes one block in a round. */
-export interface BlockName {
-  readonly round: Round;
-  readonly author: AuthorIndex;
-}
 
 /** All that later commits depend on, besides the blocks. The same on every replica after the same commit. */
 export interface CommitPoint {
@@ -21,7 +15,7 @@ export interface CommitPoint {
   readonly digestHigh: number;
   readonly digestLow: number;
   /** Anchors whose histories together hold all that is ordered above the horizon; none is in another's history. */
-  readonly covering: readonly BlockName[];
+  readonly covering: readonly BlockRef[];
   /** Credits of the members after this commit; see `Slots`. */
   readonly credits: readonly number[];
   /** The commit changed the owners of slots: the next slot is the first one of the next round. */

@@ -197,7 +197,7 @@ export class Comparison {
   }
 
   #write(): void {
-    this.#log.append(this.#core.log.front, encodeVerdict(this.verdict));
+    this.#log.append(this.#core.log.undecidedRound, encodeVerdict(this.verdict));
     this.isWriting = true;
   }
 

@@ -135,7 +135,7 @@ export class Reads {
         const block = dag.get(round, member);
         barrier.open[member] = block === undefined ? [] : this.#openIn([block, ...this.#votedFor(block)]);
       }
-      if (barrier.open[member]?.every((block) => block.covered || block.round <= log.horizon))
+      if (barrier.open[member]?.every((block) => block.inCommittedHistory || block.round <= log.horizon))
         stake += committee.stakes[member]!;
     }
     if (stake >= committee.thresholds.overlap) barrier.commit = log.point.index;

@@ -28,10 +28,10 @@ export class Verdicts {
   }
 
   /** The verdict on a slot of round `front`, below which all slots are passed. */
-  of(front: Round, author: AuthorIndex): number {
-    const state = this.#dag.at(front);
+  of(undecidedRound: Round, author: AuthorIndex): number {
+    const state = this.#dag.at(undecidedRound);
     if (state === undefined) return UNDECIDED;
-    if (this.#evaluated !== this.#dag.additions) this.#evaluate(front);
+    if (this.#evaluated !== this.#dag.additions) this.#evaluate(undecidedRound);
     return state.verdicts[author]!;
   }
 
@@ -42,9 +42,9 @@ export class Verdicts {
   }
 
   /** Evaluates the slots of all rounds from the newest down to `front`: an anchor is decided before what depends on it. */
-  #evaluate(front: Round): void {
+  #evaluate(undecidedRound: Round): void {
     const next = this.#next.fill(undefined);
-    for (let round = this.#dag.top; round >= front; round--) {
+    for (let round = this.#dag.top; round >= undecidedRound; round--) {
       const state = this.#dag.at(round)!;
       const owners = this.#slots.of(round);
       for (const author of owners)
@@ -61,17 +61,17 @@ export class Verdicts {
     if (block !== undefined && this.isCommitted(block)) return COMMIT;
     const above = this.#dag.at(round + 1);
     if (above === undefined) return UNDECIDED;
-    if (above.stake - this.#stakeNaming(above, author, false) >= skip) return SKIP;
+    if (above.stake - this.#voteStake(above, author, false) >= skip) return SKIP;
     // The author left the round out, as its next block tells.
     if (block === undefined && next !== undefined && next.previous < round && !next.recovered) return SKIP;
     const anchor = this.#dag.at(round + WAVE)?.anchor;
     if (anchor === undefined) return UNDECIDED;
     this.#dag.search([anchor], round + 1);
-    return this.#stakeNaming(above, author, true) >= link ? COMMIT : SKIP;
+    return this.#voteStake(above, author, true) >= link ? COMMIT : SKIP;
   }
 
   /** Stake of the blocks of a round that name the author's block below; only those that the last search reached, if asked. */
-  #stakeNaming(above: RoundState, author: AuthorIndex, reached: boolean): number {
+  #voteStake(above: RoundState, author: AuthorIndex, reached: boolean): number {
     let stake = 0;
     for (const vote of above.blocks)
       if (vote !== undefined && hasMember(vote.strong, author) && (!reached || this.#dag.isReached(vote)))

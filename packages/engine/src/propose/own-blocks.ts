@@ -202,9 +202,9 @@ export class OwnBlocks {
   submitAgain(horizon: Round): void {
     const unordered = this.#unordered;
     if (unordered.length === 0) return;
-    const passed = unordered.splice(0, unordered.findLastIndex(({ covered }) => covered) + 1);
+    const passed = unordered.splice(0, unordered.findLastIndex(({ inCommittedHistory }) => inCommittedHistory) + 1);
     for (const block of passed) {
-      if (block.covered) continue;
+      if (block.inCommittedHistory) continue;
       this.#fail([block], block.round <= horizon ? "not-applied" : "unknown");
       this.#mark("commands-overtaken", { round: block.round, commands: block.commands });
     }

@@ -14,7 +14,7 @@ export interface PaceInputs {
   /** An own block is not durable yet. */
   readonly isWriting: boolean;
   /** Round of the first slot that is not passed. */
-  readonly front: Round;
+  readonly undecidedRound: Round;
   /** Own commands that wait for a block. */
   readonly commands: number;
   /** The next block should carry a tick. */
@@ -116,11 +116,14 @@ export class Pace {
     return round;
   }
 
-  #next(now: Millis, { commands, front, isNeeded, isTicking, isWriting, ownRound, roundMin }: PaceInputs): Round {
+  #next(
+    now: Millis,
+    { commands, undecidedRound, isNeeded, isTicking, isWriting, ownRound, roundMin }: PaceInputs,
+  ): Round {
     const { tip, top } = this.#dag;
     this.wakeAt = Number.POSITIVE_INFINITY;
     // Rounds below the front may be left out: no slot there needs a vote.
-    const round = Math.max(ownRound + 1, Math.min(tip, front), roundMin);
+    const round = Math.max(ownRound + 1, Math.min(tip, undecidedRound), roundMin);
     if (round > tip || (round === tip && isWriting)) return 0;
     // After a snapshot the DAG begins above the horizon. A block of its first round would have no parents, and members refuse it.
     if (round > 1 && (this.#dag.at(round - 1)?.stake ?? 0) < this.#committee.thresholds.quorum) return 0;

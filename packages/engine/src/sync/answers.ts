@@ -1,13 +1,12 @@
 // Sends blocks that other members ask for: from memory, or from the log.
 //
 // Each member has one queue of limited size, at most one read of the log at a time, and a budget of bytes.
-import type { AuthorIndex, Millis, Round } from "@quorate/core";
+import type { AuthorIndex, BlockRef, Millis, Round } from "@quorate/core";
 import type { EpochCore } from "../core.ts";
 import { BLOCK_KIND, Block, isProposal, readWord, withoutSignatures } from "../dag/block.ts";
-import { isCoveredBy, lastRoundOfChain } from "../dag/covered-blocks.ts";
+import { isProvedBy, lastRoundOfChain } from "../dag/stripped-blocks.ts";
 import { ALL, END, FETCH_MAX, GONE, type Message, MORE, type Outcome } from "../messages.ts";
 import type { Checkpoints } from "../order/checkpoints.ts";
-import type { BlockName } from "../order/commit.ts";
 import type { LogRecord, Ports } from "../ports.ts";
 import type { Budgets } from "./budgets.ts";
 
@@ -60,14 +59,14 @@ export class Answers {
   }
 
   /** A member asks for single blocks. If its queue is full, it must ask again. */
-  fetch(from: AuthorIndex, names: readonly BlockName[]): void {
+  fetch(from: AuthorIndex, refs: readonly BlockRef[]): void {
     const { blocks } = this.#requests[from]!;
     const queued = new Set(blocks);
-    for (const { author, round } of names) {
-      const named = this.#core.dag.get(round, author);
-      if (named === undefined || queued.has(named) || blocks.length >= FETCH_MAX) continue;
-      queued.add(named);
-      blocks.push(named, ...this.#proofOf(named));
+    for (const { author, round } of refs) {
+      const block = this.#core.dag.get(round, author);
+      if (block === undefined || queued.has(block) || blocks.length >= FETCH_MAX) continue;
+      queued.add(block);
+      blocks.push(block, ...this.#proofOf(block));
     }
   }
 
@@ -187,20 +186,20 @@ export class Answers {
       for (let at = blocks.length - 1; at >= 0; at--) {
         const block = blocks[at]!;
         const above = next.get(block.author);
-        if (above !== undefined && isCoveredBy(block, above)) frames[at] = withoutSignatures(block);
+        if (above !== undefined && isProvedBy(block, above)) frames[at] = withoutSignatures(block);
         next.set(block.author, block);
       }
     for (const frame of frames) this.#sendFrame(to, frame);
   }
 
   /** If a block has no signatures here: the author's next blocks, up to the one whose signatures prove it. */
-  #proofOf({ author, isCovered, round }: Block): readonly Block[] {
+  #proofOf({ author, isStripped, round }: Block): readonly Block[] {
     const proof: Block[] = [];
-    for (let above = round + 1; isCovered && above <= lastRoundOfChain(round); above++) {
+    for (let above = round + 1; isStripped && above <= lastRoundOfChain(round); above++) {
       const block = this.#core.dag.get(above, author);
       if (block === undefined) continue;
       proof.push(block);
-      if (!block.isCovered) break;
+      if (!block.isStripped) break;
     }
     return proof;
   }

@@ -1,9 +1,8 @@
 // Asks for single blocks that others name and that are not here: first a member that has the block, then the others in turn.
-import type { AuthorIndex, Millis } from "@quorate/core";
+import type { AuthorIndex, BlockRef, Millis } from "@quorate/core";
 import type { EpochCore } from "../core.ts";
 import type { MissingBlock } from "../dag/intake.ts";
 import { FETCH, type Message } from "../messages.ts";
-import type { BlockName } from "../order/commit.ts";
 
 interface Attempt {
   count: number;
@@ -34,7 +33,7 @@ export class Fetcher {
     }
     // Most missing blocks are on their way: their author sent them to all members.
     const patience = 2 + 2 * pace.messageMs;
-    const requests = new Map<AuthorIndex, BlockName[]>();
+    const requests = new Map<AuthorIndex, BlockRef[]>();
     const isMissing = new Set(intake.missing.values());
     for (const missing of this.#attempts.keys()) if (!isMissing.has(missing)) this.#attempts.delete(missing);
     for (const missing of isMissing) {
@@ -46,8 +45,8 @@ export class Fetcher {
         const peer = this.#peerFor(missing, attempt.count);
         attempt.count += 1;
         attempt.at = now + Math.min(RETRY_MS_MAX, patience * 2 ** Math.min(6, attempt.count));
-        const names = peer === undefined ? undefined : requests.get(peer);
-        if (names !== undefined) names.push(missing);
+        const refs = peer === undefined ? undefined : requests.get(peer);
+        if (refs !== undefined) refs.push(missing);
         else if (peer !== undefined) requests.set(peer, [missing]);
       }
       this.wakeAt = Math.min(this.wakeAt, attempt.at);

@@ -32,12 +32,12 @@ const MODES: Readonly<Record<Availability, ConsensusStatus["mode"]>> = {
 };
 
 export function statusOf({ committee, isStopped, silentMs, status }: Standing): ConsensusStatus {
-  const { commitIndex, front, logTime, members, round } = status;
+  const { commitIndex, undecidedRound, logTime, members, round } = status;
   return {
     mode: modeOf(status, isStopped),
     round: Math.max(...members.map((member) => member.round)),
     ownRound: round,
-    undecidedRound: front,
+    undecidedRound,
     commitIndex,
     logTime,
     reachableStake: stakeOf(committee, (member) => members[member]!.linked),
@@ -89,12 +89,12 @@ export function readinessOf({ committee, isStopped, roundsBehindMax, status }: S
 }
 
 /** The oldest round with an undecided slot, and the members whose blocks are missing there. */
-export function waitingOf({ committee, status: { front, members } }: Standing): ExplainReport["waiting"] {
+export function waitingOf({ committee, status: { undecidedRound, members } }: Standing): ExplainReport["waiting"] {
   const because = committee.members.flatMap(({ name }, member) => {
     const { ownsSlots, round } = members[member]!;
-    return ownsSlots && round < front ? [`the slot of ${name} is undecided: its block has not arrived`] : [];
+    return ownsSlots && round < undecidedRound ? [`the slot of ${name} is undecided: its block has not arrived`] : [];
   });
-  return because.length === 0 ? [] : [{ round: front, because }];
+  return because.length === 0 ? [] : [{ round: undecidedRound, because }];
 }
 
 function stakeOf({ stakes }: Committee, counts: (member: number) => boolean): number {

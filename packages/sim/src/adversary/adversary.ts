@@ -165,7 +165,7 @@ export class Adversary {
     const isActing = this.#round <= this.#until;
     const isForking = isActing && (this.#coalition.does("equivocate", 0.9) || this.#coalition.does("forge", 0.5));
     if (isProposal(frame) && isForking) return this.#fork(to, frame);
-    if (isCovered(frame) && this.#coalition.does("forge")) return [{ frame: this.#forge(frame), delay }];
+    if (isStripped(frame) && this.#coalition.does("forge")) return [{ frame: this.#forge(frame), delay }];
     if (frame[0] === BLOCK_KIND && isActing && this.#coalition.does("malform", 0.3))
       return [{ frame: malformedBlock(frame, this.#committee.members.length, rng), delay }];
     if (frame[0] === STATE && this.#withholdsFirstPiece(to, frame)) return [];
@@ -325,7 +325,7 @@ export class Adversary {
 }
 
 /** Whether a frame is a block that the signatures of the next one prove. */
-function isCovered(frame: Uint8Array): boolean {
+function isStripped(frame: Uint8Array): boolean {
   return frame[0] === BLOCK_KIND && (frame[1]! & 4) !== 0 && frame.at(-1) === 255;
 }
 

@@ -11,8 +11,8 @@ import {
   FETCH,
   GONE,
   HEADS,
-  isCoveredBy,
   isProposal,
+  isProvedBy,
   type Message,
   RECOVERY_REQUEST,
   STATE,
@@ -39,7 +39,7 @@ export function malformedSignature(crypto: Crypto, digests: Uint8Array, rng: Rng
 /** A block that breaks one rule of the format. A block with a certificate keeps its valid signatures. */
 export function malformedBlock(frame: Uint8Array, members: number, rng: Rng): Uint8Array {
   const block = new Block(frame, members);
-  if (block.isCovered) return frame;
+  if (block.isStripped) return frame;
   if (!isProposal(frame))
     return withSignatures(block.content, concatBytes([block.signatures, new Uint8Array(1 + rng.integer(100))]));
   const content = concatBytes([block.content, new Uint8Array(rng.pick([0, 0, 1, 4]))]);
@@ -56,7 +56,7 @@ export function oldCertificates(records: Iterable<{ readonly bytes: Uint8Array }
     if (bytes[0] !== BLOCK_KIND || isProposal(bytes)) continue;
     const block = new Block(bytes, members);
     const before = last.get(block.author);
-    if (before !== undefined && !block.isCovered && isCoveredBy(before, block))
+    if (before !== undefined && !block.isStripped && isProvedBy(before, block))
       pairs.push([withoutSignatures(before), bytes]);
     last.set(block.author, block);
   }

@@ -102,7 +102,7 @@ export function parseBlocks(text: string, names: readonly string[]): readonly Bl
       strong: parents.filter((parent) => parent.round === round - 1).map((parent) => parent.author),
       same: votes.map((vote) => vote.author),
       late: parents.filter((parent) => parent.round < round - 1 && parent.author !== author),
-      marked: head.endsWith("*"),
+      hasCommands: head.endsWith("*"),
       previous,
     };
   });

@@ -26,7 +26,7 @@ export interface BlockSpec extends BlockName {
   /** Parents in older rounds, besides the author's previous block. */
   readonly late?: readonly BlockName[];
   /** The block has commands. */
-  readonly marked: boolean;
+  readonly hasCommands: boolean;
   /** Round of the author's previous block; 0 if there is none. */
   readonly previous: Round;
   readonly time?: Millis;
@@ -65,13 +65,13 @@ export class DagLog {
 }
 
 function makeBlock(spec: BlockSpec, members: number): Block {
-  const { author, late = [], marked, previous, recovered = false, round, same, strong, time = 0 } = spec;
+  const { author, late = [], hasCommands, previous, recovered = false, round, same, strong, time = 0 } = spec;
   const [parents, votes] = [makeMask(members), makeMask(members)];
   for (const other of strong) addMember(parents, other);
   if (previous > 0 && previous === round - 1) addMember(parents, author);
   for (const other of [author, ...same]) addMember(votes, other);
   const bytes = new Uint8Array(headerBytesMax(members));
-  const header = { epoch: 0, author, round, previous, time, commands: 0, recovered, tick: marked };
+  const header = { epoch: 0, author, round, previous, time, commands: 0, recovered, tick: hasCommands };
   const start = writeHeader(bytes, bytes.length, { ...header, strong: parents, same: votes, late }, members);
   return new Block(concatBytes([bytes.subarray(start)]), members);
 }

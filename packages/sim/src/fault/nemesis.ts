@@ -188,7 +188,7 @@ export class Nemesis {
   #releaseAfterRounds(replica: Replica, fault: Extract<Fault, { readonly verb: "outlast" }>): void {
     const { events, network } = this.#world;
     const status = replica.runtime?.status();
-    if (status === undefined || this.#hasEnded || status.front >= status.round + fault.rounds)
+    if (status === undefined || this.#hasEnded || status.undecidedRound >= status.round + fault.rounds)
       events.after(fault.afterMs, () => network.release(replica.self));
     else events.after(ROUND_CHECK_MS, () => this.#releaseAfterRounds(replica, fault));
   }

@@ -33,7 +33,7 @@ import type { ScenarioRun } from "../../run/scenario-run.ts";
 import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
 import { createToyCrypto } from "../../world/toy-crypto.ts";
 import { defineScenario, equalStakes, regionDelays, type Scenario } from "../scenario.ts";
-import { expectNote, frontOf, keepWriting, noteWrite, when } from "./expect.ts";
+import { expectNote, keepWriting, noteWrite, undecidedRoundOf, when } from "./expect.ts";
 
 const BYZANTINE = 3;
 const HONEST = [0, 1, 2];
@@ -100,7 +100,7 @@ const replayedCertificates = attack({
   script: (run) => {
     run.after(1_000, () => run.after(19_000, keepWriting(run, HONEST)));
     run.after(21_000, () => {
-      const old = run.world.replicas[0]!.disk.records.filter(({ round }) => round < frontOf(run, 0) - 24);
+      const old = run.world.replicas[0]!.disk.records.filter(({ round }) => round < undecidedRoundOf(run, 0) - 24);
       const frames = oldCertificates(old, 4).flat();
       run.note("old certificates", frames.length / 2);
       every(run, 50, () => {
@@ -147,7 +147,7 @@ function pinnedLog(parts: Pick<Scenario, "name" | "about"> & Partial<Scenario>, 
         }),
       );
       every(run, 250, () => run.open && run.submit(0, ["SET", "x", String(run.now).padEnd(values * 400)]));
-      const pinned = () => frontOf(run, 0) - run.world.replicas[0]!.disk.records[0]!.round;
+      const pinned = () => undecidedRoundOf(run, 0) - run.world.replicas[0]!.disk.records[0]!.round;
       run.after(79_000, () => run.note("rounds in the log", pinned()));
     },
     check: (run) => expectNote(run, "rounds in the log", { most: 200 }),
@@ -232,7 +232,11 @@ const unorderedFrontier = attack({
     run.world.network.slow(BYZANTINE, 0.5);
     run.after(1_500, keepWriting(run, [0]));
     run.after(2_000, () => {
-      const old = craft(run, { author: BYZANTINE, round: frontOf(run, 0) - 15, strong: [0b111], tick: true }, [0, 1]);
+      const old = craft(
+        run,
+        { author: BYZANTINE, round: undecidedRoundOf(run, 0) - 15, strong: [0b111], tick: true },
+        [0, 1],
+      );
       overhear(run, (from, message) => {
         if (message.kind === FRONTIER_REQUEST) send(run, from, { kind: FRONTIER, id: message.id, round: old.round });
         return true;
@@ -258,15 +262,15 @@ const listedOldHistory = attack({
     const strong = [0b11111];
     run.after(1_500, keepWriting(run, [0]));
     run.after(2_000, () => {
-      const front = frontOf(run, 0);
-      const old = craft(run, { author: 5, round: front - 15, strong, tick: true }, [0, 1, 2]);
+      const undecidedRound = undecidedRoundOf(run, 0);
+      const old = craft(run, { author: 5, round: undecidedRound - 15, strong, tick: true }, [0, 1, 2]);
       run.after(200, () => run.after(200, keepWriting(run, [0])));
       run.after(800, () => old.send(honest));
       run.after(900, () => {
         const previous = { previous: old.round, previousDigest: old.digest };
-        const next = craft(run, { author: 5, round: front - 4, strong, ...previous }, honest);
+        const next = craft(run, { author: 5, round: undecidedRound - 4, strong, ...previous }, honest);
         // The author's newest block leaves the two out, so that no honest member names them.
-        run.after(100, () => craft(run, { author: 5, round: front - 2, strong }, honest));
+        run.after(100, () => craft(run, { author: 5, round: undecidedRound - 2, strong }, honest));
         run.after(200, () => {
           const round = run.world.replicas[0]!.runtime!.status().round + 1;
           const listed = craft(run, { author: 6, round, strong, late: [{ author: 5, round: next.round }] }, honest);
@@ -296,7 +300,7 @@ const leftOutBlock = attack({
     const signers = [0, 1, 2, 3];
     run.after(700, keepWriting(run, [0]));
     run.after(1_100, () => {
-      const first = craft(run, { author: 5, round: frontOf(run, 0) - 8, strong: [0b1111] }, signers);
+      const first = craft(run, { author: 5, round: undecidedRoundOf(run, 0) - 8, strong: [0b1111] }, signers);
       run.after(100, () => run.after(100, keepWriting(run, [0])));
       run.after(400, () => {
         const second = craft(run, { author: 5, round: first.round + 2, strong: [0b1111] }, signers);

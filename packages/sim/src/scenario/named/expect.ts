@@ -29,8 +29,8 @@ export function when(run: Pick<ScenarioRun, "after">, condition: () => boolean, 
 }
 
 /** The first round whose slots the member has not passed. */
-export function frontOf({ world }: ScenarioRun, member: AuthorIndex): Round {
-  return world.replicas[member]!.runtime?.status().front ?? 0;
+export function undecidedRoundOf({ world }: ScenarioRun, member: AuthorIndex): Round {
+  return world.replicas[member]!.runtime?.status().undecidedRound ?? 0;
 }
 
 /** Writes at a member, and notes the time until the reply under this name. */

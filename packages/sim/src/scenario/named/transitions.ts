@@ -5,7 +5,7 @@ import type { ScenarioRun } from "../../run/scenario-run.ts";
 import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
 import { FAST_DISK } from "../../world/disk.ts";
 import { defineScenario, equalStakes, type Scenario } from "../scenario.ts";
-import { expectNote, frontOf, keepWriting, noteWrite, when } from "./expect.ts";
+import { expectNote, keepWriting, noteWrite, undecidedRoundOf, when } from "./expect.ts";
 
 const NO_CLIENTS = { ...DEFAULT_WORKLOAD, clients: 0 };
 const [A, B, C] = [0, 1, 2];
@@ -105,10 +105,10 @@ function movingPartition(
           isolate(run, A);
           run.world.network.release(A);
         });
-        when(run, () => frontOf(run, B) > 1_200, comeBack);
+        when(run, () => undecidedRoundOf(run, B) > 1_200, comeBack);
       };
       run.after(50, () => isolate(run, C));
-      when(run, () => frontOf(run, B) > 900, move);
+      when(run, () => undecidedRoundOf(run, B) > 900, move);
     },
     ...parts,
   });
@@ -164,7 +164,7 @@ const withdrawnAndOrdered = defineScenario({
           const { round } = run.world.replicas[A]!.runtime!.status();
           run.after(1_000, keepWriting(run, [B]));
           const release = () => run.after(4 * nth, () => run.world.network.release(A));
-          when(run, () => frontOf(run, A) >= round + 7, release);
+          when(run, () => undecidedRoundOf(run, A) >= round + 7, release);
         });
       });
   },

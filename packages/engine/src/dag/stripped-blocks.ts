@@ -9,7 +9,7 @@ import type { Block } from "./block.ts";
 /** The last block of each author in so many rounds keeps its signatures. */
 const CHAIN_ROUNDS = 32;
 /** Beside a larger payload, signatures cost little. */
-export const COVERED_PAYLOAD_BYTES_MAX: number = 16 * 1024;
+export const STRIPPED_PAYLOAD_BYTES_MAX: number = 16 * 1024;
 
 /** The round in which the signatures of a block are at the latest. */
 export function lastRoundOfChain(round: Round): Round {
@@ -17,14 +17,14 @@ export function lastRoundOfChain(round: Round): Round {
 }
 
 /** Whether a block needs no signatures beside the author's next one. */
-export function isCoveredBy({ payload, round }: Block, next: Block): boolean {
+export function isProvedBy({ payload, round }: Block, next: Block): boolean {
   return (
-    next.previous === round && next.round <= lastRoundOfChain(round) && payload.length <= COVERED_PAYLOAD_BYTES_MAX
+    next.previous === round && next.round <= lastRoundOfChain(round) && payload.length <= STRIPPED_PAYLOAD_BYTES_MAX
   );
 }
 
 /** Blocks that were received without signatures, until a signed one proves them. */
-export class CoveredBlocks {
+export class StrippedBlocks {
   /** By sender and author. Each block continues the one before. */
   readonly #chains: Block[][][];
 
@@ -42,10 +42,10 @@ export class CoveredBlocks {
     const chain = this.#chains[from]![next.author]!;
     this.#chains[from]![next.author] = [];
     const last = chain.at(-1);
-    return last !== undefined && isCoveredBy(last, next) && this.isNamed(last, next) ? chain : [];
+    return last !== undefined && isProvedBy(last, next) && this.isPrevious(last, next) ? chain : [];
   }
 
-  isNamed({ digest }: Block, { previousDigest }: Block): boolean {
+  isPrevious({ digest }: Block, { previousDigest }: Block): boolean {
     return equalBytes(digest, previousDigest);
   }
 }
