@@ -1,5 +1,5 @@
-// The protocol of one replica and one epoch, without I/O. Inputs are pushed in; `turn` then works once. The runtime takes what is
-// to be done: records for the log, own blocks for the other members, and commits for the state machine.
+// The protocol of one replica in one epoch, without I/O. The runtime passes inputs in and calls `turn`. It then
+// collects the outputs: records for the log, own blocks for the other members, and commits for the state machine.
 import { type AuthorIndex, allocateBytes, type Committee, type Millis, type Round } from "@quorate/core";
 import { Block, headerBytesMax, NO_DIGEST, STAMP_MAX, withSignatures, writeHeader } from "./dag/block.ts";
 import { Dag } from "./dag/dag.ts";
@@ -34,7 +34,7 @@ export class EpochCore {
   readonly #commits: EngineCommit[] = [];
   /** Own blocks that became durable. */
   readonly #outgoing: Block[] = [];
-  /** Log time should reach this. */
+  /** The log time that the next deadline needs. See `wantTime`. */
   #timeWanted: Millis = Number.NEGATIVE_INFINITY;
   #areRoundsWanted = false;
   #isCheckpointWanted = false;
@@ -62,7 +62,7 @@ export class EpochCore {
     return this.#commits;
   }
 
-  /** The oldest commits are applied. */
+  /** Removes the `count` oldest commits, which the runtime has applied. */
   applied(count: number): void {
     this.#commits.splice(0, count);
   }
@@ -78,22 +78,22 @@ export class EpochCore {
     return this.#outgoing.length === 0 ? NO_BLOCKS : this.#outgoing.splice(0);
   }
 
-  /** Log time should reach this time as soon as the clocks do. */
+  /** Requests a tick as soon as the cluster's time reaches `time`, unless log time has reached it by then. */
   wantTime(time: Millis): void {
     this.#timeWanted = time;
   }
 
-  /** Sets whether another member needs rounds to go on. */
+  /** Sets whether a recovering member or a read needs more rounds. */
   wantRounds(areWanted: boolean): void {
     this.#areRoundsWanted = areWanted;
   }
 
-  /** The next own block makes a checkpoint. */
+  /** Sets the flag `checkpoint` in the next own block. */
   wantCheckpoint(): void {
     this.#isCheckpointWanted = true;
   }
 
-  /** Own blocks up to this round are durable: they count from now on, and may leave. */
+  /** Reports that own blocks up to this round are durable. Only then may they count as votes and be sent. */
   durable(upTo: Round): void {
     for (const block of this.own.synced(upTo)) {
       this.#outgoing.push(block);
@@ -103,8 +103,8 @@ export class EpochCore {
   }
 
   /**
-   * Passes slots, makes commits, then makes own blocks if it is time. `time` is the cluster's time for stamps; undefined while
-   * it is not known, and then no block is made. `aheadMs`: how far that time is ahead of the wall clocks.
+   * Decides slots, makes commits, and then makes the own blocks that are due. `time` is the cluster's time for time
+   * stamps. While it is undefined, no block is made. `aheadMs` is its lead over the wall clocks.
    */
   turn(now: Millis, time: Millis | undefined, aheadMs: Millis = 0): void {
     const { own } = this;
@@ -143,17 +143,17 @@ export class EpochCore {
     if (intake.isWaiting || intake.missing.size > 0) intake.horizonRose();
   }
 
-  /** Byzantine mode: a block names no older ones than this many rounds below it. */
+  /** Byzantine mode: the largest distance in rounds from a block to its parents. */
   get #reach(): Round {
     return this.rules.gcDepth / 2;
   }
 
-  /** Byzantine mode: members do not sign blocks of this round, because they may have forgotten blocks that these name. */
+  /** Byzantine mode: whether members refuse to sign blocks of this round, because they may have deleted the parents. */
   isTooOld(round: Round): boolean {
     return round <= this.log.undecidedRound - this.rules.gcDepth + this.#reach;
   }
 
-  /** Whether a block of a round may name one of another round. */
+  /** Whether a block of round `from` may have a parent in round `to`. */
   isInReach(from: Round, to: Round): boolean {
     return to >= from - this.#reach;
   }
@@ -170,12 +170,12 @@ export class EpochCore {
     dag.releaseBytes(oldest, bytesMax, this.self);
   }
 
-  /** Fails the commands that own blocks carry: this replica will not learn what becomes of them. */
+  /** Fails the commands in own blocks as `unknown`, because this replica will not apply them. */
   abandon(): void {
     this.own.abandon(this.#commits.flatMap(({ blocks }) => blocks));
   }
 
-  /** Goes on after a commit. All blocks must be received again, except for own ones: other members may not have these. */
+  /** Continues after the commit `point` with an empty DAG. Keeps own blocks, because no other member may have them. */
   restore(point: CommitPoint): void {
     const { dag, intake, log, self } = this;
     this.abandon();
@@ -203,8 +203,8 @@ export class EpochCore {
   }
 
   /**
-   * Whether the blocks that the newest own block votes for are here. The next block must name them: other members may have
-   * counted on these votes. After a restore they may have to arrive again.
+   * Whether the DAG has all blocks that the newest own block votes for. The next block must reference them, because
+   * other members may have counted these votes. After a restore, the replica may have to fetch them again.
    */
   #holdsVotes(round: Round): boolean {
     const { newest } = this.own;
@@ -217,12 +217,12 @@ export class EpochCore {
     );
   }
 
-  /** An own block waits for a sync or a certificate. */
+  /** Whether an own block waits for a sync or a certificate. */
   get #isBusy(): boolean {
     return this.own.isWriting || this.own.proposed !== undefined;
   }
 
-  /** Whether a marked block is open that the next own block helps to order. */
+  /** Whether the next own block helps to order an open block. */
   #hasOpen(): boolean {
     const oldest = this.own.round + 1 - this.rules.weakDepth;
     for (const { author, inOwnHistory, round } of this.log.open)
@@ -230,7 +230,10 @@ export class EpochCore {
     return false;
   }
 
-  /** A tick is wanted, because log time is behind a deadline that has passed, and no own block is under way that brings one. */
+  /**
+   * Whether the next block needs a tick, for a deadline that log time has not reached or for a checkpoint. An own block
+   * that is not ordered yet makes the tick unnecessary.
+   */
   #needsTick(time: Millis): boolean {
     const isLate = this.log.point.time < this.#timeWanted && time >= this.#timeWanted;
     if (!isLate && !this.#isCheckpointWanted) return false;
@@ -244,7 +247,8 @@ export class EpochCore {
     const same = makeMask(members);
     const parents: Block[] = [];
     const late: Block[] = [];
-    // Members sign a block only if they hold the one before. After a long absence or a withdrawal they do not.
+    // Members sign a block only if they have the author's previous block. After a long absence or a withdrawal, they
+    // may lack that block.
     const previous = this.#isCertified ? dag.get(own.round, self) : undefined;
     const isCut = this.#isCertified && !(previous !== undefined && this.isInReach(round, previous.round));
     const previousRound = isCut ? 0 : own.round;
@@ -268,7 +272,7 @@ export class EpochCore {
     const payload = own.takesCommands(log.horizon) ? this.#submissions.take() : undefined;
     const buffer = payload?.buffer ?? allocateBytes(this.#headerBytes);
     const end = payload?.start ?? buffer.length;
-    // Without commits the cursor of the log would stay behind for ever while rounds go on.
+    // A long run of empty rounds also needs a tick. Without a commit, `log.point` would fall behind without limit.
     const tick = isTicking || this.#isCheckpointWanted || log.undecidedRound - log.point.round > rules.gcDepth / 4;
     const start = writeHeader(
       buffer,
@@ -300,8 +304,8 @@ export class EpochCore {
   }
 
   /**
-   * Byzantine mode: whether a block of this round needs the flag `recovered` for a member that lost its disk in the rounds
-   * between. That member may have signed own blocks of these rounds, as far as it knows.
+   * Byzantine mode: whether a block of this round skips so many rounds that it needs the flag `recovered`. A member
+   * that lost its disk in between must assume that it signed blocks of this author in the skipped rounds.
    */
   leavesOutRounds(round: Round): boolean {
     return this.#isCertified && round > this.own.round + 2;
@@ -313,7 +317,7 @@ export class EpochCore {
     return block;
   }
 
-  /** Marks what is in the history of an own block now. */
+  /** Sets `inOwnHistory` in these blocks and their histories. */
   #addToOwnHistory(blocks: readonly Block[]): void {
     const open = blocks.filter(({ inOwnHistory }) => !inOwnHistory);
     for (const block of open) block.inOwnHistory = true;

@@ -62,7 +62,7 @@ export const MARKS: Readonly<Record<Mark, MarkLine>> = {
   "budget-exhausted": debug("a member has used up its budget: delaying or dropping its requests"),
 };
 
-/** Rounds, commits and members that belong to a report. */
+/** The rounds, commits and members of a report. */
 export type MarkFacts = Readonly<Record<string, number | string>>;
 
 export type MarkListener = (mark: Mark, facts: MarkFacts) => void;

@@ -29,14 +29,14 @@ export const DIGEST_REQUEST = 13;
 export const DIGEST = 14;
 export const REFUSAL = 15;
 
-/** How an answer to `want` ends: with all that the sender has, with a part of it, or without blocks that are forgotten. */
+/** The end of an answer to `WANT`: the sender has sent all blocks, has more, or has deleted the requested blocks. */
 export type Outcome = typeof ALL | typeof MORE | typeof GONE;
 export const ALL = 0;
 export const MORE = 1;
 export const GONE = 2;
 
 export type Message =
-  /** What the sender holds and what its clock shows. Sent when a link comes up, and as keep-alive. */
+  /** The sender's newest blocks, clocks and digest. Sent when a link comes up, and as a keep-alive. */
   | {
       readonly kind: typeof HEADS;
       /** Newest round that the sender accepted, by author. */
@@ -45,7 +45,9 @@ export type Message =
       /** See `ClusterClock.count`. */
       readonly count: Millis;
       readonly majority: Majority;
-      /** Monotonic time of the sender, the receiver's one in its last `heads`, and how long ago that came. */
+      /**
+       * For round trips: the sender's monotonic time, `sentAt` of the last received `HEADS`, and that message's age.
+       */
       readonly sentAt: Millis;
       readonly echo: Millis;
       readonly heldMs: Millis;
@@ -53,19 +55,23 @@ export type Message =
       readonly checkpoint: CommitIndex;
       readonly digest: Digest;
     }
-  /** Send the blocks above these rounds, by author. `position`: where to go on in the receiver's log; 0 at first. */
+  /**
+   * Requests the blocks above these rounds, by author. `position` continues an answer from the log; it is 0 at first.
+   */
   | { readonly kind: typeof WANT; readonly rounds: readonly Round[]; readonly position: number }
-  /** Ends an answer to `want`. After `MORE`, ask again with this position. */
+  /** Ends an answer to `WANT`. After `MORE`, the receiver asks again with this position. */
   | { readonly kind: typeof END; readonly outcome: Outcome; readonly position: number }
   | { readonly kind: typeof FETCH; readonly blocks: readonly BlockRef[] }
-  /** What is the round of your newest durable block? */
+  /** Requests the round of the receiver's newest durable block, for a read barrier. */
   | { readonly kind: typeof FRONTIER_REQUEST; readonly id: number }
   | { readonly kind: typeof FRONTIER; readonly id: number; readonly round: Round }
-  /** The sender lost its disk. `needsRounds`: it knows enough, and makes its first block as soon as rounds go on. */
+  /**
+   * The sender lost its disk. `needsRounds`: the sender has enough replies, and waits for the round of its first block.
+   */
   | { readonly kind: typeof RECOVERY_REQUEST; readonly needsRounds: boolean }
   /** The sender's newest own block, and the newest round that it accepted of each author. */
   | { readonly kind: typeof RECOVERY; readonly round: Round; readonly rounds: readonly Round[] }
-  /** Piece `piece` of a snapshot of the state; piece 0 begins a new one. */
+  /** Requests a piece of a snapshot. Piece 0 begins a new snapshot. */
   | { readonly kind: typeof STATE_REQUEST; readonly piece: number }
   | {
       readonly kind: typeof STATE;
@@ -80,12 +86,12 @@ export type Message =
   | ({ readonly kind: typeof SIGNATURE } & BlockSignature)
   /** Byzantine mode: the sender can never sign the receiver's proposal of this round. */
   | { readonly kind: typeof REFUSAL; readonly round: Round }
-  /** Byzantine mode: what is the digest of your log and state at this checkpoint? */
+  /** Byzantine mode: requests the digest of the receiver's log and state at this checkpoint. */
   | { readonly kind: typeof DIGEST_REQUEST; readonly checkpoint: CommitIndex }
   | { readonly kind: typeof DIGEST; readonly checkpoint: CommitIndex; readonly digest: Digest };
 
 const PIECE_BYTES_MAX = 2 * 1024 * 1024;
-/** Blocks that one request may name. */
+/** The largest number of blocks in one `FETCH`. */
 export const FETCH_MAX = 1024;
 
 export function encodeMessage(message: Message): Uint8Array {
@@ -273,7 +279,7 @@ function readRef(reader: Reader, members: number): BlockRef {
   return { round: reader.round(), author: reader.varintUpTo(members - 1, "too-large") };
 }
 
-/** Times travel in whole microseconds. */
+/** Times are encoded in whole microseconds. */
 function toMicros(time: Millis): number {
   return Math.max(0, Math.round(time * 1000));
 }

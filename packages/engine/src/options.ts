@@ -1,4 +1,4 @@
-// What all members of an epoch share, and what each replica chooses for itself.
+// The rules that all members of an epoch share, and the settings of each replica.
 import type { AuthorIndex, Committee, Millis, Round } from "@quorate/core";
 
 /** Rules of the log. All members of an epoch must use the same values. */
@@ -9,9 +9,9 @@ export interface Rules {
   readonly weakDepth: Round;
   /** Bytes of the commands of one block, their lengths included. */
   readonly payloadBytesMax: number;
-  /** Counted rounds out of time after which a member loses its slots. */
+  /** A member loses its slots after this number of counted rounds in which its block was late. */
   readonly slotDrop: number;
-  /** Counted rounds in time after which a member has its slots back. */
+  /** A member regains its slots after this number of counted rounds in which its block was in time. */
   readonly slotRegain: number;
   /** Commits between two checkpoints. */
   readonly checkpointCommits: number;
@@ -29,8 +29,8 @@ export const DEFAULT_RULES: Rules = {
 /** Local settings. Members may differ in them. */
 export interface Tuning {
   /**
-   * Bytes of own commands that wait for a block or for their commit. Above it, commands are refused. Small enough that a slow
-   * machine commits them before their clients give up.
+   * Limit for the bytes of own commands that are not committed. Above it, the replica refuses commands. The default is
+   * small, so that a slow machine commits the commands before their clients time out.
    */
   readonly waitingBytesMax: number;
   /** Bytes of blocks that stay in memory. Older ones are read from the log when a member asks for them. */

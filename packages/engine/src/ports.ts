@@ -1,4 +1,4 @@
-// What the runtime needs from the outside: a log, links, a loop with clocks, and a state machine.
+// The ports of the runtime: a log, links, an event loop with clocks, and a state machine.
 //
 // Production, the simulator and tests implement these interfaces; the runtime is the same in all of them. No port may call
 // the runtime back from inside one of these methods, except where the method says so.
@@ -11,7 +11,7 @@ export interface Loop {
   now(): Millis;
   /** Wall clock time in milliseconds. It may be wrong and it may jump. */
   wall(): Millis;
-  /** Calls `run` once, after the input that is already here has been read. */
+  /** Calls `run` once, after the loop has read the available input. */
   defer(run: () => void): void;
   /** Calls `run` at this time of `now()` or soon after it. Replaces the previous call; `Infinity` cancels it. */
   wakeAt(time: Millis, run: () => void): void;
@@ -23,14 +23,14 @@ export interface Loop {
 export interface LogRecord {
   /** Positions increase with each record. They need not be consecutive. */
   readonly position: number;
-  /** Decides when the record may be forgotten. */
+  /** The record may be deleted after `forget` of this round. */
   readonly round: Round;
   readonly bytes: Uint8Array;
 }
 
 /**
- * An append-only log of records. Reports no errors to the runtime: when a device fails, the owner stops the replica, and
- * no callback is called any more.
+ * An append-only log of records. It reports no errors to the runtime. If the disk fails, the owner stops the replica,
+ * and the log calls no further callback.
  */
 export interface Log {
   /** Appends a record and returns its position. The bytes do not change afterwards; the log may keep them. */
@@ -40,15 +40,17 @@ export interface Log {
    * `sync` again only after `done`.
    */
   sync(done: () => void): void;
-  /** The position from which all records of rounds above this one can be read; undefined if some are forgotten. */
+  /** The position from which all records of rounds above this one can be read; undefined if some are deleted. */
   find(above: Round): number | undefined;
   /** Reads records in order from a position: at least one if there is one, then up to `bytesMax`. */
   read(position: number, bytesMax: number, done: (records: readonly LogRecord[]) => void): void;
-  /** Records of this round and below are not needed any more. */
+  /** Allows the log to delete the records of this round and below. */
   forget(round: Round): void;
 }
 
-/** `blocks` carries all that is urgent. `bulk` carries what members that are behind fetch, and must not delay `blocks`. */
+/**
+ * `blocks` carries the frames of current rounds. `bulk` carries catch-up and snapshots, and must not delay `blocks`.
+ */
 export type Channel = "blocks" | "bulk";
 
 /** Links to the other members. The identity of the sender is authenticated. */
@@ -80,12 +82,12 @@ export interface Read {
 export interface CommittedBlock<T extends Ticket = Ticket> {
   readonly author: AuthorIndex;
   readonly round: Round;
-  /** When the author made the block, in log time of that moment. May be later than the commit's time. */
+  /** The author's time stamp. It may be later than the commit's time. */
   readonly time: Millis;
   /** How far that time was ahead of the wall clocks after a jump of log time; otherwise 0. */
   readonly aheadMs: Millis;
   readonly commands: number;
-  /** The commands in order, each behind its length; see `commandEnd`. */
+  /** The commands in order, each after its length; see `commandEnd`. */
   readonly payload: Uint8Array;
   /** For blocks that this replica made since it started: the ticket of each command, in order. */
   readonly tickets: readonly T[] | undefined;
@@ -108,7 +110,7 @@ export interface StateSnapshot {
   close(): void;
 }
 
-/** A state that arrives from another member. The present state stays in force until `finish`. */
+/** A state that arrives from another member. The present state stays in use until `finish`. */
 export interface StateRestore {
   write(piece: Uint8Array): void;
   /** Replaces the state durably, and returns false if the pieces do not form the state with this digest. */
@@ -117,8 +119,8 @@ export interface StateRestore {
 }
 
 /**
- * `working`: the rest follows in a later turn, so that a long commit does not stop the replica. `waiting`: too much of the state
- * is not durable yet; try again after `Runtime.stateDurable`.
+ * `working`: the commit is partly applied and continues in a later turn, so that it does not block the replica.
+ * `waiting`: too much of the state is not durable; the runtime tries again after `Runtime.stateDurable`.
  */
 export type Progress = "done" | "working" | "waiting";
 
@@ -136,8 +138,8 @@ export interface StateMachine<T extends Ticket = Ticket> {
 }
 
 /**
- * Signatures, for committees with Byzantine members. All digests are bound to the cluster: `hash` begins with something that
- * no other cluster with the same keys has, such as the hash of the genesis.
+ * Signatures, for committees with Byzantine members. `hash` must include a value that is unique to the cluster, such as
+ * the hash of the genesis. Otherwise a signature would be valid in another cluster with the same keys.
  */
 export interface Crypto {
   /** A collision-resistant hash of 32 bytes. */

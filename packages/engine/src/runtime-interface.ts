@@ -1,4 +1,4 @@
-// What servers, links and the owner of a replica call. `createRuntime` makes the implementation.
+// The interface of the runtime for servers, links and the owner of a replica. `createRuntime` implements it.
 import type { AuthorIndex, CommitIndex, Millis, Round } from "@quorate/core";
 import type { GraphRound } from "./dag/graph.ts";
 import type { Divergence } from "./order/divergence.ts";
@@ -9,7 +9,7 @@ import type { LogRecord, Read, Ticket } from "./ports.ts";
  *
  * - `ready`: commands and linearizable reads are accepted.
  * - `no-quorum`: too few members are connected.
- * - `recovering`: the replica lost its disk, or takes over a state from another member.
+ * - `recovering`: the replica lost its disk, or restores a snapshot.
  * - `overloaded`: too many commands wait. Reads are accepted.
  * - `diverged`: the log or the state differs from that of the other members; see `RuntimeStatus.divergence`.
  * - `stopped`: the runtime has not been started, or it has been stopped.
@@ -21,8 +21,8 @@ export interface Start {
   /** All records of the log in order, also when it is empty. */
   readonly records: Iterable<LogRecord>;
   /**
-   * True if the member may have made blocks that this log does not hold: the disk was lost or replaced. False for a member
-   * that never ran before. With true, the replica first asks the others what it must know.
+   * True if the disk was lost or replaced, so the log may lack own blocks. The replica then begins with a recovery.
+   * False for a member that never ran before.
    */
   readonly lostDisk: boolean;
 }
@@ -42,13 +42,13 @@ export interface Counters {
 
 export interface RuntimeStatus {
   readonly availability: Availability;
-  /** The replica takes over a state from another member. */
+  /** The replica restores a snapshot of another member. */
   readonly isRestoring: boolean;
   /** Defined while the availability is `diverged`. */
   readonly divergence: Divergence | undefined;
   /** Round of the newest own block. */
   readonly round: Round;
-  /** Round of the first slot that is not passed. */
+  /** Round of the first slot that the commit log has not passed. */
   readonly undecidedRound: Round;
   /** Rounds that honest members have and this one lacks. Commands wait until it has them. */
   readonly roundsBehind: Round;
@@ -63,11 +63,11 @@ export interface MemberStatus {
   /** Newest round that was received from the member. */
   readonly round: Round;
   readonly ownsSlots: boolean;
-  /** The member sent a false signature. Nothing of it is read until this replica restarts. */
+  /** The member sent a false signature. This replica drops all frames of the member until it restarts. */
   readonly isIgnored: boolean;
   /** Byzantine mode: how often the member proposed another block than the one that this replica had signed in the round. */
   readonly equivocations: number;
-  /** The member lost its disk, and makes no blocks until it knows enough. */
+  /** The member lost its disk, and makes no blocks until its recovery ends. */
   readonly recovers: boolean;
   /** The member's wall clock minus the local one, in milliseconds; undefined until it is measured. */
   readonly clockOffset: Millis | undefined;
@@ -76,14 +76,14 @@ export interface MemberStatus {
 }
 
 /**
- * Where servers write commands: straight into the next block, so that their bytes are copied once. Call `begin`, write the
- * command to `buffer` from the returned offset, then call `end`. `buffer` may be another object after each `begin`.
+ * Lets a server write a command directly into the next block, so that its bytes are copied once. Call `begin`, write
+ * the command to `buffer` at the returned offset, then call `end`. Each `begin` may replace `buffer`.
  */
 export interface CommandWriter<T extends Ticket> {
   /** Size of the largest command. */
   readonly bytesMax: number;
   readonly buffer: Uint8Array;
-  /** Makes room for a command of at most so many bytes. Returns its offset, or -1 if the command is refused. */
+  /** Reserves `bytesMax` bytes for a command. Returns their offset, or -1 if the command is refused. */
   begin(bytesMax: number): number;
   /** Adds the command that ends before this offset. */
   end(offset: number, ticket: T): void;
@@ -100,9 +100,11 @@ export interface Runtime<T extends Ticket = Ticket> {
   readonly commands: CommandWriter<T>;
   readonly counters: Readonly<Counters>;
 
-  /** Begins with the content of the log. Links may come up before or after; frames that arrive too early are dropped. */
+  /**
+   * Starts with the records of the log. Links may come up at any time; frames that arrive before the start are dropped.
+   */
   start(start: Start): void;
-  /** Stops for good. Fails all tickets and reads that wait. */
+  /** Stops permanently, and fails all waiting tickets and reads. */
   stop(): void;
 
   /** Adds a command whose bytes are complete. Fails the ticket at once if commands are refused now. */
@@ -110,20 +112,20 @@ export interface Runtime<T extends Ticket = Ticket> {
   /** Begins a linearizable read. Reads that begin in one turn share one request to the other members. */
   read(read: Read): void;
   /**
-   * Makes log time reach a deadline that `time` has passed. For a reader that finds a key expired by `time` and not yet by
+   * Requests a commit whose log time is at least `until`. A read needs it if a key has expired by `time`, but not by
    * log time.
    */
   advanceTime(until: Millis): void;
 
   linkUp(member: AuthorIndex): void;
   linkDown(member: AuthorIndex): void;
-  /** Takes a frame as the other member sent it. The bytes must not change afterwards. */
+  /** Takes a frame of another member. The bytes must not change afterwards. */
   receive(from: AuthorIndex, frame: Uint8Array): void;
 
-  /** The state machine's state is durable up to this commit: older parts of the log may be forgotten. */
+  /** Reports that the state is durable up to this commit. The log may then delete older records. */
   stateDurable(index: CommitIndex): void;
   status(): RuntimeStatus;
-  /** The rounds from `from` on, as far as they are in memory. For displays. */
+  /** The rounds in memory, starting at `from`. For displays. */
   graph(from: Round): readonly GraphRound[];
   /** Number of other members whose newest known block has this block in its history. */
   witnesses(round: Round, author: AuthorIndex): number;

@@ -1,7 +1,7 @@
 // Drives the core through the ports: the same code in production, in the simulator and in tests.
 //
-// One turn: the core works once with all input that has come; new records go to the log; one sync covers them; own blocks leave
-// when they are durable; commits are applied and answered. Everything else runs when it is due.
+// In one turn, the core processes all input, and the runtime appends the new records and syncs them once. It then sends
+// the own blocks that are durable, applies commits, and runs the timers that are due.
 import {
   type AuthorIndex,
   type CommitIndex,
@@ -55,17 +55,17 @@ import { replayMs, StateReceiver, StateSource } from "./sync/state-transfer.ts";
 import { ClusterClock } from "./time/cluster-clock.ts";
 import { RoundTrips } from "./time/round-trips.ts";
 
-/** Without a quorum for so long, the replica refuses clients. Shorter interruptions only delay them. */
+/** After this time without a quorum, the replica refuses clients. Shorter interruptions only delay them. */
 const QUORUM_PATIENCE_MS = 1000;
-/** Members whose deadline passes at the same time open a round one after the other. */
+/** All members see the same deadline. They make their ticks at this interval, so that one tick is usually enough. */
 const DEADLINE_STAGGER_MS = 5;
-/** Members may ask for checkpoints, but not for more than one in this log time. */
+/** The least log time between two checkpoints that blocks request. */
 const CHECKPOINT_MS_MIN = 100;
-/** A restart reads the log from a checkpoint on. After so many bytes of blocks, a member asks for the next one. */
+/** A restart reads the log from a checkpoint on. After this many bytes of blocks, a member asks for the next one. */
 const CHECKPOINT_BYTES_MAX = 64 * 1024 * 1024;
 /** A turn applies commits for at most this time. Then the loop can read its sockets. */
 const APPLY_MS_MAX = 20;
-/** If more commits wait, a turn applies all of them: they take memory. */
+/** If more commits wait, a turn applies all of them: waiting commits use memory. */
 const WAITING_COMMITS_MAX = 256;
 /** Records between two turns of the core while the log is read at the start. */
 const START_BATCH = 256;
@@ -117,17 +117,17 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
   #isTurning = false;
   #isSyncing = false;
   #keepAliveAt: Millis = 0;
-  /** What the loop's timer is set to. */
+  /** The time of the loop's timer. */
   #wakeAt: Millis = Number.POSITIVE_INFINITY;
   /** Since when too few members are linked; `Infinity` while there are enough. */
   #quorumLostAt: Millis = Number.NEGATIVE_INFINITY;
-  /** What the state machine said of the oldest commit that is not applied. */
+  /** The last result of `machine.apply`. Unless it is `done`, it belongs to the oldest commit that is not applied. */
   #progress: Progress = "done";
   /** Log time of the last checkpoint. */
   #checkpointTime: Millis = Number.NEGATIVE_INFINITY;
-  /** Bytes of the blocks that were committed since then. */
+  /** Bytes of the blocks that were committed since the last checkpoint. */
   #checkpointBytes = 0;
-  /** A reader wants log time to reach this. */
+  /** The latest log time that a read has requested with `advanceTime`. */
   #timeAsked: Millis = 0;
 
   constructor(options: EngineOptions, ports: Ports<T>) {
@@ -249,7 +249,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
 
   receive(from: AuthorIndex, frame: Uint8Array): void {
     if (!this.#isRunning || this.#certifier?.isIgnored[from] === true) return;
-    // A block is fetched again as soon as there is room.
+    // The replica fetches a dropped block when it has room again.
     if (frame[0] === BLOCK_KIND && this.#isFull) return;
     const { committee, rules } = this.#options;
     const decoded =
@@ -270,7 +270,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     else this.#certifier.receive(block, from, this.#now);
   }
 
-  /** Whether blocks wait for the disk of the state, and no more should come. */
+  /** Whether so many blocks wait for the state's disk that the replica must drop new ones. */
   get #isFull(): boolean {
     return this.#progress === "waiting" && this.#core.dag.bytes > 2 * this.#options.tuning.blockBytesMax;
   }
@@ -319,7 +319,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     let count = 0;
     for (const [member, head] of dag.heads.entries()) {
       if (member === self) continue;
-      // An idle member makes no further block, but tells at times what it has.
+      // An idle member makes no further block, but its keep-alives report its newest blocks.
       let holds = hasMember(block.votes, member) || this.#catchUp.hasReported(member, round, author);
       if (!holds && head !== undefined && head.round > round) {
         dag.search([head], round);
@@ -382,7 +382,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     this.#catchUpWithLog();
   }
 
-  /** Commits that the log holds are made again; the state may reflect them already. */
+  /** Makes the commits of the loaded blocks again. The state may already include them. */
   #catchUpWithLog(): void {
     this.#core.turn(this.#now, undefined);
     while (this.#core.commits.length > 0) this.#applyCommits();
@@ -414,13 +414,13 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
       this.#clock.committed(this.logTime, this.#now);
       this.#appendRecords();
       this.#signer?.run(this.#now, loop.wall());
-      // After a sync that is done at once, own blocks count in the same turn.
+      // If the sync completes synchronously, own blocks count in the same turn.
       isSynced = this.#sync();
       this.#sendOwnBlocks();
       links.flush();
       this.#applyCommits();
     }
-    // Reads must not see a commit whose digest has just turned out to differ.
+    // If a digest has just turned out to differ, the replica must refuse reads before it answers any.
     if (this.#comparison.hasNews) this.#checkAvailability(time);
     this.#reads.run(loop, this.#progress === "working" ? undefined : this.#ports.machine.index);
     if (this.#reads.isWaiting && this.#progress !== "working") this.#plan();
@@ -441,7 +441,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     return this.#ports.log.append(round, bytes);
   };
 
-  /** Makes own blocks durable. Returns whether that is done already. */
+  /** Starts a sync if a record needs one. Returns whether the sync has already completed. */
   #sync(): boolean {
     const core = this.#core;
     const isWriting = core.own.isWriting || this.#comparison.isWriting || this.#signer?.isWriting(this.#now) === true;
@@ -480,7 +480,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
         }
   }
 
-  /** Applies commits for a limited time. The others, and the rest of a long one, wait for the next turn if memory allows. */
+  /** Applies commits for at most `APPLY_MS_MAX`. The remaining work waits for the next turn if memory allows. */
   #applyCommits(): void {
     const { commits, dag } = this.#core;
     if (commits.length === 0) return;
@@ -493,13 +493,13 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     let applied = 0;
     for (const commit of commits) {
       const isResumed = this.#progress === "working";
-      // After a restart the state may be ahead of what the log has told so far.
+      // After a restart, the state may already include this commit.
       do this.#progress = commit.index > machine.index ? machine.apply(commit as Commit<T>) : "done";
       while (this.#progress === "working" && !mayWait);
       if (this.#progress !== "done") break;
       this.#applied(commit);
       applied += 1;
-      // Reads get their turn between two commits.
+      // Reads can run only between commits, so end the turn after a commit that took several turns.
       if ((isResumed && mayWait) || loop.now() >= until) break;
     }
     this.#core.applied(applied);
@@ -540,7 +540,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
   #writeCheckpoint(point: CommitPoint): void {
     this.#checkpointTime = point.time;
     this.#checkpointBytes = 0;
-    // A durable checkpoint lets the log forget older records. Their replacements must be durable no later.
+    // After a durable checkpoint, the log deletes older records. So append their copies before the checkpoint.
     const horizon = Math.max(0, point.round - this.#options.rules.gcDepth);
     this.#recovery.keep(horizon);
     this.#signer?.keep(horizon);
@@ -548,7 +548,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     this.#checkpoints.write(point);
   }
 
-  /** Goes on with a state from another member, as soon as there is one. */
+  /** If a snapshot is complete and confirmed, restores it and continues after its commit. */
   #takeState(now: Millis): void {
     const taken = this.#receiver.finish();
     if (taken === undefined) return;
@@ -596,8 +596,9 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
         this.#clock.measured(from, wall, now, trip, this.#ports.loop.wall());
         this.#clock.counted(from, message.count, now);
         this.#clock.reported(from, message.majority, now);
-        // No block is made before a quorum's heads are here, so a lost end of the log is noticed before it can do harm. In
-        // Byzantine mode the block itself is needed; no member signs another one of its round.
+        // The replica makes no block before it has the heads of a quorum, so it detects a truncated log in time. In
+        // Byzantine mode a report proves nothing; only the block does. There, no member signs a second block of a
+        // round.
         if (this.#certifier === undefined) core.own.reported(rounds[core.self]!);
         this.#catchUp.reported(from, rounds);
         this.#comparison.reported(from, checkpoint, digest);
@@ -647,7 +648,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
         break;
       case DIGEST_REQUEST: {
         const { point } = core.log;
-        // A member uses the last commit as a checkpoint if nothing is committed any more.
+        // If the cluster commits nothing, the source of a snapshot uses its last commit as the checkpoint.
         const isLast = message.checkpoint === point.index;
         const digest = this.#checkpoints.digestAt(message.checkpoint) ?? (isLast ? this.#digestOf(point) : undefined);
         if (digest !== undefined) this.#send(from, { kind: DIGEST, checkpoint: message.checkpoint, digest });

@@ -1,5 +1,5 @@
-// Byzantine mode: blocks count by certificates, which are the signatures of a quorum. Every member sends its signatures to all,
-// so each one makes the certificates itself.
+// Byzantine mode: makes and checks certificates. A block counts only with a certificate: the signatures of a quorum.
+// Every member sends its signatures to all members, and each member assembles the certificates itself.
 import { type AuthorIndex, type Committee, equalBytes, type Millis, type Round } from "@quorate/core";
 import type { EpochCore } from "../core.ts";
 import { Block, isProposal, withSignatures } from "../dag/block.ts";
@@ -18,7 +18,7 @@ import type { Signer } from "./signer.ts";
 
 const RESEND_MS = 50;
 /**
- * After a refusal, the other members have so long to certify the proposal. A Byzantine member can refuse every proposal, so each
+ * After a refusal, the other members have this time to certify the proposal. A Byzantine member can refuse every proposal, so each
  * withdrawal in a row doubles the time.
  */
 const REFUSED_MS = 250;
@@ -46,7 +46,7 @@ export class Certifier {
   #withdrawAt: Millis = Number.POSITIVE_INFINITY;
   #withdrawalsInRow = 0;
   readonly #stripped: StrippedBlocks;
-  /** Members that sent a false signature. No honest member does, so nothing of theirs is read any more. */
+  /** By member: whether it sent a false signature. Such a member is Byzantine, so the replica drops all its frames. */
   readonly isIgnored: boolean[];
   wakeAt: Millis = Number.POSITIVE_INFINITY;
 
@@ -62,12 +62,12 @@ export class Certifier {
     this.isIgnored = core.committee.members.map(() => false);
   }
 
-  /** Computes what members sign. */
+  /** Sets `block.digest`, which members sign. */
   identify(block: Block): void {
     block.digest = this.#crypto.hash(block.content);
   }
 
-  /** Takes a block from another member: one that it proposes, or any one that a certificate proves. */
+  /** Takes a proposal, a stripped block or a certified block from another member. */
   receive(block: Block, from: AuthorIndex, now: Millis): void {
     // A certificate proves only its block and older ones.
     if (block.round <= this.#core.log.horizon) return;
@@ -101,7 +101,7 @@ export class Certifier {
     this.#core.mark("member-ignored", { member });
   }
 
-  /** A member can never sign the own proposal of this round. */
+  /** Takes a member's refusal to sign the own proposal of this round, and schedules the withdrawal. */
   refused(from: AuthorIndex, round: Round, now: Millis): void {
     const { mark, own, pace } = this.#core;
     if (own.proposed !== this.#own || round !== this.#own?.round || Number.isFinite(this.#withdrawAt)) return;
@@ -110,7 +110,7 @@ export class Certifier {
     mark("proposal-refused", { member: from, round });
   }
 
-  /** A member signed blocks. */
+  /** Takes a member's signature. */
   signed(from: AuthorIndex, signed: BlockSignature): void {
     this.#signatures.add(from, signed);
   }
@@ -125,7 +125,7 @@ export class Certifier {
       this.#withdrawAt = Number.POSITIVE_INFINITY;
       this.identify(own);
     }
-    // A proposal that waits for long needs a new own signature: signatures for later blocks of others displace the first one.
+    // An old proposal needs a new own signature, because the signatures for later blocks evict the first one.
     if (own !== undefined && now >= this.#resendAt && !this.#signatures.of(keyOf(own.digest)).has(this.#core.self))
       this.#signer.signOwn(own, now);
     for (const key of this.#signatures.takeChanged()) {
@@ -135,7 +135,7 @@ export class Certifier {
     if (now >= this.#withdrawAt) this.#withdraw(now);
   }
 
-  /** Withdraws a refused proposal, as soon as a round is open in which members sign the next block. */
+  /** Withdraws a refused proposal, as soon as the DAG allows a block two rounds later. Members sign no earlier one. */
   #withdraw(now: Millis): void {
     const { dag, own } = this.#core;
     if (own.proposed === undefined || dag.tip < own.proposed.round + 2) return;
@@ -143,7 +143,7 @@ export class Certifier {
     own.withdraw(dag.tip, now);
   }
 
-  /** Sends the own block to members that have not signed it, at once and then from time to time. */
+  /** Sends the own block to members that have not signed it, at once and then periodically. */
   run(now: Millis): void {
     const block = this.#core.own.proposed;
     this.wakeAt = block === undefined ? Number.POSITIVE_INFINITY : this.#resendAt;

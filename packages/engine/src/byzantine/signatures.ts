@@ -17,7 +17,7 @@ export const SIGNED_TOGETHER_MAX = 4;
 const KEPT_ROUNDS = 2;
 
 export interface KeptSignature extends BlockSignature {
-  /** The names (`nameOf`) of the blocks that the signature covers. */
+  /** The keys (`keyOf`) of the blocks that the signature covers. */
   readonly keys: readonly string[];
   isValid: boolean;
 }
@@ -63,12 +63,12 @@ export class Signatures {
     return this.#byBlock.get(key) ?? NONE;
   }
 
-  /** A proposal has arrived. Signatures that came before it count as new. */
+  /** Call it when a proposal arrives. Signatures that arrived earlier then count as new. */
   proposed(key: string): void {
     if (this.#byBlock.has(key)) this.#changed.add(key);
   }
 
-  /** The names of the blocks for which signatures came since the last call. */
+  /** The keys of the blocks that got signatures since the last call. */
   takeChanged(): ReadonlySet<string> {
     const changed = this.#changed;
     if (changed.size > 0) this.#changed = new Set();
@@ -77,7 +77,7 @@ export class Signatures {
 
   /**
    * Checks a signature, unless it is remembered as valid. A signature from a certificate is not remembered: any member can repeat
-   * old certificates, and their signatures would displace the present ones.
+   * old certificates, and their signatures would evict the current ones.
    */
   isValid(member: AuthorIndex, signed: BlockSignature): boolean {
     const known = this.#find(member, signed);

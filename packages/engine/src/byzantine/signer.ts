@@ -1,4 +1,4 @@
-// Byzantine mode: which blocks of other members this one signs.
+// Byzantine mode: decides which proposals of other members this member signs.
 //
 // An honest member signs the blocks of an author in the order of their rounds, one in each round, and only if they continue the
 // author's chain. Two certificates share an honest signer, so all certified blocks of an author form one chain.
@@ -15,12 +15,12 @@ import { type BlockSignature, keyOf, SIGNED_TOGETHER_MAX, type Signatures } from
 export const SIGNED_KIND = 34;
 /** Proposals of each author that are kept. */
 const PROPOSALS_MAX = 2;
-/** In place of a digest that is not known. */
+/** Replaces a digest that was lost with the disk. */
 const UNKNOWN = new Uint8Array(0);
 
 interface Proposal {
   readonly block: Block;
-  /** When to fetch blocks that it names and that are not here. */
+  /** When to fetch the missing blocks that the proposal references. */
   fetchAt: Millis;
   isSigned: boolean;
 }
@@ -30,9 +30,9 @@ interface SignedBlock {
   readonly author: AuthorIndex;
   readonly round: Round;
   readonly digest: Uint8Array;
-  /** The signature may leave. */
+  /** The record is durable, so the signature may be sent. */
   isDurable: boolean;
-  /** Made when it leaves for the first time. */
+  /** Made when it is first sent. */
   signature?: BlockSignature;
 }
 
@@ -44,7 +44,7 @@ export class Signer {
   readonly #send: (to: AuthorIndex, message: Message) => void;
   /** The newest proposals of each author, oldest first. The next one may come before the signatures for the last. */
   readonly #proposals: Proposal[][];
-  /** These proposals and the newest one of this member, by their names (`nameOf`). */
+  /** These proposals and the newest one of this member, by their keys (`keyOf`). */
   readonly #byKey = new Map<string, Block>();
   #ownKey = "";
   readonly #signed: SignedBlock[];
@@ -52,7 +52,7 @@ export class Signer {
   #unsent: SignedBlock[] = [];
   /** The own proposal, until it is signed. */
   #own: SignedBlock | undefined;
-  /** Until when these wait for more proposals. */
+  /** The end of the wait for more proposals to sign together. */
   #holdUntil: Millis = 0;
   /** How often each member proposed another block than the one that was signed in the round. */
   readonly equivocations: number[];
@@ -84,7 +84,7 @@ export class Signer {
     return this.#unsent.length > 0 && this.#isDue(now);
   }
 
-  /** Takes a block that its author wants signed. */
+  /** Takes a proposal. Repeats the signature if the block is signed, and refuses a block that can never be signed. */
   proposed(block: Block, now: Millis): void {
     let isValid = true;
     block.forEachLate(this.#core.committee.members.length, (round) => {
@@ -95,7 +95,7 @@ export class Signer {
     const signed = this.#signed[block.author]!;
     const isSigned = equalBytes(signed.digest, digest);
     if (isSigned && signed.isDurable) {
-      // The author asks again.
+      // The author has sent the proposal again.
       if (signed.signature === undefined) this.#sign([signed]);
       else this.#send(block.author, { kind: SIGNATURE, ...signed.signature });
     } else if (!isSigned && !this.mayFollow(signed.round, block)) {
@@ -109,7 +109,7 @@ export class Signer {
     if (proposals.length > PROPOSALS_MAX) this.#byKey.delete(keyOf(proposals.shift()!.block.digest));
   }
 
-  /** The proposal with this name (`nameOf`). */
+  /** The proposal with this key (`keyOf`). */
   proposal(key: string): Block | undefined {
     return this.#byKey.get(key);
   }
@@ -181,7 +181,7 @@ export class Signer {
     );
   }
 
-  /** Call it when a sync begins. The result sends the signatures that are durable after it. */
+  /** Call it when a sync begins. Call the returned function when that sync ends; it sends the signatures. */
   release(): () => void {
     const unsent = this.#unsent;
     this.#unsent = [];
@@ -191,7 +191,7 @@ export class Signer {
     };
   }
 
-  /** Takes a record that the log holds. */
+  /** Takes a record that the start found in the log. */
   found(bytes: Uint8Array): void {
     const reader = new Reader(bytes.subarray(1));
     const [author, round] = [reader.byte(), reader.round()];
@@ -199,7 +199,7 @@ export class Signer {
     if (signed.round >= this.#signed[signed.author]!.round) this.#signed[signed.author] = signed;
   }
 
-  /** Records up to a round will be forgotten: writes down again what they say. */
+  /** Appends the records up to this round again, because the log will delete them. */
   keep(upTo: Round): void {
     for (const signed of this.#signed) if (signed.round > 0 && signed.round <= upTo) this.#write(signed, upTo + 1);
   }
@@ -222,7 +222,7 @@ export class Signer {
     }
   }
 
-  /** Signs the block that this member proposes, together with proposals of other members that are about to come. */
+  /** Signs the block that this member proposes, together with proposals of other members that are expected soon. */
   signOwn(block: Block, now: Millis): void {
     this.#byKey.delete(this.#ownKey);
     this.#ownKey = keyOf(block.digest);
@@ -245,17 +245,20 @@ export class Signer {
     return round > last && (recovered ? round >= last + 2 : previous >= last);
   }
 
-  /** Whether the block names the author's previous block that is accepted here. The certificate will prove that one as well. */
+  /**
+   * Whether the block has the digest of the author's accepted previous block. Its certificate will also prove that
+   * block.
+   */
   isChained({ author, previous, previousDigest }: Block): boolean {
     return previous === 0 || equalBytes(this.#core.dag.get(previous, author)!.digest, previousDigest);
   }
 
-  /** An author's stamps never go back, also when clocks do: it may repeat its last one. */
+  /** An author's time stamps never decrease, even if its clock does. So the author may repeat its last time stamp. */
   #isTimely({ author, previous, time }: Block, latest: Millis): boolean {
     return time <= latest || time === this.#core.dag.get(previous, author)?.time;
   }
 
-  /** What the block names and is not accepted here. */
+  /** The blocks that this block references or votes for, and that are not in the DAG. */
   #lackingOf(block: Block): BlockRef[] {
     const { dag } = this.#core;
     const lacking: BlockRef[] = [];

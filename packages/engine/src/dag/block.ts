@@ -4,7 +4,7 @@
 //   · mask of parents in the round before · mask of votes in the same round · late parents (author 1, round 4)
 //   · in Byzantine mode: digest of the author's previous block 32
 //   · payload
-//   · in Byzantine mode: signatures of all before (`signatures.ts`) · their size 2, or `COVERED`
+//   · in Byzantine mode: signatures of the preceding bytes (`signatures.ts`) · their size 2, or `STRIPPED`
 //
 // Numbers are little-endian. A mask has one bit for each member, in whole bytes.
 import { type AuthorIndex, concatBytes, type Millis, type Round } from "@quorate/core";
@@ -14,9 +14,9 @@ import { type Mask, makeMask } from "./mask.ts";
 /** First byte of a block's bytes. Other frames and records begin with other values. */
 export const BLOCK_KIND = 1;
 
-/** Blocks that the author made before may be missing in this block's history: after a lost disk, a withdrawal or an absence. */
+/** The block's history may lack earlier blocks of its author: after a lost disk, a withdrawal or an absence. */
 const RECOVERED = 1;
-/** Lets log time go on although the block has no commands. */
+/** The block makes a commit even without commands, so that log time advances. */
 const TICK = 2;
 /** The digest of the previous block precedes the payload, and signatures follow it. */
 const SIGNED = 4;
@@ -31,7 +31,7 @@ export const FIXED_BYTES = 34;
 const LATE_BYTES = 5;
 export const DIGEST_BYTES = 32;
 const SIZE_BYTES = 2;
-/** In place of the size of the signatures: those of the author's next block also prove this one. */
+/** Replaces the size of the signatures in a stripped block. See `stripped-blocks.ts`. */
 const STRIPPED = 0xffff;
 const NO_PARENTS: readonly Block[] = [];
 export const NO_DIGEST: Uint8Array = new Uint8Array(DIGEST_BYTES);
@@ -58,16 +58,16 @@ export class Block implements CommittedBlock {
   position = -1;
   tickets: readonly Ticket[] | undefined;
 
-  /** All parents that are held here; empty until the block is accepted. */
+  /** The parents that are in the DAG; empty until the block is accepted. */
   parents: readonly Block[] = NO_PARENTS;
-  /** Authors that vote for the block: with a block of the next round that names it, or with one of this round. */
+  /** Authors that vote for the block, with a block of the next round or of the same round. */
   readonly votes: Mask;
   voteStake = 0;
-  /** The block is in the history of a commit's anchor: later commits order nothing below it. */
+  /** The block is in the history of a commit's anchor. Later commits order neither the block nor its history. */
   inCommittedHistory = false;
-  /** The block is in the history of a block that this replica made. */
+  /** The block is in the history of an own block, so later own blocks need not reference it. */
   inOwnHistory = false;
-  /** Mark of the last search that reached the block. */
+  /** Number of the last `Dag.search` that reached the block. */
   reached = 0;
   /** In Byzantine mode: the hash of `content`, once it is known. */
   digest: Uint8Array = NO_DIGEST;
@@ -100,7 +100,7 @@ export class Block implements CommittedBlock {
     this.#payloadEnd = bytes.length - signaturesSize(bytes);
   }
 
-  /** Marked blocks are ordered by commits. All others only carry votes. */
+  /** An empty block has no commands and no tick. It only carries votes, and no commit contains it. */
   get isEmpty(): boolean {
     return this.commands === 0 && !this.tick;
   }
@@ -114,7 +114,7 @@ export class Block implements CommittedBlock {
     return this.bytes!.subarray(this.#lateEnd, this.#payloadAt);
   }
 
-  /** What members sign. */
+  /** The bytes that members sign. */
   get content(): Uint8Array {
     return this.bytes!.subarray(0, this.#payloadEnd);
   }
@@ -141,7 +141,7 @@ function digestSize(bytes: Uint8Array): number {
   return isSigned(bytes) ? DIGEST_BYTES : 0;
 }
 
-/** Bytes behind the payload. */
+/** Bytes after the payload. */
 function signaturesSize(bytes: Uint8Array): number {
   if (!isSigned(bytes)) return 0;
   const size = sizeAtEnd(bytes);
@@ -152,7 +152,7 @@ function sizeAtEnd(bytes: Uint8Array): number {
   return bytes[bytes.length - 2]! | (bytes[bytes.length - 1]! << 8);
 }
 
-/** Whether the bytes are a block that its author has not had signed yet. */
+/** Whether the bytes are a proposal: a block that has no certificate yet. */
 export function isProposal(bytes: Uint8Array): boolean {
   return bytes[0] === BLOCK_KIND && signaturesSize(bytes) === SIZE_BYTES && sizeAtEnd(bytes) === 0;
 }
@@ -162,7 +162,7 @@ export function withSignatures(content: Uint8Array, signatures: Uint8Array): Uin
   return concatBytes([content, signatures, Uint8Array.of(signatures.length, signatures.length >>> 8)]);
 }
 
-/** The bytes of a block whose signatures are left out, because those of the author's next block also prove it. */
+/** The bytes of a stripped block. */
 export function withoutSignatures({ content }: Block): Uint8Array {
   return concatBytes([content, Uint8Array.of(STRIPPED & 0xff, STRIPPED >>> 8)]);
 }
@@ -185,7 +185,7 @@ export interface BlockHeader {
   readonly late: readonly Pick<Block, "author" | "round">[];
 }
 
-/** Largest size of a header, for the room in front of a payload. */
+/** Largest size of a header, for the space before a payload. */
 export function headerBytesMax(members: number): number {
   return FIXED_BYTES + 2 * ((members + 7) >>> 3) + members * LATE_BYTES + DIGEST_BYTES;
 }
@@ -228,7 +228,7 @@ export function writeHeader(bytes: Uint8Array, end: number, header: BlockHeader,
   return start;
 }
 
-/** Whether the bytes are a block of this epoch that a correct member could have made, as far as the block alone shows. */
+/** Whether the bytes have a well-formed header of this epoch. The checks need no other block. */
 export function isBlock(bytes: Uint8Array, epoch: number, members: number): boolean {
   const maskBytes = (members + 7) >>> 3;
   const lateEnd = FIXED_BYTES + 2 * maskBytes + (bytes[3] ?? 0) * LATE_BYTES;

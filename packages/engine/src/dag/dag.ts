@@ -1,4 +1,4 @@
-// The accepted blocks of the recent rounds. A block is added only when all its parents are held or too old to matter.
+// The accepted blocks of the recent rounds. A block is added only if each parent is in the DAG or below the horizon.
 import { type AuthorIndex, type Committee, invariant, type Round } from "@quorate/core";
 import type { Block } from "./block.ts";
 import { addMember, hasMember } from "./mask.ts";
@@ -7,7 +7,7 @@ export const UNDECIDED = 0;
 export const COMMIT = 1;
 export const SKIP = 2;
 
-/** All that is held of one round. */
+/** The blocks and verdicts of one round. */
 export class RoundState {
   readonly round: Round;
   /** By author. */
@@ -16,7 +16,9 @@ export class RoundState {
   stake = 0;
   /** Final verdicts of the slots, by author. */
   readonly verdicts: Uint8Array;
-  /** Where the first slot from this round on that is not skipped is committed: its block. Written by `Verdicts`. */
+  /**
+   * The block of the first slot from this round on that is not skipped, if that slot is committed. Set by `Verdicts`.
+   */
   anchor: Block | undefined;
 
   constructor(round: Round, members: number) {
@@ -32,9 +34,9 @@ export class Dag {
   readonly members: number;
   readonly #stakes: readonly number[];
   readonly #parentStake: number;
-  /** A power of two; grows while rounds that are held collide. */
+  /** The length is a power of two. It doubles when two rounds in the DAG have the same index. */
   #ring: (RoundState | undefined)[] = new Array<RoundState | undefined>(RING_MIN).fill(undefined);
-  /** Rounds up to this one are not held. */
+  /** The DAG has no blocks of this round and below. */
   floor: Round = 0;
   /** Highest round with a block. */
   top: Round = 0;
@@ -42,11 +44,11 @@ export class Dag {
   tip: Round = 1;
   /** Newest block of each author. */
   readonly heads: (Block | undefined)[];
-  /** Blocks that were ever added. Tells whether the DAG has changed. */
+  /** Number of calls of `add`. Shows whether the DAG has changed. */
   additions = 0;
   /** Bytes of blocks in memory. */
   bytes = 0;
-  /** `releaseBytes` has passed this round. */
+  /** The last round that `releaseBytes` has processed. */
   #released: Round = 0;
   #searches = 0;
 
@@ -103,7 +105,9 @@ export class Dag {
     }
   }
 
-  /** Marks these blocks and what is in their histories, down to a round. `isReached` tells until the next search. */
+  /**
+   * Visits these blocks and their histories down to round `lowest`. `isReached` gives the result until the next search.
+   */
   search(from: readonly Block[], lowest: Round): void {
     const search = ++this.#searches;
     for (const block of from) block.reached = search;
@@ -121,7 +125,7 @@ export class Dag {
     return block.reached === this.#searches;
   }
 
-  /** Starts anew above a round: nothing at or below it is held, and nothing above it either. */
+  /** Removes all blocks, and sets the floor. */
   restart(floor: Round): void {
     this.#ring.fill(undefined);
     this.heads.fill(undefined);
@@ -140,7 +144,7 @@ export class Dag {
       if (state === undefined) continue;
       for (const block of state.blocks) {
         if (block === undefined) continue;
-        // Cuts the chain of references: a later block may stay for long.
+        // A later block may stay in memory for long, and must not keep its whole history there.
         block.parents = [];
         this.#release(block);
       }
@@ -150,8 +154,8 @@ export class Dag {
   }
 
   /**
-   * Drops the bytes of old blocks below a round while there are more than `bytesMax`. They remain in the log. Blocks of `self` outside
-   * the history of all commits keep their bytes: no other member may have them, so they must outlast a restore.
+   * Drops the bytes of the oldest blocks below a round while there are more than `bytesMax`. The log still has them.
+   * Own blocks outside the committed history keep their bytes for a restore, because no other member may have them.
    */
   releaseBytes(below: Round, bytesMax: number, self: AuthorIndex): void {
     while (this.bytes > bytesMax && this.#released + 1 < below) {
@@ -164,7 +168,7 @@ export class Dag {
   #release(block: Block): void {
     if (block.bytes === undefined) return;
     this.bytes -= block.size;
-    // Commands of a forgotten own block may wait to be submitted again.
+    // The commands of an own block may have to be submitted again.
     if (block.tickets === undefined) block.bytes = undefined;
   }
 

@@ -21,7 +21,7 @@ export function decodeBlock(bytes: Uint8Array, committee: Committee, rules: Rule
   return hasCertificate && decodeSignatures(block.signatures, members) === undefined ? undefined : block;
 }
 
-/** Whether the block names at most one parent of each member, and the late parents in the order of their authors. */
+/** Whether the block has at most one parent of each member, and the late parents in the order of their authors. */
 function hasOrderedParents(block: Block, members: number): boolean {
   let last = -1;
   let isOrdered = true;

@@ -1,4 +1,4 @@
-// The recent rounds as plain data, to show them: blocks, votes, and what became of each slot.
+// The recent rounds as plain data, for displays: blocks, votes, and the state of each slot.
 import type { AuthorIndex, Committee, Round } from "@quorate/core";
 import type { CommitLog } from "../order/commit-log.ts";
 import type { Block } from "./block.ts";
@@ -14,14 +14,14 @@ export interface GraphBlock {
   readonly parents: readonly AuthorIndex[];
   /** Stake of the members that vote for the block. */
   readonly votes: number;
-  /** A commit has ordered the block, or it had nothing to order. */
+  /** A commit has ordered the block, or the block is empty. */
   readonly isOrdered: boolean;
 }
 
 /**
  * - `direct`: a quorum votes for the block.
  * - `indirect`: a later committed block shows enough votes.
- * - `empty`: the block has no commands, and all before it is ordered.
+ * - `empty`: the block has no commands, and all older blocks are ordered.
  * - `skipped`: no quorum can vote for the slot.
  * - `open`: not decided yet.
  */

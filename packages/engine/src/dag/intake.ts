@@ -1,25 +1,25 @@
-// Takes blocks into the DAG as soon as their parents are there, and knows which blocks are missing. No other code adds a block to
+// Adds each block to the DAG as soon as its parents are there, and tracks missing blocks. No other code adds a block to
 // the DAG. Own blocks are never dropped for lack of room, because no other member may have them.
 import type { AuthorIndex, Committee, Round } from "@quorate/core";
 import type { Block } from "./block.ts";
 import type { Dag } from "./dag.ts";
 import { hasMember } from "./mask.ts";
 
-/** Bytes of blocks that wait for parents. Beyond it blocks are dropped, and fetched again later. */
+/** Limit for the bytes of pending blocks. Above it, blocks are dropped and fetched again later. */
 const WAITING_BYTES_MAX = 64 * 1024 * 1024;
 /** Blocks further above the DAG are dropped: whole rounds are missing, and will be fetched in order. */
 const ROUNDS_AHEAD_MAX = 64;
 
-/** A block that is named by others and not here. */
+/** A block that another block references, and that this replica lacks. */
 export interface MissingBlock {
   readonly round: Round;
   readonly author: AuthorIndex;
-  /** A member that has it, because one of its blocks names it or it sent one that does. */
+  /** A member that has the block: the author or the sender of a block that references it. */
   readonly holder: AuthorIndex;
 }
 
 export interface IntakeEvents {
-  /** Blocks of this round and below cannot matter any more. */
+  /** Blocks of this round and below can never be ordered. */
   horizon(): Round;
   accepted(block: Block): void;
 }
@@ -32,7 +32,7 @@ export class Intake {
   readonly #self: AuthorIndex;
   readonly #dag: Dag;
   readonly #events: IntakeEvents;
-  /** Blocks that wait, by the key of one parent that each of them lacks. */
+  /** Pending blocks, by the key of one missing parent. */
   readonly #waiting = new Map<number, Block[]>();
   readonly #waitingKeys = new Set<number>();
   #waitingBytes = 0;
@@ -51,7 +51,7 @@ export class Intake {
     return this.#waiting.size > 0;
   }
 
-  /** Whether the block is neither here nor too old. */
+  /** Whether the block is above the horizon, and neither accepted nor pending. */
   isNew({ author, round }: Block): boolean {
     if (round <= this.#events.horizon() || this.#waitingKeys.has(keyOf(round, author))) return false;
     return this.#dag.get(round, author) === undefined;
@@ -70,21 +70,21 @@ export class Intake {
     return author === this.#self && position >= 0;
   }
 
-  /** Accepts the block and all that waited for it, or remembers it. */
+  /** Accepts the block and the pending blocks that it completes. If a parent is missing, the block becomes pending. */
   offer(block: Block, from: AuthorIndex): void {
     if (!this.admits(block, from)) return;
     this.#place(block, from);
     if (this.#waiting.size > 0) this.#wake(keyOf(block.round, block.author));
   }
 
-  /** The horizon rose: blocks whose missing parents lie below it are accepted without them. */
+  /** Call it after the horizon rose. Accepts the pending blocks whose missing parents are now below the horizon. */
   horizonRose(): void {
     const horizon = this.#events.horizon();
     for (const [key, { round }] of this.missing) if (round <= horizon) this.missing.delete(key);
     for (const key of [...this.#waiting.keys()]) if (Math.floor(key / 128) <= horizon) this.#wake(key);
   }
 
-  /** Removes the blocks that wait, and returns them. */
+  /** Removes and returns the pending blocks. */
   clear(): readonly Block[] {
     const waiting = [...this.#waiting.values()].flat();
     this.#waiting.clear();
@@ -94,7 +94,7 @@ export class Intake {
     return waiting;
   }
 
-  /** Places the blocks that waited for a key, and those that waited for them. */
+  /** Tries again the pending blocks that lacked this parent, and then their pending descendants. */
   #wake(key: number): void {
     const keys = [key];
     for (let next = keys.pop(); next !== undefined; next = keys.pop()) {
@@ -110,7 +110,7 @@ export class Intake {
     }
   }
 
-  /** Accepts the block if its parents are here. Returns whether nothing has to wait for it any more. */
+  /** Accepts the block if its parents are in the DAG. Returns whether the block was accepted. */
   #place(block: Block, from: AuthorIndex): boolean {
     const { author, round, strong } = block;
     const horizon = this.#events.horizon();
@@ -142,7 +142,7 @@ export class Intake {
     if (!this.isValid(block)) return false;
     this.missing.delete(key);
     this.#dag.add(block, parents);
-    // The author voted for these blocks. Nothing waits for them, but an idle member would not learn of them otherwise.
+    // Fetch the blocks of the same round that the author voted for. An idle member would not get them otherwise.
     for (let member = 0; member < this.#dag.members; member++)
       if (hasMember(block.same, member) && this.#dag.get(round, member) === undefined)
         this.#miss(round, member, author);
@@ -155,7 +155,7 @@ export class Intake {
     if (!this.missing.has(key) && !this.#waitingKeys.has(key)) this.missing.set(key, { round, author, holder });
   }
 
-  /** The rules that need the parents: a parent quorum, and the votes that the author gave in the round before. */
+  /** Whether the block has a parent quorum, and references all blocks that its author voted for in the round before. */
   isValid(block: Block): boolean {
     const { stakes, thresholds } = this.#committee;
     if (block.round === 1) return true;

@@ -1,12 +1,9 @@
-// The commands of a block as bytes: each behind its length, 32 bits, little-endian.
+// The payload of a block: each command follows its length, which has 32 bits, little-endian.
 
-/** Bytes that each command takes besides its own. */
+/** Bytes of the length of a command. */
 export const COMMAND_OVERHEAD = 4;
 
-/**
- * End of the command whose length stands at `at`; its bytes begin at `at + COMMAND_OVERHEAD`. The next command follows at
- * once. To read all of a payload, go on until its end.
- */
+/** End of the command whose length is at offset `at`. The length of the next command begins there. */
 export function commandEnd(payload: Uint8Array, at: number): number {
   const length = payload[at]! | (payload[at + 1]! << 8) | (payload[at + 2]! << 16) | (payload[at + 3]! << 24);
   return at + COMMAND_OVERHEAD + length;
@@ -23,7 +20,7 @@ export function commandsOf(payload: Uint8Array): Uint8Array[] {
   return commands;
 }
 
-/** Whether the bytes are exactly so many commands. */
+/** Whether the bytes are exactly this number of commands. */
 export function isPayload(bytes: Uint8Array, commands: number): boolean {
   let count = 0;
   for (let at = 0; at < bytes.length; count++) {

@@ -1,4 +1,4 @@
-// Points of the log from which a restart goes on, and their digests, which confirm snapshots.
+// Checkpoints: the commits from which a restart continues. Their digests confirm snapshots.
 import { type CommitIndex, type Digest, Reader, type Round, toHex, Writer } from "@quorate/core";
 import type { EpochCore } from "../core.ts";
 import { readPoint, writePoint } from "../messages.ts";
@@ -9,14 +9,14 @@ import { digestText } from "./log-digest.ts";
 /** First byte of a checkpoint's record. */
 export const CHECKPOINT_KIND = 32;
 
-/** Digests that are kept for members that take over a snapshot. */
+/** Number of digests that are kept for members that restore a snapshot. */
 const DIGESTS_KEPT = 64;
 
 export interface Checkpoint {
   readonly point: CommitPoint;
   /** Newest own round at that time. */
   readonly ownRound: Round;
-  /** The horizon of the last snapshot that the replica took over. The log lacks blocks up to this round. */
+  /** The horizon of the last snapshot that the replica restored. The log lacks blocks up to this round. */
   readonly gapRound: Round;
 }
 
@@ -38,7 +38,7 @@ export function decodeCheckpoint(bytes: Uint8Array, members: number): Checkpoint
   return reader.failure === undefined ? checkpoint : undefined;
 }
 
-/** The first commit from which a log with these records goes on; `Infinity` if it has no checkpoint. */
+/** The commit of the first checkpoint in these records; `Infinity` if there is none. */
 export function firstCheckpoint(records: Iterable<LogRecord>, members: number): CommitIndex {
   for (const { bytes } of records) {
     const checkpoint = bytes[0] === CHECKPOINT_KIND ? decodeCheckpoint(bytes, members) : undefined;
@@ -49,7 +49,7 @@ export function firstCheckpoint(records: Iterable<LogRecord>, members: number): 
 
 interface Kept {
   readonly index: CommitIndex;
-  /** Blocks of this round and below are not needed to go on from here. */
+  /** Blocks of this round and below are not needed to continue from this checkpoint. */
   readonly horizon: Round;
   isDurable: boolean;
 }
@@ -62,14 +62,14 @@ export class Checkpoints {
   #gapRound: Round = 0;
   readonly #digests = new Map<CommitIndex, Digest>();
 
-  /** `crypto` in Byzantine mode: members then rely on the digests. */
+  /** Byzantine mode needs `crypto`, because members then rely on the digests. */
   constructor(core: EpochCore, log: Log, crypto: Crypto | undefined) {
     this.#core = core;
     this.#log = log;
     this.#crypto = crypto;
   }
 
-  /** Digest of all that a checkpoint consists of. `state`: the machine's digest. */
+  /** The digest of a checkpoint. `state` is the machine's digest. */
   digestOf(point: CommitPoint, state: Digest): Digest {
     if (this.#crypto === undefined) return digestText(point.digestHigh, point.digestLow) + state;
     const writer = new Writer(128);
@@ -77,12 +77,12 @@ export class Checkpoints {
     return toHex(this.#crypto.hash(writer.finish())) + state;
   }
 
-  /** The digest of an own checkpoint, as long as it is remembered. */
+  /** The digest of one of the last `DIGESTS_KEPT` own checkpoints. */
   digestAt(index: CommitIndex): Digest | undefined {
     return this.#digests.get(index);
   }
 
-  /** The position from which the log has all blocks above a round; undefined if it has forgotten some, or never had them. */
+  /** The position from which the log has all blocks above a round; undefined if the log lacks any of them. */
   find(above: Round): number | undefined {
     return above < this.#gapRound ? undefined : this.#log.find(above);
   }
@@ -92,7 +92,7 @@ export class Checkpoints {
     this.#gapRound = Math.max(0, round - this.#core.rules.gcDepth);
   }
 
-  /** Writes a checkpoint down after this commit is applied. */
+  /** Appends a checkpoint to the log. Call it after the commit is applied. */
   write(point: CommitPoint): void {
     const horizon = Math.max(0, point.round - this.#core.rules.gcDepth);
     this.#log.append(
@@ -102,7 +102,7 @@ export class Checkpoints {
     this.#kept.push({ index: point.index, horizon, isDurable: false });
   }
 
-  /** The log holds a checkpoint from before this start. */
+  /** Takes a checkpoint that the start found in the log. */
   found({ gapRound, point: { index, round } }: Checkpoint): void {
     this.#gapRound = gapRound;
     this.#kept.push({ index, horizon: Math.max(0, round - this.#core.rules.gcDepth), isDurable: true });
@@ -113,7 +113,7 @@ export class Checkpoints {
     for (const old of this.#digests.keys()) if (this.#digests.size > DIGESTS_KEPT) this.#digests.delete(old);
   }
 
-  /** Call it when a sync begins, and the result when it is done. */
+  /** Call it when a sync begins. Call the returned function when that sync ends. */
   syncing(): () => void {
     const written = this.#kept.filter(({ isDurable }) => !isDurable);
     return () => {
@@ -122,8 +122,8 @@ export class Checkpoints {
   }
 
   /**
-   * The state is durable up to a commit: the log before the newest checkpoint up to there can go. Rounds above `servedHorizon` stay
-   * for the receivers of snapshots.
+   * Lets the log delete the records before the newest durable checkpoint that the durable state includes. Rounds above
+   * `servedHorizon` stay for the receivers of snapshots.
    */
   stateDurable(index: CommitIndex, servedHorizon: Round): void {
     const safe = this.#kept.findLastIndex((kept) => kept.isDurable && kept.index <= index);

@@ -1,7 +1,7 @@
-// From blocks to the log: passes the slots in order, and orders the marked blocks in the history of each committed one.
+// Makes commits from the DAG. It passes the slots in order. Each committed slot orders the open blocks in its history.
 //
-// The same blocks give the same commits on every replica, whatever order they came in. Only blocks with commands or a tick
-// make commits. A slot whose block is here and empty is passed before its verdict, unless older marked blocks are open.
+// The same blocks give the same commits on every replica, in any order of arrival. Empty blocks make no commits. So the
+// slot of an empty block is passed without a verdict, unless an older block is open.
 import type { Committee, Round } from "@quorate/core";
 import type { Block } from "../dag/block.ts";
 import { COMMIT, type Dag, SKIP } from "../dag/dag.ts";
@@ -17,17 +17,17 @@ export class CommitLog {
   readonly #rules: Rules;
   readonly #verdicts: Verdicts;
   readonly #digest = new LogDigest();
-  /** The anchors named by `point.covering`. */
+  /** The blocks of `point.covering`. */
   #covering: Block[] = [];
-  /** Rank of the next slot in round `front`. */
+  /** Rank of the next slot in `undecidedRound`. */
   #rank = 0;
   /** Round of the first slot that is not passed. */
   undecidedRound: Round = 1;
-  /** After the last commit. */
+  /** The position after the last commit. */
   point: CommitPoint;
-  /** After a restore, until it is known what is ordered. */
+  /** True from a restore until the covering anchors have arrived. Only they show which blocks are ordered. */
   isRestoring = false;
-  /** Marked blocks that are here, not ordered, and can still be ordered. Oldest first, as far as they arrived in order. */
+  /** The accepted blocks above the horizon that are neither empty nor ordered, in the order of their arrival. */
   open: Block[] = [];
 
   constructor(committee: Committee, rules: Rules, dag: Dag) {
@@ -53,7 +53,7 @@ export class CommitLog {
     return Math.max(0, this.undecidedRound - this.#rules.gcDepth);
   }
 
-  /** A block is in the DAG now. */
+  /** Call it for each block that enters the DAG. */
   accepted(block: Block): void {
     if (!block.isEmpty && block.round > this.horizon) this.open.push(block);
   }
@@ -84,7 +84,7 @@ export class CommitLog {
     }
   }
 
-  /** Goes on after a commit, as soon as its covering anchors are accepted. The DAG must be empty. */
+  /** Continues after the commit `point`, as soon as its covering anchors are accepted. The DAG must be empty. */
   restore(point: CommitPoint): void {
     this.point = point;
     this.#digest.high = point.digestHigh;
@@ -97,13 +97,13 @@ export class CommitLog {
     this.isRestoring = true;
   }
 
-  /** Removes marked blocks that can never be ordered any more. */
+  /** Removes the open blocks that have fallen below the horizon. */
   expire(): void {
     const { horizon } = this;
     if (this.open.some(({ round }) => round <= horizon)) this.open = this.open.filter(({ round }) => round > horizon);
   }
 
-  /** After a restore: learns what is ordered, if the covering anchors are here. */
+  /** Ends a restore if the DAG has all covering anchors: sets `inCommittedHistory` in their histories. */
   #findCovering(): boolean {
     const { covering, round } = this.point;
     const anchors = covering.flatMap((ref) => this.#dag.get(ref.round, ref.author) ?? []);
@@ -120,7 +120,7 @@ export class CommitLog {
     return false;
   }
 
-  /** Passes the slot of a committed block. Without anything to order this changes nothing else. */
+  /** Passes the slot of a committed block. Makes a commit if the block's history has an open block. */
   #commit(anchor: Block, commits: EngineCommit[]): void {
     this.#rank += 1;
     if (anchor.isEmpty && !this.#isOpenBelow(anchor.round)) return;
@@ -170,15 +170,16 @@ export class CommitLog {
     this.point = { index, round, author, time, digestHigh, digestLow, covering, credits, ownersChanged };
     commits.push(new EngineCommit(this.point, blocks));
     if (!ownersChanged) return;
-    // The rest of the anchor's round is void; all rounds above it are read again with the new owners.
+    // The remaining slots of the anchor's round are dropped. All later rounds are decided again with the new owners.
     this.undecidedRound = round + 1;
     this.#rank = 0;
     this.#verdicts.reset(round);
   }
 
   /**
-   * Marks the history of an anchor above a horizon as covered and adds what is new to `reached`. Adds covering anchors that
-   * are in the history to `within`: no other covered block can lie between, because none is in another's history.
+   * Sets `inCommittedHistory` in the anchor's history above the horizon, and adds the newly set blocks to `reached`.
+   * Adds the covering anchors in that history to `within`. The search finds them all, because no covering anchor is in
+   * the history of another.
    */
   #cover(anchor: Block, horizon: Round, reached: Block[], within: Block[]): void {
     anchor.inCommittedHistory = true;

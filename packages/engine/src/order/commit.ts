@@ -1,10 +1,12 @@
-// A commit, and the point behind it from which the log goes on.
+// A commit, and the position in the log after it.
 import type { AuthorIndex, BlockRef, CommitIndex, Digest, Millis, Round } from "@quorate/core";
 import type { Block } from "../dag/block.ts";
 import type { Commit } from "../ports.ts";
 import { digestText } from "./log-digest.ts";
 
-/** All that later commits depend on, besides the blocks. The same on every replica after the same commit. */
+/**
+ * The state that later commits depend on, besides the blocks. It is the same on every replica after the same commit.
+ */
 export interface CommitPoint {
   readonly index: CommitIndex;
   /** The anchor: slots up to its own are passed. Round 0 before the first commit. */
@@ -14,7 +16,9 @@ export interface CommitPoint {
   readonly time: Millis;
   readonly digestHigh: number;
   readonly digestLow: number;
-  /** Anchors whose histories together hold all that is ordered above the horizon; none is in another's history. */
+  /**
+   * The anchors whose histories together contain all ordered blocks above the horizon. None is in another's history.
+   */
   readonly covering: readonly BlockRef[];
   /** Credits of the members after this commit; see `Slots`. */
   readonly credits: readonly number[];

@@ -18,9 +18,9 @@ import type { Commit, Log, LogRecord, Ports, StateMachine } from "../ports.ts";
 /** First byte of the record of a verdict. */
 export const VERDICT_KIND = 40;
 
-/** Without a commit for so long, the cluster counts as idle. */
+/** After this time without a commit, the cluster counts as idle. */
 const IDLE_MS = 250;
-/** A replica that serves waits so long for the reports of members that may agree with it. */
+/** A replica that serves waits this long for the reports of members that may agree with it. */
 const PATIENCE_MS = 3000;
 /** Own digests that are kept for members that are behind. */
 const DIGESTS_KEPT = 64;
@@ -41,7 +41,7 @@ interface Report {
   readonly digest: Digest;
 }
 
-/** What is known of another member. Its size does not depend on the member's messages. */
+/** The comparison with one other member. Its size does not depend on the member's messages. */
 interface Peer {
   readonly stake: number;
   /** The newest commit with equal digests. */
@@ -101,7 +101,7 @@ export class Comparison {
   /** The last applied commit: its log time, and when it was applied. */
   #logTime: Millis = 0;
   #appliedAt: Millis = Number.NEGATIVE_INFINITY;
-  /** Since when as much stake differs as agrees. */
+  /** The time since which at least as much stake differs as agrees; `Infinity` otherwise. */
   #contestedAt: Millis = Number.POSITIVE_INFINITY;
   /** Undefined while the replica may serve. */
   verdict: Divergence | undefined;
@@ -119,24 +119,29 @@ export class Comparison {
     this.#peers = core.committee.stakes.map((stake) => ({ stake, agreedAt: 0, differsFrom: 0, early: [] }));
   }
 
-  /** The state may be the wrong one. A member that copied it would count as agreeing. */
+  /**
+   * Whether the own state may be wrong. The replica then serves no snapshot, because a copy would count as agreeing.
+   */
   get isDoubtful(): boolean {
     return this.verdict !== undefined || this.#contestedAt < Number.POSITIVE_INFINITY;
   }
 
-  /** The log holds a verdict from before this start. */
+  /** Takes a verdict that the start found in the log. */
   found(bytes: Uint8Array): void {
     this.verdict = decodeVerdict(bytes);
     for (const peer of this.#peers) peer.differsFrom = 0;
     for (const { commit, member } of this.verdict?.differences ?? []) this.#peers[member]!.differsFrom = commit;
   }
 
-  /** The log has been read. The first keep-alives carry a digest, so that an idle cluster compares before it serves. */
+  /**
+   * Call it after the log is read. The first keep-alives then carry a digest, so an idle cluster compares before it
+   * serves.
+   */
   started(): void {
     this.#appliedAt = Number.NEGATIVE_INFINITY;
   }
 
-  /** The state of another member replaced the one that was compared. */
+  /** Call it after a snapshot has replaced the state. Discards all comparisons. */
   replaced(): void {
     this.#digests.clear();
     this.#newest = NO_REPORT;
@@ -191,7 +196,7 @@ export class Comparison {
     return committee.stakes[self]! + stakeOf(this.#peers, (peer) => peer.differsFrom === 0 && peer.agreedAt >= from);
   }
 
-  /** Repeats the verdict after a checkpoint, because the log forgets older records. */
+  /** Repeats the verdict after a checkpoint, because the log deletes older records. */
   keep(): void {
     if (this.verdict !== undefined) this.#write();
   }

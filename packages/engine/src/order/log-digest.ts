@@ -1,5 +1,5 @@
-// A running digest of the log: 64 bits over everything that the commits consist of. It detects divergence; it does not
-// protect against an attacker. In Byzantine mode, certificates protect the blocks, and the digest of the state protects snapshots.
+// A running 64-bit digest of all commits. It detects divergence, but does not protect against an attacker. In Byzantine
+// mode, certificates protect the blocks, and the digest of the state protects snapshots.
 import type { Digest } from "@quorate/core";
 
 export class LogDigest {

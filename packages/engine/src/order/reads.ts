@@ -1,11 +1,11 @@
 // Linearizable reads without a write to the log.
 //
-// A write that was acknowledged is known to some member of every read quorum: it is in the history of the member's newest
-// block, or of a block of the same round that this one votes for. So a barrier asks a read quorum for its newest rounds, and
-// waits until those blocks are here and all marked blocks in their histories are applied.
+// Every read quorum has a member that has seen each acknowledged write. The write is in the history of that member's
+// newest block, or of a block of the same round that it votes for. So a barrier asks a read quorum for its newest
+// rounds. It then waits until these blocks have arrived, and all open blocks in their histories are applied.
 //
-// Each answer is judged by itself, and any answers with enough stake pass the barrier. A Byzantine member can report a block that
-// no commit will order.
+// A Byzantine member can report a block that no commit will order. So each answer is checked separately, and any
+// answers with enough stake pass the barrier.
 import type { AuthorIndex, CommitIndex, Millis, Round } from "@quorate/core";
 import type { EpochCore } from "../core.ts";
 import type { Block } from "../dag/block.ts";
@@ -16,21 +16,21 @@ import type { Loop, Read } from "../ports.ts";
 interface Barrier {
   readonly id: number;
   readonly reads: readonly Read[];
-  /** Newest round by member, as far as it answered. */
+  /** The newest round of each member that has answered. */
   readonly rounds: (Round | undefined)[];
-  /** By member, as soon as its block is here: the blocks that must be ordered. */
+  /** By member: the blocks that must be ordered. Undefined until the member's newest block has arrived. */
   readonly open: (readonly Block[] | undefined)[];
   /** Set when the blocks of a read quorum are ordered: the commit that must be applied. */
   commit: CommitIndex | undefined;
   resendAt: Millis;
-  /** A read quorum has answered long ago, and its blocks are not ordered. */
+  /** A read quorum had answered by the last resend, and its blocks were not ordered. */
   isStalled: boolean;
 }
 
 const RESEND_MS = 100;
 /**
- * Reads are answered for at most this time in a turn. Large replies can then leave before the next ones are made, and clients that do not
- * read them can be disconnected.
+ * A turn answers reads for at most this time. Servers can then send large replies before more are made, and disconnect
+ * clients that do not read them.
  */
 const ANSWER_MS_MAX = 10;
 
@@ -54,8 +54,8 @@ export class Reads {
   }
 
   /**
-   * Whether a read waits for blocks that only further rounds can order. An honest block may list a Byzantine block whose history
-   * has an old marked block, and an idle cluster would never name either.
+   * Whether a read waits for blocks that only further rounds can order. An honest block may vote for a Byzantine block
+   * whose history has an old open block. An idle cluster would never reference either of them.
    */
   get needRounds(): boolean {
     return this.#barriers.some(({ commit, isStalled }) => isStalled && commit === undefined);
@@ -74,7 +74,10 @@ export class Reads {
     if (barrier !== undefined) barrier.rounds[from] = round;
   }
 
-  /** Starts a barrier for new reads, and answers those whose barrier is passed. `applied`: the last commit, if none is partly applied. */
+  /**
+   * Starts a barrier for the new reads, and answers the reads whose barrier is passed. `applied` is the last applied
+   * commit; undefined while a commit is partly applied.
+   */
   run(loop: Loop, applied: CommitIndex | undefined): void {
     const now = loop.now();
     if (this.#reads.length > 0) this.#begin(now);
@@ -87,7 +90,7 @@ export class Reads {
       for (const barrier of this.#barriers) if (barrier.resendAt <= now) this.#ask(barrier, now);
     }
     if (applied === undefined) return;
-    // A read that is answered must not keep its reply in memory.
+    // Remove each read before its answer, so that the queue does not keep replies in memory.
     while (this.#passed.length > 0 && loop.now() < now + ANSWER_MS_MAX) this.#passed.shift()!.ready();
   }
 
@@ -142,7 +145,7 @@ export class Reads {
     return barrier.commit !== undefined;
   }
 
-  /** Marked blocks in these histories that are not ordered. Others may never be: a block can arrive too late to be named. */
+  /** The open blocks in these histories. Other open blocks may have arrived too late ever to be ordered. */
   #openIn(blocks: readonly Block[]): readonly Block[] {
     const { dag, log } = this.#core;
     if (log.open.length === 0) return [];

@@ -1,5 +1,5 @@
-// Which members own slots: a function of the committed log. Members that are down or slow lose their slots, and others
-// need not wait for them.
+// Computes the owners of slots from the committed log. Members that are down or slow lose their slots, so that the
+// other members need not wait for them.
 import { type AuthorIndex, activeStakeMin, type Committee, type Round } from "@quorate/core";
 import type { Block } from "../dag/block.ts";
 import type { Dag } from "../dag/dag.ts";
@@ -69,7 +69,9 @@ export class Slots {
     return credits.every((credit, member) => credit === this.credits[member]) ? this.credits : credits;
   }
 
-  /** Whether a certificate's stake names the member's block in the round after, as far as the last search reached. */
+  /**
+   * Whether a quorum of the next round references the member's block. Counts only blocks that the last search reached.
+   */
   #isInTime(dag: Dag, round: Round, member: AuthorIndex): boolean {
     const block = dag.get(round, member);
     if (block === undefined || !dag.isReached(block)) return false;

@@ -1,5 +1,5 @@
-// The verdict on each slot: its block is committed, the slot is skipped, or that is open. A function of the DAG and of the
-// list of slot owners; a verdict that is reached never changes while the list stays the same.
+// Decides each slot: committed, skipped or undecided. A verdict depends only on the DAG and the slot owners. It never
+// changes while the owners stay the same.
 import type { AuthorIndex, Committee, Round } from "@quorate/core";
 import type { Block } from "../dag/block.ts";
 import { COMMIT, type Dag, type RoundState, SKIP, UNDECIDED } from "../dag/dag.ts";
@@ -10,9 +10,9 @@ export class Verdicts {
   readonly #committee: Committee;
   readonly #dag: Dag;
   readonly #slots: Slots;
-  /** The DAG's additions when all rounds were last evaluated. */
+  /** `Dag.additions` at the last evaluation. */
   #evaluated = -1;
-  /** While going down the rounds: each author's next later block. */
+  /** During `#evaluate`: each author's first block above the current round. */
   readonly #next: (Block | undefined)[];
 
   constructor(committee: Committee, dag: Dag, slots: Slots) {
@@ -27,7 +27,7 @@ export class Verdicts {
     return block.voteStake >= this.#committee.thresholds.quorum;
   }
 
-  /** The verdict on a slot of round `front`, below which all slots are passed. */
+  /** The verdict on a slot of `undecidedRound`. All slots of lower rounds must be passed. */
   of(undecidedRound: Round, author: AuthorIndex): number {
     const state = this.#dag.at(undecidedRound);
     if (state === undefined) return UNDECIDED;
@@ -35,13 +35,13 @@ export class Verdicts {
     return state.verdicts[author]!;
   }
 
-  /** The owners changed after an anchor: all verdicts above its round are worked out again. */
+  /** Discards the verdicts above a round, because the owners have changed. */
   reset(above: Round): void {
     this.#evaluated = -1;
     for (let round = above + 1; round <= this.#dag.top; round++) this.#dag.at(round)?.verdicts.fill(UNDECIDED);
   }
 
-  /** Evaluates the slots of all rounds from the newest down to `front`: an anchor is decided before what depends on it. */
+  /** Evaluates the rounds from the newest down to `undecidedRound`, so that an anchor is decided before its slots. */
   #evaluate(undecidedRound: Round): void {
     const next = this.#next.fill(undefined);
     for (let round = this.#dag.top; round >= undecidedRound; round--) {
@@ -62,7 +62,7 @@ export class Verdicts {
     const above = this.#dag.at(round + 1);
     if (above === undefined) return UNDECIDED;
     if (above.stake - this.#voteStake(above, author, false) >= skip) return SKIP;
-    // The author left the round out, as its next block tells.
+    // The author's next block shows that the author made no block in this round.
     if (block === undefined && next !== undefined && next.previous < round && !next.recovered) return SKIP;
     const anchor = this.#dag.at(round + WAVE)?.anchor;
     if (anchor === undefined) return UNDECIDED;
@@ -70,7 +70,10 @@ export class Verdicts {
     return this.#voteStake(above, author, true) >= link ? COMMIT : SKIP;
   }
 
-  /** Stake of the blocks of a round that name the author's block below; only those that the last search reached, if asked. */
+  /**
+   * Stake in `above` that votes for the author's block. With `reached`, counts only blocks that the last search
+   * reached.
+   */
   #voteStake(above: RoundState, author: AuthorIndex, reached: boolean): number {
     let stake = 0;
     for (const vote of above.blocks)
@@ -79,7 +82,7 @@ export class Verdicts {
     return stake;
   }
 
-  /** The committed block of the first slot from this round on that is not skipped; undefined while that is open. */
+  /** The committed block of the first slot from this round on that is not skipped; undefined while that slot is undecided. */
   #anchorFrom(state: RoundState, owners: readonly AuthorIndex[]): Block | undefined {
     for (const author of owners) {
       const verdict = state.verdicts[author];

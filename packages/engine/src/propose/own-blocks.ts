@@ -7,7 +7,8 @@
 // An own block counts for no member, this one included, until it is durable. Then it enters the DAG as every other block does, so
 // all members derive the same parents from its header.
 //
-// Commands are applied in the order of their submission, or fail. So later commands wait while the fate of an earlier block is open.
+// Commands are applied in the order of their submission, or fail. So later commands wait while it is uncertain whether
+// an earlier block will be ordered.
 import { equalBytes, invariant, type Millis, type Round } from "@quorate/core";
 import { type Block, isProposal } from "../dag/block.ts";
 import type { MarkListener } from "../marks.ts";
@@ -23,7 +24,7 @@ export type Chain =
   | { readonly kind: "broken"; readonly roundMin: Round };
 
 const INTACT: Chain = { kind: "intact" };
-/** Over long distances the horizon takes minutes to pass a withdrawn block. Its clients wait only so long. */
+/** With long round trips, the horizon takes minutes to pass a withdrawn block. Its commands fail after this time. */
 const WITHDRAWN_MS_MAX = 5000;
 
 export class OwnBlocks {
@@ -81,7 +82,7 @@ export class OwnBlocks {
     return this.#written.length > 0;
   }
 
-  /** Whether rounds must go on although no other member may need them. */
+  /** Whether this member needs more rounds: for its first block after a broken chain, or to order its commands. */
   get needsRounds(): boolean {
     return this.#chain.kind === "broken" || this.#unordered.length > 0;
   }
@@ -94,12 +95,12 @@ export class OwnBlocks {
 
   readonly #isWithdrawn = (block: Block): boolean => this.#withdrawn.some(({ round }) => round === block.round);
 
-  /** Whether another member has a block of this one that the log lacks, and no recovery has begun yet. */
+  /** Whether another member has an own block that the log lacks, and no recovery has begun yet. */
   get isLogShort(): boolean {
     return this.#isLogShort;
   }
 
-  /** The member made a block. It ends a broken chain. */
+  /** Adds a new own block. The chain is then intact. */
   made(block: Block): void {
     invariant(block.round > this.#round, "own rounds must increase");
     this.#chain = INTACT;
@@ -109,7 +110,7 @@ export class OwnBlocks {
     if (block.tickets !== undefined) this.#unordered.push(block);
   }
 
-  /** A sync has covered the blocks up to this round. Returns them. */
+  /** Removes and returns the blocks up to this round, which a sync has made durable. */
   synced(upTo: Round): readonly Block[] {
     const later = this.#written.findIndex(({ round }) => round > upTo);
     const durable = this.#written.splice(0, later < 0 ? this.#written.length : later);
@@ -123,7 +124,7 @@ export class OwnBlocks {
     if (this.#chain.kind === "intact") this.#proposed = block;
   }
 
-  /** The log shows that an earlier start made a block of this round. */
+  /** Records that an own block of this round exists, for example in the log of an earlier start. */
   found(round: Round, block?: Block): void {
     this.#durableRound = Math.max(this.#durableRound, round);
     if (round < this.#round) return;
@@ -131,13 +132,13 @@ export class OwnBlocks {
     this.#newest = block ?? this.#newest;
   }
 
-  /** The log has been read. If the newest block is a proposal, it waits for its certificate again. */
+  /** Call it after the log is read. If the newest block is a proposal, it waits for its certificate again. */
   resume(): void {
     const newest = this.#newest;
     if (newest?.round === this.#round && isProposal(newest.bytes!)) this.propose(newest);
   }
 
-  /** Another member has an own block of this round. */
+  /** Takes another member's report that it has an own block of this round. */
   reported(round: Round): void {
     const chain = this.#chain;
     if (chain.kind !== "unknown" && round > (chain.kind === "broken" ? chain.roundMin - 2 : this.#round))
@@ -160,7 +161,7 @@ export class OwnBlocks {
     this.found(block.round, block);
   }
 
-  /** The log may lack own blocks. */
+  /** Call it when the log may lack own blocks. */
   becomeUnknown(): void {
     this.#chain = { kind: "unknown" };
     this.#isLogShort = false;
@@ -173,7 +174,7 @@ export class OwnBlocks {
   }
 
   /**
-   * Byzantine mode: gives up the proposal. Members may have signed it, so it can still be certified and ordered. Its commands stay
+   * Byzantine mode: withdraws the proposal. Members may have signed it, so it can still be certified and ordered. Its commands stay
    * with it until it is ordered or below the horizon.
    */
   withdraw(roundMin: Round, now: Millis): void {
@@ -185,7 +186,9 @@ export class OwnBlocks {
     this.#mark("proposal-withdrawn", { round });
   }
 
-  /** The log has advanced. Ends the wait of tickets whose blocks are not ordered in time. */
+  /**
+   * Call it after the commit log has advanced. Resubmits or fails the commands of blocks that were not ordered in time.
+   */
   advanced(horizon: Round, now: Millis): void {
     this.submitAgain(horizon);
     while (this.#withdrawn[0] !== undefined && this.#withdrawn[0].until <= now) {
@@ -196,8 +199,8 @@ export class OwnBlocks {
   }
 
   /**
-   * No commit can order blocks up to this round any more. Submits their commands again, unless later own commands have overtaken
-   * them, or still may.
+   * Resubmits the commands of own blocks at or below the horizon. If later own commands were ordered first, the earlier
+   * commands fail instead. While later own commands can still be ordered, the earlier commands wait.
    */
   submitAgain(horizon: Round): void {
     const unordered = this.#unordered;

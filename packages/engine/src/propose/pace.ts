@@ -1,11 +1,11 @@
-// When to make the next block.
+// Decides when to make the next block.
 //
-// A member opens a round if its clients have commands, or if marked blocks stay open. All other members join that round once.
-// Without either the cluster is silent.
+// A member starts a round if its clients have commands, or if blocks are open. Each other member then makes one block
+// in that round. Otherwise the cluster makes no blocks.
 import type { AuthorIndex, Committee, Millis, Round } from "@quorate/core";
 import type { Dag } from "../dag/dag.ts";
 
-/** What the pace depends on, besides the DAG. */
+/** The inputs of `Pace.next`, besides the DAG. */
 export interface PaceInputs {
   /** Newest own block, durable or not. */
   readonly ownRound: Round;
@@ -15,11 +15,11 @@ export interface PaceInputs {
   readonly isWriting: boolean;
   /** Round of the first slot that is not passed. */
   readonly undecidedRound: Round;
-  /** Own commands that wait for a block. */
+  /** Number of own commands that wait for a block. */
   readonly commands: number;
   /** The next block should carry a tick. */
   readonly isTicking: boolean;
-  /** Marked blocks are open, or a member needs rounds to go on. */
+  /** Blocks are open, or a member or a read needs more rounds. */
   readonly isNeeded: boolean;
 }
 
@@ -31,7 +31,7 @@ const BATCH_MS_MAX: Millis = 8;
  * Otherwise most commands would miss the block, and take one round more.
  */
 const RETURNING_SHARE = 0.9;
-/** Rounds back in which a member must have made a block to be waited for. */
+/** The replica waits only for members that made a block in this number of recent rounds. */
 const RECENT_ROUNDS = 3;
 
 export class Pace {
@@ -42,7 +42,7 @@ export class Pace {
   /** Usual time of a message to another member, and of a sync. */
   #messageMs: Millis = 1;
   #syncMs: Millis = 1;
-  /** Time of the turns since the last own block, and the usual time between two blocks. */
+  /** Duration of all turns since the last own block, and its moving average. */
   #workMs: Millis = 0;
   #roundWorkMs: Millis = 0;
   #wantedRound: Round = 0;
@@ -50,7 +50,7 @@ export class Pace {
   /** Own commands that were committed since the last block, and when the last of them was. */
   #committed = 0;
   #committedAt: Millis = 0;
-  /** When to look again; `Infinity` if only an input can change the answer. */
+  /** When to call `next` again; `Infinity` if only an input can change the result. */
   wakeAt: Millis = Number.POSITIVE_INFINITY;
 
   constructor(committee: Committee, self: AuthorIndex, dag: Dag) {
@@ -88,20 +88,20 @@ export class Pace {
   }
 
   /**
-   * How long to wait for commands, blocks or proposals that are about to come, so that they share one round. The wait takes at most
-   * as long as the work for another round would.
+   * How long to wait for expected commands, blocks or proposals, so that they share one round. Within its bounds, the
+   * wait is as long as the work for another round.
    */
   get batchMs(): Millis {
     return Math.min(BATCH_MS_MAX, Math.max(BATCH_MS_MIN, this.#roundWorkMs));
   }
 
-  /** Own commands were committed, and their clients are answered now. */
+  /** Reports that own commands are committed. Their clients are about to get replies. */
   committed(commands: number, now: Millis): void {
     this.#committed += commands;
     this.#committedAt = now;
   }
 
-  /** The member may make no block now, so a time that it waited for must not wake it again and again. */
+  /** Clears `wakeAt`. While the member may make no block, a past time would wake it in a busy loop. */
   cancelWait(): void {
     this.wakeAt = Number.POSITIVE_INFINITY;
   }
@@ -122,7 +122,7 @@ export class Pace {
   ): Round {
     const { tip, top } = this.#dag;
     this.wakeAt = Number.POSITIVE_INFINITY;
-    // Rounds below the front may be left out: no slot there needs a vote.
+    // The member may skip rounds below `undecidedRound`, because their slots need no votes.
     const round = Math.max(ownRound + 1, Math.min(tip, undecidedRound), roundMin);
     if (round > tip || (round === tip && isWriting)) return 0;
     // After a snapshot the DAG begins above the horizon. A block of its first round would have no parents, and members refuse it.
@@ -139,18 +139,18 @@ export class Pace {
     return 0;
   }
 
-  /** How long to wait for the blocks of members. */
+  /** The end of the wait for the blocks of other members. */
   #membersUntil(now: Millis, round: Round, isWanted: boolean): Millis {
     if (this.#wantedRound !== round) {
       this.#wantedRound = round;
       this.#wantedSince = now;
     }
-    // Blocks that are on their way normally end the need by themselves, so it can wait longer.
+    // If the round is only needed for open blocks, wait longer: blocks in transit usually order them.
     const usual = this.#messageMs + this.#syncMs;
     return this.#wantedSince + (isWanted ? Math.max(this.batchMs, usual / 4) : usual * 3);
   }
 
-  /** Whether the blocks worth waiting for are here, or the others have gone on without them. */
+  /** Whether all active members have a block in the round before, or a quorum already has blocks in this round. */
   #isReady(round: Round): boolean {
     const { thresholds } = this.#committee;
     if ((this.#dag.at(round)?.stake ?? 0) >= thresholds.quorum) return true;

@@ -1,5 +1,5 @@
-// Commands of local clients, from the server that reads them to the block that carries them. Their bytes are written once,
-// behind the room for a block's header: the same buffer becomes the record, the frame and the state machine's input.
+// Holds the commands of local clients until a block takes them. A server writes each command once, after the space for
+// the block's header. The same buffer becomes the record, the frame and the state machine's input.
 import { allocateBytes, type Millis } from "@quorate/core";
 import { headerBytesMax, writeWord } from "../dag/block.ts";
 import { COMMAND_OVERHEAD } from "../dag/payload.ts";
@@ -8,10 +8,10 @@ import type { Ticket } from "../ports.ts";
 import type { CommandWriter } from "../runtime-interface.ts";
 
 const BUFFER_BYTES_MIN = 512;
-/** More commands wait only if they can be committed in this time. */
+/** The limit for waiting bytes is the amount that the cluster commits in this time. */
 const WAIT_MS_MAX = 2000;
 const MEASURED_MS = 200;
-/** Commands that all members together put into a round, so that no commit stops a replica for long. */
+/** Limit for the commands of all members in one round, so that no commit blocks a replica for long. */
 const ROUND_COMMANDS_MAX = 6000;
 
 /** The commands of one future block. */
@@ -23,24 +23,24 @@ export interface Payload {
   readonly tickets: readonly Ticket[];
 }
 
-/** Where the core takes commands from. */
+/** The core's source of commands. */
 export interface PayloadSource {
-  /** Commands that wait for a block. */
+  /** Number of commands that wait for a block. */
   readonly count: number;
   /** Takes the commands for the next block. */
   take(): Payload | undefined;
-  /** Puts the commands of a block that can never be ordered before all that wait. */
+  /** Puts the commands of a block that can never be ordered at the head of the queue. */
   again(payload: Uint8Array, tickets: readonly Ticket[]): void;
-  /** Gives up the commands of a block. */
+  /** Releases the bytes of commands that have failed. */
   abandoned(bytes: number): void;
 }
 
 export class Submissions<T extends Ticket> implements CommandWriter<T>, PayloadSource {
   readonly bytesMax: number;
   readonly #waitingBytesMax: number;
-  /** What may wait at present: less if commits are slow. */
+  /** The current limit for `waitingBytes`. It falls if commits are slow. */
   #limit: number;
-  /** While full blocks wait: since when commits are measured, and their bytes. */
+  /** While full blocks wait: the start of the measurement, and the bytes committed since then. */
   #measured: { readonly since: Millis; bytes: number } | undefined;
   readonly #commandsMax: number;
   readonly #added: () => void;
@@ -54,7 +54,10 @@ export class Submissions<T extends Ticket> implements CommandWriter<T>, PayloadS
   #waitingBytes = 0;
   /** Set while the replica refuses commands. */
   closed = true;
-  /** Set while no quorum is linked: a command that no block carries can still be refused. */
+  /**
+   * While set, no block takes commands, so they can still fail as `not-applied`. Set without a quorum, and while
+   * commits wait for the state machine.
+   */
   isHeld = false;
 
   /** `added` is called after each new command. */
@@ -81,7 +84,7 @@ export class Submissions<T extends Ticket> implements CommandWriter<T>, PayloadS
     return this.#waitingBytes;
   }
 
-  /** The commands of a block are committed. */
+  /** Releases the bytes of committed commands, and adapts the limit to the rate of commits. */
   committed(bytes: number, now: Millis): void {
     this.#waitingBytes -= bytes;
     if (this.#waitingBytes < this.bytesMax) {

@@ -10,10 +10,10 @@ import type { Checkpoints } from "../order/checkpoints.ts";
 import type { LogRecord, Ports } from "../ports.ts";
 import type { Budgets } from "./budgets.ts";
 
-/** The search for an answer costs as much as so many bytes, also if it finds no block. */
+/** Each search is charged as this many bytes, even if it finds no block. */
 const SEARCH_BYTES = 4096;
 
-/** What one member waits for. */
+/** The unanswered requests of one member. */
 interface Requests {
   /** A newer request replaces an older one. */
   want: { readonly rounds: readonly Round[]; readonly position: number } | undefined;
@@ -96,7 +96,7 @@ export class Answers {
   }
 
   #serveNext(to: AuthorIndex, requests: Requests): void {
-    // Whole rounds come first. A member that lacks them keeps asking for single blocks, and can accept none.
+    // Serve `WANT` first. A member that lacks whole rounds keeps asking for single blocks, but cannot accept them.
     if (requests.want === undefined) {
       this.#sendBlock(to, requests.blocks.shift()!);
       return;
@@ -121,8 +121,8 @@ export class Answers {
   }
 
   /**
-   * A member has the author's blocks up to a round. Returns the round above which it lacks blocks; `Infinity` if it lacks none. The
-   * result is higher if the author was away: then the forgotten rounds contain none of its blocks.
+   * For a member that has the author's blocks up to `round`: the round above which it lacks blocks; `Infinity` if it
+   * lacks none. The result exceeds `round` if the author made no blocks in the deleted rounds.
    */
   lacksAbove(round: Round, author: AuthorIndex): Round {
     const { dag } = this.#core;
@@ -166,7 +166,7 @@ export class Answers {
       for (const { bytes } of records) {
         const author = bytes[2]!;
         const round = readWord(bytes, 8);
-        // Own blocks that are not durable are in the log already, and must not leave.
+        // Own blocks that are not durable are in the log already, and must not be sent.
         const isWanted = round > rounds[author]! && (author !== self || round <= own.durableRound);
         if (bytes[0] === BLOCK_KIND && !isProposal(bytes) && isWanted) blocks.push(new Block(bytes, dag.members));
         else this.#charge(to, bytes.length);
@@ -192,7 +192,7 @@ export class Answers {
     for (const frame of frames) this.#sendFrame(to, frame);
   }
 
-  /** If a block has no signatures here: the author's next blocks, up to the one whose signatures prove it. */
+  /** For a stripped block: the author's next blocks, up to the first one with a certificate. */
   #proofOf({ author, isStripped, round }: Block): readonly Block[] {
     const proof: Block[] = [];
     for (let above = round + 1; isStripped && above <= lastRoundOfChain(round); above++) {
@@ -208,7 +208,7 @@ export class Answers {
     if (bytes !== undefined) this.#sendFrame(to, bytes);
     else
       this.#read(to, position, 1, ([record]) => {
-        // If the log has forgotten the block meanwhile, it returns a later record.
+        // If the log has deleted the block meanwhile, it returns a later record.
         if (record?.position === position) this.#sendFrame(to, record.bytes);
       });
   }

@@ -1,5 +1,5 @@
-// What each member may cost this replica per second. A request is served while its member has budget left, and charged afterwards.
-// So a member exceeds its budget by one request at most, and never uses the budget of another member.
+// Limits the work that each member can cause per second. A request is served if its member has budget left, and is
+// charged afterwards. So a member exceeds its budget by one request at most, and never uses another's budget.
 import type { AuthorIndex, Millis } from "@quorate/core";
 import type { MarkListener } from "../marks.ts";
 import type { Tuning } from "../options.ts";
@@ -11,14 +11,14 @@ import type { Tuning } from "../options.ts";
  */
 export type Resource = "bytes" | "certificates" | "snapshots";
 
-/** A member that was idle may spend the budget of so much time at once. */
+/** A member that was idle may spend the budget of this much time at once. */
 const BURST_MS: Readonly<Record<Resource, Millis>> = { bytes: 50, certificates: 1000, snapshots: 2000 };
 const CERTIFICATES_PER_SECOND = 100;
 /** A member that waits for a snapshot asks once a second. */
 const SNAPSHOTS_PER_SECOND = 2;
 
 interface Account {
-  /** When the member's budget has paid for all requests so far. */
+  /** The time at which the budget has paid for all requests so far. */
   paidAt: Millis;
   isExhausted: boolean;
 }
@@ -53,7 +53,7 @@ export class Budgets {
     return false;
   }
 
-  /** From when on the member has budget left. */
+  /** The time from which the member has budget left. */
   allowedAt(member: AuthorIndex, resource: Resource): Millis {
     return this.#accounts[member]![resource].paidAt - BURST_MS[resource];
   }

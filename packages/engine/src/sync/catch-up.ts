@@ -4,11 +4,11 @@ import { type AuthorIndex, type CommitIndex, honestStake, type Millis, type Roun
 import type { EpochCore } from "../core.ts";
 import { GONE, type Message, MORE, type Outcome, WANT } from "../messages.ts";
 
-/** A source without an answer for so long is left for another. */
+/** After this time without an answer, the replica asks the next source. */
 const TIMEOUT_MS = 500;
-/** Then the next source has its turn. A Byzantine source could send little for ever. */
+/** After this time, the replica changes the source in any case. A Byzantine source could answer slowly without end. */
 const TURN_MS = 10_000;
-/** Between two answers that were complete. */
+/** The pause between a complete answer and the next request. */
 const PAUSE_MS = 20;
 
 export class CatchUp {
@@ -18,18 +18,18 @@ export class CatchUp {
   readonly #reported: (readonly Round[])[];
   /** The highest round that each linked member reported, also if it cannot supply the blocks. */
   readonly #highest: Round[];
-  /** Some member may have more. Saves the comparison in most turns. */
+  /** A member may have more blocks. While this is false, turns skip the comparison. */
   #isBehind = false;
   #source: AuthorIndex | undefined;
-  /** Where to go on in the log of the source; 0 for the first block that is needed. */
+  /** The position at which the source continues in its log; 0 for the first needed block. */
   #position = 0;
   #asked: readonly Round[] = [];
   #askedAt: Millis = 0;
   #turnEndsAt: Millis = 0;
   #lastSource = -1;
-  /** Members that have forgotten what is needed here, and the own commit index when they said so. */
+  /** Members that answered `GONE`, and the own commit index at that time. */
   readonly #forgotten = new Map<AuthorIndex, CommitIndex>();
-  /** After a restored state: until then its source keeps the blocks since. */
+  /** After a restore: the time until which the source keeps the blocks since the snapshot. */
   #replayUntil: Millis = 0;
   #pauseUntil: Millis = 0;
   wakeAt: Millis = Number.POSITIVE_INFINITY;
@@ -51,7 +51,7 @@ export class CatchUp {
     return (this.#reported[member]![author] ?? 0) >= round;
   }
 
-  /** Rounds above the newest one here that an honest member has. */
+  /** The number of rounds by which an honest member is ahead of this replica. */
   get roundsBehind(): Round {
     const { committee, dag, log } = this.#core;
     const reported = this.#highest.map((round, member) => ({ round, member }));
@@ -74,9 +74,9 @@ export class CatchUp {
     return member === this.#source;
   }
 
-  /** The source's answer is complete. */
+  /** Takes the `END` of the source's answer. */
   ended(from: AuthorIndex, outcome: Outcome, position: number, now: Millis): void {
-    // A slow source was asked twice. To go on after both answers would double the traffic.
+    // A slow source may have been asked twice. To continue both answers would double the traffic.
     if (outcome === MORE && position > 0 && position <= this.#position) return;
     this.#source = undefined;
     this.#position = position;
@@ -84,20 +84,21 @@ export class CatchUp {
     if (outcome === MORE && (position > 0 || this.#rounds().some((round, author) => round > this.#asked[author]!)))
       this.#ask(from, now);
     else {
-      // What it reported is here, or cannot be had from it.
+      // The reported blocks have arrived, or this source cannot supply them.
       this.#reported[from] = [];
       this.#pauseUntil = now + PAUSE_MS;
     }
   }
 
-  /** A state was restored, and its source keeps the blocks since then for a while. */
+  /** Call it after a restore. The source keeps the blocks since the snapshot until `replayUntil`. */
   restored(replayUntil: Millis): void {
     this.#replayUntil = replayUntil;
   }
 
   /**
-   * Whether only a snapshot helps: an honest member has forgotten what is needed here. After a restored state all sources
-   * must have forgotten it, because another snapshot would take as long, and leave this member as far behind.
+   * Whether the replica needs a snapshot, because an honest member has deleted the needed blocks. Shortly after a
+   * restore, all sources must have deleted them: another snapshot would take as long, and leave this member as far
+   * behind.
    */
   needsState(now: Millis): boolean {
     const { committee, log } = this.#core;
@@ -108,7 +109,7 @@ export class CatchUp {
     return now >= this.#replayUntil || this.#sources().every(hasForgotten);
   }
 
-  /** A block arrived from the source. */
+  /** Call it for each received block. A block from the source restarts the timeout. */
   progress(from: AuthorIndex, now: Millis): void {
     if (from === this.#source) this.#askedAt = now;
   }
@@ -153,18 +154,18 @@ export class CatchUp {
     return rounds.map((round) => Math.max(round, log.horizon));
   }
 
-  /** All sources in turn. */
+  /** Chooses the sources in round-robin order. */
   #chooseSource(): AuthorIndex | undefined {
     const sources = this.#sources();
     return sources.find((member) => member > this.#lastSource) ?? sources[0];
   }
 
-  /** Linked members that have more. */
+  /** The linked members that have blocks which this replica lacks. */
   #sources(): readonly AuthorIndex[] {
     const { dag, intake, pace } = this.#core;
     const own = this.#rounds();
     const ahead = this.#reported.map((rounds) => rounds.some((round, author) => round > own[author]!));
-    // A block whose parents' round is not complete here: the sender is far ahead.
+    // If a missing block is above `dag.tip`, its holder is at least a round ahead.
     for (const { holder, round } of intake.missing.values()) if (round > dag.tip) ahead[holder] = true;
     if (intake.farAhead !== undefined) ahead[intake.farAhead] = true;
     return [...ahead.keys()].filter((member) => ahead[member] && pace.linked[member]);

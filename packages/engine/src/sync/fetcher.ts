@@ -1,4 +1,4 @@
-// Asks for single blocks that others name and that are not here: first a member that has the block, then the others in turn.
+// Fetches single missing blocks: first from a member that has the block, then from the other members in turn.
 import type { AuthorIndex, BlockRef, Millis } from "@quorate/core";
 import type { EpochCore } from "../core.ts";
 import type { MissingBlock } from "../dag/intake.ts";
@@ -31,13 +31,13 @@ export class Fetcher {
       if (this.#attempts.size > 0) this.#attempts.clear();
       return;
     }
-    // Most missing blocks are on their way: their author sent them to all members.
+    // Most missing blocks are in transit, because authors send their blocks to all members.
     const patience = 2 + 2 * pace.messageMs;
     const requests = new Map<AuthorIndex, BlockRef[]>();
     const isMissing = new Set(intake.missing.values());
     for (const missing of this.#attempts.keys()) if (!isMissing.has(missing)) this.#attempts.delete(missing);
     for (const missing of isMissing) {
-      // Its parents are missing as well: whole rounds are fetched by `CatchUp`.
+      // The block's parents are missing too. `CatchUp` fetches whole rounds.
       if (missing.round > dag.tip) continue;
       let attempt = this.#attempts.get(missing);
       if (attempt === undefined) this.#attempts.set(missing, (attempt = { count: 0, at: now + patience }));

@@ -1,20 +1,24 @@
-// The way back after a lost disk. The replica does not know which blocks it made, so it makes none until it knows enough.
+// Recovery after a lost disk. The replica does not know which blocks it made, so it makes no block until it has found a
+// round that is certainly unused.
 //
 //   none ──► asking ──► rejoining ──► writing ──► none
 //              ▲            │
 //              └─ restart ──┘
 //
-// The log has a record where `asking` begins, and one directly behind the first new block. Only these records tell a restart
-// whether the recovery is over. Blocks do not: the replica also fetches old own blocks with the flag `recovered`.
+// The log has one record at the start of `asking`, and one directly after the first new block. Only these records show
+// a restart whether the recovery has ended. Blocks do not, because the replica also fetches old own blocks with the
+// flag `recovered`.
 //
-// Its last block, of round x, needed a parent quorum in round x - 1. Of the members that reply, more than may crash, one was in
-// that quorum. So x is at most M + 1, with M the highest round of a replier's own block, and M + 2 is a new round.
+// Let x be the round of the replica's last block, and M the highest round of a replier's own block. That block had a
+// parent quorum in round x - 1, and at least one replier was in that quorum. So x is at most M + 1, and round M + 2 is
+// unused.
 //
-// The replica leaves that round out too. Its own block of round x may get votes after the replies, and be committed. In round
-// x + 1 the replica would have to vote for it, but does not know it. In Byzantine mode, members that signed x also demand this.
+// The replica also skips round M + 2. Its block of round x may get votes after the replies, and be committed. A block
+// of round x + 1 would have to vote for that block, which the replica lacks. In Byzantine mode, the signers of that
+// block also require the gap.
 //
-// In Byzantine mode it leaves out one round more. It cannot sign some proposals up to round M + 2. Their authors withdraw them, and
-// then need a parent quorum in round M + 3.
+// In Byzantine mode, the replica skips one more round. It cannot sign some proposals up to round M + 2. Their authors
+// withdraw them, and then need a parent quorum in round M + 3.
 import type { AuthorIndex, Millis, Round } from "@quorate/core";
 import type { EpochCore } from "../core.ts";
 import { type Message, RECOVERY_REQUEST } from "../messages.ts";
@@ -34,13 +38,13 @@ type State =
   | { readonly kind: "none" }
   /** Collects the replies of the other members, and the blocks that these report. */
   | { readonly kind: "asking"; readonly replies: Map<AuthorIndex, Reply> }
-  /** Waits until rounds reach that of the first own block. */
+  /** Waits until the DAG reaches the round of the first own block. */
   | { readonly kind: "rejoining" }
   /** The first own block and the end of the recovery wait for a sync. */
   | { readonly kind: "writing"; readonly round: Round };
 
 const RESEND_MS = 200;
-/** Another member's request counts for so long. */
+/** Another member's request expires after this time. */
 const REQUEST_MS = 5 * RESEND_MS;
 /** Rounds between the newest block of a member that replied and the first block after a lost disk. */
 const MARGIN = 3;
@@ -52,12 +56,12 @@ export class Recovery {
   readonly #send: (to: AuthorIndex, message: Message) => void;
   readonly #known: (lastRound: Round) => void;
   #state: State = { kind: "none" };
-  /** What the newest record of the recovery in the log says. */
+  /** Whether the newest record of the recovery in the log is `BEGUN`. */
   #isBegunInLog = false;
   #askAt: Millis = 0;
-  /** Until when each other member's request for rounds counts. */
+  /** By member: when its request for rounds expires. */
   readonly #requests = new Map<AuthorIndex, Millis>();
-  /** Until when each other member counts as recovering. */
+  /** By member: the time until which it counts as recovering. */
   readonly #recovering = new Map<AuthorIndex, Millis>();
 
   /** `known` is called with the highest round that this member can have taken part in. */
@@ -89,7 +93,7 @@ export class Recovery {
     return least;
   }
 
-  /** The log may lack own blocks. */
+  /** Begins a recovery, because the log may lack own blocks. */
   begin(): void {
     this.#write(BEGUN, 1);
     this.#becomeAsking();
@@ -101,24 +105,24 @@ export class Recovery {
     this.#isBegunInLog = bytes[1] === BEGUN;
   }
 
-  /** The log has been read. Continues a recovery that an earlier start did not end. */
+  /** Call it after the log is read. Continues a recovery that an earlier start did not end. */
   resume(): void {
     if (this.isActive || !this.#isBegunInLog) return;
     this.#becomeAsking();
     this.#core.mark("recovery-resumed", {});
   }
 
-  /** Records up to a round will be forgotten: writes down again that the recovery has begun. */
+  /** Appends `BEGUN` again, because the log will delete the records up to this round. */
   keep(upTo: Round): void {
     if (this.#isBegunInLog) this.#write(BEGUN, upTo + 1);
   }
 
-  /** All own blocks are appended to the log, and their sync has not begun. */
+  /** Call it after own blocks are appended to the log, and before their sync begins. */
   appended(): void {
     if (this.#state.kind === "rejoining" && this.#core.own.chain.kind === "intact") this.#becomeWriting();
   }
 
-  /** Another member recovers. It may need rounds to go on until it has made its first block. */
+  /** Takes the request of a recovering member. That member may need more rounds for its first block. */
   requested(from: AuthorIndex, needsRounds: boolean, now: Millis): void {
     this.#recovering.set(from, now + REQUEST_MS);
     if (needsRounds) this.#requests.set(from, now + REQUEST_MS);
@@ -179,7 +183,7 @@ export class Recovery {
     this.#log.append(round, Uint8Array.of(RECOVERY_KIND, state));
   }
 
-  /** The highest own round of the members that replied, if all blocks that enough of them reported are here. */
+  /** The highest own round of the repliers; undefined until all blocks that enough repliers reported have arrived. */
   #highestRound(replies: ReadonlyMap<AuthorIndex, Reply>): Round | undefined {
     const { committee, dag, log } = this.#core;
     const isHere = (round: Round, author: AuthorIndex) => round <= Math.max(dag.headRound(author), log.horizon);

@@ -1,11 +1,11 @@
-// Brings the state to a member that is too far behind for blocks. The source reads a snapshot piece by piece, as the receiver
-// asks; a link that fails costs one piece. The receiver takes the state over when more members than may be Byzantine report its
-// digest.
+// Transfers a snapshot to a member that is too far behind for a catch-up. The receiver requests one piece at a time, so
+// a failed link costs one piece. It restores the snapshot only if more than f stake reports the same digest.
 //
 //   receiver: none ──► copying ──► confirmed and complete: the state is replaced ──► the blocks since then are fetched
 //                         └──► refused or abandoned: `CatchUp` chooses the next source
 //
-// A restart during the copy begins anew. After the copy, a checkpoint in the log lets a restart go on from the new state.
+// A restart during the copy discards the copy. Afterwards, a checkpoint in the log lets a restart continue from the new
+// state.
 import { type AuthorIndex, type CommitIndex, type Digest, honestStake, type Millis, type Round } from "@quorate/core";
 import type { EpochCore } from "../core.ts";
 import type { MarkListener } from "../marks.ts";
@@ -22,15 +22,15 @@ const IDLE_MS = 30_000;
 /** Shortest time between two pieces for one member. To read and encrypt a piece blocks the source for a millisecond or two. */
 const PIECE_EVERY_MS = 20;
 const RETRY_MS = 1000;
-/** A source that is silent for so long is given up. */
+/** The receiver abandons a source that is silent for this time. */
 const SILENCE_MS = 5000;
 /** A Byzantine source could send pieces for ever. Each transfer that takes too long doubles the limit of the next one. */
 const BYZANTINE_TRANSFER_MS = 600_000;
 const NO_BYTES = new Uint8Array(0);
 
 /**
- * How long the receiver of a state may take to fetch the blocks since then. The source keeps them for so long. A member that
- * needs more time than the state took cannot catch up with the others.
+ * How long the source keeps the blocks since a snapshot whose transfer took `stateMs`. A receiver that needs longer for
+ * the blocks than for the snapshot cannot catch up.
  */
 export function replayMs(stateMs: Millis): Millis {
   return Math.max(IDLE_MS, stateMs);
@@ -44,9 +44,9 @@ interface Served {
   last: StateMessage | undefined;
   readonly openedAt: Millis;
   sentAt: Millis;
-  /** What the receiver has asked for and not got yet. */
+  /** The piece that the receiver has requested and not received. */
   wanted: "next" | "last" | undefined;
-  /** Until then the log keeps the blocks since the snapshot. Only a new piece extends the time. */
+  /** The log keeps the blocks since the snapshot until this time. Only a new piece extends it. */
   keptUntil: Millis;
   /** Bytes that the log may still grow before the transfer ends. */
   retainedBytesLeft: number;
@@ -61,7 +61,7 @@ interface SourceOptions {
   readonly retainedBytesMax: number;
 }
 
-/** The side that has the state. Serves one snapshot to each member that needs one. */
+/** The sender of snapshots. It serves at most one snapshot to each member. */
 export class StateSource {
   readonly #options: SourceOptions;
   readonly #send: Send;
@@ -85,7 +85,7 @@ export class StateSource {
   /** A member asks for a piece. `point`: after the last commit. Returns whether the member now waits for a checkpoint. */
   requested(from: AuthorIndex, piece: number, point: CommitPoint, now: Millis): boolean {
     const served = this.#served.get(from);
-    // A snapshot that had to begin anew begins with piece 0, whatever the receiver asked for.
+    // If the snapshot was closed, a new one begins with piece 0, even if the receiver requested a later piece.
     if (piece === 0 || served === undefined) return this.#begin(from, point, now);
     if (served.last !== undefined && !this.#waiting.has(from))
       served.wanted = piece === served.last.piece + 1 && !served.last.isLast ? "next" : "last";
@@ -96,19 +96,19 @@ export class StateSource {
     const { budgets, machine, onlyAtCheckpoints } = this.#options;
     if (!budgets.allows(member, "snapshots", now)) return false;
     budgets.charge(member, "snapshots", 1, now);
-    // If nothing was committed since the member asked, a quorum may need this member: there will be no checkpoint.
+    // If nothing was committed since the last request, the quorum may depend on this member. No checkpoint will come.
     const isStill = this.#waiting.get(member) === point.index;
     if (onlyAtCheckpoints && !isStill) this.#waiting.set(member, point.index);
     else if (machine.index === point.index) this.#open(member, point, now);
     return this.#waiting.has(member);
   }
 
-  /** The machine's state is at a checkpoint. */
+  /** Opens snapshots for the waiting members. Call it while the state is at a checkpoint. */
   checkpoint(point: CommitPoint, now: Millis): void {
     for (const member of this.#waiting.keys()) this.#open(member, point, now);
   }
 
-  /** The log has grown by so many bytes. */
+  /** Counts bytes that were appended to the log. */
   appended(bytes: number): void {
     if (this.#served.size > 0) for (const served of this.#served.values()) served.retainedBytesLeft -= bytes;
   }
@@ -182,13 +182,13 @@ interface Transfer {
   /** The piece that is asked for. */
   piece: number;
   isComplete: boolean;
-  /** The digest of the checkpoint that each member reported. That of the source follows from its piece 0, and from nothing else. */
+  /** By member: the reported digest of the checkpoint. The source's digest is computed only from its piece 0. */
   readonly reports: Map<AuthorIndex, Digest>;
   /** When the transfer last made progress. */
   heardAt: Millis;
 }
 
-/** The side that needs the state. */
+/** The receiver of a snapshot. */
 export class StateReceiver {
   readonly #core: EpochCore;
   readonly #machine: StateMachine;
@@ -260,7 +260,7 @@ export class StateReceiver {
   received(from: AuthorIndex, message: StateMessage, now: Millis): void {
     const transfer = this.#transfer;
     if (transfer === undefined || transfer.from !== from || transfer.isComplete) return;
-    // A source may begin anew, but only a confirmed snapshot gives it more time and more pieces.
+    // A source may start again at piece 0. Only a confirmed snapshot extends the timeout and gets further requests.
     const isConfirmed = transfer.point !== undefined && this.isConfirmed(transfer);
     const isFirst = transfer.point === undefined;
     if (message.point !== undefined) {
@@ -273,7 +273,7 @@ export class StateReceiver {
     this.#ask(now);
   }
 
-  /** Piece 0 has arrived. Returns whether the transfer goes on with it. */
+  /** Takes piece 0. Returns whether the transfer continues. */
   #beginAt(transfer: Transfer, point: CommitPoint, state: Digest, now: Millis): boolean {
     const { from } = transfer;
     if (!this.isAhead(point) || !this.#budgets.allows(from, "snapshots", now)) {
@@ -302,21 +302,24 @@ export class StateReceiver {
       this.#giveUp("snapshot-refused");
   }
 
-  /** Once the machine has taken the state over, returns its commit point and when the transfer began. */
+  /** Restores a complete and confirmed snapshot. Returns its commit point and the start of the transfer. */
   finish(): { readonly point: CommitPoint; readonly startedAt: Millis } | undefined {
     const transfer = this.#transfer;
     if (transfer?.point === undefined || !transfer.isComplete || !this.isConfirmed(transfer)) return undefined;
     const { from, point, restore, startedAt, state } = transfer;
     this.#transfer = undefined;
     this.wakeAt = Number.POSITIVE_INFINITY;
-    // The log may have gone on during the copy.
+    // The commit log may have advanced during the copy.
     if (!this.isAhead(point)) restore.abort();
     else if (restore.finish(point.index, state)) return { point, startedAt };
     this.#core.mark("snapshot-refused", { member: from });
     return undefined;
   }
 
-  /** Whether a snapshot takes neither the log nor the state back. After a restart the state may be ahead of the log. */
+  /**
+   * Whether the snapshot is newer than the commit log, and not older than the state. After a restart, the state may be
+   * ahead of the commit log.
+   */
   isAhead({ index }: CommitPoint): boolean {
     return index > this.#core.log.point.index && index >= this.#machine.index;
   }

@@ -1,31 +1,31 @@
-// The time that blocks are stamped with: a time that the clocks of more than half of all stake have reached. So a minority of
-// wrong clocks cannot move log time ahead.
+// The cluster's time, for the time stamps of blocks: a time that the clocks of more than half of all stake have
+// reached. So a minority of wrong clocks cannot move log time ahead.
 //
 // Log time never goes back. If it is ahead of the wall clocks, members count on from it with their monotonic clocks, a little
 // slower than real time, until the wall clocks have caught up. docs/decisions/0014-log-time-after-a-jump.md gives the reasons.
 import { type AuthorIndex, type Committee, honestStake, type Millis } from "@quorate/core";
 import type { RoundTrip } from "./round-trips.ts";
 
-/** Byzantine mode: a block may be stamped so far ahead of the cluster's time. */
+/** Byzantine mode: the largest lead of a block's time stamp over the cluster's time. */
 export const STAMP_AHEAD_MS_MAX = 1000;
-/** Blocks that are under way when the clocks go back stay valid for so long. */
+/** If the clocks go back, blocks in transit stay valid for this time. */
 const REACHED_MS = 10_000;
 /** A message is assumed to have taken at most this time: one direction may have taken most of a long round trip. */
 const TRANSIT_MS_MAX = 250;
 /** Speed of log time while it is ahead of the wall clocks. */
 const COUNT_RATE = 0.95;
-/** Errors of estimates that log time may contain. If members counted on from these errors, they would add up. */
+/** The largest error of estimates in log time. The count excludes it, because such errors would otherwise add up. */
 const ERROR_MS_MAX = 500;
 /** While log time is ahead, a commit records the count after this time, because a restart counts on from the last commit. */
 const RECORD_COUNT_MS = 2000;
-/** After a start, clocks that disagree give no time for so long, because the clocks that are not known yet decide. */
+/** If the known clocks disagree after a start, the replica waits this long for the unknown clocks. */
 const UNKNOWN_CLOCKS_MS = 1000;
 /** The wall clock of a member without a link is assumed to lose this share of the time: the local clock may run fast. */
 const DRIFT_MAX = 0.001;
 /** Wall clocks show whole milliseconds, so equal clocks can seem to differ. */
 const EQUAL_MS = 2;
 
-/** How long the wall clocks need to reach a log time that is so far ahead. */
+/** How long the wall clocks need to reach a log time that is `aheadMs` ahead. */
 export function catchUpMs(aheadMs: Millis): Millis {
   return aheadMs / (1 - COUNT_RATE);
 }
@@ -113,7 +113,7 @@ export class ClusterClock {
   #logTime: Millis = 0;
   /** The last result of `time`, minus the monotonic clock. */
   #timeOffset: Millis | undefined;
-  /** Since when the clocks of a quorum are known. */
+  /** The time at which the clocks of a quorum were first known. */
   #knownAt: Millis | undefined;
   /** The latest result of `reached`, and when that was. */
   #latest = { time: Number.NEGATIVE_INFINITY, at: 0 };
@@ -152,7 +152,9 @@ export class ClusterClock {
     }
   }
 
-  /** For the other members. It contains none of their reports, which would otherwise keep each other alive. */
+  /**
+   * The times that this member reports. They exclude the reports of other members, which would otherwise never expire.
+   */
   majority(now: Millis, wall: Millis): Majority {
     return {
       wall: Math.max(0, this.#walls.reached(now, wall)),
@@ -160,18 +162,21 @@ export class ClusterClock {
     };
   }
 
-  /** Another member has reported the result of its `majority`. */
+  /** Takes the result of another member's `majority`. */
   reported(member: AuthorIndex, { count, wall }: Majority, now: Millis): void {
     this.#walls.reports.set(member, wall - now);
     this.#counts.reports.set(member, count - COUNT_RATE * now);
   }
 
-  /** Another member has reported its count. */
+  /** Takes the result of another member's `count`. */
   counted(member: AuthorIndex, count: Millis, now: Millis): void {
     this.#counts.set(member, count - COUNT_RATE * now);
   }
 
-  /** A clock that was ahead must not form a majority with clocks that go wrong after its member has left. */
+  /**
+   * Limits the member's clock to the majority's time. A fast clock of an absent member must not later form a majority
+   * with other wrong clocks.
+   */
   linkDown(member: AuthorIndex, now: Millis, wall: Millis): void {
     this.#walls.reports.delete(member);
     this.#counts.reports.delete(member);
@@ -182,7 +187,7 @@ export class ClusterClock {
     this.#walls.set(member, Number.isFinite(offset) ? offset : undefined);
   }
 
-  /** Log time has reached this. */
+  /** Takes the log time of the last commit. */
   committed(logTime: Millis, now: Millis): void {
     this.#logTime = logTime;
     this.#countOffset = Math.max(this.#countOffset, logTime - this.#marginMs - COUNT_RATE * now);

@@ -10,7 +10,7 @@ interface Times {
 /** How long the answer to a message took. */
 export interface RoundTrip {
   readonly ms: Millis;
-  /** It took no longer than usual. */
+  /** The round trip took no longer than the moving average. */
   readonly isUsual: boolean;
 }
 
@@ -35,7 +35,7 @@ export class RoundTrips {
     this.#roundTripMs = committee.members.map(() => undefined);
   }
 
-  /** What a message to the member says about time. */
+  /** The times to include in a `HEADS` for this member. */
   stamp(to: AuthorIndex, now: Millis): Times {
     const last = this.#last[to];
     return { sentAt: now, echo: last?.sentAt ?? 0, heldMs: last === undefined ? 0 : now - last.receivedAt };

@@ -136,7 +136,7 @@ export function randomScenario(seed: number | string, options: RandomOptions = {
   const mayFail = (member: AuthorIndex) => stakes[member]! <= fault.byzantine + fault.crash;
   const delayed = [...stakes.keys()].filter((member) => mayFail(member) && !drawn.adversaries.members.includes(member));
   if (!withdraws || delayed.length === 0) return { ...drawn, faults: inOrder([...drawn.faults, ...added]) };
-  // A withdrawn block is ordered only if other members may still name it. A session would hide a repeated command.
+  // A withdrawn block is ordered only if other members may still reference it. A session would hide a repeated command.
   return {
     ...drawn,
     rules: { ...drawn.rules, weakDepth: gcDepth / 2 },
