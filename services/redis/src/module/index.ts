@@ -14,6 +14,7 @@ import { scriptCommands } from "./commands/scripts.ts";
 import { setCommands } from "./commands/sets.ts";
 import { streamCommands } from "./commands/streams.ts";
 import { stringCommands } from "./commands/strings.ts";
+import { transactionCommands } from "./commands/transactions.ts";
 import { sortedSetCommands } from "./commands/zsets.ts";
 
 export const redisModule: Module = {
@@ -32,5 +33,6 @@ export const redisModule: Module = {
     hyperLogLogCommands,
     scriptCommands,
     connectionCommands,
+    transactionCommands,
   ],
 };
