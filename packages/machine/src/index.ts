@@ -136,6 +136,14 @@ export {
   type StoreSnapshot,
   type Write,
 } from "./store/store.ts";
+export {
+  type ChangeFailure,
+  type ChangePage,
+  ChangeReader,
+  type KeyChange,
+  LAST_REVISION_QUERY,
+  type LastRevision,
+  lastRevisionIn,
+} from "./waiting/change-reader.ts";
 export { type KeyWaiter, KeyWaiters, waitingTime } from "./waiting/key-waiters.ts";
 export type { ObservedState } from "./waiting/observed-state.ts";
-export { type KeyChange, RecentChanges } from "./waiting/recent-changes.ts";

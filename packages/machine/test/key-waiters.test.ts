@@ -2,7 +2,9 @@ import { Driver } from "@quorate/test-kit/driver";
 import { expect, it } from "vitest";
 import { bytesOf } from "../src/bytes/byte-string.ts";
 import { errorReply, NULL_ARRAY } from "../src/reply/reply.ts";
+import { ChangeReader } from "../src/waiting/change-reader.ts";
 import { KeyWaiters } from "../src/waiting/key-waiters.ts";
+import type { ObservedState } from "../src/waiting/observed-state.ts";
 
 it.each([
   ["keeps waiting", "WRONGTYPE Operation against a key holding the wrong kind of value", false],
@@ -10,7 +12,11 @@ it.each([
   ["ends", "REJECTED the command expired before it was applied", true],
 ])("BLMOVE %s if its early pop gets the error %s", (_, text, ends) => {
   const { commands } = new Driver().machine;
-  const waiters = KeyWaiters.of({ readStale: () => ({ kind: "refused" }), onCommit: () => () => {} });
+  const state: ObservedState = {
+    readStale: () => ({ kind: "refused", reason: "recovering" }),
+    onCommit: () => () => {},
+  };
+  const waiters = new KeyWaiters(state, new ChangeReader(state));
   let runs = 0;
   const waiter = waiters.add({
     command: commands.get("blmove")!,

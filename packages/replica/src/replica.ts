@@ -22,6 +22,7 @@ import {
 import {
   type ByteString,
   type Census,
+  ChangeReader,
   type CommandTable,
   commandTable,
   configOf,
@@ -132,6 +133,7 @@ class OpenReplica implements OpenedReplica {
   readonly machineConfig: MachineConfig;
   readonly commands: CommandTable;
   readonly peers = new LinkedPeers();
+  readonly changes = new ChangeReader(this);
   readonly stopped: Promise<{ readonly failure: Error | undefined }>;
   readonly #options: ReplicaOptions;
   readonly #committee: Committee;

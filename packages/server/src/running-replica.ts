@@ -3,7 +3,7 @@
 
 import type { ExplainReport, GraphRound, StatusReport } from "@quorate/client/api";
 import type { AuthorIndex, BlockRef, CommitIndex, Genesis, Millis } from "@quorate/core";
-import type { ByteString, Census, CommandTable, MachineConfig, Message, Reply } from "@quorate/machine";
+import type { ByteString, Census, ChangeReader, CommandTable, MachineConfig, Message, Reply } from "@quorate/machine";
 
 export type Words = readonly Uint8Array[];
 
@@ -92,6 +92,7 @@ export interface RunningReplica {
   /** Built-in commands and those of modules, by lower-case name. */
   readonly commands: CommandTable;
   readonly peers: Peers;
+  readonly changes: ChangeReader;
 
   submit(submission: Submission, answer: (outcome: Outcome) => void): void;
   /**

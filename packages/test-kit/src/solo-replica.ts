@@ -20,6 +20,7 @@ import {
 } from "@quorate/core";
 import {
   type ByteString,
+  ChangeReader,
   createMachine,
   type Machine,
   type MachineConfig,
@@ -82,6 +83,7 @@ type Job = { readonly answer: (outcome: Outcome) => void } & (
 
 class Solo implements SoloReplica {
   readonly peers = new LinkedPeers();
+  readonly changes = new ChangeReader(this);
   readonly name: string;
   readonly index = 0;
   readonly genesis: Genesis;

@@ -2,18 +2,19 @@
 //
 // The newest changes are read once for all watches and kept in a window. A watch that starts at an older revision reads its
 // own pages until it reaches the window. Each watch gets every matching change once and in order, or ends with the reason.
-import type { Change, ChangeStreamEnd, ChangeStreamEvent } from "@quorate/client/api";
-import { type ByteString, databaseOf, type TableEntry } from "@quorate/machine";
-import { ACCESS_REVOKED, type Access, type RunningReplica } from "@quorate/server";
+import type { Change, ChangedValue, ChangeStreamEnd, ChangeStreamEvent } from "@quorate/client/api";
 import {
+  type ByteString,
+  type ChangeFailure,
   type ChangePage,
-  changedValue,
-  changeRange,
-  type LoggedChange,
-  readChanges,
-  syncedRange,
-  unavailable,
-} from "./change-log.ts";
+  type KeyChange,
+  LAST_REVISION_QUERY,
+  type LastRevision,
+  lastRevisionIn,
+  type TableEntry,
+} from "@quorate/machine";
+import { ACCESS_REVOKED, type Access, type RunningReplica } from "@quorate/server";
+import { toJsonBytes, toJsonReply } from "./json-reply.ts";
 import type { HttpLimits } from "./limits.ts";
 
 /** Selects the changes of one key, of all keys with a prefix, or all changes; with or without values. */
@@ -75,7 +76,7 @@ export class ChangeFeed {
   readonly #watchers = new Set<Watcher>();
   #queue: Watcher[] = [];
   /** The newest changes, without gaps, up to the revision before `#head`. */
-  #window: LoggedChange[] = [];
+  #window: KeyChange[] = [];
   #head = 0;
   #isScheduled = false;
   #removeCommitListener: (() => void) | undefined;
@@ -111,18 +112,31 @@ export class ChangeFeed {
       return unavailable(`this replica has ${this.#limits.watchesMax} watches; use another replica`);
     const { ready, why } = this.#replica.ready();
     if (!ready) return unavailable(`this replica is not ready (${why}); use another replica`);
+    const { changes } = this.#replica;
     if (from === undefined) {
-      const range = changeRange(this.#replica);
-      return range.kind === "end" ? range : range.next;
+      const last = changes.last();
+      return last.kind === "failure" ? endOf(last) : last.revision + 1;
     }
-    let page = readChanges(this.#replica, from, 1);
+    let page = changes.page(from, 1);
     // Another replica may already have reported this revision to the client. Wait until this replica has it, too.
-    if (page.kind === "end" && page.code === "gap") {
-      const range = await syncedRange(this.#replica, this.#limits.deadlineMs);
-      if (range.kind === "end") return range;
-      page = readChanges(this.#replica, from, 1);
+    if (page.kind === "failure" && page.code === "gap") {
+      const last = await this.#catchUp();
+      page = last.kind === "failure" ? last : changes.page(from, 1);
     }
-    return page.kind === "end" ? page : from;
+    return page.kind === "failure" ? endOf(page) : from;
+  }
+
+  /** Resolves when this replica has every change that was acknowledged before the call. */
+  #catchUp(): Promise<LastRevision | ChangeFailure> {
+    const { deadlineMs } = this.#limits;
+    return new Promise((resolve) => {
+      const why = `no answer within ${deadlineMs} ms`;
+      const timer = setTimeout(() => resolve({ kind: "failure", code: "unavailable", why }), deadlineMs).unref();
+      this.#replica.read(LAST_REVISION_QUERY, (outcome) => {
+        clearTimeout(timer);
+        resolve(lastRevisionIn(outcome));
+      });
+    });
   }
 
   /** Starts a watch at a revision that `findStart` returned. */
@@ -158,8 +172,8 @@ export class ChangeFeed {
   /** Follows commits while there is at least one watch. */
   #start(): void {
     this.#window = [];
-    const range = changeRange(this.#replica);
-    this.#head = range.kind === "end" ? 0 : range.next;
+    const last = this.#replica.changes.last();
+    this.#head = last.kind === "failure" ? 0 : last.revision + 1;
     this.#removeCommitListener = this.#replica.onCommit(() => this.#schedule());
     this.#heartbeatTimer = setInterval(() => this.#heartbeat(), this.#limits.heartbeatMs).unref();
   }
@@ -212,13 +226,13 @@ export class ChangeFeed {
 
   /** Adds new changes to the window. Returns whether there were any. */
   #readNewChanges(): boolean {
-    const page = readChanges(this.#replica, this.#head, PAGE_SIZE);
-    if (page.kind === "end") {
+    const page = this.#replica.changes.page(this.#head, PAGE_SIZE);
+    if (page.kind === "failure") {
       // The state was replaced by a later snapshot, or cannot be read now. `#sendPage` handles both for each watch.
-      const range = changeRange(this.#replica);
-      if (range.kind === "end") return false;
+      const last = this.#replica.changes.last();
+      if (last.kind === "failure") return false;
       this.#window = [];
-      this.#head = range.next;
+      this.#head = last.revision + 1;
       return true;
     }
     if (page.changes.length === 0) return false;
@@ -239,8 +253,8 @@ export class ChangeFeed {
       return false;
     }
     const page = this.#page(watcher.next);
-    if (page.kind === "end") {
-      this.#end(watcher, page);
+    if (page.kind === "failure") {
+      this.#end(watcher, endOf(page));
       return false;
     }
     if (page.changes.length === 0) return false;
@@ -248,7 +262,7 @@ export class ChangeFeed {
     const { changes, next } =
       watcher.filter.values === true
         ? this.#withValues(changed, page.next, watcher.user)
-        : { changes: changed.map(({ change }) => change), next: page.next };
+        : { changes: changed.map(toJsonChange), next: page.next };
     watcher.next = next;
     if (changes.length > 0) this.#send(watcher, { kind: "changes", changes, next });
     return watcher.next < this.#head;
@@ -256,26 +270,34 @@ export class ChangeFeed {
 
   /** Leaves out the changes of keys that have changed again. */
   #withValues(
-    changed: readonly LoggedChange[],
+    changed: readonly KeyChange[],
     next: number,
     user: string,
   ): { readonly changes: readonly Change[]; readonly next: number } {
     const changes: Change[] = [];
     let bytes = 0;
-    for (const each of changed) {
-      const { change } = each;
-      const found = concernsAllKeys(each) ? { type: "none", value: null } : changedValue(this.#replica, each, user);
+    for (const change of changed) {
+      const found = this.#valueAfter(change, user);
       if (found === undefined) continue;
-      changes.push({ ...change, ...found });
+      changes.push({ ...toJsonChange(change), ...found });
       bytes += JSON.stringify(found.value).length;
       if (bytes > VALUE_BYTES_MAX) return { changes, next: change.revision + 1 };
     }
     return { changes, next };
   }
 
-  #page(from: number): ChangePage | ChangeStreamEnd {
+  /** Undefined if the key has changed again: then its value is not that of this revision, and a later change has it. */
+  #valueAfter(change: KeyChange, user: string): ChangedValue | undefined {
+    if (concernsAllKeys(change)) return { type: "none", value: null };
+    const found = this.#replica.changes.value(change.name, user);
+    // The value is too large to read.
+    if (found.kind === "failure") return { type: "other", value: null };
+    return found.revision === change.revision ? { type: found.type, value: toJsonReply(found.value) } : undefined;
+  }
+
+  #page(from: number): ChangePage | ChangeFailure {
     const at = from - (this.#head - this.#window.length);
-    if (at < 0) return readChanges(this.#replica, from, PAGE_SIZE);
+    if (at < 0) return this.#replica.changes.page(from, PAGE_SIZE);
     const changes = this.#window.slice(at, at + PAGE_SIZE);
     return { kind: "page", changes, next: from + changes.length };
   }
@@ -318,13 +340,29 @@ export class ChangeFeed {
 }
 
 /** FLUSHALL and SWAPDB change all keys, and their events have no key. */
-function concernsAllKeys({ key, change }: LoggedChange): boolean {
-  return key === "" && /^(flush|swap)/.test(change.event);
+function concernsAllKeys({ name, event }: KeyChange): boolean {
+  return name === "" && /^(flush|swap)/.test(event);
 }
 
-function matches({ key, prefix }: ChangeFilter, changed: LoggedChange): boolean {
-  if (concernsAllKeys(changed)) return true;
-  if (databaseOf(changed.key) !== 0) return false;
-  if (key !== undefined) return changed.key === key;
-  return prefix === undefined || changed.key.startsWith(prefix);
+function matches({ key, prefix }: ChangeFilter, change: KeyChange): boolean {
+  if (concernsAllKeys(change)) return true;
+  if (change.database !== 0) return false;
+  if (key !== undefined) return change.key === key;
+  return prefix === undefined || change.key.startsWith(prefix);
+}
+
+function toJsonChange({ revision, event, name, index, time }: KeyChange): Change {
+  return { revision, event, key: toJsonBytes(name), index, time };
+}
+
+function unavailable(message: string): ChangeStreamEnd {
+  return { kind: "end", code: "unavailable", message };
+}
+
+function endOf({ code, why }: ChangeFailure): ChangeStreamEnd {
+  if (code === "unavailable")
+    return unavailable(`this replica cannot read the change log (${why}); use another replica`);
+  const advice =
+    code === "gap" ? "the revision does not exist in this cluster" : "read the keys again, and watch from now on";
+  return { kind: "end", code, message: `${why}; ${advice}` };
 }

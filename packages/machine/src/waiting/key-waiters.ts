@@ -17,8 +17,8 @@ import { CommandError } from "../commands/command-error.ts";
 import { keysOf } from "../commands/table.ts";
 import { errorReply, NULL_ARRAY, type Reply } from "../reply/reply.ts";
 import { databaseOf, databasePrefix, locatedWords } from "../state/databases.ts";
-import { type ObservedState, queryState } from "./observed-state.ts";
-import { RecentChanges } from "./recent-changes.ts";
+import type { ChangeReader } from "./change-reader.ts";
+import type { ObservedState } from "./observed-state.ts";
 
 const COUNTS: Readonly<Record<string, string>> = { list: "LLEN", zset: "ZCARD" };
 /** Limits for different keys, and for the keys of all commands together. After FLUSHALL the replica reads each key. */
@@ -209,10 +209,9 @@ export class KeyWaiter {
 
 const isZero = (reply: Reply | undefined): boolean => reply?.kind === "integer" && Number(reply.value) === 0;
 
-const SHARED = new WeakMap<ObservedState, KeyWaiters>();
-
 export class KeyWaiters {
   readonly #state: ObservedState;
+  readonly #changes: ChangeReader;
   /** By the names of the keys in the change log. In the order in which they began to wait. */
   readonly #byKey = new ByteMap<Set<KeyWaiter>>();
   #stopListening: (() => void) | undefined;
@@ -221,14 +220,9 @@ export class KeyWaiters {
   /** Writes that were woken and have no reply yet. */
   running = 0;
 
-  private constructor(state: ObservedState) {
+  constructor(state: ObservedState, changes: ChangeReader) {
     this.#state = state;
-  }
-
-  static of(state: ObservedState): KeyWaiters {
-    let waiters = SHARED.get(state);
-    if (waiters === undefined) SHARED.set(state, (waiters = new KeyWaiters(state)));
-    return waiters;
+    this.#changes = changes;
   }
 
   hasRoomFor(keys: number): boolean {
@@ -237,7 +231,7 @@ export class KeyWaiters {
 
   /** Call it before the command runs for the first time. Then no change is missed. */
   add(command: WaitingCommand): KeyWaiter {
-    this.#stopListening ??= RecentChanges.of(this.#state).listen((changes) =>
+    this.#stopListening ??= this.#changes.listen((changes) =>
       this.wakeFor(
         changes === undefined || changes.some(({ key }) => key === "")
           ? [...this.#byKey.keys()]
@@ -302,7 +296,8 @@ export class KeyWaiters {
 
   /** The reply to a read-only command; undefined if the state cannot be read. */
   query(database: number, words: readonly ByteString[]): Reply | undefined {
-    return queryState(this.#state, locatedWords(database, words).map(bytesOf));
+    const outcome = this.#state.readStale(locatedWords(database, words).map(bytesOf));
+    return outcome.kind === "reply" ? outcome.reply : undefined;
   }
 
   #countElements(name: ByteString, type: string): number {

@@ -2,20 +2,17 @@
 import type { CommitIndex } from "@quorate/core";
 import type { Reply } from "../reply/reply.ts";
 
+export type ReadOutcome =
+  | { readonly kind: "reply"; readonly reply: Reply }
+  | { readonly kind: "refused"; readonly reason: string }
+  | { readonly kind: "indeterminate"; readonly why: string };
+
 export interface ObservedState {
-  /** Runs a read-only command on the own state of the replica, which may be out of date. */
-  readStale(
-    words: readonly Uint8Array[],
-  ): { readonly kind: "reply"; readonly reply: Reply } | { readonly kind: "refused" | "indeterminate" };
+  /** Runs a read-only command on the own state of the replica, which may be out of date. Without `user`, it has all permissions. */
+  readStale(words: readonly Uint8Array[], user?: string): ReadOutcome;
   /**
    * Called after each applied commit, and after the replies to its commands. Returns a function that removes the listener.
    * `commandCount` is the number of commands in the commit that may have changed keys.
    */
   onCommit(listener: (index: CommitIndex, commandCount: number) => void): () => void;
-}
-
-/** The reply to a read-only command; undefined if the state cannot be read. */
-export function queryState(state: ObservedState, words: readonly Uint8Array[]): Reply | undefined {
-  const outcome = state.readStale(words);
-  return outcome.kind === "reply" ? outcome.reply : undefined;
 }

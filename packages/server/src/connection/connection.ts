@@ -152,7 +152,7 @@ export class Connection {
     this.#audit = audit;
     this.#onDefect = onDefect ?? (() => undefined);
     this.#shared = sharedOf(replica);
-    this.#waiters = KeyWaiters.of(replica);
+    this.#waiters = this.#shared.waiters;
     this.#transaction = new ConnectionTransaction(replica.commands, replica.machineConfig);
   }
 
@@ -789,6 +789,7 @@ interface Shared {
   readonly names: NameTable<TableEntry>;
   /** For commands that the engine does not run: those of the server, and stale reads. */
   readonly work: WorkQueue;
+  readonly waiters: KeyWaiters;
   /** Writes without an answer. */
   openWrites: number;
 }
@@ -797,6 +798,11 @@ const SHARED = new WeakMap<RunningReplica, Shared>();
 
 function sharedOf(replica: RunningReplica): Shared {
   if (!SHARED.has(replica))
-    SHARED.set(replica, { names: new NameTable(replica.commands), work: new WorkQueue(), openWrites: 0 });
+    SHARED.set(replica, {
+      names: new NameTable(replica.commands),
+      work: new WorkQueue(),
+      waiters: new KeyWaiters(replica, replica.changes),
+      openWrites: 0,
+    });
   return SHARED.get(replica)!;
 }

@@ -1,7 +1,15 @@
 // The server of a simulated replica: it repeats the commands that wait for a key, by the rules of the real servers.
 
 import { type CommitIndex, decodeCommand, isRejection, type Millis } from "@quorate/core";
-import { byteString, bytesOf, KeyWaiters, type Machine, type ObservedState, waitingTime } from "@quorate/machine";
+import {
+  byteString,
+  bytesOf,
+  ChangeReader,
+  KeyWaiters,
+  type Machine,
+  type ObservedState,
+  waitingTime,
+} from "@quorate/machine";
 import type { Answer } from "./replica.ts";
 import type { CommandTicket } from "./state.ts";
 
@@ -29,6 +37,7 @@ type CommitListener = Parameters<ObservedState["onCommit"]>[0];
 export class Server implements ObservedState {
   readonly #options: ServerOptions;
   readonly #listeners = new Set<CommitListener>();
+  readonly #waiters = new KeyWaiters(this, new ChangeReader(this));
 
   constructor(options: ServerOptions) {
     this.#options = options;
@@ -41,7 +50,7 @@ export class Server implements ObservedState {
     const decoded = this.#listeners.size === 0 ? undefined : decodeCommand(bytes);
     if (decoded === undefined || isRejection(decoded)) return;
     const command = machine.commands.get(byteString(decoded.words[0]!).toLowerCase());
-    if (command !== undefined) KeyWaiters.of(this).popAfter(command, decoded.words, 0);
+    if (command !== undefined) this.#waiters.popAfter(command, decoded.words, 0);
   }
 
   /** Calls `answer` once at most. Returns a function that closes the connection of the client. */
@@ -58,7 +67,7 @@ export class Server implements ObservedState {
       close();
       answer(result);
     };
-    const waiter = KeyWaiters.of(this).add({
+    const waiter = this.#waiters.add({
       command,
       words: texts,
       database: 0,
@@ -84,7 +93,9 @@ export class Server implements ObservedState {
   readStale(words: Words): ReturnType<ObservedState["readStale"]> {
     // No deadline counts as passed.
     const result = this.#options.machine.query(words, 0);
-    return "reply" in result ? { kind: "reply", reply: result.reply } : { kind: "refused" };
+    return "reply" in result
+      ? { kind: "reply", reply: result.reply }
+      : { kind: "indeterminate", why: "a deadline has passed" };
   }
 
   onCommit(listener: CommitListener): () => void {

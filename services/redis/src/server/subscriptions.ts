@@ -9,7 +9,6 @@ import {
   globOf,
   type KeyChange,
   type Message,
-  RecentChanges,
 } from "@quorate/machine";
 import type { RunningReplica, WorkQueue } from "@quorate/server";
 import { keyEventsOf } from "./key-events.ts";
@@ -167,7 +166,7 @@ export class Subscriptions {
   }
 
   #listenToKeyEvents(): void {
-    this.#stopKeyEvents ??= RecentChanges.of(this.#replica).listen((changes = []) =>
+    this.#stopKeyEvents ??= this.#replica.changes.listen((changes = []) =>
       this.#queue.add(this.#deliverKeyEvents(changes), bytesOfChanges(changes)),
     );
   }

@@ -8,7 +8,6 @@ import {
   byteString,
   type KeyChange,
   keysOf,
-  RecentChanges,
   type Reply,
   type TableEntry,
 } from "@quorate/machine";
@@ -124,9 +123,7 @@ export class Tracking {
     const { replica } = this.#host;
     const stops = [
       // Clients get the replies of the same commit first. That also tells which client has made a change.
-      RecentChanges.of(replica).listen((changes, isOneCommand) =>
-        process.nextTick(() => this.#receive(changes, isOneCommand)),
-      ),
+      replica.changes.listen((changes, isOneCommand) => process.nextTick(() => this.#receive(changes, isOneCommand))),
       replica.onScriptCall((words) => {
         const command = replica.commands.get(words[0]!.toLowerCase());
         if (command?.flags.includes("readonly") === true && keysOf(command.keys, words).length > 0)

@@ -78,9 +78,8 @@ const memory: Section = ({ replica, statistics }) => {
 
 /** The number of changes so far. */
 function revisionOf(replica: RunningReplica): number {
-  const outcome = replica.readStale([bytesOf("CHANGES.RANGE")]);
-  const last = outcome.kind === "reply" && outcome.reply.kind === "array" ? outcome.reply.items[1] : undefined;
-  return last?.kind === "integer" ? Number(last.value) : 0;
+  const last = replica.changes.last();
+  return last.kind === "revision" ? last.revision : 0;
 }
 
 const persistence: Section = ({ replica }) => {
