@@ -68,6 +68,7 @@ export { kernelModule } from "./commands/kernel.ts";
 export { choiceCount, distinctRanks, repeatedChoices } from "./commands/random.ts";
 export { commandReference } from "./commands/reference.ts";
 export { PART } from "./commands/runner.ts";
+export { heldBytes, payloadBytes } from "./commands/sizes.ts";
 export {
   type CommandTable,
   commandsWithin,
@@ -78,7 +79,6 @@ export {
   type TableEntry,
 } from "./commands/table.ts";
 export { type UserChange, userChanges } from "./commands/users.ts";
-export { type ConnectionStep, ConnectionTransaction } from "./connection-transaction.ts";
 export { cryptographicDigester } from "./digest/cryptographic-digester.ts";
 export { type ContentHash, type Digester, fastDigester } from "./digest/digester.ts";
 export { type Census, createMachine, type Machine, type MachineOptions } from "./machine.ts";

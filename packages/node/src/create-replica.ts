@@ -14,7 +14,7 @@ import {
   type Transport,
 } from "@quorate/replica";
 import { type ClientServer, type Listen, type Log, type RunningReplica, type ServerTls, SILENT } from "@quorate/server";
-import { type AdditionalModules, allModules } from "./services.ts";
+import { type AdditionalModules, allModules, EXTENSIONS } from "./services.ts";
 import { type ServersOptions, startServers } from "./start-servers.ts";
 
 export interface ReplicaOptions
@@ -65,6 +65,7 @@ export async function createReplica(options: ReplicaOptions): Promise<DeployedRe
     member,
     privateKey,
     modules,
+    extensions: EXTENSIONS,
     log,
     observer: metrics.observer,
     openServers: async (running) => {

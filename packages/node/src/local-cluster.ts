@@ -29,7 +29,7 @@ import {
 } from "@quorate/replica";
 import type { RunningReplica } from "@quorate/server";
 import { newGenesis } from "./config/genesis-file.ts";
-import { type AdditionalModules, allModules } from "./services.ts";
+import { type AdditionalModules, allModules, EXTENSIONS } from "./services.ts";
 
 export interface LocalClusterOptions
   extends AdditionalModules,
@@ -176,6 +176,7 @@ class InProcessCluster implements LocalCluster {
       ...rest,
       ...startOptions,
       modules: allModules(options),
+      extensions: EXTENSIONS,
       genesis,
       member: genesis.members[index]!.name,
       privateKey: key.privateKey,

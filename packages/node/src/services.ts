@@ -2,11 +2,13 @@
 import { httpService } from "@quorate/http";
 import { guardModules, type Module } from "@quorate/machine";
 import { redisService } from "@quorate/redis";
-import type { ServerDefinition, Service } from "@quorate/server";
+import type { ConnectionExtension, ServerDefinition, Service } from "@quorate/server";
 import { CONSOLE_DIRECTORY } from "./config/console-directory.ts";
 
 /** Modules run their hooks in this order, and servers start in it. */
 export const SERVICES: readonly Service[] = [redisService, httpService(CONSOLE_DIRECTORY)];
+
+export const EXTENSIONS: readonly ConnectionExtension[] = SERVICES.flatMap(({ extension }) => extension ?? []);
 
 export interface NamedServer extends ServerDefinition {
   readonly name: string;

@@ -33,10 +33,12 @@ import {
 import {
   type ClientServer,
   type CommitListener,
+  type ConnectionExtension,
   type Log,
   type OpenBackup,
   type Outcome,
   type RunningReplica,
+  SharedByConnections,
   SILENT,
   type SpacePressure,
   type Submission,
@@ -74,6 +76,8 @@ export interface ReplicaOptions {
   readonly createTransport: (boot: number) => Transport;
   /** All replicas of a cluster need the same modules, in the same order. */
   readonly modules: readonly Module[];
+  /** What the services add to every connection. */
+  readonly extensions?: readonly ConnectionExtension[];
   /** Commits whose commands are not applied, because they stop the process. All members must skip the same ones. */
   readonly skip?: readonly CommitIndex[] | undefined;
   /** Opens the servers, which are closed before anything else. */
@@ -134,6 +138,7 @@ class OpenReplica implements OpenedReplica {
   readonly commands: CommandTable;
   readonly peers = new LinkedPeers();
   readonly changes = new ChangeReader(this);
+  readonly connections: SharedByConnections;
   readonly stopped: Promise<{ readonly failure: Error | undefined }>;
   readonly #options: ReplicaOptions;
   readonly #committee: Committee;
@@ -180,6 +185,7 @@ class OpenReplica implements OpenedReplica {
     this.genesis = genesis;
     this.machineConfig = configOf(genesis.limits);
     this.commands = commandTable(modules);
+    this.connections = new SharedByConnections(this, options.extensions ?? []);
     this.stopped = new Promise((resolve) => {
       this.#resolveStopped = resolve;
     });

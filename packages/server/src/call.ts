@@ -1,7 +1,6 @@
 // Commands from code that holds a replica: words in, a plain value out, or an error. They are ordered and timed out like the
 // commands of any client, but without permissions: such code has the key and the disk of the replica anyway.
 import { type ByteString, bytesOf, type Reply, textOf, utf8 } from "@quorate/machine";
-import { type Access, createAccess } from "./access/access.ts";
 import { Connection } from "./connection/connection.ts";
 import type { RunOptions } from "./connection/entry.ts";
 import { failureOf, splitError } from "./failure.ts";
@@ -100,7 +99,8 @@ export function tryCall<T extends Value = Value>(
   };
   return new Promise((resolve) => {
     const onBroken = (): void => connection.close();
-    const connection = new Connection({ replica, access: trustedAccess(replica), deadlineMs: timeoutMs, onBroken });
+    const access = replica.connections.trustedAccess;
+    const connection = new Connection({ replica, access, deadlineMs: timeoutMs, onBroken });
     connection.user = user;
     connection.run(
       words.map(bytesOfWord),
@@ -121,25 +121,6 @@ export function tryCall<T extends Value = Value>(
       options,
     );
   });
-}
-
-const TRUSTED = new WeakMap<RunningReplica, Access>();
-
-/** Needs no sign-in. Passwords are still replaced by hashes before they reach the log. */
-function trustedAccess(replica: RunningReplica): Access {
-  let access = TRUSTED.get(replica);
-  if (access === undefined) {
-    const users = createAccess(replica);
-    access = {
-      open: true,
-      signIn: (user, secret) => users.signIn(user, secret),
-      refusal: () => undefined,
-      onRevoked: (user, listener) => (user === "" ? () => {} : users.onRevoked(user, listener)),
-      seal: (words) => users.seal(words),
-    };
-    TRUSTED.set(replica, access);
-  }
-  return access;
 }
 
 function bytesOfWord(word: Word): Uint8Array {

@@ -10,9 +10,11 @@ export {
   DEFAULT_DEADLINE_MS,
   HELD_BYTES_MAX,
 } from "./connection/connection.ts";
-export type { Answer, Ending, LocalOptions, RunOptions } from "./connection/entry.ts";
-export { ACCESS_REVOKED, indeterminateText, refusalText } from "./connection/errors.ts";
+export type { Answer, Ending, Finish, LocalOptions, Make, RunOptions } from "./connection/entry.ts";
+export { ACCESS_REVOKED, indeterminateText, refusalText, spaceRefusal } from "./connection/errors.ts";
+export type { ConnectionExtension, ConnectionHandler, HandlerContext, PendingCommand } from "./connection/extension.ts";
 export { NameTable } from "./connection/names.ts";
+export { SharedByConnections } from "./connection/shared.ts";
 export { WorkQueue } from "./connection/work-queue.ts";
 export { failureOf, splitError } from "./failure.ts";
 export {

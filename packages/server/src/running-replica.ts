@@ -4,6 +4,7 @@
 import type { ExplainReport, GraphRound, StatusReport } from "@quorate/client/api";
 import type { AuthorIndex, BlockRef, CommitIndex, Genesis, Millis } from "@quorate/core";
 import type { ByteString, Census, ChangeReader, CommandTable, MachineConfig, Message, Reply } from "@quorate/machine";
+import type { SharedByConnections } from "./connection/shared.ts";
 
 export type Words = readonly Uint8Array[];
 
@@ -93,6 +94,7 @@ export interface RunningReplica {
   readonly commands: CommandTable;
   readonly peers: Peers;
   readonly changes: ChangeReader;
+  readonly connections: SharedByConnections;
 
   submit(submission: Submission, answer: (outcome: Outcome) => void): void;
   /**

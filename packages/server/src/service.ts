@@ -2,6 +2,7 @@
 import type { Module } from "@quorate/machine";
 import type { Access } from "./access/access.ts";
 import type { ServerTls } from "./certificates.ts";
+import type { ConnectionExtension } from "./connection/extension.ts";
 import type { Instruments } from "./instruments.ts";
 import type { Log } from "./log.ts";
 import type { RunningReplica } from "./running-replica.ts";
@@ -13,6 +14,8 @@ export interface Service<Name extends string = string, Settings extends object =
   readonly name: Name;
   /** Every replica loads it, also if the server is off. */
   readonly module?: Module;
+  /** For commands that need state in a connection. The connections of all servers have it, also if this server is off. */
+  readonly extension?: ConnectionExtension;
   readonly server?: ServerDefinition<Settings>;
 }
 

@@ -1,99 +1,13 @@
-import { bytesOf, CommandError, type Reply } from "@quorate/machine";
+import { bytesOf, CommandError } from "@quorate/machine";
 import { scaled, waitUntil } from "@quorate/test-kit";
-import { createSoloReplica, type SoloReplica } from "@quorate/test-kit/solo-replica";
+import { createSoloReplica } from "@quorate/test-kit/solo-replica";
 import fc from "fast-check";
 import { describe, expect, it, vi } from "vitest";
 import { OPEN } from "../../../services/redis/test/server/open-server.ts";
 import type { Access } from "../src/access/access.ts";
-import { Connection, type ConnectionOptions } from "../src/connection/connection.ts";
-import type { Ending } from "../src/connection/entry.ts";
-import type { Outcome, RunningReplica, Words } from "../src/running-replica.ts";
+import type { Outcome } from "../src/running-replica.ts";
+import { connect, ManualReplica, replied, words } from "./connect.ts";
 
-const words = (line: string): Words => line.split(" ").map(bytesOf);
-const textOf = (reply: Reply): string =>
-  "text" in reply
-    ? reply.text
-    : "value" in reply
-      ? String(reply.value)
-      : "items" in reply
-        ? reply.items.map(textOf).join(" ")
-        : "nil";
-
-interface TextAnswer {
-  readonly text: string;
-  readonly ending: Ending;
-}
-
-/** A connection with its answers, and the reasons for which it closed. */
-function connect(replica: RunningReplica, options: Partial<ConnectionOptions> = {}) {
-  const answers: TextAnswer[] = [];
-  const broken: string[] = [];
-  const connection = new Connection({
-    access: OPEN,
-    ...options,
-    replica,
-    onBroken: (why) => {
-      broken.push(why);
-      answers.push({ text: "(closed)", ending: "refused" });
-    },
-  });
-  const answer = (reply: Reply, ending: Ending): void => {
-    answers.push({ text: textOf(reply), ending });
-  };
-  const send = (...lines: string[]): void => {
-    for (const line of lines) connection.run(words(line), answer);
-  };
-  const texts = async (count: number): Promise<string[]> => {
-    await waitUntil(() => answers.length >= count);
-    return answers.splice(0, count).map(({ text }) => text);
-  };
-  return { connection, answers, broken, answer, send, texts };
-}
-
-/** Records the commands and reads of a connection. The test answers them in any order. */
-class ManualReplica {
-  readonly sent: {
-    readonly way: "log" | "read";
-    readonly name: string;
-    answer: ((outcome: Outcome) => void) | undefined;
-  }[] = [];
-  readonly replica: RunningReplica;
-
-  constructor(solo: SoloReplica) {
-    const record =
-      (way: "log" | "read") =>
-      (sent: Words, answer: (outcome: Outcome) => void): void => {
-        const name = sent.map((word) => Buffer.from(word).toString()).join(" ");
-        this.sent.push({ way, name, answer });
-      };
-    const [log, read] = [record("log"), record("read")];
-    this.replica = new Proxy<RunningReplica>(solo, {
-      get(target, key) {
-        if (key === "submit") return (submission: { words: Words }, answer: never) => log(submission.words, answer);
-        if (key === "read") return read;
-        const value: unknown = Reflect.get(target, key, target);
-        return typeof value === "function" ? value.bind(target) : value;
-      },
-    });
-  }
-
-  get open() {
-    return this.sent.filter(({ answer }) => answer !== undefined);
-  }
-
-  settle(one: ManualReplica["sent"][number], outcome: Outcome): void {
-    const { answer } = one;
-    one.answer = undefined;
-    answer?.(outcome);
-  }
-}
-
-const replied = (text: string): Outcome => ({
-  kind: "reply",
-  reply: { kind: "simple", text },
-  index: 1,
-  block: undefined,
-});
 const isWrite = (name: string): boolean => name.startsWith("SET");
 
 describe("Connection", () => {
@@ -155,75 +69,6 @@ describe("Connection", () => {
     expect(manual.open.map(({ way, name }) => `${way} ${name}`)).toEqual(["log SET c 3", "log GET c"]);
   });
 
-  it("runs a transaction only if the watched keys are unchanged", async () => {
-    const replica = createSoloReplica();
-    const { send, texts } = connect(replica);
-    const other = connect(replica);
-    send("MULTI", "SET a 1", "INCR a", "GET a", "EXEC");
-    expect(await texts(5)).toEqual(["OK", "QUEUED", "QUEUED", "QUEUED", "OK 2 2"]);
-    send("WATCH a", "MULTI", "INCR a", "EXEC");
-    expect(await texts(4)).toEqual(["OK", "OK", "QUEUED", "3"]);
-    send("WATCH a", "GET a");
-    expect(await texts(2)).toEqual(["OK", "3"]);
-    other.send("SET a 9");
-    await other.texts(1);
-    send("MULTI", "INCR a", "EXEC", "GET a");
-    expect(await texts(4)).toEqual(["OK", "QUEUED", "nil", "9"]);
-    send("WATCH a", "UNWATCH");
-    await texts(2);
-    other.send("SET a 10");
-    await other.texts(1);
-    send("MULTI", "INCR a", "EXEC");
-    expect(await texts(3)).toEqual(["OK", "QUEUED", "11"]);
-  });
-
-  it("merges the server's own replies into the reply of EXEC", async () => {
-    const { connection, answer, send, texts } = connect(createSoloReplica());
-    send("MULTI");
-    connection.local(() => ({ kind: "simple", text: "first" }), answer);
-    send("SET a 1");
-    connection.local(() => ({ kind: "simple", text: "second" }), answer);
-    send("GET a", "EXEC");
-    expect(await texts(6)).toEqual(["OK", "QUEUED", "QUEUED", "QUEUED", "QUEUED", "first OK second 1"]);
-  });
-
-  it("discards a transaction if one of its commands was refused", async () => {
-    const access: Access = { ...OPEN, refusal: (_, { name }) => (name === "DEL" ? "NOPERM no" : undefined) };
-    const replica = createSoloReplica();
-    const { connection, answer, send, texts } = connect(replica, { access });
-    const aborted = "EXECABORT Transaction discarded because of previous errors.";
-    send("MULTI", "SET a 1", "DEL a", "EXEC", "EXISTS a");
-    expect(await texts(5)).toEqual(["OK", "QUEUED", "NOPERM no", aborted, "0"]);
-    send("MULTI", "NONSENSE", "EXEC");
-    expect((await texts(3))[2]).toBe(aborted);
-    send("MULTI");
-    connection.local(() => ({ kind: "simple", text: "x" }), answer, { inTransaction: "refuse" });
-    send("EXEC", "MULTI", "SET a 1", "EXEC");
-    expect(await texts(6)).toEqual([
-      "OK",
-      "ERR Command not allowed inside a transaction",
-      aborted,
-      "OK",
-      "QUEUED",
-      "OK",
-    ]);
-  });
-
-  it("checks the permissions again at EXEC", async () => {
-    let isDenied = false;
-    const refusal: Access["refusal"] = (_, { name }) =>
-      isDenied && name === "TXN.EXEC" ? "NOPERM no more" : undefined;
-    const { send, texts } = connect(createSoloReplica(), { access: { ...OPEN, refusal } });
-    send("MULTI", "SET a 1");
-    await texts(2);
-    isDenied = true;
-    send("EXEC");
-    expect(await texts(1)).toEqual(["EXECABORT Transaction discarded because of: NOPERM no more"]);
-    isDenied = false;
-    send("EXISTS a");
-    expect(await texts(1)).toEqual(["0"]);
-  });
-
   it("replaces secrets before it submits a command, and delays later commands meanwhile", async () => {
     const seal: Access["seal"] = (sent) =>
       Buffer.from(sent[0]!).toString() === "SET" ? Promise.resolve([...sent.slice(0, 2), bytesOf("sealed")]) : sent;
@@ -262,17 +107,6 @@ describe("Connection", () => {
     connection.reset();
     send("GET a");
     expect(await texts(1)).toEqual(["NOAUTH Authentication required."]);
-  });
-
-  it("answers transactions that only read without the log", async () => {
-    const replica = createSoloReplica();
-    const { send, texts } = connect(replica);
-    send("MULTI", "GET a", "KEYS *", "EXEC");
-    expect((await texts(4)).at(-1)).toBe("nil ");
-    expect(replica.submissions).toEqual([]);
-    send("MULTI", "GET a", "SET a 1", "EXEC");
-    await texts(4);
-    expect(replica.submissions).toHaveLength(1);
   });
 
   it("continues after commands that were not applied", async () => {
@@ -360,13 +194,8 @@ describe("Connection", () => {
     send("SET a 1", "RPUSH l x");
     await texts(2);
     replica.press("soft");
-    send("SET b 1", "DEL a", "LPOP l", "GET a", "MULTI", "SET c 1", "EXEC", "MULTI", "DEL c", "EXEC");
-    const replies = await texts(10);
-    expect(replies[0]).toMatch(/^OOM /);
-    expect(replies.slice(1, 5)).toEqual(["1", "x", "nil", "OK"]);
-    expect(replies[5]).toMatch(/^OOM /);
-    expect(replies[6]).toMatch(/^EXECABORT /);
-    expect(replies.slice(7)).toEqual(["OK", "QUEUED", "0"]);
+    send("SET b 1", "DEL a", "LPOP l", "GET a");
+    expect(await texts(4)).toEqual([expect.stringMatching(/^OOM /), "1", "x", "nil"]);
     replica.press("none");
     send("SET b 1");
     expect(await texts(1)).toEqual(["OK"]);
@@ -399,39 +228,6 @@ describe("Connection", () => {
     replica.blur("its block was lost from sight");
     connection.run(words("INCR a"), answer, { session: { ...session, sequence: 2 } });
     expect((await texts(1))[0]).toMatch(/^INDETERMINATE /);
-  });
-
-  it("returns the reply of a numbered command again, although its key has no element any more", async () => {
-    const replica = createSoloReplica();
-    const { answer, connection, send, texts } = connect(replica);
-    send("SESSION.OPEN", "RPUSH queue a");
-    const [id] = await texts(2);
-    const take = (): void =>
-      connection.run(words("BLPOP queue 0"), answer, { session: { id: id!, sequence: 1, acknowledgedUpTo: 0 } });
-    replica.blur("its block was lost from sight");
-    take();
-    expect((await texts(1))[0]).toMatch(/^INDETERMINATE /);
-    replica.blur(undefined);
-    take();
-    expect(await texts(1)).toEqual(["queue a"]);
-  });
-
-  it("wakes a numbered command that was applied through another replica meanwhile", async () => {
-    const replica = createSoloReplica({ grouped: true });
-    const { answer, connection, send, texts } = connect(replica);
-    send("SESSION.OPEN");
-    const [id] = await texts(1);
-    const session = { id: id!, sequence: 1, acknowledgedUpTo: 0 };
-    replica.hold();
-    for (const [line, numbering] of [["RPUSH queue a"], ["BLPOP queue 0", session]] as const)
-      replica.submit(
-        { words: words(line), user: "", notAfter: replica.now() + 60_000, ...(numbering && { session: numbering }) },
-        () => {},
-      );
-    connection.run(words("BLPOP queue 0"), answer, { session });
-    expect(connection.isWaiting).toBe(true);
-    replica.release();
-    expect(await texts(1)).toEqual(["queue a"]);
   });
 
   it("waits until enough members have its last write, or until the timeout", async () => {

@@ -1,15 +1,18 @@
 // Applies commits to a machine. Commands and replies can be written as in redis-cli.
 import { type Command, encodeCommand } from "@quorate/core";
 import {
+  byteString,
   bytesOf,
   type CommandFamily,
-  ConnectionTransaction,
   createMachine,
   type Entry,
+  LAST_REVISION_QUERY,
+  lastRevisionIn,
   type Machine,
   type MachineOptions,
   MemoryStore,
   type Module,
+  NULL,
   OK,
   printReply,
   type Reply,
@@ -17,7 +20,7 @@ import {
   utf8,
   type Write,
 } from "@quorate/machine";
-import { redisModule } from "@quorate/redis/module";
+import { redisModule, Transaction } from "@quorate/redis/module";
 
 /** Rejects characters above 0xff. A disk would store only their low eight bits. */
 class ByteStore extends MemoryStore {
@@ -56,13 +59,13 @@ export class Driver {
   /** The authenticated user. */
   user = "";
   nextDeadline: number | undefined;
-  readonly #transaction: ConnectionTransaction;
+  readonly #transaction: Transaction;
 
   constructor({ time = 1_000_000, modules = [], ...options }: DriveOptions = {}) {
     this.#store = options.store ?? new ByteStore();
     this.machine = createMachine({ ...options, modules: [redisModule, ...modules], store: this.#store });
     this.time = time;
-    this.#transaction = new ConnectionTransaction(this.machine.commands);
+    this.#transaction = new Transaction(this.machine.commands, this.machine.config);
   }
 
   /** The store with the state after the last commit. */
@@ -111,13 +114,12 @@ export class Driver {
     if (step.kind === "reply") return step.reply;
     if (step.kind === "submit") return this.run(...step.words);
     if (step.kind === "run") return this.run(...words);
-    const range = this.query(["CHANGES.RANGE"]);
-    const last = "kind" in range && range.kind === "array" ? range.items[1] : undefined;
-    const isMissing = (key: string): boolean => {
-      const found = this.query(["EXISTS", key]);
-      return "kind" in found && found.kind === "integer" && found.value === 0;
+    const query = (read: readonly string[]): Reply => {
+      const reply = this.query(read);
+      return "kind" in reply ? reply : NULL;
     };
-    this.#transaction.watched(step.keys, last?.kind === "integer" ? Number(last.value) : 0, isMissing);
+    const last = lastRevisionIn({ kind: "reply", reply: query(LAST_REVISION_QUERY.map(byteString)) });
+    this.#transaction.watch(step.keys, last.kind === "revision" ? last.revision : 0, query);
     return OK;
   }
 

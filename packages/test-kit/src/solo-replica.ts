@@ -29,9 +29,17 @@ import {
   type Module,
   type Reply,
 } from "@quorate/machine";
+import { redisExtension } from "@quorate/redis";
 import { redisModule } from "@quorate/redis/module";
 import { LinkedPeers, openBackup } from "@quorate/replica/internals";
-import type { CommitListener, Outcome, RunningReplica, Submission, Words } from "@quorate/server";
+import {
+  type CommitListener,
+  type Outcome,
+  type RunningReplica,
+  SharedByConnections,
+  type Submission,
+  type Words,
+} from "@quorate/server";
 
 export interface SoloOptions {
   readonly name?: string;
@@ -90,6 +98,7 @@ class Solo implements SoloReplica {
   readonly machine: Machine;
   readonly machineConfig: MachineConfig;
   readonly commands: RunningReplica["commands"];
+  readonly connections: SharedByConnections;
   readonly submissions: Submission[] = [];
   readonly reads: Words[] = [];
   readonly stopped: Promise<{ readonly failure: Error | undefined }>;
@@ -135,6 +144,7 @@ class Solo implements SoloReplica {
     this.machine = createMachine({ store: new MemoryStore(), modules: [redisModule, ...modules], config });
     this.machineConfig = this.machine.config;
     this.commands = this.machine.commands;
+    this.connections = new SharedByConnections(this, [redisExtension]);
     this.#clock = options.clock ?? Date.now;
     this.#grouped = options.grouped ?? false;
     this.stopped = new Promise((resolve) => {

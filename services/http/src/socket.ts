@@ -314,8 +314,7 @@ export class ClientSocket implements MemoryUser {
 
   #accountMemory(): void {
     if (this.#socket.readyState !== this.#socket.OPEN) return;
-    const { pendingBytes, transactionBytes } = this.#connection;
-    this.#server.memory.reserve(this, this.#socket.bufferedAmount + pendingBytes + transactionBytes);
+    this.#server.memory.reserve(this, this.#socket.bufferedAmount + this.#connection.heldBytes);
   }
 
   /** May be called twice. */

@@ -1,15 +1,17 @@
 // The Redis service.
 import type { Service } from "@quorate/server";
+import { redisExtension } from "./connection/handler.ts";
 import { redisModule } from "./module/index.ts";
 import type { RedisSettings } from "./server/redis-server.ts";
 
 export { type ImportCounts, importRedis } from "./import/import-redis.ts";
 export { ConnectionLost, type RespAddress, RespError } from "./import/resp-client.ts";
-export type { RedisSettings };
+export { type RedisSettings, redisExtension };
 
 export const redisService: Service<"redis", RedisSettings> = {
   name: "redis",
   module: redisModule,
+  extension: redisExtension,
   server: {
     title: "Redis",
     clients: "Redis clients",

@@ -138,7 +138,8 @@ export class ChangeReader {
 function decode<T>(outcome: ReadOutcome, read: (items: readonly Reply[]) => T): T | ChangeFailure {
   if (outcome.kind === "refused") return { kind: "failure", code: "unavailable", why: outcome.reason };
   if (outcome.kind === "indeterminate") return { kind: "failure", code: "unavailable", why: outcome.why };
-  if (outcome.reply.kind !== "error") return read(itemsOf(outcome.reply));
+  if (outcome.reply.kind === "array") return read(outcome.reply.items);
+  if (outcome.reply.kind !== "error") return { kind: "failure", code: "unavailable", why: "unexpected reply" };
   const [word, ...rest] = outcome.reply.text.split(" ");
   const code = word === "COMPACTED" ? "compacted" : word === "GAP" ? "gap" : "unavailable";
   return { kind: "failure", code, why: rest.join(" ") };

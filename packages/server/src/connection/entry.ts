@@ -1,7 +1,8 @@
 // A command in the queue of a connection.
 import type { CommitIndex, Millis } from "@quorate/core";
-import type { KeyWaiter, Reply, TableEntry } from "@quorate/machine";
+import { heldBytes, type Reply, type TableEntry } from "@quorate/machine";
 import type { Submission, Words } from "../running-replica.ts";
+import type { PendingCommand } from "./extension.ts";
 
 /**
  * - `done`: the command was applied, or read.
@@ -34,36 +35,15 @@ export type Make = () => Reply | Promise<Reply>;
 export interface LocalOptions {
   /** `answered`: run it after all earlier commands were answered, and before later ones start. */
   readonly when?: "now" | "answered";
-  /** What to do after MULTI. A queued command runs after the transaction was applied. */
+  /** What to do while a handler collects a transaction; default `queue`. A queued command runs after the transaction was applied. */
   readonly inTransaction?: "run" | "queue" | "refuse";
 }
 
-/** Approximate memory of a command, and of a word besides its bytes: a Buffer, often a string too, and their places in arrays. */
-const COMMAND_BYTES = 64;
-const WORD_BYTES = 128;
-/** Least size of a word in the log besides its bytes. */
-const LENGTH_BYTES = 1;
-
-/** Memory of a command that waits. */
-export function heldBytes(words: readonly { readonly length: number }[]): number {
-  let bytes = COMMAND_BYTES;
-  for (const word of words) bytes += word.length + WORD_BYTES;
-  return bytes;
-}
-
-/** Approximate size of a command in the log. */
-export function payloadBytes(words: readonly { readonly length: number }[]): number {
-  return words.reduce((sum, word) => sum + LENGTH_BYTES + word.length, 0);
-}
-
-export class Entry {
-  /** For EXEC: the queued commands of the server. */
-  locals: readonly QueuedLocal[] = NO_LOCALS;
+export class Entry implements PendingCommand {
   next: Entry | undefined;
   words: Words;
   /** Undefined for unknown commands and for commands of the server. */
   command: TableEntry | undefined;
-  /** The machine runs the command with the permissions of this user; empty: with all. */
   user = "";
   readonly answer: Answer;
   readonly options: RunOptions;
@@ -85,26 +65,15 @@ export class Entry {
    * `judging`: the connection waits for one turn to see whether later ones were refused as well.
    */
   order: "kept" | "suspect" | "judging" | "broken" = "kept";
-  /** For a command that waits for a key. */
-  waiter: KeyWaiter | undefined;
-  waitTimer: NodeJS.Timeout | undefined;
-  stopObservingUser: (() => void) | undefined;
-  finish: Finish | undefined;
+  onReply: ((reply: Reply) => void) | undefined;
+  onEnd: (() => void) | undefined;
 
   constructor(words: Words, answer: Answer, options: RunOptions, make?: Make, local?: LocalOptions) {
     this.words = words;
     this.answer = answer;
     this.options = options;
-    this.finish = options.finish;
     this.make = make;
     this.local = local;
     this.bytes = heldBytes(words);
   }
 }
-
-/** A command of a transaction whose reply the server makes or converts. `at` is its position among all queued commands. */
-export type QueuedLocal =
-  | { readonly kind: "make"; readonly at: number; readonly make: Make }
-  | { readonly kind: "finish"; readonly at: number; readonly finish: Finish };
-
-const NO_LOCALS: readonly QueuedLocal[] = [];

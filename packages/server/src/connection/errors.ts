@@ -1,6 +1,6 @@
 // Errors for commands without a reply. They say whether the command was not applied, or may have been applied, and what to do.
-import type { MachineConfig } from "@quorate/machine";
-import type { RefusalReason } from "../running-replica.ts";
+import { byteString, type MachineConfig, mayGrow, type TableEntry } from "@quorate/machine";
+import type { RefusalReason, RunningReplica, Words } from "../running-replica.ts";
 import type { RunOptions } from "./entry.ts";
 
 export type CommandLimit = Pick<MachineConfig, "commandBytesMax">;
@@ -55,20 +55,10 @@ export const NO_AUTH = "NOAUTH Authentication required.";
 export const OUT_OF_SPACE =
   "OOM the disk of this replica is nearly full: commands that add are refused; delete something, or make room";
 
+/** The error for a command that adds data while the disk is nearly full. */
+export function spaceRefusal(replica: RunningReplica, command: TableEntry, words: Words): string | undefined {
+  if (replica.pressure === "none") return undefined;
+  return mayGrow(replica.commands, command, words.slice(1).map(byteString)) ? OUT_OF_SPACE : undefined;
+}
+
 export const ACCESS_REVOKED = "NOPERM the user was removed or changed; sign in again";
-export const EXEC_ABORTED = "EXECABORT Transaction discarded because of previous errors.";
-
-/** For the first command that does not fit. */
-export const transactionTooLarge = ({ commandBytesMax }: CommandLimit): string =>
-  `ERR the transaction is larger than the maximum of ${commandBytesMax} bytes; EXEC will discard it; split it`;
-
-export const watchesTooLarge = ({ commandBytesMax }: CommandLimit): string =>
-  `ERR the watched keys are larger than the maximum of ${commandBytesMax} bytes, and EXEC has to send them; none of these is watched; watch fewer`;
-
-export const NOT_IN_TRANSACTION = "ERR Command not allowed inside a transaction";
-
-export const LOCAL_REPLIES_TOO_LARGE =
-  "ERR the replies about the server are too large; run this command outside of the transaction";
-
-export const TOO_MANY_WAITING =
-  "ERR the clients of this replica wait for too many keys; use fewer keys or another replica";

@@ -24,7 +24,7 @@ export class EntryQueue {
   }
 
   /** Returns the first command that has not been started, and counts it as started. */
-  look(): Entry | undefined {
+  startNext(): Entry | undefined {
     const entry = this.#parked;
     this.#parked = entry?.next;
     return entry;

@@ -1,4 +1,4 @@
-// WAIT: counts the other members that have a block. It checks what they report by themselves, after each commit and at
+// Counts the other members that have a block. It checks what they report by themselves, after each commit and at
 // intervals.
 import type { BlockRef } from "@quorate/core";
 import type { RunningReplica } from "../running-replica.ts";

@@ -127,7 +127,7 @@ export class ClusterClients {
         if (client === call?.client) call.onAnswered(() => client.end());
         else client.kill();
         result.count++;
-      } else if (client.connection.unblock(action === "unblock" ? undefined : UNBLOCKED)) result.count++;
+      } else if (client.blocking.unblock(action === "unblock" ? undefined : UNBLOCKED)) result.count++;
     }
     return result;
   }

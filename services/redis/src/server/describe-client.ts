@@ -5,8 +5,8 @@ import type { ClientView, CommandCall, ServerView } from "./server-command.ts";
 function flagsOf(client: ClientView, { monitors, subscriptions, tracking }: ServerView): string {
   const tracker = tracking.of(client);
   const flags = [
-    client.connection.isWaiting ? "b" : "",
-    client.connection.isInTransaction ? "x" : "",
+    client.blocking.isWaiting ? "b" : "",
+    client.transaction.isOpen ? "x" : "",
     subscriptions.has(client) ? "P" : "",
     monitors.has(client) ? "O" : "",
     tracker === undefined ? "" : "t",
@@ -26,7 +26,7 @@ const requestBytes = ({ args }: CommandCall): number =>
 /** `call` is the running command, unless another replica asks. */
 export function describeClient(client: ClientView, server: ServerView, call?: CommandCall): ByteString {
   const now = performance.now();
-  const { connection } = client;
+  const { connection, transaction } = client;
   const { subscriptions, tracking } = server;
   const fields = {
     id: client.id,
@@ -41,17 +41,17 @@ export function describeClient(client: ClientView, server: ServerView, call?: Co
     sub: subscriptions.of(client, "channel").length,
     psub: subscriptions.of(client, "pattern").length,
     ssub: subscriptions.of(client, "shard").length,
-    multi: connection.isInTransaction ? connection.queuedCount : -1,
+    multi: transaction.isOpen ? transaction.queuedCount : -1,
     qbuf: client.heldBytes + (client === call?.client ? requestBytes(call) : 0),
     "qbuf-free": 0,
     "argv-mem": connection.pendingBytes,
-    "multi-mem": connection.transactionBytes,
+    "multi-mem": transaction.bytes,
     rbs: 0,
     rbp: 0,
     obl: 0,
     oll: 0,
     omem: client.unsentBytes,
-    "tot-mem": client.heldBytes + connection.pendingBytes + connection.transactionBytes + client.unsentBytes,
+    "tot-mem": client.heldBytes + connection.heldBytes + client.unsentBytes,
     events: "r",
     cmd: client.lastCommand,
     user: utf8(connection.user ?? "default"),

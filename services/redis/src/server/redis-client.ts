@@ -27,6 +27,7 @@ import {
   type Words,
   type WorkQueue,
 } from "@quorate/server";
+import { RedisHandler } from "../connection/handler.ts";
 import { error, OK, wrongArity } from "./replies.ts";
 import { RequestParser } from "./request-parser.ts";
 import { type Protocol, writeReply } from "./resp-writer.ts";
@@ -112,6 +113,8 @@ class ReplyMode {
 export class RedisClient implements ClientView {
   readonly id: number;
   readonly connection: Connection;
+  readonly transaction: ClientView["transaction"];
+  readonly blocking: ClientView["blocking"];
   readonly address: string;
   readonly localAddress: string;
   readonly connectedAt: number;
@@ -171,10 +174,13 @@ export class RedisClient implements ClientView {
       onRested: () => this.resume(),
       onDefect: (error) => this.#reportDefect(error),
     });
+    const { transactions, blocking } = RedisHandler.of(this.connection);
+    this.transaction = transactions.current;
+    this.blocking = blocking;
     onInput(socket, (bytes) => this.#receive(bytes));
     socket.on("end", () => {
       this.#isHalfClosed = true;
-      this.connection.leave();
+      this.blocking.leave();
       this.#scheduleFlush();
     });
     // `close` follows every error.
@@ -362,7 +368,7 @@ export class RedisClient implements ClientView {
       isPing &&
       !this.#isSubscribed &&
       connection.pendingCount === 0 &&
-      !connection.isInTransaction &&
+      !this.transaction.isOpen &&
       connection.isAllowedIn
     ) {
       route.statistics.calls++;
@@ -568,8 +574,7 @@ export class RedisClient implements ClientView {
 
   #accountMemory(): void {
     if (this.#socket.destroyed) return;
-    const { pendingBytes, transactionBytes } = this.connection;
-    const bytes = this.heldBytes + pendingBytes + transactionBytes + this.unsentBytes;
+    const bytes = this.heldBytes + this.connection.heldBytes + this.unsentBytes;
     const { statistics, limits } = this.#host;
     statistics.heldBytes += bytes - this.#accountedBytes;
     this.#accountedBytes = bytes;

@@ -2,6 +2,8 @@
 // protocol. router.ts lists them.
 import type { ByteString, KeySpec, Reply } from "@quorate/machine";
 import type { Connection, LocalOptions, RunningReplica } from "@quorate/server";
+import type { BlockingCommands } from "../connection/blocking.ts";
+import type { Transaction } from "../module/transaction.ts";
 import type { ClientPause } from "./client-pause.ts";
 import type { ClusterClients } from "./cluster-clients.ts";
 import type { LatencyHistogram, LatencySpikes } from "./latency.ts";
@@ -56,6 +58,8 @@ export interface CommandCall {
 export interface ClientView {
   readonly id: number;
   readonly connection: Connection;
+  readonly transaction: Pick<Transaction, "isOpen" | "queuedCount" | "bytes">;
+  readonly blocking: BlockingCommands;
   readonly address: string;
   readonly localAddress: string;
   protocol: Protocol;

@@ -167,7 +167,7 @@ export class Tracking {
     const isScript = SCRIPTS.test(command.name);
     const mayRead = isScript || command.flags.includes("readonly");
     const keys = mayRead && isTracked(state) ? [...new ByteSet(keysOf(command.keys, words.map(byteString)))] : [];
-    if (!client.connection.isInTransaction || ENDS_TRANSACTION.has(command.name)) state.caching = undefined;
+    if (!client.transaction.isOpen || ENDS_TRANSACTION.has(command.name)) state.caching = undefined;
     for (const key of keys) this.#open(state, key);
     return (reply, index) => {
       const mayChangeKeys = command.flags.includes("write") ? command.name !== "PUBLISH" : command.name === "EXEC";

@@ -45,7 +45,7 @@ const clients: Section = ({ clients: connected, limits, tracking }) => ({
   connected_clients: connected.size,
   cluster_connections: 0,
   maxclients: limits.clientsMax,
-  blocked_clients: [...connected.values()].filter(({ connection }) => connection.isWaiting).length,
+  blocked_clients: [...connected.values()].filter(({ blocking }) => blocking.isWaiting).length,
   tracking_clients: tracking.counts.clients,
 });
 

@@ -1,0 +1,41 @@
+// The parts that all connections of a replica use. The replica owns one such object.
+import type { TableEntry } from "@quorate/machine";
+import { type Access, createAccess } from "../access/access.ts";
+import type { RunningReplica } from "../running-replica.ts";
+import type { ConnectionExtension } from "./extension.ts";
+import { NameTable } from "./names.ts";
+import { WorkQueue } from "./work-queue.ts";
+
+export class SharedByConnections {
+  readonly names: NameTable<TableEntry>;
+  /** For commands that the engine does not run: those of servers, and stale reads. */
+  readonly work: WorkQueue = new WorkQueue();
+  readonly handlerFactories: readonly ReturnType<ConnectionExtension>[];
+  /** Writes without an answer. */
+  openWrites = 0;
+  readonly #replica: RunningReplica;
+  #trustedAccess: Access | undefined;
+
+  /** The replica must already have its `commands` and `changes`. */
+  constructor(replica: RunningReplica, extensions: readonly ConnectionExtension[]) {
+    this.#replica = replica;
+    this.names = new NameTable(replica.commands);
+    this.handlerFactories = extensions.map((extension) => extension(replica));
+  }
+
+  /** For code that holds the replica. It needs no sign-in. Passwords are still replaced by hashes before they reach the log. */
+  get trustedAccess(): Access {
+    this.#trustedAccess ??= trusting(createAccess(this.#replica));
+    return this.#trustedAccess;
+  }
+}
+
+function trusting(users: Access): Access {
+  return {
+    open: true,
+    signIn: (user, secret) => users.signIn(user, secret),
+    refusal: () => undefined,
+    onRevoked: (user, listener) => (user === "" ? () => {} : users.onRevoked(user, listener)),
+    seal: (words) => users.seal(words),
+  };
+}

@@ -1,0 +1,65 @@
+// Adds Redis's transactions and blocking commands to the connections of all servers.
+import { KeyWaiters, type TableEntry } from "@quorate/machine";
+import type {
+  Connection,
+  ConnectionExtension,
+  ConnectionHandler,
+  HandlerContext,
+  LocalOptions,
+  Make,
+  PendingCommand,
+  RunningReplica,
+  Words,
+} from "@quorate/server";
+import { BlockingCommands } from "./blocking.ts";
+import { TransactionCommands } from "./transactions.ts";
+
+export const redisExtension: ConnectionExtension = (replica) => {
+  const waiters = new KeyWaiters(replica, replica.changes);
+  return (context) => new RedisHandler(replica, waiters, context);
+};
+
+export class RedisHandler implements ConnectionHandler {
+  readonly transactions: TransactionCommands;
+  readonly blocking: BlockingCommands;
+
+  constructor(replica: RunningReplica, waiters: KeyWaiters, context: HandlerContext) {
+    this.transactions = new TransactionCommands(replica, context);
+    this.blocking = new BlockingCommands(replica, waiters, context);
+  }
+
+  static of({ handlers }: Connection): RedisHandler {
+    const handler = handlers.find((each) => each instanceof RedisHandler);
+    if (handler === undefined) throw new TypeError("the replica was opened without the connection extension of Redis");
+    return handler;
+  }
+
+  get heldBytes(): number {
+    return this.transactions.current.bytes;
+  }
+
+  get hasOpenWrites(): boolean {
+    return this.blocking.hasOpenWrites;
+  }
+
+  /** In a transaction, a blocking command is queued and never waits. */
+  take(pending: PendingCommand, command: TableEntry): boolean {
+    return this.transactions.take(pending, command) || this.blocking.take(pending, command);
+  }
+
+  takeLocal(pending: PendingCommand, make: Make, options: LocalOptions): boolean {
+    return this.transactions.takeLocal(pending, make, options);
+  }
+
+  refused(): void {
+    this.transactions.current.fail();
+  }
+
+  submitted(command: TableEntry, words: Words): void {
+    this.blocking.submitted(command, words);
+  }
+
+  reset(): void {
+    this.transactions.current.reset();
+  }
+}

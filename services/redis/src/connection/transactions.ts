@@ -1,0 +1,166 @@
+// Runs the steps of a connection's `Transaction`: it reads the revision for WATCH, sends EXEC, and adds the replies that the
+// server makes itself to the reply of EXEC.
+import {
+  type ByteString,
+  byteString,
+  bytesOf,
+  errorReply,
+  LAST_REVISION_QUERY,
+  lastRevisionIn,
+  locatedWords,
+  mayGrow,
+  NULL_ARRAY,
+  OK,
+  OUT_OF_MEMORY,
+  type Reply,
+  replyBytes,
+  type TableEntry,
+} from "@quorate/machine";
+import {
+  type Finish,
+  type HandlerContext,
+  type LocalOptions,
+  type Make,
+  type PendingCommand,
+  type RunningReplica,
+  spaceRefusal,
+  type Words,
+} from "@quorate/server";
+import {
+  DISCARDED_BECAUSE,
+  NOT_IN_TRANSACTION,
+  type Placed,
+  Transaction,
+  type TransactionStep,
+} from "../module/transaction.ts";
+
+/** A queued command whose reply the server makes or converts. */
+type Work = { readonly kind: "make"; readonly make: Make } | { readonly kind: "finish"; readonly finish: Finish };
+
+/** Replies to the commands of the server in one transaction. */
+const LOCAL_REPLY_BYTES_MAX = 2 * 1024 * 1024;
+const LOCAL_REPLIES_TOO_LARGE =
+  "ERR the replies about the server are too large; run this command outside of the transaction";
+
+export class TransactionCommands {
+  readonly current: Transaction<Work>;
+  readonly #replica: RunningReplica;
+  readonly #context: HandlerContext;
+  /** The database of the watched keys. */
+  #watchedDatabase = 0;
+
+  constructor(replica: RunningReplica, context: HandlerContext) {
+    this.current = new Transaction(replica.commands, replica.machineConfig);
+    this.#replica = replica;
+    this.#context = context;
+  }
+
+  take(pending: PendingCommand, command: TableEntry): boolean {
+    // UNWATCH lacks the flag, because the machine runs it inside a transaction.
+    if (!this.current.isOpen && !command.flags.includes("connection") && command.name !== "UNWATCH") return false;
+    const { pipeline } = this.#context;
+    const refused = this.current.isOpen ? this.#roomRefusal(command, pending.words) : undefined;
+    if (refused !== undefined) {
+      pipeline.refuse(pending, refused);
+      return true;
+    }
+    const { finish } = pending.options;
+    const step = this.current.take(pending.words.map(byteString), finish && { kind: "finish", finish });
+    if (step.kind === "reply") pipeline.answer(pending, step.reply);
+    else if (step.kind === "watch") this.#watch(pending, step.keys);
+    else if (step.kind === "submit") this.#exec(pending, step);
+    return step.kind !== "run";
+  }
+
+  takeLocal(pending: PendingCommand, make: Make, { inTransaction = "queue" }: LocalOptions): boolean {
+    if (!this.current.isOpen || inTransaction === "run") return false;
+    const { connection, pipeline } = this.#context;
+    if (inTransaction === "refuse" || !connection.isAllowedIn) pipeline.refuse(pending, NOT_IN_TRANSACTION);
+    else pipeline.answer(pending, this.current.takeLocal(pending.words, { kind: "make", make }));
+    return true;
+  }
+
+  #watch(pending: PendingCommand, keys: readonly ByteString[]): void {
+    const { connection, pipeline } = this.#context;
+    // WATCH needs no permission to read the change log. A numbered command needs the user of its session.
+    if (pending.options.session === undefined) pending.user = "";
+    pending.onReply = (reply) => {
+      const last = lastRevisionIn({ kind: "reply", reply });
+      if (last.kind === "revision") {
+        this.current.watch(keys, last.revision, (query) => this.#query(query));
+        this.#watchedDatabase = connection.database;
+      }
+      pipeline.answer(pending, last.kind === "revision" ? OK : reply);
+    };
+    pending.words = LAST_REVISION_QUERY;
+    pipeline.holdLater(pending);
+    pipeline.send(pending, this.#commandOf(pending.words));
+  }
+
+  #exec(pending: PendingCommand, step: Extract<TransactionStep<Work>, { kind: "submit" }>): void {
+    const { access, connection, pipeline } = this.#context;
+    if (step.isWatching && this.#watchedDatabase !== connection.database) {
+      pipeline.answer(pending, NULL_ARRAY);
+      return;
+    }
+    const words = step.words.map(bytesOf);
+    const command = this.#commandOf(words);
+    // Users and the free space may have changed since the commands were queued.
+    const refused = access.refusal(pending.user, command, words) ?? this.#roomRefusal(command, words);
+    if (refused !== undefined) {
+      pipeline.refuse(pending, DISCARDED_BECAUSE + refused);
+      return;
+    }
+    pending.words = words;
+    const { placed } = step;
+    if (placed.length > 0) pending.onReply = (reply) => this.#complete(pending, reply, placed);
+    pipeline.send(pending, command);
+  }
+
+  /** Runs the server's commands of an applied transaction, and inserts their replies. */
+  #complete(pending: PendingCommand, reply: Reply, placed: readonly Placed<Work>[]): void {
+    const { pipeline } = this.#context;
+    if (reply.kind !== "array") {
+      pipeline.answer(pending, reply);
+      return;
+    }
+    const items = [...reply.items];
+    let bytesLeft = LOCAL_REPLY_BYTES_MAX;
+    const steps = placed.map(({ at, work }) => () => {
+      if (work.kind === "finish") return void (items[at] = work.finish(items[at]!));
+      const insert = (made: Reply): void => {
+        bytesLeft -= replyBytes(made, bytesLeft);
+        items.splice(at, 0, made);
+      };
+      const made = bytesLeft < 0 ? errorReply(LOCAL_REPLIES_TOO_LARGE) : this.#make(work.make);
+      return made instanceof Promise ? made.then(insert) : insert(made);
+    });
+    pipeline.complete(pending, steps, { kind: "array", items });
+  }
+
+  #make(make: Make): ReturnType<Make> {
+    const replyTo = (error: unknown): Reply => errorReply(this.#context.pipeline.failureText(error));
+    try {
+      const made = make();
+      return made instanceof Promise ? made.catch(replyTo) : made;
+    } catch (error) {
+      return replyTo(error);
+    }
+  }
+
+  /** The machine would refuse only this command, and apply the others of the transaction. */
+  #roomRefusal(command: TableEntry, words: Words): string | undefined {
+    const { commands, isFull } = this.#replica;
+    if (isFull && mayGrow(commands, command, words.slice(1).map(byteString))) return OUT_OF_MEMORY;
+    return spaceRefusal(this.#replica, command, words);
+  }
+
+  #commandOf(words: Words): TableEntry {
+    return this.#replica.connections.names.find(words[0])!;
+  }
+
+  #query(words: readonly ByteString[]): Reply | undefined {
+    const outcome = this.#replica.readStale(locatedWords(this.#context.connection.database, words).map(bytesOf));
+    return outcome.kind === "reply" ? outcome.reply : undefined;
+  }
+}

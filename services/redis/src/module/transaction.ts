@@ -1,0 +1,222 @@
+// MULTI, EXEC, DISCARD, WATCH and UNWATCH of one connection. Commands are queued here; EXEC sends them as one `TXN.EXEC` or
+// `TXN.EXEC_RO` command. So the queued commands and the watched keys together may be only as large as one command.
+//
+// This class does no I/O and is not part of the replicated state. Servers and the driver of tests run its steps.
+import {
+  arityFits,
+  ByteMap,
+  ByteSet,
+  type ByteString,
+  CommandError,
+  type CommandTable,
+  errorReply,
+  heldBytes,
+  type MachineConfig,
+  OK,
+  payloadBytes,
+  type Reply,
+  simple,
+  type TableEntry,
+  unknownCommand,
+  wrongArity,
+} from "@quorate/machine";
+
+type Words = readonly ByteString[];
+
+/** Work of the server for the reply of EXEC. `at` is the position among all queued commands. */
+export interface Placed<Work> {
+  readonly at: number;
+  readonly work: Work;
+}
+
+/** What the caller must do with a command. */
+export type TransactionStep<Work> =
+  /** Return this reply. */
+  | { readonly kind: "reply"; readonly reply: Reply }
+  /** Run the command; it is not part of a transaction. */
+  | { readonly kind: "run" }
+  /** Read the last revision, after all earlier commands of the connection. Then call `watch` and reply OK. */
+  | { readonly kind: "watch"; readonly keys: Words }
+  /** Run this command. With the work applied, its reply is the reply of EXEC. */
+  | {
+      readonly kind: "submit";
+      readonly words: Words;
+      readonly isWatching: boolean;
+      readonly placed: readonly Placed<Work>[];
+    };
+
+export const NOT_IN_TRANSACTION = "ERR Command not allowed inside a transaction";
+export const DISCARDED_BECAUSE = "EXECABORT Transaction discarded because of: ";
+
+/** Further keys of one WATCH count as existing, without a read. The only effect is that FLUSHALL counts as their change. */
+const LOOKUPS_MAX = 4096;
+/** Each command and each watched key has a number beside it. */
+const NUMBER_BYTES = 2;
+/** Memory that a command of the server counts besides its words. */
+const LOCAL_BYTES = 1024;
+
+const QUEUED = simple("QUEUED");
+
+export class Transaction<Work = never> {
+  /** Queued commands, including those of the server. */
+  queuedCount = 0;
+  /** Memory of the queued commands and watched keys. */
+  bytes = 0;
+  /** Approximate size of the command that EXEC sends. */
+  #payloadBytes = 0;
+  readonly #commands: CommandTable;
+  readonly #bytesMax: number;
+  /** The revision at which each key was watched; negative if the key was missing. */
+  readonly #watched = new ByteMap<number>();
+  /** The machine's commands since MULTI; undefined outside a transaction. */
+  #queue: Words[] | undefined;
+  #placed: Placed<Work>[] = [];
+  #mustFail = false;
+
+  constructor(commands: CommandTable, { commandBytesMax }: Pick<MachineConfig, "commandBytesMax">) {
+    this.#commands = commands;
+    this.#bytesMax = commandBytesMax;
+  }
+
+  get isOpen(): boolean {
+    return this.#queue !== undefined;
+  }
+
+  /** Processes a command of the machine. If the command is queued, EXEC returns `work` with its position. */
+  take(words: Words, work?: Work): TransactionStep<Work> {
+    const command = this.#commands.get((words[0] ?? "").toLowerCase());
+    if (command === undefined) return this.isOpen ? answer(this.#refuse(unknownCommand(words).reply)) : { kind: "run" };
+    if (!arityFits(command, words.length)) return answer(this.#wrongArity(command.name));
+    switch (command.name) {
+      case "MULTI":
+        if (this.isOpen) return answer(errorReply("ERR MULTI calls can not be nested"));
+        this.#queue = [];
+        return answer(OK);
+      case "EXEC":
+        return this.#exec();
+      case "DISCARD":
+        if (!this.isOpen) return answer(errorReply("ERR DISCARD without MULTI"));
+        this.reset();
+        return answer(OK);
+      case "WATCH":
+        return this.#checkWatch(words.slice(1));
+      case "UNWATCH":
+        if (this.isOpen) break;
+        this.reset();
+        return answer(OK);
+    }
+    return this.isOpen ? answer(this.#enqueue(command, words, work)) : { kind: "run" };
+  }
+
+  /** Queues a command that the server runs after the transaction was applied. Returns the reply for the client. */
+  takeLocal(words: readonly Uint8Array[], work: Work): Reply {
+    const payload = LOCAL_BYTES + queuedBytes(words);
+    if (!this.#fits(payload)) return this.#refuseTooLarge();
+    this.#count(LOCAL_BYTES + heldBytes(words), payload);
+    return this.#place(work);
+  }
+
+  /** Keys that are already watched keep their revision. `query` runs a read on the state of that revision. */
+  watch(keys: Words, revision: number, query: (words: Words) => Reply | undefined): void {
+    for (const [at, key] of keys.entries()) {
+      if (this.#watched.has(key)) continue;
+      const found = at < LOOKUPS_MAX ? query(["EXISTS", key]) : undefined;
+      this.#watched.set(key, found?.kind === "integer" && Number(found.value) === 0 ? -revision : revision);
+      this.#count(heldBytes([key]), queuedBytes([key]));
+    }
+  }
+
+  /** A command was refused. If a transaction is open, EXEC will discard it. */
+  fail(): void {
+    if (this.isOpen) this.#mustFail = true;
+  }
+
+  /** Discards the transaction and the watched keys. */
+  reset(): void {
+    this.#queue = undefined;
+    this.#placed = [];
+    this.#mustFail = false;
+    this.#watched.clear();
+    this.queuedCount = 0;
+    this.bytes = 0;
+    this.#payloadBytes = 0;
+  }
+
+  #checkWatch(keys: Words): TransactionStep<Work> {
+    if (this.isOpen) return answer(errorReply("ERR WATCH inside MULTI is not allowed"));
+    let payload = 0;
+    for (const key of new ByteSet(keys)) if (!this.#watched.has(key)) payload += queuedBytes([key]);
+    if (this.#fits(payload)) return { kind: "watch", keys };
+    return answer(
+      errorReply(
+        `ERR the watched keys are larger than the maximum of ${this.#bytesMax} bytes, and EXEC has to send them; none of these is watched; watch fewer`,
+      ),
+    );
+  }
+
+  #enqueue(command: TableEntry, words: Words, work: Work | undefined): Reply {
+    const payload = queuedBytes(words);
+    if (!this.#fits(payload)) return this.#refuseTooLarge();
+    if (command.flags.includes("no-multi") || command.flags.includes("connection"))
+      return this.#refuse(NOT_IN_TRANSACTION);
+    try {
+      command.validate?.(words.slice(1));
+    } catch (error) {
+      if (error instanceof CommandError) return this.#refuse(error.reply);
+      throw error;
+    }
+    this.#queue!.push(words);
+    this.#count(heldBytes(words), payload);
+    return this.#place(work);
+  }
+
+  #place(work: Work | undefined): Reply {
+    if (work !== undefined) this.#placed.push({ at: this.queuedCount, work });
+    this.queuedCount++;
+    return QUEUED;
+  }
+
+  #exec(): TransactionStep<Work> {
+    const [queue, placed, mustFail] = [this.#queue, this.#placed, this.#mustFail];
+    if (queue === undefined) return answer(errorReply("ERR EXEC without MULTI"));
+    const watched = [...this.#watched].flatMap(([key, revision]) => [key, String(revision)]);
+    this.reset();
+    if (mustFail) return answer(errorReply("EXECABORT Transaction discarded because of previous errors."));
+    const commands = queue.flatMap((words) => [String(words.length), ...words]);
+    const isReading = queue.every(([name = ""]) => this.#commands.get(name.toLowerCase())!.flags.includes("readonly"));
+    const words = [isReading ? "TXN.EXEC_RO" : "TXN.EXEC", String(watched.length / 2), ...watched, ...commands];
+    return { kind: "submit", words, isWatching: watched.length > 0, placed };
+  }
+
+  /** EXEC with arguments also ends the transaction. */
+  #wrongArity(name: string): Reply {
+    const text = wrongArity(name).reply;
+    if (name !== "EXEC") return this.#refuse(text);
+    this.reset();
+    return errorReply(text.replace("ERR ", DISCARDED_BECAUSE));
+  }
+
+  #refuseTooLarge(): Reply {
+    return this.#refuse(
+      `ERR the transaction is larger than the maximum of ${this.#bytesMax} bytes; EXEC will discard it; split it`,
+    );
+  }
+
+  #refuse(text: ByteString): Reply {
+    this.fail();
+    return errorReply(text);
+  }
+
+  #fits(payload: number): boolean {
+    return this.#payloadBytes + payload <= this.#bytesMax;
+  }
+
+  #count(memory: number, payload: number): void {
+    this.bytes += memory;
+    this.#payloadBytes += payload;
+  }
+}
+
+const answer = (reply: Reply): TransactionStep<never> => ({ kind: "reply", reply });
+
+const queuedBytes = (words: readonly { readonly length: number }[]): number => NUMBER_BYTES + payloadBytes(words);
