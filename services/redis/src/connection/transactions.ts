@@ -42,6 +42,10 @@ const LOCAL_REPLY_BYTES_MAX = 2 * 1024 * 1024;
 const LOCAL_REPLIES_TOO_LARGE =
   "ERR the replies about the server are too large; run this command outside of the transaction";
 
+/** Runs for every command, so it compares only the name. */
+const controlsTransaction = ({ name }: TableEntry): boolean =>
+  name === "MULTI" || name === "EXEC" || name === "DISCARD" || name === "WATCH" || name === "UNWATCH";
+
 export class TransactionCommands {
   readonly current: Transaction<Work>;
   readonly #replica: RunningReplica;
@@ -56,8 +60,7 @@ export class TransactionCommands {
   }
 
   take(pending: PendingCommand, command: TableEntry): boolean {
-    // UNWATCH lacks the flag, because the machine runs it inside a transaction.
-    if (!this.current.isOpen && !command.flags.includes("connection") && command.name !== "UNWATCH") return false;
+    if (!this.current.isOpen && !controlsTransaction(command)) return false;
     const { pipeline } = this.#context;
     const refused = this.current.isOpen ? this.#roomRefusal(command, pending.words) : undefined;
     if (refused !== undefined) {
