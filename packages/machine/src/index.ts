@@ -65,9 +65,9 @@ export {
 } from "./commands/command-error.ts";
 export { globOf, PATTERN_BYTES_MAX } from "./commands/glob.ts";
 export { kernelModule } from "./commands/kernel.ts";
+export { PART } from "./commands/parts.ts";
 export { choiceCount, distinctRanks, repeatedChoices } from "./commands/random.ts";
 export { commandReference } from "./commands/reference.ts";
-export { PART } from "./commands/runner.ts";
 export { heldBytes, payloadBytes } from "./commands/sizes.ts";
 export {
   type CommandTable,

@@ -98,7 +98,7 @@ export class Machine {
   isApplying = false;
   /** Messages of the last commit for subscribers. */
   messages: readonly Message[] = [];
-  /** Number of commands in the last commit that may have changed keys. PUBLISH in upper case does not count. */
+  /** Number of commands in the last commit that may have changed keys. */
   commandCount = 0;
 
   constructor(options: MachineOptions) {
@@ -192,13 +192,11 @@ export class Machine {
     const upkeepCount = Math.min(commandCount, UPKEEP_COMMANDS_MAX);
     yield* processDeadlines(state, deadlinesPerCommit + deadlinesPerCommand * upkeepCount, runner, this.#modules);
     const replies: Reply[][] = [];
-    let published = 0;
     for (const group of groups) {
       const answers: Reply[] = [];
       replies.push(answers);
       for (const envelope of group.payload) {
         const command = decodeLogged(envelope);
-        if (!isRejection(command) && command.words[0] === "PUBLISH") published++;
         answers.push(
           isRejection(command)
             ? errorReply(`ERR invalid command: ${printRejection(command)}`)
@@ -228,7 +226,7 @@ export class Machine {
     if (state.isFull || isFlushDue) yield* state.flush(context.index);
     this.#index = context.index;
     this.messages = runner.messages;
-    this.commandCount = commandCount - published;
+    this.commandCount = runner.commandCount;
     this.isApplying = false;
     return { replies, nextDeadline: this.nextDeadline };
   }

@@ -5,6 +5,7 @@ import type { KeyEntry, KeyType } from "../state/headers.ts";
 import { rangedInteger, word } from "./arguments.ts";
 import { ALL_KEYS, type CommandContext, type CommandFamily, FIRST_KEY, NO_KEYS } from "./command.ts";
 import { CommandError, syntaxError } from "./command-error.ts";
+import type { CommandTable, TableEntry } from "./table.ts";
 
 export const changeCommands: CommandFamily = {
   name: "changes",
@@ -68,6 +69,30 @@ export const changeCommands: CommandFamily = {
       },
     },
     {
+      name: "CHANGES.SIZES",
+      arity: -2,
+      flags: ["readonly", "fast"],
+      keys: ALL_KEYS,
+      summary:
+        "Returns the type of each key, and the number of its elements if it is a list or a sorted set; otherwise 0. Replicas use it to wake commands that wait for a key.",
+      syntax: "CHANGES.SIZES key [key ...]",
+      examples: [
+        { run: "RPUSH jobs a b", reply: "(integer) 2" },
+        {
+          run: "CHANGES.SIZES jobs missing",
+          reply: '1) 1) "list"\n   2) (integer) 2\n2) 1) "none"\n   2) (integer) 0',
+        },
+      ],
+      run: ({ keys }, args) =>
+        array(
+          args.map((key) => {
+            const entry = keys.read(key);
+            const size = entry?.type === "list" || entry?.type === "zset" ? keys.open(entry).index.size : 0;
+            return array([bulk(entry?.type ?? "none"), integer(size)]);
+          }),
+        ),
+    },
+    {
       name: "CHANGES.VALUES",
       arity: -2,
       flags: ["readonly"],
@@ -81,14 +106,20 @@ export const changeCommands: CommandFamily = {
         { run: "DEL a", reply: "(integer) 1" },
         { run: "CHANGES.VALUES a", reply: '1) 1) (integer) 2\n   2) "none"\n   3) (nil)' },
       ],
-      run: (context, args) =>
-        array(
+      run(context, args) {
+        const readers = readersIn(context.commands);
+        return array(
           args.map((key) => {
             const entry = context.keys.read(key);
             if (entry === undefined) return array([integer(context.keys.removedAt(key)), bulk("none"), NULL]);
-            return array([integer(entry.revision), bulk(entry.type), wholeValue(context, key, entry)]);
+            return array([
+              integer(entry.revision),
+              bulk(entry.type),
+              wholeValue(context, key, entry, readers.get(entry.type)),
+            ]);
           }),
-        ),
+        );
+      },
     },
     {
       name: "REVISION",
@@ -113,19 +144,17 @@ const COUNT_MAX = 10_000;
 const VALUE_BYTES_MAX = 1024 * 1024;
 const ELEMENTS_MAX = 10_000;
 
-/** The commands that read a whole value. */
-const READERS: Partial<Record<KeyType, (key: ByteString) => readonly ByteString[]>> = {
-  string: (key) => ["GET", key],
-  list: (key) => ["LRANGE", key, "0", "-1"],
-  hash: (key) => ["HGETALL", key],
-  set: (key) => ["SMEMBERS", key],
-  zset: (key) => ["ZRANGE", key, "0", "-1", "WITHSCORES"],
-};
+/** The commands that read a whole value, by its type. */
+function readersIn(commands: CommandTable): ReadonlyMap<KeyType, TableEntry> {
+  const readers = new Map<KeyType, TableEntry>();
+  for (const command of commands.values())
+    if (command.readsWhole !== undefined) readers.set(command.readsWhole.type, command);
+  return readers;
+}
 
-function wholeValue(context: CommandContext, key: ByteString, entry: KeyEntry): Reply {
-  const reader = READERS[entry.type];
+function wholeValue(context: CommandContext, key: ByteString, entry: KeyEntry, reader: TableEntry | undefined): Reply {
   if (reader === undefined || entry.body.length > VALUE_BYTES_MAX) return NULL;
   if (entry.type !== "string" && context.keys.open(entry).index.size > ELEMENTS_MAX) return NULL;
-  const value = context.call(reader(key));
+  const value = context.call([reader.name, key, ...reader.readsWhole!.args], reader);
   return value.kind === "error" || replyBytes(value, VALUE_BYTES_MAX) > VALUE_BYTES_MAX ? NULL : value;
 }

@@ -19,9 +19,11 @@
 // 7. Extend the generator in `test/redis/<family>.ts`, so that the comparison with a real Redis covers the command.
 import type { AuthorIndex, CommitIndex, Millis } from "@quorate/core";
 import type { ByteString } from "../bytes/byte-string.ts";
+import type { LoggedCommand } from "../bytes/logged-command.ts";
 import type { Module, Records } from "../modules/module.ts";
 import type { Reply } from "../reply/reply.ts";
 import type { MachineConfig } from "../state/config.ts";
+import type { KeyType } from "../state/headers.ts";
 import type { Keyspace } from "../state/keyspace.ts";
 import type { State } from "../state/state.ts";
 import type { Random } from "./random.ts";
@@ -50,6 +52,10 @@ export type CommandFlag =
   | "admin"
   /** Reads or removes all keys at once. Users can be denied such commands. */
   | "dangerous"
+  /** A write that never changes a key. It does not count in `Machine.commandCount`. */
+  | "changes-no-keys"
+  /** A replica whose state has diverged still answers this read, so that operators can sign in. */
+  | "when-diverged"
   /** Executed by the server for the connection. The machine never runs it. */
   | "connection";
 
@@ -122,6 +128,13 @@ export interface CommandDefinition {
   readonly needsStreams?: boolean;
   /** The arguments with which the server repeats the command. `query` reads the state of the first reply. */
   repeatedArguments?(args: Arguments, query: (words: Arguments) => Reply): Arguments;
+  /** The command reads a whole value of this type, if `args` follow the key. CHANGES.VALUES uses it. */
+  readonly readsWhole?: { readonly type: KeyType; readonly args: Arguments };
+  /**
+   * For a command that carries another command of the log: runs instead of `run`, outside of sessions, budgets and permissions.
+   * Returns the reply, or the command to run in its place.
+   */
+  unwrap?(context: CommandContext, args: Arguments): Reply | LoggedCommand;
   run(context: CommandContext, args: Arguments): Reply;
 }
 

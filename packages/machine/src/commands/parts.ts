@@ -1,14 +1,50 @@
 // The command that carries a part of a large command.
-import { type CommandFamily, NO_KEYS } from "./command.ts";
-import { CommandError } from "./command-error.ts";
+import { isRejection } from "@quorate/core";
+import { type ByteString, bytesOf } from "../bytes/byte-string.ts";
+import { decodeLogged, type LoggedCommand } from "../bytes/logged-command.ts";
+import { errorReply, OK, type Reply } from "../reply/reply.ts";
+import { PART_ID_BYTES_MAX, PARTS_MAX } from "../state/parts.ts";
+import { type Arguments, type CommandContext, type CommandFamily, NO_KEYS } from "./command.ts";
+import { CommandError, noPermission, wrongArity } from "./command-error.ts";
+
+/** A member makes such a command for each part of a client's command. */
+export const PART = "PART";
+
+const partNumber = (word: ByteString): number => (/^[0-9]{1,9}$/.test(word) ? Number(word) : Number.NaN);
+
+/** Stores a part. Returns the whole command after its last part. */
+function takePart(
+  { config, isAdministrator, state: { parts } }: CommandContext,
+  args: Arguments,
+): Reply | LoggedCommand {
+  const [id = "", numberWord = "", countWord = "", bytes] = args;
+  const [number, count] = [partNumber(numberWord), partNumber(countWord)];
+  if (bytes === undefined || args.length > 4) return errorReply(wrongArity(PART).reply);
+  // The whole command names its own user.
+  if (!isAdministrator) return errorReply(noPermission(PART));
+  if (id.length > PART_ID_BYTES_MAX || !(number < count && count <= PARTS_MAX))
+    return errorReply(
+      `ERR a part needs an id of at most ${PART_ID_BYTES_MAX} bytes, and a number below a count of at most ${PARTS_MAX}`,
+    );
+  if (!parts.add({ id, number, bytes }))
+    return errorReply("OVERLOADED too many large commands at once; the command was not applied; send it again later");
+  if (number + 1 < count) return OK;
+  const whole = parts.take(id, count);
+  if (whole !== undefined && whole.length > config.commandBytesMax)
+    return errorReply(`ERR the command is larger than ${config.commandBytesMax} bytes; split it`);
+  const command = whole === undefined ? undefined : decodeLogged(bytesOf(whole));
+  if (command === undefined || isRejection(command))
+    return errorReply("ERR the parts of the command are incomplete; it was not applied");
+  return command;
+}
 
 export const partCommands: CommandFamily = {
   name: "parts",
   title: "Large commands",
   commands: [
-    // The runner handles it. Users that may run it may run everything, because the part contains the name of a user.
+    // Users that may run it may run everything, because the part contains the name of a user.
     {
-      name: "PART",
+      name: PART,
       arity: 5,
       flags: ["write", "admin", "no-multi"],
       keys: NO_KEYS,
@@ -22,6 +58,7 @@ export const partCommands: CommandFamily = {
           reply: "(error) ERR the parts of the command are incomplete; it was not applied",
         },
       ],
+      unwrap: takePart,
       run: () => {
         throw new CommandError("ERR 'part' cannot be run here");
       },

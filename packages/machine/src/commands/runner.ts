@@ -9,18 +9,16 @@ import {
   type CommitIndex,
   encodeCommand,
   InvariantError,
-  isRejection,
   type Millis,
 } from "@quorate/core";
 import { type ByteString, bytesOf, utf8 } from "../bytes/byte-string.ts";
-import { decodeLogged, type LoggedCommand } from "../bytes/logged-command.ts";
+import type { LoggedCommand } from "../bytes/logged-command.ts";
 import type { Module, Records } from "../modules/module.ts";
 import { ModuleRecords } from "../modules/module-records.ts";
-import { errorReply, OK, type Reply, replyBytes } from "../reply/reply.ts";
+import { errorReply, type Reply, replyBytes } from "../reply/reply.ts";
 import type { MachineConfig } from "../state/config.ts";
 import { databaseOf } from "../state/databases.ts";
 import { DeadlinePassed, type Keyspace } from "../state/keyspace.ts";
-import { PART_ID_BYTES_MAX, PARTS_MAX } from "../state/parts.ts";
 import { isForeign, REPLY_DEFERRED } from "../state/sessions.ts";
 import type { Savepoint, State } from "../state/state.ts";
 import { runSteps } from "../steps.ts";
@@ -51,9 +49,6 @@ import { type CommandTable, keysOf, type TableEntry } from "./table.ts";
 /** Whether the signature of a message is valid for a client's public key. */
 export type VerifyClient = (key: Uint8Array, message: Uint8Array, signature: Uint8Array) => boolean;
 
-/** A member makes such a command for a part of a client's command; clients cannot run it. */
-export const PART = "PART";
-
 /** Replies up to this size are returned even if the commit's limit for replies is reached. */
 const SHORT_REPLY_BYTES = 1024;
 
@@ -83,6 +78,8 @@ export class Runner implements CommandContext {
   scriptObserver: ScriptObserver | undefined;
   /** Messages of this commit. */
   messages: Message[] = [];
+  /** Commands of this commit that may have changed keys. */
+  commandCount = 0;
   /** The modules whose records this commit has used, by name. */
   readonly recordsInUse: Map<string, Records> = new Map();
   /** The commands in use, in lower and upper case. `toLowerCase` makes a new string, which a map must hash. */
@@ -112,6 +109,7 @@ export class Runner implements CommandContext {
   /** `aheadMs` is for the commands of timers. */
   beginCommit(context: ApplyContext, aheadMs: Millis): void {
     this.#begin(context, context.time, aheadMs);
+    this.commandCount = 0;
     this.state.budget.beginCommit();
   }
 
@@ -150,7 +148,10 @@ export class Runner implements CommandContext {
     // A Byzantine author can state any value. Unix times must not become negative.
     this.aheadMs = Math.min(aheadMs, this.time);
     this.#replyBytesMax = Math.min(this.config.replyBytesMax, Math.max(this.#replyBytesLeft, SHORT_REPLY_BYTES));
-    const reply = command.words[0] === PART ? this.#takePart(command) : this.#answer(command);
+    const name = command.words[0] ?? "";
+    const found = databaseOf(name) === 0 ? this.find(name) : undefined;
+    if (found?.flags.includes("changes-no-keys") !== true) this.commandCount++;
+    const reply = found?.unwrap === undefined ? this.#answer(command, found) : this.#unwrap(found, command);
     const bytes = replyBytes(reply, this.#replyBytesMax);
     // Only a reply that a session has kept can be so large. The client can request it again.
     if (bytes > this.#replyBytesMax && reply.kind !== "error") {
@@ -162,38 +163,21 @@ export class Runner implements CommandContext {
     return reply;
   }
 
-  /** Runs a large command when its last part is here. */
-  #takePart({ words }: LoggedCommand): Reply {
-    const [, id = "", numberWord = "", countWord = "", bytes] = words;
-    const [number, count] = [partNumber(numberWord), partNumber(countWord)];
-    if (bytes === undefined || words.length > 5) return errorReply(wrongArity(PART).reply);
-    // The whole command names its own user.
-    if (!this.isAdministrator) return errorReply(noPermission(PART));
-    if (id.length > PART_ID_BYTES_MAX || !(number < count && count <= PARTS_MAX))
-      return errorReply(
-        `ERR a part needs an id of at most ${PART_ID_BYTES_MAX} bytes, and a number below a count of at most ${PARTS_MAX}`,
-      );
-    const { parts } = this.state;
+  #unwrap(carrier: TableEntry, { words }: LoggedCommand): Reply {
     this.state.mark();
-    if (!parts.add({ id, number, bytes }))
-      return errorReply("OVERLOADED too many large commands at once; the command was not applied; send it again later");
-    if (number + 1 < count) return OK;
-    const whole = parts.take(id, count);
-    const { commandBytesMax } = this.config;
-    if (whole !== undefined && whole.length > commandBytesMax)
-      return errorReply(`ERR the command is larger than ${commandBytesMax} bytes; split it`);
-    const command = whole === undefined ? undefined : decodeLogged(bytesOf(whole));
-    if (command === undefined || isRejection(command))
-      return errorReply("ERR the parts of the command are incomplete; it was not applied");
-    this.user = command.user;
-    return this.#answer(command);
+    const inner = carrier.unwrap!(this, words.slice(1));
+    if ("kind" in inner) return inner;
+    this.user = inner.user;
+    return this.#answer(inner);
   }
 
-  #answer(command: LoggedCommand): Reply {
+  #answer(command: LoggedCommand, found?: TableEntry): Reply {
     const isLate = command.notAfter < this.time;
     if (command.session === undefined)
-      return isLate ? errorReply("REJECTED the command expired before it was applied") : this.#attempt(command.words);
-    const run = (): Reply => this.#attempt(command.words);
+      return isLate
+        ? errorReply("REJECTED the command expired before it was applied")
+        : this.#attempt(command.words, found);
+    const run = (): Reply => this.#attempt(command.words, found);
     // The session's records are written outside the command, so undoing the command does not undo them.
     this.state.mark();
     return (
@@ -329,7 +313,7 @@ export class Runner implements CommandContext {
       : errorReply("NOPERM the command has no valid signature by the session's client key");
   }
 
-  #attempt(located: readonly ByteString[]): Reply {
+  #attempt(located: readonly ByteString[], found?: TableEntry): Reply {
     const database = databaseOf(located[0]);
     const words = database === 0 ? located : located.slice(1);
     const { budget } = this.state;
@@ -339,7 +323,7 @@ export class Runner implements CommandContext {
     if (database !== 0) this.state.select(database);
     try {
       budget.step(words.length);
-      return this.#run(this.#checked(words), words);
+      return this.#run(this.#checked(words, found), words);
     } catch (error) {
       this.state.rollback(before);
       this.messages.length = messages;
@@ -433,8 +417,6 @@ export class Runner implements CommandContext {
  */
 export const isStackOverflow = (error: unknown): boolean =>
   error instanceof RangeError && error.message.startsWith("Maximum call stack size exceeded");
-
-const partNumber = (word: ByteString): number => (/^[0-9]{1,9}$/.test(word) ? Number(word) : Number.NaN);
 
 /** Such a command has nothing to undo. Other reads may call commands that write. */
 const isPlainRead = (command: CommandDefinition | undefined): boolean =>

@@ -164,7 +164,7 @@ export const userCommands: CommandFamily = {
     {
       name: "USER.GET",
       arity: 2,
-      flags: ["readonly", "no-multi", "admin"],
+      flags: ["readonly", "no-multi", "admin", "when-diverged"],
       keys: NO_KEYS,
       summary: "Returns the state, password and token hashes, and permissions of a user. Null if there is none.",
       syntax: "USER.GET name",
@@ -194,7 +194,7 @@ export const userCommands: CommandFamily = {
     {
       name: "USER.LIST",
       arity: 1,
-      flags: ["readonly", "no-multi", "admin"],
+      flags: ["readonly", "no-multi", "admin", "when-diverged"],
       keys: NO_KEYS,
       summary: "Returns the names of all users in order. Without users, every client has all permissions.",
       syntax: "USER.LIST",
@@ -208,7 +208,7 @@ export const userCommands: CommandFamily = {
     {
       name: "USER.OF",
       arity: 2,
-      flags: ["readonly", "no-multi", "admin"],
+      flags: ["readonly", "no-multi", "admin", "when-diverged"],
       keys: NO_KEYS,
       summary: "Returns the user whose token has this SHA-256 hash; null if there is none.",
       syntax: "USER.OF sha256",
@@ -224,7 +224,7 @@ export const userCommands: CommandFamily = {
     {
       name: "USER.REVISION",
       arity: 1,
-      flags: ["readonly", "no-multi", "admin", "fast"],
+      flags: ["readonly", "no-multi", "admin", "when-diverged", "fast"],
       keys: NO_KEYS,
       summary: "Returns the number of changes of users so far.",
       syntax: "USER.REVISION",

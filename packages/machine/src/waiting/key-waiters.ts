@@ -20,7 +20,6 @@ import { databaseOf, databasePrefix, locatedWords } from "../state/databases.ts"
 import type { ChangeReader } from "./change-reader.ts";
 import type { ObservedState } from "./observed-state.ts";
 
-const COUNTS: Readonly<Record<string, string>> = { list: "LLEN", zset: "ZCARD" };
 /** Limits for different keys, and for the keys of all commands together. After FLUSHALL the replica reads each key. */
 const KEYS_MAX = 65_536;
 const WAITS_MAX = 1_000_000;
@@ -105,17 +104,17 @@ export class KeyWaiter {
 
   /** `isWriting`: writes of this replica are under way. They may add elements, and the first attempt needs no round of its own. */
   start(isWriting: boolean): void {
-    const exists = ["EXISTS", ...this.#keys];
+    const sizes = ["CHANGES.SIZES", ...this.#keys];
     const maySleep = this.isNumbered ? !this.#isApplied : this.#isPlainPop && !isWriting;
-    if (!maySleep || !isZero(this.#waiters.query(this.#command.database, exists))) {
+    if (!maySleep || !areMissing(this.#waiters.query(this.#command.database, sizes))) {
       this.#command.run(this.#words, false);
       return;
     }
     this.#state = "asleep";
     if (this.isNumbered) return;
     // The state of this replica may be out of date.
-    this.#command.read(exists, (reply) => {
-      if (isZero(reply)) this.#foundNothing = true;
+    this.#command.read(sizes, (reply) => {
+      if (areMissing(reply)) this.#foundNothing = true;
       else if (!this.#foundNothing) this.wake();
     });
   }
@@ -207,7 +206,16 @@ export class KeyWaiter {
   }
 }
 
-const isZero = (reply: Reply | undefined): boolean => reply?.kind === "integer" && Number(reply.value) === 0;
+/** The keys in a reply of CHANGES.SIZES; undefined if the read failed. */
+function sizesIn(reply: Reply | undefined): readonly { readonly type: string; readonly size: number }[] | undefined {
+  if (reply?.kind !== "array") return undefined;
+  return reply.items.map((item) => {
+    const [type, size] = item.kind === "array" ? item.items : [];
+    return { type: type?.kind === "bulk" ? type.value : "", size: size?.kind === "integer" ? Number(size.value) : 0 };
+  });
+}
+
+const areMissing = (reply: Reply | undefined): boolean => sizesIn(reply)?.every(({ type }) => type === "none") === true;
 
 export class KeyWaiters {
   readonly #state: ObservedState;
@@ -281,11 +289,12 @@ export class KeyWaiters {
       const waiting = this.#byKey.get(name);
       if (waiting === undefined) continue;
       if (this.#numbered > 0) for (const waiter of waiting) waiter.wakeIfApplied();
-      const type = this.#queryKey("TYPE", name);
+      const database = databaseOf(name);
+      const key = sizesIn(this.query(database, ["CHANGES.SIZES", name.slice(databasePrefix(database).length)]))?.[0];
       // All readers of a stream get its entries.
-      const isStream = type?.kind !== "simple" || type.text === "stream";
+      const isStream = key === undefined || key.type === "stream";
       if (!isStream) for (const waiter of waiting) waiter.lose();
-      let count = isStream ? waiting.size : this.#countElements(name, type.text);
+      let count = isStream ? waiting.size : key.size;
       for (const waiter of waiting) {
         if (count <= 0) break;
         waiter.wake();
@@ -298,17 +307,6 @@ export class KeyWaiters {
   query(database: number, words: readonly ByteString[]): Reply | undefined {
     const outcome = this.#state.readStale(locatedWords(database, words).map(bytesOf));
     return outcome.kind === "reply" ? outcome.reply : undefined;
-  }
-
-  #countElements(name: ByteString, type: string): number {
-    const command = COUNTS[type];
-    const count = command === undefined ? undefined : this.#queryKey(command, name);
-    return count?.kind === "integer" ? Number(count.value) : 0;
-  }
-
-  #queryKey(command: string, name: ByteString): Reply | undefined {
-    const database = databaseOf(name);
-    return this.query(database, [command, name.slice(databasePrefix(database).length)]);
   }
 }
 

@@ -196,8 +196,10 @@ export class Consensus {
   readStale(words: Words, user: string): Outcome {
     // The state is closed by then, but servers that are closing still read.
     if (this.#isStopped) return { kind: "refused", reason: "stopping" };
-    // Operators must still be able to sign in, and ask what is wrong.
-    if (this.#runtime.availability === "diverged" && !byteString(words[0]!).startsWith("USER.")) return this.#refusal();
+    if (this.#runtime.availability === "diverged") {
+      const command = this.#options.machine.commands.get(byteString(words[0]!).toLowerCase());
+      if (command?.flags.includes("when-diverged") !== true) return this.#refusal();
+    }
     try {
       return this.#reads.stale(words, user);
     } catch (error) {

@@ -170,7 +170,9 @@ export class Tracking {
     if (!client.transaction.isOpen || ENDS_TRANSACTION.has(command.name)) state.caching = undefined;
     for (const key of keys) this.#open(state, key);
     return (reply, index) => {
-      const mayChangeKeys = command.flags.includes("write") ? command.name !== "PUBLISH" : command.name === "EXEC";
+      const mayChangeKeys = command.flags.includes("write")
+        ? !command.flags.includes("changes-no-keys")
+        : command.name === "EXEC";
       if (mayChangeKeys) state.writtenAt = index;
       if (reply.kind === "simple" && reply.text === "QUEUED") for (const key of keys) state.queued.push(key);
       // Other scripts of the same commit may have been the ones that read. That costs a message, and does no harm.

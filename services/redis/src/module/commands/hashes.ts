@@ -136,6 +136,7 @@ export const hashCommands: CommandFamily = {
       arity: 2,
       flags: ["readonly"],
       keys: FIRST_KEY,
+      readsWhole: { type: "hash", args: [] },
       summary: "Returns all fields of a hash with their values.",
       syntax: "HGETALL key",
       examples: [

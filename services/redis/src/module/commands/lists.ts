@@ -224,6 +224,7 @@ export const listCommands: CommandFamily = {
       arity: 4,
       flags: ["readonly"],
       keys: FIRST_KEY,
+      readsWhole: { type: "list", args: ["0", "-1"] },
       summary:
         "Returns the elements of a list between two positions, both included. Negative positions count from the end.",
       syntax: "LRANGE key start stop",

@@ -9,7 +9,7 @@ export const messageCommands: CommandFamily = {
     {
       name: "PUBLISH",
       arity: 3,
-      flags: ["write", "fast"],
+      flags: ["write", "fast", "changes-no-keys"],
       keys: NO_KEYS,
       summary:
         "Sends a message to the subscribers of a channel on all replicas. Returns their number; 0 in scripts and `TXN`.",
@@ -27,7 +27,7 @@ export const messageCommands: CommandFamily = {
     {
       name: "SPUBLISH",
       arity: 3,
-      flags: ["write", "fast"],
+      flags: ["write", "fast", "changes-no-keys"],
       keys: FIRST_KEY,
       summary: "As PUBLISH, for clients that use SSUBSCRIBE.",
       syntax: "SPUBLISH shardchannel message",

@@ -199,6 +199,7 @@ export const setCommands: CommandFamily = {
       arity: 2,
       flags: ["readonly"],
       keys: FIRST_KEY,
+      readsWhole: { type: "set", args: [] },
       summary: "Returns all members of a set.",
       syntax: "SMEMBERS key",
       examples: [

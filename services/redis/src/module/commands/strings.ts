@@ -148,6 +148,7 @@ export const stringCommands: CommandFamily = {
       arity: 2,
       flags: ["readonly", "fast"],
       keys: FIRST_KEY,
+      readsWhole: { type: "string", args: [] },
       summary: "Returns the value of a string.",
       syntax: "GET key",
       examples: [

@@ -267,6 +267,7 @@ export const zsetRanges: readonly CommandDefinition[] = [
     arity: -4,
     flags: ["readonly"],
     keys: FIRST_KEY,
+    readsWhole: { type: "zset", args: ["0", "-1", "WITHSCORES"] },
     summary:
       "Returns members by rank, by score (BYSCORE) or by member (BYLEX), in ascending order, or in descending order with REV. Negative ranks count from the end. With REV, the higher bound comes first.",
     syntax: "ZRANGE key start stop [BYSCORE | BYLEX] [REV] [LIMIT offset count] [WITHSCORES]",
