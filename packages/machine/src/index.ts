@@ -47,22 +47,23 @@ export {
 } from "./commands/command.ts";
 export {
   CommandError,
-  errorWith,
-  indexOutOfRange,
-  invalidExpire,
-  NOT_FROM_SCRIPT,
-  noPermission,
-  noSuchKey,
-  notAFloat,
-  OUT_OF_MEMORY,
+  DeclaredError,
+  type DeclaredErrors,
+  declareErrors,
   OverBudget,
+} from "./commands/command-error.ts";
+export {
+  errors as kernelErrors,
+  noPermission,
+  OUT_OF_MEMORY,
+  shown,
   syntaxError,
   unknownCommand,
   untilZero,
   wouldExceed,
   wrongArity,
   wrongType,
-} from "./commands/command-error.ts";
+} from "./commands/errors.ts";
 export { globOf, PATTERN_BYTES_MAX } from "./commands/glob.ts";
 export { kernelModule } from "./commands/kernel.ts";
 export { PART } from "./commands/parts.ts";
@@ -93,6 +94,7 @@ export {
 export { guardModules } from "./modules/guard.ts";
 export type { Module, Records } from "./modules/module.ts";
 export { type EntriesOptions, type Json, type ModuleState, Refusal } from "./modules/module-state.ts";
+export { verbatimReply } from "./reply/error-words.ts";
 export { packReply, unpackReply } from "./reply/pack-reply.ts";
 export { formatDouble, printReply, quote } from "./reply/print-reply.ts";
 export {
@@ -101,6 +103,7 @@ export {
   bulkOrNull,
   double,
   EMPTY_ARRAY,
+  type ErrorReply,
   errorReply,
   integer,
   NULL,

@@ -1,4 +1,5 @@
 export { Digests } from "./digest/digests.ts";
+export { errorWords } from "./reply/error-words.ts";
 export { META_KEY } from "./state/layout.ts";
 export { unpackMeta } from "./state/meta.ts";
 export { ENTRIES_MAX } from "./state/tree-node.ts";

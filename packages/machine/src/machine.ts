@@ -22,6 +22,7 @@ import { byteString, utf8 } from "./bytes/byte-string.ts";
 import { decodeLogged } from "./bytes/logged-command.ts";
 import { readU48 } from "./bytes/packing.ts";
 import type { Message, ScriptObserver } from "./commands/command.ts";
+import { errors } from "./commands/errors.ts";
 import { Random } from "./commands/random.ts";
 import { isStackOverflow, Runner, type VerifyClient } from "./commands/runner.ts";
 import { type CommandTable, commandTable } from "./commands/table.ts";
@@ -30,7 +31,7 @@ import { Digests } from "./digest/digests.ts";
 import { Restoration, snapshotOf, verify } from "./machine-snapshot.ts";
 import type { Module } from "./modules/module.ts";
 import { ownerOfDeadline } from "./modules/module-records.ts";
-import { errorReply, type Reply } from "./reply/reply.ts";
+import type { Reply } from "./reply/reply.ts";
 import { checkConfig, DEFAULT_CONFIG, type MachineConfig } from "./state/config.ts";
 import { evict, isEvicting } from "./state/eviction.ts";
 import { DeadlinePassed } from "./state/keyspace.ts";
@@ -199,7 +200,7 @@ export class Machine {
         const command = decodeLogged(envelope);
         answers.push(
           isRejection(command)
-            ? errorReply(`ERR invalid command: ${printRejection(command)}`)
+            ? errors.invalidCommand.reply(printRejection(command))
             : runner.runLogged(command, group),
         );
         yield;
@@ -262,7 +263,7 @@ export class Machine {
       if (error instanceof DeadlinePassed) return { deadline: error.at };
       if (error instanceof StoreFailure && !isStackOverflow(error.cause)) throw error;
       const cause = utf8(String(error).slice(0, CAUSE_LENGTH_MAX)).replace(/[\r\n]/g, " ");
-      return { reply: errorReply(`ERR the query failed because of a defect; please report it: ${cause}`) };
+      return { reply: errors.queryDefect.reply(cause) };
     } finally {
       state.rollback(before);
       if (state.isFull) this.flush();

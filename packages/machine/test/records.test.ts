@@ -2,6 +2,7 @@ import { InvariantError } from "@quorate/core";
 import { Driver } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 import { type CommandDefinition, NO_KEYS } from "../src/commands/command.ts";
+import { syntaxError } from "../src/commands/errors.ts";
 import { type CommandContext, CommandError, guardModules, MemoryStore, type Module } from "../src/index.ts";
 import { array, bulk, OK } from "../src/reply/reply.ts";
 
@@ -24,7 +25,7 @@ function notes(name: string, hooks: Hooks = {}): Module {
   const write = (word: string, run: (context: CommandContext, key: string, value: string) => void) =>
     command(word, "write", (context, [key = "", value = "", end]) => {
       run(context, key, value);
-      if (end === "fail") throw new CommandError("ERR failed");
+      if (end === "fail") throw syntaxError();
       return OK;
     });
   const commands = [

@@ -2,6 +2,7 @@
 
 import { decodeCommand, encodeCommand, isRejection } from "@quorate/core";
 import { ClusterClock } from "@quorate/engine/internals";
+import type { DeclaredError } from "@quorate/machine";
 import { KeyWaiters, type Machine, type TableEntry } from "@quorate/machine";
 import type { TimedFault } from "../src/fault/fault.ts";
 import type { ExerciseFactory } from "../src/machine/exercise.ts";
@@ -186,7 +187,7 @@ export const MACHINE_CANARIES: readonly Canary[] = [
       try {
         return run(context, args);
       } catch (error) {
-        return { kind: "error", text: String((error as { readonly reply?: string }).reply) };
+        return (error as DeclaredError).declared;
       }
     }),
   }),

@@ -1,7 +1,8 @@
 // Parsers for arguments. They accept what Redis accepts and return its error texts.
 import type { ByteString } from "../bytes/byte-string.ts";
 import type { Arguments } from "./command.ts";
-import { CommandError, notAFloat, notAnInteger, syntaxError } from "./command-error.ts";
+import type { DeclaredError } from "./command-error.ts";
+import { errors, syntaxError } from "./errors.ts";
 
 export const INT64_MAX = 9223372036854775807n;
 export const INT64_MIN: bigint = -9223372036854775808n;
@@ -21,14 +22,14 @@ export function parseInt64(arg: ByteString): bigint | undefined {
   return value < INT64_MIN || value > INT64_MAX ? undefined : value;
 }
 
-export function int64(arg: ByteString, refusal: () => CommandError = notAnInteger): bigint {
+export function int64(arg: ByteString, refusal: () => DeclaredError = errors.notAnInteger): bigint {
   const value = parseInt64(arg);
   if (value === undefined) throw refusal();
   return value;
 }
 
 /** A 64-bit integer as a number, for counts and positions. Above 2^53 it is rounded, which has no effect there. */
-export function integerArgument(arg: ByteString, refusal: () => CommandError = notAnInteger): number {
+export function integerArgument(arg: ByteString, refusal: () => DeclaredError = errors.notAnInteger): number {
   return arg === "-1" ? -1 : (shortNatural(arg) ?? Number(int64(arg, refusal)));
 }
 
@@ -45,12 +46,9 @@ function shortNatural(arg: ByteString): number | undefined {
 }
 
 /** An integer from `min` to `max`. Redis has two error texts for values out of range. */
-export function rangedInteger(arg: ByteString, min: number, max: number, text?: string): number {
-  const refusal = (): CommandError => (text === undefined ? notAnInteger() : new CommandError(text));
+export function rangedInteger(arg: ByteString, min: number, max: number, refusal?: () => DeclaredError): number {
   const value = integerArgument(arg, refusal);
-  if (value < min || value > max) {
-    throw text === undefined ? new CommandError(`ERR value is out of range, must be positive`) : refusal();
-  }
+  if (value < min || value > max) throw (refusal ?? errors.notPositive)();
   return value;
 }
 
@@ -80,7 +78,7 @@ export function strtod(text: ByteString): number | undefined {
   return hex === null || `${hex[2]}${hex[3] ?? ""}` === "" ? undefined : parseHex(hex);
 }
 
-export function doubleArgument(arg: ByteString, refusal: () => CommandError = notAFloat): number {
+export function doubleArgument(arg: ByteString, refusal: () => DeclaredError = errors.notAFloat): number {
   const value = parseDouble(arg);
   if (value === undefined) throw refusal();
   return value;
@@ -100,7 +98,7 @@ function parseHex([, sign, whole = "", fraction = "", exponent = "0"]: RegExpExe
 
 /** The number of elements to pop. */
 export function popCount(arg: ByteString): number {
-  return rangedInteger(arg, 0, Infinity, "ERR value is out of range, must be positive");
+  return rangedInteger(arg, 0, Infinity, errors.notPositive);
 }
 
 interface MultiPop<End> {
@@ -111,14 +109,14 @@ interface MultiPop<End> {
 
 /** The arguments of LMPOP and ZMPOP: `numkeys key [key ...] end [COUNT count]`. `parseEnd` parses the end or throws. */
 export function multiPopArguments<End>(args: Arguments, parseEnd: (arg: ByteString) => End): MultiPop<End> {
-  const keyCount = rangedInteger(args[0]!, 1, Infinity, "ERR numkeys should be greater than 0");
+  const keyCount = rangedInteger(args[0]!, 1, Infinity, errors.keyCountNotPositive);
   const [endWord, option, wanted, ...rest] = args.slice(1 + keyCount);
   if (endWord === undefined) throw syntaxError();
   const keys = args.slice(1, 1 + keyCount);
   const end = parseEnd(endWord);
   if (option === undefined) return { keys, end, count: 1 };
   if (word(option) !== "count" || wanted === undefined) throw syntaxError();
-  const count = rangedInteger(wanted, 1, Infinity, "ERR count should be greater than 0");
+  const count = rangedInteger(wanted, 1, Infinity, errors.countNotPositive);
   if (rest.length > 0) throw syntaxError();
   return { keys, end, count };
 }

@@ -4,7 +4,7 @@ import { array, bulk, integer, NULL, type Reply, replyBytes } from "../reply/rep
 import type { KeyEntry, KeyType } from "../state/headers.ts";
 import { rangedInteger, word } from "./arguments.ts";
 import { ALL_KEYS, type CommandContext, type CommandFamily, FIRST_KEY, NO_KEYS } from "./command.ts";
-import { CommandError, syntaxError } from "./command-error.ts";
+import { errors, syntaxError } from "./errors.ts";
 import type { CommandTable, TableEntry } from "./table.ts";
 
 export const changeCommands: CommandFamily = {
@@ -43,18 +43,17 @@ export const changeCommands: CommandFamily = {
         { run: "CHANGES.READ 9", reply: "(error) GAP the last revision is 1" },
       ],
       run({ state }, [from, ...rest]) {
-        const revision = rangedInteger(from!, 1, 2 ** 48 - 1, "ERR a revision must be a positive integer");
+        const revision = rangedInteger(from!, 1, 2 ** 48 - 1, errors.revisionNotPositive);
         const withEffects = word(rest.at(-1)) === "witheffects";
         if (withEffects) rest.pop();
         let limit = 100;
         if (rest.length > 0) {
           if (rest.length !== 2 || word(rest[0]) !== "count") throw syntaxError();
-          limit = rangedInteger(rest[1]!, 1, COUNT_MAX, `ERR COUNT must be from 1 to ${COUNT_MAX}`);
+          limit = rangedInteger(rest[1]!, 1, COUNT_MAX, () => errors.changeCountRange(COUNT_MAX));
         }
         const page = state.log.read(revision, limit);
-        if (page.kind === "compacted")
-          throw new CommandError(`COMPACTED the first revision in the log is ${page.first}`);
-        if (page.kind === "gap") throw new CommandError(`GAP the last revision is ${page.last}`);
+        if (page.kind === "compacted") throw errors.compacted(page.first);
+        if (page.kind === "gap") throw errors.revisionGap(page.last);
         const changes = page.changes.map((change) =>
           array([
             integer(change.revision),

@@ -1,8 +1,14 @@
-// Error replies of commands. A command that throws `CommandError` is undone, and the text is its reply. If Redis has
-// the same error, the text is Redis's, because clients may parse it.
+// Errors of commands. A module declares its errors once, with `declareErrors`. A command that throws one is undone, and the error
+// is its reply.
+import { invariant } from "@quorate/core";
 import type { ByteString } from "../bytes/byte-string.ts";
+import { declaredReply, errorWords } from "../reply/error-words.ts";
+import { bulk, type ErrorReply } from "../reply/reply.ts";
 
-/** The first word of `reply` is the error code. */
+/**
+ * An error in plain words, for servers. The first word of `reply` is the code. In the machine, it counts as a defect of the
+ * command, and the client does not get the words.
+ */
 export class CommandError extends Error {
   override readonly name: string = "CommandError";
   readonly reply: ByteString;
@@ -13,58 +19,69 @@ export class CommandError extends Error {
   }
 }
 
+/** The error of a command in the machine. */
+export class DeclaredError extends CommandError {
+  override readonly name: string = "DeclaredError";
+  readonly declared: ErrorReply;
+
+  constructor(declared: ErrorReply) {
+    super(declared.text);
+    this.declared = declared;
+  }
+}
+
 /**
  * A command exceeds a limit of the whole commit. If it is nested, undoing only this command would not help, so the
  * outermost command fails.
  */
-export class OverBudget extends CommandError {
+export class OverBudget extends DeclaredError {
   override readonly name: string = "OverBudget";
 }
 
-export const wouldExceed = (replyBytesMax: number): OverBudget =>
-  new OverBudget(`ERR the reply would exceed the maximum of ${replyBytesMax} bytes`);
-export const keyTooLong = (keyBytesMax: number): CommandError =>
-  new CommandError(`ERR key exceeds the maximum of ${keyBytesMax} bytes`);
-export const syntaxError = (): CommandError => new CommandError("ERR syntax error");
-export const notAnInteger = (): CommandError => new CommandError("ERR value is not an integer or out of range");
-export const notAFloat = (): CommandError => new CommandError("ERR value is not a valid float");
-export const noSuchKey = (): CommandError => new CommandError("ERR no such key");
-export const indexOutOfRange = (): CommandError => new CommandError("ERR index out of range");
-export const wrongType = (): CommandError =>
-  new CommandError("WRONGTYPE Operation against a key holding the wrong kind of value");
-export const OUT_OF_MEMORY: ByteString = "OOM command not allowed when used memory > 'maxmemory'.";
-export const NOT_FROM_SCRIPT: ByteString = "ERR This Redis command is not allowed from script";
-export const noPermission = (name: string): ByteString =>
-  `NOPERM this user has no permissions to run the '${name.toLowerCase()}' command`;
-export const wrongArity = (name: string): CommandError =>
-  new CommandError(`ERR wrong number of arguments for '${name.toLowerCase()}' command`);
-export const invalidExpire = (name: string): CommandError =>
-  new CommandError(`ERR invalid expire time in '${name.toLowerCase()}' command`);
+/** Data, never words: arguments enter the digest. To quote another error, pass its reply. */
+type Argument = ByteString | number | bigint | ErrorReply;
 
-/** Bytes of an argument in an error. To replace millions of line breaks would take seconds. */
-const SHOWN_BYTES_MAX = 4096;
+/** One argument for each of `{0}`, `{1}`, ... in the words. */
+type ArgumentsOf<Words, Found extends Argument[] = []> = Words extends `${string}{${Found["length"]}}${string}`
+  ? ArgumentsOf<Words, [...Found, Argument]>
+  : Found;
+
+export type DeclaredErrors<Table> = {
+  readonly [Name in keyof Table]: {
+    /** The error to throw. */
+    (...args: ArgumentsOf<Table[Name]>): DeclaredError;
+    /** The error to return. */
+    reply(...args: ArgumentsOf<Table[Name]>): ErrorReply;
+  };
+};
 
 /**
- * An error text that contains arguments, as a template. Redis prints an argument up to its first zero byte, and without
- * line breaks, because errors of the protocol have none.
+ * Declares the errors of a module. Call it once, at the top level of a file. The id of an error consists of its code and both
+ * names: `SOLDOUT tickets.soldOut`. Ids and arguments are part of the state; the other words are not.
+ *
+ * @example
+ * const errors = declareErrors("tickets", { soldOut: "SOLDOUT '{0}' has only {1} seats" });
+ * throw errors.soldOut(show, seats);
  */
-export function errorWith(texts: TemplateStringsArray, ...args: readonly ByteString[]): CommandError {
-  const text = texts.map((each, at) => each + untilZero((args[at] ?? "").slice(0, SHOWN_BYTES_MAX))).join("");
-  return new CommandError(text.replace(/[\r\n]/g, " "));
-}
-
-/** The error for an unknown command, with its first arguments. */
-export function unknownCommand([name, ...args]: readonly ByteString[]): CommandError {
-  let shown = "";
-  for (const arg of args) {
-    if (shown.length >= 128) break;
-    shown += `'${untilZero(arg).slice(0, 128 - shown.length)}' `;
-  }
-  return errorWith`ERR unknown command '${untilZero(name!).slice(0, 128)}', with args beginning with: ${shown}`;
-}
-
-/** The text before the first zero byte. Redis parses cursors and prints errors as C strings. */
-export function untilZero(arg: ByteString): ByteString {
-  const end = arg.indexOf("\0");
-  return end < 0 ? arg : arg.slice(0, end);
+export function declareErrors<const Table extends Readonly<Record<string, string>>>(
+  module: string,
+  table: Table,
+): DeclaredErrors<Table> {
+  const entries = Object.entries(table).map(([name, words]) => {
+    const code = /^[A-Z]+(?= [ -~]+$)/.exec(words)?.[0];
+    invariant(
+      code !== undefined,
+      () => `the error ${module}.${name} must be one line of ASCII that begins with a code in capitals`,
+    );
+    const id = `${code} ${module}.${name}`;
+    invariant(!errorWords.has(id), () => `two errors have the id ${id}`);
+    errorWords.set(id, words);
+    const reply = (...args: readonly Argument[]): ErrorReply =>
+      declaredReply(
+        id,
+        args.map((arg) => (typeof arg === "object" ? arg : bulk(String(arg)))),
+      );
+    return [name, Object.assign((...args: readonly Argument[]) => new DeclaredError(reply(...args)), { reply })];
+  });
+  return Object.fromEntries(entries);
 }

@@ -9,8 +9,8 @@
 // 3. Read and change keys only through `context.keys`. Open a collection with `readCollection` (undefined if the key is
 //    missing) or `editCollection` (new if the key is missing). Then change its index and call `saveCollection`, which
 //    removes the key if the collection is empty.
-// 4. To reject a command, throw `CommandError`. All changes of the command are undone. Check arguments in the order of
-//    Redis, because the first failed check determines the error.
+// 4. To reject a command, throw an error from the `errors.ts` of its module. All changes of the command are undone.
+//    Check arguments in the order of Redis, because the first failed check determines the error.
 // 5. Be deterministic. `context.time` is log time, `context.start` is the start of deadlines, `context.now` is only for
 //    estimates such as TTL, and `context.random` is seeded by the commit. Do not depend on a clock or a locale.
 //    Keep strings of clients in a `ByteMap` or `ByteSet`. Limit the length of a text before a regular expression repeats a

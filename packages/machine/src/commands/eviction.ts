@@ -3,7 +3,7 @@ import { array, bulk, integer, OK } from "../reply/reply.ts";
 import { dataBytes, EVICTION_POLICIES } from "../state/eviction.ts";
 import { rangedInteger, word } from "./arguments.ts";
 import { type CommandFamily, NO_KEYS } from "./command.ts";
-import { CommandError } from "./command-error.ts";
+import { errors } from "./errors.ts";
 
 export const evictionCommands: CommandFamily = {
   name: "eviction",
@@ -42,9 +42,9 @@ export const evictionCommands: CommandFamily = {
         { run: "EVICTION.SET 0 noeviction", reply: "OK" },
       ],
       run({ state: { meta } }, [bytes, policy]) {
-        const limit = rangedInteger(bytes!, 0, 2 ** 48 - 1, "ERR the limit must be a number of bytes");
+        const limit = rangedInteger(bytes!, 0, 2 ** 48 - 1, errors.evictionLimit);
         const code = (EVICTION_POLICIES as readonly string[]).indexOf(word(policy));
-        if (code < 0) throw new CommandError(`ERR the policy must be one of ${EVICTION_POLICIES.join(", ")}`);
+        if (code < 0) throw errors.evictionPolicy(EVICTION_POLICIES.join(", "));
         Object.assign(meta, { dataBytesMax: limit, evictionPolicy: code });
         if (limit === 0) meta.isFull = 0;
         return OK;

@@ -6,7 +6,7 @@
 // multiplied by the length of the pattern, so pattern lengths are limited.
 import type { ByteString } from "../bytes/byte-string.ts";
 import type { Budget } from "../state/budget.ts";
-import { CommandError } from "./command-error.ts";
+import { errors } from "./errors.ts";
 
 export const PATTERN_BYTES_MAX = 1024;
 const COMPARISONS_PER_STEP = 64;
@@ -18,8 +18,7 @@ type Symbol = "star" | ((character: string) => boolean);
 
 /** Compiles a pattern. The result tests whether a whole text matches. Commands of the machine must pass their budget. */
 export function globOf(pattern: ByteString, budget?: StepCounter): (text: ByteString) => boolean {
-  if (pattern.length > PATTERN_BYTES_MAX)
-    throw new CommandError(`ERR a pattern may have at most ${PATTERN_BYTES_MAX} bytes`);
+  if (pattern.length > PATTERN_BYTES_MAX) throw errors.patternTooLong(PATTERN_BYTES_MAX);
   budget?.step(pattern.length);
   const symbols = symbolsOf(pattern);
   return (text) => matches(symbols, text, budget);

@@ -16,7 +16,7 @@ import {
 } from "../state/leases.ts";
 import { rangedInteger } from "./arguments.ts";
 import { type CommandContext, type CommandFamily, FIRST_KEY } from "./command.ts";
-import { CommandError } from "./command-error.ts";
+import { errors } from "./errors.ts";
 
 const LEASE_MS_MAX = 30 * 24 * 3_600_000;
 const WAITERS_MAX = 1024;
@@ -29,20 +29,15 @@ interface LeaseKey {
 
 /** The duration of a lease or of waiting for one. */
 function leaseMs(arg: ByteString): Millis {
-  return rangedInteger(arg, 1, LEASE_MS_MAX, "ERR a duration must be from 1 ms to 30 days");
+  return rangedInteger(arg, 1, LEASE_MS_MAX, errors.leaseDuration);
 }
 
 function permitsArgument(arg: ByteString): number {
-  return rangedInteger(arg, 1, 1024, "ERR the number of permits must be from 1 to 1024");
+  return rangedInteger(arg, 1, 1024, errors.permitsRange);
 }
 
 export function tokenArgument(arg: ByteString): number {
-  return rangedInteger(arg, 1, 2 ** 48 - 1, "ERR a fencing token must be a positive integer");
-}
-
-/** The error for a token that is no longer valid. */
-function fenced(key: ByteString, token: number): CommandError {
-  return new CommandError(`FENCED token ${token} does not hold '${key}'`);
+  return rangedInteger(arg, 1, 2 ** 48 - 1, errors.fencingToken);
 }
 
 /** Grants the lease if it is free, or extends it if `owner` holds it. Returns the token or null. */
@@ -77,8 +72,7 @@ function awaitLease(
   const lease = openLease(context, { key, type, permits });
   const position = lease.waiters.findIndex((waiter) => waiter.owner === owner);
   const waiter = { owner, leaseMs: ms, until };
-  if (position < 0 && lease.waiters.length >= WAITERS_MAX)
-    throw new CommandError(`ERR the queue for '${key}' is full; it has ${WAITERS_MAX} waiters`);
+  if (position < 0 && lease.waiters.length >= WAITERS_MAX) throw errors.leaseQueueFull(key, WAITERS_MAX);
   const waiters = position < 0 ? [...lease.waiters, waiter] : lease.waiters.with(position, waiter);
   saveLease(state, key, type, { ...lease, waiters }, "waiting");
   return array([NULL, integer(position < 0 ? waiters.length : position + 1)]);
@@ -92,7 +86,7 @@ function extendLease(
   ms: Millis,
 ): Reply {
   const lease = readLease(state, key, type);
-  if (lease?.holders.some((holder) => holder.token === token) !== true) throw fenced(key, token);
+  if (lease?.holders.some((holder) => holder.token === token) !== true) throw errors.fenced(token, key);
   saveLease(state, key, type, prolonged(lease, token, start + ms), "extended");
   return OK;
 }
@@ -100,7 +94,7 @@ function extendLease(
 function releaseLease({ state, start }: CommandContext, key: ByteString, type: KeyType, token: number): Reply {
   const lease = readLease(state, key, type);
   const holders = lease?.holders.filter((holder) => holder.token !== token);
-  if (lease === undefined || holders?.length === lease.holders.length) throw fenced(key, token);
+  if (lease === undefined || holders?.length === lease.holders.length) throw errors.fenced(token, key);
   const next = expireAndGrant(state, { ...lease, holders: holders! }, start);
   saveLease(state, key, type, next, next.waiters.length < lease.waiters.length ? "granted" : "released");
   return OK;
@@ -129,7 +123,7 @@ function describeLease({ state, now }: CommandContext, key: ByteString, type: Ke
 
 function openLease({ state }: CommandContext, { key, type, permits }: LeaseKey): Lease {
   const lease = readLease(state, key, type) ?? newLease(permits);
-  if (lease.permits !== permits) throw new CommandError(`ERR '${key}' exists with ${lease.permits} permits`);
+  if (lease.permits !== permits) throw errors.permitsDiffer(key, lease.permits);
   return lease;
 }
 
@@ -166,7 +160,7 @@ export const leaseCommands: CommandFamily = {
       within: ([, , ...words]) => [words],
       run(context, [key, number, ...words]) {
         const token = tokenArgument(number!);
-        if (!holds(context.state, key!, token)) throw fenced(key!, token);
+        if (!holds(context.state, key!, token)) throw errors.fenced(token, key!);
         return context.call(words);
       },
     },

@@ -3,7 +3,7 @@ import { Unpacker, varint } from "../bytes/packing.ts";
 import { array, integer, NULL } from "../reply/reply.ts";
 import { INT64_MAX, INT64_MIN, int64, rangedInteger, word } from "./arguments.ts";
 import { type Arguments, type CommandFamily, FIRST_KEY } from "./command.ts";
-import { syntaxError } from "./command-error.ts";
+import { errors, syntaxError } from "./errors.ts";
 
 export const limitCommands: CommandFamily = {
   name: "limits",
@@ -53,8 +53,8 @@ export const limitCommands: CommandFamily = {
         },
       ],
       run({ keys, start }, [key, ...args]) {
-        const limit = rangedInteger(args[0]!, 1, LIMIT_MAX, `ERR a limit must be from 1 to ${LIMIT_MAX}`);
-        const windowMs = rangedInteger(args[1]!, 1, WINDOW_MS_MAX, "ERR a window must be from 1 ms to 366 days");
+        const limit = rangedInteger(args[0]!, 1, LIMIT_MAX, () => errors.rateLimitRange(LIMIT_MAX));
+        const windowMs = rangedInteger(args[1]!, 1, WINDOW_MS_MAX, errors.rateWindowRange);
         const count = countOf(args.slice(2), limit);
         const entry = keys.readAs(key!, "rate");
         // Microseconds, relative to the start of this command. This is exact for all reasonable limits.
@@ -103,5 +103,5 @@ const WINDOW_MS_MAX = 366 * 24 * 3_600_000;
 function countOf(args: readonly string[], limit: number): number {
   if (args.length === 0) return 1;
   if (args.length !== 2 || word(args[0]) !== "count") throw syntaxError();
-  return rangedInteger(args[1]!, 0, limit, "ERR COUNT must be from 0 to the limit");
+  return rangedInteger(args[1]!, 0, limit, errors.rateCountRange);
 }

@@ -2,10 +2,10 @@
 import { isRejection } from "@quorate/core";
 import { type ByteString, bytesOf } from "../bytes/byte-string.ts";
 import { decodeLogged, type LoggedCommand } from "../bytes/logged-command.ts";
-import { errorReply, OK, type Reply } from "../reply/reply.ts";
+import { OK, type Reply } from "../reply/reply.ts";
 import { PART_ID_BYTES_MAX, PARTS_MAX } from "../state/parts.ts";
 import { type Arguments, type CommandContext, type CommandFamily, NO_KEYS } from "./command.ts";
-import { CommandError, noPermission, wrongArity } from "./command-error.ts";
+import { errors, wrongArity } from "./errors.ts";
 
 /** A member makes such a command for each part of a client's command. */
 export const PART = "PART";
@@ -19,22 +19,18 @@ function takePart(
 ): Reply | LoggedCommand {
   const [id = "", numberWord = "", countWord = "", bytes] = args;
   const [number, count] = [partNumber(numberWord), partNumber(countWord)];
-  if (bytes === undefined || args.length > 4) return errorReply(wrongArity(PART).reply);
+  if (bytes === undefined || args.length > 4) return wrongArity(PART).declared;
   // The whole command names its own user.
-  if (!isAdministrator) return errorReply(noPermission(PART));
+  if (!isAdministrator) return errors.noPermission.reply(PART.toLowerCase());
   if (id.length > PART_ID_BYTES_MAX || !(number < count && count <= PARTS_MAX))
-    return errorReply(
-      `ERR a part needs an id of at most ${PART_ID_BYTES_MAX} bytes, and a number below a count of at most ${PARTS_MAX}`,
-    );
-  if (!parts.add({ id, number, bytes }))
-    return errorReply("OVERLOADED too many large commands at once; the command was not applied; send it again later");
+    return errors.invalidPart.reply(PART_ID_BYTES_MAX, PARTS_MAX);
+  if (!parts.add({ id, number, bytes })) return errors.tooManyParts.reply();
   if (number + 1 < count) return OK;
   const whole = parts.take(id, count);
   if (whole !== undefined && whole.length > config.commandBytesMax)
-    return errorReply(`ERR the command is larger than ${config.commandBytesMax} bytes; split it`);
+    return errors.commandTooLarge.reply(config.commandBytesMax);
   const command = whole === undefined ? undefined : decodeLogged(bytesOf(whole));
-  if (command === undefined || isRejection(command))
-    return errorReply("ERR the parts of the command are incomplete; it was not applied");
+  if (command === undefined || isRejection(command)) return errors.partsIncomplete.reply();
   return command;
 }
 
@@ -60,7 +56,7 @@ export const partCommands: CommandFamily = {
       ],
       unwrap: takePart,
       run: () => {
-        throw new CommandError("ERR 'part' cannot be run here");
+        throw errors.notHere(PART.toLowerCase());
       },
     },
   ],

@@ -4,7 +4,7 @@ import type { ByteString } from "../bytes/byte-string.ts";
 import { VALUE_BYTES } from "../reply/reply.ts";
 import { INT64_MAX, int64 } from "./arguments.ts";
 import type { CommandContext } from "./command.ts";
-import { CommandError, wouldExceed } from "./command-error.ts";
+import { errors, wouldExceed } from "./errors.ts";
 
 export class Random {
   #a: number;
@@ -42,8 +42,7 @@ export class Random {
   /** A uniformly distributed integer from 0 to `bound` - 1. `bound` may come from a client. */
   below(bound: number): number {
     const span = 0x1_0000_0000_0000;
-    if (!Number.isInteger(bound) || bound < 1 || bound > span)
-      throw new CommandError("ERR the bound of a random number must be an integer from 1 to 2^48");
+    if (!Number.isInteger(bound) || bound < 1 || bound > span) throw errors.randomBound();
     const limit = span - (span % bound);
     for (;;) {
       const value = (this.#word() & 0xffff) * 0x1_0000_0000 + this.#word();
@@ -67,8 +66,7 @@ export function choiceCount(arg: ByteString, pairs = false): number {
   const count = int64(arg);
   const bound = pairs ? INT64_MAX / 2n : INT64_MAX;
   if (count >= -bound && count <= bound) return Number(count);
-  const detail = count < -INT64_MAX ? `, value must between -${INT64_MAX} and ${INT64_MAX}` : "";
-  throw new CommandError(`ERR value is out of range${detail}`);
+  throw count < -INT64_MAX ? errors.notBetween(-INT64_MAX, INT64_MAX) : errors.outOfRange();
 }
 
 /** `count` different ranks from 0 to `size` - 1, or all of them if there are fewer. All subsets are equally likely. */

@@ -15,11 +15,11 @@ import { type ByteString, bytesOf, utf8 } from "../bytes/byte-string.ts";
 import type { LoggedCommand } from "../bytes/logged-command.ts";
 import type { Module, Records } from "../modules/module.ts";
 import { ModuleRecords } from "../modules/module-records.ts";
-import { errorReply, type Reply, replyBytes } from "../reply/reply.ts";
+import { type Reply, replyBytes } from "../reply/reply.ts";
 import type { MachineConfig } from "../state/config.ts";
 import { databaseOf } from "../state/databases.ts";
 import { DeadlinePassed, type Keyspace } from "../state/keyspace.ts";
-import { isForeign, REPLY_DEFERRED } from "../state/sessions.ts";
+import { isForeign } from "../state/sessions.ts";
 import type { Savepoint, State } from "../state/state.ts";
 import { runSteps } from "../steps.ts";
 import { StoreFailure } from "../store/store.ts";
@@ -32,18 +32,9 @@ import {
   NESTING_MAX,
   type ScriptObserver,
 } from "./command.ts";
-import {
-  CommandError,
-  keyTooLong,
-  NOT_FROM_SCRIPT,
-  noPermission,
-  OUT_OF_MEMORY,
-  OverBudget,
-  unknownCommand,
-  wrongArity,
-} from "./command-error.ts";
+import { DeclaredError, OverBudget } from "./command-error.ts";
+import { errors, unknownCommand, wrongArity } from "./errors.ts";
 import { Random } from "./random.ts";
-import { FOREIGN_SESSION } from "./sessions.ts";
 import { type CommandTable, keysOf, type TableEntry } from "./table.ts";
 
 /** Whether the signature of a message is valid for a client's public key. */
@@ -58,8 +49,6 @@ const TIMESTAMP_MAX = 2 ** 47;
 /** Steps of a command in a transaction, besides those of its own work. */
 const CALL_STEPS = 10;
 const FAILURE_STEPS = 30;
-
-const SCRIPT_NOT_PERMITTED = "ERR The user executing the script can't run this command or subcommand";
 
 export class Runner implements CommandContext {
   readonly commands: CommandTable;
@@ -157,7 +146,7 @@ export class Runner implements CommandContext {
     if (bytes > this.#replyBytesMax && reply.kind !== "error") {
       // Otherwise each further retry in this commit would unpack it in vain.
       this.#replyBytesLeft = 0;
-      return REPLY_DEFERRED;
+      return errors.replyDeferred.reply();
     }
     this.#replyBytesLeft -= bytes;
     return reply;
@@ -174,9 +163,7 @@ export class Runner implements CommandContext {
   #answer(command: LoggedCommand, found?: TableEntry): Reply {
     const isLate = command.notAfter < this.time;
     if (command.session === undefined)
-      return isLate
-        ? errorReply("REJECTED the command expired before it was applied")
-        : this.#attempt(command.words, found);
+      return isLate ? errors.commandExpired.reply() : this.#attempt(command.words, found);
     const run = (): Reply => this.#attempt(command.words, found);
     // The session's records are written outside the command, so undoing the command does not undo them.
     this.state.mark();
@@ -254,18 +241,18 @@ export class Runner implements CommandContext {
     const wasInScript = this.#isInScript;
     this.#depth++;
     try {
-      if (this.#depth > NESTING_MAX) throw new CommandError("ERR commands are nested too deeply");
+      if (this.#depth > NESTING_MAX) throw errors.nestedTooDeeply();
       const command = this.#checked(words, found);
-      if (command.flags.includes("no-multi")) throw notNestable(command);
+      if (command.flags.includes("no-multi")) throw errors.notNestable(command.name.toLowerCase());
       if (wasInScript && (command.runsScript === true || command.flags.includes("no-script")))
-        throw new CommandError(NOT_FROM_SCRIPT);
+        throw errors.notFromScript();
       return this.#run(command, words);
     } catch (error) {
       if (before !== undefined) this.state.rollback(before);
       this.messages.length = messages;
       if (error instanceof OverBudget) throw error;
       budget.step(FAILURE_STEPS);
-      return errorReply(this.#errorText(error, words));
+      return this.#replyTo(error, words);
     } finally {
       this.#depth--;
       this.#isInScript = wasInScript;
@@ -292,7 +279,7 @@ export class Runner implements CommandContext {
 
   check(words: readonly ByteString[]): void {
     const command = this.#checked(words);
-    if (command.flags.includes("no-multi")) throw notNestable(command);
+    if (command.flags.includes("no-multi")) throw errors.notNestable(command.name.toLowerCase());
   }
 
   /**
@@ -301,16 +288,14 @@ export class Runner implements CommandContext {
    */
   #checkSession(command: LoggedCommand): Reply | undefined {
     const session = this.state.sessions.read(utf8(command.session!.id));
-    if (session !== undefined && isForeign(session, command.user)) return errorReply(FOREIGN_SESSION);
+    if (session !== undefined && isForeign(session, command.user)) return errors.foreignSession.reply();
     const key = session?.clientKey ?? "";
     if (key === "") return undefined;
     const { clientSignature, words } = command;
     const unsigned = { ...command, words: words.map(bytesOf), clientSignature: undefined };
     const signed =
       clientSignature !== undefined && this.#verifyClient?.(bytesOf(key), encodeCommand(unsigned), clientSignature);
-    return signed === true
-      ? undefined
-      : errorReply("NOPERM the command has no valid signature by the session's client key");
+    return signed === true ? undefined : errors.clientSignature.reply();
   }
 
   #attempt(located: readonly ByteString[], found?: TableEntry): Reply {
@@ -327,7 +312,7 @@ export class Runner implements CommandContext {
     } catch (error) {
       this.state.rollback(before);
       this.messages.length = messages;
-      return errorReply(this.#errorText(error, words));
+      return this.#replyTo(error, words);
     } finally {
       this.#isInScript = false;
       this.state.select(0);
@@ -337,12 +322,12 @@ export class Runner implements CommandContext {
 
   #run(command: CommandDefinition, words: readonly ByteString[]): Reply {
     const { argumentsMax, keyBytesMax, valueBytesMax } = this.config;
-    if (words.length > argumentsMax) throw new CommandError(`ERR a command may have at most ${argumentsMax} words`);
+    if (words.length > argumentsMax) throw errors.tooManyWords(argumentsMax);
     let longest = 0;
     for (const { length } of words) if (length > longest) longest = length;
-    if (longest > valueBytesMax) throw new CommandError("ERR string exceeds maximum allowed size (proto-max-bulk-len)");
+    if (longest > valueBytesMax) throw errors.stringTooLong();
     if (longest > keyBytesMax && keysOf(command.keys, words).some((key) => key.length > keyBytesMax))
-      throw keyTooLong(keyBytesMax);
+      throw errors.keyTooLong(keyBytesMax);
     if (
       this.state.meta.isFull !== 0 &&
       command.flags.includes("grows") &&
@@ -350,7 +335,7 @@ export class Runner implements CommandContext {
       !this.mayExceedMemory &&
       command.onlyRemoves?.(words.slice(1)) !== true
     )
-      throw new CommandError(OUT_OF_MEMORY);
+      throw errors.outOfMemory();
     if (command.runsScript === true) this.#enterScript();
     const inner = this.innerReplyBytes;
     const reply = command.run(this, words.slice(1));
@@ -374,20 +359,20 @@ export class Runner implements CommandContext {
     const { replyBytesMax, replyBytesPerCommit } = this.config;
     return new OverBudget(
       this.#replyBytesMax === replyBytesMax
-        ? `ERR the reply exceeds the maximum of ${replyBytesMax} bytes; request less data`
-        : `ERR the replies of one commit exceed the maximum of ${replyBytesPerCommit} bytes; retry`,
+        ? errors.replyTooLarge.reply(replyBytesMax)
+        : errors.commitRepliesTooLarge.reply(replyBytesPerCommit),
     );
   }
 
   #checked(words: readonly ByteString[], command = this.find(words[0] ?? "")): TableEntry {
-    if (words.length === 0) throw new CommandError("ERR empty command");
+    if (words.length === 0) throw errors.emptyCommand();
     if (command === undefined) throw unknownCommand(words);
     if (!arityFits(command, words.length)) throw wrongArity(command.name);
     command.validate?.(words.slice(1));
     if (command.flags.includes("connection") || (this.#query && !command.flags.includes("readonly")))
-      throw new CommandError(`ERR '${command.name.toLowerCase()}' cannot be run here`);
+      throw errors.notHere(command.name.toLowerCase());
     if (!this.permits(command))
-      throw new CommandError(this.#isInScript ? SCRIPT_NOT_PERMITTED : noPermission(command.name));
+      throw this.#isInScript ? errors.scriptNotPermitted() : errors.noPermission(command.name.toLowerCase());
     return command;
   }
 
@@ -396,18 +381,18 @@ export class Runner implements CommandContext {
    * the reply is the same. Exceptions that can differ between replicas are thrown again: internal errors, store
    * failures, stack overflows, and passed deadlines in queries. They end a commit with its replica, or the whole query.
    */
-  #errorText(error: unknown, [name]: readonly ByteString[]): ByteString {
-    if (error instanceof CommandError) return error.reply;
+  #replyTo(error: unknown, [name = ""]: readonly ByteString[]): Reply {
+    if (error instanceof DeclaredError) return error.declared;
     if (error instanceof InvariantError || error instanceof StoreFailure) throw error;
     if (this.#query && error instanceof DeadlinePassed) throw error;
     if (isStackOverflow(error))
       throw new InvariantError(
-        `'${name?.toLowerCase()}' ran out of stack; the depth at which this occurs can differ between replicas`,
+        `'${name.toLowerCase()}' ran out of stack; the depth at which this occurs can differ between replicas`,
         {
           cause: error,
         },
       );
-    return `ERR '${name?.toLowerCase()}' failed and was not applied`;
+    return errors.commandDefect.reply(name.toLowerCase());
   }
 }
 
@@ -421,6 +406,3 @@ export const isStackOverflow = (error: unknown): boolean =>
 /** Such a command has nothing to undo. Other reads may call commands that write. */
 const isPlainRead = (command: CommandDefinition | undefined): boolean =>
   command?.flags.includes("readonly") === true && command.flags.includes("fast");
-
-const notNestable = ({ name }: CommandDefinition): CommandError =>
-  new CommandError(`ERR '${name.toLowerCase()}' cannot be run inside of another command`);

@@ -1,25 +1,22 @@
 // Session commands. Numbered commands of a session are applied at most once.
 import { type ByteString, utf8 } from "../bytes/byte-string.ts";
-import { array, bulk, errorReply, integer, NULL, OK, type Reply } from "../reply/reply.ts";
+import { array, bulk, integer, NULL, OK, type Reply } from "../reply/reply.ts";
 import { isForeign, type Outcome, type Session } from "../state/sessions.ts";
 import { afterArgument, LISTED_MAX, rangedInteger, word } from "./arguments.ts";
 import { type CommandContext, type CommandFamily, NO_KEYS } from "./command.ts";
-import { CommandError, syntaxError } from "./command-error.ts";
-
-export const FOREIGN_SESSION = "NOPERM the session was opened by another user";
-
-const noSession = (): CommandError => new CommandError("NOSESSION the session does not exist or has ended");
+import { DeclaredError } from "./command-error.ts";
+import { errors, syntaxError } from "./errors.ts";
 
 /** The session, if the user may use it. */
 function ownSession({ state, user }: CommandContext, id: ByteString): Session {
   const session = state.sessions.read(id);
-  if (session === undefined) throw noSession();
-  if (isForeign(session, user)) throw new CommandError(FOREIGN_SESSION);
+  if (session === undefined) throw errors.noSession();
+  if (isForeign(session, user)) throw errors.foreignSession();
   return session;
 }
 
 function sequenceArgument(arg: string): number {
-  return rangedInteger(arg, 1, 2 ** 48 - 1, "ERR a sequence number must be from 1 to 2^48 - 1");
+  return rangedInteger(arg, 1, 2 ** 48 - 1, errors.sequenceRange);
 }
 
 /** Deeper than any reply without an outcome in it. A session keeps the reply that contains an outcome, so outcomes can nest. */
@@ -28,8 +25,7 @@ const OUTCOME_DEPTH_MAX = 128;
 function readOutcome({ state }: CommandContext, id: ByteString, sequence: number): Outcome | undefined {
   return state.sessions.outcome(id, sequence, (depth) => {
     state.budget.unpack();
-    if (depth > OUTCOME_DEPTH_MAX)
-      throw new CommandError("ERR the reply is nested too deeply; send the numbered command again to get it");
+    if (depth > OUTCOME_DEPTH_MAX) throw errors.outcomeTooDeep();
   });
 }
 
@@ -112,7 +108,7 @@ export const sessionCommands: CommandFamily = {
       ],
       run({ state: { sessions } }, [id]) {
         const session = sessions.read(id!);
-        if (session === undefined) throw noSession();
+        if (session === undefined) throw errors.noSession();
         return session.clientKey === "" ? NULL : bulk(session.clientKey);
       },
     },
@@ -155,20 +151,14 @@ export const sessionCommands: CommandFamily = {
           const value = args[at + 1];
           if (value === undefined) throw syntaxError();
           if (word(args[at]) === "timeout")
-            timeoutMs = rangedInteger(
-              value,
-              1,
-              TIMEOUT_MS_MAX,
-              "ERR a session's time-out must be from 1 ms to 30 days",
-            );
+            timeoutMs = rangedInteger(value, 1, TIMEOUT_MS_MAX, errors.sessionTimeoutRange);
           else if (word(args[at]) === "key") key = keyArgument(value);
           else throw syntaxError();
         }
-        if (key !== "" && !bindsClients) throw new CommandError("ERR client keys are not supported by this cluster");
-        if (state.meta.sessionCount >= config.sessionsMax)
-          throw new CommandError(`ERR the maximum of ${config.sessionsMax} sessions is reached; close one first`);
+        if (key !== "" && !bindsClients) throw errors.clientKeysUnsupported();
+        if (state.meta.sessionCount >= config.sessionsMax) throw errors.tooManySessions(config.sessionsMax);
         if (user !== "" && state.quotas.count("session", user) >= config.sessionsPerUserMax)
-          throw new CommandError(`ERR a user may have ${config.sessionsPerUserMax} sessions; close one first`);
+          throw errors.tooManyUserSessions(config.sessionsPerUserMax);
         // The random part makes the name secret: it gives access to the replies of the session.
         const id = `${index}.${++state.meta.sequence}.${random.below(2 ** 48).toString(36)}`;
         state.sessions.open(id, { timeoutMs, user, clientKey: key }, start);
@@ -190,7 +180,7 @@ export const sessionCommands: CommandFamily = {
       run(context, [id, number]) {
         const sequence = sequenceArgument(number!);
         const session = context.state.sessions.read(id!);
-        if (session === undefined) throw noSession();
+        if (session === undefined) throw errors.noSession();
         return outcomeReply(session, sequence, readOutcome(context, id!, sequence));
       },
     },
@@ -216,8 +206,8 @@ export const sessionCommands: CommandFamily = {
         const known = readOutcome(context, id!, sequence);
         if (known !== undefined || sequence <= session.acknowledged) return outcomeReply(session, sequence, known);
         const beyond = sessions.windowError(session, sequence);
-        if (beyond !== undefined) throw new CommandError(beyond);
-        const reply = errorReply("REJECTED the command was resolved and will never be applied");
+        if (beyond !== undefined) throw new DeclaredError(beyond);
+        const reply = errors.commandResolved.reply();
         sessions.reject(id!, session, sequence, reply, context.start);
         return outcomeReply(session, sequence, { kind: "rejected", reply });
       },
@@ -229,6 +219,6 @@ const TIMEOUT_MS_MAX = 30 * 24 * 3_600_000;
 
 /** An empty key would disable the signature check. */
 function keyArgument(arg: ByteString): ByteString {
-  if (arg === "") throw new CommandError("ERR a client key must not be empty");
+  if (arg === "") throw errors.emptyClientKey();
   return arg;
 }

@@ -6,23 +6,22 @@ import { locatedWords, withoutLocation } from "../state/databases.ts";
 import { cancelTimer, listTimers, readTimer, setTimer } from "../state/timers.ts";
 import { afterArgument, LISTED_MAX, rangedInteger } from "./arguments.ts";
 import { type CommandContext, type CommandFamily, NO_KEYS } from "./command.ts";
-import { CommandError } from "./command-error.ts";
+import { errors } from "./errors.ts";
 
 /** The user of a timer; undefined if there is no such timer. Throws if the user of the command may not change the timer. */
 function ownerOf(context: CommandContext, name: ByteString): string | undefined {
   const owner = readTimer(context.state, name)?.user;
   if (owner === undefined || owner === context.user || context.isAdministrator) return owner;
-  throw new CommandError("NOPERM the timer belongs to another user; use another name, or ask an administrator");
+  throw errors.foreignTimer();
 }
 
 /** Sets a timer. Checks its command now, so that the client gets the error. */
 function startTimer(context: CommandContext, name: ByteString, at: Millis, words: readonly ByteString[]): Reply {
-  if (name === "" || name.length > context.config.keyBytesMax)
-    throw new CommandError(`ERR a timer's name must have 1 to ${context.config.keyBytesMax} bytes`);
+  if (name === "" || name.length > context.config.keyBytesMax) throw errors.timerName(context.config.keyBytesMax);
   context.check(words);
   const { config, state, user } = context;
   if (ownerOf(context, name) !== user && state.quotas.count("timer", user) >= config.timersPerUserMax)
-    throw new CommandError(`ERR a user may have ${config.timersPerUserMax} timers; cancel one first`);
+    throw errors.tooManyTimers(config.timersPerUserMax);
   setTimer(state, name, { at, user, words: locatedWords(state.meta.database, words) });
   return OK;
 }
@@ -44,7 +43,7 @@ export const timerCommands: CommandFamily = {
       ],
       within: ([, , ...words]) => [words],
       run(context, [name, time, ...words]) {
-        const at = rangedInteger(time!, 0, TIME_MAX, "ERR a timer's time must be a Unix time in milliseconds");
+        const at = rangedInteger(time!, 0, TIME_MAX, errors.timerTime);
         return startTimer(context, name!, Math.min(at + context.aheadMs, TIME_MAX), words);
       },
     },
@@ -118,7 +117,7 @@ export const timerCommands: CommandFamily = {
       ],
       within: ([, , ...words]) => [words],
       run(context, [name, delay, ...words]) {
-        const ms = rangedInteger(delay!, 1, DELAY_MS_MAX, "ERR a timer's delay must be from 1 ms to 100 years");
+        const ms = rangedInteger(delay!, 1, DELAY_MS_MAX, errors.timerDelay);
         return startTimer(context, name!, context.start + ms, words);
       },
     },

@@ -4,7 +4,8 @@ import { array, integer, NULL_ARRAY, type Reply } from "../reply/reply.ts";
 import { holds } from "../state/leases.ts";
 import { rangedInteger, word } from "./arguments.ts";
 import type { Arguments, CommandContext, CommandFamily } from "./command.ts";
-import { CommandError, syntaxError } from "./command-error.ts";
+import { CommandError } from "./command-error.ts";
+import { errors, syntaxError } from "./errors.ts";
 import { tokenArgument } from "./leases.ts";
 
 // A command inside another command is written as the number of its words, followed by the words. The words may contain
@@ -14,14 +15,9 @@ type QueuedCommand = readonly ByteString[];
 
 /** Reads the queued command at a position. Returns it and the position after it. */
 function readQueued(args: Arguments, position: number): { readonly words: QueuedCommand; readonly next: number } {
-  const count = rangedInteger(
-    args[position] ?? "",
-    1,
-    args.length,
-    "ERR each command must be preceded by its number of words",
-  );
+  const count = rangedInteger(args[position] ?? "", 1, args.length, errors.wordCountMissing);
   const next = position + 1 + count;
-  if (next > args.length) throw new CommandError("ERR a command has fewer words than stated");
+  if (next > args.length) throw errors.wordsMissing();
   return { words: args.slice(position + 1, next), next };
 }
 
@@ -46,7 +42,7 @@ const QUEUED_STEPS = 2;
 
 function checkQueued(context: CommandContext, commands: readonly QueuedCommand[]): void {
   const max = context.config.transactionCommandsMax;
-  if (commands.length > max) throw new CommandError(`ERR a transaction may have at most ${max} commands`);
+  if (commands.length > max) throw errors.transactionTooLong(max);
   context.state.budget.step(QUEUED_STEPS * commands.length);
   for (const words of commands) context.check(words);
 }
@@ -57,9 +53,9 @@ const watchedKeys = (words: Arguments): readonly number[] =>
 const queuedCommands = (args: Arguments): readonly QueuedCommand[] => queuedFrom(args, 1 + 2 * (Number(args[0]) || 0));
 
 function runQueued(context: CommandContext, args: Arguments): Reply {
-  const watched = rangedInteger(args[0]!, 0, args.length, "ERR the first argument must be the number of watched keys");
+  const watched = rangedInteger(args[0]!, 0, args.length, errors.watchedCount);
   const first = 1 + 2 * watched;
-  if (first > args.length) throw new CommandError("ERR every watched key needs a revision");
+  if (first > args.length) throw errors.watchedRevisionMissing();
   const commands: QueuedCommand[] = [];
   for (let at = first; at < args.length; ) {
     const { words, next } = readQueued(args, at);
@@ -68,12 +64,7 @@ function runQueued(context: CommandContext, args: Arguments): Reply {
   }
   checkQueued(context, commands);
   for (let at = 1; at < first; at += 2) {
-    const revision = rangedInteger(
-      args[at + 1]!,
-      1 - 2 ** 48,
-      2 ** 48 - 1,
-      "ERR a revision must be an integer from 0 to 2^48 - 1",
-    );
+    const revision = rangedInteger(args[at + 1]!, 1 - 2 ** 48, 2 ** 48 - 1, errors.revisionRange);
     if (context.keys.changedSince(args[at]!, Math.abs(revision), revision < 0)) return NULL_ARRAY;
   }
   return array(commands.map((words) => context.call(words)));
@@ -222,7 +213,7 @@ function readCondition(args: Arguments, at: number): { readonly condition: Condi
   const operator = first!;
   if (!["=", "!=", "<", ">"].includes(operator)) throw syntaxError();
   if (name === "value") return { condition: { kind: name, key, operator, value: second }, words: 4 };
-  const revision = rangedInteger(second, 0, 2 ** 48 - 1, "ERR a revision must be an integer from 0 to 2^48 - 1");
+  const revision = rangedInteger(second, 0, 2 ** 48 - 1, errors.revisionRange);
   return { condition: { kind: name, key, operator, revision }, words: 4 };
 }
 
@@ -252,6 +243,6 @@ function compares<T extends string | number>(left: T, operator: string, right: T
 
 function runOrAbort(context: CommandContext, words: QueuedCommand): Reply {
   const reply = context.call(words);
-  if (reply.kind === "error") throw new CommandError(`ABORTED '${word(words[0])}': ${reply.text}`);
+  if (reply.kind === "error") throw errors.aborted(word(words[0]), reply);
   return reply;
 }

@@ -5,17 +5,14 @@ import type { State } from "../state/state.ts";
 import { permits, type User } from "../state/users.ts";
 import { word } from "./arguments.ts";
 import { type Arguments, type CommandFamily, NO_KEYS } from "./command.ts";
-import { CommandError } from "./command-error.ts";
+import { errors } from "./errors.ts";
 
 /** Throws if no user can sign in and administer users. Called after a change, which is then undone. */
 function checkAdministered(state: State): void {
   const hasAdministrator = state.users
     .list(state.config.usersMax)
     .some((user) => user.enabled && user.passwords.length + user.tokens.length > 0 && permits(user, ["admin"]));
-  if (!hasAdministrator)
-    throw new CommandError(
-      "ERR no user could administer users after this change; first give another user ALLOW all and a password or token",
-    );
+  if (!hasAdministrator) throw errors.lastAdministrator();
 }
 
 export type UserChange =
@@ -44,8 +41,8 @@ export function userChanges(words: Arguments): readonly UserChange[] {
     const kind = word(words[at]);
     const value = words[at + 1];
     if (ALONE.has(kind)) changes.push({ kind } as UserChange);
-    else if (!WITH_VALUE.has(kind)) throw new CommandError(`ERR word ${at + 1} is not an option of USER.SET`);
-    else if (value === undefined) throw new CommandError(`ERR ${kind.toUpperCase()} needs a value`);
+    else if (!WITH_VALUE.has(kind)) throw errors.unknownUserOption(at + 1);
+    else if (value === undefined) throw errors.userOptionValue(kind.toUpperCase());
     else {
       changes.push({ kind, at, value } as UserChange);
       at++;
@@ -55,8 +52,7 @@ export function userChanges(words: Arguments): readonly UserChange[] {
 }
 
 function checkUserName(name: ByteString): void {
-  if (!/^[A-Za-z0-9._@-]{1,64}$/.test(name))
-    throw new CommandError("ERR a user name must have 1 to 64 letters, digits, '.', '_', '@' and '-'");
+  if (!/^[A-Za-z0-9._@-]{1,64}$/.test(name)) throw errors.userName();
 }
 
 /** Applies changes in order. `categories` are the valid categories. */
@@ -79,10 +75,10 @@ function changeUser(before: User, changes: readonly UserChange[], categories: Re
         break;
       case "password":
       case "token":
-        throw new CommandError("ERR plain secrets are not allowed in the log; use HASH or TOKENHASH");
+        throw errors.plainSecret();
       case "hash":
         if (change.value.length > 512 || !/^[a-z0-9]+(?:\$[A-Za-z0-9_-]+)+$/.test(change.value))
-          throw new CommandError("ERR a password hash must consist of a method and parameters separated by $");
+          throw errors.passwordHash();
         user = { ...user, passwords: withOne(user.passwords, change.value) };
         break;
       case "tokenhash":
@@ -90,7 +86,7 @@ function changeUser(before: User, changes: readonly UserChange[], categories: Re
         user = { ...user, tokens: withOne(user.tokens, change.value) };
         break;
       case "revoke":
-        if (!user.tokens.includes(change.value)) throw new CommandError("ERR the user has no token with this hash");
+        if (!user.tokens.includes(change.value)) throw errors.noSuchToken();
         user = { ...user, tokens: without(user.tokens, change.value) };
         break;
       case "allow":
@@ -100,9 +96,7 @@ function changeUser(before: User, changes: readonly UserChange[], categories: Re
     }
   }
   if (user.passwords.length > SECRETS_MAX || user.tokens.length > SECRETS_MAX)
-    throw new CommandError(
-      `ERR a user has at most ${SECRETS_MAX} passwords and ${SECRETS_MAX} tokens; remove some first`,
-    );
+    throw errors.tooManySecrets(SECRETS_MAX, SECRETS_MAX);
   return user;
 }
 
@@ -112,13 +106,11 @@ function newUser(name: ByteString): User {
 }
 
 function checkTokenHash(hash: ByteString): void {
-  if (!/^[0-9a-f]{64}$/.test(hash))
-    throw new CommandError("ERR a token hash must be 64 hexadecimal digits in lower case");
+  if (!/^[0-9a-f]{64}$/.test(hash)) throw errors.tokenHash();
 }
 
 function withCategory(user: User, kind: "allow" | "deny", category: string, categories: ReadonlySet<string>): User {
-  if (!categories.has(category))
-    throw new CommandError(`ERR unknown category; the categories are ${[...categories].join(", ")}`);
+  if (!categories.has(category)) throw errors.unknownCategory([...categories].join(", "));
   const other = kind === "allow" ? "deny" : "allow";
   return { ...user, [kind]: withOne(user[kind], category), [other]: without(user[other], category) };
 }
@@ -259,11 +251,10 @@ export const userCommands: CommandFamily = {
         const name = args[0]!;
         const before = state.users.read(name);
         if (before === undefined && state.users.list(config.usersMax).length >= config.usersMax)
-          throw new CommandError(`ERR the maximum of ${config.usersMax} users is reached; remove one first`);
+          throw errors.tooManyUsers(config.usersMax);
         const user = changeUser(before ?? newUser(name), changes, categories);
         for (const hash of user.tokens) {
-          if ((state.users.ownerOf(hash) ?? name) !== name)
-            throw new CommandError("ERR the token belongs to another user; create a new one");
+          if ((state.users.ownerOf(hash) ?? name) !== name) throw errors.foreignToken();
         }
         state.users.write(user);
         checkAdministered(state);

@@ -3,7 +3,9 @@
 import { InvariantError } from "@quorate/core";
 import { type ByteString, textOf, utf8 } from "../bytes/byte-string.ts";
 import { type CommandContext, type CommandDefinition, type CommandExample, NO_KEYS } from "../commands/command.ts";
-import { CommandError } from "../commands/command-error.ts";
+import { DeclaredError } from "../commands/command-error.ts";
+import { errors } from "../commands/errors.ts";
+import { verbatimReply } from "../reply/error-words.ts";
 import { array, bulk, double, integer, NULL, type Reply } from "../reply/reply.ts";
 import { MODULE_NAME, type Module } from "./module.ts";
 import { checkDepth, type Json, ModuleState, Refusal } from "./module-state.ts";
@@ -93,7 +95,7 @@ function define(module: string, word: string, options: ModuleCommandOptions): Co
         checkDepth(answer);
         return replyOf(answer);
       } catch (error) {
-        if (error instanceof Refusal) throw new CommandError(utf8(`${error.code} ${error.message}`));
+        if (error instanceof Refusal) throw new DeclaredError(verbatimReply(utf8(`${error.code} ${error.message}`)));
         throw error;
       }
     },
@@ -109,7 +111,7 @@ function syntaxOf(name: string, count: number | undefined): string {
 
 function argumentText(arg: ByteString): string {
   const text = textOf(arg);
-  if (text === undefined) throw new CommandError("ERR an argument is not UTF-8 text");
+  if (text === undefined) throw errors.argumentNotText();
   return text;
 }
 
@@ -125,7 +127,7 @@ function contextOf(context: CommandContext): ModuleContext {
     random: (bound) => context.random.below(bound),
     call(...words) {
       const reply = context.call(words.map((word) => utf8(String(word))));
-      if (reply.kind === "error") throw new CommandError(reply.text);
+      if (reply.kind === "error") throw new DeclaredError(reply);
       return jsonOf(reply);
     },
   };

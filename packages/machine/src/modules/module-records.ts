@@ -2,7 +2,7 @@
 import { invariant, type Millis } from "@quorate/core";
 import type { ByteString } from "../bytes/byte-string.ts";
 import { sized, Unpacker } from "../bytes/packing.ts";
-import { CommandError } from "../commands/command-error.ts";
+import { errors } from "../commands/errors.ts";
 import { endOf } from "../state/layout.ts";
 import type { State } from "../state/state.ts";
 import type { Entry, Range } from "../store/store.ts";
@@ -52,7 +52,7 @@ export class ModuleRecords implements Records {
 
 function checked(at: Millis): Millis {
   if (Number.isInteger(at) && at >= 0 && at <= DEADLINE_MAX) return at;
-  throw new CommandError(`ERR a deadline is a whole number of milliseconds from 0 to ${DEADLINE_MAX}`);
+  throw errors.deadlineRange(DEADLINE_MAX);
 }
 
 /** The module and the id of an entry in the list of deadlines. */

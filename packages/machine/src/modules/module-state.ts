@@ -3,6 +3,7 @@
 // copies.
 import { invariant } from "@quorate/core";
 import { afterPrefix, type ByteString, textOf, utf8 } from "../bytes/byte-string.ts";
+import { errors } from "../commands/errors.ts";
 import type { Records } from "./module.ts";
 
 /** The error reply of a module's command. All changes of the command are undone. */
@@ -79,12 +80,12 @@ export class ModuleState {
 
   #key(key: string): ByteString {
     const bytes = utf8(key);
-    if (bytes.length > KEY_BYTES_MAX) throw new Refusal(`a key has at most ${KEY_BYTES_MAX} bytes`, "ERR");
+    if (bytes.length > KEY_BYTES_MAX) throw errors.stateKeyTooLong(KEY_BYTES_MAX);
     return bytes;
   }
 
   #checkWritable(): void {
-    if (!this.#writable) throw new Refusal("a command marked readonly changes nothing", "ERR");
+    if (!this.#writable) throw errors.stateReadonly();
   }
 }
 
@@ -94,7 +95,7 @@ export class ModuleState {
  */
 export function checkDepth(value: Json, deeper: number = DEPTH_MAX): void {
   if (typeof value !== "object" || value === null) return;
-  if (deeper === 0) throw new Refusal(`a value is nested at most ${DEPTH_MAX} deep`, "ERR");
+  if (deeper === 0) throw errors.valueTooDeep(DEPTH_MAX);
   for (const each of Object.values(value)) checkDepth(each, deeper - 1);
 }
 
@@ -105,7 +106,7 @@ function canonicalJson(value: Json): ByteString {
       ? Object.fromEntries(Object.entries(each).sort(([left], [right]) => (left < right ? -1 : 1)))
       : each,
   );
-  if (text === undefined) throw new Refusal("a state holds JSON values only", "ERR");
+  if (text === undefined) throw errors.valueNotJson();
   return utf8(text);
 }
 

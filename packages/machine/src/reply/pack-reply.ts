@@ -1,8 +1,9 @@
-// The binary encoding of replies, for digests and for the replies that sessions keep.
+// The binary encoding of replies, for digests and for the replies that sessions keep. It omits the words of errors.
 import { unreachable } from "@quorate/core";
 import { type ByteString, joined } from "../bytes/byte-string.ts";
 import { sized, Unpacker, varint } from "../bytes/packing.ts";
-import type { Reply } from "./reply.ts";
+import { declaredReply, VERBATIM } from "./error-words.ts";
+import { bulk, type Reply } from "./reply.ts";
 
 const KINDS = [
   "simple",
@@ -28,9 +29,10 @@ export function packReply(reply: Reply): ByteString {
   const code = CODES.get(reply.kind)!;
   switch (reply.kind) {
     case "simple":
-    case "error":
     case "decimal":
       return code + sized(reply.text);
+    case "error":
+      return code + sized(reply.id ?? VERBATIM) + packItems(reply.args ?? [bulk(reply.text)]);
     case "integer":
     case "double":
       // -0 and 0 are different doubles.
@@ -41,11 +43,8 @@ export function packReply(reply: Reply): ByteString {
     case "null-array":
       return code;
     case "array":
-    case "set": {
-      let packed = code + varint(reply.items.length);
-      for (const item of reply.items) packed += packReply(item);
-      return joined(packed);
-    }
+    case "set":
+      return code + packItems(reply.items);
     case "map":
     case "pairs":
     case "named":
@@ -63,6 +62,12 @@ export function packReply(reply: Reply): ByteString {
   }
 }
 
+function packItems(items: readonly Reply[]): ByteString {
+  let packed = varint(items.length);
+  for (const item of items) packed += packReply(item);
+  return joined(packed);
+}
+
 /** Called before each value is built, with the number of values around it. It may throw. */
 export type VisitValue = (depth: number) => void;
 
@@ -70,14 +75,21 @@ export function unpackReply(record: ByteString, visit?: VisitValue): Reply {
   return unpack(new Unpacker(record), visit, 0);
 }
 
+function unpackItems(from: Unpacker, visit: VisitValue | undefined, depth: number): Reply[] {
+  const items: Reply[] = [];
+  for (let left = from.varint(); left > 0; left--) items.push(unpack(from, visit, depth + 1));
+  return items;
+}
+
 function unpack(from: Unpacker, visit: VisitValue | undefined, depth: number): Reply {
   visit?.(depth);
   const kind = KINDS[from.byte()]!;
   switch (kind) {
     case "simple":
-    case "error":
     case "decimal":
       return { kind, text: from.sized() };
+    case "error":
+      return declaredReply(from.sized(), unpackItems(from, visit, depth));
     case "integer": {
       const text = from.sized();
       const value = Number(text);
@@ -91,11 +103,8 @@ function unpack(from: Unpacker, visit: VisitValue | undefined, depth: number): R
     case "null-array":
       return { kind };
     case "array":
-    case "set": {
-      const items: Reply[] = [];
-      for (let left = from.varint(); left > 0; left--) items.push(unpack(from, visit, depth + 1));
-      return { kind, items };
-    }
+    case "set":
+      return { kind, items: unpackItems(from, visit, depth) };
     case "map":
     case "pairs":
     case "named": {

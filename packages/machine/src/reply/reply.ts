@@ -5,8 +5,7 @@ import { type ByteString, joined } from "../bytes/byte-string.ts";
 export type Reply =
   /** A status in ASCII, such as OK. */
   | { readonly kind: "simple"; readonly text: string }
-  /** The first word is the error code: `ERR syntax error`. */
-  | { readonly kind: "error"; readonly text: ByteString }
+  | ErrorReply
   /** A signed 64-bit integer. A bigint only if a number would not be exact. */
   | { readonly kind: "integer"; readonly value: number | bigint }
   | { readonly kind: "bulk"; readonly value: ByteString }
@@ -30,6 +29,17 @@ export type Reply =
   | { readonly kind: "boolean"; readonly value: boolean }
   /** RESP2: a bulk string. */
   | { readonly kind: "verbatim"; readonly format: "txt" | "mkd"; readonly text: ByteString };
+
+/** Errors of the machine have `id` and `args`, and the text follows from them. Errors of servers have only the text. */
+export interface ErrorReply {
+  readonly kind: "error";
+  /** The first word is the code: `ERR syntax error`. */
+  readonly text: ByteString;
+  /** The code and the name of the declaration: `ERR kernel.syntax`. */
+  readonly id?: string;
+  /** Bulk strings, and errors that this one quotes. */
+  readonly args?: readonly Reply[];
+}
 
 export const OK: Reply = { kind: "simple", text: "OK" };
 export const NULL: Reply = { kind: "null" };
@@ -63,6 +73,7 @@ export function double(value: number): Reply {
   return { kind: "double", value };
 }
 
+/** An error in plain words, for servers. Commands of the machine use `declareErrors`. */
 export function errorReply(text: ByteString): Reply {
   return { kind: "error", text: joined(text) };
 }
@@ -70,12 +81,13 @@ export function errorReply(text: ByteString): Reply {
 /** Memory of a value besides its content. */
 export const VALUE_BYTES = 64;
 
-/** The approximate memory of a reply, for the reply limits. Stops counting above `enough`. */
+/** The approximate memory of a reply, for the reply limits. The words of a declared error do not count. Stops counting above `enough`. */
 export function replyBytes(reply: Reply, enough: number): number {
   switch (reply.kind) {
     case "bulk":
       return VALUE_BYTES + reply.value.length;
     case "error":
+      return reply.args === undefined ? VALUE_BYTES + reply.text.length : sumBytes(reply.args, enough);
     case "simple":
     case "decimal":
     case "verbatim":

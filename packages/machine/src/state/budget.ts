@@ -3,6 +3,7 @@
 import { ByteSet } from "../bytes/byte-map.ts";
 import type { ByteString } from "../bytes/byte-string.ts";
 import { OverBudget } from "../commands/command-error.ts";
+import { errors } from "../commands/errors.ts";
 import type { MachineConfig } from "./config.ts";
 
 /**
@@ -123,8 +124,16 @@ export class Budget {
   step(count = 1): void {
     this.#steps -= count;
     // Not `< 0`: a NaN must not lift the limit.
-    if (!(this.#steps >= 0))
-      throw exceeded(this.#stepsGranted < this.#stepsMax, this.#stepsMax, this.#config.stepsPerCommit, "steps");
+    if (!(this.#steps >= 0)) throw this.#stepsExceeded();
+  }
+
+  /** If less than the maximum was granted, the other commands of the commit had used too much. */
+  #stepsExceeded(): OverBudget {
+    return new OverBudget(
+      this.#stepsGranted < this.#stepsMax
+        ? errors.commitSteps.reply(this.#config.stepsPerCommit)
+        : errors.commandSteps.reply(this.#stepsMax),
+    );
   }
 
   /** For loops over the bytes of strings. */
@@ -136,7 +145,10 @@ export class Budget {
   read(key: ByteString, bytes: number): void {
     this.#readBytes -= bytes;
     const max = this.#config.readBytesPerCommit;
-    if (this.#readBytes < 0) throw exceeded(this.#readBytesGranted < max, max, max, "read bytes");
+    if (this.#readBytes < 0)
+      throw new OverBudget(
+        (this.#readBytesGranted < max ? errors.commitReadBytes : errors.commandReadBytes).reply(max),
+      );
     (this.#shared.records ??= new Map()).set(key, bytes);
   }
 
@@ -166,7 +178,7 @@ export class Budget {
   useScript(source: ByteString): void {
     const scripts = (this.#shared.scripts ??= { sources: new ByteSet(), bytes: SCRIPT_BYTES_MAX });
     if (scripts.sources.has(source)) return;
-    if (source.length > scripts.bytes) throw exceeded(true, SCRIPT_BYTES_MAX, SCRIPT_BYTES_MAX, "bytes of scripts");
+    if (source.length > scripts.bytes) throw new OverBudget(errors.commitScriptBytes.reply(SCRIPT_BYTES_MAX));
     scripts.sources.add(source);
     scripts.bytes -= source.length;
   }
@@ -174,17 +186,11 @@ export class Budget {
   write(bytes: number): void {
     this.#bytes -= bytes + RECORD_BYTES;
     const max = this.#config.writtenBytesPerCommit;
-    if (this.#bytes < 0) throw exceeded(this.#bytesGranted < max, max, max, "written bytes");
+    if (this.#bytes < 0)
+      throw new OverBudget(
+        (this.#bytesGranted < max ? errors.commitWrittenBytes : errors.commandWrittenBytes).reply(max),
+      );
     this.step(WRITE_STEPS);
     this.readBytes(bytes);
   }
-}
-
-/** `isShared`: the command alone may have done all this, but the others of its commit had used too much. */
-function exceeded(isShared: boolean, commandMax: number, commitMax: number, unit: string): OverBudget {
-  return new OverBudget(
-    isShared
-      ? `ERR the commands of one commit exceed the limit of ${commitMax} ${unit}; retry`
-      : `ERR the command exceeds the limit of ${commandMax} ${unit}; split it`,
-  );
 }

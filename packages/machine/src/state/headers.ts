@@ -8,7 +8,7 @@ import type { Millis } from "@quorate/core";
 import { ByteMap } from "../bytes/byte-map.ts";
 import type { ByteString } from "../bytes/byte-string.ts";
 import { readU48, Unpacker, u48 } from "../bytes/packing.ts";
-import { keyTooLong } from "../commands/command-error.ts";
+import { errors } from "../commands/errors.ts";
 import type { EntryHash } from "../digest/digester.ts";
 import type { Digests } from "../digest/digests.ts";
 import { runSteps } from "../steps.ts";
@@ -120,7 +120,7 @@ export class Headers {
 
   set(key: ByteString, entry: KeyEntry | undefined): void {
     // The record is written after the command, when the batch can no longer refuse it.
-    if (key.length > this.#keyBytesMax) throw keyTooLong(this.#keyBytesMax);
+    if (key.length > this.#keyBytesMax) throw errors.keyTooLong(this.#keyBytesMax);
     const bytes = contentBytes(entry);
     this.#budget.write(key.length + bytes);
     const header = this.#find(key);

@@ -9,7 +9,7 @@
 import { invariant, type Millis } from "@quorate/core";
 import type { ByteString } from "../bytes/byte-string.ts";
 import { readU48, U48_MAX, u48 } from "../bytes/packing.ts";
-import { wrongType } from "../commands/command-error.ts";
+import { wrongType } from "../commands/errors.ts";
 import { runSteps } from "../steps.ts";
 import type { Batch } from "../store/batch.ts";
 import { pagesOf } from "../store/store.ts";

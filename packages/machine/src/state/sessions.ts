@@ -9,8 +9,9 @@
 import type { Command, Millis } from "@quorate/core";
 import { type ByteString, textOf, utf8 } from "../bytes/byte-string.ts";
 import { sized, U48_MAX, Unpacker, u48, varint } from "../bytes/packing.ts";
+import { errors } from "../commands/errors.ts";
 import { packReply, unpackReply, type VisitValue } from "../reply/pack-reply.ts";
-import { errorReply, type Reply } from "../reply/reply.ts";
+import type { ErrorReply, Reply } from "../reply/reply.ts";
 import type { Batch } from "../store/batch.ts";
 import type { MachineConfig } from "./config.ts";
 import type { Deadlines } from "./deadlines.ts";
@@ -52,8 +53,6 @@ type Numbering = NonNullable<Command["session"]>;
 
 const APPLIED = "a";
 const REJECTED = "r";
-
-export const REPLY_DEFERRED: Reply = errorReply("WINDOW the replies of this commit are too large; retry");
 
 export class Sessions {
   readonly #state: SessionParts;
@@ -110,10 +109,10 @@ export class Sessions {
   }
 
   /** The error for a number outside the window of numbers that the machine keeps; undefined if it is inside. */
-  windowError({ acknowledged }: Session, sequence: number): ByteString | undefined {
+  windowError({ acknowledged }: Session, sequence: number): ErrorReply | undefined {
     const { sessionWindow } = this.#state.config;
     if (sequence <= Math.min(acknowledged + sessionWindow, U48_MAX)) return undefined;
-    return `WINDOW sequence ${sequence} is more than ${sessionWindow} above the last acknowledged one`;
+    return errors.beyondWindow.reply(sequence, sessionWindow);
   }
 
   /** Marks a number as rejected, so that it is never applied. It must be inside the window and not applied. */
@@ -135,21 +134,18 @@ export class Sessions {
   ): Reply {
     const id = utf8(text);
     const session = this.read(id);
-    if (session === undefined)
-      return errorReply("NOSESSION the session does not exist or has ended; the outcome is unknown");
-    if (sequence <= session.acknowledged)
-      return errorReply(`STALE sequence ${sequence} was acknowledged; its reply was removed`);
+    if (session === undefined) return errors.sessionEnded.reply();
+    if (sequence <= session.acknowledged) return errors.staleSequence.reply(sequence);
     const known = this.#state.batch.get(outcomeKey(id, sequence));
-    if (known !== undefined) return known.length > replyBytesMax ? REPLY_DEFERRED : unpackReply(known.slice(1));
+    if (known !== undefined)
+      return known.length > replyBytesMax ? errors.replyDeferred.reply() : unpackReply(known.slice(1));
     const { sessionReplyBytesMax } = this.#state.config;
     const acknowledged = this.#acknowledge(id, session, Math.min(acknowledgedUpTo, sequence - 1));
     const beyond = this.windowError(acknowledged, sequence);
-    if (beyond !== undefined) return errorReply(beyond);
+    if (beyond !== undefined) return beyond;
     if (acknowledged.replyBytes > sessionReplyBytesMax)
-      return errorReply(
-        `WINDOW ${acknowledged.replyBytes} bytes of replies are not acknowledged; acknowledge them first`,
-      );
-    const reply = isLate ? errorReply("REJECTED the command expired before it was applied") : run();
+      return errors.unacknowledgedReplies.reply(acknowledged.replyBytes);
+    const reply = isLate ? errors.commandExpired.reply() : run();
     // The command may have closed this session or resolved another of its numbers.
     const after = this.read(id);
     if (after !== undefined) this.#keep(id, after, sequence, isLate ? REJECTED : APPLIED, reply, start);

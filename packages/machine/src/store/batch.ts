@@ -3,7 +3,7 @@
 // Clients choose parts of keys. All commands read and write through a batch, and it passes no key to the store that is too
 // long: such a key is missing, and to write it is an error of the command.
 import type { ByteString } from "../bytes/byte-string.ts";
-import { CommandError } from "../commands/command-error.ts";
+import { errors } from "../commands/errors.ts";
 import { type ByteTree, byteTree, treeRange } from "./byte-tree.ts";
 import { type Entry, isFullPage, type Range, STORE_KEY_BYTES_MAX, type StoreReader, type Write } from "./store.ts";
 
@@ -61,8 +61,7 @@ export class Batch implements StoreReader {
   }
 
   put(key: ByteString, value: ByteString): void {
-    if (key.length > STORE_KEY_BYTES_MAX)
-      throw new CommandError("ERR a name is too long to be stored; use a shorter one");
+    if (key.length > STORE_KEY_BYTES_MAX) throw errors.nameTooLong();
     this.#write(key, value);
   }
 

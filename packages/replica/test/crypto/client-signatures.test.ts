@@ -61,7 +61,7 @@ describe("a session bound to an Ed25519 key", () => {
     return "reply" in answer ? answer.reply : { kind: "null" };
   };
 
-  const refused = { kind: "error", text: expect.stringMatching(/^NOPERM/) as string };
+  const refused = expect.objectContaining({ kind: "error", text: expect.stringMatching(/^NOPERM/) as string });
 
   it("applies a signed command once, even if it is sent several times", () => {
     const command = signed(numbered(1), alice);

@@ -7,25 +7,24 @@ import {
   bytesOf,
   type CommandContext,
   type CommandDefinition,
-  CommandError,
   FIRST_KEY,
   int64,
   integer,
+  kernelErrors,
   NULL,
   parseInt64,
   type Reply,
   syntaxError,
   word,
 } from "@quorate/machine";
-
-const badOffset = (): CommandError => new CommandError("ERR bit offset is not an integer or out of range");
+import { errors } from "../errors.ts";
 
 /** The offset of a bit in the longest allowed string. If `width` is given, `#n` is the n-th field of that width. */
 export function bitOffset({ config }: CommandContext, arg: ByteString, width?: number): number {
   const counted = width !== undefined && arg.startsWith("#");
   const position = parseInt64(counted ? arg.slice(1) : arg);
   const offset = Number(position ?? -1n) * (counted ? width : 1);
-  if (offset < 0 || offset >= 8 * config.valueBytesMax) throw badOffset();
+  if (offset < 0 || offset >= 8 * config.valueBytesMax) throw errors.bitOffset();
   return offset;
 }
 
@@ -66,17 +65,14 @@ function parseOperations(context: CommandContext, args: Arguments): readonly Ope
 function overflowArgument(arg: ByteString): Overflow {
   const overflow = word(arg);
   if (overflow === "wrap" || overflow === "sat" || overflow === "fail") return overflow;
-  throw new CommandError("ERR Invalid OVERFLOW type specified");
+  throw errors.overflowType();
 }
 
 /** Parses `i` or `u` and a width. An unsigned field has at most 63 bits, because replies are signed. */
 function fieldType(arg: ByteString): { readonly signed: boolean; readonly width: number } {
   const signed = arg.startsWith("i");
   const width = Number(parseInt64(arg.slice(1)) ?? 0);
-  if ((!signed && !arg.startsWith("u")) || width < 1 || width > (signed ? 64 : 63))
-    throw new CommandError(
-      "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.",
-    );
+  if ((!signed && !arg.startsWith("u")) || width < 1 || width > (signed ? 64 : 63)) throw errors.bitfieldType();
   return { signed, width };
 }
 
@@ -151,8 +147,7 @@ function bitfield(context: CommandContext, key: ByteString, operations: readonly
   const value = entry?.body ?? "";
   const written = operations.filter(({ name }) => name !== "get");
   const length = Math.max(value.length, ...bytesNeeded(written));
-  if (length > config.valueBytesMax)
-    throw new CommandError("ERR string exceeds maximum allowed size (proto-max-bulk-len)");
+  if (length > config.valueBytesMax) throw kernelErrors.stringTooLong();
   const start = operations.reduce((least, { offset }) => Math.min(least, Math.floor(offset / 8)), length);
   const end = Math.min(length, Math.max(start, ...bytesNeeded(operations)));
   state.budget.readBytes(end - start);
@@ -209,8 +204,7 @@ export const bitfieldCommands: readonly CommandDefinition[] = [
     ],
     run(context, [key, ...args]) {
       const operations = parseOperations(context, args);
-      if (operations.some(({ name }) => name !== "get"))
-        throw new CommandError("ERR BITFIELD_RO only supports the GET subcommand");
+      if (operations.some(({ name }) => name !== "get")) throw errors.bitfieldReadonly();
       return bitfield(context, key!, operations);
     },
   },

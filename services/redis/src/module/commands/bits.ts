@@ -4,7 +4,6 @@ import {
   type ByteString,
   byteString,
   bytesOf,
-  CommandError,
   type CommandFamily,
   FIRST_KEY,
   int64,
@@ -14,9 +13,8 @@ import {
   syntaxError,
   word,
 } from "@quorate/machine";
+import { errors } from "../errors.ts";
 import { bitfieldCommands, bitOffset } from "./bitfield.ts";
-
-const notABit = (): CommandError => new CommandError("ERR bit is not an integer or out of range");
 
 const BITS_IN_BYTE = Uint8Array.from({ length: 256 }, (_, byte) => byte.toString(2).replaceAll("0", "").length);
 
@@ -134,8 +132,7 @@ export const bitCommands: CommandFamily = {
         const name = word(operation);
         const combine = COMBINE.get(name);
         if (combine === undefined && name !== "not") throw syntaxError();
-        if (name === "not" && sources.length !== 1)
-          throw new CommandError("ERR BITOP NOT must be called with a single source key.");
+        if (name === "not" && sources.length !== 1) throw errors.bitopNotSources();
         const values = sources.map((source) => keys.readString(source) ?? "");
         state.budget.readBytes(values.reduce((bytes, { length }) => bytes + length, 0));
         const result =
@@ -163,7 +160,7 @@ export const bitCommands: CommandFamily = {
       ],
       run({ keys, state }, [key, wanted, ...range]) {
         const bit = integerArgument(wanted!);
-        if (bit !== 0 && bit !== 1) throw new CommandError("ERR The bit argument must be 1 or 0.");
+        if (bit !== 0 && bit !== 1) throw errors.bitArgument();
         const value = keys.readString(key!);
         if (value === undefined) return integer(bit === 1 ? -1 : 0);
         state.budget.readBytes(value.length);
@@ -206,8 +203,8 @@ export const bitCommands: CommandFamily = {
       run(context, [key, position, bitWord]) {
         const { keys } = context;
         const offset = bitOffset(context, position!);
-        const bit = int64(bitWord!, notABit);
-        if (bit !== 0n && bit !== 1n) throw notABit();
+        const bit = int64(bitWord!, errors.notABit);
+        if (bit !== 0n && bit !== 1n) throw errors.notABit();
         const entry = keys.readAs(key!, "string");
         const value = entry?.body ?? "";
         const at = Math.floor(offset / 8);

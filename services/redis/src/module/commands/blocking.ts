@@ -7,7 +7,6 @@ import {
   bulk,
   type CommandContext,
   type CommandDefinition,
-  CommandError,
   countedKeys,
   FIRST_KEY,
   multiPopArguments,
@@ -16,6 +15,7 @@ import {
   type Reply,
   TWO_KEYS,
 } from "@quorate/machine";
+import { errors } from "../errors.ts";
 import { endArgument, listCommands } from "./lists.ts";
 import { sortedEndArgument, sortedSetCommands } from "./zsets.ts";
 
@@ -26,10 +26,10 @@ const TIMEOUT_MS_MAX = 2 ** 63;
 /** The timeout in milliseconds; 0: none. */
 function timeoutOf(arg: string | undefined): Millis {
   const seconds = parseDouble(arg ?? "");
-  if (seconds === undefined) throw new CommandError("ERR timeout is not a float or out of range");
-  if (seconds < 0) throw new CommandError("ERR timeout is negative");
+  if (seconds === undefined) throw errors.timeoutNotAFloat();
+  if (seconds < 0) throw errors.timeoutNegative();
   const ms = Math.ceil(seconds * 1000);
-  if (ms >= TIMEOUT_MS_MAX) throw new CommandError("ERR timeout is out of range");
+  if (ms >= TIMEOUT_MS_MAX) throw errors.timeoutRange();
   return ms;
 }
 

@@ -5,7 +5,6 @@ import {
   bulk,
   type CommandContext,
   type CommandDefinition,
-  CommandError,
   FIRST_KEY,
   int64,
   NULL,
@@ -13,6 +12,7 @@ import {
   syntaxError,
   word,
 } from "@quorate/machine";
+import { errors } from "../errors.ts";
 import { sealed, unsealed } from "../rdb/seal.ts";
 import { readValue, writeValue } from "../rdb/values.ts";
 import { expireTime, hasPassed } from "./expiry.ts";
@@ -33,9 +33,8 @@ function restoreOptions(args: Arguments): RestoreOptions {
     else if ((option === "idletime" || option === "freq") && at + 1 < args.length && (statistic ?? option) === option) {
       statistic = option;
       const value = int64(args[++at]!);
-      if (option === "idletime" && value < 0n) throw new CommandError("ERR Invalid IDLETIME value, must be >= 0");
-      if (option === "freq" && (value < 0n || value > 255n))
-        throw new CommandError("ERR Invalid FREQ value, must be >= 0 and <= 255");
+      if (option === "idletime" && value < 0n) throw errors.restoreIdleTime();
+      if (option === "freq" && (value < 0n || value > 255n)) throw errors.restoreFrequency();
     } else throw syntaxError();
   }
   return { replace, absolute };
@@ -45,8 +44,8 @@ function restore(context: CommandContext, [key, ttl, dump, ...options]: Argument
   const { keys } = context;
   const { replace, absolute } = restoreOptions(options);
   const before = keys.read(key!);
-  if (!replace && before !== undefined) throw new CommandError("BUSYKEY Target key name already exists.");
-  if (int64(ttl!) < 0n) throw new CommandError("ERR Invalid TTL value, must be >= 0");
+  if (!replace && before !== undefined) throw errors.busyKey();
+  if (int64(ttl!) < 0n) throw errors.restoreTtl();
   // The checksum, and reading the elements.
   context.state.budget.readBytes(2 * dump!.length);
   const value = readValue(context, unsealed(dump!));

@@ -1,15 +1,8 @@
 // Parsers for expiry times: in seconds or milliseconds, relative or absolute. Relative times start at `context.start`.
 // Times after the year 10889 do not fit into records and are rejected with Redis's error for invalid expire times.
 import type { Millis } from "@quorate/core";
-import {
-  type ByteString,
-  type CommandContext,
-  EXPIRE_AT_MAX,
-  INT64_MAX,
-  INT64_MIN,
-  int64,
-  invalidExpire,
-} from "@quorate/machine";
+import { type ByteString, type CommandContext, EXPIRE_AT_MAX, INT64_MAX, INT64_MIN, int64 } from "@quorate/machine";
+import { errors } from "../errors.ts";
 
 export interface TimeForm {
   /** Milliseconds per unit of the argument. */
@@ -33,7 +26,7 @@ export function positiveTime(
   arg: ByteString,
 ): Millis {
   const amount = int64(arg);
-  if (amount <= 0n) throw invalidExpire(name);
+  if (amount <= 0n) throw errors.invalidExpire(name.toLowerCase());
   return timeOf(context, name, { unit, absolute }, amount);
 }
 
@@ -44,9 +37,9 @@ export function expireTime(context: CommandContext, name: string, form: TimeForm
 
 function timeOf(context: CommandContext, name: string, { unit, absolute }: TimeForm, amount: bigint): Millis {
   const scaled = amount * BigInt(unit);
-  if (scaled > INT64_MAX || scaled < INT64_MIN) throw invalidExpire(name);
+  if (scaled > INT64_MAX || scaled < INT64_MIN) throw errors.invalidExpire(name.toLowerCase());
   const at = scaled + BigInt(absolute ? context.aheadMs : context.start);
-  if (at > BigInt(EXPIRE_AT_MAX)) throw invalidExpire(name);
+  if (at > BigInt(EXPIRE_AT_MAX)) throw errors.invalidExpire(name.toLowerCase());
   return Number(at);
 }
 

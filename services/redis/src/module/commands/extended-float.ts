@@ -1,6 +1,6 @@
 // The 80-bit floating-point numbers of x86, which Redis uses for INCRBYFLOAT and HINCRBYFLOAT: a 64-bit mantissa, and
 // rounding to nearest, ties to even. They are computed with exact integers, so the results are equal on all machines.
-import { type Budget, type ByteString, type CommandError, notAFloat } from "@quorate/machine";
+import { type Budget, type ByteString, type DeclaredError, kernelErrors } from "@quorate/machine";
 
 /** `mantissa * 2 ** exponent`. The mantissa has at most 64 bits. Zero has exponent 0. */
 interface Finite {
@@ -19,7 +19,11 @@ const TEXT_MAX = 5 * 1024;
 const DIGITS_PER_STEP = 4;
 
 /** Parses a number like `strtold`. Trailing characters are an error. */
-export function parseExtended(budget: Budget, text: ByteString, refusal: () => CommandError = notAFloat): Extended {
+export function parseExtended(
+  budget: Budget,
+  text: ByteString,
+  refusal: () => DeclaredError = kernelErrors.notAFloat,
+): Extended {
   if (text.length >= TEXT_MAX) throw refusal();
   const infinite = /^([+-]?)(?:inf|infinity)$/i.exec(text);
   if (infinite !== null) return infinite[1] === "-" ? "-inf" : "inf";

@@ -6,7 +6,6 @@ import {
   bulk,
   type CommandContext,
   type CommandDefinition,
-  CommandError,
   type CommandFamily,
   doubleArgument,
   FIRST_KEY,
@@ -20,6 +19,7 @@ import {
   TWO_KEYS,
   word,
 } from "@quorate/machine";
+import { errors } from "../errors.ts";
 import {
   distanceBetween,
   distanceInside,
@@ -52,7 +52,7 @@ const UNITS: ReadonlyMap<string, number> = new Map([
 
 function unitArgument(arg: ByteString): number {
   const metres = UNITS.get(word(arg));
-  if (metres === undefined) throw new CommandError("ERR unsupported unit provided. please use M, KM, FT, MI");
+  if (metres === undefined) throw errors.geoUnit();
   return metres;
 }
 
@@ -65,7 +65,7 @@ function positionArguments(longitudeWord: ByteString, latitudeWord: ByteString):
     latitude >= LATITUDES.min &&
     latitude <= LATITUDES.max;
   if (isOnMap) return { longitude, latitude };
-  throw new CommandError(`ERR invalid longitude,latitude pair ${sixDigits(longitude)},${sixDigits(latitude)}`);
+  throw errors.geoPosition(sixDigits(longitude), sixDigits(latitude));
 }
 
 /** Formats like C's `%f`. */
@@ -76,7 +76,7 @@ function sixDigits(value: number): string {
 }
 
 function lengthArgument(arg: ByteString, what: "radius" | "width" | "height"): number {
-  return doubleArgument(arg, () => new CommandError(`ERR need numeric ${what}`));
+  return doubleArgument(arg, () => errors.geoLengthNotNumeric(what));
 }
 
 /** A length in the unit of the argument and in metres. */
@@ -85,7 +85,7 @@ function radiusArgument(
   unitWord: ByteString,
 ): { readonly radius: number; readonly unit: number } {
   const radius = lengthArgument(lengthWord, "radius");
-  if (radius < 0) throw new CommandError("ERR radius cannot be negative");
+  if (radius < 0) throw errors.radiusNegative();
   const unit = unitArgument(unitWord);
   return { radius: radius * unit, unit };
 }
@@ -98,7 +98,7 @@ function memberPosition(set: SortedSet | undefined, member: ByteString): Positio
 /** As `memberPosition`. A missing member is an error, unless the whole set is missing. */
 function centreMember(set: SortedSet | undefined, member: ByteString): Position {
   const position = memberPosition(set, member);
-  if (position === undefined && set !== undefined) throw new CommandError("ERR could not decode requested zset member");
+  if (position === undefined && set !== undefined) throw errors.geoMember();
   return position ?? { longitude: 0, latitude: 0 };
 }
 
@@ -161,7 +161,7 @@ function searchOptions(
     else if (option === "desc") order = "descending";
     else if (option === "count" && left >= 1) {
       count = Number(int64(args[++at]!));
-      if (count <= 0) throw new CommandError("ERR COUNT must be > 0");
+      if (count <= 0) throw errors.countNotAboveZero();
     } else if (canStore && (option === "store" || option === "storedist") && left >= 1) {
       target = args[++at]!;
       storesDistances = option === "storedist";
@@ -181,21 +181,18 @@ function searchOptions(
     } else if (isSearch && option === "bybox" && left >= 3 && size?.kind !== "circle") {
       const width = lengthArgument(args[at + 1]!, "width");
       const height = lengthArgument(args[at + 2]!, "height");
-      if (height < 0 || width < 0) throw new CommandError("ERR height or width cannot be negative");
+      if (height < 0 || width < 0) throw errors.boxNegative();
       unit = unitArgument(args[at + 3]!);
       size = { kind: "box", width: width * unit, height: height * unit };
       at += 3;
     } else throw syntaxError();
   }
   if (target !== undefined && (withDistance || withHash || withCoordinates)) {
-    const what = name === "GEOSEARCHSTORE" ? name : "STORE option in GEORADIUS";
-    throw new CommandError(`ERR ${what} is not compatible with WITHDIST, WITHHASH and WITHCOORD options`);
+    throw name === "GEOSEARCHSTORE" ? errors.searchStoreWithDetails() : errors.radiusStoreWithDetails();
   }
-  if (isSearch && centre === undefined)
-    throw new CommandError(`ERR exactly one of FROMMEMBER or FROMLONLAT can be specified for ${name}`);
-  if (isSearch && size === undefined)
-    throw new CommandError(`ERR exactly one of BYRADIUS and BYBOX can be specified for ${name}`);
-  if (any && count === 0) throw new CommandError("ERR the ANY argument requires COUNT argument");
+  if (isSearch && centre === undefined) throw errors.geoCenter(name);
+  if (isSearch && size === undefined) throw errors.geoShape(name);
+  if (any && count === 0) throw errors.anyWithoutCount();
   return {
     centre,
     size,

@@ -5,7 +5,6 @@ import {
   bulk,
   bulkOrNull,
   type CommandContext,
-  CommandError,
   type CommandFamily,
   type CountedIndex,
   choiceCount,
@@ -27,6 +26,7 @@ import {
   word,
   wrongArity,
 } from "@quorate/machine";
+import { errors } from "../errors.ts";
 import { addExtended, formatExtended, parseExtended } from "./extended-float.ts";
 import { scanMembers } from "./scan.ts";
 
@@ -236,12 +236,9 @@ export const hashCommands: CommandFamily = {
         const amount = int64(increment!);
         const hash = keys.editCollection(key!, "hash");
         const treeKey = memberKey(field!);
-        const before = int64(
-          hash.index.get(treeKey) ?? "0",
-          () => new CommandError("ERR hash value is not an integer"),
-        );
+        const before = int64(hash.index.get(treeKey) ?? "0", errors.hashNotAnInteger);
         const sum = before + amount;
-        if (sum < INT64_MIN || sum > INT64_MAX) throw new CommandError("ERR increment or decrement would overflow");
+        if (sum < INT64_MIN || sum > INT64_MAX) throw errors.incrementOverflow();
         hash.index.put(treeKey, String(sum));
         keys.saveCollection(key!, hash, "hincrby");
         return integer(sum);
@@ -261,16 +258,12 @@ export const hashCommands: CommandFamily = {
       ],
       run({ keys, state: { budget } }, [key, field, increment]) {
         const amount = parseExtended(budget, increment!);
-        if (typeof amount === "string") throw new CommandError("ERR value is NaN or Infinity");
+        if (typeof amount === "string") throw errors.notFinite();
         const hash = keys.editCollection(key!, "hash");
         const treeKey = memberKey(field!);
-        const before = parseExtended(
-          budget,
-          hash.index.get(treeKey) ?? "0",
-          () => new CommandError("ERR hash value is not a float"),
-        );
+        const before = parseExtended(budget, hash.index.get(treeKey) ?? "0", errors.hashNotAFloat);
         const sum = addExtended(before, amount);
-        if (typeof sum === "string") throw new CommandError("ERR increment would produce NaN or Infinity");
+        if (typeof sum === "string") throw errors.incrementNotFinite();
         const value = formatExtended(sum);
         hash.index.put(treeKey, value);
         keys.saveCollection(key!, hash, "hincrbyfloat");

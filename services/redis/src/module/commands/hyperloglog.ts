@@ -9,12 +9,12 @@ import {
   type ByteString,
   byteString,
   type CommandContext,
-  CommandError,
   type CommandFamily,
   FIRST_KEY,
   integer,
   OK,
 } from "@quorate/machine";
+import { errors } from "../errors.ts";
 
 const MAGIC = "HYLL";
 const HEADER_BYTES = 16;
@@ -48,7 +48,7 @@ function unpackSketch(value: ByteString): Sketch {
     value.length >= HEADER_BYTES &&
     encoding <= 1 &&
     (!isDense || value.length === DENSE_BYTES);
-  if (!isValid) throw new CommandError("WRONGTYPE Key is not a valid HyperLogLog string value.");
+  if (!isValid) throw errors.notAHyperLogLog();
   return { registers: isDense ? unpackDense(value) : unpackSparse(value), isDense };
 }
 
@@ -78,7 +78,7 @@ function unpackSparse(value: ByteString): Uint8Array {
     } else if (code >= 0x40) index += (((code & 63) << 8) | value.charCodeAt(++at)) + 1;
     else index += code + 1;
   }
-  if (index !== REGISTERS) throw new CommandError("INVALIDOBJ Corrupted HLL object detected");
+  if (index !== REGISTERS) throw errors.corruptHyperLogLog();
   return registers;
 }
 

@@ -6,7 +6,6 @@ import {
   array,
   bulk,
   type CommandContext,
-  CommandError,
   type CommandFamily,
   DATABASES,
   FIRST_KEY,
@@ -14,9 +13,9 @@ import {
   integer,
   integerArgument,
   isLease,
+  kernelErrors,
   NO_KEYS,
   NULL,
-  noSuchKey,
   OK,
   type Reply,
   type State,
@@ -27,6 +26,7 @@ import {
   word,
   wrongType,
 } from "@quorate/machine";
+import { errors } from "../errors.ts";
 import { dumpCommands } from "./dump.ts";
 import { expireTime, hasPassed, type TimeForm } from "./expiry.ts";
 import { objectCommand } from "./objects.ts";
@@ -79,7 +79,7 @@ function flushAll({ keys, state }: CommandContext, args: Arguments): Reply {
 /** Returns 1 if the key was renamed. Returns 0 if the new name is the same, or if `careful` is set and it exists. */
 function renameKey({ keys }: CommandContext, [key, target]: Arguments, careful: boolean): Reply {
   const entry = keys.read(key!);
-  if (entry === undefined) throw noSuchKey();
+  if (entry === undefined) throw errors.noSuchKey();
   if (isLease(entry)) throw wrongType();
   if (key === target || (careful && keys.read(target!) !== undefined)) return integer(0);
   keys.rename(key!, entry, target!);
@@ -122,7 +122,7 @@ export const keyCommands: CommandFamily = {
       run({ keys, state }, [source, target, ...rest]) {
         const current = state.meta.database;
         const { replace, database = current } = copyOptions(rest);
-        if (source === target && database === current) throw sameObject();
+        if (source === target && database === current) throw errors.sameObject();
         const entry = keys.read(source!);
         if (entry === undefined) return integer(0);
         return inDatabase(state, database, () => {
@@ -147,7 +147,7 @@ export const keyCommands: CommandFamily = {
       ],
       run({ keys, state }, [key, index]) {
         const database = databaseArgument(index!);
-        if (database === state.meta.database) throw sameObject();
+        if (database === state.meta.database) throw errors.sameObject();
         const entry = keys.read(key!);
         if (entry === undefined) return integer(0);
         if (isLease(entry)) throw wrongType();
@@ -173,7 +173,7 @@ export const keyCommands: CommandFamily = {
       ],
       run({ state }, indexes) {
         const invalid = indexes.findIndex((index) => !/^-?\d{1,9}$/.test(index));
-        if (invalid >= 0) throw new CommandError(`ERR invalid ${invalid === 0 ? "first" : "second"} DB index`);
+        if (invalid >= 0) throw invalid === 0 ? errors.firstDatabase() : errors.secondDatabase();
         const [one, other] = indexes.map(databaseArgument) as [number, number];
         if (one !== other) state.swap(one, other);
         return OK;
@@ -548,13 +548,11 @@ function copyOptions(args: Arguments): CopyOptions {
 function databaseArgument(arg: string): number {
   const database = integerArgument(arg);
   if (database > INT_MAX || database < -INT_MAX - 1) {
-    throw new CommandError(`ERR value is out of range, value must between ${-INT_MAX - 1} and ${INT_MAX}`);
+    throw kernelErrors.notBetween(-INT_MAX - 1, INT_MAX);
   }
-  if (database < 0 || database >= DATABASES) throw new CommandError("ERR DB index is out of range");
+  if (database < 0 || database >= DATABASES) throw errors.databaseRange();
   return database;
 }
-
-const sameObject = (): CommandError => new CommandError("ERR source and destination objects are the same");
 
 function inDatabase<Result>(state: State, database: number, run: () => Result): Result {
   const current = state.meta.database;
@@ -575,13 +573,11 @@ function isMet(condition: string, before: Millis, at: Millis): boolean {
 function parseConditions(args: Arguments): string[] {
   const conditions = args.map(word);
   for (const [position, condition] of conditions.entries()) {
-    if (!["nx", "xx", "gt", "lt"].includes(condition))
-      throw new CommandError(`ERR Unsupported option ${untilZero(args[position]!)}`);
+    if (!["nx", "xx", "gt", "lt"].includes(condition)) throw errors.unsupportedOption(untilZero(args[position]!));
   }
   const has = (condition: string): boolean => conditions.includes(condition);
-  if (has("nx") && (has("xx") || has("gt") || has("lt")))
-    throw new CommandError("ERR NX and XX, GT or LT options at the same time are not compatible");
-  if (has("gt") && has("lt")) throw new CommandError("ERR GT and LT options at the same time are not compatible");
+  if (has("nx") && (has("xx") || has("gt") || has("lt"))) throw errors.expireNxConflict();
+  if (has("gt") && has("lt")) throw errors.expireGtAndLt();
   return conditions;
 }
 

@@ -6,7 +6,6 @@ import {
   bulk,
   type CommandContext,
   type CommandDefinition,
-  CommandError,
   int64,
   integer,
   type Reply,
@@ -14,6 +13,7 @@ import {
   TWO_KEYS,
   word,
 } from "@quorate/machine";
+import { errors } from "../errors.ts";
 
 /** Consecutive bytes that are in both strings. */
 interface Match {
@@ -83,7 +83,7 @@ function lcsOptions(args: Arguments): LcsOptions {
     else if (option === "minmatchlen" && at + 1 < args.length) shortest = int64(args[++at]!);
     else throw syntaxError();
   }
-  if (length && matches) throw new CommandError("ERR If you want both the length and indexes, please just use IDX.");
+  if (length && matches) throw errors.lcsLengthAndIndexes();
   return { form: matches ? "matches" : length ? "length" : "text", shortest, withLength };
 }
 
@@ -94,8 +94,7 @@ function matchReply({ left, right, length }: Match, withLength: boolean): Reply 
 
 function stringOf({ keys }: CommandContext, key: ByteString): ByteString {
   const entry = keys.read(key);
-  if (entry !== undefined && entry.type !== "string")
-    throw new CommandError("ERR The specified keys must contain string values");
+  if (entry !== undefined && entry.type !== "string") throw errors.lcsNotStrings();
   return entry === undefined ? "" : keys.bodyOf(entry);
 }
 
@@ -121,8 +120,7 @@ export const lcsCommand: CommandDefinition = {
     const left = stringOf(context, first!);
     const right = stringOf(context, second!);
     const { form, shortest, withLength } = lcsOptions(args);
-    if (4 * (left.length + 1) * (right.length + 1) > context.config.valueBytesMax)
-      throw new CommandError("ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len");
+    if (4 * (left.length + 1) * (right.length + 1) > context.config.valueBytesMax) throw errors.lcsMemory();
     context.state.budget.readBytes(left.length * right.length);
     const { length, matches } = commonSubsequence(left, right);
     if (form === "length") return integer(length);

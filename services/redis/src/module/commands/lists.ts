@@ -7,7 +7,6 @@ import {
   bulkOrNull,
   type Collection,
   type CommandContext,
-  CommandError,
   type CommandFamily,
   type CountedIndex,
   countedKeys,
@@ -15,15 +14,14 @@ import {
   FIRST_KEY,
   filtered,
   INT64_MIN,
-  indexOutOfRange,
   int64,
   integer,
   integerArgument,
   isLargePart,
+  kernelErrors,
   multiPopArguments,
   NULL,
   NULL_ARRAY,
-  noSuchKey,
   OK,
   popCount,
   positionOf,
@@ -35,6 +33,7 @@ import {
   word,
   wrongArity,
 } from "@quorate/machine";
+import { errors } from "../errors.ts";
 
 type ListEnd = "left" | "right";
 
@@ -277,9 +276,9 @@ export const listCommands: CommandFamily = {
       ],
       run({ keys }, [key, index, element]) {
         const list = keys.readCollection(key!, "list");
-        if (list === undefined) throw noSuchKey();
+        if (list === undefined) throw errors.noSuchKey();
         const position = positionOf(integerArgument(index!), list.index.size);
-        if (position === undefined) throw indexOutOfRange();
+        if (position === undefined) throw errors.indexOutOfRange();
         list.index.setAt(position, element!);
         keys.saveCollection(key!, list, "lset");
         return OK;
@@ -461,9 +460,9 @@ function parseSearch(options: Arguments): Search {
     if (value === undefined) throw syntaxError();
     if (option === "rank") {
       rank = rankArgument(value);
-      if (rank === 0) throw rankIsZero();
-    } else if (option === "count") count = rangedInteger(value, 0, Infinity, "ERR COUNT can't be negative");
-    else if (option === "maxlen") lengthMax = rangedInteger(value, 0, Infinity, "ERR MAXLEN can't be negative");
+      if (rank === 0) throw errors.rankZero();
+    } else if (option === "count") count = rangedInteger(value, 0, Infinity, errors.countNegative);
+    else if (option === "maxlen") lengthMax = rangedInteger(value, 0, Infinity, errors.maxlenNegative);
     else throw syntaxError();
   }
   return { rank, count, lengthMax };
@@ -476,16 +475,10 @@ function find(index: CountedIndex, element: ByteString, { rank, count, lengthMax
   return take(index.ranksOf(element, rank < 0, most), skipped + wanted).slice(skipped);
 }
 
-const rankIsZero = (): CommandError =>
-  new CommandError(
-    "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use negative to start from the end of the list",
-  );
-
 /** -2^63 cannot be negated. Redis 7.0 overflows; later versions reject it with this text. */
 function rankArgument(arg: ByteString): number {
   const rank = int64(arg);
-  if (rank === INT64_MIN)
-    throw new CommandError(`ERR value is out of range, value must between ${INT64_MIN + 1n} and ${-(INT64_MIN + 1n)}`);
+  if (rank === INT64_MIN) throw kernelErrors.notBetween(INT64_MIN + 1n, -(INT64_MIN + 1n));
   return Number(rank);
 }
 

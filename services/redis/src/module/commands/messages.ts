@@ -1,6 +1,7 @@
 // PUBLISH and SPUBLISH. A message is ordered with the writes and leaves nothing in the state. Each replica's server delivers
 // it to its own subscribers when the commit is applied.
-import { CommandError, type CommandFamily, FIRST_KEY, integer, NO_KEYS } from "@quorate/machine";
+import { type CommandFamily, FIRST_KEY, integer, NO_KEYS } from "@quorate/machine";
+import { errors } from "../errors.ts";
 
 export const messageCommands: CommandFamily = {
   name: "pubsub",
@@ -18,8 +19,7 @@ export const messageCommands: CommandFamily = {
       run(context, [channel, message]) {
         // Every replica compares the channel with the patterns of its subscribers.
         const { keyBytesMax } = context.config;
-        if (channel!.length > keyBytesMax)
-          throw new CommandError(`ERR channel exceeds the maximum of ${keyBytesMax} bytes`);
+        if (channel!.length > keyBytesMax) throw errors.channelTooLong(keyBytesMax);
         context.publish({ channel: channel!, message: message!, isSharded: false });
         return integer(0);
       },

@@ -4,7 +4,6 @@ import {
   type ByteString,
   bulk,
   type CommandDefinition,
-  CommandError,
   integer,
   type KeyEntry,
   type Keyspace,
@@ -13,6 +12,7 @@ import {
   parseInt64,
   type Reply,
 } from "@quorate/machine";
+import { errors } from "../errors.ts";
 import { SortedSet } from "./sorted-set.ts";
 import { type Subcommand, withSubcommands } from "./subcommands.ts";
 
@@ -85,12 +85,10 @@ export const objectCommand: CommandDefinition = {
     ),
     refcount: describing("OBJECT REFCOUNT key: always 1.", () => integer(1)),
     freq: describing("OBJECT FREQ key: refused, since uses are not counted.", () => {
-      throw new CommandError(
-        "ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust.",
-      );
+      throw errors.frequencyNotTracked();
     }),
     idletime: describing("OBJECT IDLETIME key: refused, since uses are not tracked.", () => {
-      throw new CommandError("ERR idle time is not tracked");
+      throw errors.idleTimeNotTracked();
     }),
   }),
 };

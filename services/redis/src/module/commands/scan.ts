@@ -7,7 +7,6 @@ import {
   type ByteString,
   bulk,
   type CommandContext,
-  CommandError,
   type CountedIndex,
   globOf,
   integerArgument,
@@ -20,6 +19,7 @@ import {
   untilZero,
   word,
 } from "@quorate/machine";
+import { errors } from "../errors.ts";
 
 /** The highest cursor position. */
 export const CURSOR_MAX: number = 2 ** 48 - 1;
@@ -39,7 +39,7 @@ export function parseCursor(arg: string): number {
   const significant = number?.replace(/^0+(?=.)/, "");
   // Longer numbers do not fit into 64 bits.
   const value = significant === undefined || significant.length > 20 ? 2n ** 64n : BigInt(significant);
-  if (value >= 2n ** 64n) throw new CommandError("ERR invalid cursor");
+  if (value >= 2n ** 64n) throw errors.invalidCursor();
   return Number(BigInt.asUintN(64, sign === "-" ? -value : value));
 }
 

@@ -8,19 +8,21 @@ import {
   bulk,
   type CommandContext,
   type CommandDefinition,
-  CommandError,
   type CommandFamily,
   countedKeys,
+  type DeclaredError,
   globOf,
   integer,
   integerArgument,
+  kernelErrors,
   NO_KEYS,
   NULL,
   OK,
-  OUT_OF_MEMORY,
   type Reply,
   word,
+  wrongArity,
 } from "@quorate/machine";
+import { errors } from "../errors.ts";
 import { DumpReader } from "../rdb/reader.ts";
 import { sealed, unsealed } from "../rdb/seal.ts";
 import { dumpString } from "../rdb/writer.ts";
@@ -45,60 +47,53 @@ function callOf(
   name: ByteString,
   [count, ...rest]: Arguments,
   isReadonly: boolean,
-  refusal?: () => CommandError,
+  refusal?: () => DeclaredError,
 ): Call {
   const keyCount = integerArgument(count!, refusal);
-  if (keyCount > rest.length) throw new CommandError("ERR Number of keys can't be greater than number of args");
-  if (keyCount < 0) throw new CommandError("ERR Number of keys can't be negative");
+  if (keyCount > rest.length) throw errors.keyCountTooLarge();
+  if (keyCount < 0) throw errors.keyCountNegative();
   return { name, keys: rest.slice(0, keyCount), args: rest.slice(keyCount), isReadonly, mayExceedMemory: false };
 }
 
 /** Words of the first line. A value may be in quotation marks. */
 function firstWords(source: ByteString): readonly ByteString[] {
   const line = source.slice(0, source.indexOf("\n") >>> 0);
-  if (line.length > FIRST_LINE_BYTES_MAX)
-    throw new CommandError(`ERR the first line of a script with #! may have at most ${FIRST_LINE_BYTES_MAX} bytes`);
+  if (line.length > FIRST_LINE_BYTES_MAX) throw errors.shebangTooLong(FIRST_LINE_BYTES_MAX);
   return (line.match(/(?:[^\s"]|"[^"]*")+/g) ?? []).map((text) => text.replaceAll('"', ""));
 }
 
 /** The options in the first line of a script: `#!lua flags=no-writes`. */
 function flagsOf(source: ByteString): readonly ByteString[] {
   const [engine = "", ...options] = firstWords(source);
-  if (word(engine) !== "#!lua") throw new CommandError(`ERR Unexpected engine in script shebang: ${engine}`);
+  if (word(engine) !== "#!lua") throw errors.shebangEngine(engine);
   const unknown = options.find((option) => !option.startsWith("flags="));
-  if (unknown !== undefined) throw new CommandError(`ERR Unknown lua shebang option: ${unknown}`);
+  if (unknown !== undefined) throw errors.shebangOption(unknown);
   const flags = options.flatMap((option) => option.slice("flags=".length).split(",")).filter((flag) => flag !== "");
   const unexpected = flags.find((flag) => !SCRIPT_FLAGS.includes(flag));
-  if (unexpected !== undefined) throw new CommandError(`ERR Unexpected flag in script shebang: ${unexpected}`);
+  if (unexpected !== undefined) throw errors.shebangFlag(unexpected);
   return flags;
 }
 
 /** The name in the first line of a library: `#!lua name=maths`. */
 function libraryNameOf(source: ByteString): ByteString {
-  if (!source.startsWith("#!")) throw new CommandError("ERR Missing library metadata");
+  if (!source.startsWith("#!")) throw errors.libraryMetadataMissing();
   const [engine = "", ...options] = firstWords(source.slice(2));
   const engineName = source[2] === " " ? "" : engine;
-  if (word(engineName) !== "lua") throw new CommandError(`ERR Engine '${engineName}' not found`);
+  if (word(engineName) !== "lua") throw errors.libraryEngine(engineName);
   const unknown = options.find((option) => !option.startsWith("name="));
-  if (unknown !== undefined) throw new CommandError(`ERR Invalid metadata value given: ${unknown}`);
-  if (options.length > 1) throw new CommandError("ERR Invalid metadata value, name argument was given multiple times");
+  if (unknown !== undefined) throw errors.libraryMetadata(unknown);
+  if (options.length > 1) throw errors.libraryNameRepeated();
   const name = options[0]?.slice("name=".length);
-  if (name === undefined) throw new CommandError("ERR Library name was not given");
-  if (!/^[A-Za-z0-9_]+$/.test(name))
-    throw new CommandError(
-      "ERR Library names can only contain letters, numbers, or underscores(_) and must be at least one character long",
-    );
+  if (name === undefined) throw errors.libraryNameMissing();
+  if (!/^[A-Za-z0-9_]+$/.test(name)) throw errors.libraryName();
   return name;
 }
-
-const mayWrite = (): CommandError =>
-  new CommandError("ERR Can not execute a script with write flag using *_ro command.");
 
 function evaluate(context: CommandContext, source: ByteString, call: Call): Reply {
   if (!source.startsWith("#!")) return runScript(context, source, call);
   const flags = flagsOf(source);
   const isReadonly = flags.includes("no-writes");
-  if (call.isReadonly && !isReadonly) throw mayWrite();
+  if (call.isReadonly && !isReadonly) throw errors.scriptMayWrite();
   return runScript(context, source, { ...call, isReadonly, mayExceedMemory: checkMemory(context, flags) });
 }
 
@@ -108,7 +103,7 @@ function evaluate(context: CommandContext, source: ByteString, call: Call): Repl
  */
 function checkMemory({ state }: CommandContext, flags: readonly ByteString[]): boolean {
   const isAllowed = flags.includes("allow-oom");
-  if (state.meta.isFull !== 0 && !isAllowed && !flags.includes("no-writes")) throw new CommandError(OUT_OF_MEMORY);
+  if (state.meta.isFull !== 0 && !isAllowed && !flags.includes("no-writes")) throw kernelErrors.outOfMemory();
   return isAllowed;
 }
 
@@ -166,7 +161,7 @@ function evalShaCommand(name: "EVALSHA" | "EVALSHA_RO", flags: CommandDefinition
       const found = word(digest);
       const call = callOf(found, args, name === "EVALSHA_RO");
       const source = context.state.scripts.read(found);
-      if (source === undefined) throw new CommandError("NOSCRIPT No matching script. Please use EVAL.");
+      if (source === undefined) throw errors.noScript();
       return evaluate(context, source, call);
     },
   };
@@ -184,10 +179,10 @@ function callCommand(name: "FCALL" | "FCALL_RO", flags: CommandDefinition["flags
     examples: [{ run: `${name} missing 0`, reply: "(error) ERR Function not found" }],
     run(context, [called, ...args]) {
       const found = findFunction(context, called!);
-      if (found === undefined) throw new CommandError("ERR Function not found");
+      if (found === undefined) throw errors.noSuchFunction();
       const isReadonly = found.flags.includes("no-writes");
-      const call = callOf(called!, args, isReadonly, () => new CommandError("ERR Bad number of keys provided"));
-      if (name === "FCALL_RO" && !isReadonly) throw mayWrite();
+      const call = callOf(called!, args, isReadonly, errors.functionKeyCount);
+      if (name === "FCALL_RO" && !isReadonly) throw errors.scriptMayWrite();
       return runFunction(context, found.source, {
         ...call,
         mayExceedMemory: checkMemory(context, found.flags),
@@ -232,12 +227,9 @@ function checkSubcommand(command: keyof typeof SUBCOMMANDS, [subcommand, ...args
   const arity = SUBCOMMANDS[command].get(word(subcommand));
   const words = args.length + 2;
   if (arity !== undefined && (arity > 0 ? words !== arity : words < -arity))
-    throw arityOf(command.toLowerCase(), subcommand!);
-  if (arity === undefined) throw new CommandError(`ERR unknown subcommand '${subcommand}'. Try ${command} HELP.`);
+    throw wrongArity(`${command}|${subcommand}`);
+  if (arity === undefined) throw errors.unknownSubcommand(subcommand!, command);
 }
-
-const arityOf = (command: string, subcommand: ByteString): CommandError =>
-  new CommandError(`ERR wrong number of arguments for '${command}|${word(subcommand)}' command`);
 
 const isFlushOption = (args: Arguments): boolean =>
   args.length === 0 || (args.length === 1 && ["sync", "async"].includes(word(args[0])));
@@ -246,33 +238,33 @@ function runScriptCommand(context: CommandContext, [subcommand, ...args]: Argume
   const { scripts } = context.state;
   switch (word(subcommand)) {
     case "load": {
-      if (args.length !== 1) throw arityOf("script", subcommand!);
+      if (args.length !== 1) throw wrongArity(`script|${subcommand}`);
       prepare(context, args[0]!, false);
       if (args[0]!.startsWith("#!")) flagsOf(args[0]!);
       try {
         compileScript(args[0]!, "user_script");
       } catch (error) {
         if (!(error instanceof LuaSyntaxError)) throw error;
-        throw new CommandError(`ERR Error compiling script (new function): ${error.message}`);
+        throw errors.scriptSyntax(error.message);
       }
       return bulk(scripts.load(args[0]!));
     }
     case "exists":
-      if (args.length === 0) throw arityOf("script", subcommand!);
+      if (args.length === 0) throw wrongArity(`script|${subcommand}`);
       return array(args.map((name) => integer(scripts.read(word(name)) === undefined ? 0 : 1)));
     case "flush":
-      if (!isFlushOption(args)) throw new CommandError("ERR SCRIPT FLUSH only support SYNC|ASYNC option");
+      if (!isFlushOption(args)) throw errors.scriptFlushOption();
       scripts.flush();
       return OK;
     default:
-      throw new CommandError("NOTBUSY No scripts in execution right now.");
+      throw errors.notBusy();
   }
 }
 
 function loadLibrary(context: CommandContext, args: Arguments): Reply {
   const options = args.slice(0, -1);
   const unknown = options.find((option) => word(option) !== "replace");
-  if (unknown !== undefined) throw new CommandError(`ERR Unknown option given: ${unknown}`);
+  if (unknown !== undefined) throw errors.functionLoadOption(unknown);
   return bulk(addLibrary(context, args.at(-1)!, options.length > 0));
 }
 
@@ -280,11 +272,10 @@ function addLibrary(context: CommandContext, source: ByteString, isReplaced: boo
   prepare(context, source, false);
   const name = libraryNameOf(source);
   const { scripts } = context.state;
-  if (!isReplaced && scripts.library(name) !== undefined)
-    throw new CommandError(`ERR Library '${name}' already exists`);
+  if (!isReplaced && scripts.library(name) !== undefined) throw errors.libraryExists(name);
   const functions = [...functionsOf(context, source, true).keys()];
   const taken = functions.find((each) => (scripts.libraryOf(each) ?? name) !== name);
-  if (taken !== undefined) throw new CommandError(`ERR Function ${taken} already exists`);
+  if (taken !== undefined) throw errors.functionExists(taken);
   removeLibrary(context, name);
   scripts.addLibrary(name, source, functions);
   return name;
@@ -295,17 +286,16 @@ const LIBRARY = "\xf5";
 const POLICIES = ["flush", "append", "replace"];
 
 function restoreLibraries(context: CommandContext, dump: ByteString, policy: string): void {
-  if (!POLICIES.includes(policy))
-    throw new CommandError("ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.");
+  if (!POLICIES.includes(policy)) throw errors.restorePolicy();
   context.state.budget.readBytes(dump.length);
   const reader = new DumpReader(unsealed(dump), context);
   if (policy === "flush") context.state.scripts.removeLibraries();
   while (!reader.done) {
-    if (reader.take(1) !== LIBRARY) throw new CommandError("ERR given type is not a function");
+    if (reader.take(1) !== LIBRARY) throw errors.payloadNotAFunction();
     const source = reader.string();
     const name = libraryNameOf(source);
     if (policy !== "replace" && context.state.scripts.library(name) !== undefined)
-      throw new CommandError(`ERR Library ${name} already exists`);
+      throw errors.restoredLibraryExists(name);
     addLibrary(context, source, true);
   }
 }
@@ -343,9 +333,9 @@ function listLibraries(context: CommandContext, args: Arguments): Reply {
   for (let at = 0; at < args.length; at++) {
     if (word(args[at]) === "withcode" && !withCode) withCode = true;
     else if (word(args[at]) === "libraryname" && matches === undefined) {
-      if (at + 1 >= args.length) throw new CommandError("ERR library name argument was not given");
+      if (at + 1 >= args.length) throw errors.libraryPatternMissing();
       matches = globOf(args[++at]!, context.state.budget);
-    } else throw new CommandError(`ERR Unknown argument ${args[at]}`);
+    } else throw errors.functionListArgument(args[at]!);
   }
   const libraries = context.state.scripts.libraries().filter(([name]) => matches?.(name) !== false);
   return array(
@@ -376,12 +366,12 @@ function runFunctionCommand(context: CommandContext, [subcommand, ...args]: Argu
     case "load":
       return loadLibrary(context, args);
     case "delete":
-      if (args.length !== 1) throw arityOf("function", subcommand!);
-      if (!removeLibrary(context, args[0]!)) throw new CommandError("ERR Library not found");
+      if (args.length !== 1) throw wrongArity(`function|${subcommand}`);
+      if (!removeLibrary(context, args[0]!)) throw errors.noSuchLibrary();
       return OK;
     case "flush":
       if (args.length > 1) throw subcommandSyntaxError("FUNCTION", subcommand!);
-      if (!isFlushOption(args)) throw new CommandError("ERR FUNCTION FLUSH only supports SYNC|ASYNC option");
+      if (!isFlushOption(args)) throw errors.functionFlushOption();
       context.state.scripts.removeLibraries();
       return OK;
     case "list":
@@ -402,7 +392,7 @@ function runFunctionCommand(context: CommandContext, [subcommand, ...args]: Argu
     case "stats":
       return statistics(context);
     default:
-      throw new CommandError("NOTBUSY No scripts in execution right now.");
+      throw errors.notBusy();
   }
 }
 

@@ -85,7 +85,7 @@ describe("random members", () => {
     const { driver } = withSet(3, { config: { replyBytesMax: 3200 } });
     const refusal = { kind: "error", text: "ERR the reply would exceed the maximum of 3200 bytes" };
     expect(membersOf(driver.run("SRANDMEMBER", "s", "-40"))).toHaveLength(40);
-    expect(driver.run("SRANDMEMBER", "s", "-60")).toEqual(refusal);
-    expect(driver.run("SRANDMEMBER", "s", "-9223372036854775807")).toEqual(refusal);
+    expect(driver.run("SRANDMEMBER", "s", "-60")).toMatchObject(refusal);
+    expect(driver.run("SRANDMEMBER", "s", "-9223372036854775807")).toMatchObject(refusal);
   });
 });

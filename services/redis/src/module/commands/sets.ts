@@ -8,7 +8,6 @@ import {
   type ByteString,
   bulk,
   type CommandContext,
-  CommandError,
   type CommandFamily,
   type CountedIndex,
   choiceCount,
@@ -20,6 +19,7 @@ import {
   INT64_MAX,
   integer,
   isLargePart,
+  kernelErrors,
   memberKey,
   memberOf,
   NULL,
@@ -31,6 +31,7 @@ import {
   TWO_KEYS,
   word,
 } from "@quorate/machine";
+import { errors } from "../errors.ts";
 import { scanMembers } from "./scan.ts";
 
 /** The trees of sets; undefined for missing keys. */
@@ -251,10 +252,7 @@ export const setCommands: CommandFamily = {
       ],
       run({ keys, random }, [key, count, ...rest]) {
         if (rest.length > 0) throw syntaxError();
-        const wanted =
-          count === undefined
-            ? 1
-            : rangedInteger(count, 0, Number(INT64_MAX), "ERR value is out of range, must be positive");
+        const wanted = count === undefined ? 1 : rangedInteger(count, 0, Number(INT64_MAX), kernelErrors.notPositive);
         const set = keys.readCollection(key!, "set");
         if (set === undefined) return count === undefined ? NULL : membersReply([]);
         if (wanted === 0) return membersReply([]);
@@ -337,8 +335,8 @@ export const setCommands: CommandFamily = {
         { run: "SINTERCARD 2 a b LIMIT 1", reply: "(integer) 1" },
       ],
       run(context, [number, ...words]) {
-        const count = rangedInteger(number!, 1, Infinity, "ERR numkeys should be greater than 0");
-        if (count > words.length) throw new CommandError("ERR Number of keys can't be greater than number of args");
+        const count = rangedInteger(number!, 1, Infinity, kernelErrors.keyCountNotPositive);
+        if (count > words.length) throw errors.keyCountTooLarge();
         const limit = limitOf(words.slice(count));
         let shared = 0;
         for (const _ of intersection(openSets(context, words.slice(0, count)))) {
@@ -449,7 +447,7 @@ function limitOf(options: Arguments): number {
   for (let at = 0; at < options.length; at += 2) {
     const value = options[at + 1];
     if (word(options[at]) !== "limit" || value === undefined) throw syntaxError();
-    limit = rangedInteger(value, 0, Infinity, "ERR LIMIT can't be negative");
+    limit = rangedInteger(value, 0, Infinity, errors.limitNegative);
   }
   return limit;
 }

@@ -6,7 +6,6 @@ import {
   bulkOrNull,
   type CommandContext,
   type CommandDefinition,
-  CommandError,
   integer,
   integerArgument,
   type KeyEntry,
@@ -23,6 +22,7 @@ import {
   wouldExceed,
   wrongType,
 } from "@quorate/machine";
+import { errors } from "../errors.ts";
 import { SortedSet } from "./sorted-set.ts";
 
 interface SortOptions {
@@ -117,8 +117,7 @@ const SMALLEST_NORMAL = 2 ** -1022;
 function weightOf(text: ByteString): number {
   const number = untilZero(text);
   const value = number === "" ? 0 : parseDouble(number.replace(/^[ \t\n\v\f\r]+/, ""));
-  if (value === undefined || (value !== 0 && Math.abs(value) < SMALLEST_NORMAL))
-    throw new CommandError("ERR One or more scores can't be converted into double");
+  if (value === undefined || (value !== 0 && Math.abs(value) < SMALLEST_NORMAL)) throw errors.sortScore();
   return value;
 }
 

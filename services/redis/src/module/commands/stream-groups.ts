@@ -10,9 +10,8 @@ import {
   bulk,
   type CommandContext,
   type CommandDefinition,
-  CommandError,
+  type DeclaredError,
   EMPTY_ARRAY,
-  errorWith,
   FIRST_KEY,
   int64,
   integer,
@@ -22,9 +21,11 @@ import {
   OK,
   type Reply,
   rangedInteger,
+  shown,
   syntaxError,
   word,
 } from "@quorate/machine";
+import { errors } from "../errors.ts";
 import {
   CONSUMER_CREATED,
   type Consumer,
@@ -59,25 +60,20 @@ function openGroup(context: CommandContext, key: ByteString, name: ByteString): 
   const stream = readStream(context, key);
   const group = stream?.group(name);
   if (stream !== undefined && group !== undefined) return { stream, group };
-  throw errorWith`NOGROUP No such key '${key}' or consumer group '${name}'`;
+  throw errors.noKeyOrGroup(shown(key), shown(name));
 }
 
 /** As `openGroup`, with the errors of XGROUP. */
 function openForChange(context: CommandContext, key: ByteString, name: ByteString): OpenGroup {
   const stream = readStream(context, key);
-  if (stream === undefined) throw missingStream();
+  if (stream === undefined) throw errors.groupNeedsStream();
   const group = stream.group(name);
   if (group === undefined) throw noSuchGroup(key, name);
   return { stream, group };
 }
 
-const missingStream = (): CommandError =>
-  new CommandError(
-    "ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use the MKSTREAM option to create an empty stream automatically.",
-  );
-
-export const noSuchGroup = (key: ByteString, name: ByteString): CommandError =>
-  errorWith`NOGROUP No such consumer group '${name}' for key name '${key}'`;
+export const noSuchGroup = (key: ByteString, name: ByteString): DeclaredError =>
+  errors.noSuchGroup(shown(name), shown(key));
 
 interface GroupOptions {
   readonly creates: boolean;
@@ -92,7 +88,7 @@ function groupOptions(args: Arguments, typed: ByteString): GroupOptions {
     if (word(typed) === "create" && option === "mkstream") creates = true;
     else if (option === "entriesread" && at + 1 < args.length) {
       const count = int64(args[++at]!);
-      if (count < -1n) throw new CommandError("ERR value for ENTRIESREAD must be positive or -1");
+      if (count < -1n) throw errors.entriesRead();
       entriesRead = count < 0n ? undefined : entryCount(args[at]!);
     } else throw subcommandSyntaxError("XGROUP", typed);
   }
@@ -101,11 +97,11 @@ function groupOptions(args: Arguments, typed: ByteString): GroupOptions {
 
 function createGroup(context: CommandContext, [key, name, idWord, ...args]: Arguments, typed: ByteString): Reply {
   const { creates, entriesRead } = groupOptions(args, typed);
-  if (!creates && context.keys.readAs(key!, "stream") === undefined) throw missingStream();
+  if (!creates && context.keys.readAs(key!, "stream") === undefined) throw errors.groupNeedsStream();
   const stream = editStream(context, key!);
   if (args.length > 3) throw subcommandSyntaxError("XGROUP", typed);
   const id = idWord === "$" ? stream.lastId : parseId(idWord!);
-  if (stream.group(name!) !== undefined) throw new CommandError("BUSYGROUP Consumer Group name already exists");
+  if (stream.group(name!) !== undefined) throw errors.busyGroup();
   stream.createGroup(name!, id, entriesRead);
   stream.save(context, key!, "xgroup-create");
   return OK;
@@ -122,7 +118,7 @@ function moveGroup(context: CommandContext, [key, name, idWord, ...args]: Argume
 
 function deleteGroup(context: CommandContext, [key, name]: Arguments): Reply {
   const stream = readStream(context, key!);
-  if (stream === undefined) throw missingStream();
+  if (stream === undefined) throw errors.groupNeedsStream();
   const group = stream.group(name!);
   if (group === undefined) return integer(0);
   stream.deleteGroup(group);
@@ -208,17 +204,16 @@ function claimOptions({ aheadMs, start }: CommandContext, args: Arguments): Clai
   for (let at = 0; at < args.length; at++) {
     const option = word(args[at]);
     const value = args[at + 1];
-    const number = (): number =>
-      integerArgument(value!, () => new CommandError(`ERR Invalid ${option.toUpperCase()} option argument for XCLAIM`));
+    const number = (): number => integerArgument(value!, () => errors.claimOptionValue(option.toUpperCase()));
     if (option === "force") force = true;
     else if (option === "justid") justId = true;
-    else if (value === undefined) throw errorWith`ERR Unrecognized XCLAIM option '${args[at]!}'`;
+    else if (value === undefined) throw errors.claimOption(shown(args[at]!));
     else {
       if (option === "idle") deliveredAt = start - number();
       else if (option === "time") deliveredAt = number() + aheadMs;
       else if (option === "retrycount") deliveries = Math.min(number(), Number.MAX_SAFE_INTEGER);
       else if (option === "lastid") lastId = parseId(value);
-      else throw errorWith`ERR Unrecognized XCLAIM option '${args[at]!}'`;
+      else throw errors.claimOption(shown(args[at]!));
       at++;
     }
   }
@@ -278,7 +273,7 @@ class Claimer {
 function minIdleOf(arg: ByteString, name: string): number {
   return Math.max(
     0,
-    integerArgument(arg, () => new CommandError(`ERR Invalid min-idle-time argument for ${name}`)),
+    integerArgument(arg, () => errors.minIdleTime(name)),
   );
 }
 
@@ -315,7 +310,7 @@ function autoClaim(context: CommandContext, [key, groupName, name, idleWord, fro
   for (let at = 0; at < args.length; at++) {
     const option = word(args[at]);
     if (option === "count" && at + 1 < args.length)
-      count = rangedInteger(args[++at]!, 1, CLAIM_COUNT_MAX, "ERR COUNT must be > 0");
+      count = rangedInteger(args[++at]!, 1, CLAIM_COUNT_MAX, errors.countNotAboveZero);
     else if (option === "justid") justId = true;
     else throw syntaxError();
   }

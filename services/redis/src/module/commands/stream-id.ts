@@ -1,6 +1,7 @@
 // IDs of stream entries: milliseconds and a sequence number, each with 64 bits. They are kept as 16 bytes, so that IDs
 // sort as bytes.
-import { type ByteString, CommandError, readU48, U48_MAX, u48, untilZero } from "@quorate/machine";
+import { type ByteString, readU48, U48_MAX, u48, untilZero } from "@quorate/machine";
+import { errors } from "../errors.ts";
 
 /** 16 bytes, big-endian. */
 export type StreamId = ByteString;
@@ -14,8 +15,6 @@ export const LOWEST_ID: StreamId = "\0".repeat(2 * HALF_BYTES);
 export const HIGHEST_ID: StreamId = "\xff".repeat(2 * HALF_BYTES);
 const LOWEST_SEQUENCE = LOWEST_ID.slice(HALF_BYTES);
 const HIGHEST_SEQUENCE = HIGHEST_ID.slice(HALF_BYTES);
-
-const invalidId = (): CommandError => new CommandError("ERR Invalid stream ID specified as stream command argument");
 
 /** The lowest ID with this time. */
 export function idAt(ms: number): StreamId {
@@ -53,7 +52,7 @@ export function isSameTime(left: StreamId, right: StreamId): boolean {
 /** Parses `ms` or `ms-sequence`. */
 export function parseId(arg: ByteString, missing: "lowest" | "highest" = "lowest"): StreamId {
   const id = findId(arg, missing);
-  if (id === undefined) throw invalidId();
+  if (id === undefined) throw errors.invalidStreamId();
   return id;
 }
 
@@ -81,7 +80,7 @@ export function parseBound(arg: ByteString, end: "start" | "end"): StreamId {
   if (arg.startsWith("(") && arg.length > 1) {
     const id = parseId(arg.slice(1), missing);
     const inside = end === "start" ? nextId(id) : previousId(id);
-    if (inside === undefined) throw new CommandError(`ERR invalid ${end} ID for the interval`);
+    if (inside === undefined) throw errors.intervalId(end);
     return inside;
   }
   return parseIdOrEdge(arg, missing);

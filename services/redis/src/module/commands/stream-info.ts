@@ -9,10 +9,10 @@ import {
   integer,
   integerArgument,
   NULL,
-  noSuchKey,
   type Reply,
   word,
 } from "@quorate/machine";
+import { errors } from "../errors.ts";
 import { type Consumer, entryReply, type Group, readStream, type Stream, takeEntries } from "./stream.ts";
 import { noSuchGroup } from "./stream-groups.ts";
 import { formatId, HIGHEST_ID, LOWEST_ID } from "./stream-id.ts";
@@ -26,7 +26,7 @@ const countOrNull = (count: number | undefined): Reply => (count === undefined ?
 
 function openStream(context: CommandContext, key: ByteString): Stream {
   const stream = readStream(context, key);
-  if (stream === undefined) throw noSuchKey();
+  if (stream === undefined) throw errors.noSuchKey();
   return stream;
 }
 

@@ -9,16 +9,16 @@ import {
   bulk,
   type CommandContext,
   type CommandDefinition,
-  CommandError,
-  errorWith,
   int64,
   integerArgument,
   type KeySpec,
   NULL_ARRAY,
   type Reply,
+  shown,
   syntaxError,
   word,
 } from "@quorate/machine";
+import { errors } from "../errors.ts";
 import {
   CONSUMER_CREATED,
   type Entry,
@@ -55,12 +55,8 @@ function readOptions(name: Name, args: Arguments): ReadOptions {
     if (option === "block" && left >= 1) block = timeout(args[++at]!);
     else if (option === "count" && left >= 1) count = Math.max(0, integerArgument(args[++at]!));
     else if (option === "streams" && left >= 1) {
-      if (left % 2 !== 0)
-        throw new CommandError(
-          "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.",
-        );
-      if (name === "XREADGROUP" && group === undefined)
-        throw new CommandError("ERR Missing GROUP option for XREADGROUP");
+      if (left % 2 !== 0) throw errors.unbalancedStreams();
+      if (name === "XREADGROUP" && group === undefined) throw errors.groupOptionMissing();
       const ids = at + 1 + left / 2;
       return { keys: args.slice(at + 1, ids), ids: args.slice(ids), count, block, group, noAck };
     } else if (option === "group" && left >= 2) {
@@ -76,13 +72,12 @@ function readOptions(name: Name, args: Arguments): ReadOptions {
 }
 
 function checkGroupOption(name: Name, option: string): void {
-  if (name === "XREAD")
-    throw new CommandError(`ERR The ${option} option is only supported by XREADGROUP. You called XREAD instead.`);
+  if (name === "XREAD") throw errors.optionNeedsGroup(option);
 }
 
 function timeout(arg: ByteString): Millis {
-  const value = int64(arg, () => new CommandError("ERR timeout is not an integer or out of range"));
-  if (value < 0n) throw new CommandError("ERR timeout is negative");
+  const value = int64(arg, errors.timeoutNotAnInteger);
+  if (value < 0n) throw errors.timeoutNegative();
   return Number(value);
 }
 
@@ -119,10 +114,7 @@ function readNew(context: CommandContext, args: Arguments): Reply {
   const sources = keys.map((key, at): Source => {
     const stream = readStream(context, key);
     const id = ids[at]!;
-    if (id === ">")
-      throw new CommandError(
-        "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.",
-      );
+    if (id === ">") throw errors.newIdNeedsGroup();
     return { key, stream, after: id === "$" ? (stream?.lastId ?? LOWEST_ID) : parseId(id) };
   });
   const found = sources.flatMap(({ key, stream, after }) => {
@@ -173,15 +165,12 @@ function readAsGroup(context: CommandContext, args: Arguments): Reply {
     const stream = readStream(context, key);
     const group = stream?.group(name);
     if (stream !== undefined && group !== undefined) return { stream, group };
-    throw errorWith`NOGROUP No such key '${key}' or consumer group '${name}' in XREADGROUP with GROUP option`;
+    throw errors.noKeyOrGroupToRead(shown(key), shown(name));
   };
   const after = options.keys.map((key, at) => {
     open(key);
     const id = options.ids[at]!;
-    if (id === "$")
-      throw new CommandError(
-        "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set.",
-      );
+    if (id === "$") throw errors.lastIdInGroup();
     return id === ">" ? HIGHEST_ID : parseId(id);
   });
   const found = options.keys.flatMap((key, at) => {

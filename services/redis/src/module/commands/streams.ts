@@ -5,7 +5,6 @@ import {
   type ByteString,
   bulk,
   type CommandContext,
-  CommandError,
   type CommandFamily,
   EMPTY_ARRAY,
   FIRST_KEY,
@@ -14,13 +13,13 @@ import {
   integerArgument,
   NULL,
   NULL_ARRAY,
-  noSuchKey,
   OK,
   type Reply,
   syntaxError,
   word,
   wrongArity,
 } from "@quorate/machine";
+import { errors } from "../errors.ts";
 import { BLOCK_ENTRIES, editStream, entryCount, entryReply, readStream, type Stream, takeEntries } from "./stream.ts";
 import { groupCommands } from "./stream-groups.ts";
 import {
@@ -68,25 +67,21 @@ function trimOptions(args: Arguments, isAdd: boolean): TrimOptions {
     const option = word(args[at]);
     const left = args.length - at - 1;
     if ((option === "maxlen" || option === "minid") && left >= 1) {
-      if (trim !== undefined)
-        throw new CommandError("ERR syntax error, MAXLEN and MINID options at the same time are not compatible");
+      if (trim !== undefined) throw errors.maxlenAndMinid();
       approximate = left >= 2 && args[at + 1] === "~";
       if (approximate || (left >= 2 && args[at + 1] === "=")) at++;
       trim = option === "maxlen" ? toLength(args[++at]!) : toId(args[++at]!);
     } else if (option === "limit" && left >= 1) {
       limit = integerArgument(args[++at]!);
-      if (limit < 0) throw new CommandError("ERR The LIMIT argument must be >= 0.");
+      if (limit < 0) throw errors.trimLimitNegative();
     } else if (isAdd && option === "nomkstream") creates = false;
     else if (isAdd) break;
     else throw syntaxError();
   }
   if (isAdd && args[at] !== undefined && args[at] !== "*") parseNewId(args[at]!);
-  if (limit !== undefined && limit > 0 && trim === undefined)
-    throw new CommandError("ERR syntax error, LIMIT cannot be used without specifying a trimming strategy");
-  if (!isAdd && trim === undefined)
-    throw new CommandError("ERR syntax error, XTRIM must be called with a trimming strategy");
-  if (limit !== undefined && !approximate)
-    throw new CommandError("ERR syntax error, LIMIT cannot be used without the special ~ option");
+  if (limit !== undefined && limit > 0 && trim === undefined) throw errors.limitWithoutStrategy();
+  if (!isAdd && trim === undefined) throw errors.trimWithoutStrategy();
+  if (limit !== undefined && !approximate) throw errors.limitWithoutTilde();
   if (!approximate) return { trim, creates, end: at };
   const most = limit === undefined ? APPROXIMATE_MAX : limit || Infinity;
   const inBlocks = trim && {
@@ -97,7 +92,7 @@ function trimOptions(args: Arguments, isAdd: boolean): TrimOptions {
 
 function toLength(arg: ByteString): Trim {
   const length = integerArgument(arg);
-  if (length < 0) throw new CommandError("ERR The MAXLEN argument must be >= 0.");
+  if (length < 0) throw errors.trimMaxlenNegative();
   return { excess: (stream) => Math.max(0, stream.length - length) };
 }
 
@@ -117,16 +112,14 @@ function trimStream(context: CommandContext, key: ByteString, stream: Stream, tr
 
 /** The ID of a new entry. `*` is the Unix time of the commit, or the ID after the last one if that is higher. */
 function newId({ aheadMs, time }: CommandContext, { lastId }: Stream, arg: ByteString): StreamId {
-  if (lastId === HIGHEST_ID)
-    throw new CommandError("ERR The stream has exhausted the last possible ID, unable to add more items");
+  if (lastId === HIGHEST_ID) throw errors.streamExhausted();
   if (arg === "*") {
     const first = idAt(time - aheadMs);
     return first > lastId ? first : nextId(lastId)!;
   }
   const given = parseNewId(arg);
   const id = !given.isComplete && isSameTime(given.id, lastId) ? nextId(lastId)! : given.id;
-  if (id <= lastId || !isSameTime(id, given.id))
-    throw new CommandError("ERR The ID specified in XADD is equal or smaller than the target stream top item");
+  if (id <= lastId || !isSameTime(id, given.id)) throw errors.addedIdTooSmall();
   return id;
 }
 
@@ -170,8 +163,7 @@ export const streamCommands: CommandFamily = {
         const words = args.slice(end + 1);
         if (words.length === 0 || words.length % 2 !== 0) throw wrongArity("XADD");
         const idWord = args[end]!;
-        if (idWord !== "*" && !idWord.endsWith("-*") && parseId(idWord) === LOWEST_ID)
-          throw new CommandError("ERR The ID specified in XADD must be greater than 0-0");
+        if (idWord !== "*" && !idWord.endsWith("-*") && parseId(idWord) === LOWEST_ID) throw errors.addedIdZero();
         if (!creates && context.keys.readAs(key!, "stream") === undefined) return NULL;
         const stream = editStream(context, key!);
         const id = newId(context, stream, idWord);
@@ -259,11 +251,9 @@ export const streamCommands: CommandFamily = {
         const id = parseId(idWord!);
         const { added, deleted } = setIdOptions(options, id);
         const stream = readStream(context, key!);
-        if (stream === undefined) throw noSuchKey();
-        if (stream.length > 0 && id < stream.lastEntryId)
-          throw new CommandError("ERR The ID specified in XSETID is smaller than the target stream top item");
-        if (stream.length > 0 && added !== undefined && added < stream.length)
-          throw new CommandError("ERR The entries_added specified in XSETID is smaller than the target stream length");
+        if (stream === undefined) throw errors.noSuchKey();
+        if (stream.length > 0 && id < stream.lastEntryId) throw errors.setIdBelowTop();
+        if (stream.length > 0 && added !== undefined && added < stream.length) throw errors.entriesAddedBelowLength();
         stream.lastId = id;
         stream.entriesAdded = added ?? stream.entriesAdded;
         if (deleted !== LOWEST_ID) stream.maxDeletedId = deleted;
@@ -306,12 +296,11 @@ function setIdOptions(args: Arguments, id: StreamId): SetIdOptions {
     const value = args[at + 1];
     if (value === undefined) throw syntaxError();
     if (word(args[at]) === "entriesadded") {
-      if (int64(value) < 0n) throw new CommandError("ERR entries_added must be positive");
+      if (int64(value) < 0n) throw errors.entriesAddedNegative();
       added = entryCount(value);
     } else if (word(args[at]) === "maxdeletedid") {
       deleted = parseId(value);
-      if (id < deleted)
-        throw new CommandError("ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id");
+      if (id < deleted) throw errors.setIdBelowDeleted();
     } else throw syntaxError();
   }
   return { added, deleted };

@@ -7,7 +7,6 @@ import {
   bulk,
   bulkOrNull,
   type CommandContext,
-  CommandError,
   type CommandFamily,
   FIRST_KEY,
   INT64_MAX,
@@ -16,6 +15,7 @@ import {
   integer,
   integerArgument,
   type KeySpec,
+  kernelErrors,
   NULL,
   OK,
   type Reply,
@@ -23,20 +23,20 @@ import {
   word,
   wrongArity,
 } from "@quorate/machine";
+import { errors } from "../errors.ts";
 import { hasPassed, positiveTime, TIME_OPTIONS, type TimeForm } from "./expiry.ts";
 import { addExtended, formatExtended, parseExtended } from "./extended-float.ts";
 import { lcsCommand } from "./lcs.ts";
 
 function checkLength({ config }: CommandContext, bytes: number): void {
-  if (bytes > config.valueBytesMax)
-    throw new CommandError("ERR string exceeds maximum allowed size (proto-max-bulk-len)");
+  if (bytes > config.valueBytesMax) throw kernelErrors.stringTooLong();
 }
 
 /** Adds to a signed 64-bit integer that is stored as a string. */
 function addInteger({ keys }: CommandContext, key: string, amount: bigint): Reply {
   const entry = keys.readAs(key, "string");
   const sum = int64(entry?.body ?? "0") + amount;
-  if (sum > INT64_MAX || sum < INT64_MIN) throw new CommandError("ERR increment or decrement would overflow");
+  if (sum > INT64_MAX || sum < INT64_MIN) throw errors.incrementOverflow();
   keys.writeString(key, String(sum), "incrby", entry?.expireAt);
   return integer(sum);
 }
@@ -139,7 +139,7 @@ export const stringCommands: CommandFamily = {
       ],
       run(context, [key, argument]) {
         const amount = int64(argument!);
-        if (amount === INT64_MIN) throw new CommandError("ERR decrement would overflow");
+        if (amount === INT64_MIN) throw errors.decrementOverflow();
         return addInteger(context, key!, -amount);
       },
     },
@@ -288,7 +288,7 @@ export const stringCommands: CommandFamily = {
       run({ keys, state: { budget } }, [key, amount]) {
         const entry = keys.readAs(key!, "string");
         const sum = addExtended(parseExtended(budget, entry?.body ?? "0"), parseExtended(budget, amount!));
-        if (typeof sum === "string") throw new CommandError("ERR increment would produce NaN or Infinity");
+        if (typeof sum === "string") throw errors.incrementNotFinite();
         const value = formatExtended(sum);
         keys.writeString(key!, value, "incrbyfloat", entry?.expireAt);
         return bulk(value);
@@ -430,7 +430,7 @@ export const stringCommands: CommandFamily = {
       run(context, [key, position, value]) {
         const { keys } = context;
         const offset = integerArgument(position!);
-        if (offset < 0) throw new CommandError("ERR offset is out of range");
+        if (offset < 0) throw errors.offsetRange();
         const entry = keys.readAs(key!, "string");
         const before = entry?.body ?? "";
         if (value === "") return integer(before.length);

@@ -5,13 +5,14 @@ import {
   type ByteString,
   type CommandContext,
   type CommandDefinition,
-  type CommandError,
-  errorWith,
+  type DeclaredError,
   type Reply,
+  shown,
   simple,
   word,
   wrongArity,
 } from "@quorate/machine";
+import { errors } from "../errors.ts";
 
 export interface Subcommand {
   /** Number of words, including the names of the command and the subcommand. Negative: a minimum. */
@@ -45,11 +46,11 @@ export function withSubcommands(
   };
 }
 
-function unknownSubcommand(name: string, subcommand: ByteString): CommandError {
-  return errorWith`ERR unknown subcommand '${subcommand.slice(0, 128)}'. Try ${name} HELP.`;
+function unknownSubcommand(name: string, subcommand: ByteString): DeclaredError {
+  return errors.unknownSubcommand(shown(subcommand.slice(0, 128)), name);
 }
 
 /** The error if a subcommand has arguments that it does not know. */
-export function subcommandSyntaxError(name: string, subcommand: ByteString): CommandError {
-  return errorWith`ERR unknown subcommand or wrong number of arguments for '${subcommand.slice(0, 128)}'. Try ${name} HELP.`;
+export function subcommandSyntaxError(name: string, subcommand: ByteString): DeclaredError {
+  return errors.subcommandSyntax(shown(subcommand.slice(0, 128)), name);
 }

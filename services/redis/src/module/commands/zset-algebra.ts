@@ -8,7 +8,6 @@ import {
   type ByteString,
   type CommandContext,
   type CommandDefinition,
-  CommandError,
   type CountedIndex,
   countedKeys,
   doubleArgument,
@@ -22,6 +21,7 @@ import {
   word,
   wrongType,
 } from "@quorate/machine";
+import { errors } from "../errors.ts";
 import { compareScored, membersReply, type ScoredMember, SortedSet, storeSortedSet } from "./sorted-set.ts";
 
 type Combination = "union" | "inter" | "diff";
@@ -80,7 +80,7 @@ interface Purpose {
 
 function parseSources({ keys }: CommandContext, name: string, args: Arguments, { how, purpose }: Purpose): Wanted {
   const keyCount = integerArgument(args[0]!);
-  if (keyCount < 1) throw new CommandError(`ERR at least 1 input key is needed for '${name.toLowerCase()}' command`);
+  if (keyCount < 1) throw errors.inputKeyMissing(name.toLowerCase());
   if (keyCount > args.length - 1) throw syntaxError();
   const sources = args.slice(1, 1 + keyCount).map((key) => openSource(keys, key));
   let weights: readonly number[] = [];
@@ -92,7 +92,7 @@ function parseSources({ keys }: CommandContext, name: string, args: Arguments, {
     const option = word(args[at]);
     const following = args.length - at - 1;
     if (weighted && option === "weights" && following >= keyCount) {
-      weights = args.slice(at + 1, at + 1 + keyCount).map((arg) => doubleArgument(arg, notAWeight));
+      weights = args.slice(at + 1, at + 1 + keyCount).map((arg) => doubleArgument(arg, errors.weightNotAFloat));
       at += keyCount;
     } else if (weighted && option === "aggregate" && following >= 1) {
       const chosen = AGGREGATES.get(word(args[++at]));
@@ -100,7 +100,7 @@ function parseSources({ keys }: CommandContext, name: string, args: Arguments, {
       aggregate = chosen;
     } else if (purpose === "answer" && option === "withscores") withScores = true;
     else if (purpose === "count" && option === "limit" && following >= 1)
-      limit = rangedInteger(args[++at]!, 0, Infinity, "ERR LIMIT can't be negative");
+      limit = rangedInteger(args[++at]!, 0, Infinity, errors.limitNegative);
     else throw syntaxError();
   }
   return {
@@ -187,8 +187,6 @@ function chosen(better: boolean, target: number, value: number): number {
 function orZero(score: number): number {
   return Number.isNaN(score) ? 0 : score;
 }
-
-const notAWeight = (): CommandError => new CommandError("ERR weight value is not a float");
 
 export const zsetAlgebra: readonly CommandDefinition[] = [
   {

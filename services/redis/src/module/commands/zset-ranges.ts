@@ -6,7 +6,6 @@ import {
   type ByteString,
   type CommandContext,
   type CommandDefinition,
-  CommandError,
   EMPTY_ARRAY,
   FIRST_KEY,
   integer,
@@ -19,6 +18,7 @@ import {
   untilZero,
   word,
 } from "@quorate/machine";
+import { errors } from "../errors.ts";
 import {
   afterScore,
   compareScored,
@@ -95,7 +95,7 @@ function scoreBound(arg: ByteString): ScoreBound {
   const exclusive = arg.startsWith("(");
   const text = untilZero(exclusive ? arg.slice(1) : arg);
   const score = text === "" ? 0 : strtod(text.replace(/^[ \t\n\v\f\r]+/, ""));
-  if (score === undefined) throw new CommandError("ERR min or max is not a float");
+  if (score === undefined) throw errors.scoreBound();
   return { score, exclusive };
 }
 
@@ -111,7 +111,7 @@ function lexBound(arg: ByteString): LexBound {
     case "[":
       return { kind: "member", member: arg.slice(1), exclusive: arg[0] === "(" };
   }
-  throw new CommandError("ERR min or max not valid string range item");
+  throw errors.lexBound();
 }
 
 type RangeKind = "rank" | "score" | "lex";
@@ -175,10 +175,8 @@ function rangeOptions(args: Arguments, { kind, reverse, store = false }: RangeFo
     else throw syntaxError();
   }
   const options = { kind: chosenKind ?? "rank", reverse: chosenReverse ?? false, withScores, offset, limit };
-  if (limit !== -1 && options.kind === "rank")
-    throw new CommandError("ERR syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX");
-  if (withScores && options.kind === "lex")
-    throw new CommandError("ERR syntax error, WITHSCORES not supported in combination with BYLEX");
+  if (limit !== -1 && options.kind === "rank") throw errors.limitWithoutRange();
+  if (withScores && options.kind === "lex") throw errors.scoresWithLex();
   return options;
 }
 

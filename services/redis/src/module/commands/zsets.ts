@@ -5,7 +5,6 @@ import {
   type ByteString,
   bulk,
   type CommandContext,
-  CommandError,
   type CommandFamily,
   choiceCount,
   countedKeys,
@@ -26,6 +25,7 @@ import {
   syntaxError,
   word,
 } from "@quorate/machine";
+import { errors } from "../errors.ts";
 import { scanMembers } from "./scan.ts";
 import {
   editSortedSet,
@@ -82,11 +82,9 @@ export function addMembers(context: CommandContext, [key, ...args]: Arguments, i
 
 function parsePairs(args: Arguments, options: AddOptions): readonly ScoredMember[] {
   if (args.length === 0 || args.length % 2 === 1) throw syntaxError();
-  if (options.nx && options.xx) throw new CommandError("ERR XX and NX options at the same time are not compatible");
-  if (Number(options.gt) + Number(options.lt) + Number(options.nx) > 1)
-    throw new CommandError("ERR GT, LT, and/or NX options at the same time are not compatible");
-  if (options.incr && args.length > 2)
-    throw new CommandError("ERR INCR option supports a single increment-element pair");
+  if (options.nx && options.xx) throw errors.zaddXxAndNx();
+  if (Number(options.gt) + Number(options.lt) + Number(options.nx) > 1) throw errors.zaddGtLtNx();
+  if (options.incr && args.length > 2) throw errors.zaddIncrPairs();
   const pairs: { member: ByteString; score: number }[] = [];
   for (let at = 0; at < args.length; at += 2) {
     pairs.push({ score: doubleArgument(args[at]!), member: args[at + 1]! });
@@ -103,7 +101,7 @@ function add(set: Pick<SortedSet, "score" | "set">, { member, score }: ScoredMem
   }
   if (options.nx) return { kind: "skipped", score };
   const wanted = options.incr ? before + score : score;
-  if (Number.isNaN(wanted)) throw new CommandError("ERR resulting score is not a number (NaN)");
+  if (Number.isNaN(wanted)) throw errors.scoreNotANumber();
   if ((options.lt && wanted >= before) || (options.gt && wanted <= before)) return { kind: "skipped", score };
   if (wanted === before) return { kind: "same", score: wanted };
   set.set(member, wanted, before);

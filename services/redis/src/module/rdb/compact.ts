@@ -1,6 +1,7 @@
 // Redis's forms for small collections, inside of dumps: listpacks, ziplists (before version 7.0) and integer sets.
 import type { ByteString } from "@quorate/machine";
-import { ByteReader, badFormat, type DumpReader } from "./reader.ts";
+import { errors } from "../errors.ts";
+import { ByteReader, type DumpReader } from "./reader.ts";
 
 const LISTPACK_HEADER_BYTES = 6;
 const END = 0xff;
@@ -9,7 +10,7 @@ const END = 0xff;
 export function readListpack(dump: DumpReader): readonly ByteString[] {
   const bytes = dump.string();
   const reader = new ByteReader(bytes);
-  if (reader.unsigned(4) !== bytes.length) throw badFormat();
+  if (reader.unsigned(4) !== bytes.length) throw errors.badFormat();
   reader.take(LISTPACK_HEADER_BYTES - 4);
   const elements: ByteString[] = [];
   for (let first = reader.byte(); first !== END; first = reader.byte()) {
@@ -18,7 +19,7 @@ export function readListpack(dump: DumpReader): readonly ByteString[] {
     elements.push(element);
     reader.take(backLengthBytes(size));
   }
-  if (!reader.done) throw badFormat();
+  if (!reader.done) throw errors.badFormat();
   return elements;
 }
 
@@ -42,7 +43,7 @@ function listpackElement(reader: ByteReader, first: number): Element {
   if (first < 0xf0) return text(2, (first & 15) * 256 + reader.byte());
   if (first === 0xf0) return text(5, reader.unsigned(4));
   const integer = [2, 3, 4, 8][first - 0xf1];
-  if (integer === undefined) throw badFormat();
+  if (integer === undefined) throw errors.badFormat();
   return { element: reader.signed(integer), size: 1 + integer };
 }
 
@@ -96,7 +97,7 @@ const ZIPLIST_HEADER_BYTES = 10;
 export function readZiplist(dump: DumpReader): readonly ByteString[] {
   const bytes = dump.string();
   const reader = new ByteReader(bytes);
-  if (reader.unsigned(4) !== bytes.length) throw badFormat();
+  if (reader.unsigned(4) !== bytes.length) throw errors.badFormat();
   reader.take(ZIPLIST_HEADER_BYTES - 4);
   const elements: ByteString[] = [];
   // Each element starts with the size of the previous one.
@@ -105,7 +106,7 @@ export function readZiplist(dump: DumpReader): readonly ByteString[] {
     if (before === 0xfe) reader.take(4);
     elements.push(ziplistElement(reader));
   }
-  if (!reader.done) throw badFormat();
+  if (!reader.done) throw errors.badFormat();
   return elements;
 }
 
@@ -124,7 +125,7 @@ function ziplistElement(reader: ByteReader): ByteString {
   if (first === 0x80) return reader.take(reader.bigEndian(4));
   const integer = ZIPLIST_INTEGERS.get(first);
   if (integer !== undefined) return reader.signed(integer);
-  if (first < 0xf1 || first > 0xfd) throw badFormat();
+  if (first < 0xf1 || first > 0xfd) throw errors.badFormat();
   return String((first & 15) - 1);
 }
 
@@ -134,7 +135,7 @@ export function readIntegerSet(dump: DumpReader): readonly ByteString[] {
   const reader = new ByteReader(bytes);
   const width = reader.unsigned(4);
   const count = reader.unsigned(4);
-  if (![2, 4, 8].includes(width) || bytes.length !== 8 + width * count) throw badFormat();
+  if (![2, 4, 8].includes(width) || bytes.length !== 8 + width * count) throw errors.badFormat();
   dump.count(count);
   return Array.from({ length: count }, () => reader.signed(width));
 }

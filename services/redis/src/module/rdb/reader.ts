@@ -1,9 +1,8 @@
 // Reads the encodings of Redis's dumps. A dump comes from a client, so every length is checked.
 //
 // A compressed dump can stand for millions of elements. Readers count a step for each element before they build it.
-import { type ByteString, byteString, type CommandContext, CommandError } from "@quorate/machine";
-
-export const badFormat = (): CommandError => new CommandError("ERR Bad data format");
+import { type ByteString, byteString, type CommandContext } from "@quorate/machine";
+import { errors } from "../errors.ts";
 
 /** Reads bytes in order. Numbers are little-endian unless stated. */
 export class ByteReader {
@@ -20,7 +19,7 @@ export class ByteReader {
 
   take(length: number): ByteString {
     const end = this.#offset + length;
-    if (!(end <= this.#bytes.length)) throw badFormat();
+    if (!(end <= this.#bytes.length)) throw errors.badFormat();
     const taken = this.#bytes.slice(this.#offset, end);
     this.#offset = end;
     return taken;
@@ -77,7 +76,7 @@ export class DumpReader extends ByteReader {
   /** A length. Up to 2^53 it is exact. */
   length(): number {
     const { length, encoding } = this.#lengthOrEncoding();
-    if (encoding !== undefined) throw badFormat();
+    if (encoding !== undefined) throw errors.badFormat();
     return length;
   }
 
@@ -87,7 +86,7 @@ export class DumpReader extends ByteReader {
     if (first === 0x81) return this.take(8);
     if (first === 0x80) return `\0\0\0\0${this.take(4)}`;
     const low = first < 0x40 ? String.fromCharCode(0, first) : String.fromCharCode(first & 63, this.byte());
-    if (first >= 0x80) throw badFormat();
+    if (first >= 0x80) throw errors.badFormat();
     return `\0\0\0\0\0\0${low}`;
   }
 
@@ -96,15 +95,15 @@ export class DumpReader extends ByteReader {
     this.count();
     const { length, encoding } = this.#lengthOrEncoding();
     if (encoding === undefined) {
-      if (length > valueBytesMax) throw badFormat();
+      if (length > valueBytesMax) throw errors.badFormat();
       return this.take(length);
     }
     const integer = INTEGER_BYTES[encoding];
     if (integer !== undefined) return this.signed(integer);
-    if (encoding !== COMPRESSED) throw badFormat();
+    if (encoding !== COMPRESSED) throw errors.badFormat();
     const compressed = this.length();
     const size = this.length();
-    if (size > Math.min(valueBytesMax, EXPANSION_MAX * compressed)) throw badFormat();
+    if (size > Math.min(valueBytesMax, EXPANSION_MAX * compressed)) throw errors.badFormat();
     this.#context.state.budget.readBytes(size);
     return decompress(this.take(compressed), size);
   }
@@ -115,7 +114,7 @@ export class DumpReader extends ByteReader {
     if (first < 0x80) return { length: (first & 63) * 256 + this.byte(), encoding: undefined };
     if (first === 0x80) return { length: this.bigEndian(4), encoding: undefined };
     if (first === 0x81) return { length: this.bigEndian(8), encoding: undefined };
-    if (first < 0xc0) throw badFormat();
+    if (first < 0xc0) throw errors.badFormat();
     return { length: 0, encoding: first & 63 };
   }
 }
@@ -129,16 +128,16 @@ function decompress(bytes: ByteString, size: number): ByteString {
     const control = reader.byte();
     if (control < 32) {
       const run = reader.take(control + 1);
-      if (end + run.length > size) throw badFormat();
+      if (end + run.length > size) throw errors.badFormat();
       for (let at = 0; at < run.length; at++) output[end++] = run.charCodeAt(at);
       continue;
     }
     const length = (control >>> 5 === 7 ? 7 + reader.byte() : control >>> 5) + 2;
     let from = end - ((control & 31) * 256 + reader.byte()) - 1;
-    if (from < 0 || end + length > size) throw badFormat();
+    if (from < 0 || end + length > size) throw errors.badFormat();
     // The copy can overlap with its source.
     for (let left = length; left > 0; left--) output[end++] = output[from++]!;
   }
-  if (end !== size) throw badFormat();
+  if (end !== size) throw errors.badFormat();
   return byteString(output);
 }

@@ -1,5 +1,6 @@
 // The end of a dump: the version of the format, and a checksum.
-import { type ByteString, CommandError } from "@quorate/machine";
+import type { ByteString } from "@quorate/machine";
+import { errors } from "../errors.ts";
 import { crc64 } from "./crc64.ts";
 
 /** The version of Redis's file format. Higher versions are refused. */
@@ -17,7 +18,6 @@ export function sealed(value: ByteString): ByteString {
 export function unsealed(dump: ByteString): ByteString {
   const end = dump.length - CHECKSUM_BYTES;
   const version = dump.charCodeAt(end - 2) + 256 * dump.charCodeAt(end - 1);
-  if (!(version <= VERSION) || crc64(dump.slice(0, end)) !== dump.slice(end))
-    throw new CommandError("ERR DUMP payload version or checksum are wrong");
+  if (!(version <= VERSION) || crc64(dump.slice(0, end)) !== dump.slice(end)) throw errors.dumpChecksum();
   return dump.slice(0, end - VERSION_BYTES);
 }

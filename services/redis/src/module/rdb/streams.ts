@@ -2,8 +2,9 @@
 import { ByteMap, type ByteString, type Collection, type CommandContext, wouldExceed } from "@quorate/machine";
 import { type Entry, type Group, type Pending, Stream } from "../commands/stream.ts";
 import { HIGHEST_ID, idDistance, LOWEST_ID, movedId, type StreamId } from "../commands/stream-id.ts";
+import { errors } from "../errors.ts";
 import { littleEndian, readListpack, writeListpack } from "./compact.ts";
-import { badFormat, type DumpReader } from "./reader.ts";
+import type { DumpReader } from "./reader.ts";
 import { dumpLength, dumpString, dumpU64 } from "./writer.ts";
 
 const ID_BYTES = 16;
@@ -87,15 +88,15 @@ export function readStreamDump({ keys, state }: CommandContext, reader: DumpRead
   const stream = new Stream(collection, state.budget);
   for (let left = reader.length(); left > 0; left--) {
     const first = reader.string();
-    if (first.length !== ID_BYTES) throw badFormat();
+    if (first.length !== ID_BYTES) throw errors.badFormat();
     for (const { id, words } of nodeEntries(first, readListpack(reader))) {
-      if (id <= stream.lastId) throw badFormat();
+      if (id <= stream.lastId) throw errors.badFormat();
       stream.append(id, words!);
     }
   }
-  if (reader.length() !== stream.length) throw badFormat();
+  if (reader.length() !== stream.length) throw errors.badFormat();
   stream.lastId = readId(reader);
-  if (stream.lastId < stream.lastEntryId) throw badFormat();
+  if (stream.lastId < stream.lastEntryId) throw errors.badFormat();
   if (!isOld) {
     readId(reader);
     stream.maxDeletedId = readId(reader);
@@ -110,16 +111,16 @@ function* nodeEntries(first: StreamId, words: readonly ByteString[]): Generator<
   let at = 0;
   const word = (): ByteString => {
     const next = words[at++];
-    if (next === undefined) throw badFormat();
+    if (next === undefined) throw errors.badFormat();
     return next;
   };
   const integer = (): bigint => {
     const text = word();
-    if (!/^-?[0-9]{1,20}$/.test(text)) throw badFormat();
+    if (!/^-?[0-9]{1,20}$/.test(text)) throw errors.badFormat();
     return BigInt(text);
   };
   const take = (count: bigint): readonly ByteString[] => {
-    if (count < 0n || count > BigInt(words.length - at)) throw badFormat();
+    if (count < 0n || count > BigInt(words.length - at)) throw errors.badFormat();
     at += Number(count);
     return words.slice(at - Number(count), at);
   };
@@ -138,14 +139,14 @@ function* nodeEntries(first: StreamId, words: readonly ByteString[]): Generator<
 
 function safeLength(reader: DumpReader): number {
   const length = reader.length();
-  if (!Number.isSafeInteger(length)) throw badFormat();
+  if (!Number.isSafeInteger(length)) throw errors.badFormat();
   return length;
 }
 
 /** A time in milliseconds that records can store. */
 function readTime(reader: DumpReader): number {
   const time = reader.unsigned(8);
-  if (time >= 2 ** 48) throw badFormat();
+  if (time >= 2 ** 48) throw errors.badFormat();
   return time;
 }
 
@@ -154,7 +155,7 @@ function readGroup(reader: DumpReader, stream: Stream, isOld: boolean): void {
   const lastId = readId(reader);
   const read = isOld ? undefined : reader.u64();
   const entriesRead = read === undefined ? stream.entriesUpTo(lastId) : read === UNKNOWN ? undefined : numberOf(read);
-  if (stream.group(name) !== undefined) throw badFormat();
+  if (stream.group(name) !== undefined) throw errors.badFormat();
   stream.createGroup(name, lastId, entriesRead);
   const group = stream.group(name)!;
   const waiting = new Map<StreamId, Omit<Pending, "consumer">>();
@@ -165,22 +166,22 @@ function readGroup(reader: DumpReader, stream: Stream, isOld: boolean): void {
   }
   for (let left = reader.length(); left > 0; left--) {
     const consumerName = reader.string();
-    if (stream.consumer(group, consumerName) !== undefined) throw badFormat();
+    if (stream.consumer(group, consumerName) !== undefined) throw errors.badFormat();
     const consumer = stream.createConsumer(group, consumerName, readTime(reader)).number;
     for (let owned = reader.length(); owned > 0; owned--) {
       const id = reader.take(ID_BYTES);
       const pending = waiting.get(id);
-      if (pending === undefined) throw badFormat();
+      if (pending === undefined) throw errors.badFormat();
       waiting.delete(id);
       stream.savePending(group, { ...pending, consumer }, undefined);
     }
   }
-  if (waiting.size > 0) throw badFormat();
+  if (waiting.size > 0) throw errors.badFormat();
 }
 
 function numberOf(u64: ByteString): number {
   let value = 0;
   for (let at = 0; at < u64.length; at++) value = value * 256 + u64.charCodeAt(at);
-  if (!Number.isSafeInteger(value)) throw badFormat();
+  if (!Number.isSafeInteger(value)) throw errors.badFormat();
   return value;
 }

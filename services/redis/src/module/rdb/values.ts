@@ -14,8 +14,9 @@ import {
 } from "@quorate/machine";
 import { compareScored, type ScoredMember, SortedSet } from "../commands/sorted-set.ts";
 import { Stream } from "../commands/stream.ts";
+import { errors } from "../errors.ts";
 import { readIntegerSet, readListpack, readZiplist } from "./compact.ts";
-import { badFormat, DumpReader } from "./reader.ts";
+import { DumpReader } from "./reader.ts";
 import { readStreamDump, writeStreamDump } from "./streams.ts";
 import { dumpLength, dumpString } from "./writer.ts";
 
@@ -98,7 +99,7 @@ export function readValue(context: CommandContext, dump: ByteString): ByteString
   const reader = new DumpReader(dump, context);
   const type = reader.byte();
   const value = readTyped(context, reader, type);
-  if (!reader.done) throw badFormat();
+  if (!reader.done) throw errors.badFormat();
   return value;
 }
 
@@ -139,7 +140,7 @@ function readTyped(context: CommandContext, reader: DumpReader, type: number): B
     case TYPE.streamListpacks2:
       return readStreamDump(context, reader, type === TYPE.streamListpacks);
     default:
-      throw badFormat();
+      throw errors.badFormat();
   }
 }
 
@@ -157,7 +158,7 @@ function quicklistElements(reader: DumpReader): readonly ByteString[] {
   const elements: ByteString[] = [];
   for (let left = reader.length(); left > 0; left--) {
     const container = reader.length();
-    if (container !== PLAIN && container !== PACKED) throw badFormat();
+    if (container !== PLAIN && container !== PACKED) throw errors.badFormat();
     for (const element of container === PLAIN ? [reader.string()] : readListpack(reader)) elements.push(element);
   }
   return elements;
@@ -204,7 +205,7 @@ function newSortedSet({ keys }: CommandContext, members: readonly ScoredMember[]
     members.some(({ score }) => Number.isNaN(score)) ||
     new ByteSet(members.map(({ member }) => member)).size < members.length
   )
-    throw badFormat();
+    throw errors.badFormat();
   const set = new SortedSet(keys.newCollection("zset"));
   set.replaceAll(members.toSorted(compareScored));
   return checked(set.collection, members.length);
@@ -212,6 +213,6 @@ function newSortedSet({ keys }: CommandContext, members: readonly ScoredMember[]
 
 /** A collection without elements or with equal members is not valid. */
 function checked(collection: Collection, size: number): Collection {
-  if (size === 0 || collection.index.size !== size) throw badFormat();
+  if (size === 0 || collection.index.size !== size) throw errors.badFormat();
   return collection;
 }

@@ -6,15 +6,16 @@ import {
   type ByteString,
   bulk,
   double,
-  errorReply,
   formatDouble,
   integer,
   NULL,
   type Reply,
   simple,
   untilZero,
+  verbatimReply,
   withoutLineBreaks,
 } from "@quorate/machine";
+import { errors } from "../errors.ts";
 
 export type Protocol = 2 | 3;
 
@@ -22,7 +23,7 @@ export type Protocol = 2 | 3;
 type Visit = (copiedBytes?: number) => void;
 
 const DEPTH_MAX = 100;
-const TOO_DEEP = errorReply("ERR reached lua stack limit");
+const TOO_DEEP = errors.luaStackLimit.reply();
 
 export function toLua(reply: Reply, protocol: Protocol): LuaValue {
   switch (reply.kind) {
@@ -97,7 +98,7 @@ export function toReply(value: LuaValue, protocol: Protocol, visit: Visit, depth
 function tableReply(table: LuaTable, protocol: Protocol, visit: Visit, depth: number): Reply {
   const convert = (value: LuaValue): Reply => toReply(value, protocol, visit, depth + 1);
   const failure = table.get("err");
-  if (typeof failure === "string") return errorReply(oneLine(failure, visit));
+  if (typeof failure === "string") return verbatimReply(oneLine(failure, visit));
   const status = table.get("ok");
   if (typeof status === "string") return simple(oneLine(status, visit));
   const number = table.get("double");

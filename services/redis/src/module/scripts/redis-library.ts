@@ -14,13 +14,14 @@ import {
   type CommandContext,
   type CommandFlag,
   DATABASES,
-  errorReply,
+  type ErrorReply,
   formatDouble,
-  NOT_FROM_SCRIPT,
+  kernelErrors,
   OK,
   type Reply,
   sha1,
 } from "@quorate/machine";
+import { errors } from "../errors.ts";
 import { type Protocol, toLua } from "./convert.ts";
 
 export interface RunningScript {
@@ -31,14 +32,15 @@ export interface RunningScript {
 }
 
 /** An error of a library function. Unlike other errors, its text does not begin with a place in the script. */
-export class LibraryError extends LuaError {}
+export class LibraryError extends LuaError {
+  constructor({ text }: ErrorReply) {
+    super(text);
+  }
+}
 
 /** A command may read each byte of its arguments. */
 const ARGUMENT_BYTES_PER_STEP = 16;
 const REPLY_TABLE_BYTES = 256;
-
-const NO_ARGUMENTS = "ERR Please specify at least one argument for this redis lib call";
-const WRONG_ARGUMENT = "ERR Lua redis lib command arguments must be strings or integers";
 
 const LOG_LEVELS = { LOG_DEBUG: 0, LOG_VERBOSE: 1, LOG_NOTICE: 2, LOG_WARNING: 3 };
 const REPLICATION = { REPL_NONE: 0, REPL_AOF: 1, REPL_SLAVE: 2, REPL_REPLICA: 2, REPL_ALL: 3 };
@@ -60,8 +62,8 @@ export const loadingLibrary = (register: LuaFunction): LuaTable =>
 
 /** The log of one replica would not help: the script runs on all of them. */
 const checkLog: LuaFunction = (...args) => {
-  if (args.length < 2) throw new LibraryError("ERR redis.log() requires two arguments or more.");
-  if (!Object.values(LOG_LEVELS).includes(args[0] as number)) throw new LibraryError("ERR Invalid debug level.");
+  if (args.length < 2) throw new LibraryError(errors.logArguments.reply());
+  if (!Object.values(LOG_LEVELS).includes(args[0] as number)) throw new LibraryError(errors.logLevel.reply());
   return [];
 };
 
@@ -79,12 +81,12 @@ export function createRedisLibrary(
     return formatDouble(value);
   };
   const call = (args: LuaValue[]): Reply => {
-    if (args.length === 0) return errorReply(NO_ARGUMENTS);
+    if (args.length === 0) return errors.callWithoutArguments.reply();
     for (let at = 0; at < args.length; at++) {
       const arg = args[at];
       if (typeof arg === "number") args[at] = textOf(arg);
       else if (typeof arg === "string") runtime.work(1 + Math.floor(arg.length / ARGUMENT_BYTES_PER_STEP));
-      else return errorReply(WRONG_ARGUMENT);
+      else return errors.callArgumentType.reply();
     }
     return charged(() => run(running(), args as ByteString[]));
   };
@@ -94,7 +96,7 @@ export function createRedisLibrary(
     ...VERSION,
     call: (...args) => {
       const reply = call(args);
-      if (reply.kind === "error") throw new LibraryError(reply.text);
+      if (reply.kind === "error") throw new LibraryError(reply);
       return toLua(reply, running().protocol);
     },
     pcall: (...args) => {
@@ -109,7 +111,7 @@ export function createRedisLibrary(
     status_reply: replyTable(runtime, "ok", (text) => text),
     sha1hex: (...args) => {
       const [text] = args;
-      if (args.length !== 1) throw new LibraryError("ERR wrong number of arguments");
+      if (args.length !== 1) throw new LibraryError(errors.sha1Arguments.reply());
       const hashed = typeof text === "number" ? textOf(text) : typeof text === "string" ? text : "";
       return charged(() => {
         running().context.state.budget.hash(hashed.length);
@@ -118,24 +120,24 @@ export function createRedisLibrary(
     },
     log: checkLog,
     setresp: (version) => {
-      if (version !== 2 && version !== 3) throw new LibraryError("ERR RESP version must be 2 or 3.");
+      if (version !== 2 && version !== 3) throw new LibraryError(errors.respVersion.reply());
       running().protocol = version;
       return [];
     },
     set_repl: (flags) => {
       if (typeof flags !== "number" || (flags & ~REPLICATION.REPL_ALL) !== 0)
-        throw new LibraryError("ERR Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.");
+        throw new LibraryError(errors.replicationFlags.reply());
       return [];
     },
     replicate_commands: () => true,
     breakpoint: () => false,
     debug: () => [],
     acl_check_cmd: (...args) => {
-      if (args.length === 0) throw new LibraryError(NO_ARGUMENTS);
+      if (args.length === 0) throw new LibraryError(errors.callWithoutArguments.reply());
       const name = runtime.toText(args[0]);
-      if (name === undefined) throw new LibraryError(WRONG_ARGUMENT);
+      if (name === undefined) throw new LibraryError(errors.callArgumentType.reply());
       const command = running().context.find(runtime.scanned(name));
-      if (command === undefined) throw new LibraryError("ERR Invalid command passed to redis.acl_check_cmd()");
+      if (command === undefined) throw new LibraryError(errors.aclCheckCommand.reply());
       return running().context.permits(command);
     },
   });
@@ -148,25 +150,22 @@ function run({ context, isReadonly }: RunningScript, words: readonly ByteString[
   if (command === undefined) {
     const name = words[0]!.toLowerCase();
     if (name === "select") return select(context, words);
-    return errorReply(OF_SERVER.has(name) ? NOT_FROM_SCRIPT : "ERR Unknown Redis command called from script");
+    return (OF_SERVER.has(name) ? kernelErrors.notFromScript : errors.unknownCommandInScript).reply();
   }
-  if (!arityFits(command, words.length))
-    return errorReply("ERR Wrong number of args calling Redis command from script");
-  if (command.flags.some(isForbidden)) return errorReply(NOT_FROM_SCRIPT);
-  if (isReadonly && !command.flags.includes("readonly"))
-    return errorReply("ERR Write commands are not allowed from read-only scripts.");
+  if (!arityFits(command, words.length)) return errors.arityInScript.reply();
+  if (command.flags.some(isForbidden)) return kernelErrors.notFromScript.reply();
+  if (isReadonly && !command.flags.includes("readonly")) return errors.writeInReadonlyScript.reply();
   if (command.blocks !== undefined && command.name.startsWith("XREAD") && command.blocks(words.slice(1)) !== undefined)
-    return errorReply(`ERR ${command.name.toLowerCase()} command is not allowed with BLOCK option from scripts`);
+    return errors.blockInScript.reply(command.name.toLowerCase());
   context.reportScriptCall(words);
   return context.call(words, command);
 }
 
 /** For the rest of the script. */
 function select({ state }: CommandContext, [, index, ...rest]: readonly ByteString[]): Reply {
-  if (index === undefined || rest.length > 0)
-    return errorReply("ERR Wrong number of args calling Redis command from script");
-  if (!/^-?\d{1,10}$/.test(index)) return errorReply("ERR value is not an integer or out of range");
-  if (Number(index) < 0 || Number(index) >= DATABASES) return errorReply("ERR DB index is out of range");
+  if (index === undefined || rest.length > 0) return errors.arityInScript.reply();
+  if (!/^-?\d{1,10}$/.test(index)) return kernelErrors.notAnInteger.reply();
+  if (Number(index) < 0 || Number(index) >= DATABASES) return errors.databaseRange.reply();
   state.select(Number(index));
   return OK;
 }
@@ -180,6 +179,6 @@ function replyTable(
     const [text] = args;
     runtime.allocate(REPLY_TABLE_BYTES);
     const isValid = args.length === 1 && typeof text === "string";
-    return isValid ? tableOf({ [field]: edit(text) }) : tableOf({ err: "ERR wrong number or type of arguments" });
+    return isValid ? tableOf({ [field]: edit(text) }) : tableOf({ err: errors.replyArguments.reply().text });
   };
 }

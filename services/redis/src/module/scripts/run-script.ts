@@ -19,14 +19,15 @@ import {
   ByteMap,
   type ByteString,
   type CommandContext,
-  CommandError,
-  errorReply,
+  type ErrorReply,
   OverBudget,
   type Reply,
   SCRIPT_BYTES_MAX,
   sha1,
+  verbatimReply,
   withoutLineBreaks,
 } from "@quorate/machine";
+import { errors } from "../errors.ts";
 import { toReply } from "./convert.ts";
 import { createRedisLibrary, LibraryError, loadingLibrary, type RunningScript } from "./redis-library.ts";
 
@@ -110,7 +111,7 @@ export function runScript(context: CommandContext, source: ByteString, call: Cal
     script = compileScript(source, "user_script");
   } catch (error) {
     if (!(error instanceof LuaSyntaxError)) throw error;
-    throw new CommandError(`ERR Error compiling script (new function): ${error.message}`);
+    throw errors.scriptSyntax(error.message);
   }
   return run(context, script, call, { KEYS: listOf(call.keys), ARGV: listOf(call.args), redis, server: redis });
 }
@@ -141,7 +142,7 @@ export function runFunction(context: CommandContext, library: ByteString, call: 
 const nameOf = (name: ByteString): ByteString => name.toLowerCase();
 
 /**
- * The functions that a library registers, by name in lower case. Throws a `CommandError` if it fails. A new library may use
+ * The functions that a library registers, by name in lower case. Throws if it fails. A new library may use
  * only `redis` outside of its functions, as in Redis.
  */
 export function functionsOf(context: CommandContext, library: ByteString, isNew = false): ByteMap<RegisteredFunction> {
@@ -152,7 +153,7 @@ export function functionsOf(context: CommandContext, library: ByteString, isNew 
     script = compileScript(library, "user_function");
   } catch (error) {
     if (!(error instanceof LuaSyntaxError)) throw error;
-    throw new CommandError(`ERR Error compiling function: ${error.message}`);
+    throw errors.functionSyntax(error.message);
   }
   const run = (): void => {
     try {
@@ -160,13 +161,11 @@ export function functionsOf(context: CommandContext, library: ByteString, isNew 
     } catch (error) {
       if (!(error instanceof LuaError)) throw error;
       const text = textOf(error.value);
-      throw new CommandError(
-        `ERR Error registering functions: ${error instanceof LibraryError ? text : `ERR ${text}`}`,
-      );
+      throw errors.registrationFailed(error instanceof LibraryError ? text : `ERR ${text}`);
     }
   };
-  limited(context, run, () => "ERR FUNCTION LOAD timeout");
-  if (functions.size === 0) throw new CommandError("ERR No functions registered");
+  limited(context, run, errors.functionLoadTimeout.reply);
+  if (functions.size === 0) throw errors.noFunctions();
   return functions;
 }
 
@@ -179,11 +178,10 @@ class Registration {
 
   constructor() {
     this.library = loadingLibrary((...args) => {
-      if (this.isOver)
-        throw new LibraryError("ERR redis.register_function can only be called on FUNCTION LOAD command");
+      if (this.isOver) throw new LibraryError(errors.registerTooLate.reply());
       const found = registeredFunction(args);
       const name = nameOf(engine.runtime.scanned(found.name));
-      if (this.functions.has(name)) throw new LibraryError("ERR Function already exists in the library");
+      if (this.functions.has(name)) throw new LibraryError(errors.registerTwice.reply());
       this.functions.set(name, found);
       return [];
     });
@@ -194,47 +192,38 @@ class Registration {
 const ARGUMENTS = ["function_name", "callback", "description", "flags"];
 
 function registeredFunction(args: readonly LuaValue[]): RegisteredFunction {
-  if (args.length < 1 || args.length > 2)
-    throw new LibraryError("ERR wrong number of arguments to redis.register_function");
+  if (args.length < 1 || args.length > 2) throw new LibraryError(errors.registerArity.reply());
   const [first, callback] = args;
   if (args.length === 1) return namedFunction(first);
-  if (typeof first !== "string")
-    throw new LibraryError("ERR first argument to redis.register_function must be a string");
-  if (typeof callback !== "function")
-    throw new LibraryError("ERR second argument to redis.register_function must be a function");
+  if (typeof first !== "string") throw new LibraryError(errors.registerName.reply());
+  if (typeof callback !== "function") throw new LibraryError(errors.registerCallback.reply());
   return { name: checkedName(first), callback, description: undefined, flags: [] };
 }
 
 function namedFunction(table: LuaValue): RegisteredFunction {
-  if (!(table instanceof LuaTable))
-    throw new LibraryError(
-      "ERR calling redis.register_function with a single argument is only applicable to Lua table (representing named arguments).",
-    );
+  if (!(table instanceof LuaTable)) throw new LibraryError(errors.registerNotATable.reply());
   const { runtime } = engine;
   for (let entry = runtime.next(table, undefined); entry !== undefined; entry = runtime.next(table, entry[0]))
-    if (!ARGUMENTS.includes(entry[0] as string))
-      throw new LibraryError("ERR unknown argument given to redis.register_function");
+    if (!ARGUMENTS.includes(entry[0] as string)) throw new LibraryError(errors.registerUnknownArgument.reply());
   const [name, callback, description, flags] = ARGUMENTS.map((field) => table.get(field));
   const wrongType = (field: string, type: string): LibraryError =>
-    new LibraryError(`ERR ${field} argument given to redis.register_function must be a ${type}`);
+    new LibraryError(errors.registerArgumentType.reply(field, type));
   if (name !== undefined && typeof name !== "string") throw wrongType("function_name", "string");
   if (description !== undefined && typeof description !== "string") throw wrongType("description", "string");
   if (callback !== undefined && typeof callback !== "function") throw wrongType("callback", "function");
-  if (flags !== undefined && !(flags instanceof LuaTable))
-    throw new LibraryError("ERR flags argument to redis.register_function must be a table representing function flags");
-  if (name === undefined) throw new LibraryError("ERR redis.register_function must get a function name argument");
-  if (callback === undefined) throw new LibraryError("ERR redis.register_function must get a callback argument");
+  if (flags !== undefined && !(flags instanceof LuaTable)) throw new LibraryError(errors.registerFlagsType.reply());
+  if (name === undefined) throw new LibraryError(errors.registerNameMissing.reply());
+  if (callback === undefined) throw new LibraryError(errors.registerCallbackMissing.reply());
   const words = runtime.copied(flags?.array ?? []);
-  if (!words.every((flag) => SCRIPT_FLAGS.includes(flag as string))) throw new LibraryError("ERR unknown flag given");
+  if (!words.every((flag) => SCRIPT_FLAGS.includes(flag as string)))
+    throw new LibraryError(errors.registerUnknownFlag.reply());
   // A new list: the script can change its table afterwards.
   return { name: checkedName(name), callback, description, flags: SCRIPT_FLAGS.filter((flag) => words.includes(flag)) };
 }
 
 function checkedName(name: ByteString): ByteString {
   if (/^[A-Za-z0-9_]+$/.test(name)) return name;
-  throw new LibraryError(
-    "ERR Library names can only contain letters, numbers, or underscores(_) and must be at least one character long",
-  );
+  throw new LibraryError(errors.libraryName.reply());
 }
 
 function run(context: CommandContext, script: Script, call: Call, globals: Record<string, LuaValue>): Reply {
@@ -251,7 +240,7 @@ function run(context: CommandContext, script: Script, call: Call, globals: Recor
       return toReply(result, running.protocol, (bytes = 0) => engine.runtime.allocate(ELEMENT_BYTES + bytes));
     } catch (error) {
       if (!(error instanceof LuaError)) throw error;
-      return errorReply(failureText(error, script.chunk, call.name));
+      return verbatimReply(failureText(error, script.chunk, call.name));
     } finally {
       running = undefined;
       context.mayExceedMemory = false;
@@ -278,7 +267,7 @@ function charge({ state }: CommandContext): void {
   state.budget.step(usedSteps());
 }
 
-function limited<Result>(context: CommandContext, run: () => Result, refusal = exceeded): Result {
+function limited<Result>(context: CommandContext, run: () => Result, refusal?: () => ErrorReply): Result {
   const { memoryBytes, steps } = limitsOf(context);
   granted = steps;
   try {
@@ -290,11 +279,12 @@ function limited<Result>(context: CommandContext, run: () => Result, refusal = e
     const { budget } = context.state;
     if (budget.steps > 0) budget.step(Math.min(budget.steps, usedSteps()));
     if (!(error instanceof LimitError)) throw error;
-    throw new OverBudget(refusal(error.limit === "steps" ? `${steps} steps` : `${memoryBytes} bytes of memory`));
+    throw new OverBudget(
+      refusal?.() ??
+        (error.limit === "steps" ? errors.scriptSteps.reply(steps) : errors.scriptMemory.reply(memoryBytes)),
+    );
   }
 }
-
-const exceeded = (limit: string): string => `ERR the script exceeds the limit of ${limit}`;
 
 /** The error of Redis: the message, the script, and the line. */
 function failureText(error: LuaError, chunk: string, name: string): ByteString {
