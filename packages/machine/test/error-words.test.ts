@@ -43,7 +43,7 @@ it("the words of errors that scripts can see are those of the pinned list", asyn
 
 it("no command makes an error of plain words", () => {
   // These files define errors, or run in servers.
-  const exempt = /machine\/src\/(reply\/|waiting\/|connection-transaction\.ts)/;
+  const exempt = /machine\/src\/(reply\/|waiting\/)/;
   const sources = ["packages/machine/src/", ...SERVICES.map(moduleFolder)].flatMap(sourcesIn);
   const plain = sources.filter(
     (path) => !exempt.test(path) && /new CommandError\(|errorReply\(|kind: "error"/.test(read(path)),

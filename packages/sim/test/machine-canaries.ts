@@ -2,8 +2,7 @@
 
 import { decodeCommand, encodeCommand, isRejection } from "@quorate/core";
 import { ClusterClock } from "@quorate/engine/internals";
-import type { DeclaredError } from "@quorate/machine";
-import { KeyWaiters, type Machine, type TableEntry } from "@quorate/machine";
+import { type DeclaredError, KeyWaiters, type Machine, type TableEntry } from "@quorate/machine";
 import type { TimedFault } from "../src/fault/fault.ts";
 import type { ExerciseFactory } from "../src/machine/exercise.ts";
 import { changes } from "../src/machine/exercises/changes.ts";

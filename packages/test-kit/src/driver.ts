@@ -20,7 +20,8 @@ import {
   utf8,
   type Write,
 } from "@quorate/machine";
-import { redisModule, Transaction } from "@quorate/redis/module";
+import { redisModule } from "@quorate/redis/module";
+import { Transaction } from "@quorate/redis/transaction";
 
 /** Rejects characters above 0xff. A disk would store only their low eight bits. */
 class ByteStore extends MemoryStore {

@@ -32,7 +32,7 @@ import {
   type Placed,
   Transaction,
   type TransactionStep,
-} from "../module/transaction.ts";
+} from "./transaction.ts";
 
 /** A queued command whose reply the server makes or converts. */
 type Work = { readonly kind: "make"; readonly make: Make } | { readonly kind: "finish"; readonly finish: Finish };

@@ -17,8 +17,6 @@ import { stringCommands } from "./commands/strings.ts";
 import { transactionCommands } from "./commands/transactions.ts";
 import { sortedSetCommands } from "./commands/zsets.ts";
 
-export { Transaction } from "./transaction.ts";
-
 export const redisModule: Module = {
   name: "redis",
   families: [

@@ -3,7 +3,7 @@
 import type { ByteString, KeySpec, Reply } from "@quorate/machine";
 import type { Connection, LocalOptions, RunningReplica } from "@quorate/server";
 import type { BlockingCommands } from "../connection/blocking.ts";
-import type { Transaction } from "../module/transaction.ts";
+import type { Transaction } from "../connection/transaction.ts";
 import type { ClientPause } from "./client-pause.ts";
 import type { ClusterClients } from "./cluster-clients.ts";
 import type { LatencyHistogram, LatencySpikes } from "./latency.ts";
