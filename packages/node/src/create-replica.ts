@@ -2,17 +2,14 @@
 
 import { type KeyObject, randomInt } from "node:crypto";
 import { type Genesis, genesisHash } from "@quorate/core";
+import { createDataDirectory, createNodeCrypto, limitLines, type Transport } from "@quorate/replica";
 import {
-  createDataDirectory,
   createMetrics,
-  createNodeCrypto,
   createTlsTransport,
-  limitLines,
   type ReplicaOptions as OpenOptions,
   openReplica,
   type TlsTransport,
-  type Transport,
-} from "@quorate/replica";
+} from "@quorate/replica/open";
 import { type ClientServer, type Listen, type Log, type RunningReplica, type ServerTls, SILENT } from "@quorate/server";
 import { type AdditionalModules, allModules, EXTENSIONS } from "./services.ts";
 import { type ServersOptions, startServers } from "./start-servers.ts";

@@ -24,9 +24,9 @@ export {
   readPrivateKey,
   StorageError,
   type StorageErrorCode,
-  TransportError,
   writePrivateKey,
 } from "@quorate/replica";
+export { TransportError } from "@quorate/replica/open";
 export {
   CallError,
   type CallOutcome,

@@ -14,19 +14,21 @@ import {
 } from "@quorate/core";
 import {
   createDataDirectory,
-  createMemoryHub,
   createNodeCrypto,
   type KeyPair,
   type KillableFiles,
   killableFiles,
-  type MemoryHub,
   makeKeyPair,
   nodeFiles,
+  type Transport,
+} from "@quorate/replica";
+import {
+  createMemoryHub,
+  type MemoryHub,
   type OpenedReplica,
   openReplica,
   type ReplicaOptions,
-  type Transport,
-} from "@quorate/replica";
+} from "@quorate/replica/open";
 import type { RunningReplica } from "@quorate/server";
 import { newGenesis } from "./config/genesis-file.ts";
 import { type AdditionalModules, allModules, EXTENSIONS } from "./services.ts";

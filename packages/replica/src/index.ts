@@ -1,3 +1,4 @@
+// The files of a replica: keys, data directories, backups, logs. To run a replica, import `@quorate/replica/open`.
 export { type Backup, backupBytes, checkBackup } from "./backup/backup-file.ts";
 export { type BackupScheduleOptions, scheduleBackups } from "./backup/backup-schedule.ts";
 export {
@@ -16,15 +17,10 @@ export { nodeFiles } from "./disk/log/node-files.ts";
 export { StorageError, type StorageErrorCode } from "./disk/log/storage-error.ts";
 export { bestState, openStopped, type StoppedState, verifyStates } from "./disk/state/stopped-states.ts";
 export { DivergenceError } from "./ports/divergence.ts";
-export { type OpenedReplica, openReplica, type ReplicaOptions } from "./replica.ts";
 export { isUndecided } from "./report/explain-replica.ts";
 export { printDuration } from "./report/print-duration.ts";
 export { readVersion } from "./report/version.ts";
 export { limitLines } from "./telemetry/limited-log.ts";
 export { createLogger, type Logger } from "./telemetry/logger.ts";
-export { createMetrics, type Metrics } from "./telemetry/metrics.ts";
 export { BreakableTransport, type LinkFaults, NO_LINK_FAULTS } from "./transport/breakable-transport.ts";
-export { TransportError } from "./transport/listener.ts";
-export { createMemoryHub, type MemoryHub } from "./transport/memory-hub.ts";
-export { createTlsTransport, type TlsTransport } from "./transport/tls-transport.ts";
 export type { Transport } from "./transport/transport.ts";

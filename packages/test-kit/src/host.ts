@@ -1,5 +1,5 @@
 // The host for a server under test, without the other servers of a replica.
-import { createMetrics } from "@quorate/replica";
+import { createMetrics } from "@quorate/replica/open";
 import { clientIds, type RunningReplica, type ServerHost, SILENT } from "@quorate/server";
 import { createTestAccess } from "./access.ts";
 

@@ -3,7 +3,7 @@
 import { request } from "node:http";
 import { connect, type Socket } from "node:net";
 import { fileURLToPath } from "node:url";
-import { createMetrics } from "@quorate/replica";
+import { createMetrics } from "@quorate/replica/open";
 import type { Access, ClientServer, Listen, Log } from "@quorate/server";
 import { createTestAccess } from "@quorate/test-kit/access";
 import { testHost } from "@quorate/test-kit/host";

@@ -1,8 +1,8 @@
 // The tables in docs/configuration.md and docs/operations.md match the code.
 import { readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { createMetrics } from "@quorate/replica";
 import { newPeerCounters, newRefusalCounters } from "@quorate/replica/internals";
+import { createMetrics } from "@quorate/replica/open";
 import { testHost } from "@quorate/test-kit/host";
 import { createSoloReplica } from "@quorate/test-kit/solo-replica";
 import { describe, expect, it } from "vitest";

@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { defineModule } from "@quorate/machine";
-import { createMemoryHub, createMetrics, openReplica } from "@quorate/replica";
+import { createMemoryHub, createMetrics, openReplica } from "@quorate/replica/open";
 import { atEnd, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 import { loadConfig } from "../../src/config/load-config.ts";
