@@ -100,7 +100,7 @@ function signingUser({ token, user }: Credentials): string {
   if (token !== undefined && user === undefined)
     throw new QuorateError(
       "USAGE",
-      "commands to a Byzantine-tolerant cluster are signed together with the user name: pass `user` with the token",
+      "writes to a Byzantine-tolerant cluster need the user name: pass `user` with the token",
     );
   return user ?? "";
 }

@@ -27,8 +27,8 @@ export async function createSigner(): Promise<Signer> {
   } catch (error) {
     throw new QuorateError(
       "NOTSUPPORTED",
-      "writes to a Byzantine-tolerant cluster need Ed25519 signatures, which the Web Crypto of this platform does not " +
-        "support: use a newer browser in a secure context, or Node.js 20.19 or newer",
+      "writes to a Byzantine-tolerant cluster need Ed25519 signatures, which this platform lacks: " +
+        "use a newer browser in a secure context, or Node.js 20.19 or newer",
       { cause: error },
     );
   }
