@@ -28,7 +28,7 @@ export function buildPackages(destination: string): readonly BuiltPackage[] {
     const folder = join(destination, basename(source));
     rmSync(folder, { recursive: true, force: true });
     mkdirSync(folder, { recursive: true });
-    const tsc = join(ROOT, "node_modules/typescript/bin/tsc");
+    const tsc = join(ROOT, "scripts/node_modules/typescript/bin/tsc");
     run(process.execPath, [tsc, "-p", join(source, "tsconfig.json"), "--outDir", join(folder, "dist")]);
     const manifest = publishedManifest(JSON.parse(readFileSync(join(source, "package.json"), "utf8")));
     writeFileSync(join(folder, "package.json"), `${JSON.stringify(manifest, undefined, 2)}\n`);

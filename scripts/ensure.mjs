@@ -1,5 +1,8 @@
 // Runs a script of package.json, and first installs the dependencies if they are missing or outdated. Plain JavaScript, because
 // it runs before anything is installed.
+//
+// Every task needs the packages of the root. Other packages are in folders with their own lock files, beside the code that
+// imports them; `needs` lists these folders for each task.
 import { spawn, spawnSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -8,16 +11,19 @@ import { workspacesOf } from "./workspaces.mjs";
 
 const root = join(dirname(fileURLToPath(import.meta.url)), "..");
 const [task = "", ...rest] = process.argv.slice(2);
+const LOCK = "package-lock.json";
 
 const loader = pathToFileURL(join(root, "node_modules/tsx/dist/loader.mjs")).href;
 const node = (...args) => [process.execPath, "--conditions=@quorate/source", "--import", loader, ...args];
-const tool = (name, ...args) => [process.execPath, join(root, "node_modules", name), ...args];
+/** The folder with the compiler and the linters. */
+const TOOLS = "scripts";
+const tool = (name, ...args) => [process.execPath, join(root, TOOLS, "node_modules", name), ...args];
 const tsc = (project) => tool("typescript/bin/tsc", "-p", project, "--noEmit");
 
 const tasks = {
   quorate: () => bundled("node"),
   sim: () => bundled("sim"),
-  test: () => [tool("vitest/vitest.mjs", "run", ...rest)],
+  test: () => [[process.execPath, join(root, "node_modules/vitest/vitest.mjs"), "run", ...rest]],
   "test:all": () => {
     process.env.TEST_SCALE = "all";
     return tasks.test();
@@ -51,6 +57,25 @@ const tasks = {
   fix: () => [tool("@biomejs/biome/bin/biome", "check", "--write")],
 };
 
+const needs = {
+  "test:all": lockedFolders,
+  "test:long": lockedFolders,
+  // The type check reads the types of all packages that tests import.
+  check: lockedFolders,
+  fix: () => [TOOLS],
+  build: () => [TOOLS],
+  screenshots: () => ["packages/console/test/browser"],
+  bench: () => ["bench"],
+};
+
+/** All folders below `parent` that have their own lock file. */
+function lockedFolders(parent = "") {
+  return readdirSync(join(root, parent), { withFileTypes: true })
+    .filter((entry) => entry.isDirectory() && !/^(\.|node_modules$)/.test(entry.name))
+    .map(({ name }) => join(parent, name))
+    .flatMap((folder) => [...(existsSync(join(root, folder, LOCK)) ? [folder] : []), ...lockedFolders(folder)]);
+}
+
 /** The command of a package, bundled for a quick start. */
 async function bundled(name) {
   const { bundleCommand } = await import("./bundle.mjs");
@@ -63,24 +88,25 @@ function fail(message, code = 1) {
 }
 
 /** Installs the versions of the lock file, because only these are tested. */
-function installIfMissing() {
-  const marker = join(root, "node_modules", ".package-lock.json");
-  const wanted = JSON.parse(readFileSync(join(root, "package-lock.json"), "utf8")).packages;
+function installIfMissing(folder) {
+  const cwd = join(root, folder);
+  const marker = join(cwd, "node_modules", `.${LOCK}`);
+  const wanted = JSON.parse(readFileSync(join(cwd, LOCK), "utf8")).packages;
   const present = existsSync(marker) ? JSON.parse(readFileSync(marker, "utf8")).packages : {};
   const missing = Object.entries(wanted).some(
     ([path, entry]) =>
       path.startsWith("node_modules/") &&
       !entry.optional &&
-      (entry.link ? !existsSync(join(root, path)) : present[path]?.version !== entry.version),
+      (entry.link ? !existsSync(join(cwd, path)) : present[path]?.version !== entry.version),
   );
   if (!missing) return;
-  console.error("quorate: installing the dependencies (npm install)");
+  console.error(`quorate: installing the dependencies of ${join(folder, "package.json")} (npm install)`);
   const npm = process.env.npm_execpath;
   // `npm ci` would reject the lock file, which does not list the native builds for all platforms. Install scripts are not
   // needed: all native packages contain prebuilt binaries.
   const install = ["install", "--no-save", "--ignore-scripts"];
   const [command, args] = npm ? [process.execPath, [npm, ...install]] : ["npm", install];
-  const { status } = spawnSync(command, [...args, "--no-audit", "--no-fund"], { cwd: root, stdio: ["ignore", 2, 2] });
+  const { status } = spawnSync(command, [...args, "--no-audit", "--no-fund"], { cwd, stdio: ["ignore", 2, 2] });
   if (status !== 0) fail("npm install failed; fix the error above and try again");
 }
 
@@ -107,7 +133,7 @@ if (major < 20 || (major === 20 && minor < 19))
   fail(`Node.js ${process.versions.node} is too old: install 20.19 or newer`, 7);
 if (!Object.hasOwn(tasks, task))
   fail(`unknown task ${JSON.stringify(task)}; use one of ${Object.keys(tasks).join(", ")}`, 2);
-installIfMissing();
+for (const folder of [".", ...(needs[task]?.() ?? [])]) installIfMissing(folder);
 for (const [command, ...args] of await tasks[task]()) {
   // npm changes to the root directory. File names in the arguments are relative to INIT_CWD.
   const cwd = task === "quorate" || task === "sim" ? (process.env.INIT_CWD ?? process.cwd()) : root;

@@ -71,7 +71,7 @@ describe.runIf(atScale("all"))("the published packages", () => {
   });
 
   it("are accepted by npm publish, publint and are-the-types-wrong", async () => {
-    const attw = join(root, "node_modules/@arethetypeswrong/cli/dist/index.js");
+    const attw = join(root, "scripts/node_modules/@arethetypeswrong/cli/dist/index.js");
     for (const { folder, tarball } of packages) {
       await run("npm", ["publish", "--dry-run", "--ignore-scripts"], { ...options(), cwd: folder });
       const { messages, pkg } = await publint({ pkgDir: folder, strict: true, pack: false });
@@ -167,7 +167,7 @@ describe.runIf(atScale("all"))("the published packages", () => {
     };
     const selection = files === undefined ? { include: ["*.ts", "*/*.ts"], exclude: ["out"] } : { files };
     writeFileSync(join(program, name), JSON.stringify({ compilerOptions, ...selection }));
-    const tsc = join(root, "node_modules/typescript/bin/tsc");
+    const tsc = join(root, "scripts/node_modules/typescript/bin/tsc");
     await run(process.execPath, [tsc, "-p", join(program, name)], options()).catch(throwOutput);
   }
 });

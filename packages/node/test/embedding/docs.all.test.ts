@@ -45,9 +45,11 @@ describe("docs/embedding.md", () => {
       files: shown.map((_, at) => fileOf(at)),
     };
     writeFileSync(join(directory, "tsconfig.json"), JSON.stringify(config));
-    await node(join(root, "node_modules/typescript/bin/tsc"), "-p", directory).catch((error: { stdout: string }) => {
-      throw new Error(error.stdout);
-    });
+    await node(join(root, "scripts/node_modules/typescript/bin/tsc"), "-p", directory).catch(
+      (error: { stdout: string }) => {
+        throw new Error(error.stdout);
+      },
+    );
   });
 
   it.each(shown.map(({ title, code }, at) => ({ title, code, at })))("runs: $title", async ({ code, at }) => {

@@ -51,6 +51,6 @@ export const run = (program: string, args: readonly string[], input?: string): P
   begin(program, args, input).ended;
 
 export function packageVersion(name: string): string {
-  const path = new URL(`../../../../node_modules/${name}/package.json`, import.meta.url);
+  const path = new URL(`node_modules/${name}/package.json`, import.meta.url);
   return (JSON.parse(readFileSync(path, "utf8")) as { readonly version: string }).version;
 }

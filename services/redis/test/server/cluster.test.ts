@@ -1,6 +1,5 @@
-import { atEnd, atScale, RespClient, scaled } from "@quorate/test-kit";
+import { atScale, RespClient, scaled } from "@quorate/test-kit";
 import { type ClusterOptions, startCluster } from "@quorate/test-kit/cluster";
-import { Redis } from "ioredis";
 import { describe, expect, it } from "vitest";
 
 async function start(options: ClusterOptions = {}) {
@@ -44,24 +43,6 @@ describe("Redis servers of a cluster", () => {
       `[OK :${value.length}]`,
     ]);
     expect(await reader.run("STRLEN", "b")).toBe(`:${value.length}`);
-  });
-
-  it.runIf(atScale("all"))("take values up to the limit of their genesis", async () => {
-    const valueBytesMax = 32 * 1024 * 1024;
-    const { cluster, connect } = await start({ limits: { valueBytesMax } });
-    const [writer, reader] = [await connect(0), new Redis(cluster.redisPort(1))];
-    atEnd(() => reader.disconnect());
-    const value = "x".repeat(valueBytesMax);
-    expect(await writer.run("CONFIG", "GET", "proto-max-bulk-len")).toContain(`"${valueBytesMax}"`);
-    expect(await writer.run("CONFIG", "SET", "proto-max-bulk-len", "512mb")).toContain("--value-mib");
-    expect(await writer.run("SET", "a", value)).toBe("OK");
-    expect(await writer.run("APPEND", "a", "x")).toMatch(/^-ERR string exceeds/);
-    const script = "return redis.call('RPUSH', 'list', redis.call('GET', 'a'))";
-    expect(await writer.run("EVAL", script, "0")).toBe(":1");
-    expect((await reader.lpop("list")) === value).toBe(true);
-    const keys = Array.from({ length: 26_000 }, (_, key) => `key:${key}`);
-    await reader.multi(keys.map((key) => ["set", key, "1"])).exec();
-    expect(await writer.run("DBSIZE")).toBe(`:${keys.length + 1}`);
   });
 
   it.runIf(atScale("all"))("apply the commands of each connection in order during concurrent writes", async () => {
@@ -125,18 +106,6 @@ describe("Redis servers of a cluster", () => {
     const reconnected = await connect(0);
     await expect.poll(() => reconnected.run("SET", "c", "1"), { timeout: 20_000 }).toBe("OK");
     expect(await reconnected.run("GET", "b")).toBe('"1"');
-  });
-
-  it.runIf(atScale("all"))("let ioredis continue after a restart of its replica", async () => {
-    const { cluster } = await start({ durability: "fsync" });
-    const redis = new Redis(cluster.redisPort(0), { retryStrategy: () => 30, maxRetriesPerRequest: null });
-    redis.on("error", () => {});
-    atEnd(() => redis.disconnect());
-    expect(await redis.incr("n")).toBe(1);
-    await cluster.stop(0);
-    const next = redis.incr("n");
-    await cluster.start(0);
-    expect(await next).toBe(2);
   });
 
   it.runIf(atScale("all"))("work in a Byzantine-tolerant cluster", async () => {

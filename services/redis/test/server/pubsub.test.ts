@@ -1,7 +1,6 @@
 import { RespClient, waitUntil } from "@quorate/test-kit";
 import { startCluster } from "@quorate/test-kit/cluster";
-import { createClient } from "redis";
-import { describe, expect, it, onTestFinished } from "vitest";
+import { describe, expect, it } from "vitest";
 import { openTestServer } from "./open-server.ts";
 
 async function start(clients: number) {
@@ -158,17 +157,6 @@ describe("a client with subscriptions", () => {
     expect(replies.slice(0, 2)).toEqual(['["subscribe" "a" :1]', '["subscribe" "b" :2]']);
     expect(replies[2]).toContain("Can't execute 'get'");
     expect(replies.slice(3)).toEqual(['["pong" ""]', '["unsubscribe" "a" :1]', '["unsubscribe" "b" :0]', "nil"]);
-  });
-
-  it("works with a client library in RESP3", async () => {
-    const { cluster } = await start(0);
-    const client = createClient({ url: `redis://127.0.0.1:${cluster.redisPort(1)}`, RESP: 3 });
-    onTestFinished(() => client.destroy());
-    await client.connect();
-    const received = new Promise((resolve) => void client.subscribe("news", resolve));
-    await waitUntil(async () => (await client.publish("news", "hello")) > 0);
-    expect(await received).toBe("hello");
-    expect(await client.get("missing")).toBeNull();
   });
 });
 

@@ -1,19 +1,14 @@
 // redis-cli, redis-benchmark, ioredis and node-redis with the server.
 
-import { execFile, spawn, spawnSync } from "node:child_process";
-import { atEnd, atScale, encode, waitUntil } from "@quorate/test-kit";
+import { execFile, spawn } from "node:child_process";
+import { atEnd, encode, RespClient, waitUntil } from "@quorate/test-kit";
 import { createTestAccess } from "@quorate/test-kit/access";
+import { startCluster } from "@quorate/test-kit/cluster";
 import { Redis } from "ioredis";
 import { createClient } from "redis";
 import { describe, expect, it } from "vitest";
-import { openTestServer } from "./open-server.ts";
-
-const canRun = (program: string): boolean => {
-  if (!atScale("all")) return false;
-  const isInstalled = spawnSync(program, ["--version"]).status === 0;
-  if (!isInstalled) console.warn(`${program} is not installed; its tests are skipped`);
-  return isInstalled;
-};
+import { openTestServer } from "../server/open-server.ts";
+import { has } from "./tools.ts";
 
 /** Returns the output of a program. */
 function run(program: string, args: readonly string[], input = ""): Promise<string> {
@@ -26,7 +21,7 @@ function run(program: string, args: readonly string[], input = ""): Promise<stri
   });
 }
 
-describe.runIf(canRun("redis-cli"))("redis-cli", () => {
+describe.runIf(has("redis-cli"))("redis-cli", () => {
   it("runs commands from arguments and from standard input, in RESP2 and RESP3", async () => {
     const { port } = await openTestServer();
     const cli = (args: readonly string[], input?: string) => run("redis-cli", ["-p", String(port), ...args], input);
@@ -72,7 +67,7 @@ const BENCHMARKS =
     " ",
   );
 
-describe.runIf(canRun("redis-benchmark"))("redis-benchmark", () => {
+describe.runIf(has("redis-benchmark"))("redis-benchmark", () => {
   it("runs every supported test, with and without pipelining", async () => {
     const { port } = await openTestServer();
     const tests = "ping,set,get,incr,lpush,rpush,lpop,rpop,sadd,hset,spop,zadd,zpopmin,lrange,mset";
@@ -156,7 +151,7 @@ describe("ioredis", () => {
     expect(await redis.client("GETNAME")).toBe("ours");
   });
 
-  it.runIf(atScale("all"))("pipelines commands automatically", async () => {
+  it("pipelines commands automatically", async () => {
     const { port } = await openTestServer();
     const redis = new Redis({ port, host: "127.0.0.1", enableAutoPipelining: true });
     atEnd(() => redis.disconnect());
@@ -164,7 +159,7 @@ describe("ioredis", () => {
     expect(all.at(-1)).toBe(2000);
   });
 
-  it.runIf(atScale("all"))("reconnects after a restart of the server", async () => {
+  it("reconnects after a restart of the server", async () => {
     const first = await openTestServer();
     const redis = new Redis({ port: first.port, host: "127.0.0.1", retryStrategy: () => 20 });
     atEnd(() => redis.disconnect());
@@ -174,9 +169,39 @@ describe("ioredis", () => {
     expect(await redis.set("a", "2")).toBe("OK");
     expect(second.server.connections).toBe(1);
   });
+
+  it("continues after a restart of its replica", async () => {
+    const cluster = await startCluster({ durability: "fsync", redis: {} });
+    const redis = new Redis(cluster.redisPort(0), { retryStrategy: () => 30, maxRetriesPerRequest: null });
+    redis.on("error", () => {});
+    atEnd(() => redis.disconnect());
+    expect(await redis.incr("n")).toBe(1);
+    await cluster.stop(0);
+    const next = redis.incr("n");
+    await cluster.start(0);
+    expect(await next).toBe(2);
+  });
+
+  it("reads values up to the limit of the genesis", async () => {
+    const valueBytesMax = 32 * 1024 * 1024;
+    const cluster = await startCluster({ durability: "memory", redis: {}, limits: { valueBytesMax } });
+    const [writer, reader] = [await RespClient.connect(cluster.redisPort(0)), new Redis(cluster.redisPort(1))];
+    atEnd(() => reader.disconnect());
+    const value = "x".repeat(valueBytesMax);
+    expect(await writer.run("CONFIG", "GET", "proto-max-bulk-len")).toContain(`"${valueBytesMax}"`);
+    expect(await writer.run("CONFIG", "SET", "proto-max-bulk-len", "512mb")).toContain("--value-mib");
+    expect(await writer.run("SET", "a", value)).toBe("OK");
+    expect(await writer.run("APPEND", "a", "x")).toMatch(/^-ERR string exceeds/);
+    const script = "return redis.call('RPUSH', 'list', redis.call('GET', 'a'))";
+    expect(await writer.run("EVAL", script, "0")).toBe(":1");
+    expect((await reader.lpop("list")) === value).toBe(true);
+    const keys = Array.from({ length: 26_000 }, (_, key) => `key:${key}`);
+    await reader.multi(keys.map((key) => ["set", key, "1"])).exec();
+    expect(await writer.run("DBSIZE")).toBe(`:${keys.length + 1}`);
+  });
 });
 
-describe.runIf(atScale("all"))("node-redis", () => {
+describe("node-redis", () => {
   for (const RESP of [2, 3] as const) {
     it(`runs pipelines, transactions, WATCH and scans in RESP${RESP}`, async () => {
       const { port } = await openTestServer();
@@ -210,4 +235,15 @@ describe.runIf(atScale("all"))("node-redis", () => {
       expect(await client.commandGetKeys(["MSET", "a", "1", "b", "2"])).toEqual(["a", "b"]);
     });
   }
+
+  it("subscribes and runs commands on one connection in RESP3", async () => {
+    const cluster = await startCluster({ durability: "memory", redis: {} });
+    const client = createClient({ url: `redis://127.0.0.1:${cluster.redisPort(1)}`, RESP: 3 });
+    atEnd(() => client.destroy());
+    await client.connect();
+    const received = new Promise((resolve) => void client.subscribe("news", resolve));
+    await waitUntil(async () => (await client.publish("news", "hello")) > 0);
+    expect(await received).toBe("hello");
+    expect(await client.get("missing")).toBeNull();
+  });
 });
