@@ -1,5 +1,6 @@
 // A short `npm run bench -- failover`: five replicas under load from 64 connections; one is killed and started again, one is
 // stopped with SIGSTOP. It checks correctness only: times depend on the load of the machine.
+import { SEED } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 import { copyBundle } from "./bundle.ts";
 import { type RunReport, runFailover, WHOLE } from "./failover.ts";
@@ -20,7 +21,7 @@ describe("five replicas under load, of which one is killed and one is stopped fo
           returnMs: 3_000,
           // Other tests run at the same time.
           share: 0.25,
-          first: Math.floor(Math.random() * 5),
+          first: SEED % 5,
         },
         bundle,
       ).finally(() => bundle.remove());

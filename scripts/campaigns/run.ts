@@ -7,7 +7,7 @@
 //   npm run test:long -- simulator --to 500 its first 500 seeds
 //   npm run test:long -- programs           the test files with "programs" in their paths
 import { spawn } from "node:child_process";
-import { createHash } from "node:crypto";
+import { createHash, randomInt } from "node:crypto";
 import { once } from "node:events";
 import { appendFileSync, existsSync, mkdirSync, readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -111,12 +111,15 @@ function runSlice(program: string, { from, to }: Slice): Promise<Finished & { re
 
 class UsageError extends Error {}
 
-/** Runs tests at their largest size; all of them without filters. */
+/** Runs tests at their largest size, with a new seed; all of them without filters. */
 async function runTests(filters: readonly string[]): Promise<boolean> {
   const vitest = join(root, "node_modules/vitest/vitest.mjs");
-  const env = { ...process.env, TEST_SCALE: "long" };
+  const env = { ...process.env, TEST_SCALE: "long", TEST_SEED: process.env["TEST_SEED"] || String(randomInt(1e9)) };
+  const printSeed = (): void => console.log(`To repeat these tests, set TEST_SEED=${env.TEST_SEED}`);
+  printSeed();
   const child = spawn(process.execPath, [vitest, "run", ...filters], { cwd: root, stdio: "inherit", env });
   const [status] = await once(child, "exit");
+  printSeed();
   return status === 0;
 }
 

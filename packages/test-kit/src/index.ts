@@ -5,5 +5,6 @@ export { freeOffset, freePorts, isFree } from "./ports.ts";
 export { endProcess, type ProcessOptions, startProcess } from "./process.ts";
 export { decode, encode, printReply, RespClient, type Wire } from "./resp.ts";
 export { atScale, type Scale, scaled } from "./scale.ts";
+export { SEED } from "./seed.ts";
 export { temporaryDirectory } from "./temporary-directory.ts";
 export { pause, waitUntil } from "./wait.ts";

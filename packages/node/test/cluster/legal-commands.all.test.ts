@@ -6,7 +6,7 @@ import { connect, type Socket } from "node:net";
 import { join } from "node:path";
 import { commandTable } from "@quorate/machine";
 import { redisModule } from "@quorate/redis/module";
-import { atEnd, encode, pause, RespClient, scaled, waitUntil } from "@quorate/test-kit";
+import { atEnd, encode, pause, RespClient, SEED, scaled, waitUntil } from "@quorate/test-kit";
 import { type ProcessCluster, startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { expect, it } from "vitest";
 import { Chance } from "../../../../services/redis/test/module/compare/chance.ts";
@@ -43,9 +43,7 @@ const isAllowed = (name: string): boolean => !["flushall", "swapdb", "move"].inc
 it(
   "replicas survive the worst legal commands, and lose nothing acknowledged while others are killed",
   async () => {
-    const seed = Math.floor(Math.random() * 1e9);
-    console.log(`seed ${seed}`);
-    const chance = new Chance(seed);
+    const chance = new Chance(SEED);
     const cluster = await startProcessCluster({ nodeFlags: [`--max-old-space-size=${HEAP_MIB}`], readyMs: READY_MS });
     let until = performance.now() + RUN_MS;
     const isOver = (): boolean => performance.now() > until;
@@ -68,7 +66,7 @@ it(
     expect([...new Set(writers.flatMap(({ refusals }) => refusals))]).toEqual([]);
 
     for (let replica = 0; replica < cluster.size; replica++) {
-      for (const writer of writers) expect(await writer.lost(replica), `seed ${seed}`).toEqual([]);
+      for (const writer of writers) expect(await writer.lost(replica)).toEqual([]);
       expect(failuresOf(cluster, replica)).toEqual([]);
     }
     await waitUntil(async () => new Set(await digests(cluster)).size === 1, "equal states of all replicas");

@@ -3,7 +3,7 @@
 import { type CommandDefinition, commandTable, DEFAULT_CONFIG, type Reply } from "@quorate/machine";
 import { META_KEY, unpackMeta } from "@quorate/machine/internals";
 import { redisModule } from "@quorate/redis/module";
-import { atScale, scaled } from "@quorate/test-kit";
+import { atScale, SEED, scaled } from "@quorate/test-kit";
 import { Driver } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 import { Chance } from "./compare/chance.ts";
@@ -96,8 +96,9 @@ describe("every command", () => {
 
   it.runIf(atScale("all"))("parses words of the largest size without a stack overflow", () => {
     const oneIn = atScale("long") ? 1 : 400;
+    const chance = new Chance(SEED);
     const run = (driver: Driver, words: Words): void => {
-      if (Math.random() * oneIn < 1) driver.commit([words]).forEach(checkReply);
+      if (chance.once(oneIn)) driver.commit([words]).forEach(checkReply);
     };
     expect(sweep(longWords(DEFAULT_CONFIG.valueBytesMax), 1, run)).toEqual([]);
   });
@@ -115,8 +116,7 @@ describe("a block with a timestamp beyond 48 bits", () => {
 describe("random hostile commands, users, sessions, timestamps and parts", () => {
   it("throw nothing, and leave a valid state without parts", () => {
     const commits = 200;
-    for (let left = scaled({ small: 1, all: 10, long: 5000 }); left > 0; left--) {
-      const seed = Math.floor(Math.random() * 1e9);
+    for (let seed = SEED; seed < SEED + scaled({ small: 1, all: 10, long: 5000 }); seed++) {
       const chance = new Chance(seed);
       const driver = new Driver({ verifyClient: () => chance.once(2) });
       const hostile = new HostileCommands(chance, COMMANDS);

@@ -3,7 +3,7 @@ import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { DEFAULT_CONFIG, type Reply } from "@quorate/machine";
-import { atScale, scaled } from "@quorate/test-kit";
+import { atScale, SEED, scaled } from "@quorate/test-kit";
 import { Driver } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 import { Chance } from "./compare/chance.ts";
@@ -98,7 +98,7 @@ describe("the limits of a commit", () => {
   // JavaScript has the arguments of a call on its stack, which ends at a different depth on each replica.
   it("allow commands with very many arguments, and commands that read what these wrote", () => {
     const driver = new Driver();
-    const chance = new Chance(Math.floor(Math.random() * 1e9));
+    const chance = new Chance(SEED);
     const commands = [...driver.machine.commands.values()].filter(({ examples, name }) =>
       atScale("all") ? examples.length > 0 : ["BITFIELD", "XADD"].includes(name),
     );
@@ -131,13 +131,12 @@ describe("the limits of a commit", () => {
       all: { commits: 500, members: 20_000 },
       long: { commits: 20_000, members: 60_000 },
     });
-    const seed = Math.floor(Math.random() * 1e9);
     const run = promisify(execFile)(process.execPath, [
       "--max-old-space-size=256",
       ...loader,
       script,
-      ...[seed, commits, members].map(String),
+      ...[SEED, commits, members].map(String),
     ]);
-    await expect(run, `seed ${seed}`).resolves.toMatchObject({ stdout: expect.stringContaining(" ms ") });
+    await expect(run).resolves.toMatchObject({ stdout: expect.stringContaining(" ms ") });
   });
 });

@@ -1,5 +1,5 @@
 // Compares the server's own commands and its protocol errors with a real Redis server.
-import { atEnd, atScale, encode, RespClient, type Wire } from "@quorate/test-kit";
+import { atEnd, atScale, encode, RespClient, SEED, type Wire } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 import { Chance } from "../module/compare/chance.ts";
 import { RedisServer, redisVersion } from "../module/compare/redis-server.ts";
@@ -179,7 +179,7 @@ describe.runIf(atScale("all") && isRedisInstalled)("Redis server compared with R
   it("returns the same replies in all databases", async () => {
     const { pair } = await both();
     const clients = [await pair(), await pair()];
-    const chance = new Chance(Number(process.env["SEED"] ?? "1"));
+    const chance = new Chance(SEED);
     const key = (): string => chance.pick(["a", "b", "c"]);
     const index = (): string => chance.pick(["0", "1", "2", "2", "3", "15", "16", "-1", "x"]);
     const commands: (() => string[])[] = [

@@ -1,6 +1,6 @@
 // Compares the machine with a real Redis 7.0: the same random commands must return the same replies.
-// `QUORATE_REDIS_SEED` and `QUORATE_REDIS_COMMANDS` select another run.
-import { atScale, scaled } from "@quorate/test-kit";
+// `TEST_SEED` and `QUORATE_REDIS_COMMANDS` select another run.
+import { atScale, SEED, scaled } from "@quorate/test-kit";
 import { beforeAll, describe, expect, it } from "vitest";
 import { compare, type Generator } from "./compare.ts";
 import { GENERATORS, largeValues } from "./families.ts";
@@ -8,7 +8,6 @@ import { RedisServer, redisVersion } from "./redis-server.ts";
 import { transactions } from "./transactions.ts";
 import type { Protocol } from "./wire.ts";
 
-const SEED = Number(process.env["QUORATE_REDIS_SEED"] ?? 20_261);
 const COMMANDS = Number(process.env["QUORATE_REDIS_COMMANDS"] ?? scaled({ small: 4_000, all: 128_000 }));
 
 const version = redisVersion();

@@ -1,13 +1,11 @@
-// No result depends on the process. `QUORATE_DIFFERENTIAL_SEED` selects another run; `npm run test:long -- differential` runs many.
+// No result depends on the process. `npm run test:long -- differential` runs many seeds.
 import { LuaEngine } from "@quorate/lua";
-import { scaled } from "@quorate/test-kit";
+import { SEED, scaled } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 import { Chance } from "../compare/chance.ts";
 import { strings } from "../compare/strings.ts";
 import { LIBRARY_FUNCTIONS, Programs } from "./programs.ts";
 import { compareSeeds, type Size } from "./workload.ts";
-
-const SEED = Number(process.env["QUORATE_DIFFERENTIAL_SEED"] ?? 1);
 
 it("an interpreted process with half of the stack and an optimized, minified one return the same replies and digests", async () => {
   const size = scaled<Size>({
