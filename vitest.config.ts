@@ -1,12 +1,17 @@
 import { configDefaults, defineConfig } from "vitest/config";
 import { atScale } from "./packages/test-kit/src/scale.ts";
-import { SlowestFiles } from "./packages/test-kit/src/slowest-files.ts";
+import { TestTimes } from "./packages/test-kit/src/test-times.ts";
 
 /** Code without I/O. */
 const PURE = [
   "packages/{core,engine,lua,machine,sim}/{src,test}/**/*.test.ts",
   "services/*/{src,test}/module/**/*.test.ts",
 ];
+/**
+ * Seconds that the files of a package may take in `npm test`, on an idle machine with two cores. Other packages have 15 s.
+ * Three files run at a time, so the run takes a third of the sum.
+ */
+const BUDGETS = {};
 const KIT = "packages/test-kit/src";
 /** Files that only run at a larger scale say so in their names. */
 const exclude = [
@@ -28,7 +33,7 @@ export default defineConfig({
     isolate: false,
     globalSetup: [`${KIT}/global-setup.mjs`],
     setupFiles: [`${KIT}/setup.ts`],
-    reporters: ["default", new SlowestFiles()],
+    reporters: ["default", new TestTimes(atScale("all") ? undefined : BUDGETS)],
     // Simulated runs allocate gigabytes and keep megabytes: a large nursery saves a fifth of their time.
     execArgv: ["--max-semi-space-size=64"],
     projects: [

@@ -1,0 +1,69 @@
+// Prints the time of each package's tests beside its budget, and the slowest files. Times depend on the load of the machine,
+// so they never fail a run.
+import { relative, sep } from "node:path";
+import type { Reporter, TestModule } from "vitest/node";
+
+declare module "vitest" {
+  interface TaskMeta {
+    /** Processor time of the file's worker while it ran, without child processes. */
+    cpuMs?: number;
+  }
+}
+
+/** Seconds by folder of the package. */
+export type Budgets = Readonly<Record<string, number>>;
+
+export interface Time {
+  readonly path: string;
+  readonly ms: number;
+  readonly cpuMs: number;
+}
+
+const DEFAULT_BUDGET_SECONDS = 15;
+const SLOWEST_FILES = 3;
+
+export class TestTimes implements Reporter {
+  readonly #budgets: Budgets | undefined;
+
+  constructor(budgets: Budgets | undefined) {
+    this.#budgets = budgets;
+  }
+
+  onTestRunEnd(modules: readonly TestModule[]): void {
+    if (modules.length <= SLOWEST_FILES) return;
+    const files = modules.map((module) => ({
+      path: relative(process.cwd(), module.moduleId).replaceAll(sep, "/"),
+      ms: module.diagnostic().duration + module.diagnostic().collectDuration,
+      cpuMs: module.meta().cpuMs ?? 0,
+    }));
+    console.log(printTimes(files, this.#budgets));
+  }
+}
+
+export function printTimes(files: readonly Time[], budgets: Budgets | undefined): string {
+  const packages = byPackage(files).map((time) => {
+    if (budgets === undefined) return printTime(time);
+    const budget = budgets[time.path] ?? DEFAULT_BUDGET_SECONDS;
+    return `${printTime(time).padEnd(46)} budget ${budget} s${time.ms > 1000 * budget ? ", EXCEEDED" : ""}`;
+  });
+  const slowest = files.toSorted(slowestFirst).slice(0, SLOWEST_FILES).map(printTime);
+  return ["Packages:", ...packages, "Slowest files:", ...slowest].join("\n");
+}
+
+/** Sums the times of the files. `bench` and `scripts` count as packages. */
+function byPackage(files: readonly Time[]): readonly Time[] {
+  const sums = new Map<string, Time>();
+  for (const file of files) {
+    const path = /^((packages|services)\/)?[^/]+/.exec(file.path)![0];
+    const { cpuMs = 0, ms = 0 } = sums.get(path) ?? {};
+    sums.set(path, { path, ms: ms + file.ms, cpuMs: cpuMs + file.cpuMs });
+  }
+  return [...sums.values()].sort(slowestFirst);
+}
+
+const slowestFirst = (left: Time, right: Time): number => right.ms - left.ms;
+
+function printTime({ cpuMs, ms, path }: Time): string {
+  const seconds = (value: number): string => `${(value / 1000).toFixed(1)} s`;
+  return `${seconds(ms).padStart(9)} ${`(CPU ${seconds(cpuMs)})`.padEnd(14)} ${path}`;
+}
