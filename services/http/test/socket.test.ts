@@ -1,5 +1,6 @@
 import type { SocketRequest, SocketResponse } from "@quorate/client/api";
 import { atScale, waitUntil } from "@quorate/test-kit";
+import { useTestClock } from "@quorate/test-kit/clock";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { WebSocket } from "ws";
 import { type OpenServer, openServer, readToEnd } from "./open-server.ts";
@@ -227,6 +228,7 @@ describe("/v1/ws", () => {
   });
 
   it("closes a WebSocket that does not answer pings", async () => {
+    useTestClock();
     const server = await openServer({ limits: { socketPingMs: 500 } });
     const dead = await open(server);
     dead.socket.pause();

@@ -1,14 +1,14 @@
 // The implementations of the transport port against its conformance suite.
-import { setTimeout as sleep } from "node:timers/promises";
-import { describe, it } from "vitest";
+import { advance, useTestClock } from "@quorate/test-kit/clock";
+import { beforeEach, describe, it } from "vitest";
 import { createMemoryHub } from "../../src/transport/memory-hub.ts";
 import { TEST_TUNING, TlsCluster } from "./tls-cluster.ts";
 import { transportConformance } from "./transport-conformance.ts";
 
 const PAUSE_MS = 10;
-const pause = async (): Promise<void> => {
-  await sleep(PAUSE_MS);
-};
+const pause = (): Promise<void> => advance(PAUSE_MS);
+
+beforeEach(useTestClock);
 
 describe("the TLS transport conforms", () => {
   const subject = {

@@ -1,14 +1,15 @@
 // Invalid and hostile connections to a replica. After each one, the other members still have the same links, and every
 // refusal is counted and logged.
 
-import { randomBytes } from "node:crypto";
+import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { createServer } from "node:net";
-import { setTimeout as sleep } from "node:timers/promises";
 import { createServer as createTlsServer } from "node:tls";
 import type { AuthorIndex } from "@quorate/core";
 import type { Channel } from "@quorate/engine";
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { SEED } from "@quorate/test-kit";
+import { advance, useTestClock } from "@quorate/test-kit/clock";
+import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { makeCertificate } from "../../src/crypto/certificate.ts";
 import { makeKeyPair } from "../../src/crypto/keys.ts";
 import { limitLines } from "../../src/telemetry/limited-log.ts";
@@ -19,6 +20,9 @@ import { closed, firstFrame, framed, greet, rawTcp, rawTls } from "./raw-peer.ts
 import { TEST_TUNING, TlsCluster } from "./tls-cluster.ts";
 
 const TUNING = { ...TEST_TUNING, silenceMs: 1_500, handshakeMs: 1_000 };
+
+const randomBytes = (length: number): Buffer =>
+  createHash("shake256", { outputLength: length }).update(String(SEED)).digest();
 
 /** Events of one transport. */
 class EventLog {
@@ -36,14 +40,16 @@ class EventLog {
 }
 
 async function until(holds: () => boolean, what: string | (() => string)): Promise<void> {
-  for (let waited = 0; !holds(); waited += 5) {
+  for (let waited = 0; !holds(); waited += 10) {
     if (waited > 20_000) throw new Error(`never: ${typeof what === "string" ? what : what()}`);
-    await sleep(5);
+    await advance(10);
   }
 }
 
-const resources = (): string[] =>
-  process.getActiveResourcesInfo().filter((name) => /Socket|TCP|TLS|Timeout/.test(name));
+const resources = (): string[] => [
+  ...process.getActiveResourcesInfo().filter((name) => /Socket|TCP|TLS/.test(name)),
+  ...Array(vi.getTimerCount()).fill("timer"),
+];
 
 /** Members 1 and 2 run. The tests act as member 0, which connects to both. */
 let cluster: TlsCluster;
@@ -55,7 +61,10 @@ let clusterInfo: ClusterInfo;
 let lines: { level: "debug" | "info" | "warn"; refusal?: string; text: string }[];
 let before: string[];
 
-beforeEach(() => open(TUNING));
+beforeEach(() => {
+  useTestClock();
+  return open(TUNING);
+});
 afterEach(close);
 
 async function open(tuning: typeof TUNING): Promise<void> {
@@ -320,7 +329,7 @@ describe("a member", () => {
     const blocks = await rawTls(victim.port, cluster.keys[0]);
     expect(await greet(blocks, hello(), clusterInfo)).toMatchObject({ from: 1 });
     blocks.write(framed(Buffer.from("early")));
-    await sleep(50);
+    await advance(50);
     expect(eventLog.frames).toEqual([]);
     const bulk = await rawTls(victim.port, cluster.keys[0]);
     expect(await greet(bulk, hello({ channel: "bulk" }), clusterInfo)).toMatchObject({ from: 1 });
@@ -355,7 +364,7 @@ describe("a member", () => {
       victim.send(2, "blocks", Buffer.from(`while ${sent}`));
       const waiting = victim.facts().peers.find(({ peer }) => peer === 0)?.queuedBytes.blocks ?? 0;
       expect(waiting).toBeLessThanOrEqual(TUNING.queueBytesMax + frame.length + 4);
-      if (sent % 20 === 0) await sleep(1);
+      if (sent % 20 === 0) await advance(1);
     }
     await until(() => otherLog.frames.includes(`1 while ${sent - 1}`), "the other one gets everything");
     expect(otherLog.frames.filter((text) => text.includes("while"))).toHaveLength(sent);
@@ -371,7 +380,7 @@ describe("a member", () => {
     const next = await Promise.all([rawTls(victim.port, cluster.keys[0]), rawTls(victim.port, cluster.keys[0])]);
     // Timers run before socket reads, and setImmediate after them: the hellos are read before the end of the first
     // link is reported.
-    await sleep(20);
+    await advance(20);
     for (const [index, socket] of next.entries()) {
       socket.write(framed(encodeHello(hello({ attempt: 2, channel: index === 0 ? "blocks" : "bulk" }), clusterInfo)));
     }
@@ -433,9 +442,9 @@ describe("a connection that its peer gives up", () => {
 
 describe("the TLS transport", () => {
   it("does not count its own pause as silence of others", async () => {
-    const busyUntil = performance.now() + 2.5 * TUNING.silenceMs;
-    while (performance.now() < busyUntil);
-    await sleep(TUNING.silenceMs);
+    // The clock jumps, and no timer runs meanwhile.
+    vi.setSystemTime(Date.now() + 2.5 * TUNING.silenceMs);
+    await advance(TUNING.silenceMs);
     expect(eventLog.events).toEqual(["up 2"]);
   });
 

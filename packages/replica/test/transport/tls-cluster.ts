@@ -107,7 +107,7 @@ class Relay {
 
   constructor(portOf: () => number | undefined) {
     this.#portOf = portOf;
-    this.#server = createServer({ allowHalfOpen: true }, (near) => this.#accept(near));
+    this.#server = createServer({ allowHalfOpen: true, noDelay: true }, (near) => this.#accept(near));
   }
 
   get address(): PeerAddress {
@@ -139,7 +139,7 @@ class Relay {
       near.resetAndDestroy();
       return;
     }
-    const far = connect({ port, host: "127.0.0.1", allowHalfOpen: true });
+    const far = connect({ port, host: "127.0.0.1", allowHalfOpen: true, noDelay: true });
     this.#pass(near, far, "there");
     this.#pass(far, near, "back");
   }

@@ -5,6 +5,7 @@ import { makeCertificate } from "@quorate/replica/internals";
 import type { Access, RefusalReason } from "@quorate/server";
 import { atEnd, atScale, encode, pause, RespClient, scaled, waitUntil } from "@quorate/test-kit";
 import { createTestAccess } from "@quorate/test-kit/access";
+import { useTestClock } from "@quorate/test-kit/clock";
 import type { SoloReplica } from "@quorate/test-kit/solo-replica";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
@@ -242,6 +243,7 @@ describe("Redis server", () => {
   });
 
   it("disconnects a client that does not finish a request, or is idle for idleMs", async () => {
+    useTestClock();
     const stalled = await openTestServer({ limits: { stallMs: 500 } });
     const slow = await stalled.connect();
     slow.write("*2\r\n$3\r\nGET\r\n");
