@@ -18,6 +18,9 @@ jobs:
         node: ["20.19", "22", "24"]
     steps:
       - uses: actions/checkout@v7
+        with:
+          # .ci/run compares a pull request with main.
+          fetch-depth: 0
       - uses: actions/setup-node@v7
         with:
           node-version: ${{ matrix.node }}

@@ -17,14 +17,14 @@ import { atEnd, waitUntil } from "@quorate/test-kit";
 import { testHost } from "@quorate/test-kit/host";
 import { createLocalCluster } from "quorate";
 import { describe, expect, it } from "vitest";
-import { consoleExamples, outputPattern } from "../../../../packages/node/test/console-examples.ts";
-import { UNSUPPORTED_COMMANDS } from "../../src/server/commands/server.ts";
-import { DEFAULT_REDIS_LIMITS } from "../../src/server/limits.ts";
-import { startRedisServer } from "../../src/server/redis-server.ts";
-import { SERVER_COMMANDS } from "../../src/server/router.ts";
-import { has, run } from "./tools.ts";
+import { consoleExamples, outputPattern } from "../../../packages/node/test/console-examples.ts";
+import { UNSUPPORTED_COMMANDS } from "../src/server/commands/server.ts";
+import { DEFAULT_REDIS_LIMITS } from "../src/server/limits.ts";
+import { startRedisServer } from "../src/server/redis-server.ts";
+import { SERVER_COMMANDS } from "../src/server/router.ts";
+import { has, run } from "./programs/tools.ts";
 
-const page = readFileSync(new URL("../../../../docs/redis.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../../docs/redis.md", import.meta.url), "utf8");
 
 const examples = consoleExamples(page);
 

@@ -1,0 +1,1 @@
+export function largerTests(root: string, base?: string): string[];
