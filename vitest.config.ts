@@ -9,9 +9,18 @@ const PURE = [
 ];
 /**
  * Seconds that the files of a package may take in `npm test`, on an idle machine with two cores. Other packages have 15 s.
- * Three files run at a time, so the run takes a third of the sum.
+ * Four files run at a time, so the run takes a quarter of the sum.
  */
-const BUDGETS = {};
+const BUDGETS = {
+  "packages/client": 40,
+  "packages/engine": 25,
+  "packages/machine": 30,
+  "packages/node": 80,
+  "packages/replica": 45,
+  "packages/sim": 70,
+  "services/http": 20,
+  "services/redis": 95,
+};
 const KIT = "packages/test-kit/src";
 /** Files that only run at a larger scale say so in their names. */
 const exclude = [
@@ -27,8 +36,8 @@ export default defineConfig({
     testTimeout: 300_000,
     hookTimeout: 60_000,
     pool: "forks",
-    // One more than cores: a test that waits for replicas leaves its core to another.
-    maxWorkers: 3,
+    // More than cores: a test that waits for replicas leaves its core to another. Larger tests start more processes.
+    maxWorkers: atScale("all") ? 3 : 4,
     // Files of a worker share its process and modules: loading the replica for each file took a tenth of the time.
     isolate: false,
     globalSetup: [`${KIT}/global-setup.mjs`],

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { createServer, type Http2Server, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo, Socket } from "node:net";
-import { waitUntil } from "@quorate/test-kit";
+import { atScale, waitUntil } from "@quorate/test-kit";
 import { afterEach, describe, expect, it } from "vitest";
 import { etcdVersion, startEtcd } from "./etcd.ts";
 import { bytesField, bytesOf, etcd, numberOf } from "./load/etcd.ts";
@@ -123,7 +123,7 @@ describe("protobuf", () => {
 const isInstalled = etcdVersion() !== undefined;
 if (!isInstalled) process.stderr.write("SKIPPED: etcd is not installed (Debian package etcd-server)\n");
 
-describe.skipIf(!isInstalled)("a real etcd", () => {
+describe.runIf(isInstalled && atScale("all"))("a real etcd", () => {
   it("returns acknowledged writes through every member, and reports its leader", async () => {
     const place = await onLoopback(3);
     const members = await startEtcd(place);

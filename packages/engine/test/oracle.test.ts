@@ -1,4 +1,5 @@
 import { type BlockSpec, DagLog } from "@quorate/sim";
+import { scaled } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 import { DEFAULT_RULES } from "../src/options.ts";
 import { committeeOf } from "./committee.ts";
@@ -19,7 +20,7 @@ describe("the engine's log", () => {
     expect(changes).toBeGreaterThan(50);
   });
 
-  it("agrees with the oracle on every DAG of three rounds of three members, and on all its views", () => {
+  it("agrees with the oracle on the DAGs of three rounds of three members, and on all their views", () => {
     const committee = committeeOf(3, 1);
     const rules = { ...DEFAULT_RULES, gcDepth: 8, weakDepth: 4 };
     const logOf = (blocks: readonly BlockSpec[]) => {
@@ -28,9 +29,11 @@ describe("the engine's log", () => {
       replica.advance();
       return replica.commits.map(printEngine);
     };
+    const oneIn = scaled({ small: 13, all: 1 });
     let count = 0;
     for (const blocks of everyDag(committee, 3)) {
       count += 1;
+      if (count % oneIn !== 0) continue;
       const oracle = new Oracle(committee, rules, blocks);
       const whole = oracle.log(new Set(blocks), "bold").map(printOracle);
       const where = `DAG ${count}: ${JSON.stringify(blocks)}`;

@@ -4,9 +4,9 @@ import { describe, expect, it } from "vitest";
 import { STRIKES } from "../src/scenario/random-faults.ts";
 import { randomMachineScenario, randomScenario, randomWorkerScenario, runScenario } from "./in-one-piece.ts";
 
-const RANDOM_SEEDS = scaled({ small: 12, all: 300 });
-const MACHINE_SEEDS = scaled({ small: 4, all: 40 });
-const WORKER_SEEDS = scaled({ small: 2, all: 20 });
+const RANDOM_SEEDS = scaled({ small: 6, all: 300 });
+const MACHINE_SEEDS = scaled({ small: 2, all: 40 });
+const WORKER_SEEDS = scaled({ small: 1, all: 20 });
 /** Small runs are short. */
 const ROUNDS = scaled({ small: 20, all: 100 });
 

@@ -327,8 +327,9 @@ describe("large histories", () => {
     expect(checkSerializable(operations).kind).toBe("holds");
   });
 
-  it("can have a transaction with 130,000 steps", () => {
-    const elements = Array.from({ length: 130_000 }, (_, element) => element);
+  // A call cannot have 130,000 arguments.
+  it.each([scaled({ small: 5_000, all: 130_000 })])("can have a transaction with %i steps", (length) => {
+    const elements = Array.from({ length }, (_, element) => element);
     const txn = (steps: readonly Step[], start: number, end?: number): Operation => ({
       process: start,
       f: "txn",

@@ -1,6 +1,7 @@
 import { expect, it } from "vitest";
 import { beginScope, endScope } from "./clean-up.ts";
 import { startProcessCluster } from "./process-cluster.ts";
+import { RespClient } from "./resp.ts";
 
 it("a restarted replica ends with its cluster, not with the test that restarted it", async () => {
   beginScope();
@@ -12,4 +13,13 @@ it("a restarted replica ends with its cluster, not with the test that restarted 
   expect.soft(cluster.process(0).signalCode).toBeNull();
   await endScope();
   expect(cluster.process(0).signalCode).toBe("SIGKILL");
+});
+
+it("a cluster of processes keeps a write when a replica is killed and started again", async () => {
+  const cluster = await startProcessCluster({ durability: "os" });
+  const run = async (...words: string[]) => await (await RespClient.connect(cluster.redisPort(0))).run(...words);
+  expect(await run("SET", "key", "value")).toBe("OK");
+  await cluster.kill(0);
+  await cluster.start(0);
+  expect(await run("GET", "key")).toBe('"value"');
 });

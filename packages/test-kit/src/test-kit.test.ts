@@ -4,7 +4,6 @@ import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
 import { startCluster } from "./cluster.ts";
 import { pause, RespClient, startProcess, temporaryDirectory, waitUntil } from "./index.ts";
-import { startProcessCluster } from "./process-cluster.ts";
 
 const isAlive = (pid: number): boolean => {
   try {
@@ -63,12 +62,4 @@ it("a cluster in this process serves Redis and HTTP, and a restarted replica kee
   await cluster.serves(1);
   expect(cluster.redisPort(1)).toBe(port);
   expect(await (await fetch(`${cluster.httpUrl(1)}/v1/kv/key`)).text()).toBe("value");
-});
-
-it("a cluster of processes keeps a write when a replica is killed and started again", async () => {
-  const cluster = await startProcessCluster({ durability: "os" });
-  expect(await run(cluster.redisPort(0), "SET", "key", "value")).toBe("OK");
-  await cluster.kill(0);
-  await cluster.start(0);
-  expect(await run(cluster.redisPort(0), "GET", "key")).toBe('"value"');
 });

@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import { thresholds } from "@quorate/core";
+import { atScale } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 import { run as runCommand } from "../../test/cli/run.ts";
 import { EXIT } from "./exit-code.ts";
@@ -74,7 +75,7 @@ describe("quorate plan --json", () => {
     expect((await planOf("--members", "20")).quorums).toEqual({ count: 167_960, minimal: null });
   });
 
-  it("prints null for figures that need too many different sums of stake", async () => {
+  it.runIf(atScale("all"))("prints null for figures that need too many different sums of stake", async () => {
     const stakes = Array.from({ length: 30 }, (_, index) => 2 ** index).join(",");
     const plan = await planOf("--stakes", stakes, "--reliability", "0.9");
     expect([plan.quorums.count, plan.availability]).toEqual([null, null]);

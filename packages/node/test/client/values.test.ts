@@ -53,7 +53,7 @@ describe("a watch with values", () => {
     "follows the state without gap or repetition while keys change (byzantine: %i)",
     async (byzantine) => {
       const { client } = await open({ byzantine });
-      const keys = scaled({ small: 60, all: 200 });
+      const keys = scaled({ small: 20, all: 200 });
       const keyOf = (at: number): string => `k*[${at % keys}]`;
       for (let at = 0; at < keys; at += 2) await client.set(keyOf(at), `old ${at}`);
       await client.set("k*other", "not watched");

@@ -127,7 +127,7 @@ describe("a cluster of three", () => {
     const made = await startCluster({ directory });
     const value = "unmistakable".repeat(4);
     await write(made.replica(0), `SET treasure ${value}`);
-    await waitUntil(() => made.replica(0).status().storage.flushedIndex === made.replica(0).appliedIndex);
+    // The stop flushes the state.
     await made.stop(0);
     const state = readdirSync(join(directory, "r1")).find((name) => name.startsWith("state-"))!;
     const file = join(directory, "r1", state, "data.mdb");

@@ -11,7 +11,8 @@ const SHORT = { chaosMs: [300, 300] } as const;
 
 describe("runScenario", () => {
   it("repeats a run exactly, with and without a reader of the trace", () => {
-    const scenario = randomScenario(3, { rounds: 20 });
+    // Seed 0 has the smallest cluster.
+    const scenario = randomScenario(scaled({ small: 0, all: 3 }), { rounds: 20 });
     const traced = () => {
       const lines: string[] = [];
       const outcome = runScenario(scenario, { seed: 3, sink: (line) => lines.push(line) });

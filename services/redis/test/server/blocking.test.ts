@@ -1,21 +1,15 @@
 import { bytesOf } from "@quorate/machine";
-import { RespClient, waitUntil } from "@quorate/test-kit";
-import { startCluster } from "@quorate/test-kit/cluster";
+import { type RespClient, waitUntil } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
+import { openClients, openClusterClients } from "./open-clients.ts";
 import { openTestServer } from "./open-server.ts";
-
-async function start(clients: number) {
-  const cluster = await startCluster({ durability: "memory", redis: {} });
-  const connections = Array.from({ length: clients }, (_, nth) => RespClient.connect(cluster.redisPort(nth % 3)));
-  return { cluster, clients: await Promise.all(connections) };
-}
 
 const untilBlocked = (client: RespClient, count: number): Promise<unknown> =>
   waitUntil(async () => (await client.run("INFO", "clients")).includes(`blocked_clients:${count}`));
 
 describe("a command that waits for a key", () => {
   it("returns an element that is added through another replica", async () => {
-    const { clients } = await start(3);
+    const { clients } = await openClusterClients(3);
     const [waiter, other, third] = clients as [RespClient, RespClient, RespClient];
     const popped = waiter.run("BLPOP", "high", "low", "0");
     expect(await other.run("RPUSH", "low", "a", "b")).toBe(":2");
@@ -27,7 +21,7 @@ describe("a command that waits for a key", () => {
   });
 
   it("returns new entries of a stream", async () => {
-    const { clients } = await start(3);
+    const { clients } = await openClients(3);
     const [reader, worker, writer] = clients as [RespClient, RespClient, RespClient];
     expect(await writer.run("XADD", "s", "1-1", "n", "1")).toBe('"1-1"');
     expect(await writer.run("XGROUP", "CREATE", "s", "workers", "$")).toBe("OK");
@@ -41,7 +35,7 @@ describe("a command that waits for a key", () => {
   });
 
   it("needs no commit of its own to return new entries of a stream, and lets later commands run", async () => {
-    const { clients, cluster } = await start(4);
+    const { clients, cluster } = await openClusterClients(4);
     const [reader, writer, , admin] = clients as [RespClient, RespClient, RespClient, RespClient];
     reader.send(["XREAD", "BLOCK", "0", "STREAMS", "s", "$"], ["XLEN", "s"]);
     await untilBlocked(admin, 1);
@@ -52,7 +46,7 @@ describe("a command that waits for a key", () => {
   });
 
   it("waits for the key of its own database", async () => {
-    const { clients } = await start(2);
+    const { clients } = await openClients(2);
     const [waiter, pusher] = clients as [RespClient, RespClient];
     waiter.send(["SELECT", "3"], ["BLPOP", "queue", "0"]);
     expect(await waiter.reply()).toBe("OK");
@@ -62,7 +56,7 @@ describe("a command that waits for a key", () => {
   });
 
   it("is woken while one of its keys has elements", async () => {
-    const { clients } = await start(8);
+    const { clients } = await openClusterClients(8);
     // One on each replica.
     const observers = clients.slice(0, 3);
     const [pusher] = observers as [RespClient];
@@ -78,7 +72,7 @@ describe("a command that waits for a key", () => {
   });
 
   it("ends with its connection, and takes nothing from other clients", async () => {
-    const { clients } = await start(4);
+    const { clients } = await openClients(4);
     const [gone, pusher, , waiter] = clients as [RespClient, RespClient, RespClient, RespClient];
     const blocked = async (): Promise<string> => /blocked_clients:(\d+)/.exec(await waiter.run("INFO", "clients"))![1]!;
     gone.send(["BLPOP", "queue", "0"]);
@@ -91,7 +85,7 @@ describe("a command that waits for a key", () => {
   });
 
   it("returns null after its timeout, and at once in a transaction", async () => {
-    const { clients } = await start(1);
+    const { clients } = await openClients(1);
     const [client] = clients as [RespClient];
     expect(await client.run("BLPOP", "missing", "0.05")).toBe("nil");
     client.send(["MULTI"], ["BLPOP", "missing", "0"], ["EXEC"], ["BLPOP", "missing", "-1"]);
@@ -99,7 +93,7 @@ describe("a command that waits for a key", () => {
   });
 
   it("gives each element to one client, first come, first served on a replica", async () => {
-    const { clients } = await start(6);
+    const { clients } = await openClusterClients(6);
     const [pusher, ...workers] = clients as [RespClient, ...RespClient[]];
     const order: number[] = [];
     // Workers 2 and 5 are on the same replica.
@@ -117,7 +111,7 @@ describe("a command that waits for a key", () => {
   });
 
   it("delays later commands of its connection, and ends with CLIENT UNBLOCK", async () => {
-    const { clients } = await start(4);
+    const { clients } = await openClients(4);
     const [waiter, , , admin] = clients as [RespClient, RespClient, RespClient, RespClient];
     const id = (await waiter.run("CLIENT", "ID")).slice(1);
     waiter.send(["BLPOP", "a", "0"], ["SET", "b", "1"]);
@@ -179,7 +173,7 @@ describe("a pop that waits for missing keys", () => {
     ["a transaction", [["MULTI"], ["RPUSH", "queue", "a"], ["EXEC"]]],
     ["a script", [["EVAL", "return redis.call('RPUSH', ARGV[1], 'a')", "0", "queue"]]],
   ])("takes an element in the commit in which %s of its replica adds it", async (_, commands) => {
-    const { clients, cluster } = await start(7);
+    const { clients, cluster } = await openClusterClients(7);
     const [first, second, pusher] = [clients[0]!, clients[3]!, clients[6]!];
     for (const client of [first, second, pusher]) await client.run("SELECT", "2");
     const popped = first.run("BLPOP", "queue", "0");

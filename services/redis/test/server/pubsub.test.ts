@@ -1,17 +1,11 @@
 import { RespClient, waitUntil } from "@quorate/test-kit";
-import { startCluster } from "@quorate/test-kit/cluster";
 import { describe, expect, it } from "vitest";
+import { openClients, openClusterClients } from "./open-clients.ts";
 import { openTestServer } from "./open-server.ts";
-
-async function start(clients: number) {
-  const cluster = await startCluster({ durability: "memory", redis: {} });
-  const connections = Array.from({ length: clients }, (_, nth) => RespClient.connect(cluster.redisPort(nth % 3)));
-  return { cluster, clients: await Promise.all(connections) };
-}
 
 describe("messages", () => {
   it("reach the subscribers of all replicas in one order", async () => {
-    const { clients } = await start(5);
+    const { clients } = await openClusterClients(5);
     const [one, two, three, publisher, other] = clients as [RespClient, RespClient, RespClient, RespClient, RespClient];
     expect(await one.run("SUBSCRIBE", "news")).toBe('["subscribe" "news" :1]');
     expect(await two.run("PSUBSCRIBE", "n*")).toBe('["psubscribe" "n*" :1]');
@@ -34,7 +28,7 @@ describe("messages", () => {
   });
 
   it("of a transaction are sent only if it is applied", async () => {
-    const { clients } = await start(2);
+    const { clients } = await openClients(2);
     const [subscriber, publisher] = clients as [RespClient, RespClient];
     await subscriber.run("SUBSCRIBE", "a");
     publisher.send(["MULTI"], ["PUBLISH", "a", "never"], ["DISCARD"]);
@@ -55,7 +49,7 @@ describe("messages", () => {
   });
 
   it("tell about changes of keys", async () => {
-    const { clients } = await start(2);
+    const { clients } = await openClients(2);
     const [subscriber, writer] = clients as [RespClient, RespClient];
     expect(await writer.run("CONFIG", "SET", "notify-keyspace-events", "KEA")).toBe("OK");
     await subscriber.run("PSUBSCRIBE", "__key*__:*");
@@ -71,7 +65,7 @@ describe("the numbers of subscribers", () => {
     waitUntil(async () => (await client.run("PUBSUB", "NUMSUB", channel)).endsWith(` :${count}]`));
 
   it("do not include the earlier clients of a restarted replica, which learns those of the others", async () => {
-    const { clients, cluster } = await start(3);
+    const { clients, cluster } = await openClusterClients(3);
     const [lost, kept, observer] = clients as [RespClient, RespClient, RespClient];
     for (const client of [lost, kept]) await client.run("SUBSCRIBE", "news");
     await untilCounted(observer, "news", 2);
@@ -83,7 +77,7 @@ describe("the numbers of subscribers", () => {
   });
 
   it("leave out a replica without links, and include its changes when it returns", async () => {
-    const { clients, cluster } = await start(2);
+    const { clients, cluster } = await openClusterClients(2);
     const [subscriber, observer] = clients as [RespClient, RespClient];
     await subscriber.run("SUBSCRIBE", "old");
     await untilCounted(observer, "old", 1);
@@ -98,7 +92,7 @@ describe("the numbers of subscribers", () => {
   });
 
   it("arrive for more channels than one report holds", async () => {
-    const [subscriber, observer] = (await start(2)).clients as [RespClient, RespClient];
+    const [subscriber, observer] = (await openClusterClients(2)).clients as [RespClient, RespClient];
     const names = Array.from({ length: 200 }, (_, nth) => `${nth}`.padEnd(1000, "x"));
     subscriber.send(["SUBSCRIBE", ...names, "__proto__"]);
     await untilCounted(observer, "__proto__", 1);
@@ -140,8 +134,7 @@ describe("a replica with expensive patterns", () => {
 
 describe("a client with subscriptions", () => {
   it("gets an error at the memory limit, until it ends a subscription", async () => {
-    const cluster = await startCluster({ durability: "memory", redis: { limits: { heldBytesMax: 800_000 } } });
-    const client = await RespClient.connect(cluster.redisPort(0));
+    const client = await (await openTestServer({ limits: { heldBytesMax: 800_000 } })).connect();
     const [first, second] = ["a".repeat(1000), "b".repeat(1000)];
     expect(await client.run("PSUBSCRIBE", first)).toContain(":1]");
     expect(await client.run("PSUBSCRIBE", second)).toContain("subscriptions exceed the limit");
@@ -150,7 +143,7 @@ describe("a client with subscriptions", () => {
   });
 
   it("may run only some commands in RESP2, and all in RESP3", async () => {
-    const { clients } = await start(1);
+    const { clients } = await openClients(1);
     const [client] = clients as [RespClient];
     client.send(["SUBSCRIBE", "a", "b"], ["GET", "a"], ["PING"], ["UNSUBSCRIBE"], ["GET", "a"]);
     const replies = await client.replies(7);
@@ -161,8 +154,7 @@ describe("a client with subscriptions", () => {
 });
 
 it("CLIENT TRACKING refuses too many prefixes, and invalidates the oldest key at the memory limit", async () => {
-  const cluster = await startCluster({ durability: "memory", redis: { limits: { heldBytesMax: 100_000 } } });
-  const client = await RespClient.connect(cluster.redisPort(0));
+  const client = await (await openTestServer({ limits: { heldBytesMax: 100_000 } })).connect();
   const prefixes = Array.from({ length: 257 }, (_, nth) => ["PREFIX", `${nth}:`]).flat();
   await client.run("HELLO", "3");
   expect(await client.run("CLIENT", "TRACKING", "ON", "BCAST", ...prefixes)).toContain("256 prefixes");
