@@ -4,6 +4,6 @@ import { readFileSync } from "node:fs";
 let version: string | undefined;
 
 export function readVersion(): string {
-  version ??= String(JSON.parse(readFileSync(new URL("../../../node/package.json", import.meta.url), "utf8")).version);
+  version ??= String(JSON.parse(readFileSync(new URL("../../package.json", import.meta.url), "utf8")).version);
   return version;
 }

@@ -21,14 +21,7 @@ import {
   type StoreSnapshot,
   type Write,
 } from "@quorate/machine";
-import {
-  type Database,
-  open,
-  type RootDatabase,
-  type RootDatabaseOptionsWithPath,
-  type Transaction,
-  TransactionFlags,
-} from "lmdb";
+import { type Database, open, type RootDatabase, type Transaction, TransactionFlags } from "lmdb";
 import { StorageError } from "../log/storage-error.ts";
 import { type Content, ContentReader, reading } from "./content-reader.ts";
 import { KeyFilter } from "./key-filter.ts";
@@ -54,17 +47,17 @@ interface WaitingCommit {
   readonly bytes: number;
 }
 
-/** LMDB sorts the free pages that it has loaded at each commit, which takes seconds for many. */
-const FREE_PAGES = { maxFreeSpaceToLoad: 4000, maxFreeSpaceToRetain: 8000 };
-
-export const ENVIRONMENT: Omit<RootDatabaseOptionsWithPath, "path"> = {
-  ...FREE_PAGES,
+/** Has no type of `lmdb`, whose declarations do not compile in a user's project without `skipLibCheck`. */
+export const ENVIRONMENT = {
+  // LMDB sorts the free pages that it has loaded at each commit, which takes seconds for many.
+  maxFreeSpaceToLoad: 4000,
+  maxFreeSpaceToRetain: 8000,
   overlappingSync: true,
   separateFlushed: true,
   maxDbs: 4,
   keyEncoding: "ordered-binary",
   encoding: "json",
-};
+} as const;
 /** Smaller files are not compacted. */
 const COMPACTED_BYTES_MIN = 64 * 1024 * 1024;
 
