@@ -99,7 +99,7 @@ export class Machine {
   isApplying = false;
   /** Messages of the last commit for subscribers. */
   messages: readonly Message[] = [];
-  /** Number of commands in the last commit that may have changed keys. */
+  /** Number of commands in the last commit that may have changed keys, and of timers and hooks that did. */
   commandCount = 0;
 
   constructor(options: MachineOptions) {
@@ -208,7 +208,7 @@ export class Machine {
     }
     for (const module of this.#modules) {
       if (module.endCommit === undefined || !runner.recordsInUse.has(module.name)) continue;
-      module.endCommit(runner.beginHook());
+      runner.runHook((hookContext) => module.endCommit?.(hookContext));
       yield;
     }
     state.mark();
@@ -342,7 +342,7 @@ function* processDeadlines(
     // An earlier hook or timer of this commit may have cleared the deadline.
     else if (kind === "u" && state.deadlines.take({ kind, ident, at })) {
       const [module, id] = ownerOfDeadline(modules, ident);
-      module.onDeadline?.(runner.beginHook(), id);
+      runner.runHook((context) => module.onDeadline?.(context, id));
     }
     state.select(0);
     yield;

@@ -3,7 +3,15 @@ import { Driver } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 import { type CommandDefinition, NO_KEYS } from "../src/commands/command.ts";
 import { syntaxError } from "../src/commands/errors.ts";
-import { type CommandContext, CommandError, guardModules, MemoryStore, type Module } from "../src/index.ts";
+import {
+  type CommandContext,
+  CommandError,
+  guardModules,
+  MemoryStore,
+  type Module,
+  SCRIPT_BYTES_MAX,
+} from "../src/index.ts";
+import { printReply } from "../src/reply/print-reply.ts";
 import { array, bulk, OK } from "../src/reply/reply.ts";
 
 type Hooks = Pick<Module, "onDeadline" | "endCommit">;
@@ -157,5 +165,46 @@ describe("the hook endCommit", () => {
   it("may not read a clock under the guard", () => {
     const driver = new Driver({ modules: guardModules([notes("a", { endCommit: () => void Date.now() })]) });
     expect(() => driver.cli("a.put k v")).toThrow(InvariantError);
+  });
+});
+
+describe("a command that a hook calls", () => {
+  /** Returns the replies that `endCommit` gets after these commands of a client. */
+  function repliesOf(calls: readonly string[][], commands: readonly string[][] = [], config = {}): readonly string[] {
+    let replies: string[] = [];
+    const endCommit = (context: CommandContext): void => {
+      replies = calls.map((words) => printReply(context.call(words)));
+    };
+    new Driver({ modules: [notes("a", { endCommit })], config }).commit([["a.put", "k", "v"], ...commands]);
+    return replies;
+  }
+
+  it("can run a script, although clients have used the commit's limit for scripts", () => {
+    const long = ["EVAL", `--${"x".repeat(SCRIPT_BYTES_MAX - 2)}`, "0"];
+    expect(repliesOf([["EVAL", "return 1", "0"]], [long])).toEqual(["(integer) 1"]);
+  });
+
+  it("fails and is undone if it does not end", () => {
+    const endless = ["EVAL", "redis.call('SET', 'k', 'v') while true do end", "0"];
+    expect(repliesOf([endless, ["GET", "k"]], [], { stepsPerCommand: 1000 })).toEqual([
+      expect.stringMatching(/^\(error\) .* steps/),
+      "(nil)",
+    ]);
+  });
+
+  it("fails if its own reply is too large, whatever earlier commands returned", () => {
+    const get = ["GET", "k"];
+    const replies = repliesOf([get, ["MGET", "k", "k"], get], [["SET", "k", "x".repeat(600)]], { replyBytesMax: 1000 });
+    expect(replies.map((reply) => reply.slice(0, 4))).toEqual(['"xxx', "(err", '"xxx']);
+  });
+
+  it("counts as a command of the commit if it changes a key", () => {
+    const { driver } = withDeadlines((context, id) => void context.call([id, "k"]));
+    const counts = ["GET", "INCR"].map((name) => {
+      driver.cli(`a.at ${name} 0`);
+      driver.cli("SET own 1");
+      return driver.machine.commandCount;
+    });
+    expect(counts).toEqual([1, 2]);
   });
 });

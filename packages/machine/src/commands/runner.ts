@@ -67,7 +67,7 @@ export class Runner implements CommandContext {
   scriptObserver: ScriptObserver | undefined;
   /** Messages of this commit. */
   messages: Message[] = [];
-  /** Commands of this commit that may have changed keys. */
+  /** Commands of this commit that may have changed keys, and timers and hooks that did. */
   commandCount = 0;
   /** The modules whose records this commit has used, by name. */
   readonly recordsInUse: Map<string, Records> = new Map();
@@ -80,6 +80,8 @@ export class Runner implements CommandContext {
   #depth = 0;
   /** The current command was called by a script, directly or through other commands. */
   #isInScript = false;
+  /** A hook is running, and none of its commands is. */
+  #isHookCalling = false;
   /** Remaining size for the replies of this commit. */
   #replyBytesLeft = 0;
   /** Limit for the reply of the current command. */
@@ -176,14 +178,39 @@ export class Runner implements CommandContext {
   /** Runs the command of a timer. */
   runDue(words: readonly ByteString[], user: string): Reply {
     this.#actAs(user);
-    return this.#attempt(words);
+    const { revision } = this.state.meta;
+    const reply = this.#attempt(words);
+    if (this.state.meta.revision !== revision) this.commandCount++;
+    return reply;
   }
 
-  /** Returns the context for a hook of a module. */
-  beginHook(): CommandContext {
+  /** Runs a hook of a module. */
+  runHook(hook: (context: CommandContext) => void): void {
     this.#actAs("");
-    this.#beginCommand();
-    return this;
+    const { revision } = this.#beginCommand().meta;
+    this.#isHookCalling = true;
+    hook(this);
+    this.#isHookCalling = false;
+    if (this.state.meta.revision !== revision) this.commandCount++;
+  }
+
+  /** Clients choose the data and the functions that such a command meets. So it has limits, and they are no exception in the hook. */
+  #callFromHook(words: readonly ByteString[], found: TableEntry | undefined): Reply {
+    const { budget } = this.state;
+    return budget.apart(this.config.stepsPerCommand, () => {
+      this.#isHookCalling = false;
+      this.innerReplyBytes = 0;
+      budget.beginCommand(words);
+      try {
+        return this.call(words, found);
+      } catch (error) {
+        if (error instanceof OverBudget) return error.declared;
+        throw error;
+      } finally {
+        budget.endCommand();
+        this.#isHookCalling = true;
+      }
+    });
   }
 
   /** For work that no block contains. */
@@ -234,6 +261,7 @@ export class Runner implements CommandContext {
   }
 
   call(words: readonly ByteString[], found: TableEntry | undefined = this.find(words[0] ?? "")): Reply {
+    if (this.#isHookCalling) return this.#callFromHook(words, found);
     const { budget } = this.state;
     budget.step(CALL_STEPS);
     const before = isPlainRead(found) ? undefined : this.state.savepoint();

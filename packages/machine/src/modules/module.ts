@@ -10,7 +10,7 @@ export const MODULE_NAME: RegExp = /^[a-z][a-z0-9-]*$/;
 
 /**
  * Hooks have no budget and all permissions. A hook does bounded work, and sets a deadline for the rest. An exception in a hook
- * stops the replica.
+ * stops all replicas. Each command that a hook calls has its own budget; if it fails, `call` returns the error.
  */
 export interface Module {
   /** The prefix of its records. */
@@ -18,11 +18,14 @@ export interface Module {
   readonly families: readonly CommandFamily[];
   /** Runs once for each deadline that log time has reached, before the commands of the commit. */
   onDeadline?(context: CommandContext, id: ByteString): void;
-  /** Runs after the commands of a commit, if the commit used the records of this module. */
+  /** Runs after the commands of a commit, if the commit used the records of this module before this hook's turn. */
   endCommit?(context: CommandContext): void;
 }
 
-/** The records of one module, ordered by their keys. */
+/**
+ * The records of one module, ordered by their keys. A key or an id has room for 1,490 bytes, together with the module's name.
+ * `put` and `setDeadline` throw for longer ones, so a command checks the length of each name from which a hook builds a key.
+ */
 export interface Records extends StoreReader {
   put(key: ByteString, value: ByteString): void;
   delete(key: ByteString): void;

@@ -83,10 +83,15 @@ export class Budget {
 
   /** Runs a query, which may happen between two commands of a commit. */
   query<T>(run: () => T): T {
+    return this.apart(this.#config.stepsPerQuery, run);
+  }
+
+  /** Runs one command as if it were alone in a commit. The current commit does not count its work. */
+  apart<T>(steps: number, run: () => T): T {
     const [stepsMax, shared] = [this.#stepsMax, this.#shared];
-    const { readBytesPerCommit, stepsPerQuery, writtenBytesPerCommit } = this.#config;
-    this.#stepsMax = stepsPerQuery;
-    this.#shared = { steps: stepsPerQuery, bytes: writtenBytesPerCommit, readBytes: readBytesPerCommit };
+    const { readBytesPerCommit, writtenBytesPerCommit } = this.#config;
+    this.#stepsMax = steps;
+    this.#shared = { steps, bytes: writtenBytesPerCommit, readBytes: readBytesPerCommit };
     try {
       return run();
     } finally {
