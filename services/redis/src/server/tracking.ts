@@ -56,7 +56,7 @@ const READ_BYTES = 200;
 const SCRIPTS = /^(EVAL|FCALL)/;
 const CHANNEL = "__redis__:invalidate";
 /** Events that no command of a client causes directly. */
-const TIMED_EVENTS: ReadonlySet<ByteString> = new Set(["expired", "granted", "lease_ended"]);
+const TIMED_EVENTS: ReadonlySet<ByteString> = new Set(["expired", "evicted", "granted", "lease_ended"]);
 const ENDS_TRANSACTION: ReadonlySet<string> = new Set(["EXEC", "DISCARD"]);
 
 export interface TrackingHost {

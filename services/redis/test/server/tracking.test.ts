@@ -47,6 +47,28 @@ describe("CLIENT TRACKING", () => {
     expect([await messages(), await messages(), replica.appliedIndex]).toEqual([["OK", ":0"], [], 1]);
   });
 
+  it("reports the change of a timer with NOLOOP when its commit also contains an own change", async () => {
+    let now = Date.now();
+    const { cache, messages, writer } = await openClients({ solo: { clock: () => now } });
+    await cache.run("CLIENT", "TRACKING", "ON", "NOLOOP");
+    await cache.run("GET", "a");
+    await writer.run("TIMER.SET", "t", "60000", "SET", "a", "1");
+    now += 60_000;
+    await cache.run("SET", "own", "1");
+    expect(await messages()).toEqual(['>["invalidate" ["a"]]']);
+  });
+
+  it("reports a key with NOLOOP that was evicted in the commit of an own change", async () => {
+    const { cache, messages, writer } = await openClients();
+    await writer.run("SET", "a", "1", "EX", "1000");
+    await writer.run("CONFIG", "SET", "maxmemory", "1000", "maxmemory-policy", "volatile-random");
+    await cache.run("CLIENT", "TRACKING", "ON", "NOLOOP");
+    await cache.run("GET", "a");
+    await cache.run("SET", "own", "x".repeat(900));
+    expect(await messages()).toEqual(['>["invalidate" ["a"]]']);
+    expect(await cache.run("EXISTS", "a")).toBe(":0");
+  });
+
   it("discards all caches when the replica loses its quorum", async () => {
     const { cache, replica } = await openClients();
     await cache.run("CLIENT", "TRACKING", "ON");
