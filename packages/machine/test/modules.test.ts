@@ -174,6 +174,37 @@ describe("guardModules", () => {
     }
   });
 
+  const busy = defineModule({
+    name: "busy",
+    commands: {
+      fill(state, [count]) {
+        for (let at = 0; at < Number(count); at++) state.set(`key ${at}`, at);
+        return count;
+      },
+      announce: (_, __, { call }) => call("PUBLISH", "news", "x"),
+    },
+  });
+
+  it("charges a command once, so it fails at the same limit as without the check", () => {
+    const config = { stepsPerCommand: 2000, stepsPerCommit: 5000 };
+    const commands = ["100", "1000", "100", "100"].map((count) => ["busy.fill", count]);
+    const [plain, careful] = [[busy], guardModules([busy])].map((modules) =>
+      new Driver({ config, modules }).commit(commands),
+    );
+    expect(plain!.map(({ kind }) => kind)).toEqual(["bulk", "error", "bulk", "error"]);
+    expect(careful).toEqual(plain);
+  });
+
+  it("publishes a message once", () => {
+    const driver = new Driver({ modules: guardModules([busy]) });
+    driver.cli("busy.announce");
+    expect(driver.machine.messages).toHaveLength(1);
+  });
+
+  it("adds no hook, because that would change the random numbers of later hooks", () => {
+    expect(guardModules([busy])[0]).not.toHaveProperty("endCommit");
+  });
+
   it("does not change the replies and the digest of a deterministic module", () => {
     const plain = new Driver({ modules: [auction] });
     const careful = new Driver({ modules: guardModules([auction]) });

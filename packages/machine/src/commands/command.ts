@@ -197,6 +197,8 @@ export interface CommandContext {
    * too large, the outermost command fails. `found` is the result of `find`, if the caller has it.
    */
   call(words: readonly ByteString[], found?: TableEntry): Reply;
+  /** Runs a function, and then undoes its changes, its messages, its random numbers and its use of the budget. */
+  rehearse<T>(run: () => T): T;
   /** The command with this name, in any case. */
   find(name: ByteString): TableEntry | undefined;
   /** Whether the user may run a command. `call` and `check` enforce it. */

@@ -287,6 +287,20 @@ export class Runner implements CommandContext {
     }
   }
 
+  rehearse<T>(run: () => T): T {
+    const before = this.state.savepoint();
+    const chance = this.random.save();
+    const [innerReplyBytes, messages] = [this.innerReplyBytes, this.messages.length];
+    try {
+      return this.state.budget.rehearse(run);
+    } finally {
+      this.state.rollback(before);
+      this.random.restore(chance);
+      this.innerReplyBytes = innerReplyBytes;
+      this.messages.length = messages;
+    }
+  }
+
   permits(command: TableEntry): boolean {
     return this.user === "" || this.state.users.allows(this.user, command.categories);
   }

@@ -1,13 +1,12 @@
 // The determinism check for modules, for development. It runs each command twice from the same state and compares
 // replies and writes. It also forbids globals that differ between replicas. A violation throws an `InvariantError` that
-// names the command, so it cannot be mistaken for an error reply.
+// names the command, so it cannot be mistaken for an error reply. Replicas with and without the check have the same state.
 import { InvariantError } from "@quorate/core";
 import type { CommandContext, CommandDefinition } from "../commands/command.ts";
 import { packReply } from "../reply/pack-reply.ts";
 import type { Reply } from "../reply/reply.ts";
-import type { Savepoint } from "../state/state.ts";
 import { StoreFailure } from "../store/store.ts";
-import { forbidGlobals } from "./forbidden-globals.ts";
+import { forbidGlobals, isGuarded } from "./forbidden-globals.ts";
 import type { Module } from "./module.ts";
 
 /** Adds the check to all commands, which then run twice. Hooks run once, without the forbidden globals. */
@@ -16,7 +15,10 @@ export function guardModules(modules: readonly Module[]): readonly Module[] {
     name: module.name,
     families: module.families.map((family) => ({ ...family, commands: family.commands.map(guarded) })),
     onDeadline: (context, id) => forbidGlobals(`onDeadline of ${module.name}`, () => module.onDeadline?.(context, id)),
-    endCommit: (context) => forbidGlobals(`endCommit of ${module.name}`, () => module.endCommit?.(context)),
+    // An additional hook would change the random numbers of later hooks.
+    ...(module.endCommit && {
+      endCommit: (context) => forbidGlobals(`endCommit of ${module.name}`, () => module.endCommit?.(context)),
+    }),
   }));
 }
 
@@ -24,14 +26,10 @@ function guarded(command: CommandDefinition): CommandDefinition {
   return {
     ...command,
     run(context, args) {
-      const before = context.state.savepoint();
-      const chance = context.random.save();
-      const { innerReplyBytes } = context;
-      const first = outcomeOf(command, context, args, before);
-      context.state.rollback(before);
-      context.random.restore(chance);
-      context.innerReplyBytes = innerReplyBytes;
-      const second = outcomeOf(command, context, args, before);
+      // The check of the outer command covers this one. Otherwise each level of nesting would double the work.
+      if (isGuarded()) return command.run(context, args);
+      const first = context.rehearse(() => outcomeOf(command, context, args));
+      const second = outcomeOf(command, context, args);
       if (first.effects !== second.effects) {
         throw new InvariantError(
           `${command.name} is not deterministic: two runs from the same state had the effects ${first.effects} and ${second.effects}`,
@@ -50,12 +48,8 @@ interface Outcome {
   readonly error?: unknown;
 }
 
-function outcomeOf(
-  command: CommandDefinition,
-  context: CommandContext,
-  args: readonly string[],
-  from: Savepoint,
-): Outcome {
+function outcomeOf(command: CommandDefinition, context: CommandContext, args: readonly string[]): Outcome {
+  const from = context.state.savepoint();
   const write = (): string => context.state.changesSince(from);
   try {
     const reply = forbidGlobals(command.name, () => command.run(context, args));

@@ -100,6 +100,21 @@ export class Budget {
     }
   }
 
+  /** Runs a part of the current command, and then forgets its work. */
+  rehearse<T>(run: () => T): T {
+    const shared = this.#shared;
+    const left = [this.#steps, this.#bytes, this.#readBytes, this.#unpaidValues] as const;
+    const { records, scripts } = shared;
+    this.#shared = { ...shared, records: new Map(records) };
+    if (scripts !== undefined) this.#shared.scripts = { ...scripts, sources: new ByteSet(scripts.sources) };
+    try {
+      return run();
+    } finally {
+      this.#shared = shared;
+      [this.#steps, this.#bytes, this.#readBytes, this.#unpaidValues] = left;
+    }
+  }
+
   /** There is room to store the words of the command, unless others have taken much more than their share. */
   beginCommand(words: readonly ByteString[]): void {
     let bytes = 0;

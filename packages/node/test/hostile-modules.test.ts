@@ -1,0 +1,92 @@
+// Hostile commands of all services stop no replica, also if modules and hooks call them. The guard, queries during a commit and
+// restarts change nothing.
+import {
+  type CommandContext,
+  type CommandDefinition,
+  commandTable,
+  guardModules,
+  MemoryStore,
+  type Module,
+  NO_KEYS,
+  OK,
+  packReply,
+} from "@quorate/machine";
+import { redisModule } from "@quorate/redis/module";
+import { scaled } from "@quorate/test-kit";
+import { Driver, moduleOf } from "@quorate/test-kit/driver";
+import { expect, it } from "vitest";
+import { Chance } from "../../../services/redis/test/module/compare/chance.ts";
+import { HostileCommands } from "../../../services/redis/test/module/hostile-commands.ts";
+import { allModules } from "../src/services.ts";
+
+const COMMITS = 60;
+/** Small limits, so that commands reach them. */
+const config = { stepsPerCommand: 400, stepsPerCommit: 1500, replyBytesMax: 2000 };
+
+const command = (name: string, run: CommandDefinition["run"]): CommandDefinition => {
+  return { name, arity: -1, flags: ["write"], keys: NO_KEYS, summary: "", syntax: "", examples: [], run };
+};
+
+/** Runs the stored command, and keeps its reply and a random number in the state. */
+function runStored(context: CommandContext, id: string): void {
+  const records = context.records(relay);
+  const words = records.get(id);
+  if (words === undefined) return;
+  records.delete(id);
+  records.put(`reply ${context.index} ${id}`, packReply(context.call(JSON.parse(words))) + context.random.below(1000));
+}
+
+const store = (id: string) =>
+  command(`relay.${id}`, (context, words) => {
+    context.records(relay).put(id, JSON.stringify(words));
+    if (id === "later") context.records(relay).setDeadline(id, context.time);
+    return OK;
+  });
+
+const relay: Module = {
+  ...moduleOf({ name: "relay", title: "", commands: [store("later"), store("last")] }),
+  onDeadline: runStored,
+  endCommit: (context) => runStored(context, "last"),
+};
+
+const caller = moduleOf({
+  name: "caller",
+  title: "",
+  commands: [
+    command("caller.call", (context, words) => {
+      context.records(caller).put("name", words[0] ?? "");
+      return context.call(words);
+    }),
+  ],
+});
+
+const WRAPPERS = [[], ["caller.call"], ["caller.call", "caller.call"], ["relay.later"], ["relay.last"]];
+const SEEDS = Array.from({ length: scaled({ small: 2, all: 20, long: 500 }) }, (_, at) => at + 1);
+
+it.each(SEEDS)("a guarded replica with queries and restarts has the state of a plain one, with seed %d", (seed) => {
+  const chance = new Chance(seed);
+  // The driver loads the module of Redis by itself.
+  const services = allModules().filter((module) => module !== redisModule);
+  // A module with few commands gets as many series as one with many.
+  const sources = [
+    [...commandTable([]).values()],
+    ...allModules().map(({ families }) => families.flatMap(({ commands }) => commands)),
+  ].map((commands) => new HostileCommands(chance, commands));
+  const plain = new Driver({ config, modules: [...services, caller, relay] });
+  const options = { config, modules: [...services, ...guardModules([caller, relay])], store: new MemoryStore() };
+  let careful = new Driver(options);
+  for (let commit = 0; commit < COMMITS; commit++) {
+    const series = chance.pick(sources).series();
+    const commands = series.map((words) => [...chance.pick(WRAPPERS), ...words]);
+    careful.paused = () => void careful.query(chance.pick(series));
+    const [expected, found] = [plain, careful].map((driver) => [driver.commit(commands), driver.machine.messages]);
+    expect(found, `commit ${commit}`).toEqual(expected);
+    if (chance.once(5)) {
+      careful.machine.flush();
+      careful = new Driver(options);
+    }
+    plain.time += chance.pick([0, 1, 20_000, 100_000_000]);
+    careful.time = plain.time;
+  }
+  expect(careful.machine.digest).toBe(plain.machine.digest);
+});
