@@ -4,6 +4,7 @@ import { isLoopback, parseAddress, printAddress } from "@quorate/server";
 import { temporaryDirectory } from "@quorate/test-kit";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { SERVERS } from "../services.ts";
 import { type LoadedConfig, loadConfig } from "./load-config.ts";
 import { ConfigProblems } from "./problem.ts";
 import { configJsonSchema, flagOf, SETTINGS, variableOf } from "./settings.ts";
@@ -67,20 +68,22 @@ describe("loadConfig", () => {
       "http.origins": ["https://one", "https://two", "https://three"],
       durability: ["fsync", "os", "memory"],
       access: ["open", "users", "open"],
-      insecure: ["true", "false", "true"],
       skip: ["1", "2,3", "4"],
-      "backup.hours": ["1", "2", "3"],
-      "backup.keep": ["1", "2", "3"],
       "log.level": ["debug", "info", "warn"],
     };
-    for (const { key, path, fromText = (text: string) => text } of SETTINGS) {
-      const isAddress = key.endsWith("listen");
-      const [inFile, inEnv, inFlag] =
-        texts[key] ??
-        (isAddress ? (["127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"] as const) : (["one", "two", "three"] as const));
+    const usual = [
+      ["one", "two", "three"],
+      ["127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"],
+      ["1", "2", "3"],
+      ["true", "false", "true"],
+    ] as const;
+    for (const { key, path, schema, fromText = (text: string) => text } of SETTINGS) {
+      const samples = texts[key] ?? usual.find(([text]) => schema.safeParse(fromText(text)).success);
+      if (samples === undefined) throw new Error(`add three values of ${key} to this test`);
+      const [inFile, inEnv, inFlag] = samples;
       const file = nested(key, fromText(inFile));
       const others = { QUORATE_MEMBER: "a", QUORATE_PEERS_LISTEN: "127.0.0.1:9", QUORATE_INSECURE: "true" };
-      for (const half of ["redis", "http"]) {
+      for (const { name: half } of SERVERS) {
         if (!key.startsWith(`${half}.tls`)) continue;
         Object.assign(others, {
           [variableOf(`${half}.tls.key`)]: "k",

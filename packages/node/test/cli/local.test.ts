@@ -14,6 +14,7 @@ import {
 } from "@quorate/test-kit";
 import { quorateCommand } from "@quorate/test-kit/process-cluster";
 import { describe, expect, it } from "vitest";
+import { SERVERS } from "../../src/services.ts";
 import { run, start } from "./run.ts";
 
 interface Shown {
@@ -127,10 +128,10 @@ describe("quorate local", () => {
       () => local.output.stdout.includes("Ctrl-C"),
       () => local.output.stderr,
     );
-    const [redisPort, httpPort] = [7_001 + offset, 8_001 + offset];
-    expect(local.output.stdout).toMatch(
-      new RegExp(`^ +r1 +127\\.0\\.0\\.1:${redisPort} +http://127\\.0\\.0\\.1:${httpPort} +${process.pid}$`, "m"),
-    );
+    const row = /^ +r1 +(.*)$/m.exec(local.output.stdout)![1]!.split(/ +/);
+    expect(row).toHaveLength(SERVERS.length + 1);
+    expect(row.slice(0, 2)).toEqual([`127.0.0.1:${7_001 + offset}`, `http://127.0.0.1:${8_001 + offset}`]);
+    expect(row.at(-1)).toBe(String(process.pid));
     expect(local.output.stdout).toContain("npx quorate status");
     local.signal("SIGINT");
     expect(await local.code).toBe(0);
