@@ -48,7 +48,7 @@ const has: CommandDefinition = {
 export const presenceModule: Module = {
   name: "presence",
   families: [{ name: "presence", title: "Presence of devices", commands: [beat, has] }],
-  // Redis clients can read the losses of each device from a hash.
+  // Redis clients can read the losses of each device from a hash. If the command fails, for example at `maxmemory`, the loss is not counted.
   onDeadline(context, device) {
     context.records(presenceModule).delete(device);
     context.call(["HINCRBY", "presence:losses", device, "1"]);
