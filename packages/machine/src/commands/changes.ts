@@ -73,7 +73,7 @@ export const changeCommands: CommandFamily = {
       flags: ["readonly", "fast"],
       keys: ALL_KEYS,
       summary:
-        "Returns the type of each key, and the number of its elements if it is a list or a sorted set; otherwise 0. Replicas use it to wake commands that wait for a key.",
+        "Returns the type of each key, and the number of its elements if it is a list or a sorted set; otherwise 0. The number is null if the user may not read the key. Replicas use it to wake commands that wait for a key.",
       syntax: "CHANGES.SIZES key [key ...]",
       examples: [
         { run: "RPUSH jobs a b", reply: "(integer) 2" },
@@ -82,14 +82,21 @@ export const changeCommands: CommandFamily = {
           reply: '1) 1) "list"\n   2) (integer) 2\n2) 1) "none"\n   2) (integer) 0',
         },
       ],
-      run: ({ keys }, args) =>
-        array(
+      run(context, args) {
+        const { commands, keys, user } = context;
+        // Replicas run it without a user after each change of a waited key, and need no search for the readers.
+        const readers = user === "" ? undefined : readersIn(commands);
+        return array(
           args.map((key) => {
             const entry = keys.read(key);
-            const size = entry?.type === "list" || entry?.type === "zset" ? keys.open(entry).index.size : 0;
-            return array([bulk(entry?.type ?? "none"), integer(size)]);
+            const type = bulk(entry?.type ?? "none");
+            if (entry?.type !== "list" && entry?.type !== "zset") return array([type, integer(0)]);
+            const reader = readers?.get(entry.type);
+            const isHidden = reader !== undefined && !context.permits(reader);
+            return array([type, isHidden ? NULL : integer(keys.open(entry).index.size)]);
           }),
-        ),
+        );
+      },
     },
     {
       name: "CHANGES.VALUES",

@@ -166,6 +166,12 @@ describe("permissions", () => {
     driver.apply([encoded(["HSET", "h", "field", "classified"])]);
     expect(driver.cli("CHANGES.VALUES h")).toContain('2) "hash"\n   3) (nil)');
   });
+
+  it("hide the sizes in CHANGES.SIZES that the user may not read", () => {
+    const driver = withUser("ALLOW all DENY list");
+    driver.apply([encoded(["RPUSH", "l", "a", "b"]), encoded(["ZADD", "z", "1", "a"])]);
+    expect(driver.cli("CHANGES.SIZES l z")).toBe('1) 1) "list"\n   2) (nil)\n2) 1) "zset"\n   2) (integer) 1');
+  });
 });
 
 describe("a script", () => {
