@@ -82,6 +82,10 @@ export class Transaction<Work = never> {
     return this.#queue !== undefined;
   }
 
+  get isWatching(): boolean {
+    return this.#watched.size > 0;
+  }
+
   /** Processes a command of the machine. If the command is queued, EXEC returns `work` with its position. */
   take(words: Words, work?: Work): TransactionStep<Work> {
     const command = this.#commands.get((words[0] ?? "").toLowerCase());

@@ -50,8 +50,8 @@ export class TransactionCommands {
   readonly current: Transaction<Work>;
   readonly #replica: RunningReplica;
   readonly #context: HandlerContext;
-  /** The database of the watched keys. */
-  #watchedDatabase = 0;
+  /** The database of the watched keys. EXEC can check them only in its own database. */
+  #watchedDatabase: number | "several" = 0;
 
   constructor(replica: RunningReplica, context: HandlerContext) {
     this.current = new Transaction(replica.commands, replica.machineConfig);
@@ -90,8 +90,9 @@ export class TransactionCommands {
     pending.onReply = (reply) => {
       const last = lastRevisionIn({ kind: "reply", reply });
       if (last.kind === "revision") {
+        const isOther = this.current.isWatching && this.#watchedDatabase !== connection.database;
+        this.#watchedDatabase = isOther ? "several" : connection.database;
         this.current.watch(keys, last.revision, (query) => this.#query(query));
-        this.#watchedDatabase = connection.database;
       }
       pipeline.answer(pending, last.kind === "revision" ? OK : reply);
     };

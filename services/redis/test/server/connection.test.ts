@@ -28,6 +28,21 @@ describe("a connection with transactions", () => {
     expect(await texts(3)).toEqual(["OK", "QUEUED", "11"]);
   });
 
+  it("runs no transaction if a key was watched in another database before a WATCH in this one", async () => {
+    const replica = createSoloReplica();
+    const { connection, send, texts } = connect(replica);
+    const other = connect(replica);
+    send("WATCH a");
+    await texts(1);
+    other.send("SET a 1");
+    await other.texts(1);
+    connection.database = 1;
+    send("WATCH b", "MULTI", "INCR b", "EXEC");
+    expect(await texts(4)).toEqual(["OK", "OK", "QUEUED", "nil"]);
+    send("WATCH b", "MULTI", "INCR b", "EXEC");
+    expect(await texts(4)).toEqual(["OK", "OK", "QUEUED", "1"]);
+  });
+
   it("merges the server's own replies into the reply of EXEC", async () => {
     const { connection, answer, send, texts } = connect(createSoloReplica());
     send("MULTI");
