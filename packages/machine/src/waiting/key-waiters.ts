@@ -1,7 +1,8 @@
 // Repeats commands that wait for a key: BLPOP and others. One object serves all connections of a replica.
 //
 // A change of a key wakes as many commands as the key has elements, those first that have waited longest. If a command finds
-// nothing, because another replica's client was faster, it keeps its place.
+// nothing, because another replica's client was faster, it keeps its place. If a command leaves the element, because it ends or
+// needs another type, the next command is woken.
 //
 // Two rules save commits for the pops of lists and sorted sets. If the keys are missing on an idle replica, a linearizable read
 // replaces the first attempt. If a client of this replica adds to one of the keys, the pop enters the log right behind that write.
@@ -72,6 +73,10 @@ export class KeyWaiter {
   #state: "first" | "asleep" | "early" | "woken" | "reading" | "ended" = "first";
   /** An attempt or a linearizable read found nothing. Until then, the client must not get null. */
   #foundNothing = false;
+  /** A key got an element while the first attempt was running, and no other command was woken for that element. */
+  #isOffered = false;
+  /** The last attempt stopped at a key of another type. The other keys may have elements. */
+  #hasWrongType = false;
   /** Set if the wait has ended while the command runs: the reply if it finds nothing. */
   #last: Reply | undefined;
 
@@ -94,6 +99,11 @@ export class KeyWaiter {
 
   get isNumbered(): boolean {
     return this.#command.session !== undefined;
+  }
+
+  /** Whether the command takes no element. */
+  get isRead(): boolean {
+    return !this.isNumbered && !this.#command.command.flags.includes("write");
   }
 
   /** A pop of a list or a sorted set that may run several times. */
@@ -119,21 +129,27 @@ export class KeyWaiter {
     });
   }
 
-  /** Takes the reply to the command. Returns the reply for the client, or undefined if the command waits again. */
+  /**
+   * Takes the reply to the command. Returns the reply for the client, or undefined if the command waits again. In that case, the
+   * command may run again or end before this method returns.
+   */
   receive(reply: Reply): Reply | undefined {
     if (this.isNumbered || !this.#isNothing(reply)) return reply;
     if (!this.#foundNothing) this.#words = this.#repeatedWords();
     this.#foundNothing = true;
     if (this.#last !== undefined) return this.#last;
+    this.#hasWrongType = reply.kind === "error";
+    const hasLeftElements = this.#state === "woken" && this.#hasWrongType;
     this.#leave("asleep");
+    if (hasLeftElements) this.#waiters.wakeFor(this.names, this);
     return undefined;
   }
 
   /** A command that runs already does not run again. */
   wake(): void {
-    const { isAsleep } = this;
+    const { isAsleep, isRead } = this;
+    if (this.#state === "first") this.#isOffered = true;
     if (!isAsleep && this.#state !== "early") return;
-    const isRead = !this.isNumbered && !this.#command.command.flags.includes("write");
     this.#state = isRead ? "reading" : "woken";
     if (!isRead) this.#waiters.running += 1;
     if (isAsleep) this.#command.run(this.#words, isRead);
@@ -151,6 +167,11 @@ export class KeyWaiter {
     if (this.#state === "asleep" && this.#isApplied) this.wake();
   }
 
+  /** One of the keys is missing. It may have been the key of another type. */
+  wakeIfWrongType(): void {
+    if (this.isAsleep && this.#hasWrongType) this.wake();
+  }
+
   /** One of the keys is not a stream any more. */
   lose(): void {
     if (this.#state === "asleep" && this.#command.command.needsStreams === true) this.#command.answer(STREAM_LOST);
@@ -166,7 +187,7 @@ export class KeyWaiter {
 
   /** The client has its reply, or is gone. The command may have left elements: one of its other keys can have been the reason to wake it. */
   end(): void {
-    const wasWoken = this.#state === "woken";
+    const wasWoken = this.#state === "woken" || (this.#state === "first" && this.#isOffered);
     this.#leave("ended");
     this.#waiters.remove(this);
     if (wasWoken) this.#waiters.wakeFor(this.names);
@@ -283,8 +304,8 @@ export class KeyWaiters {
     for (const waiting of named) oldestAsleep(waiting ?? [])?.popEarly();
   }
 
-  /** These keys may have elements. */
-  wakeFor(names: Iterable<ByteString>): void {
+  /** These keys may have elements. With `behind`, only the commands that began to wait after that one are woken. */
+  wakeFor(names: Iterable<ByteString>, behind?: KeyWaiter): void {
     for (const name of names) {
       const waiting = this.#byKey.get(name);
       if (waiting === undefined) continue;
@@ -294,11 +315,17 @@ export class KeyWaiters {
       // All readers of a stream get its entries.
       const isStream = key === undefined || key.type === "stream";
       if (!isStream) for (const waiter of waiting) waiter.lose();
+      // With `behind`, two such commands would wake each other without end.
+      if (key?.type === "none" && behind === undefined) for (const waiter of waiting) waiter.wakeIfWrongType();
       let count = isStream ? waiting.size : key.size;
+      let isSkipping = behind !== undefined;
       for (const waiter of waiting) {
         if (count <= 0) break;
-        waiter.wake();
-        count -= 1;
+        if (isSkipping) isSkipping = waiter !== behind;
+        else {
+          waiter.wake();
+          if (isStream || !waiter.isRead) count -= 1;
+        }
       }
     }
   }

@@ -104,9 +104,10 @@ export class BlockingCommands {
     const stopObservingUser = access.onRevoked(pending.user, () => this.unblock(ACCESS_REVOKED));
     const timer = timeoutMs > 0 ? setTimeout(() => waiter.unblock(), Math.min(timeoutMs, TIMER_MS_MAX)) : undefined;
     pending.onReply = (reply) => {
+      // First, because `receive` may resume the command.
+      pipeline.suspend(pending);
       const last = waiter.receive(reply);
-      if (last === undefined) pipeline.suspend(pending);
-      else pipeline.answer(pending, last);
+      if (last !== undefined) pipeline.answer(pending, last);
     };
     pending.onEnd = () => {
       this.#waiter = undefined;

@@ -1,4 +1,5 @@
 import type { Access } from "@quorate/server";
+import { waitUntil } from "@quorate/test-kit";
 import { createSoloReplica } from "@quorate/test-kit/solo-replica";
 import { describe, expect, it } from "vitest";
 import { connect, words } from "../../../../packages/server/test/connect.ts";
@@ -129,6 +130,49 @@ describe("a connection with transactions", () => {
 });
 
 describe("a connection with blocking commands", () => {
+  it.each(["BZPOPMIN queue 0", "XREAD BLOCK 0 STREAMS queue 0", "BLPOP text queue 0"])(
+    "gets an element that the older command %s cannot take",
+    async (line) => {
+      const replica = createSoloReplica();
+      const [older, younger, writer] = [connect(replica), connect(replica), connect(replica)];
+      older.send(line);
+      younger.send("BLPOP queue 0");
+      await waitUntil(() => [older, younger].every(({ connection }) => RedisHandler.of(connection).blocking.isWaiting));
+      writer.send("SET text 1");
+      await writer.texts(1);
+      replica.submit({ words: words("RPUSH queue a"), user: "", notAfter: replica.now() + 60_000 }, () => {});
+      expect(await younger.texts(1)).toEqual(["queue a"]);
+      expect(older.answers).toEqual([]);
+    },
+  );
+
+  it("gets an element when an earlier key of another type is removed", async () => {
+    const replica = createSoloReplica();
+    const [waiting, writer] = [connect(replica), connect(replica)];
+    const { blocking } = RedisHandler.of(waiting.connection);
+    waiting.send("BLPOP text queue 0");
+    for (const line of ["SET text 1", "RPUSH queue a", "DEL text"]) {
+      await waitUntil(() => blocking.isWaiting);
+      writer.send(line);
+      await writer.texts(1);
+    }
+    expect(await waiting.texts(1)).toEqual(["queue a"]);
+  });
+
+  it("gets an element if the first attempt of an older command takes one from another key", async () => {
+    const replica = createSoloReplica();
+    const [older, younger] = [connect(replica), connect(replica)];
+    younger.send("SESSION.OPEN");
+    const [id] = await younger.texts(1);
+    // While this write is open, the first attempt enters the log at once.
+    connect(replica).send("TXN THEN 3 RPUSH x a 3 RPUSH y b");
+    older.send("BLPOP x y 0");
+    const session = { id: id!, sequence: 1, acknowledgedUpTo: 0 };
+    younger.connection.run(words("BLPOP y 0"), younger.answer, { session });
+    expect(await older.texts(1)).toEqual(["x a"]);
+    expect(await younger.texts(1)).toEqual(["y b"]);
+  });
+
   it("returns the reply of a numbered command again, although its key has no element any more", async () => {
     const replica = createSoloReplica();
     const { answer, connection, send, texts } = connect(replica);
