@@ -1,5 +1,6 @@
 // Makes the pictures of the documentation: three screenshots of the console, and three rounds of the block graph. It saves
 // none of them unless the cluster is healthy and fast, so run it on an idle machine.
+import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
@@ -20,6 +21,9 @@ const BATCH = 5;
 
 const chromium = findChromium();
 if (chromium === undefined) throw new Error("install Chromium, for example with apt-get install chromium");
+// The console shows the name of its other language.
+if (spawnSync("fc-list", [":lang=zh"], { encoding: "utf8" }).stdout === "")
+  throw new Error("install a font for Chinese, for example with apt-get install fonts-wqy-microhei");
 const pictures = new Map<string, Buffer>();
 try {
   const [cluster, browser] = await Promise.all([LocalCluster.start(REPLICAS), openBrowser(chromium)]);
@@ -37,13 +41,13 @@ try {
     await checkHealth(cluster);
     await shoot("overview");
     await checkHealth(cluster);
+    await console.go("#/data?key=user:1001");
+    await page.getByText("Format JSON").waitFor();
+    await shoot("data");
   } finally {
     stop.abort();
     await loading;
   }
-  await console.go("#/data?key=user:1001");
-  await page.getByText("Format JSON").waitFor();
-  await shoot("data");
   await console.go("#/playground?seed=3&stakes=1-1-1-1-1&crash=2&delay=25&clients=4&do=900.crash.2");
   await page.getByRole("button", { name: "Pause" }).click();
   await page.getByRole("slider", { name: /Time/ }).fill("2600");
