@@ -12,14 +12,14 @@ const PURE = [
  * Four files run at a time, so the run takes a quarter of the sum.
  */
 const BUDGETS = {
-  "packages/client": 40,
+  "packages/client": 45,
   "packages/engine": 25,
   "packages/machine": 30,
-  "packages/node": 80,
+  "packages/node": 90,
   "packages/replica": 45,
-  "packages/sim": 70,
-  "services/http": 20,
-  "services/redis": 95,
+  "packages/sim": 65,
+  "services/http": 25,
+  "services/redis": 105,
 };
 const KIT = "packages/test-kit/src";
 /** Files that only run at a larger scale say so in their names. */

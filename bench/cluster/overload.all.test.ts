@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { connect } from "node:net";
 import type { Address } from "@quorate/server";
+import { scaled } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 import { copyBundle } from "./bundle.ts";
 import { now, pause } from "./load/clock.ts";
@@ -42,7 +43,7 @@ async function flood({ host, port }: Address, name: string): Promise<ReadonlyMap
   return replies;
 }
 
-it.each([3, 5])(
+it.each(scaled({ small: [3], all: [3], long: [3, 5] }))(
   "%i replicas answer every write of a flood, refuse what they cannot take, and bound their memory",
   async (size) => {
     const bundle = await copyBundle();

@@ -4,19 +4,29 @@ import { describe, expect, it } from "vitest";
 import { STRIKES } from "../src/scenario/random-faults.ts";
 import { randomMachineScenario, randomScenario, randomWorkerScenario, runScenario } from "./in-one-piece.ts";
 
-const RANDOM_SEEDS = scaled({ small: 6, all: 300 });
+const RANDOM_SEEDS = scaled({ small: 6, all: 200, long: 300 });
 const MACHINE_SEEDS = scaled({ small: 2, all: 40 });
 const WORKER_SEEDS = scaled({ small: 1, all: 20 });
 /** Small runs are short. */
 const ROUNDS = scaled({ small: 20, all: 100 });
 
-const seeds = (count: number): number[] => Array.from({ length: count }, (_, seed) => seed);
+/**
+ * A run of twenty Byzantine-tolerant members takes as long as fifty others. Below scale `long`, only the first `costlyMax` of
+ * these seeds run.
+ */
+function seeds(count: number, scenarioOf: typeof randomScenario, costlyMax = 0): number[] {
+  let costly = 0;
+  return Array.from({ length: count }, (_, seed) => seed).filter((seed) => {
+    const { fault, stakes } = scenarioOf(seed, { rounds: ROUNDS });
+    return stakes.length < 20 || fault.byzantine === 0 || costly++ < costlyMax || atScale("long");
+  });
+}
 
 describe("random scenarios", () => {
   const faults = new Set<string>();
   const sizes = new Set<number>();
 
-  it.each(seeds(RANDOM_SEEDS))("seed %i holds", (seed) => {
+  it.each(seeds(RANDOM_SEEDS, randomScenario, 1))("seed %i holds", (seed) => {
     const scenario = randomScenario(seed, { rounds: ROUNDS });
     const { reasons, short, stats, undecided, verdict } = runScenario(scenario, { seed });
     expect({ verdict, reasons, undecided, short }).toEqual({ verdict: "held", reasons: [], undecided: [], short: [] });
@@ -33,7 +43,7 @@ describe("random scenarios", () => {
 describe("random scenarios with all operations of the machine", () => {
   const counts = new Map<string, number>();
 
-  it.each(seeds(MACHINE_SEEDS))("seed %i holds", (seed) => {
+  it.each(seeds(MACHINE_SEEDS, randomMachineScenario))("seed %i holds", (seed) => {
     const scenario = randomMachineScenario(seed, { rounds: ROUNDS });
     const { reasons, stats, undecided, verdict } = runScenario(scenario, { seed });
     expect({ verdict, reasons, undecided }).toEqual({ verdict: "held", reasons: [], undecided: [] });
@@ -46,7 +56,7 @@ describe("random scenarios with all operations of the machine", () => {
 });
 
 describe("random scenarios with programs that hand elements to workers", () => {
-  it.each(seeds(WORKER_SEEDS))("no element is lost or doubled with seed %i", (seed) => {
+  it.each(seeds(WORKER_SEEDS, randomWorkerScenario))("no element is lost or doubled with seed %i", (seed) => {
     const scenario = randomWorkerScenario(seed, { rounds: ROUNDS });
     const { reasons, stats, undecided, verdict } = runScenario(scenario, { seed });
     expect({ verdict, reasons, undecided }).toEqual({ verdict: "held", reasons: [], undecided: [] });

@@ -128,7 +128,7 @@ describe("the limits of a commit", () => {
     const loader = ["--conditions=@quorate/source", "--import", import.meta.resolve("tsx")];
     const { commits, members } = scaled({
       small: { commits: 40, members: 2000 },
-      all: { commits: 500, members: 20_000 },
+      all: { commits: 250, members: 20_000 },
       long: { commits: 20_000, members: 60_000 },
     });
     const run = promisify(execFile)(process.execPath, [
