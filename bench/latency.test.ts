@@ -1,6 +1,6 @@
 // How many messages and syncs a command takes. A message and a sync take one delay each.
 import { BEHAVIOURS, type Behaviour } from "@quorate/sim";
-import { scaled } from "@quorate/test-kit";
+import { atScale } from "@quorate/test-kit";
 import { beforeAll, describe, expect, it } from "vitest";
 import { idleLatencies, loadedLatencies, mean } from "./latency.ts";
 
@@ -32,7 +32,9 @@ describe("with one Byzantine member of four", () => {
   it("a command is acknowledged after four messages and four syncs", () => {
     expect(mean(idleLatencies(four))).toBeLessThan(8.5);
   });
+});
 
+describe.runIf(atScale("all"))("with one member of four that attacks", () => {
   const medians = (behaviour: Behaviour): readonly number[] =>
     [idleLatencies, loadedLatencies].map((latenciesOf) => {
       const latencies = latenciesOf({ ...four, adversaries: { members: [3], behaviours: [behaviour] } });
@@ -43,10 +45,7 @@ describe("with one Byzantine member of four", () => {
     silent = medians("silent");
   });
 
-  it.each(scaled<readonly Behaviour[]>({ small: ["equivocate"], all: BEHAVIOURS }))(
-    "a member that does this at most doubles the latency of a silent member: %s",
-    (behaviour) => {
-      for (const [at, median] of medians(behaviour).entries()) expect(median).toBeLessThanOrEqual(2 * silent[at]!);
-    },
-  );
+  it.each(BEHAVIOURS)("a member that does this at most doubles the latency of a silent member: %s", (behaviour) => {
+    for (const [at, median] of medians(behaviour).entries()) expect(median).toBeLessThanOrEqual(2 * silent[at]!);
+  });
 });

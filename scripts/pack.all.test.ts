@@ -70,12 +70,17 @@ describe.runIf(atScale("all"))("the published packages", () => {
     }
   });
 
-  it("are accepted by npm publish, publint and are-the-types-wrong", async () => {
+  it("are accepted by publint", async () => {
+    for (const { folder } of packages) {
+      const { messages, pkg } = await publint({ pkgDir: folder, strict: true, pack: false });
+      expect(messages.map((message) => formatMessage(message, pkg ?? {}))).toEqual([]);
+    }
+  });
+
+  it.runIf(atScale("long"))("are accepted by npm publish and are-the-types-wrong", async () => {
     const attw = join(root, "scripts/node_modules/@arethetypeswrong/cli/dist/index.js");
     for (const { folder, tarball } of packages) {
       await run("npm", ["publish", "--dry-run", "--ignore-scripts"], { ...options(), cwd: folder });
-      const { messages, pkg } = await publint({ pkgDir: folder, strict: true, pack: false });
-      expect(messages.map((message) => formatMessage(message, pkg ?? {}))).toEqual([]);
       await run(process.execPath, [attw, tarball, "--profile", "esm-only", "--format", "ascii"]).catch(throwOutput);
     }
   });

@@ -9,7 +9,7 @@ import { RARE_PATH_CANARIES } from "./rare-path-canaries.ts";
 const SAMPLE = ["commit-threshold", "forgotten-loss", "fence-ignored", "expires-early"];
 const SEEDS_MAX = 100;
 /** Seeds before the one that detects the broken rule, which must also hold with the rule intact. */
-const EARLIER_SEEDS = scaled({ small: 0, all: SEEDS_MAX });
+const EARLIER_SEEDS = scaled({ small: 0, all: 2, long: SEEDS_MAX });
 
 const all: readonly Canary[] = [...ENGINE_CANARIES, ...RARE_PATH_CANARIES, ...MACHINE_CANARIES];
 const sample = all.filter(({ name }) => SAMPLE.includes(name));

@@ -72,7 +72,12 @@ describe.each(Object.entries(FILLS))("large values in %s", (_, fill) => {
     expect(store.readBytes).toBeLessThan(VALUE_BYTES);
   });
 
-  it.each([[["DEL", ...NAMES]], [["FLUSHALL"]], [["MSET", ...NAMES.flatMap((key) => [key, "x".repeat(5000)])]]])(
+  const deletions = [
+    [["DEL", ...NAMES]],
+    [["FLUSHALL"]],
+    [["MSET", ...NAMES.flatMap((key) => [key, "x".repeat(5000)])]],
+  ];
+  it.each(scaled({ small: deletions.slice(0, 1), all: deletions }))(
     "are deleted in commits of limited size, without further commands (%#)",
     (words) => {
       const { driver, store } = restarted(fill);

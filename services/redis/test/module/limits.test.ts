@@ -3,7 +3,7 @@ import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { DEFAULT_CONFIG, type Reply } from "@quorate/machine";
-import { atScale, SEED, scaled } from "@quorate/test-kit";
+import { atScale, SEED } from "@quorate/test-kit";
 import { Driver } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 import { Chance } from "./compare/chance.ts";
@@ -123,20 +123,19 @@ describe("the limits of a commit", () => {
     expect(driver.run("TXN.EXEC", "0", "2", "DUMP", "stream").kind).toBe("array");
   });
 
-  it("hold for the worst arguments of every command in a process with a heap of 256 MB", async () => {
-    const script = fileURLToPath(new URL("worst-commands.ts", import.meta.url));
-    const loader = ["--conditions=@quorate/source", "--import", import.meta.resolve("tsx")];
-    const { commits, members } = scaled({
-      small: { commits: 40, members: 2000 },
-      all: { commits: 250, members: 20_000 },
-      long: { commits: 20_000, members: 60_000 },
-    });
-    const run = promisify(execFile)(process.execPath, [
-      "--max-old-space-size=256",
-      ...loader,
-      script,
-      ...[SEED, commits, members].map(String),
-    ]);
-    await expect(run).resolves.toMatchObject({ stdout: expect.stringContaining(" ms ") });
-  });
+  it.runIf(atScale("all"))(
+    "hold for the worst arguments of every command in a process with a heap of 256 MB",
+    async () => {
+      const script = fileURLToPath(new URL("worst-commands.ts", import.meta.url));
+      const loader = ["--conditions=@quorate/source", "--import", import.meta.resolve("tsx")];
+      const [commits, members] = atScale("long") ? [20_000, 60_000] : [250, 20_000];
+      const run = promisify(execFile)(process.execPath, [
+        "--max-old-space-size=256",
+        ...loader,
+        script,
+        ...[SEED, commits, members].map(String),
+      ]);
+      await expect(run).resolves.toMatchObject({ stdout: expect.stringContaining(" ms ") });
+    },
+  );
 });

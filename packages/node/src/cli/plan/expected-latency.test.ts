@@ -2,7 +2,7 @@
 
 import { createCommittee, encodeCommand, encodeUtf8, oneWayDelayMs, type RegionName } from "@quorate/core";
 import { World } from "@quorate/sim/world";
-import { scaled } from "@quorate/test-kit";
+import { atScale } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 import { expectedLatency } from "./expected-latency.ts";
 
@@ -75,20 +75,17 @@ describe("expected latency across regions", () => {
     [["dublin", "london", "frankfurt", "virginia", "tokyo"], 2, 0],
     [["dublin", "london", "frankfurt", "sydney"], 0, 1],
   ];
-  it.each(scaled({ small: clusters.slice(0, 1), all: clusters }))(
-    "of %j is what simulated clusters show",
-    (regions, crash, byzantine) => {
-      const matrix = regions.map((from) => regions.map((to) => oneWayDelayMs(from, to)));
-      const expected = expectedLatency(committee(regions.length, crash, byzantine), (from, to) => matrix[from]![to]!);
-      const idle = simulate({ regions, crash, byzantine, count: 60 * regions.length, pauseMs: 2_000, inSequence: 60 });
-      const loaded = simulate({ regions, crash, byzantine, count: 8_000, pauseMs: 1.3, inSequence: 1 });
-      for (const [member, latency] of expected.entries()) {
-        // A command takes longer if a far member comes first in its round and still owns slots.
-        expect(Math.min(...idle[member]!) / latency.idle, regions[member]).toBeCloseTo(1, 1);
-        // At first, far members own slots.
-        const later = loaded[member]!.slice(800).toSorted((left, right) => left - right);
-        expect(Math.abs(later[later.length >> 1]! / latency.loaded - 1), regions[member]).toBeLessThan(0.3);
-      }
-    },
-  );
+  it.runIf(atScale("all")).each(clusters)("of %j is what simulated clusters show", (regions, crash, byzantine) => {
+    const matrix = regions.map((from) => regions.map((to) => oneWayDelayMs(from, to)));
+    const expected = expectedLatency(committee(regions.length, crash, byzantine), (from, to) => matrix[from]![to]!);
+    const idle = simulate({ regions, crash, byzantine, count: 60 * regions.length, pauseMs: 2_000, inSequence: 60 });
+    const loaded = simulate({ regions, crash, byzantine, count: 8_000, pauseMs: 1.3, inSequence: 1 });
+    for (const [member, latency] of expected.entries()) {
+      // A command takes longer if a far member comes first in its round and still owns slots.
+      expect(Math.min(...idle[member]!) / latency.idle, regions[member]).toBeCloseTo(1, 1);
+      // At first, far members own slots.
+      const later = loaded[member]!.slice(800).toSorted((left, right) => left - right);
+      expect(Math.abs(later[later.length >> 1]! / latency.loaded - 1), regions[member]).toBeLessThan(0.3);
+    }
+  });
 });

@@ -4,7 +4,7 @@ import { atScale } from "@quorate/test-kit";
 import { Driver } from "@quorate/test-kit/driver";
 import { expect, it } from "vitest";
 import { DEEP_SCRIPTS } from "../worst-scripts.ts";
-import { applyIn, compareProcesses, INTERPRETED, OPTIMIZED, type Step, withHalfStack } from "./processes.ts";
+import { compareProcesses, OPTIMIZED, type Step, withHalfStack } from "./processes.ts";
 import { atDepth, CYCLES, DEEP_STATEMENTS, headOf, NESTINGS, nested } from "./recursions.ts";
 
 /** The stack has to end these scripts, not their steps. */
@@ -65,19 +65,20 @@ function worstScripts(): readonly Step[] {
   return [beneath, ...libraries, ...calls, ...firstCalls, ...loaded];
 }
 
-it("every kind of recursion reaches its counted limit with half of the default stack", async () => {
-  const steps = worstScripts();
-  const hostile = Object.values(DEEP_SCRIPTS).map(
-    (source): Step => ({ kind: "command", words: ["EVAL", source, "0"] }),
-  );
-  // The interpreter has the largest frames. At the larger scale, optimized code has to reach the same depths.
-  const { lines, problems } = atScale("all")
-    ? await compareProcesses({ config, runs: [steps, hostile] }, withHalfStack(OPTIMIZED))
-    : { lines: await applyIn(INTERPRETED, { config, runs: [steps] }), problems: [] };
-  expect(problems).toEqual([]);
-  const depths = steps.map((_, at) => lines[at] ?? "no reply");
-  expect(depths.filter((line) => !/^\(integer\) (?:[2-9]|\d\d)/.test(line))).toEqual([]);
-});
+it.runIf(atScale("all"))(
+  "every kind of recursion reaches its counted limit with half of the default stack",
+  async () => {
+    const steps = worstScripts();
+    const hostile = Object.values(DEEP_SCRIPTS).map(
+      (source): Step => ({ kind: "command", words: ["EVAL", source, "0"] }),
+    );
+    // The interpreter has the largest frames. Optimized code has to reach the same depths.
+    const { lines, problems } = await compareProcesses({ config, runs: [steps, hostile] }, withHalfStack(OPTIMIZED));
+    expect(problems).toEqual([]);
+    const depths = steps.map((_, at) => lines[at] ?? "no reply");
+    expect(depths.filter((line) => !/^\(integer\) (?:[2-9]|\d\d)/.test(line))).toEqual([]);
+  },
+);
 
 it("a script gets an error for a deep pattern beneath deep method calls", () => {
   const source = `local n, t = 0, {}
