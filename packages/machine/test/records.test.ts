@@ -192,7 +192,7 @@ describe("a command that a hook calls", () => {
     ]);
   });
 
-  it("fails if its own reply is too large, whatever earlier commands returned", () => {
+  it("fails if its own reply is too large, with any replies of earlier commands", () => {
     const get = ["GET", "k"];
     const replies = repliesOf([get, ["MGET", "k", "k"], get], [["SET", "k", "x".repeat(600)]], { replyBytesMax: 1000 });
     expect(replies.map((reply) => reply.slice(0, 4))).toEqual(['"xxx', "(err", '"xxx']);
