@@ -180,10 +180,10 @@ interface LongCommit {
 }
 
 /** Processor time after which every commit must let the replica do something else. */
-const STEP_MS_MAX = 100;
+const STEP_MS_MAX = 3000;
 /** As many commands as one commit can have. */
 const CLIENTS = 6000;
-const LONGEST_ROUNDS = 4;
+const LONGEST_ROUNDS = 2;
 
 /** The commands that can take longest. Those that exceed the limits of a commit are undone, and take time as well. */
 function longCommits(size: number): readonly LongCommit[] {

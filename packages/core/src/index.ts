@@ -7,6 +7,7 @@ export {
   decodeCommand,
   decodeCommandWith,
   encodeCommand,
+  WORDS_MAX,
   writeCommand,
 } from "./codec/command.ts";
 export { Reader } from "./codec/reader.ts";

@@ -12,6 +12,8 @@ import { isTrue, type LuaFunction, type LuaResult, type LuaValue, many, one, typ
 export interface Limits {
   /** Function calls, loop passes, a few tokens of executed source, and comparable work of library functions. */
   readonly steps: number;
+  /** Called once if the script uses many steps in a row. */
+  readonly onLong?: () => void;
   /** Bytes of strings and tables that the script creates in total. */
   readonly memoryBytes: number;
 }
@@ -37,6 +39,8 @@ const CAPTURED_BYTES = 16;
 const BYTES_PER_STEP_LOG2 = 3;
 /** Strings of a few hundred bytes are compared in a step. */
 const COMPARED_PER_STEP_LOG2 = 8;
+/** About 50 ms. */
+const LONG_STEPS = 1_000_000;
 const PARSE_STEPS = 3;
 const FAILURE_STEPS = 80;
 /** A value that a library encodes or decodes. */
@@ -63,6 +67,9 @@ const OPERATIONS: Readonly<Record<string, Arithmetic>> = {
 
 export class Runtime {
   steps = 0;
+  /** With fewer steps left, the runtime calls `onLong`. From then on 0. */
+  #longAt = 0;
+  #onLong: Limits["onLong"];
   memory = 0;
   /** Bytes of stack that no call uses. */
   stack: number = STACK_BYTES;
@@ -81,7 +88,8 @@ export class Runtime {
   }
 
   begin(limits: Limits): void {
-    this.steps = limits.steps;
+    this.grant(limits.steps);
+    this.#onLong = limits.onLong;
     this.memory = limits.memoryBytes;
     this.stack = STACK_BYTES;
     this.#reserved = 0;
@@ -90,12 +98,24 @@ export class Runtime {
 
   // Limits
 
+  /** Sets the steps that are left. */
+  grant(steps: number): void {
+    this.steps = steps;
+    this.#longAt = Math.max(0, steps - LONG_STEPS);
+  }
+
+  #passed(): void {
+    if (this.steps < 0) throw new LimitError("steps");
+    this.#longAt = 0;
+    this.#onLong?.();
+  }
+
   readonly tick = (): void => {
-    if (--this.steps < 0) throw new LimitError("steps");
+    if (--this.steps < this.#longAt) this.#passed();
   };
 
   work(steps: number): void {
-    if ((this.steps -= steps) < 0) throw new LimitError("steps");
+    if ((this.steps -= steps) < this.#longAt) this.#passed();
   }
 
   allocate(bytes: number): void {
@@ -161,7 +181,7 @@ export class Runtime {
 
   /** Enters a function of the script. Returns what `stack` must be again when it ends. */
   readonly enter = (bytes: number): number => {
-    if (--this.steps < 0) throw new LimitError("steps");
+    if (--this.steps < this.#longAt) this.#passed();
     return this.#descend(bytes);
   };
 

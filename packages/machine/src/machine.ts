@@ -48,6 +48,8 @@ export interface MachineOptions {
   readonly digester?: Digester;
   /** Verifies client signatures. If undefined, sessions cannot be bound to client keys. */
   readonly verifyClient?: VerifyClient;
+  /** Members may be Byzantine. The default limit for a command is then lower. */
+  readonly isByzantine?: boolean;
   /** Memory for the keys in use, roughly. */
   readonly cacheBytes?: number;
   /** All replicas of a cluster need the same modules, in the same order. Default: none. */
@@ -95,6 +97,8 @@ export class Machine {
   #reader: Runner;
   #queries = 0;
   #scriptObserver: ScriptObserver | undefined;
+  /** Called inside a command or query that may take seconds, on this replica only. It must not use the machine. */
+  onLongCommand: (() => void) | undefined;
   /** A commit is partly applied. Stays true after an internal error: an incomplete state must not reach the store. */
   isApplying = false;
   /** Messages of the last commit for subscribers. */
@@ -115,9 +119,10 @@ export class Machine {
   }
 
   #open(): { index: CommitIndex; state: State; runner: Runner; reader: Runner } {
-    const { cacheBytes = CACHE_BYTES, verifyClient } = this.#options;
+    const { cacheBytes = CACHE_BYTES, isByzantine, verifyClient } = this.#options;
     const digests = new Digests(this.#store, this.#digester);
-    const state = new State(this.#store, digests, this.config, cacheBytes);
+    const state = new State(this.#store, digests, this.config, cacheBytes, isByzantine);
+    state.budget.onLong = () => this.onLongCommand?.();
     const runner = new Runner(this.commands, state, verifyClient);
     const reader = new Runner(this.commands, state, verifyClient);
     for (const each of [runner, reader]) each.scriptObserver = this.#scriptObserver;
@@ -333,6 +338,8 @@ function* processDeadlines(
 ): Generator<undefined, void> {
   state.mark();
   for (const { kind, ident, at } of state.deadlines.due(state.meta.time, budget)) {
+    // Timers and hooks run commands.
+    if ((kind === "t" || kind === "u") && state.budget.isSpent) continue;
     if (kind === "k" || kind === "l") state.selectKeyspace(readU48(ident, 0));
     if (kind === "k") state.keys.expireDue(ident, at);
     else if (kind === "p") state.parts.remove(ident);

@@ -108,7 +108,7 @@ const PATHS: Readonly<Record<string, Path>> = {
   "the limit of a commit's replies": {
     config: { replyBytesPerCommit: 20_000 },
     run: (driver) => driver.commit(COUNTS.map((count) => splitLine(failures(count)))).map(printReply),
-    replies: /SOLDOUT.*the replies of one commit exceed/s,
+    replies: /SOLDOUT.*POSTPONED/s,
   },
   "the limit of a session's replies": {
     config: { sessionReplyBytesMax: 500 },

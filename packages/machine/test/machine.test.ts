@@ -256,19 +256,20 @@ describe("a commit", () => {
     expect(driver.cli("EXISTS a")).toBe("(integer) 0");
   });
 
-  it("returns only short replies after the limit for the commit is reached", () => {
+  it("returns one more long reply, and then only short ones, after the limit for the commit is reached", () => {
     const driver = new Driver({ config: { replyBytesPerCommit: 2500 } });
     driver.run("SET", "long", "x".repeat(984));
     const replies = driver.commit([
       ["GET", "long"],
       ["GET", "long"],
-      ["GETDEL", "long"],
+      ["GET", "long"],
       ["INCR", "n"],
       ["STRLEN", "long"],
+      ["GETDEL", "long"],
     ]);
-    expect(replies.map(({ kind }) => kind)).toEqual(["bulk", "bulk", "error", "integer", "integer"]);
-    expect(printReply(replies[2]!)).toMatch(/the replies of one commit exceed the maximum of 2500 bytes/);
+    expect(replies.map(({ kind }) => kind)).toEqual(["bulk", "bulk", "bulk", "integer", "integer", "error"]);
     expect(replies[4]).toEqual(integer(984));
+    expect(printReply(replies[5]!)).toMatch(/POSTPONED/);
     expect(driver.run("GET", "long").kind).toBe("bulk");
   });
 });

@@ -187,11 +187,11 @@ describe("guardModules", () => {
 
   it("charges a command once, so it fails at the same limit as without the check", () => {
     const config = { stepsPerCommand: 2000, stepsPerCommit: 5000 };
-    const commands = ["100", "1000", "100", "100"].map((count) => ["busy.fill", count]);
+    const commands = ["100", "1000", "100", "100", "100"].map((count) => ["busy.fill", count]);
     const [plain, careful] = [[busy], guardModules([busy])].map((modules) =>
       new Driver({ config, modules }).commit(commands),
     );
-    expect(plain!.map(({ kind }) => kind)).toEqual(["bulk", "error", "bulk", "error"]);
+    expect(plain!.map(({ kind }) => kind)).toEqual(["bulk", "error", "bulk", "bulk", "error"]);
     expect(careful).toEqual(plain);
   });
 

@@ -67,7 +67,12 @@ describe("a session", () => {
     driver.run("SET", "long", "x".repeat(984));
     const get = { sequence: 1, words: ["GETDEL", "long"] };
     const [reply] = driver.send(get);
-    expect(driver.send(get, get, get, get)).toEqual([reply, reply, ...Array(2).fill(expect.stringMatching(/WINDOW/))]);
+    expect(driver.send(get, get, get, get, get)).toEqual([
+      reply,
+      reply,
+      reply,
+      ...Array(2).fill(expect.stringMatching(/WINDOW/)),
+    ]);
     expect(driver.send(get)).toEqual([reply]);
   });
 
@@ -75,7 +80,7 @@ describe("a session", () => {
     const driver = new SessionDriver({ config: { replyBytesPerCommit: 3000 } });
     const fail = { sequence: 1, words: ["EVAL", "return {err = ('e'):rep(2000)}", "0"] };
     const [reply] = driver.send(fail);
-    expect(driver.send(fail, fail)).toEqual([reply, expect.stringMatching(/WINDOW/)]);
+    expect(driver.send(fail, fail, fail)).toEqual([reply, reply, expect.stringMatching(/WINDOW/)]);
   });
 
   it("unpacks no more long replies in a commit after one was too large", () => {
@@ -83,7 +88,7 @@ describe("a session", () => {
     const long = { sequence: 1, words: ["MGET", ...Array<string>(2000).fill("k")] };
     const shorter = { sequence: 2, words: ["MGET", ...Array<string>(100).fill("k")] };
     driver.send(long, shorter);
-    expect(driver.send(long, long, shorter).slice(1)).toEqual(Array(2).fill(expect.stringMatching(/WINDOW/)));
+    expect(driver.send(long, long, long, shorter).slice(2)).toEqual(Array(2).fill(expect.stringMatching(/WINDOW/)));
   });
 
   it("refuses to nest outcomes without end", () => {

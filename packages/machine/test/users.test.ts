@@ -132,7 +132,7 @@ describe("categories", () => {
   const table = commandTable([redisModule]);
 
   it("include every command, and `admin` exactly the administrative ones", () => {
-    const administrative = /^USER\.|^SESSION\.(LIST|END)$|^EVICTION\.SET$|^PART$/;
+    const administrative = /^USER\.|^SESSION\.(LIST|END)$|^(EVICTION|STEPS)\.SET$|^PART$|^RESUME$/;
     for (const command of table.values()) {
       const categories = command.categories;
       expect(categories.length, command.name).toBeGreaterThan(0);

@@ -5,7 +5,7 @@
 import { randomBytes } from "node:crypto";
 import { checkCommand, commandBytesMax, encodeCommand } from "@quorate/core";
 import { bytesOf, type MachineConfig, PART, PARTS_MAX } from "@quorate/machine";
-import type { Outcome, RunningReplica, Submission } from "@quorate/server";
+import { extended, type Outcome, type RunningReplica, type Submission } from "@quorate/server";
 
 const ID_BYTES = 16;
 const OPEN_PARTS = 4;
@@ -19,6 +19,7 @@ type Answer = (outcome: Outcome) => void;
 export interface LargeCommandOptions {
   /** Writes a command that fits into a block. */
   readonly submit: Submit;
+  readonly pausedMs: RunningReplica["pausedMs"];
   readonly payloadBytesMax: number;
   readonly config: MachineConfig;
 }
@@ -42,30 +43,37 @@ export function submitInParts(options: LargeCommandOptions, submission: Submissi
   const bytes = encodeCommand(command);
   const bytesMax = Math.min(options.config.commandBytesMax, PARTS_MAX * partBytesOf(options));
   if (bytes.length > bytesMax) answer({ kind: "refused", reason: "too-large" });
-  else new LargeCommand(options, bytes, notAfter, answer).sendNext();
+  else new LargeCommand(options, bytes, submission, answer).sendNext();
 }
 
 const partBytesOf = ({ payloadBytesMax }: LargeCommandOptions): number =>
   Math.max(PART_BYTES_MIN, Math.floor(payloadBytesMax / OPEN_PARTS) - PART_OVERHEAD);
 
 class LargeCommand {
-  readonly #submit: Submit;
+  readonly #options: LargeCommandOptions;
   readonly #bytes: Uint8Array;
   readonly #partBytes: number;
   readonly #count: number;
-  readonly #notAfter: number;
+  /** The fields of each part besides its words. */
+  readonly #fields: Omit<Submission, "words">;
+  readonly #startedAt = performance.now();
   readonly #answer: Answer;
   readonly #id = new Uint8Array(randomBytes(ID_BYTES));
   #sent = 0;
   #accepted = 0;
   #isOver = false;
 
-  constructor(options: LargeCommandOptions, bytes: Uint8Array, notAfter: number, answer: Answer) {
-    this.#submit = options.submit;
+  constructor(
+    options: LargeCommandOptions,
+    bytes: Uint8Array,
+    { notAfter, origin, pauseMsMax = 0 }: Submission,
+    answer: Answer,
+  ) {
+    this.#options = options;
     this.#bytes = bytes;
     this.#partBytes = partBytesOf(options);
     this.#count = Math.ceil(bytes.length / this.#partBytes);
-    this.#notAfter = notAfter;
+    this.#fields = { user: "", notAfter, origin, pauseMsMax };
     this.#answer = answer;
   }
 
@@ -82,7 +90,8 @@ class LargeCommand {
     const head = [PART, this.#id, String(number), String(this.#count)] as const;
     const words = [...head.map((word) => (typeof word === "string" ? bytesOf(word) : word))];
     words.push(this.#bytes.subarray(start, start + this.#partBytes));
-    this.#submit({ words, user: "", notAfter: this.#notAfter }, answer);
+    const { pausedMs, submit } = this.#options;
+    submit(extended({ ...this.#fields, words }, pausedMs(performance.now() - this.#startedAt)), answer);
   }
 
   #receive(outcome: Outcome): void {

@@ -117,7 +117,7 @@ const CONFIRM_RETRY_MS = 20;
 const ADVICE_AFTER_MS = 3_000;
 const ADVICE_EVERY_MS = 60_000;
 
-/** The heap must hold so many of the largest values: 256 MiB for those of the default size. */
+/** The heap must hold so many of the largest values. */
 const HEAP_VALUES = 32;
 
 /** With a heap that is too small, one legal command would end the process. */
@@ -220,7 +220,12 @@ class OpenReplica implements OpenedReplica {
     const { payloadBytesMax } = this.genesis.limits;
     if (isLarge(submission, payloadBytesMax))
       submitInParts(
-        { submit: this.submit.bind(this), payloadBytesMax, config: this.machineConfig },
+        {
+          submit: this.submit.bind(this),
+          payloadBytesMax,
+          config: this.machineConfig,
+          pausedMs: this.pausedMs.bind(this),
+        },
         submission,
         answer,
       );
@@ -244,6 +249,10 @@ class OpenReplica implements OpenedReplica {
 
   unixTime(): Millis {
     return this.now() - (this.#instance?.consensus.aheadMs ?? 0);
+  }
+
+  pausedMs(withinMs: Millis): Millis {
+    return this.#instance?.consensus.pausedMs(withinMs) ?? 0;
   }
 
   get appliedIndex(): CommitIndex {

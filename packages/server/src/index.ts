@@ -26,10 +26,12 @@ export {
   type SetValue,
 } from "./instruments.ts";
 export { type Log, SILENT } from "./log.ts";
+export { extended, Resubmissions } from "./resubmissions.ts";
 export {
   type CommitListener,
   type OpenBackup,
   type Outcome,
+  PAUSE_MS_MAX,
   PEER_BYTES_MAX,
   type PeerServer,
   type Peers,

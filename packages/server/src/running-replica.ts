@@ -13,10 +13,17 @@ export interface Submission {
   readonly words: Words;
   /** Log time after which the command must not be applied. */
   readonly notAfter: Millis;
+  /** By how much the replica may extend `notAfter` while the command waits for large commands. Default: 0. */
+  readonly pauseMsMax?: Millis;
+  /** Usually the connection. Commands of different origins may overtake each other after one was postponed. */
+  readonly origin?: object | undefined;
   readonly user: string;
   readonly session?: { readonly id: string; readonly sequence: number; readonly acknowledgedUpTo: number };
   readonly clientSignature?: Uint8Array;
 }
+
+/** Time-outs do not count the time that a replica spends on large commands, up to this much. */
+export const PAUSE_MS_MAX: Millis = 60_000;
 
 /** Why a command or read was not executed. */
 export type RefusalReason =
@@ -109,6 +116,8 @@ export interface RunningReplica {
   now(): Millis;
   /** The time of the members' clocks. It differs from `now` after a jump of log time. */
   unixTime(): Millis;
+  /** How much of the last `withinMs` the replica has spent on large commands. */
+  pausedMs(withinMs: Millis): Millis;
   /** The data have been read. */
   readonly isStarted: boolean;
   readonly appliedIndex: CommitIndex;

@@ -14,7 +14,9 @@ import {
   type Module,
   NULL,
   OK,
+  POSTPONED,
   printReply,
+  RESUME,
   type Reply,
   type Store,
   utf8,
@@ -42,6 +44,9 @@ export function encoded(words: readonly string[], fields: Partial<Command> = {})
 /** A module that consists of one family. */
 export const moduleOf = (family: CommandFamily): Module => ({ name: family.name, families: [family] });
 
+/** For tests that reach the limit of steps often. At the default, each time takes seconds. */
+export const FEW_STEPS = { stepsPerCommand: 200_000, stepsPerQuery: 200_000 } as const;
+
 export interface DriveOptions extends Partial<MachineOptions> {
   /** Log time of the first commit. */
   readonly time?: number;
@@ -61,6 +66,8 @@ export class Driver {
   user = "";
   nextDeadline: number | undefined;
   readonly #transaction: Transaction;
+  /** The last commit has postponed a command. */
+  #mustResume = false;
 
   constructor({ time = 1_000_000, modules = [], ...options }: DriveOptions = {}) {
     this.#store = options.store ?? new ByteStore();
@@ -83,18 +90,20 @@ export class Driver {
     );
   }
 
-  /** Applies a commit with one block that contains these bytes. */
+  /** Applies a commit with one block that contains these bytes. After a postponed command, it begins with `RESUME`. */
   apply(payload: readonly Uint8Array[], timestamp = this.time): readonly Reply[] {
     const index = this.machine.index + 1;
+    const resumption = this.#mustResume ? [encoded([RESUME])] : [];
     const steps = this.machine.applyInSteps({ index, time: this.time, chainDigest: `chain ${index}` }, [
-      { author: this.author, timestamp, aheadMs: this.aheadMs, payload },
+      { author: this.author, timestamp, aheadMs: this.aheadMs, payload: [...resumption, ...payload] },
     ]);
     for (;;) {
       const { done, value: applied } = steps.next();
       if (done !== true) this.paused?.();
       else {
         this.nextDeadline = applied.nextDeadline;
-        return applied.replies[0]!;
+        this.#mustResume = applied.replies[0]!.includes(POSTPONED);
+        return applied.replies[0]!.slice(resumption.length);
       }
     }
   }

@@ -27,6 +27,7 @@ import {
   MemoryStore,
   type Message,
   type Module,
+  POSTPONED,
   type Reply,
 } from "@quorate/machine";
 import { redisExtension } from "@quorate/redis";
@@ -35,6 +36,7 @@ import { LinkedPeers, openBackup } from "@quorate/replica/internals";
 import {
   type CommitListener,
   type Outcome,
+  Resubmissions,
   type RunningReplica,
   SharedByConnections,
   type Submission,
@@ -154,7 +156,24 @@ class Solo implements SoloReplica {
 
   submit(submission: Submission, answer: (outcome: Outcome) => void): void {
     if (!this.#grouped) this.submissions.push(submission);
-    this.#take({ kind: "command", submission, answer });
+    this.#resubmissions.submit(submission, answer);
+  }
+
+  readonly #resubmissions: Resubmissions = new Resubmissions({
+    send: (submission, answer) => {
+      const receive = (outcome: Outcome): void => {
+        if (outcome.kind === "reply" && outcome.reply === POSTPONED)
+          this.#resubmissions.postponed(submission, answer, 0);
+        else answer(outcome);
+      };
+      this.#take({ kind: "command", submission, answer: receive });
+    },
+    now: () => 0,
+    pausedMs: () => 0,
+  });
+
+  pausedMs(_withinMs: Millis): Millis {
+    return 0;
   }
 
   read(words: Words, answer: (outcome: Outcome) => void, user = ""): void {

@@ -3,7 +3,7 @@
 
 import { readFileSync } from "node:fs";
 import { VALUE_BYTES_MAX } from "@quorate/core";
-import { DEFAULT_CONFIG } from "@quorate/machine";
+import { DEFAULT_CONFIG, STEP_LIMIT_MAX, STEP_LIMIT_MIN } from "@quorate/machine";
 import {
   type Access,
   createAccess,
@@ -18,6 +18,7 @@ import { testHost } from "@quorate/test-kit/host";
 import { createLocalCluster } from "quorate";
 import { describe, expect, it } from "vitest";
 import { consoleExamples, outputPattern } from "../../../packages/node/test/console-examples.ts";
+import { SCRIPT_MEMORY_BYTES } from "../src/module/scripts/run-script.ts";
 import { UNSUPPORTED_COMMANDS } from "../src/server/commands/server.ts";
 import { DEFAULT_REDIS_LIMITS } from "../src/server/limits.ts";
 import { startRedisServer } from "../src/server/redis-server.ts";
@@ -114,7 +115,14 @@ describe("docs/redis.md", () => {
     for (const row of [
       `| a value | ${mebi(DEFAULT_CONFIG.valueBytesMax)}, or [up to ${mebi(VALUE_BYTES_MAX)}](#larger-values) |`,
       `| different large values that one command reads | ${mebi(DEFAULT_CONFIG.readBytesPerCommit)} |`,
-      `| one command, transactions whole | ${mebi(DEFAULT_CONFIG.commandBytesMax)} |`,
+      `| one command, transactions whole | ${mebi(DEFAULT_CONFIG.commandBytesMax)}, ${count(DEFAULT_CONFIG.argumentsMax)} words |`,
+      `script or transaction | ${count(DEFAULT_CONFIG.stepsPerCommand)} steps; in Byzantine mode ${count(DEFAULT_CONFIG.stepsPerByzantineCommand)} |`,
+      `| records that one command writes, and small ones that it reads | ${mebi(DEFAULT_CONFIG.recordBytesPerCommand)} |`,
+      `| strings and tables that a script creates | ${mebi(SCRIPT_MEMORY_BYTES)} |`,
+      `| a reply | ${mebi(DEFAULT_CONFIG.replyBytesMax)}; in a write or behind one ${mebi(DEFAULT_CONFIG.replyBytesPerCommit)} |`,
+      `| commands in a transaction | ${count(DEFAULT_CONFIG.transactionCommandsMax)} |`,
+      `| keys watched at once | ${mebi(DEFAULT_CONFIG.commandBytesMax)} |`,
+      `from ${count(STEP_LIMIT_MIN)} to ${count(STEP_LIMIT_MAX)}`,
       `| a request as it is received | ${mebi(limits.requestBytesMax)}, ${count(limits.wordsMax)} words |`,
       `| a line typed | ${kibi(limits.inlineBytesMax)} |`,
       `| unanswered commands of a connection | ${count(limits.pendingMax)}, or ${mebi(limits.pendingBytesMax)} |`,

@@ -6,8 +6,8 @@ import { type Command, SIGNATURE_BYTES } from "../ports.ts";
 import { printRejection, type Rejection, reject } from "../rejection.ts";
 import { Reader } from "./reader.ts";
 
-/** To decode so many words takes some tens of milliseconds. */
-export const WORDS_MAX: number = 128 * 1024;
+/** To decode so many words takes about 100 ms. */
+export const WORDS_MAX: number = 512 * 1024;
 /** Length of a session id and of a user name, in UTF-8 bytes. */
 export const NAME_BYTES_MAX = 128;
 

@@ -23,7 +23,6 @@ const WORDS = {
   tooManyWords: "ERR a command may have at most {0} words",
   stringTooLong: "ERR string exceeds maximum allowed size (proto-max-bulk-len)",
   replyTooLarge: "ERR the reply exceeds the maximum of {0} bytes; request less data",
-  commitRepliesTooLarge: "ERR the replies of one commit exceed the maximum of {0} bytes; retry",
   emptyCommand: "ERR empty command",
   notHere: "ERR '{0}' cannot be run here",
   commandDefect: "ERR '{0}' failed and was not applied",
@@ -41,13 +40,13 @@ const WORDS = {
 
   // Budgets
   replyWouldBeTooLarge: "ERR the reply would exceed the maximum of {0} bytes",
-  commandSteps: "ERR the command exceeds the limit of {0} steps; split it",
-  commitSteps: "ERR the commands of one commit exceed the limit of {0} steps; retry",
+  commandSteps: "ERR the command exceeds the limit of {0} steps; split it, or raise the limit with STEPS.SET",
+  userSteps: "ERR the command exceeds the limit of {0} steps for this user; split it, or raise STEPS with USER.SET",
   commandReadBytes: "ERR the command exceeds the limit of {0} read bytes; split it",
-  commitReadBytes: "ERR the commands of one commit exceed the limit of {0} read bytes; retry",
-  commandWrittenBytes: "ERR the command exceeds the limit of {0} written bytes; split it",
-  commitWrittenBytes: "ERR the commands of one commit exceed the limit of {0} written bytes; retry",
-  commitScriptBytes: "ERR the commands of one commit exceed the limit of {0} bytes of scripts; retry",
+  commandRecordBytes: "ERR the command exceeds the limit of {0} bytes of records in memory; split it",
+  commandScriptBytes: "ERR the command exceeds the limit of {0} bytes of scripts; split it",
+  stepLimit: "ERR a limit of steps must be 0, or from {0} to {1}",
+  postponed: "POSTPONED the commit has no room for the command; its author submits it again",
 
   // Large commands
   invalidPart: "ERR a part needs an id of at most {0} bytes, and a number below a count of at most {1}",

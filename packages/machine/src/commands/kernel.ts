@@ -6,6 +6,7 @@ import { leaseCommands } from "./leases.ts";
 import { limitCommands } from "./limits.ts";
 import { partCommands } from "./parts.ts";
 import { sessionCommands } from "./sessions.ts";
+import { stepLimitCommands } from "./step-limit.ts";
 import { timerCommands } from "./timers.ts";
 import { transactionCommands } from "./transactions.ts";
 import { userCommands } from "./users.ts";
@@ -18,6 +19,7 @@ export const kernelModule: Module = {
     timerCommands,
     limitCommands,
     evictionCommands,
+    stepLimitCommands,
     changeCommands,
     sessionCommands,
     userCommands,

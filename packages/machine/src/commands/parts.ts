@@ -1,9 +1,10 @@
-// The command that carries a part of a large command.
+// The commands that replicas write to the log for large commands.
 import { isRejection } from "@quorate/core";
 import { type ByteString, bytesOf } from "../bytes/byte-string.ts";
 import { decodeLogged, type LoggedCommand } from "../bytes/logged-command.ts";
 import { OK, type Reply } from "../reply/reply.ts";
 import { PART_ID_BYTES_MAX, PARTS_MAX } from "../state/parts.ts";
+import { POSTPONED, RESUME, resume } from "../state/postponed.ts";
 import { type Arguments, type CommandContext, type CommandFamily, NO_KEYS } from "./command.ts";
 import { errors, wrongArity } from "./errors.ts";
 
@@ -14,7 +15,7 @@ const partNumber = (word: ByteString): number => (/^[0-9]{1,9}$/.test(word) ? Nu
 
 /** Stores a part. Returns the whole command after its last part. */
 function takePart(
-  { config, isAdministrator, state: { parts } }: CommandContext,
+  { config, isAdministrator, state: { budget, parts } }: CommandContext,
   args: Arguments,
 ): Reply | LoggedCommand {
   const [id = "", numberWord = "", countWord = "", bytes] = args;
@@ -24,6 +25,8 @@ function takePart(
   if (!isAdministrator) return errors.noPermission.reply(PART.toLowerCase());
   if (id.length > PART_ID_BYTES_MAX || !(number < count && count <= PARTS_MAX))
     return errors.invalidPart.reply(PART_ID_BYTES_MAX, PARTS_MAX);
+  // Once the parts are taken, the author cannot submit only the last one again.
+  if (number + 1 === count && budget.isSpent) return POSTPONED;
   if (!parts.add({ id, number, bytes })) return errors.tooManyParts.reply();
   if (number + 1 < count) return OK;
   const whole = parts.take(id, count);
@@ -57,6 +60,20 @@ export const partCommands: CommandFamily = {
       unwrap: takePart,
       run: () => {
         throw errors.notHere(PART.toLowerCase());
+      },
+    },
+    {
+      name: RESUME,
+      arity: 1,
+      flags: ["write", "admin", "no-multi", "changes-no-keys"],
+      keys: NO_KEYS,
+      summary:
+        "A commit runs one large command. It postpones a second one, and all later commands of the same replica. That replica writes `RESUME` to the log, and then the postponed commands in their order. Clients do not need it.",
+      syntax: "RESUME",
+      examples: [{ run: "RESUME", reply: "OK" }],
+      run({ author, state }) {
+        resume(state.meta, author);
+        return OK;
       },
     },
   ],

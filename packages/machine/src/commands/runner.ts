@@ -15,10 +15,11 @@ import { type ByteString, bytesOf, utf8 } from "../bytes/byte-string.ts";
 import type { LoggedCommand } from "../bytes/logged-command.ts";
 import type { Module, Records } from "../modules/module.ts";
 import { ModuleRecords } from "../modules/module-records.ts";
-import { type Reply, replyBytes } from "../reply/reply.ts";
+import { copyOfReply, type Reply, replyBytes } from "../reply/reply.ts";
 import type { MachineConfig } from "../state/config.ts";
 import { databaseOf } from "../state/databases.ts";
 import { DeadlinePassed, type Keyspace } from "../state/keyspace.ts";
+import { isPostponing, POSTPONED, postpone, RESUME } from "../state/postponed.ts";
 import { isForeign } from "../state/sessions.ts";
 import type { Savepoint, State } from "../state/state.ts";
 import { runSteps } from "../steps.ts";
@@ -138,28 +139,40 @@ export class Runner implements CommandContext {
     this.now = this.start;
     // A Byzantine author can state any value. Unix times must not become negative.
     this.aheadMs = Math.min(aheadMs, this.time);
-    this.#replyBytesMax = Math.min(this.config.replyBytesMax, Math.max(this.#replyBytesLeft, SHORT_REPLY_BYTES));
+    const { budget, meta } = this.state;
+    const { mayBeLarge } = budget;
+    const ordinaryBytes = Math.max(this.#replyBytesLeft, SHORT_REPLY_BYTES);
+    const { replyBytesMax, replyBytesPerCommit } = this.config;
+    this.#replyBytesMax = Math.min(replyBytesMax, mayBeLarge ? replyBytesPerCommit : ordinaryBytes);
     const name = command.words[0] ?? "";
+    if (isPostponing(meta, author) && name !== RESUME) return POSTPONED;
     const found = databaseOf(name) === 0 ? this.find(name) : undefined;
     if (found?.flags.includes("changes-no-keys") !== true) this.commandCount++;
     const reply = found?.unwrap === undefined ? this.#answer(command, found) : this.#unwrap(found, command);
+    if (reply === POSTPONED) postpone(meta, author);
     const bytes = replyBytes(reply, this.#replyBytesMax);
     // Only a reply that a session has kept can be so large. The client can request it again.
     if (bytes > this.#replyBytesMax && reply.kind !== "error") {
       // Otherwise each further retry in this commit would unpack it in vain.
       this.#replyBytesLeft = 0;
+      budget.countAsLarge();
       return errors.replyDeferred.reply();
     }
-    this.#replyBytesLeft -= bytes;
+    if (mayBeLarge && (bytes > ordinaryBytes || !budget.mayBeLarge)) budget.countAsLarge();
+    else this.#replyBytesLeft -= bytes;
     return reply;
   }
 
-  #unwrap(carrier: TableEntry, { words }: LoggedCommand): Reply {
+  #unwrap(carrier: TableEntry, { notAfter, words }: LoggedCommand): Reply {
     this.state.mark();
     const inner = carrier.unwrap!(this, words.slice(1));
     if ("kind" in inner) return inner;
     this.user = inner.user;
-    return this.#answer(inner);
+    // The author may have extended the time while the parts waited for large commands.
+    const isExtended = notAfter > inner.notAfter && inner.clientSignature === undefined;
+    const command = isExtended ? { ...inner, notAfter } : inner;
+    // The parts are gone, so the command must not be postponed.
+    return this.state.budget.apart(() => this.#answer(command));
   }
 
   #answer(command: LoggedCommand, found?: TableEntry): Reply {
@@ -197,10 +210,10 @@ export class Runner implements CommandContext {
   /** Clients choose the data and the functions that such a command meets. So it has limits, and they are no exception in the hook. */
   #callFromHook(words: readonly ByteString[], found: TableEntry | undefined): Reply {
     const { budget } = this.state;
-    return budget.apart(this.config.stepsPerCommand, () => {
+    return budget.apart(() => {
       this.#isHookCalling = false;
       this.innerReplyBytes = 0;
-      budget.beginCommand(words);
+      budget.beginCommand(words, this.state.stepLimits.ofCommand(this.user));
       try {
         return this.call(words, found);
       } catch (error) {
@@ -274,7 +287,8 @@ export class Runner implements CommandContext {
       if (command.flags.includes("no-multi")) throw errors.notNestable(command.name.toLowerCase());
       if (wasInScript && (command.runsScript === true || command.flags.includes("no-script")))
         throw errors.notFromScript();
-      return this.#run(command, words);
+      const reply = this.#run(command, words);
+      return this.state.dropsRecords ? copyOfReply(reply) : reply;
     } catch (error) {
       if (before !== undefined) this.state.rollback(before);
       this.messages.length = messages;
@@ -282,6 +296,7 @@ export class Runner implements CommandContext {
       budget.step(FAILURE_STEPS);
       return this.#replyTo(error, words);
     } finally {
+      if (before !== undefined) this.state.release(before);
       this.#depth--;
       this.#isInScript = wasInScript;
     }
@@ -295,6 +310,7 @@ export class Runner implements CommandContext {
       return this.state.budget.rehearse(run);
     } finally {
       this.state.rollback(before);
+      this.state.release(before);
       this.random.restore(chance);
       this.innerReplyBytes = innerReplyBytes;
       this.messages.length = messages;
@@ -343,8 +359,8 @@ export class Runner implements CommandContext {
   #attempt(located: readonly ByteString[], found?: TableEntry): Reply {
     const database = databaseOf(located[0]);
     const words = database === 0 ? located : located.slice(1);
-    const { budget } = this.state;
-    budget.beginCommand(words);
+    const { budget, stepLimits } = this.state;
+    budget.beginCommand(words, this.#query ? stepLimits.ofQuery(this.user) : stepLimits.ofCommand(this.user));
     const before = this.#beginCommand();
     const messages = this.messages.length;
     if (database !== 0) this.state.select(database);
@@ -354,6 +370,7 @@ export class Runner implements CommandContext {
     } catch (error) {
       this.state.rollback(before);
       this.messages.length = messages;
+      if (error instanceof OverBudget && !budget.mayBeLarge) return POSTPONED;
       return this.#replyTo(error, words);
     } finally {
       this.#isInScript = false;
@@ -384,7 +401,8 @@ export class Runner implements CommandContext {
     const bytes = replyBytes(reply, this.#replyBytesMax);
     // The reply of this command usually contains the replies of its nested commands. They are not counted twice.
     if (this.#depth > 0) this.innerReplyBytes = Math.max(this.innerReplyBytes, inner + bytes);
-    if (Math.max(bytes, this.innerReplyBytes) > this.#replyBytesMax) throw this.#replyTooLarge();
+    if (Math.max(bytes, this.innerReplyBytes) > this.#replyBytesMax)
+      throw new OverBudget(errors.replyTooLarge.reply(this.#replyBytesMax));
     // The digest of the commit covers the replies.
     if (this.#depth === 0) this.state.budget.readBytes(bytes);
     return reply;
@@ -395,15 +413,6 @@ export class Runner implements CommandContext {
     // SCAN and KEYS add changed headers to the digest. A replica survives a stack overflow in a query, and a script can call
     // them with little stack left. So the digest is updated here, where the stack is nearly empty.
     if (this.#query) runSteps(this.state.headers.record());
-  }
-
-  #replyTooLarge(): OverBudget {
-    const { replyBytesMax, replyBytesPerCommit } = this.config;
-    return new OverBudget(
-      this.#replyBytesMax === replyBytesMax
-        ? errors.replyTooLarge.reply(replyBytesMax)
-        : errors.commitRepliesTooLarge.reply(replyBytesPerCommit),
-    );
   }
 
   #checked(words: readonly ByteString[], command = this.find(words[0] ?? "")): TableEntry {

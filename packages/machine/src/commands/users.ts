@@ -6,6 +6,7 @@ import { permits, type User } from "../state/users.ts";
 import { word } from "./arguments.ts";
 import { type Arguments, type CommandFamily, NO_KEYS } from "./command.ts";
 import { errors } from "./errors.ts";
+import { stepLimitArgument } from "./step-limit.ts";
 
 /** Throws if no user can sign in and administer users. Called after a change, which is then undone. */
 function checkAdministered(state: State): void {
@@ -19,13 +20,22 @@ export type UserChange =
   | { readonly kind: "on" | "off" | "reset" | "nopasswords" | "notokens" }
   /** `at` is the position of the option among the words of the command. */
   | {
-      readonly kind: "password" | "hash" | "token" | "tokenhash" | "revoke" | "allow" | "deny";
+      readonly kind: "password" | "hash" | "token" | "tokenhash" | "revoke" | "allow" | "deny" | "steps";
       readonly at: number;
       readonly value: ByteString;
     };
 
 const ALONE: ReadonlySet<string> = new Set(["on", "off", "reset", "nopasswords", "notokens"]);
-const WITH_VALUE: ReadonlySet<string> = new Set(["password", "hash", "token", "tokenhash", "revoke", "allow", "deny"]);
+const WITH_VALUE: ReadonlySet<string> = new Set([
+  "password",
+  "hash",
+  "token",
+  "tokenhash",
+  "revoke",
+  "allow",
+  "deny",
+  "steps",
+]);
 
 /** Limit for passwords and for tokens of a user. A sign-in may have to check all of them. */
 const SECRETS_MAX = 8;
@@ -93,6 +103,9 @@ function changeUser(before: User, changes: readonly UserChange[], categories: Re
       case "deny":
         user = withCategory(user, change.kind, word(change.value), categories);
         break;
+      case "steps":
+        user = { ...user, stepsMax: stepLimitArgument(change.value) };
+        break;
     }
   }
   if (user.passwords.length > SECRETS_MAX || user.tokens.length > SECRETS_MAX)
@@ -102,7 +115,7 @@ function changeUser(before: User, changes: readonly UserChange[], categories: Re
 
 /** A new user cannot sign in, and may only run connection commands. */
 function newUser(name: ByteString): User {
-  return { name, enabled: true, passwords: [], tokens: [], allow: ["connection"], deny: [] };
+  return { name, enabled: true, passwords: [], tokens: [], allow: ["connection"], deny: [], stepsMax: 0 };
 }
 
 function checkTokenHash(hash: ByteString): void {
@@ -158,7 +171,8 @@ export const userCommands: CommandFamily = {
       arity: 2,
       flags: ["readonly", "no-multi", "admin", "when-diverged"],
       keys: NO_KEYS,
-      summary: "Returns the state, password and token hashes, and permissions of a user. Null if there is none.",
+      summary:
+        "Returns the state, password and token hashes, permissions and limit of steps of a user. Null if there is none.",
       syntax: "USER.GET name",
       examples: [
         { run: `USER.SET root HASH ${EXAMPLE_HASH} ALLOW all DENY dangerous`, reply: "OK" },
@@ -170,6 +184,7 @@ export const userCommands: CommandFamily = {
             ' 5) "tokens"\n 6) (empty array)',
             ' 7) "allow"\n 8) 1) "all"\n    2) "connection"',
             ' 9) "deny"\n10) 1) "dangerous"',
+            '11) "steps"\n12) (integer) 0',
           ].join("\n"),
         },
         { run: "USER.GET nobody", reply: "(nil)" },
@@ -180,7 +195,8 @@ export const userCommands: CommandFamily = {
         const lists = (["passwords", "tokens", "allow", "deny"] as const).map(
           (field) => [bulk(field), array(user[field].map(bulk))] as const,
         );
-        return { kind: "map", entries: [[bulk("state"), bulk(user.enabled ? "on" : "off")], ...lists] };
+        const steps = [bulk("steps"), integer(user.stepsMax)] as const;
+        return { kind: "map", entries: [[bulk("state"), bulk(user.enabled ? "on" : "off")], ...lists, steps] };
       },
     },
     {
@@ -233,9 +249,9 @@ export const userCommands: CommandFamily = {
       flags: ["write", "no-multi", "admin"],
       keys: NO_KEYS,
       summary:
-        "Creates or changes a user. Servers replace plain secrets by hashes before the command enters the log. DENY takes precedence over ALLOW. A new user can only run connection commands. The first user must be allowed to administer users.",
+        "Creates or changes a user. Servers replace plain secrets by hashes before the command enters the log. DENY takes precedence over ALLOW. STEPS limits the work of each command of the user; 0 selects the limit of the cluster. A new user can only run connection commands. The first user must be allowed to administer users.",
       syntax:
-        "USER.SET name [RESET] [ON | OFF] [NOPASSWORDS] [PASSWORD secret | HASH hash] ... [NOTOKENS] [TOKEN secret | TOKENHASH sha256] ... [REVOKE sha256] ... [ALLOW category] ... [DENY category] ...",
+        "USER.SET name [RESET] [ON | OFF] [NOPASSWORDS] [PASSWORD secret | HASH hash] ... [NOTOKENS] [TOKEN secret | TOKENHASH sha256] ... [REVOKE sha256] ... [ALLOW category] ... [DENY category] ... [STEPS limit]",
       examples: [
         { run: `USER.SET root HASH ${EXAMPLE_HASH} ALLOW all`, reply: "OK" },
         { run: `USER.SET ann HASH ${EXAMPLE_HASH} ALLOW read ALLOW lock DENY dangerous`, reply: "OK" },

@@ -1,6 +1,7 @@
 // The replies of commands, independent of the protocol. Servers encode them as RESP2, RESP3 or JSON. The kinds are
 // those of RESP3; where RESP2 differs, the kind says how.
 import { type ByteString, joined } from "../bytes/byte-string.ts";
+import { SMALL_RECORD_BYTES } from "../store/store.ts";
 
 export type Reply =
   /** A status in ASCII, such as OK. */
@@ -117,4 +118,12 @@ function sumBytes(replies: readonly Reply[], enough: number): number {
     if (bytes > enough) break;
   }
   return bytes;
+}
+
+/** An equal reply whose short strings are copies. V8 keeps a whole record in memory as long as a part of it is in use. */
+export function copyOfReply(reply: Reply): Reply {
+  if (reply.kind === "bulk") return reply.value.length > SMALL_RECORD_BYTES ? reply : bulk(` ${reply.value}`.slice(1));
+  if ("items" in reply) return { ...reply, items: reply.items.map(copyOfReply) };
+  if (!("entries" in reply)) return reply;
+  return { ...reply, entries: reply.entries.map(([key, value]) => [copyOfReply(key), copyOfReply(value)] as const) };
 }

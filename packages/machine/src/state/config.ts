@@ -1,6 +1,6 @@
 // Limits of the machine. They decide which commands are rejected, so they must be equal on all replicas. They are part
 // of the committed configuration.
-import { DEFAULT_LIMITS, invariant, type Limits } from "@quorate/core";
+import { DEFAULT_LIMITS, invariant, type Limits, WORDS_MAX } from "@quorate/core";
 
 export interface MachineConfig {
   /** Size of one command in the log. Commands that are larger than a block arrive in parts. */
@@ -19,15 +19,19 @@ export interface MachineConfig {
    * content.
    */
   readonly replyBytesMax: number;
-  /** Size of all replies of one commit. Above it, only short replies are returned. */
+  /** Size of all replies of one commit. Above it, commands with long replies are postponed. The large command has as much again. */
   readonly replyBytesPerCommit: number;
-  /** Work of one command. A step takes about half a microsecond: a written record is several steps. */
+  /** Work of one command, unless `STEPS.SET` has set it. A step takes about half a microsecond: a written record is several steps. */
   readonly stepsPerCommand: number;
-  /** Work of the commands of one commit. The replica serves others between two commands, but later commits have to wait. */
-  readonly stepsPerCommit: number;
+  /** The same in Byzantine mode. */
+  readonly stepsPerByzantineCommand: number;
   /** The same for a query, which keeps only one replica busy. */
   readonly stepsPerQuery: number;
-  /** Size of the records that the commands of one commit write. */
+  /** Work of the commands of one commit, besides its large command. Later commits have to wait for it. */
+  readonly stepsPerCommit: number;
+  /** Memory of the records that one command writes, and of the small ones that it reads. */
+  readonly recordBytesPerCommand: number;
+  /** The same for the commands of one commit, besides its large command. */
   readonly writtenBytesPerCommit: number;
   /** Size of the different large records that the commands of one commit, or one query, read. */
   readonly readBytesPerCommit: number;
@@ -65,13 +69,15 @@ export const DEFAULT_CONFIG: MachineConfig = {
   partBytesMax: 64 * 1024 * 1024,
   keyBytesMax: 1024,
   valueBytesMax: DEFAULT_LIMITS.valueBytesMax,
-  argumentsMax: 128 * 1024,
-  transactionCommandsMax: 65_536,
+  argumentsMax: WORDS_MAX,
+  transactionCommandsMax: 128 * 1024,
   replyBytesMax: 64 * 1024 * 1024,
   replyBytesPerCommit: 32 * 1024 * 1024,
-  stepsPerCommand: 200_000,
+  stepsPerCommand: 5_000_000,
+  stepsPerByzantineCommand: 200_000,
+  stepsPerQuery: 5_000_000,
   stepsPerCommit: 1_000_000,
-  stepsPerQuery: 1_000_000,
+  recordBytesPerCommand: 160 * 1024 * 1024,
   writtenBytesPerCommit: 16 * 1024 * 1024,
   readBytesPerCommit: 64 * 1024 * 1024,
   reclaimPerCommit: 128,
@@ -100,9 +106,8 @@ export function configOf({ valueBytesMax }: Pick<Limits, "valueBytesMax">): Mach
     commandBytesMax: scaled(base.commandBytesMax),
     partBytesMax: scaled(base.partBytesMax),
     writtenBytesPerCommit: scaled(base.writtenBytesPerCommit),
-    stepsPerCommand: scaled(base.stepsPerCommand),
+    stepsPerByzantineCommand: scaled(base.stepsPerByzantineCommand),
     stepsPerCommit: scaled(base.stepsPerCommit),
-    stepsPerQuery: scaled(base.stepsPerQuery),
     readBytesPerCommit: base.readBytesPerCommit + extraBytes,
     replyBytesMax: base.replyBytesMax + extraBytes,
     replyBytesPerCommit: base.replyBytesPerCommit + extraBytes,

@@ -13,6 +13,7 @@ import type { EntryHash } from "../digest/digester.ts";
 import type { Digests } from "../digest/digests.ts";
 import { runSteps } from "../steps.ts";
 import type { Batch } from "../store/batch.ts";
+import { UndoLog } from "../store/undo-log.ts";
 import type { Budget } from "./budget.ts";
 import { packTree, type TreeState, unpackTree } from "./counted-index.ts";
 import { headerKey } from "./layout.ts";
@@ -92,8 +93,10 @@ export class Headers {
   /** How often `use` was called. */
   renewals = 0;
   /** The headers changed since the mark, and their previous entries. */
-  readonly #undoHeaders: Header[] = [];
-  readonly #undoEntries: (KeyEntry | undefined)[] = [];
+  readonly undo: UndoLog<Header, KeyEntry | undefined> = new UndoLog(({ key }, entry) => {
+    this.#budget.free(key.length + contentBytes(entry));
+    return true;
+  });
 
   constructor(batch: Batch, digests: Digests, budget: Budget, keyspace: number, bytesMax: number, keyBytesMax: number) {
     this.#batch = batch;
@@ -115,17 +118,19 @@ export class Headers {
 
   get(key: ByteString): KeyEntry | undefined {
     this.#budget.step();
-    return key.length > this.#keyBytesMax ? undefined : this.#find(key).entry;
+    if (key.length > this.#keyBytesMax) return undefined;
+    const header = this.#find(key);
+    this.#budget.load(header, contentBytes(header.entry));
+    return header.entry;
   }
 
   set(key: ByteString, entry: KeyEntry | undefined): void {
     // The record is written after the command, when the batch can no longer refuse it.
     if (key.length > this.#keyBytesMax) throw errors.keyTooLong(this.#keyBytesMax);
     const bytes = contentBytes(entry);
-    this.#budget.write(key.length + bytes);
     const header = this.#find(key);
-    this.#undoHeaders.push(header);
-    this.#undoEntries.push(header.entry);
+    this.#budget.write(key.length + bytes, this.undo.isRewrite(header));
+    this.undo.add(header, header.entry);
     const growth = bytes - contentBytes(header.entry);
     this.#youngBytes += growth;
     this.changedBytes += header.isChanged ? growth : key.length + bytes;
@@ -133,19 +138,15 @@ export class Headers {
   }
 
   mark(): void {
-    while (this.#undoHeaders.pop() !== undefined) this.#undoEntries.pop();
-  }
-
-  get savepoint(): number {
-    return this.#undoHeaders.length;
+    this.undo.clear();
   }
 
   rollback(savepoint: number): void {
-    while (this.#undoHeaders.length > savepoint) this.#replace(this.#undoHeaders.pop()!, this.#undoEntries.pop());
+    this.undo.rollback(savepoint, this.#replace);
   }
 
   changesSince(savepoint: number): readonly (readonly [ByteString, KeyEntry | undefined])[] {
-    return [...new Set(this.#undoHeaders.slice(savepoint))].map(({ key, entry }) => [key, entry]);
+    return this.undo.keysSince(savepoint).map(({ key, entry }) => [key, entry]);
   }
 
   /** Writes the changed headers to the batch. Undoing a command does not undo this, but changes the headers again. */
@@ -220,12 +221,12 @@ export class Headers {
     return { keyspace: this.#keyspace, key, entry, recorded: entry, hash: undefined, isChanged: false };
   }
 
-  #replace(header: Header, entry: KeyEntry | undefined): void {
+  readonly #replace = (header: Header, entry: KeyEntry | undefined): void => {
     header.entry = entry;
     if (header.isChanged) return;
     header.isChanged = true;
     this.#changed.push(header);
-  }
+  };
 }
 
 /** Size of the value, or of the roots of the collection. */

@@ -20,7 +20,9 @@ export class LimitedBatch extends Batch {
   override get(key: ByteString): ByteString | undefined {
     this.#budget.step(READ_STEPS);
     const record = super.get(key);
-    if (record !== undefined && record.length > SMALL_RECORD_BYTES) this.#budget.readOnce(key, record.length);
+    if (record === undefined) return undefined;
+    if (record.length > SMALL_RECORD_BYTES) this.#budget.readOnce(key, record.length);
+    else this.#budget.load(key, record.length);
     return record;
   }
 
@@ -29,18 +31,29 @@ export class LimitedBatch extends Batch {
     const bytesMax = range.bytesMax ?? this.#budget.readBytesLeft + SMALL_RECORD_BYTES * range.limit + 1;
     const entries = super.range({ ...range, bytesMax });
     this.#budget.step(READ_STEPS + RANGE_STEPS * entries.length);
-    for (const [key, { length }] of entries) if (length > SMALL_RECORD_BYTES) this.#budget.read(key, length);
+    for (const [key, { length }] of entries) {
+      if (length > SMALL_RECORD_BYTES) this.#budget.read(key, length);
+      else this.#budget.load(key, length);
+    }
     return entries;
   }
 
   override put(key: ByteString, value: ByteString): void {
-    this.#budget.write(key.length + value.length);
+    this.#budget.write(key.length + value.length, value.length <= SMALL_RECORD_BYTES && this.undo.isRewrite(key));
     super.put(key, value);
   }
 
   override delete(key: ByteString): void {
     this.#budget.step(DELETE_STEPS);
     super.delete(key);
+  }
+
+  /** A large record stays counted: short parts of it can keep it in memory. */
+  protected override tryDrop(key: ByteString, value: ByteString | undefined): boolean {
+    if (value === undefined) return true;
+    if (value.length > SMALL_RECORD_BYTES) return false;
+    this.#budget.free(key.length + value.length);
+    return true;
   }
 
   protected override replacedBytes(key: ByteString): number {

@@ -24,6 +24,7 @@ const FIELDS = [
   "evictionPolicy",
   "evictedCount",
   "isFull",
+  "stepsMax",
   ...DATABASE_FIELDS,
 ] as const;
 
@@ -63,6 +64,10 @@ export interface Meta extends Database {
   evictedCount: number;
   /** 1: the data exceeds the limit, and no key may be removed. Commands that add data are refused. */
   isFull: number;
+  /** The steps that one command may use; 0: the default. */
+  stepsMax: number;
+  /** The members whose commands are postponed. */
+  postponedAuthors: readonly number[];
 }
 
 function newMeta(): Meta {
@@ -89,6 +94,8 @@ function newMeta(): Meta {
     evictionPolicy: 0,
     evictedCount: 0,
     isFull: 0,
+    stepsMax: 0,
+    postponedAuthors: [],
   };
 }
 
@@ -122,6 +129,8 @@ export function copyMeta(meta: Meta): Meta {
     evictionPolicy: meta.evictionPolicy,
     evictedCount: meta.evictedCount,
     isFull: meta.isFull,
+    stepsMax: meta.stepsMax,
+    postponedAuthors: meta.postponedAuthors,
   };
 }
 
@@ -130,7 +139,8 @@ export function packMeta(meta: Meta): ByteString {
   const others = [...meta.databases].map(
     ([number, database]) => varint(number) + DATABASE_FIELDS.map((field) => varint(database[field])).join(""),
   );
-  return FIELDS.map((field) => varint(meta[field])).join("") + varint(others.length) + others.join("");
+  const numbers = [...FIELDS.map((field) => meta[field]), meta.postponedAuthors.length, ...meta.postponedAuthors];
+  return numbers.map(varint).join("") + varint(others.length) + others.join("");
 }
 
 export function unpackMeta(record: ByteString | undefined): Meta {
@@ -138,6 +148,7 @@ export function unpackMeta(record: ByteString | undefined): Meta {
   if (record === undefined) return meta;
   const unpacker = new Unpacker(record);
   for (const field of FIELDS) meta[field] = unpacker.varint();
+  meta.postponedAuthors = Array.from({ length: unpacker.varint() }, () => unpacker.varint());
   const databases = new Map<number, Database>();
   for (let left = unpacker.varint(); left > 0; left--) {
     const number = unpacker.varint();

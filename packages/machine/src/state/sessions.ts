@@ -13,11 +13,13 @@ import { errors } from "../commands/errors.ts";
 import { packReply, unpackReply, type VisitValue } from "../reply/pack-reply.ts";
 import type { ErrorReply, Reply } from "../reply/reply.ts";
 import type { Batch } from "../store/batch.ts";
+import type { Budget } from "./budget.ts";
 import type { MachineConfig } from "./config.ts";
 import type { Deadlines } from "./deadlines.ts";
 import type { Garbage } from "./garbage.ts";
 import { endOf } from "./layout.ts";
 import type { Meta } from "./meta.ts";
+import { POSTPONED } from "./postponed.ts";
 import type { Quotas } from "./quotas.ts";
 
 export interface Session {
@@ -42,6 +44,7 @@ export type Outcome = { readonly kind: "applied" | "rejected"; readonly reply: R
 
 interface SessionParts {
   readonly batch: Batch;
+  readonly budget: Budget;
   readonly meta: Meta;
   readonly deadlines: Deadlines;
   readonly garbage: Garbage;
@@ -123,7 +126,7 @@ export class Sessions {
   /**
    * Runs a numbered command unless its reply is known. `isLate` means that the command's `notAfter` has passed: it is
    * rejected. A command that returns an error counts as applied, and the error is its reply. A known reply above
-   * `replyBytesMax` is deferred.
+   * `replyBytesMax` is deferred. A postponed command keeps its number free.
    */
   run(
     { id: text, sequence, acknowledgedUpTo }: Numbering,
@@ -136,9 +139,13 @@ export class Sessions {
     const session = this.read(id);
     if (session === undefined) return errors.sessionEnded.reply();
     if (sequence <= session.acknowledged) return errors.staleSequence.reply(sequence);
-    const known = this.#state.batch.get(outcomeKey(id, sequence));
-    if (known !== undefined)
+    const { batch, budget } = this.#state;
+    if (budget.hasReadAll) return POSTPONED;
+    const known = batch.get(outcomeKey(id, sequence));
+    if (known !== undefined) {
+      budget.readOutside(known.length);
       return known.length > replyBytesMax ? errors.replyDeferred.reply() : unpackReply(known.slice(1));
+    }
     const { sessionReplyBytesMax } = this.#state.config;
     const acknowledged = this.#acknowledge(id, session, Math.min(acknowledgedUpTo, sequence - 1));
     const beyond = this.windowError(acknowledged, sequence);
@@ -146,6 +153,7 @@ export class Sessions {
     if (acknowledged.replyBytes > sessionReplyBytesMax)
       return errors.unacknowledgedReplies.reply(acknowledged.replyBytes);
     const reply = isLate ? errors.commandExpired.reply() : run();
+    if (reply === POSTPONED) return reply;
     // The command may have closed this session or resolved another of its numbers.
     const after = this.read(id);
     if (after !== undefined) this.#keep(id, after, sequence, isLate ? REJECTED : APPLIED, reply, start);
@@ -160,13 +168,14 @@ export class Sessions {
 
   #acknowledge(id: ByteString, session: Session, upTo: number): Session {
     if (upTo <= session.acknowledged) return session;
-    const { batch, config } = this.#state;
+    const { batch, budget, config } = this.#state;
     let { replyBytes } = session;
     const from = outcomeKey(id, session.acknowledged + 1);
     // Only numbers inside the window have records.
     const limit = config.sessionWindow + 1;
     for (const [key, record] of batch.range({ from, to: outcomeKey(id, upTo + 1), limit })) {
       batch.delete(key);
+      budget.readOutside(record.length);
       replyBytes -= record.length;
     }
     const acknowledged = { ...session, acknowledged: upTo, replyBytes };

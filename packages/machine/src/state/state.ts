@@ -20,6 +20,7 @@ import { Parts } from "./parts.ts";
 import { Quotas } from "./quotas.ts";
 import { Scripts } from "./scripts.ts";
 import { Sessions } from "./sessions.ts";
+import { StepLimits } from "./step-limits.ts";
 import { forgetSearchedNodes } from "./tree-node.ts";
 import { Users } from "./users.ts";
 
@@ -33,6 +34,9 @@ const FLUSHED_BYTES_PER_STEP = 1024 * 1024;
 export interface Savepoint {
   readonly batch: BatchSavepoint;
   readonly headers: number;
+  /** The positions of the savepoint around this one. */
+  readonly outerBatch: BatchSavepoint;
+  readonly outerHeaders: number;
   readonly log: number;
   readonly meta: Meta;
   readonly renewals: number;
@@ -53,12 +57,15 @@ export class State {
   readonly users: Users;
   readonly scripts: Scripts;
   readonly parts: Parts;
+  readonly stepLimits: StepLimits;
   readonly config: MachineConfig;
+  readonly isByzantine: boolean;
   readonly #store: Store;
   readonly #records: RecordCache;
 
   /** `cacheBytes` limits the memory for records that the store also has. */
-  constructor(store: Store, digests: Digests, config: MachineConfig, cacheBytes: number) {
+  constructor(store: Store, digests: Digests, config: MachineConfig, cacheBytes: number, isByzantine = false) {
+    this.isByzantine = isByzantine;
     this.config = config;
     this.#store = store;
     this.digests = digests;
@@ -83,6 +90,7 @@ export class State {
     this.users = new Users(this.batch);
     this.scripts = new Scripts(this);
     this.parts = new Parts(this);
+    this.stepLimits = new StepLimits(this);
   }
 
   /** Makes all changes so far permanent and returns a savepoint. */
@@ -92,11 +100,13 @@ export class State {
     return this.savepoint();
   }
 
-  /** The current state. It is valid until the next `mark`. */
+  /** The current state. It is valid until its `release`, or the next `mark`. */
   savepoint(): Savepoint {
     return {
-      batch: this.batch.savepoint,
-      headers: this.headers.savepoint,
+      outerBatch: this.batch.undo.floor,
+      outerHeaders: this.headers.undo.floor,
+      batch: this.batch.save(),
+      headers: this.headers.undo.save(),
       log: this.log.savepoint,
       meta: copyMeta(this.meta),
       renewals: this.headers.renewals,
@@ -104,7 +114,7 @@ export class State {
   }
 
   rollback({ batch, headers, log, meta, renewals }: Savepoint): void {
-    if (this.batch.savepoint > batch) this.deadlines.rollback();
+    if (this.batch.undo.length > batch) this.deadlines.rollback();
     this.batch.rollback(batch);
     this.headers.rollback(headers);
     this.log.rollback(log);
@@ -112,6 +122,17 @@ export class State {
     Object.assign(this.meta, meta);
     if (database !== meta.database) this.headers.select(meta.database, meta.keyspace);
     if (this.headers.renewals !== renewals) this.headers.use(meta.keyspace);
+  }
+
+  /** The savepoint is no longer needed. */
+  release({ batch, headers, outerBatch, outerHeaders }: Savepoint): void {
+    this.batch.undo.release(batch, outerBatch);
+    this.headers.undo.release(headers, outerHeaders);
+  }
+
+  /** Whether the budget no longer counts the records that the current command has replaced. */
+  get dropsRecords(): boolean {
+    return this.batch.undo.isLong || this.headers.undo.isLong;
   }
 
   /** Chooses the database for `keys`. */

@@ -2,8 +2,10 @@
 import type { Millis } from "@quorate/core";
 import { type ByteString, textOf, utf8 } from "../bytes/byte-string.ts";
 import { sized, Unpacker, varint } from "../bytes/packing.ts";
+import { payloadBytes } from "../commands/sizes.ts";
 import type { Reply } from "../reply/reply.ts";
 import { endOf } from "./layout.ts";
+import { POSTPONED } from "./postponed.ts";
 import type { State } from "./state.ts";
 
 interface Timer {
@@ -67,6 +69,12 @@ export function processTimerDeadline(state: State, run: RunTimer, name: ByteStri
   if (timer === undefined || timer.at !== at) return;
   state.batch.delete(`i${name}`);
   state.quotas.add("timer", timer.user, -1);
-  const reply = run([...timer.words], timer.user);
-  state.log.record(reply.kind === "error" ? "timer_failed" : "timer", name, "changed");
+  const words = [...timer.words];
+  state.budget.readOutside(payloadBytes(words));
+  const reply = run(words, timer.user);
+  if (reply === POSTPONED) {
+    setTimer(state, name, timer);
+    // Later timers must not overtake this one.
+    state.budget.countAsLarge();
+  } else state.log.record(reply.kind === "error" ? "timer_failed" : "timer", name, "changed");
 }

@@ -20,6 +20,8 @@ export interface User {
   readonly allow: readonly ByteString[];
   /** Denied categories. They take precedence over `allow`. */
   readonly deny: readonly ByteString[];
+  /** The steps that one command may use, if the cluster allows more; 0: no limit of its own. */
+  readonly stepsMax: number;
 }
 
 /** Stands for every category. */
@@ -44,6 +46,8 @@ export class Users {
   readonly #batch: Batch;
   /** For `allows`, by name. An entry is valid while its record is the current one. */
   readonly #decoded = new ByteMap<{ readonly key: ByteString; readonly record: ByteString; readonly user: User }>();
+  /** The last result of `stepsMax`. */
+  readonly #last: { name: string | undefined; stepsMax: number } = { name: undefined, stepsMax: 0 };
 
   constructor(batch: Batch) {
     this.#batch = batch;
@@ -65,12 +69,28 @@ export class Users {
    * has the same budget with every user.
    */
   allows(name: string, categories: readonly string[]): boolean {
+    const user = this.#peek(name);
+    if (user === undefined) return this.#batch.peek(REVISION) === undefined;
+    return user.enabled && permits(user, categories);
+  }
+
+  /** Only between commands: undoing a change does not reset the remembered result. */
+  stepsMax(name: string): number {
+    const last = this.#last;
+    if (last.name !== name) {
+      last.name = name;
+      last.stepsMax = this.#peek(name)?.stepsMax ?? 0;
+    }
+    return last.stepsMax;
+  }
+
+  #peek(name: string): User | undefined {
     let known = this.#decoded.get(name);
     const key = known?.key ?? NAMES + utf8(name);
     const record = this.#batch.peek(key);
-    if (record === undefined) return this.#batch.peek(REVISION) === undefined;
+    if (record === undefined) return undefined;
     if (known?.record !== record) this.#decoded.set(name, (known = { key, record, user: unpackUser(name, record) }));
-    return known.user.enabled && permits(known.user, categories);
+    return known.user;
   }
 
   /** Up to `limit` users, in order of name. */
@@ -103,19 +123,20 @@ export class Users {
   }
 
   #changed(): void {
+    this.#last.name = undefined;
     this.#batch.put(REVISION, varint(this.revision + 1));
   }
 }
 
-function packUser({ enabled, passwords, tokens, allow, deny }: User): ByteString {
-  return varint(enabled ? 1 : 0) + [passwords, tokens, allow, deny].map(packList).join("");
+function packUser({ enabled, passwords, tokens, allow, deny, stepsMax }: User): ByteString {
+  return varint(enabled ? 1 : 0) + [passwords, tokens, allow, deny].map(packList).join("") + varint(stepsMax);
 }
 
 function unpackUser(name: ByteString, record: ByteString): User {
   const from = new Unpacker(record);
   const enabled = from.varint() === 1;
   const list = (): ByteString[] => Array.from({ length: from.varint() }, () => from.sized());
-  return { name, enabled, passwords: list(), tokens: list(), allow: list(), deny: list() };
+  return { name, enabled, passwords: list(), tokens: list(), allow: list(), deny: list(), stepsMax: from.varint() };
 }
 
 function packList(items: readonly ByteString[]): ByteString {

@@ -6,6 +6,7 @@ import type { ByteString } from "../bytes/byte-string.ts";
 import { errors } from "../commands/errors.ts";
 import { type ByteTree, byteTree, treeRange } from "./byte-tree.ts";
 import { type Entry, isFullPage, type Range, STORE_KEY_BYTES_MAX, type StoreReader, type Write } from "./store.ts";
+import { UndoLog } from "./undo-log.ts";
 
 type Pending = ByteString | undefined;
 /** As `Pending`, for maps and trees, in which undefined is a key without a write: null is a deleted key. */
@@ -23,8 +24,9 @@ export class Batch implements StoreReader {
   readonly #base: StoreReader;
   #pending = new Map<ByteString, Written>();
   /** The keys written since the mark, and their previous values in `#pending`. */
-  readonly #undoKeys: ByteString[] = [];
-  readonly #undoValues: (Written | undefined)[] = [];
+  readonly undo: UndoLog<ByteString, Written | undefined> = new UndoLog((key, value) =>
+    this.tryDrop(key, value ?? undefined),
+  );
   /**
    * The writes in key order, by the first character of their keys, which is the kind of record. A tree is created by the
    * first read of a range of its kind, because keeping it costs more than the write itself.
@@ -94,31 +96,30 @@ export class Batch implements StoreReader {
 
   /** Makes all changes so far permanent. */
   mark(): void {
-    // Setting the length to 0 would free the memory of the arrays, and the next command would allocate it again.
-    while (this.#undoKeys.pop() !== undefined) this.#undoValues.pop();
+    this.undo.clear();
   }
 
   /** The position for `rollback`, valid until the next mark. */
-  get savepoint(): BatchSavepoint {
-    return this.#undoKeys.length;
+  save(): BatchSavepoint {
+    return this.undo.save();
   }
 
   /** Undoes all writes after a savepoint, or after the last mark. */
   rollback(savepoint: BatchSavepoint = 0): void {
-    while (this.#undoKeys.length > savepoint) {
-      const key = this.#undoKeys.pop()!;
-      const previous = this.#undoValues.pop();
-      this.#beginAt(key);
-      if (previous === undefined) {
-        this.#pending.delete(key);
-        this.#ordered.get(key[0]!)?.delete(key);
-      } else this.set(key, previous ?? undefined);
-    }
+    this.undo.rollback(savepoint, this.#restore);
   }
+
+  readonly #restore = (key: ByteString, previous: Written | undefined): void => {
+    this.#beginAt(key);
+    if (previous === undefined) {
+      this.#pending.delete(key);
+      this.#ordered.get(key[0]!)?.delete(key);
+    } else this.set(key, previous ?? undefined);
+  };
 
   /** The keys written since a savepoint, with their current values. */
   writesSince(savepoint: BatchSavepoint): Write[] {
-    return [...new Set(this.#undoKeys.slice(savepoint))].map((key) => [key, this.#pending.get(key) ?? undefined]);
+    return this.undo.keysSince(savepoint).map((key) => [key, this.#pending.get(key) ?? undefined]);
   }
 
   /** All writes, one per key, in the order of the first write. */
@@ -148,9 +149,13 @@ export class Batch implements StoreReader {
     const previous = this.#pending.get(key);
     this.bytes += Math.max(0, (value?.length ?? 0) - (previous?.length ?? 0));
     if (previous === undefined) this.bytes += this.replacedBytes(key);
-    this.#undoKeys.push(key);
-    this.#undoValues.push(previous);
+    this.undo.add(key, previous);
     this.set(key, value);
+  }
+
+  /** Whether the undo log may forget a value that the current command has written and replaced. */
+  protected tryDrop(_key: ByteString, _value: Pending): boolean {
+    return true;
   }
 
   /** The size of a record of the base, if it is known to be large. */

@@ -14,7 +14,7 @@ import { filling, LegalCommands, type Words } from "../../../../services/redis/t
 
 const RUN_MS = Number(process.env["LEGAL_COMMANDS_MINUTES"] ?? scaled({ small: 0, all: 0.5, long: 60 })) * 60_000;
 const MEMBERS = scaled({ small: 0, all: 5000, long: 20_000 });
-const HEAP_MIB = 256;
+const HEAP_MIB = 512;
 const ATTACKERS = 3;
 const WRITERS = 4;
 /** The attackers use database 0, and may empty it. */

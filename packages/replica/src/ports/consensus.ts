@@ -23,8 +23,15 @@ import {
   type Runtime,
   type Start,
 } from "@quorate/engine";
-import { byteString, type Machine, type Reply } from "@quorate/machine";
-import type { Log, Outcome, RefusalReason, Submission, Words } from "@quorate/server";
+import { byteString, type Machine, POSTPONED, type Reply } from "@quorate/machine";
+import {
+  type Log,
+  type Outcome,
+  type RefusalReason,
+  Resubmissions,
+  type Submission,
+  type Words,
+} from "@quorate/server";
 import type { BlockLog } from "../disk/log/block-log.ts";
 import type { LmdbStore } from "../disk/state/index.ts";
 import type { InstanceOptions } from "../instance-options.ts";
@@ -34,6 +41,7 @@ import { DivergenceError } from "./divergence.ts";
 import { DiskLog, MemoryLog } from "./log.ts";
 import { NodeLoop } from "./loop.ts";
 import { type CommandTicket, machineHooks, type ReplicaHooks } from "./machine.ts";
+import { Pauses } from "./pauses.ts";
 import { Reads } from "./reads.ts";
 import { type ConsensusStatus, readinessOf, type Standing, statusOf, waitingOf } from "./status.ts";
 
@@ -67,6 +75,7 @@ const GRAPH_ROUNDS = 60;
 interface ClientCommandOptions extends Pick<InstanceOptions, "clock" | "observer"> {
   /** Why the replica refuses commands now. */
   readonly refusal: () => Outcome;
+  readonly resubmissions: Resubmissions;
 }
 
 /** Orders the commands of clients, and answers their reads. Every `answer` is called once. */
@@ -77,6 +86,7 @@ export class Consensus {
   readonly #machine: MachineAdapter<Reply>;
   readonly #loop: NodeLoop;
   readonly #reads: Reads;
+  readonly #pauses: Pauses;
   readonly #pending: ClientCommandOptions;
   /** A Byzantine member can cause some marks without end. */
   readonly #marks: Log;
@@ -94,11 +104,19 @@ export class Consensus {
     this.#options = options;
     this.#marks = limitLines(options.log);
     this.#heardAt = engine.committee.members.map(() => clock.monotonic());
-    this.#pending = { clock, observer, refusal: this.#refusal };
+    this.#pauses = new Pauses(clock.monotonic);
+    const resubmissions = new Resubmissions({
+      send: (submission, answer) => this.#send(submission, answer),
+      now: clock.monotonic,
+      pausedMs: (withinMs) => this.pausedMs(withinMs),
+    });
+    this.#pending = { clock, observer, refusal: this.#refusal, resubmissions };
+    machine.onLongCommand = () => this.#beginPause();
     this.#loop = new NodeLoop(clock, this.#turn);
     this.#hooks = machineHooks({
       ...options,
       applied: (index) => {
+        this.#pauses.end();
         this.#reads.applied();
         onCommit(index);
       },
@@ -165,17 +183,37 @@ export class Consensus {
 
   /** Whether commands or reads wait for an answer. */
   get isWaiting(): boolean {
-    return this.#reads.size > 0 || this.#runtime.status().waitingBytes > 0;
+    return this.#reads.size > 0 || this.#pending.resubmissions.isWaiting || this.#runtime.status().waitingBytes > 0;
   }
 
-  submit({ words, notAfter, user, session, clientSignature }: Submission, answer: (outcome: Outcome) => void): void {
+  pausedMs(withinMs: Millis): Millis {
+    return this.#pauses.within(withinMs);
+  }
+
+  /** Runs inside a long command. The pause lasts until the end of its commit, or of its query. */
+  #beginPause(): void {
+    const { machine, observer, transport } = this.#options;
+    observer.ranLong();
+    transport.announcePause?.();
+    this.#pauses.begin();
+    setImmediate(() => {
+      if (!machine.isApplying) this.#pauses.end();
+    });
+  }
+
+  submit(submission: Submission, answer: (outcome: Outcome) => void): void {
+    this.#pending.resubmissions.submit(submission, answer);
+  }
+
+  #send(submission: Submission, answer: (outcome: Outcome) => void): void {
+    const { words, notAfter, user, session, clientSignature } = submission;
     const command = { words, notAfter, user, session, clientSignature };
     const refused = checkCommand(command);
     if (refused !== undefined) {
       answer({ kind: "refused", reason: refused.code === "too-large" ? "too-large" : "bad-command" });
       return;
     }
-    const ticket = new ClientCommand(this.#pending, answer);
+    const ticket = new ClientCommand(this.#pending, submission, answer);
     const { commands } = this.#runtime;
     const bytesMax = commandBytesMax(command);
     if (bytesMax > commands.bytesMax) {
@@ -263,6 +301,7 @@ export class Consensus {
     clearInterval(this.#checking);
     this.#loop.stop();
     this.#runtime.stop();
+    this.#pending.resubmissions.refuse("stopping");
     this.#reads.stop();
     this.#begun();
   }
@@ -307,17 +346,23 @@ export class Consensus {
 /** A command of a client until it is answered. */
 class ClientCommand implements CommandTicket {
   readonly #options: ClientCommandOptions;
+  readonly #submission: Submission;
   readonly #answer: (outcome: Outcome) => void;
   readonly #since: Millis;
 
-  constructor(options: ClientCommandOptions, answer: (outcome: Outcome) => void) {
+  constructor(options: ClientCommandOptions, submission: Submission, answer: (outcome: Outcome) => void) {
+    this.#submission = submission;
     this.#options = options;
     this.#answer = answer;
     this.#since = options.clock.monotonic();
   }
 
   reply(reply: Reply, index: CommitIndex, block: BlockRef): void {
-    this.#finish({ kind: "reply", reply, index, block });
+    if (reply !== POSTPONED) this.#finish({ kind: "reply", reply, index, block });
+    else {
+      this.#options.observer.postponed();
+      this.#options.resubmissions.postponed(this.#submission, this.#answer, this.#since);
+    }
   }
 
   fail(outcome: "not-applied" | "unknown"): void {

@@ -43,6 +43,11 @@ export function consensusMetrics({ counter, counterOf, histogram }: Instruments)
   );
   const reads = byOutcome("reads_total", "Linearizable reads of this replica's clients, by outcome.");
   const reading = histogram("read_seconds", "Time from a read's arrival to its reply.", LATENCY_BUCKETS);
+  const long = counter("long_commands_total", "Commands and reads that used more than 100,000 steps.");
+  const postponed = counter(
+    "postponed_commands_total",
+    "Times that the replica submitted a command again, because a commit had no room for it or an earlier one.",
+  );
   const divergence = counter(
     "divergence_total",
     "Times that the replica stopped, because other members have another log or state.",
@@ -64,6 +69,8 @@ export function consensusMetrics({ counter, counterOf, histogram }: Instruments)
       reads[kind] += 1;
       if (kind === "reply") reading.observe(tookMs / 1000);
     },
+    ranLong: () => long.inc(),
+    postponed: () => postponed.inc(),
     diverged: () => divergence.inc(),
   };
 }

@@ -9,6 +9,10 @@ export interface ReplicaObserver {
   answered(kind: Outcome["kind"], tookMs: number): void;
   /** A linearizable read of an own client was answered. */
   read(kind: Outcome["kind"], tookMs: number): void;
+  /** A command or query has become long. */
+  ranLong(): void;
+  /** A command of an own client was postponed. */
+  postponed(): void;
   /** The log or the state differs from that of other members. */
   diverged(): void;
 }
@@ -19,5 +23,7 @@ export const NO_OBSERVER: ReplicaObserver = {
   committed() {},
   answered() {},
   read() {},
+  ranLong() {},
+  postponed() {},
   diverged() {},
 };

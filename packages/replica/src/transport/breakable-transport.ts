@@ -59,6 +59,10 @@ export class BreakableTransport implements Transport {
     this.#transport?.flush();
   }
 
+  announcePause(): void {
+    this.#transport?.announcePause?.();
+  }
+
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#changing;

@@ -4,6 +4,7 @@
 
 import { type AuthorIndex, FRAME_BYTES_MAX } from "@quorate/core";
 import type { Channel } from "@quorate/engine";
+import { PAUSE_MS_MAX } from "@quorate/server";
 import type { LinkEnd, PeerCounters } from "./facts.ts";
 import { LENGTH_BYTES } from "./frame-reader.ts";
 import type { Wire } from "./wire.ts";
@@ -101,7 +102,11 @@ export class Link {
     if (blocks?.backlogBytes === 0) bulk?.flush();
   }
 
-  /** Sends keep-alives, and ends the link if the peer is silent. */
+  announcePause(): void {
+    for (const wire of Object.values(this.#wires)) wire.announcePause();
+  }
+
+  /** Sends keep-alives, and ends the link if the peer is silent and has announced no pause. */
   tick(
     now: number,
     times: { readonly keepAliveMs: number; readonly silenceMs: number; readonly handshakeMs: number },
@@ -110,7 +115,10 @@ export class Link {
       if (now - this.#createdAt > times.handshakeMs) this.end("timeout", "the second connection did not arrive");
       return;
     }
-    for (const wire of Object.values(this.#wires)) {
+    const wires = Object.values(this.#wires);
+    const isPaused = wires.some(({ peerPausedAt }) => peerPausedAt !== undefined && now - peerPausedAt < PAUSE_MS_MAX);
+    for (const wire of wires) {
+      if (isPaused) wire.receivedAt = now;
       // Half an interval, so that an early timer does not skip a keep-alive.
       wire.keepAlive(now - times.keepAliveMs / 2);
       if (now - wire.receivedAt > times.silenceMs) {

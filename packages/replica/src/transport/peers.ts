@@ -52,6 +52,7 @@ export class LinkedPeers implements Peers {
     return {
       send: (to, channel, frame) => transport.send(to, channel, frame),
       flush: () => transport.flush(),
+      announcePause: () => transport.announcePause?.(),
       open: (events) =>
         transport.open({
           up: (member, isLoopback) => {

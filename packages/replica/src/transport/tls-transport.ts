@@ -172,6 +172,10 @@ class Links implements TlsTransport {
     this.#unflushed.clear();
   }
 
+  announcePause(): void {
+    for (const link of this.#reported) link?.announcePause();
+  }
+
   facts(): TransportFacts {
     const peers = this.#counters.flatMap((counters, peer) => {
       if (peer === this.#options.self) return [];

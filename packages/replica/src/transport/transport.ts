@@ -13,5 +13,7 @@ export interface TransportEvents {
 export interface Transport extends Links {
   /** Starts to connect to all peers. Calls `events` until `close`. */
   open(events: TransportEvents): Promise<void>;
+  /** Tells the peers at once that this process may be silent for a while. Only for transports that end silent links. */
+  announcePause?(): void;
   close(): Promise<void>;
 }

@@ -25,12 +25,17 @@ const WRITE_BYTES = 256 * 1024;
 
 /** An empty frame, which the receiver drops. */
 const KEEP_ALIVE = Buffer.alloc(LENGTH_BYTES);
+/** A frame with this one byte: the sender is inside a long command, until its next frame. No message has this kind. */
+const PAUSE_KIND = 0xff;
+const PAUSE = Buffer.from([0, 0, 0, 1, PAUSE_KIND]);
 
 export class Wire {
   owner: WireOwner;
   /** Time of the last received and sent data, monotonic. */
   receivedAt: number = performance.now();
   sentAt: number = performance.now();
+  /** When the peer announced a pause, if that was its last frame. */
+  peerPausedAt: number | undefined;
   readonly #raw: Socket;
   readonly #socket: TLSSocket;
   readonly #reader: FrameReader;
@@ -91,6 +96,11 @@ export class Wire {
     this.#write(KEEP_ALIVE);
   }
 
+  /** The event loop does not run during the pause, so only a write that starts now arrives in time. */
+  announcePause(): void {
+    if (!this.#ended && this.#writingBytes === 0) this.#write(PAUSE);
+  }
+
   /** Incoming data waits in the socket until `resume`. */
   pause(): void {
     this.#paused = true;
@@ -135,8 +145,11 @@ export class Wire {
       if (frame === undefined) return;
       if (frame instanceof Oversize) {
         this.#end("oversize", `a frame has ${frame.length} bytes; the limit is ${this.#reader.frameBytesMax}`);
-      } else if (frame.length > 0) {
-        this.owner.frame(frame);
+      } else if (frame.length === 1 && frame[0] === PAUSE_KIND) {
+        this.peerPausedAt = this.receivedAt;
+      } else {
+        this.peerPausedAt = undefined;
+        if (frame.length > 0) this.owner.frame(frame);
       }
     }
   }

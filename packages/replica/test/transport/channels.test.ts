@@ -49,7 +49,16 @@ async function setUp(silenceMs: number) {
     bulkSocket.destroy();
     await transport.close();
   };
-  return { blocks, bulkSocket, transport, queued, fill, close, isUp: () => isUp };
+  return {
+    blocks,
+    bulkSocket,
+    transport,
+    queued,
+    fill,
+    close,
+    isUp: () => isUp,
+    stopKeepAlives: () => clearInterval(keepAlives),
+  };
 }
 
 it("the TLS transport delays bulk frames while blocks wait", async () => {
@@ -96,4 +105,21 @@ it("both ends of a TLS link to 127.0.0.1 report a peer on loopback, also through
   }
   await waitUntil(() => reports.length === 2);
   expect(reports).toEqual([true, true]);
+});
+
+it("the TLS transport keeps the link to a silent peer that has announced a pause, until its next frame", async () => {
+  const silenceMs = 400;
+  const { blocks, bulkSocket, close, isUp, stopKeepAlives, transport } = await setUp(silenceMs);
+  atEnd(close);
+  stopKeepAlives();
+  const pause = framed(Uint8Array.of(0xff));
+  bulkSocket.write(pause);
+  const received: Buffer[] = [];
+  blocks.on("data", (bytes: Buffer) => received.push(bytes)).resume();
+  transport.announcePause?.();
+  await sleep(3 * silenceMs);
+  expect(isUp()).toBe(true);
+  expect(Buffer.concat(received).includes(pause)).toBe(true);
+  bulkSocket.write(Buffer.alloc(4));
+  await waitUntil(() => !isUp(), "the end of the silent link");
 });

@@ -105,6 +105,7 @@ function userOf(name: string, reply: Reply | undefined): User | undefined {
     const value = fields.get(field);
     return value?.kind === "array" ? value.items.map(textIn) : [];
   };
+  const steps = fields.get("steps");
   return {
     name,
     enabled: textIn(fields.get("state")) === "on",
@@ -112,6 +113,7 @@ function userOf(name: string, reply: Reply | undefined): User | undefined {
     tokens: list("tokens"),
     allow: list("allow"),
     deny: list("deny"),
+    stepsMax: steps?.kind === "integer" ? Number(steps.value) : 0,
   };
 }
 

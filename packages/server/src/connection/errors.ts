@@ -1,4 +1,5 @@
 // Errors for commands without a reply. They say whether the command was not applied, or may have been applied, and what to do.
+import { WORDS_MAX } from "@quorate/core";
 import { byteString, type MachineConfig, mayGrow, type TableEntry } from "@quorate/machine";
 import type { RefusalReason, RunningReplica, Words } from "../running-replica.ts";
 import type { RunOptions } from "./entry.ts";
@@ -19,7 +20,7 @@ export function refusalText(reason: RefusalReason, config: CommandLimit): string
     case "overloaded":
       return "OVERLOADED this replica has as much to do as it may queue; the command was not applied; send it again later";
     case "too-large":
-      return `ERR the command is larger than the maximum of ${config.commandBytesMax} bytes; it was not applied; split it`;
+      return `ERR the command is larger than the maximum of ${config.commandBytesMax} bytes or ${WORDS_MAX} words; it was not applied; split it`;
     case "bad-command":
       return "ERR the command cannot be written to the log: too many words, or a name too long; it was not applied";
     default:

@@ -6,12 +6,12 @@
 // - A read that follows an unanswered write goes through the log, behind that write. The same holds while a handler has open
 //   writes, such as a blocking command that a write of this connection has woken.
 // - A write that follows an unanswered read is submitted after the read was answered.
-// - A command without a reply in time gets an error that says whether it may have been applied.
+// - A command without a reply in time gets an error that says whether it may have been applied. Large commands extend that time.
 // - If it is unknown whether a command was applied, and later ones were already submitted, the connection ends after the error.
 import { performance } from "node:perf_hooks";
 import type { BlockRef, CommitIndex } from "@quorate/core";
 import { bytesOf, CommandError, databasePrefix, payloadBytes, type Reply, type TableEntry } from "@quorate/machine";
-import type { Outcome, RunningReplica, Words } from "../running-replica.ts";
+import { type Outcome, PAUSE_MS_MAX, type RunningReplica, type Words } from "../running-replica.ts";
 import type { Ending, Entry, Make } from "./entry.ts";
 import { indeterminateText, isPassing, neverSent, notInTime, readFailed, refusalText, spaceRefusal } from "./errors.ts";
 import type { ConnectionHandler, HandlerPipeline } from "./extension.ts";
@@ -267,6 +267,8 @@ export class Pipeline implements HandlerPipeline {
         words: this.#located(entry.words),
         user: entry.user,
         notAfter: notAfter ?? this.#replica.now() + this.#options.deadlineMs + GRACE_MS,
+        origin: this,
+        pauseMsMax: notAfter === undefined ? PAUSE_MS_MAX : 0,
         ...(session === undefined ? undefined : { session }),
         ...(clientSignature === undefined ? undefined : { clientSignature }),
       },
@@ -417,8 +419,10 @@ export class Pipeline implements HandlerPipeline {
     const now = performance.now();
     for (const entry of this.queue.started()) {
       if (entry.reply !== undefined || entry.dueAt === Infinity) continue;
-      if (entry.dueAt > now) {
-        this.#timer = setTimeout(() => this.#expire(), Math.ceil(entry.dueAt - now)).unref();
+      const waitedMs = now - entry.dueAt + this.#options.deadlineMs;
+      const dueAt = entry.dueAt + Math.min(PAUSE_MS_MAX, this.#replica.pausedMs(waitedMs));
+      if (dueAt > now) {
+        this.#timer = setTimeout(() => this.#expire(), Math.ceil(dueAt - now)).unref();
         break;
       }
       this.#settleUnanswered(entry, notInTime(this.#options.deadlineMs));

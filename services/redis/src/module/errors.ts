@@ -187,7 +187,6 @@ const WORDS = {
   registerCallbackMissing: "ERR redis.register_function must get a callback argument",
   registerUnknownFlag: "ERR unknown flag given",
   registrationFailed: "ERR Error registering functions: {0}",
-  scriptSteps: "ERR the script exceeds the limit of {0} steps",
   scriptMemory: "ERR the script exceeds the limit of {0} bytes of memory",
 } as const;
 

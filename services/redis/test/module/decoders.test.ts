@@ -1,7 +1,7 @@
 // Small inputs that stand for much data, and long inputs that once overflowed the stack of a regular expression.
 
 import { DEFAULT_CONFIG, type Reply } from "@quorate/machine";
-import { Driver } from "@quorate/test-kit/driver";
+import { Driver, FEW_STEPS } from "@quorate/test-kit/driver";
 import { describe, expect, it, vi } from "vitest";
 import { littleEndian } from "../../src/module/rdb/compact.ts";
 import { ByteReader } from "../../src/module/rdb/reader.ts";
@@ -70,7 +70,7 @@ describe("a word of 8 MiB", () => {
   });
 
   it("is counted before PFADD hashes it", () => {
-    expect(errorOf(new Driver().run("PFADD", "h", "x".repeat(valueBytesMax)))).toContain("steps");
+    expect(errorOf(new Driver({ config: FEW_STEPS }).run("PFADD", "h", "x".repeat(valueBytesMax)))).toContain("steps");
   });
 
   it("is refused as a stream ID before it becomes a number", () => {

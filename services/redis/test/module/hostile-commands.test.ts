@@ -4,7 +4,7 @@ import { type CommandDefinition, commandTable, DEFAULT_CONFIG, type Reply } from
 import { META_KEY, unpackMeta } from "@quorate/machine/internals";
 import { redisModule } from "@quorate/redis/module";
 import { atScale, SEED, scaled } from "@quorate/test-kit";
-import { Driver } from "@quorate/test-kit/driver";
+import { Driver, FEW_STEPS } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 import { Chance } from "./compare/chance.ts";
 import { examplesOf, HostileCommands, longWords, optionsOf, TELLING_WORDS } from "./hostile-commands.ts";
@@ -40,7 +40,7 @@ function sweep(hostile: Words, examplesMax: number, run: (driver: Driver, words:
       for (const words of hostile.flatMap((word) => variantsOf(command, example, word))) {
         try {
           if (driver === undefined) {
-            driver = new Driver();
+            driver = new Driver({ config: FEW_STEPS });
             driver.commit(examples.slice(0, examples.indexOf(example)));
           }
           run(driver, words);
@@ -106,7 +106,7 @@ describe("every command", () => {
 
 describe("a block with a timestamp beyond 48 bits", () => {
   it("starts deadlines that the store can hold", () => {
-    const driver = new Driver();
+    const driver = new Driver({ config: FEW_STEPS });
     driver.commit([["SESSION.OPEN"], ["LOCK.TRY", "lock", "me", "1000"], ["TIMER.SET", "t", "1", "DBSIZE"]], 2 ** 53);
     expect(driver.machine.scrub()).toBe(true);
     expect(driver.nextDeadline).toBeGreaterThan(driver.time);

@@ -138,10 +138,7 @@ describe("the limit for read bytes", () => {
       ["STRLEN", "k50"],
       ["MGET", "k51", "k52"],
     ]);
-    expect(replies.slice(1).map(errorOf)).toEqual([
-      undefined,
-      "ERR the commands of one commit exceed the limit of 1000000 read bytes; retry",
-    ]);
+    expect(replies.slice(1).map(errorOf)).toEqual([undefined, expect.stringMatching(/^POSTPONED /)]);
   });
 
   it("does not apply to the elements that LTRIM removes", () => {

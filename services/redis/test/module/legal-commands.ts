@@ -52,11 +52,11 @@ export const KNOWN_ATTACKS: readonly Words[] = [
   ["SMEMBERS", "set"],
 ];
 
-/** Repeats the last `tail` words of a command, until it is about as long as a command may be. */
-export function lengthen(words: Words, tail: number): Words {
+/** Repeats the last `tail` words of a command, until it is about as long as a command may be, or has `count` words. */
+export function lengthen(words: Words, tail: number, count = DEFAULT_CONFIG.argumentsMax): Words {
   const last = words.slice(-tail);
   const long = [...words];
-  while (long.length + last.length <= DEFAULT_CONFIG.argumentsMax) long.push(...last);
+  while (long.length + last.length <= count) long.push(...last);
   return long;
 }
 

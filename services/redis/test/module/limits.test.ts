@@ -2,9 +2,9 @@
 import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { DEFAULT_CONFIG, type Reply } from "@quorate/machine";
+import { POSTPONED, type Reply } from "@quorate/machine";
 import { atScale, SEED } from "@quorate/test-kit";
-import { Driver } from "@quorate/test-kit/driver";
+import { Driver, FEW_STEPS } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 import { Chance } from "./compare/chance.ts";
 import { lengthen } from "./legal-commands.ts";
@@ -18,8 +18,12 @@ const transaction = (count: number, words: Words): Words => [
 ];
 const errorOf = (reply: Reply): string => (reply.kind === "error" ? reply.text : `no error but ${reply.kind}`);
 
+/** More than fit on the stack. */
+const MANY_WORDS = 128 * 1024;
+const CONFIG = { ...FEW_STEPS, recordBytesPerCommand: 16 * 1024 * 1024 };
+
 function filled(options = {}): Driver {
-  const driver = new Driver(options);
+  const driver = new Driver({ config: CONFIG, ...options });
   const members = Array.from({ length: 1000 }, (_, n) => `m${n}`);
   driver.run("SADD", "set", ...members);
   driver.run("ZADD", "zset", ...members.flatMap((member, n) => [String(n), member]));
@@ -29,8 +33,8 @@ function filled(options = {}): Driver {
 
 /** Each of these once ended the processes of all replicas. */
 const ATTACKS: readonly (readonly [what: string, limit: string, Words])[] = [
-  ["long strings", "written bytes", transaction(40, ["SETRANGE", "k", "7000000", "x"])],
-  ["many changes of a long string", "written bytes", transaction(100, ["APPEND", "text", "x"])],
+  ["long strings", "bytes of records", transaction(40, ["SETRANGE", "k", "7000000", "x"])],
+  ["many changes of a long string", "bytes of records", transaction(100, ["APPEND", "text", "x"])],
   ["many scans", "steps", transaction(200, ["SSCAN", "set", "0", "COUNT", "100000000"])],
   ["many copies", "steps", transaction(2000, ["COPY", "set", "copy", "REPLACE"])],
   ["many unions", "steps", transaction(200, ["SUNIONSTORE", "union", "set", "zset2"])],
@@ -48,7 +52,7 @@ describe("the limits of a commit", () => {
   });
 
   it("do not reject plain commands and short scripts after a command that has used everything", () => {
-    const driver = filled({ config: { stepsPerCommit: DEFAULT_CONFIG.stepsPerCommand } });
+    const driver = filled({ config: { ...CONFIG, stepsPerCommit: 1 } });
     const plain: Words[] = Array.from({ length: 200 }, (_, n) => [
       ["SET", `k${n}`, "x".repeat(2000)],
       ["SADD", "set", `new ${n}`],
@@ -58,7 +62,7 @@ describe("the limits of a commit", () => {
     ]).flat();
     const [attack, ...replies] = driver.commit([ATTACKS[2]![2], ...plain, ["SSCAN", "set", "0", "COUNT", "1000"]]);
     expect(attack!.kind).toBe("error");
-    expect(errorOf(replies.pop()!)).toMatch(/the commands of one commit exceed the limit of [0-9]+ steps; retry/);
+    expect(replies.pop()).toBe(POSTPONED);
     expect(replies.filter(({ kind }) => kind === "error")).toEqual([]);
   });
 
@@ -69,12 +73,15 @@ describe("the limits of a commit", () => {
     expect(driver.commit(removals).filter(({ kind }) => kind === "error")).toEqual([]);
   });
 
-  it("do not reject plain commands after very large ones", () => {
-    const driver = new Driver();
+  it("do not reject plain commands after very large ones, and postpone further large ones", () => {
     const large = Array.from({ length: 8 }, (_, n) => ["SET", `large${n}`, "x".repeat(8_000_000)]);
-    const replies = driver.commit([...large, ["RPUSH", "list", "element"], ["SET", "k", "x".repeat(2000)]]);
-    expect(errorOf(replies[7]!)).toContain("retry");
-    expect(replies.slice(8).map(({ kind }) => kind)).toEqual(["integer", "simple"]);
+    const plain = [
+      ["RPUSH", "list", "element"],
+      ["SET", "k", "x".repeat(2000)],
+    ];
+    const replies = new Driver().commit([...large.slice(0, 3), ...plain, ...large.slice(3)]);
+    expect(replies.slice(3, 5).map(({ kind }) => kind)).toEqual(["integer", "simple"]);
+    expect(replies.at(-1)).toBe(POSTPONED);
   });
 
   it("do not reject data that many clients load at the same time", () => {
@@ -97,14 +104,14 @@ describe("the limits of a commit", () => {
 
   // JavaScript has the arguments of a call on its stack, which ends at a different depth on each replica.
   it("allow commands with very many arguments, and commands that read what these wrote", () => {
-    const driver = new Driver();
+    const driver = new Driver({ config: FEW_STEPS });
     const chance = new Chance(SEED);
     const commands = [...driver.machine.commands.values()].filter(({ examples, name }) =>
       atScale("all") ? examples.length > 0 : ["BITFIELD", "XADD"].includes(name),
     );
     for (const { examples } of commands) {
       const example = chance.pick(examples).run.split(" ");
-      const words = lengthen(example, Math.min(chance.between(1, 3), example.length));
+      const words = lengthen(example, Math.min(chance.between(1, 3), example.length), MANY_WORDS);
       expect(() => driver.commit([words]), words.slice(0, example.length + 3).join(" ")).not.toThrow();
       const [, key = ""] = words;
       for (const read of [
@@ -118,19 +125,19 @@ describe("the limits of a commit", () => {
 
   it("let a transaction copy a stream entry with very many fields", () => {
     const driver = new Driver();
-    const entry = lengthen(["XADD", "stream", "*", "field", "value"], 2);
+    const entry = lengthen(["XADD", "stream", "*", "field", "value"], 2, MANY_WORDS);
     expect(driver.commit([entry])[0]!.kind).toBe("bulk");
     expect(driver.run("TXN.EXEC", "0", "2", "DUMP", "stream").kind).toBe("array");
   });
 
   it.runIf(atScale("all"))(
-    "hold for the worst arguments of every command in a process with a heap of 256 MB",
+    "hold for the worst arguments of every command in a process with a heap of 512 MB",
     async () => {
       const script = fileURLToPath(new URL("worst-commands.ts", import.meta.url));
       const loader = ["--conditions=@quorate/source", "--import", import.meta.resolve("tsx")];
       const [commits, members] = atScale("long") ? [20_000, 60_000] : [250, 20_000];
       const run = promisify(execFile)(process.execPath, [
-        "--max-old-space-size=256",
+        "--max-old-space-size=512",
         ...loader,
         script,
         ...[SEED, commits, members].map(String),

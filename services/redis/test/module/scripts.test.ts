@@ -1,7 +1,7 @@
 // Lua scripts as replicated state. The comparison with Redis (test/redis) covers replies and error texts.
 
 import { sha1 } from "@quorate/machine";
-import { Driver } from "@quorate/test-kit/driver";
+import { Driver, FEW_STEPS } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 
 const errorOf = (driver: Driver, ...words: string[]): string => {
@@ -63,7 +63,7 @@ describe("a script", () => {
     ["memory", "redis.call('SET', 'a', 'lost') return string.rep('x', 1e9)"],
     ["steps", "redis.call('SET', 'a', 'lost') local t = {} for i = 1, 60 do t = {t, t} end return t"],
   ])("is undone if it exceeds the limit of %s: %s", (limit, source) => {
-    const driver = new Driver();
+    const driver = new Driver({ config: FEW_STEPS });
     driver.run("SET", "a", "before");
     const error = errorOf(driver, "EVAL", source, "0");
     expect(error).toMatch(/^ERR .* exceeds? the limit of /);

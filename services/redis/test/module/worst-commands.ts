@@ -1,7 +1,7 @@
 // Runs legal commands with the worst arguments. A process of its own with a small heap, which prints the commits that took the
 // most processor time.
 //
-//   node --max-old-space-size=256 worst-commands.ts SEED COMMITS MEMBERS
+//   node --max-old-space-size=512 worst-commands.ts SEED COMMITS MEMBERS
 
 import { Driver } from "@quorate/test-kit/driver";
 import { Chance } from "./compare/chance.ts";

@@ -2,7 +2,7 @@
 
 import { printReply } from "@quorate/machine";
 import { atScale } from "@quorate/test-kit";
-import { Driver } from "@quorate/test-kit/driver";
+import { Driver, FEW_STEPS } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 import { DEEP_SCRIPTS, EXPENSIVE_STATEMENTS, repeated, WORST_SCRIPTS } from "./worst-scripts.ts";
 
@@ -11,7 +11,7 @@ const COUNTED = "redis.call('DBSIZE')";
 
 /** Applies the scripts in one commit. Returns the last reply, and how often the scripts ran `COUNTED`. */
 function count(scripts: readonly string[]): { readonly reply: string; readonly passes: number } {
-  const driver = new Driver();
+  const driver = new Driver({ config: FEW_STEPS });
   let passes = 0;
   driver.machine.observeScripts(([name]) => {
     if (name === "DBSIZE") passes++;
@@ -43,21 +43,24 @@ describe("the limit of steps", () => {
 });
 
 it.each(Object.entries(DEEP_SCRIPTS))("a script with %s ends before the stack of JavaScript does", (_, script) => {
-  expect(() => new Driver().run("EVAL", script, "0")).not.toThrow();
+  expect(() => new Driver({ config: FEW_STEPS }).run("EVAL", script, "0")).not.toThrow();
 });
 
 it("PUBLISH refuses a channel that is longer than a key", () => {
-  expect(new Driver().cli(`PUBLISH ${"c".repeat(1025)} message`)).toContain("maximum of 1024 bytes");
+  expect(new Driver({ config: FEW_STEPS }).cli(`PUBLISH ${"c".repeat(1025)} message`)).toContain(
+    "maximum of 1024 bytes",
+  );
 });
 
 it("a commit runs one long script any number of times, but only a mebibyte of different ones", () => {
-  const driver = new Driver();
+  const driver = new Driver({ config: FEW_STEPS });
   const calls = [1, 2, 3, 4].map((number) => {
     const loaded = driver.run("SCRIPT", "LOAD", `return ${number}`.padEnd(300_000));
     return ["EVALSHA", loaded.kind === "bulk" ? loaded.value : "", "0"];
   });
   const replies = driver.commit([...calls, calls[0]!]).map((reply) => printReply(reply));
-  expect(replies.slice(2)).toEqual(["(integer) 3", expect.stringContaining("bytes of scripts; retry"), "(integer) 1"]);
+  expect(replies.slice(2)).toEqual(["(integer) 3", ...Array(2).fill(expect.stringContaining("POSTPONED"))]);
+  expect(driver.commit(Array(10).fill(calls[0])).filter(({ kind }) => kind === "error")).toEqual([]);
   expect(printReply(driver.run(...calls[3]!))).toBe("(integer) 4");
 });
 
@@ -66,7 +69,7 @@ describe("a library", () => {
   const TABLE = "local t = {function_name = 'f', callback = function() end, flags = {'no-writes'}}";
 
   it("cannot change the flags of a function after it has registered it", () => {
-    const driver = new Driver();
+    const driver = new Driver({ config: FEW_STEPS });
     driver.run(...load(`${TABLE} redis.register_function(t) t.flags[1] = 'changed'`));
     expect(driver.cli("FUNCTION LIST")).toContain("no-writes");
   });
@@ -76,7 +79,7 @@ describe("a library", () => {
     ["removed arguments", "for i = 1, 5000 do t[-i] = 1 end for i = 1, 5000 do t[-i] = nil end"],
   ])("pays for the %s of each function", (_, setup) => {
     const text = `${TABLE} ${setup} for i = 1, 500 do t.function_name = 'f' .. i redis.register_function(t) end`;
-    expect(printReply(new Driver().run(...load(text)))).toContain("FUNCTION LOAD timeout");
+    expect(printReply(new Driver({ config: FEW_STEPS }).run(...load(text)))).toContain("FUNCTION LOAD timeout");
   });
 
   it("pays for its steps if it fails", () => {

@@ -2,6 +2,7 @@
 
 import { SILENT } from "@quorate/server";
 import { waitUntil } from "@quorate/test-kit";
+import { FEW_STEPS } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 import { SERVER_COMMANDS } from "../../src/server/router.ts";
 import { openTestServer } from "./open-server.ts";
@@ -44,7 +45,7 @@ it("no command of the server fails internally, alone or in a transaction", async
 
 describe("a replica serves other clients", () => {
   it("during a pipeline of long stale reads", async () => {
-    const { connect } = await openTestServer();
+    const { connect } = await openTestServer({ solo: { config: FEW_STEPS } });
     const [hostile, other] = [await connect(), await connect()];
     hostile.send(["READ.MODE", "STALE"], ...times(1000, () => ["EVAL_RO", "while true do end", "0"]), [
       "SET",

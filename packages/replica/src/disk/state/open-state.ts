@@ -65,7 +65,15 @@ export async function openState(
       await fillState(store, digester, options);
     const cacheBytes = Math.min(CACHE_BYTES_MAX, getHeapStatistics().heap_size_limit * CACHE_SHARE);
     const machine = openMachine(
-      { store, config: configOf(genesis.limits), digester, modules, verifyClient, cacheBytes },
+      {
+        store,
+        config: configOf(genesis.limits),
+        isByzantine: genesis.fault.byzantine > 0,
+        digester,
+        modules,
+        verifyClient,
+        cacheBytes,
+      },
       data.statePath,
     );
     const isRebooted = data.start.kind === "restart" && !data.start.isSameBoot;

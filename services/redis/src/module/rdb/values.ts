@@ -190,13 +190,14 @@ function newList({ keys }: CommandContext, elements: readonly ByteString[]): Col
 
 function newSet({ keys }: CommandContext, members: readonly ByteString[]): Collection {
   const set = keys.newCollection("set");
-  for (const member of members) set.index.put(memberKey(member));
+  set.index.putAll(members.map((member) => [memberKey(member), ""]));
   return checked(set, members.length);
 }
 
 function newHash({ keys }: CommandContext, words: readonly ByteString[]): Collection {
   const hash = keys.newCollection("hash");
-  for (let at = 0; at < words.length; at += 2) hash.index.put(memberKey(words[at]!), words[at + 1] ?? "");
+  const length = Math.ceil(words.length / 2);
+  hash.index.putAll(Array.from({ length }, (_, at) => [memberKey(words[2 * at]!), words[2 * at + 1] ?? ""]));
   return checked(hash, words.length / 2);
 }
 

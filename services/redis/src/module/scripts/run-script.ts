@@ -5,6 +5,7 @@
 
 import {
   LimitError,
+  type Limits,
   LuaEngine,
   LuaError,
   type LuaFunction,
@@ -35,8 +36,8 @@ import { createRedisLibrary, LibraryError, loadingLibrary, type RunningScript } 
 const STEPS_PER_STEP = 10;
 /** Steps of a `redis.call`, besides those of the command that it runs. */
 const CALL_STEPS = 2;
-/** A script may create strings and tables of so many times the size of the largest value. */
-const MEMORY_VALUES = 4;
+/** Size of the strings and tables that a script may create. */
+export const SCRIPT_MEMORY_BYTES: number = 128 * 1024 * 1024;
 /** Memory of an element of a reply, besides its text. */
 const ELEMENT_BYTES = 128;
 /** Limits for the number of compiled scripts and for the size of their sources. */
@@ -250,15 +251,16 @@ function run(context: CommandContext, script: Script, call: Call, globals: Recor
   });
 }
 
-const limitsOf = ({ config, state }: CommandContext): { steps: number; memoryBytes: number } => ({
-  steps: state.budget.steps * STEPS_PER_STEP,
-  memoryBytes: MEMORY_VALUES * config.valueBytesMax,
+const limitsOf = ({ state: { budget } }: CommandContext): Limits => ({
+  steps: budget.steps * STEPS_PER_STEP,
+  memoryBytes: SCRIPT_MEMORY_BYTES,
+  onLong: () => budget.reportLong(),
 });
 
 /** A script and the commands that it calls share the steps of one command. */
 function grant(context: CommandContext): void {
   granted = context.state.budget.steps * STEPS_PER_STEP;
-  engine.runtime.steps = granted;
+  engine.runtime.grant(granted);
 }
 
 const usedSteps = (): number => Math.ceil((granted - engine.runtime.steps) / STEPS_PER_STEP);
@@ -268,21 +270,20 @@ function charge({ state }: CommandContext): void {
 }
 
 function limited<Result>(context: CommandContext, run: () => Result, refusal?: () => ErrorReply): Result {
-  const { memoryBytes, steps } = limitsOf(context);
-  granted = steps;
+  const { budget } = context.state;
+  granted = budget.steps * STEPS_PER_STEP;
   try {
     const result = run();
     charge(context);
     return result;
   } catch (error) {
     // The work counts however the script fails. Otherwise a commit could contain any number of such scripts.
-    const { budget } = context.state;
     if (budget.steps > 0) budget.step(Math.min(budget.steps, usedSteps()));
     if (!(error instanceof LimitError)) throw error;
-    throw new OverBudget(
-      refusal?.() ??
-        (error.limit === "steps" ? errors.scriptSteps.reply(steps) : errors.scriptMemory.reply(memoryBytes)),
-    );
+    if (refusal !== undefined) throw new OverBudget(refusal());
+    throw error.limit === "steps"
+      ? budget.stepsExceeded()
+      : new OverBudget(errors.scriptMemory.reply(SCRIPT_MEMORY_BYTES));
   }
 }
 

@@ -1,6 +1,8 @@
 // The steps of a seed: commands of all families, transactions, Lua programs, and legal commands with the worst arguments.
+
 import { commandTable } from "@quorate/machine";
 import { redisModule } from "@quorate/redis/module";
+import { FEW_STEPS } from "@quorate/test-kit/driver";
 import { Chance } from "../compare/chance.ts";
 import type { Generator, Words } from "../compare/compare.ts";
 import { GENERATORS, largeValues } from "../compare/families.ts";
@@ -60,7 +62,7 @@ export async function compareSeeds(
   size: Size,
 ): Promise<{ readonly counts: Readonly<Record<string, number>>; readonly problems: readonly string[] }> {
   const runs = seeds.map((seed) => stepsOf(seed, size));
-  const { lines, problems } = await compareProcesses({ runs, config: { stepsPerQuery: 200_000 } });
+  const { lines, problems } = await compareProcesses({ runs, config: FEW_STEPS });
   const matching = (pattern: RegExp): number => lines.filter((line) => pattern.test(line)).length;
   const counts = {
     seeds: seeds.length,

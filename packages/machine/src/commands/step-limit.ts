@@ -1,0 +1,51 @@
+// The limit for the work of one command.
+import type { ByteString } from "../bytes/byte-string.ts";
+import { array, integer, OK } from "../reply/reply.ts";
+import { STEP_LIMIT_MAX, STEP_LIMIT_MIN } from "../state/step-limits.ts";
+import { rangedInteger } from "./arguments.ts";
+import { type CommandFamily, NO_KEYS } from "./command.ts";
+import { errors } from "./errors.ts";
+
+/** A limit, or 0. */
+export function stepLimitArgument(arg: ByteString): number {
+  if (arg === "0") return 0;
+  return rangedInteger(arg, STEP_LIMIT_MIN, STEP_LIMIT_MAX, () => errors.stepLimit(STEP_LIMIT_MIN, STEP_LIMIT_MAX));
+}
+
+export const stepLimitCommands: CommandFamily = {
+  name: "steps",
+  title: "Limit of steps",
+  commands: [
+    {
+      name: "STEPS.GET",
+      arity: 1,
+      flags: ["readonly", "fast"],
+      keys: NO_KEYS,
+      summary:
+        "Returns the steps that one command, script or transaction of this user may use, and the setting of the cluster (0: the default).",
+      syntax: "STEPS.GET",
+      examples: [
+        { run: "STEPS.SET 1000000", reply: "OK" },
+        { run: "STEPS.GET", reply: "1) (integer) 1000000\n2) (integer) 1000000" },
+      ],
+      run: ({ state, user }) => array([integer(state.stepLimits.ofCommand(user).steps), integer(state.meta.stepsMax)]),
+    },
+    {
+      name: "STEPS.SET",
+      arity: 2,
+      flags: ["write", "no-multi", "admin"],
+      keys: NO_KEYS,
+      summary:
+        "Sets the steps that one command, script or transaction may use; 0 selects the default. A step takes about half a microsecond. `USER.SET` sets a lower limit for one user.",
+      syntax: "STEPS.SET steps",
+      examples: [
+        { run: "STEPS.SET 10000000", reply: "OK" },
+        { run: "STEPS.SET 0", reply: "OK" },
+      ],
+      run({ state: { meta } }, [steps]) {
+        meta.stepsMax = stepLimitArgument(steps!);
+        return OK;
+      },
+    },
+  ],
+};

@@ -1,0 +1,51 @@
+// The steps that one command may use: the limit of the cluster, or a lower one of the command's user.
+import { errors } from "../commands/errors.ts";
+import type { StepLimit } from "./budget.ts";
+import type { MachineConfig } from "./config.ts";
+import type { Meta } from "./meta.ts";
+import type { Users } from "./users.ts";
+
+/** The lowest setting. Administrators must still be able to change it. */
+export const STEP_LIMIT_MIN = 20_000;
+/** The highest setting. Such a command takes about ten seconds. */
+export const STEP_LIMIT_MAX = 20_000_000;
+
+interface StepLimitParts {
+  readonly config: MachineConfig;
+  readonly isByzantine: boolean;
+  readonly meta: Meta;
+  readonly users: Users;
+}
+
+export class StepLimits {
+  readonly #state: StepLimitParts;
+  #last: StepLimit = { steps: 0, exceeded: errors.commandSteps.reply };
+
+  constructor(state: StepLimitParts) {
+    this.#state = state;
+  }
+
+  /** The limit without a setting. A Byzantine member could send one large command after the other. */
+  get standard(): number {
+    const { config, isByzantine } = this.#state;
+    return isByzantine ? Math.min(config.stepsPerCommand, config.stepsPerByzantineCommand) : config.stepsPerCommand;
+  }
+
+  /** For a command in the log, of a timer, or of a hook. */
+  ofCommand(user: string): StepLimit {
+    return this.#lowest(this.#state.meta.stepsMax || this.standard, user);
+  }
+
+  ofQuery(user: string): StepLimit {
+    return this.#lowest(this.#state.meta.stepsMax || this.#state.config.stepsPerQuery, user);
+  }
+
+  #lowest(ofCluster: number, user: string): StepLimit {
+    const ofUser = user === "" ? 0 : this.#state.users.stepsMax(user);
+    const isOfUser = ofUser !== 0 && ofUser <= ofCluster;
+    const steps = isOfUser ? ofUser : ofCluster;
+    const exceeded = isOfUser ? errors.userSteps.reply : errors.commandSteps.reply;
+    if (this.#last.steps !== steps || this.#last.exceeded !== exceeded) this.#last = { steps, exceeded };
+    return this.#last;
+  }
+}

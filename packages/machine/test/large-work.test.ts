@@ -1,0 +1,139 @@
+// A commit runs one large command, and postpones further ones.
+import { Driver, encoded } from "@quorate/test-kit/driver";
+import { describe, expect, it } from "vitest";
+import { byteString, integer, OK, POSTPONED, printReply, type Reply } from "../src/index.ts";
+
+type Words = readonly string[];
+
+const config = { stepsPerCommand: 30_000, stepsPerCommit: 2000 };
+/** Uses about so many steps, and counts its runs. */
+const work = (steps: number): Words => [
+  "EVAL",
+  `for i = 1, ${10 * steps} do end return redis.call('INCR', 'runs')`,
+  "0",
+];
+const LARGE = work(5000);
+const HASH = "scrypt$15$8$1$c2FsdHNhbHRzYWx0$aGFzaGhhc2hoYXNo";
+
+/** Applies a commit with a block of each author. */
+function commitOf({ machine, time }: Driver, ...blocks: readonly (readonly Words[])[]): readonly (readonly Reply[])[] {
+  const groups = blocks.map((block, author) => ({
+    author,
+    timestamp: time,
+    payload: block.map((words) => encoded(words)),
+  }));
+  return machine.apply({ index: machine.index + 1, time, chainDigest: "" }, groups).replies;
+}
+
+describe("a commit", () => {
+  it("leaves the whole allowance to the other commands after a large one", () => {
+    expect(new Driver({ config }).commit([LARGE, work(1500)])).toEqual([integer(1), integer(2)]);
+  });
+
+  it("postpones a second large command and the later commands of its author, until RESUME, also after a restart", () => {
+    const driver = new Driver({ config });
+    const incr = ["INCR", "n"];
+    expect(commitOf(driver, [LARGE], [LARGE, incr], [incr])).toEqual([
+      [integer(1)],
+      [POSTPONED, POSTPONED],
+      [integer(1)],
+    ]);
+    const restarted = new Driver({ config, store: driver.store });
+    expect(commitOf(restarted, [["RESUME"]], [incr, ["RESUME"], LARGE, incr])[1]).toEqual([
+      POSTPONED,
+      OK,
+      integer(2),
+      integer(2),
+    ]);
+  });
+
+  it("keeps the number of a postponed command free", () => {
+    const driver = new Driver({ config });
+    const id = JSON.parse(driver.cli("SESSION.OPEN"));
+    const numbered = encoded(LARGE, { session: { id, sequence: 1, acknowledgedUpTo: 0 } });
+    expect(driver.apply([encoded(LARGE), numbered])[1]).toBe(POSTPONED);
+    expect(driver.apply([numbered, numbered])).toEqual([integer(2), integer(2)]);
+  });
+
+  it("keeps the parts of a postponed command", () => {
+    const driver = new Driver({ config });
+    const whole = byteString(encoded(LARGE));
+    const last = ["PART", "x", "1", "2", whole.slice(9)];
+    expect(driver.commit([["PART", "x", "0", "2", whole.slice(0, 9)], LARGE, last])[2]).toBe(POSTPONED);
+    expect(driver.run(...last)).toEqual(integer(2));
+  });
+
+  it("runs one large timer, and leaves the others to later commits", () => {
+    const driver = new Driver({ config });
+    for (const name of ["a", "b", "c"]) driver.run("TIMER.SET", name, "10", ...LARGE);
+    driver.time += 10;
+    expect([1, 2, 3, 4].map(() => driver.cli("GET runs"))).toEqual(['"1"', '"2"', '"3"', '"3"']);
+  });
+
+  it("postpones retries of a session after it has read enough kept replies", () => {
+    const driver = new Driver({ config: { readBytesPerCommit: 25_000 } });
+    const id = JSON.parse(driver.cli("SESSION.OPEN"));
+    const retry = encoded(["EVAL", "return ('x'):rep(10000)", "0"], {
+      session: { id, sequence: 1, acknowledgedUpTo: 0 },
+    });
+    driver.apply([retry]);
+    expect(driver.apply([retry, retry, retry, retry]).map((reply) => reply === POSTPONED)).toEqual([
+      false,
+      false,
+      false,
+      true,
+    ]);
+  });
+});
+
+describe("the limit of steps", () => {
+  it("is lower in Byzantine mode, until an administrator sets it", () => {
+    const limits = (driver: Driver): string => driver.cli("STEPS.GET").replace(/\D+\(integer\)|\n2/g, "");
+    expect(limits(new Driver())).toBe("1 5000000 0");
+    const driver = new Driver({ isByzantine: true });
+    expect(limits(driver)).toBe("1 200000 0");
+    driver.run("STEPS.SET", "300000");
+    expect(driver.run(...work(250_000))).toEqual(integer(1));
+    expect(limits(new Driver({ isByzantine: true, store: driver.store }))).toBe("1 300000 300000");
+    expect(driver.cli("STEPS.SET 10")).toContain("from 20000 to 20000000");
+  });
+
+  it("of a user holds for commands, reads and timers, and never exceeds that of the cluster", () => {
+    const driver = new Driver();
+    const endless = ["EVAL_RO", "while true do end", "0"];
+    driver.run("STEPS.SET", "50000");
+    driver.run("USER.SET", "root", "HASH", HASH, "ALLOW", "all", "STEPS", "90000");
+    driver.run("USER.SET", "ann", "ALLOW", "all", "STEPS", "20000");
+    driver.user = "ann";
+    for (const reply of [driver.run(...endless), driver.query(endless) as Reply])
+      expect(printReply(reply)).toMatch(/limit of 20000 steps for this user.*USER\.SET/);
+    driver.run("TIMER.SET", "t", "1", ...work(30_000));
+    driver.time++;
+    expect(driver.cli("GET runs")).toBe("(nil)");
+    driver.run("USER.SET", "ann", "STEPS", "0");
+    for (driver.user of ["ann", "root"])
+      expect(printReply(driver.run(...endless))).toMatch(/limit of 50000 steps.*STEPS\.SET/);
+  });
+});
+
+describe("a large command", () => {
+  it.each([
+    ["a script without calls", work(150_000)],
+    ["a script with calls", ["EVAL", "for i = 1, 10000 do redis.call('DBSIZE') end", "0"]],
+  ])("is reported once while it runs: %s", (_, words) => {
+    const driver = new Driver();
+    let reports = 0;
+    driver.machine.onLongCommand = () => reports++;
+    driver.commit([LARGE, words]);
+    expect(reports).toBe(1);
+  });
+
+  it("pays memory for the records that it reads, and not for those that it has replaced", () => {
+    const driver = new Driver({ config: { recordBytesPerCommand: 3_000_000 } });
+    const keys = Array.from({ length: 2000 }, (_, n) => `k${n}`);
+    driver.commit(keys.map((key) => ["SET", key, "x".repeat(3900)]));
+    expect(printReply(driver.run("EXISTS", ...keys))).toContain("3000000 bytes of records");
+    const script = "for i = 1, 5000 do redis.call('HSET', 'h', i % 200, i .. ('x'):rep(50)) end return 1";
+    expect(driver.run("EVAL", script, "0")).toEqual(integer(1));
+  });
+});

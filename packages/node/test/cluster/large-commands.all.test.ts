@@ -1,0 +1,115 @@
+// Large commands on a cluster of processes with default settings and a small heap. Other clients see a delay, but no error.
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { atScale, pause, RespClient } from "@quorate/test-kit";
+import { type ProcessCluster, startProcessCluster } from "@quorate/test-kit/process-cluster";
+import { expect, it } from "vitest";
+
+const TEST_MS = 600_000;
+
+const words = (count: number, of: (n: number) => readonly string[]): string[] =>
+  Array.from({ length: count }, (_, n) => of(n)).flat();
+const script = (source: string): string[] => ["EVAL", source, "0"];
+
+const startCluster = (): Promise<ProcessCluster> => startProcessCluster({ nodeFlags: ["--max-old-space-size=512"] });
+
+const connect = (cluster: ProcessCluster, replica: number): Promise<RespClient> =>
+  RespClient.connect(cluster.redisPort(replica));
+
+/** Runs a test while a client of each replica writes and reads. */
+async function besideOtherClients(cluster: ProcessCluster, test: () => Promise<void>): Promise<void> {
+  let isOver = false;
+  const others = Array.from({ length: cluster.size }, async (_, replica) => {
+    const client = await connect(cluster, replica);
+    for (let count = 1; !isOver; count++, await pause(50)) {
+      expect(await client.run("INCR", `count ${replica}`)).toBe(`:${count}`);
+      expect(await client.run("GET", `count ${replica}`)).toBe(`"${count}"`);
+    }
+  });
+  await Promise.all([test().finally(() => (isOver = true)), ...others]);
+  for (let replica = 0; replica < cluster.size; replica++) {
+    const log = readFileSync(join(cluster.directoryOf(replica), "log.jsonl"), "utf8");
+    expect(log.split("\n").filter((line) => /link lost|snapshot|"level":"error"/.test(line))).toEqual([]);
+  }
+}
+
+/** Sends commands in a pipeline, and returns their replies. */
+function run(client: RespClient, ...commands: readonly (readonly string[])[]): Promise<readonly string[]> {
+  for (const command of commands) client.send(command);
+  return client.replies(commands.length);
+}
+
+it(
+  "bulk commands succeed",
+  async () => {
+    const cluster = await startCluster();
+    const client = await connect(cluster, 0);
+    const last = async (...commands: readonly (readonly string[])[]): Promise<string> =>
+      (await run(client, ...commands)).at(-1)!;
+    await besideOtherClients(cluster, async () => {
+      client.send(["MULTI"]);
+      for (let n = 0; n < 50_000; n++) client.send(["SET", `cache:${n}`, "v".repeat(100), "EX", "3600"]);
+      client.send(["EXEC"]);
+      expect((await client.replies(50_002)).at(-1)!.match(/OK/g)).toHaveLength(50_000);
+      expect(await last(["MSET", ...words(50_000, (n) => [`cache:${50_000 + n}`, "v"])])).toBe("OK");
+      expect(await last(["UNLINK", ...words(100_000, (n) => [`cache:${n}`])])).toBe(":100000");
+
+      expect(await last(["HSET", "hash", ...words(100_000, (n) => [`field:${n}`, `value ${n}`])])).toBe(":100000");
+      expect(await last(script("return redis.call('RESTORE', 'copy', 0, redis.call('DUMP', 'hash'))"))).toBe("OK");
+      expect(await last(["HLEN", "copy"])).toBe(":100000");
+
+      expect(await last(["RPUSH", "list", ...words(200_000, (n) => [`element ${n}`])])).toBe(":200000");
+
+      for (const set of ["a", "b"]) await last(["SADD", set, ...words(50_000, (n) => [`member ${set} ${n}`])]);
+      expect(await last(["SUNIONSTORE", "union", "a", "b"])).toBe(":100000");
+
+      await last(["ZADD", "delayed", ...words(50_000, (n) => [String(n), `job ${n}`])]);
+      const move = `for _, job in ipairs(redis.call('ZRANGE', 'delayed', 0, -1)) do
+        redis.call('ZREM', 'delayed', job) redis.call('RPUSH', 'ready', job) end return redis.call('LLEN', 'ready')`;
+      expect(await last(script(move))).toBe(":50000");
+    });
+  },
+  TEST_MS,
+);
+
+it(
+  "large commands that arrive together all succeed, in the order of their connections",
+  async () => {
+    const cluster = await startCluster();
+    await besideOtherClients(cluster, async () => {
+      const sent = [0, 0, 1, 2].map(async (replica, at) => {
+        const large = script(`for i = 1, 12e6 do end return redis.call('INCR', 'order ${at}')`);
+        const plain = ["INCR", `order ${at}`];
+        expect(await run(await connect(cluster, replica), large, plain, large, plain)).toEqual([
+          ":1",
+          ":2",
+          ":3",
+          ":4",
+        ]);
+      });
+      await Promise.all(sent);
+    });
+    const metrics = await (await fetch(`${cluster.httpUrl(0)}/metrics`)).text();
+    expect(metrics).toMatch(/^quorate_postponed_commands_total\S* [1-9]/m);
+    expect(metrics).toMatch(/^quorate_long_commands_total\S* [1-9]/m);
+  },
+  TEST_MS,
+);
+
+// A stopped process stands for a loaded machine: the other replicas see no difference.
+it.runIf(atScale("long"))(
+  "a replica that stays in one command for longer than all time-outs loses no link and no client",
+  async () => {
+    const cluster = await startCluster();
+    const client = await connect(cluster, 0);
+    await besideOtherClients(cluster, async () => {
+      const reply = client.run(...script("for i = 1, 4e6 do local a = 2 ^ (i % 7 + 0.5) end return 1"));
+      await pause(400);
+      cluster.process(0).kill("SIGSTOP");
+      await pause(12_000);
+      cluster.process(0).kill("SIGCONT");
+      expect(await reply).toBe(":1");
+    });
+  },
+  TEST_MS,
+);

@@ -1,0 +1,101 @@
+import { byteString, bytesOf, POSTPONED } from "@quorate/machine";
+import { scaled } from "@quorate/test-kit";
+import { Driver, encoded } from "@quorate/test-kit/driver";
+import fc from "fast-check";
+import { expect, it, onTestFinished, vi } from "vitest";
+import { Resubmissions } from "./resubmissions.ts";
+import type { Outcome, Submission } from "./running-replica.ts";
+
+const SCRIPT = "for i = 1, tonumber(ARGV[2]) do end return redis.call('RPUSH', KEYS[1], ARGV[1])";
+
+/** A replica whose log takes up to `room` commands, and commits when the test says so. */
+function replicaWith(room: number) {
+  const driver = new Driver({ config: { stepsPerCommit: 2000 } });
+  const log: { submission: Submission; answer(outcome: Outcome): void }[] = [];
+  const resubmissions = new Resubmissions({
+    send: (submission, answer) =>
+      log.length < room ? log.push({ submission, answer }) : answer({ kind: "refused", reason: "overloaded" }),
+    now: () => 0,
+    pausedMs: () => 4000,
+  });
+  const commit = (count: number): void => {
+    const { machine, time } = driver;
+    const block = log.splice(0, count);
+    const payload = block.map(({ submission }) => encoded(submission.words.map(byteString)));
+    const { replies } = machine.apply({ index: machine.index + 1, time, chainDigest: "" }, [
+      { author: 0, timestamp: time, payload },
+    ]);
+    for (const [at, { answer, submission }] of block.entries()) {
+      const reply = replies[0]![at]!;
+      if (reply === POSTPONED) resubmissions.postponed(submission, answer, 0);
+      else answer({ kind: "reply", reply, index: machine.index, block: undefined });
+    }
+  };
+  const origins = [{}, {}, {}];
+  const outcomes: { origin: number; outcome?: Outcome }[] = [];
+  const submit = (origin: number, isLarge: boolean): void => {
+    const slot: (typeof outcomes)[number] = { origin };
+    const words = ["EVAL", SCRIPT, "1", `list${origin}`, String(outcomes.push(slot)), isLarge ? "50000" : "0"].map(
+      bytesOf,
+    );
+    resubmissions.submit({ words, user: "", notAfter: 0, pauseMsMax: 10_000, origin: origins[origin] }, (outcome) => {
+      expect(slot.outcome).toBeUndefined();
+      slot.outcome = outcome;
+    });
+  };
+  return { commit, log, outcomes, resubmissions, submit };
+}
+
+it("postponed commands are applied once, in the order of their origin", () => {
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const step = fc.oneof(
+    fc.tuple(fc.nat(2), fc.boolean()),
+    fc.tuple(fc.nat(2), fc.boolean()),
+    fc.integer({ min: 0, max: 5 }),
+  );
+  fc.assert(
+    fc.property(fc.array(step, { maxLength: 40, size: "max" }), fc.constantFrom(3, 100), (steps, room) => {
+      const { commit, log, outcomes, resubmissions, submit } = replicaWith(room);
+      for (const each of steps) {
+        if (typeof each !== "number") submit(...each);
+        else if (each > 0) commit(each);
+        else vi.runOnlyPendingTimers();
+      }
+      for (; log.length > 0 || resubmissions.isWaiting; vi.runOnlyPendingTimers()) commit(100);
+      const lengths = [0, 0, 0];
+      for (const { origin, outcome } of outcomes) {
+        if (room === 3 && outcome?.kind === "refused") continue;
+        expect(outcome).toMatchObject({ reply: { kind: "integer", value: ++lengths[origin]! } });
+      }
+    }),
+    { numRuns: scaled({ small: 40, all: 1000 }) },
+  );
+});
+
+it("a pipeline of large commands delays the command of another origin by one of them", () => {
+  const { commit, outcomes, submit } = replicaWith(100);
+  for (let count = 0; count < 20; count++) submit(0, true);
+  submit(1, false);
+  for (let count = 0; count < 3; count++) commit(100);
+  expect(outcomes.flatMap(({ origin, outcome }) => (outcome === undefined ? [] : origin))).toEqual([0, 0, 1]);
+});
+
+it("pauses extend the time of a postponed command up to its limit", () => {
+  const { commit, log, submit } = replicaWith(100);
+  for (let count = 0; count < 5; count++) submit(0, true);
+  const times = Array.from({ length: 4 }, () => {
+    commit(100);
+    commit(100);
+    return log.at(-1)!.submission.notAfter;
+  });
+  expect(times).toEqual([4000, 8000, 10_000, 10_000]);
+});
+
+it("postponed commands are refused if the outcome of RESUME is unknown", () => {
+  const { commit, log, outcomes, submit } = replicaWith(100);
+  for (let count = 0; count < 2; count++) submit(0, true);
+  commit(100);
+  log.pop()!.answer({ kind: "indeterminate", why: "the replica fell behind" });
+  expect(outcomes[1]!.outcome).toEqual({ kind: "refused", reason: "recovering" });
+});
