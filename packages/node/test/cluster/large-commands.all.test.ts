@@ -50,7 +50,8 @@ it(
       client.send(["MULTI"]);
       for (let n = 0; n < 50_000; n++) client.send(["SET", `cache:${n}`, "v".repeat(100), "EX", "3600"]);
       client.send(["EXEC"]);
-      expect((await client.replies(50_002)).at(-1)!.match(/OK/g)).toHaveLength(50_000);
+      const executed = (await client.replies(50_002)).at(-1)!;
+      expect(executed.match(/OK/g)?.length, executed.slice(0, 200)).toBe(50_000);
       expect(await last(["MSET", ...words(50_000, (n) => [`cache:${50_000 + n}`, "v"])])).toBe("OK");
       expect(await last(["UNLINK", ...words(100_000, (n) => [`cache:${n}`])])).toBe(":100000");
 
@@ -58,7 +59,7 @@ it(
       expect(await last(script("return redis.call('RESTORE', 'copy', 0, redis.call('DUMP', 'hash'))"))).toBe("OK");
       expect(await last(["HLEN", "copy"])).toBe(":100000");
 
-      expect(await last(["RPUSH", "list", ...words(200_000, (n) => [`element ${n}`])])).toBe(":200000");
+      expect(await last(["RPUSH", "list", ...words(200_000, (n) => [`element ${n}`.padEnd(36)])])).toBe(":200000");
 
       for (const set of ["a", "b"]) await last(["SADD", set, ...words(50_000, (n) => [`member ${set} ${n}`])]);
       expect(await last(["SUNIONSTORE", "union", "a", "b"])).toBe(":100000");
@@ -96,15 +97,20 @@ it(
   TEST_MS,
 );
 
+/** CPU time of a process in hundredths of a second. */
+const cpuTicks = (pid: number): number =>
+  Number(readFileSync(`/proc/${pid}/stat`, "latin1").split(") ")[1]!.split(" ")[11]);
+
 // A stopped process stands for a loaded machine: the other replicas see no difference.
-it.runIf(atScale("long"))(
+it.runIf(atScale("long") && process.platform === "linux")(
   "a replica that stays in one command for longer than all time-outs loses no link and no client",
   async () => {
     const cluster = await startCluster();
     const client = await connect(cluster, 0);
     await besideOtherClients(cluster, async () => {
-      const reply = client.run(...script("for i = 1, 4e6 do local a = 2 ^ (i % 7 + 0.5) end return 1"));
-      await pause(400);
+      const before = cpuTicks(cluster.process(0).pid!);
+      const reply = client.run(...script("for i = 1, 4e6 do local a = tostring(i) end return 1"));
+      while (cpuTicks(cluster.process(0).pid!) < before + 15) await pause(5);
       cluster.process(0).kill("SIGSTOP");
       await pause(12_000);
       cluster.process(0).kill("SIGCONT");

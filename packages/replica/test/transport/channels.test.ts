@@ -109,13 +109,14 @@ it("both ends of a TLS link to 127.0.0.1 report a peer on loopback, also through
 
 it("the TLS transport keeps the link to a silent peer that has announced a pause, until its next frame", async () => {
   const silenceMs = 400;
-  const { blocks, bulkSocket, close, isUp, stopKeepAlives, transport } = await setUp(silenceMs);
+  const { blocks, bulkSocket, close, isUp, queued, stopKeepAlives, transport } = await setUp(silenceMs);
   atEnd(close);
   stopKeepAlives();
   const pause = framed(Uint8Array.of(0xff));
   bulkSocket.write(pause);
   const received: Buffer[] = [];
   blocks.on("data", (bytes: Buffer) => received.push(bytes)).resume();
+  while (queued().blocks > 0) await turn();
   transport.announcePause?.();
   await sleep(3 * silenceMs);
   expect(isUp()).toBe(true);

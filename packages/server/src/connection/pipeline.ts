@@ -24,6 +24,8 @@ const REST_MS_MAX = 1000;
 
 /** A command may be applied so much later than its client waits, because clocks differ and blocks take time. */
 const GRACE_MS = 5000;
+/** A command in parts has so much more time for each block that it fills. */
+const BLOCK_MS = 1000;
 
 /** Whether the next command may start. In all states but `open`, `entry` is the last started command, and later ones wait. */
 type State =
@@ -261,12 +263,15 @@ export class Pipeline implements HandlerPipeline {
     entry.way = "log";
     if (entry.writes) this.#countWrite(1);
     // A large command goes into the log in parts. The next command must not overtake it.
-    if (payloadBytes(entry.words) > this.#replica.genesis.limits.payloadBytesMax / 2) this.holdLater(entry);
+    const blocks = payloadBytes(entry.words) / this.#replica.genesis.limits.payloadBytesMax;
+    if (blocks > 0.5) this.holdLater(entry);
+    const partsMs = Math.min(PAUSE_MS_MAX, BLOCK_MS * Math.floor(blocks));
+    entry.dueAt += partsMs;
     this.#replica.submit(
       {
         words: this.#located(entry.words),
         user: entry.user,
-        notAfter: notAfter ?? this.#replica.now() + this.#options.deadlineMs + GRACE_MS,
+        notAfter: notAfter ?? this.#replica.now() + this.#options.deadlineMs + partsMs + GRACE_MS,
         origin: this,
         pauseMsMax: notAfter === undefined ? PAUSE_MS_MAX : 0,
         ...(session === undefined ? undefined : { session }),

@@ -4,17 +4,19 @@
 // The parser allocates no memory for announced lengths, and checks every limit as soon as a length is announced. After an
 // error it accepts nothing more. Words are views of the received bytes where possible.
 
+import { WORDS_MAX } from "@quorate/core";
+
 export interface RequestLimits {
   /** Words of one request. */
   readonly wordsMax: number;
-  /** Bytes of one request. Each word counts `WORD_BYTES` more. */
+  /** Bytes of the words of one request. */
   readonly requestBytesMax: number;
   /** Bytes of a line that is not an array. */
   readonly inlineBytesMax: number;
 }
 
 export const DEFAULT_REQUEST_LIMITS: RequestLimits = {
-  wordsMax: 1024 * 1024,
+  wordsMax: WORDS_MAX,
   requestBytesMax: 16 * 1024 * 1024,
   inlineBytesMax: 64 * 1024,
 };
@@ -68,7 +70,7 @@ export class RequestParser {
   /** Memory used by an incomplete request. */
   get heldBytes(): number {
     if (this.error !== undefined) return 0;
-    const begun = this.#left > 0 ? this.#requestBytes - Math.max(this.#bulk, 0) : 0;
+    const begun = this.#left > 0 ? this.#requestBytes - Math.max(this.#bulk, 0) + WORD_BYTES * this.#words.length : 0;
     return begun + this.#bytes.length - this.#at + (this.#long?.length ?? 0);
   }
 
@@ -145,7 +147,7 @@ export class RequestParser {
     if (length === INCOMPLETE) return false;
     if (length < 0 || length > this.#limits.requestBytesMax) return this.#fail("invalid bulk length");
     if (length > UNTRUSTED_BULK_BYTES_MAX && !this.isTrusted) return this.#fail("unauthenticated bulk length");
-    this.#requestBytes += length + WORD_BYTES;
+    this.#requestBytes += length;
     if (this.#requestBytes > this.#limits.requestBytesMax)
       return this.#fail(`a request may have at most ${this.#limits.requestBytesMax} bytes`);
     this.#bulk = length;

@@ -95,7 +95,7 @@ describe("RequestParser", () => {
     const limits = { requestBytesMax: 1000, wordsMax: 8 };
     expect(parse(["*9\r\n"], limits).error).toBe("Protocol error: invalid multibulk length");
     expect(parse(["*1\r\n$1001\r\n"], limits).error).toBe("Protocol error: invalid bulk length");
-    expect(parse([`*3\r\n$500\r\n${"x".repeat(500)}\r\n$500\r\n`], limits).error).toBe(
+    expect(parse([`*3\r\n$500\r\n${"x".repeat(500)}\r\n$501\r\n`], limits).error).toBe(
       "Protocol error: a request may have at most 1000 bytes",
     );
     expect(parse(["x".repeat(200)], { inlineBytesMax: 100 }).error).toBe("Protocol error: too big inline request");
