@@ -1,0 +1,43 @@
+// Job queues with a backlog, which they move with one script. The tests download Dramatiq, and need these packages of Debian:
+// php-cli, php-redis, php-illuminate-queue and php-illuminate-redis.
+import { spawnSync } from "node:child_process";
+import { fileURLToPath } from "node:url";
+import { temporaryDirectory } from "@quorate/test-kit";
+import { startProcessCluster } from "@quorate/test-kit/process-cluster";
+import { expect, it } from "vitest";
+import { begin, has, run } from "./tools.ts";
+
+const SOURCES = fileURLToPath(new URL("processes/", import.meta.url));
+const TEST_MS = 1_200_000;
+const DRAMATIQ = "dramatiq[redis]==2.2.1";
+const LARAVEL_PROBE = "require 'Illuminate/Queue/autoload.php'; require 'Illuminate/Redis/autoload.php'; new Redis();";
+
+const hasLaravel = spawnSync("php", ["-r", LARAVEL_PROBE]).status === 0;
+if (!hasLaravel) console.warn("Laravel's queue is not installed: it is not tested");
+
+/** Runs a program with a new cluster, and returns the JSON that it prints. */
+async function resultOf(program: string, file: string, settings: Readonly<Record<string, string>>): Promise<unknown> {
+  const cluster = await startProcessCluster();
+  const env = { ...process.env, ...settings, REDIS_URL: `redis://127.0.0.1:${cluster.redisPort(0)}` };
+  return JSON.parse((await begin(program, [file], "", { cwd: SOURCES, env }).ended).stdout);
+}
+
+it.runIf(hasLaravel)(
+  "Laravel's queue finds 20,000 due jobs",
+  async () => {
+    const result = await resultOf("php", "laravel_backlog.php", { JOBS: "20000" });
+    expect(result).toEqual({ job: "App\\Jobs\\SendMail", delayed: 0, ready: 19_999 });
+  },
+  TEST_MS,
+);
+
+it.runIf(has("python3"))(
+  "Dramatiq requeues 16,000 messages of a worker that stops, and of one that has died",
+  async () => {
+    const directory = temporaryDirectory("dramatiq");
+    await run("python3", ["-m", "pip", "install", "--target", directory, DRAMATIQ]);
+    const result = await resultOf("python3", "dramatiq_backlog.py", { JOBS: "16000", PYTHONPATH: directory });
+    expect(result).toEqual({ taken: 0, afterStop: 16_000, takenAgain: 0, afterDeath: 16_000 });
+  },
+  TEST_MS,
+);
