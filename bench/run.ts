@@ -9,7 +9,8 @@
 //   npm run bench -- storage           the block log
 //   npm run bench -- compare           writes and reads beside etcd, three runs (`compare 1`: one run)
 //   npm run bench -- jobs              jobs of BullMQ beside a Redis server, three runs
-//   npm run bench -- large             commands on 1,600 MiB in values of 8 MiB, beside Redis (`large 32`: 32 MiB)
+//   npm run bench -- large             writes of 100 KiB; commands on 1,600 MiB in values of 8 MiB, beside Redis (`large 32`: 32 MiB)
+//   npm run bench -- medium            only the writes of 100 KiB (`medium PATH/bin.mjs`: beside another version)
 //   npm run bench -- byzantine         writes with and without Byzantine tolerance, three runs
 //   npm run bench -- five              writes of five replicas beside three, three runs
 //   npm run bench -- killed            writes of three replicas before and after one is killed, three runs
@@ -27,6 +28,7 @@ import { benchByzantine, benchFive, benchKilled } from "./compare/committees.ts"
 import { benchCompare } from "./compare/compare.ts";
 import { benchJobs } from "./compare/jobs.ts";
 import { benchLargeValues } from "./compare/large-values.ts";
+import { benchMediumValues } from "./compare/medium-values.ts";
 import { benchLatency } from "./latency.ts";
 import { benchKeySpace } from "./micro/key-space.ts";
 import { benchCollections, benchKeys, benchLongest, benchMap } from "./micro/machine.ts";
@@ -57,7 +59,9 @@ const sections: Readonly<Record<string, (argument: string | undefined) => Promis
   storage: async () => table(await benchStorage()),
   compare: (runs) => benchCompare(runs === undefined ? COMPARE_RUNS : Number(runs)),
   jobs: async (runs) => table(await benchJobs(runs === undefined ? COMPARE_RUNS : Number(runs))),
-  large: async (mib) => table(await benchLargeValues(Number(mib ?? VALUE_MIB))),
+  large: async (mib) =>
+    [await benchMediumValues(), await benchLargeValues(Number(mib ?? VALUE_MIB))].map(table).join("\n\n"),
+  medium: async (otherEntry) => table(await benchMediumValues(otherEntry)),
   byzantine: async (runs) => table(await benchByzantine(Number(runs ?? COMPARE_RUNS))),
   five: async (runs) => table(await benchFive(Number(runs ?? COMPARE_RUNS))),
   killed: async (runs) => table(await benchKilled(Number(runs ?? COMPARE_RUNS))),

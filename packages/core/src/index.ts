@@ -51,6 +51,7 @@ export {
 } from "./ids.ts";
 export { InvariantError, invariant, unreachable } from "./invariant.ts";
 export { checkLimits, DEFAULT_LIMITS, FRAME_BYTES_MAX, type Limits, VALUE_BYTES_MAX } from "./limits.ts";
+export { mixWords } from "./mix-words.ts";
 export {
   type AppliedCommit,
   type ApplyContext,

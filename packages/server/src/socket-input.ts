@@ -14,8 +14,8 @@ const shared = Buffer.allocUnsafeSlow(64 * 1024);
 const fields = Object.getOwnPropertySymbols(new Socket());
 const [BUFFER, CALLBACK] = ["kBuffer", "kBufferCb"].map((name) => fields.find((field) => field.description === name));
 
-/** As `socket.on("data", listener)`. Other listeners of this event do not get all data. */
-export function onInput(socket: Socket, listener: (bytes: Buffer) => void): void {
+/** As `socket.on("data", listener)`. Other listeners of this event do not get all data. With `borrows`, the bytes are valid only during the call. */
+export function onInput(socket: Socket, listener: (bytes: Buffer) => void, { borrows = false } = {}): void {
   socket.on("data", listener);
   const internals = socket as unknown as SocketInternals;
   if (BUFFER === undefined || CALLBACK === undefined || internals._handle?.useUserBuffer === undefined) return;
@@ -24,12 +24,16 @@ export function onInput(socket: Socket, listener: (bytes: Buffer) => void): void
   Object.assign(socket, { pause, read, resume });
   internals[BUFFER] = shared;
   internals[CALLBACK] = (length: number): boolean => {
-    const bytes = Buffer.allocUnsafe(length);
-    shared.copy(bytes, 0, 0, length);
     // During a pause, the stream keeps the data in order and limits their size.
-    if (socket.readableFlowing !== true || socket.readableLength > 0) return socket.push(bytes);
-    listener(bytes);
+    if (socket.readableFlowing !== true || socket.readableLength > 0) return socket.push(copyOfInput(length));
+    listener(borrows ? shared.subarray(0, length) : copyOfInput(length));
     return true;
   };
   internals._handle.useUserBuffer(shared);
+}
+
+function copyOfInput(length: number): Buffer {
+  const bytes = Buffer.allocUnsafe(length);
+  shared.copy(bytes, 0, 0, length);
+  return bytes;
 }

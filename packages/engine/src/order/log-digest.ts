@@ -1,6 +1,8 @@
 // A running 64-bit digest of all commits. It detects divergence, but does not protect against an attacker. In Byzantine
 // mode, certificates protect the blocks, and the digest of the state protects snapshots.
-import type { Digest } from "@quorate/core";
+import { type Digest, mixWords } from "@quorate/core";
+
+const mixed = new Int32Array(2);
 
 export class LogDigest {
   high: number = 0x9e3779b9 | 0;
@@ -15,10 +17,11 @@ export class LogDigest {
 
   addBytes(bytes: Uint8Array): void {
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-    const whole = bytes.length & ~3;
-    for (let at = 0; at < whole; at += 4) this.add(view.getInt32(at, true));
-    for (let at = whole; at < bytes.length; at++) this.add(bytes[at]!);
-    this.add(bytes.length);
+    mixed[0] = this.high;
+    mixed[1] = this.low;
+    mixWords(view, bytes.length, mixed);
+    this.add(mixed[0]);
+    this.add(mixed[1]);
   }
 
   toText(): Digest {

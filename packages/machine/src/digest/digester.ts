@@ -5,7 +5,7 @@
 //
 // The fast digester detects accidental differences only; it does not prevent forgery. A digest has 8 bytes. The content
 // hash adds 16 bytes per entry, component by component.
-import { toHex } from "@quorate/core";
+import { mixWords, toHex } from "@quorate/core";
 import { type ByteString, bytesOf, writeBytes } from "../bytes/byte-string.ts";
 
 /** The hash of one entry. */
@@ -43,7 +43,10 @@ class FastContent implements ContentHash {
   }
 
   hash(key: ByteString, value: ByteString): FastEntry {
-    mix(key + value, 0x243f6a88 ^ key.length, 0x85a308d3 ^ value.length);
+    // To join a long value with its key would copy it.
+    const isLong = value.length > CHUNK_BYTES;
+    mix(isLong ? key : key + value, 0x243f6a88 ^ key.length, 0x85a308d3 ^ value.length);
+    if (isLong) mixLong(value);
     return { left: mixed[0]!, right: mixed[1]! };
   }
 
@@ -103,6 +106,15 @@ function mix(text: ByteString, left: number, right: number): void {
   }
   mixed[0] = finish(left ^ (right >>> 1));
   mixed[1] = finish(right + Math.imul(left, 0x27d4eb2f));
+}
+
+/** Continues the result of `mix` with a long text. */
+function mixLong(text: ByteString): void {
+  for (let start = 0; start < text.length; start += CHUNK_BYTES) {
+    const part = text.slice(start, start + CHUNK_BYTES);
+    writeBytes(part, chunk);
+    mixWords(chunkView, part.length, mixed);
+  }
 }
 
 function finish(value: number): number {

@@ -2,6 +2,7 @@
 // failed command is undone completely.
 import type { CommitIndex } from "@quorate/core";
 import type { Digests } from "../digest/digests.ts";
+import { LargeHashes } from "../digest/large-hashes.ts";
 import type { Batch, BatchSavepoint } from "../store/batch.ts";
 import { RecordCache } from "../store/record-cache.ts";
 import type { Store, Write } from "../store/store.ts";
@@ -62,6 +63,7 @@ export class State {
   readonly isByzantine: boolean;
   readonly #store: Store;
   readonly #records: RecordCache;
+  readonly #largeHashes = new LargeHashes();
 
   /** `cacheBytes` limits the memory for records that the store also has. */
   constructor(store: Store, digests: Digests, config: MachineConfig, cacheBytes: number, isByzantine = false) {
@@ -206,10 +208,13 @@ export class State {
       const [key, record] = write;
       // The digests already have the headers.
       if (key[0] !== HEADER) {
-        const before = this.#records.peek(key);
+        const known = this.#largeHashes.take(key);
+        const before = known === undefined ? this.#records.peek(key) : undefined;
         // For example, a deadline was added and removed again.
-        if (before === record) continue;
-        this.digests.replace(this.digests.hash(key, before), this.digests.hash(key, record));
+        if (known === undefined && before === record) continue;
+        const hash = this.digests.hash(key, record);
+        this.digests.replace(known ?? this.digests.hash(key, before), hash);
+        this.#largeHashes.keep(key, record, hash);
         this.#records.add(key, record);
         bytes += (before?.length ?? 0) + (record?.length ?? 0);
       }

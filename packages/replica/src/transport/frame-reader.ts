@@ -4,6 +4,10 @@ import { allocateBytes } from "@quorate/core";
 
 export const LENGTH_BYTES = 4;
 
+/** The reader overwrites all bytes of a frame, so a long one need not be filled with zeros. */
+const allocateFrame = (length: number): Uint8Array =>
+  length < 16 * 1024 ? allocateBytes(length) : new Uint8Array(Buffer.allocUnsafeSlow(length).buffer, 0, length);
+
 /** A frame that is longer than allowed. */
 export class Oversize {
   readonly length: number;
@@ -43,6 +47,13 @@ export class FrameReader {
     this.#at = 0;
   }
 
+  /** Afterwards the caller may change the bytes that it has fed. */
+  copyUnread(): void {
+    if (this.#at === this.#chunk.length) return;
+    this.#chunk = new Uint8Array(this.#chunk.subarray(this.#at));
+    this.#at = 0;
+  }
+
   /** The next complete frame; undefined if more input is needed. Do not call it after an `Oversize`. */
   next(): Uint8Array | Oversize | undefined {
     if (this.#frame === undefined) {
@@ -54,7 +65,7 @@ export class FrameReader {
         this.#lengthBytes += 1;
       }
       if (this.#length > this.frameBytesMax) return new Oversize(this.#length);
-      this.#frame = allocateBytes(this.#length);
+      this.#frame = allocateFrame(this.#length);
       this.#filled = 0;
     }
     const frame = this.#frame;

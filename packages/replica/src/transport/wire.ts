@@ -22,6 +22,9 @@ export interface WireOwner {
 
 /** Size limit of a write, unless a single frame is larger. Encryption blocks the event loop. */
 const WRITE_BYTES = 256 * 1024;
+const REUSED_BYTES_MIN = 16 * 1024;
+/** A full block with its header fits. */
+const REUSED_BYTES = WRITE_BYTES + 16 * 1024;
 
 /** An empty frame, which the receiver drops. */
 const KEEP_ALIVE = Buffer.alloc(LENGTH_BYTES);
@@ -42,6 +45,7 @@ export class Wire {
   #queue: Uint8Array[] = [];
   #queuedBytes = 0;
   #writingBytes = 0;
+  #reused: Buffer | undefined;
   #paused = false;
   #ended = false;
 
@@ -51,12 +55,14 @@ export class Wire {
     this.#socket = socket;
     this.#reader = new FrameReader(frameBytesMax);
     this.owner = owner;
-    onInput(socket, (chunk) => {
+    const receive = (chunk: Buffer): void => {
       if (this.#ended) return;
       this.receivedAt = performance.now();
       this.#reader.feed(chunk);
       this.#read();
-    });
+      this.#reader.copyUnread();
+    };
+    onInput(socket, receive, { borrows: true });
     // Half-open connections are not used.
     socket.on("end", () => this.#end("closed", "the peer closed the connection"));
     socket.on("error", (error: NodeJS.ErrnoException) => this.#end("failed", error.code ?? error.message));
@@ -160,7 +166,7 @@ export class Wire {
     let size = 0;
     do size += LENGTH_BYTES + this.#queue[count++]!.length;
     while (count < this.#queue.length && size + LENGTH_BYTES + this.#queue[count]!.length <= bytesMax);
-    const buffer = Buffer.allocUnsafe(size);
+    const buffer = this.#allocate(size);
     let at = 0;
     for (const frame of count === this.#queue.length ? this.#queue : this.#queue.slice(0, count)) {
       at = buffer.writeUInt32BE(frame.length, at);
@@ -170,6 +176,13 @@ export class Wire {
     this.#queue = count === this.#queue.length ? [] : this.#queue.slice(count);
     this.#queuedBytes -= size;
     return buffer;
+  }
+
+  /** Large buffers are used again: to allocate many of them makes V8 collect the whole heap often. */
+  #allocate(size: number): Buffer {
+    if (size < REUSED_BYTES_MIN || size > REUSED_BYTES || this.#writingBytes > 0) return Buffer.allocUnsafe(size);
+    this.#reused ??= Buffer.allocUnsafeSlow(REUSED_BYTES);
+    return this.#reused.subarray(0, size);
   }
 
   #write(buffer: Buffer): void {

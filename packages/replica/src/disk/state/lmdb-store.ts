@@ -25,7 +25,7 @@ import { type Database, open, type RootDatabase, type Transaction, TransactionFl
 import { StorageError } from "../log/storage-error.ts";
 import { type Content, ContentReader, reading } from "./content-reader.ts";
 import { KeyFilter } from "./key-filter.ts";
-import { corruptRecord, RECORD_ENCODING, seal } from "./stored-record.ts";
+import { corruptRecord, RECORD_ENCODING, RecordArena, seal } from "./stored-record.ts";
 
 export interface LmdbStoreOptions {
   /** A folder that nothing else uses. */
@@ -135,7 +135,7 @@ interface Current {
 type Table = Database<unknown, string>;
 type Contents = Readonly<Record<Current["content"], Content>>;
 
-const FORMAT_VERSION = 9;
+const FORMAT_VERSION = 10;
 const PAGE_BYTES = 4096;
 /** A restart reads the log from the last flush on. More frequent flushes write the same pages again and delay the log. */
 const FLUSH_EVERY_MS = 5000;
@@ -164,6 +164,7 @@ export class LmdbStore implements Store {
   readonly #meta: Table;
   readonly #contents: Contents;
   readonly #options: LmdbStoreOptions;
+  readonly #arena = new RecordArena();
   #current: Current;
   /** The database that a restart would use. After a restore, this is the old one until the new one is released. */
   #durable: Current["content"];
@@ -531,7 +532,7 @@ export class LmdbStore implements Store {
     const commits = this.#waiting.slice(0, this.#flushable());
     const index = commits.at(-1)?.index ?? current.index;
     try {
-      const records = await recordsOf(commits);
+      const records = await recordsOf(commits, this.#arena);
       const content = this.#contents[current.content];
       // One transaction, written by a thread of LMDB.
       await this.#root.batch(() => {
@@ -648,12 +649,16 @@ function applyWrites(overlay: Batch, { writes }: WaitingCommit): void {
   for (const [key, value] of writes) overlay.set(key, value);
 }
 
-/** The writes of commits in order, as they are stored. Other work goes on meanwhile. */
-async function recordsOf(commits: readonly WaitingCommit[]): Promise<readonly [ByteString, Buffer | undefined][]> {
+/** The writes of commits in order, as they are stored. Other work goes on meanwhile. The result is valid until the next call. */
+async function recordsOf(
+  commits: readonly WaitingCommit[],
+  arena: RecordArena,
+): Promise<readonly [ByteString, Buffer | undefined][]> {
   const records: [ByteString, Buffer | undefined][] = [];
+  arena.reset();
   for (const { writes } of commits) {
     for (const [key, value] of writes) {
-      records.push([key, value === undefined ? undefined : seal(key, value)]);
+      records.push([key, value === undefined ? undefined : seal(key, value, arena.allocate)]);
       if (records.length % SLICE === 0) await setImmediate();
     }
   }

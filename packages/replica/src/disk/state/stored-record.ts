@@ -31,8 +31,34 @@ export function hashKey(key: ByteString): number {
   return seed >>> 0;
 }
 
-export function seal(key: ByteString, value: ByteString): Buffer {
-  const record = Buffer.allocUnsafe(value.length + CHECKSUM_BYTES);
+const ARENA_BYTES = 16 * 1024 * 1024;
+/** Shorter buffers come from the pool of Node.js. */
+const ARENA_RECORD_BYTES_MIN = 4096;
+
+/** Memory for the large records of one flush. To allocate each of them would make V8 collect the whole heap often. */
+export class RecordArena {
+  #bytes: Buffer | undefined;
+  #used = 0;
+
+  readonly allocate = (length: number): Buffer => {
+    if (length < ARENA_RECORD_BYTES_MIN || this.#used + length > ARENA_BYTES) return Buffer.allocUnsafe(length);
+    this.#bytes ??= Buffer.allocUnsafeSlow(ARENA_BYTES);
+    this.#used += length;
+    return this.#bytes.subarray(this.#used - length, this.#used);
+  };
+
+  /** No earlier buffer is in use. */
+  reset(): void {
+    this.#used = 0;
+  }
+}
+
+export function seal(
+  key: ByteString,
+  value: ByteString,
+  allocate: (length: number) => Buffer = Buffer.allocUnsafe,
+): Buffer {
+  const record = allocate(value.length + CHECKSUM_BYTES);
   record.write(value, "latin1");
   record.writeUInt32LE(
     value === "" ? hashKey(key) : crc32(record.subarray(0, value.length), hashKey(key)),

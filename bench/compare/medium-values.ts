@@ -1,0 +1,67 @@
+// Writes of 100 KiB on three replicas, beside one redis-server that syncs each write. The runs of all systems alternate.
+import { spawnSync } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import { Redis } from "ioredis";
+import { copyBundle } from "../cluster/bundle.ts";
+import { now } from "../cluster/load/clock.ts";
+import { startReplicas } from "../cluster/members.ts";
+import { onLoopback } from "../cluster/network.ts";
+import { cpuMicros, medianOf } from "./compare.ts";
+import { type System, startRedis } from "./jobs.ts";
+
+const VALUE_BYTES = 100 * 1024;
+const CONNECTIONS = 16;
+const KEYS = 2000;
+const RUNS = 3;
+
+/** `otherEntry` is the bundled command of another version, which then gets a row too. */
+export async function benchMediumValues(otherEntry?: string): Promise<object[]> {
+  const bundle = await copyBundle();
+  process.once("exit", bundle.remove);
+  const start = async (name: string, entry: string): Promise<System> => {
+    const network = await onLoopback(3);
+    return { name, network, members: await startReplicas(network, { ...bundle, entry }) };
+  };
+  const systems = [await start("Quorate", bundle.entry)];
+  try {
+    if (otherEntry !== undefined) systems.push(await start("the other version", otherEntry));
+    if (spawnSync("redis-server", ["--version"]).status === 0) systems.push(await startRedis());
+    // The measured writes replace values.
+    for (const system of systems) await writeAll(system);
+    const runs = systems.map((): Run[] => []);
+    for (let run = 0; run < RUNS; run++)
+      for (const [at, system] of systems.entries()) runs[at]!.push(await writeAll(system));
+    return systems.map(({ name }, at) => ({
+      "SET of 100 KiB": name,
+      "writes/s": Math.round(medianOf(runs[at]!.map(({ perSecond }) => perSecond))),
+      "CPU µs/write": Math.round(medianOf(runs[at]!.map(({ cpu }) => cpu))),
+    }));
+  } finally {
+    await Promise.all(systems.map(({ members }) => members.close()));
+  }
+}
+
+interface Run {
+  readonly perSecond: number;
+  /** Of all members together, in microseconds for each write. */
+  readonly cpu: number;
+}
+
+/** Writes a new value to each key. */
+export async function writeAll({ members, network }: System): Promise<Run> {
+  const count = network.members.length;
+  const value = randomBytes(VALUE_BYTES);
+  const clients = Array.from({ length: CONNECTIONS }, (_, at) => new Redis(network.members[at % count]!.redis));
+  const [startedAt, before] = [now(), cpuMicros(members, count)];
+  let next = 0;
+  try {
+    await Promise.all(
+      clients.map(async (client) => {
+        while (next < KEYS) await client.set(`medium:${next++}`, value);
+      }),
+    );
+  } finally {
+    for (const client of clients) client.disconnect();
+  }
+  return { perSecond: (1000 * KEYS) / (now() - startedAt), cpu: (cpuMicros(members, count) - before) / KEYS };
+}
