@@ -117,6 +117,9 @@ const CONFIRM_RETRY_MS = 20;
 const ADVICE_AFTER_MS = 3_000;
 const ADVICE_EVERY_MS = 60_000;
 
+/** To encode more words takes as long as a long command. */
+const LONG_WORDS = 50_000;
+
 /** The heap must hold so many of the largest values. */
 const HEAP_VALUES = 32;
 
@@ -218,6 +221,7 @@ class OpenReplica implements OpenedReplica {
   submit(submission: Submission, answer: (outcome: Outcome) => void): void {
     const consensus = this.#instance?.consensus;
     const { payloadBytesMax } = this.genesis.limits;
+    if (submission.words.length > LONG_WORDS) consensus?.beginPause();
     if (isLarge(submission, payloadBytesMax))
       submitInParts(
         {

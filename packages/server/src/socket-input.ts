@@ -15,7 +15,11 @@ const fields = Object.getOwnPropertySymbols(new Socket());
 const [BUFFER, CALLBACK] = ["kBuffer", "kBufferCb"].map((name) => fields.find((field) => field.description === name));
 
 /** As `socket.on("data", listener)`. Other listeners of this event do not get all data. With `borrows`, the bytes are valid only during the call. */
-export function onInput(socket: Socket, listener: (bytes: Buffer) => void, { borrows = false } = {}): void {
+export function onInput(
+  socket: Socket,
+  listener: (bytes: Buffer) => void,
+  { borrows = false }: { readonly borrows?: boolean } = {},
+): void {
   socket.on("data", listener);
   const internals = socket as unknown as SocketInternals;
   if (BUFFER === undefined || CALLBACK === undefined || internals._handle?.useUserBuffer === undefined) return;

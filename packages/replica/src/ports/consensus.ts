@@ -111,7 +111,10 @@ export class Consensus {
       pausedMs: (withinMs) => this.pausedMs(withinMs),
     });
     this.#pending = { clock, observer, refusal: this.#refusal, resubmissions };
-    machine.onLongCommand = () => this.#beginPause();
+    machine.onLongCommand = () => {
+      observer.ranLong();
+      this.beginPause();
+    };
     this.#loop = new NodeLoop(clock, this.#turn);
     this.#hooks = machineHooks({
       ...options,
@@ -190,10 +193,9 @@ export class Consensus {
     return this.#pauses.within(withinMs);
   }
 
-  /** Runs inside a long command. The pause lasts until the end of its commit, or of its query. */
-  #beginPause(): void {
-    const { machine, observer, transport } = this.#options;
-    observer.ranLong();
+  /** Call it before long work, or inside it. The pause lasts until the end of that work, or of the current commit. */
+  beginPause(): void {
+    const { machine, transport } = this.#options;
     transport.announcePause?.();
     this.#pauses.begin();
     setImmediate(() => {
