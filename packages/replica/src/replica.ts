@@ -255,6 +255,10 @@ class OpenReplica implements OpenedReplica {
     return this.now() - (this.#instance?.consensus.aheadMs ?? 0);
   }
 
+  beginPause(): void {
+    this.#instance?.consensus.beginPause();
+  }
+
   pausedMs(withinMs: Millis): Millis {
     return this.#instance?.consensus.pausedMs(withinMs) ?? 0;
   }

@@ -116,6 +116,8 @@ export interface RunningReplica {
   now(): Millis;
   /** The time of the members' clocks. It differs from `now` after a jump of log time. */
   unixTime(): Millis;
+  /** Call it before work that takes as long as a large command. Links and time-outs then allow for it. */
+  beginPause?(): void;
   /** How much of the last `withinMs` the replica has spent on large commands. */
   pausedMs(withinMs: Millis): Millis;
   /** The data have been read. */

@@ -34,6 +34,9 @@ import {
   type TransactionStep,
 } from "./transaction.ts";
 
+/** To join more commands takes as long as a large command. */
+const LONG_COMMANDS = 10_000;
+
 /** A queued command whose reply the server makes or converts. */
 type Work = { readonly kind: "make"; readonly make: Make } | { readonly kind: "finish"; readonly finish: Finish };
 
@@ -67,6 +70,7 @@ export class TransactionCommands {
       pipeline.refuse(pending, refused);
       return true;
     }
+    if (command.name === "EXEC" && this.current.queuedCount > LONG_COMMANDS) this.#replica.beginPause?.();
     const { finish } = pending.options;
     const step = this.current.take(pending.words.map(byteString), finish && { kind: "finish", finish });
     if (step.kind === "reply") pipeline.answer(pending, step.reply);
