@@ -31,6 +31,7 @@ export { categoriesIn } from "./commands/categories.ts";
 export {
   ALL_KEYS,
   type Arguments,
+  type Authority,
   arityFits,
   type CommandContext,
   type CommandDefinition,
@@ -94,6 +95,9 @@ export {
 export { guardModules } from "./modules/guard.ts";
 export type { Module, Records } from "./modules/module.ts";
 export { type EntriesOptions, type Json, type ModuleState, Refusal } from "./modules/module-state.ts";
+export { isApprovedBy } from "./polls/authority.ts";
+export { foundPanel, type SystemPanel } from "./polls/panels.ts";
+export { ballotMessage } from "./polls/signature.ts";
 export { verbatimReply } from "./reply/error-words.ts";
 export { packReply, unpackReply } from "./reply/pack-reply.ts";
 export { formatDouble, printReply, quote } from "./reply/print-reply.ts";

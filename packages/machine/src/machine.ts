@@ -31,6 +31,8 @@ import { Digests } from "./digest/digests.ts";
 import { Restoration, snapshotOf, verify } from "./machine-snapshot.ts";
 import type { Module } from "./modules/module.ts";
 import { ownerOfDeadline } from "./modules/module-records.ts";
+import { processPollDeadline } from "./polls/decide.ts";
+import { type PollCensus, pollCensus } from "./polls/polls.ts";
 import type { Reply } from "./reply/reply.ts";
 import { checkConfig, DEFAULT_CONFIG, type MachineConfig } from "./state/config.ts";
 import { evict, isEvicting } from "./state/eviction.ts";
@@ -50,6 +52,8 @@ export interface MachineOptions {
   readonly verifyClient?: VerifyClient;
   /** Members may be Byzantine. The default limit for a command is then lower. */
   readonly isByzantine?: boolean;
+  /** The hash of the cluster's first genesis, in hexadecimal. Signed ballots cover it. Default: empty. */
+  readonly cluster?: string;
   /** Memory for the keys in use, roughly. */
   readonly cacheBytes?: number;
   /** All replicas of a cluster need the same modules, in the same order. Default: none. */
@@ -75,6 +79,7 @@ export interface Census {
   readonly leases: number;
   readonly sessions: number;
   readonly scripts: number;
+  readonly polls: PollCensus;
 }
 
 /** Opens the machine with the state in `store`. */
@@ -119,12 +124,12 @@ export class Machine {
   }
 
   #open(): { index: CommitIndex; state: State; runner: Runner; reader: Runner } {
-    const { cacheBytes = CACHE_BYTES, isByzantine, verifyClient } = this.#options;
+    const { cacheBytes = CACHE_BYTES, cluster = "", isByzantine, verifyClient } = this.#options;
     const digests = new Digests(this.#store, this.#digester);
     const state = new State(this.#store, digests, this.config, cacheBytes, isByzantine);
     state.budget.onLong = () => this.onLongCommand?.();
-    const runner = new Runner(this.commands, state, verifyClient);
-    const reader = new Runner(this.commands, state, verifyClient);
+    const runner = new Runner(this.commands, state, verifyClient, cluster);
+    const reader = new Runner(this.commands, state, verifyClient, cluster);
     for (const each of [runner, reader]) each.scriptObserver = this.#scriptObserver;
     return { index: this.#store.index, state, runner, reader };
   }
@@ -165,7 +170,13 @@ export class Machine {
     const databases = [meta, ...meta.databases.values()];
     const sum = (field: "keyCount" | "leaseCount"): number =>
       databases.reduce((count, database) => count + database[field], 0);
-    return { keys: sum("keyCount"), leases: sum("leaseCount"), sessions: meta.sessionCount, scripts: meta.scriptCount };
+    return {
+      keys: sum("keyCount"),
+      leases: sum("leaseCount"),
+      sessions: meta.sessionCount,
+      scripts: meta.scriptCount,
+      polls: pollCensus(this.#state),
+    };
   }
 
   /** Number of changes of users. */
@@ -338,14 +349,15 @@ function* processDeadlines(
 ): Generator<undefined, void> {
   state.mark();
   for (const { kind, ident, at } of state.deadlines.due(state.meta.time, budget)) {
-    // Timers and hooks run commands.
-    if ((kind === "t" || kind === "u") && state.budget.isSpent) continue;
+    // Timers, hooks and votes run commands.
+    if ((kind === "t" || kind === "u" || kind === "v") && state.budget.isSpent) continue;
     if (kind === "k" || kind === "l") state.selectKeyspace(readU48(ident, 0));
     if (kind === "k") state.keys.expireDue(ident, at);
     else if (kind === "p") state.parts.remove(ident);
     else if (kind === "s") state.sessions.processDeadline(ident, at);
     else if (kind === "l") processLeaseDeadline(state, ident, at);
     else if (kind === "t") processTimerDeadline(state, (words, user) => runner.runDue(words, user), ident, at);
+    else if (kind === "v") processPollDeadline(state, (hook) => runner.runHook(hook), ident, at);
     // An earlier hook or timer of this commit may have cleared the deadline.
     else if (kind === "u" && state.deadlines.take({ kind, ident, at })) {
       const [module, id] = ownerOfDeadline(modules, ident);

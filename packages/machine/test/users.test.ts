@@ -132,7 +132,8 @@ describe("categories", () => {
   const table = commandTable([redisModule]);
 
   it("include every command, and `admin` exactly the administrative ones", () => {
-    const administrative = /^USER\.|^SESSION\.(LIST|END)$|^(EVICTION|STEPS)\.SET$|^PART$|^RESUME$/;
+    const administrative =
+      /^USER\.|^SESSION\.(LIST|END)$|^(EVICTION|STEPS)\.SET$|^PANEL\.(GRANT|REVOKE)$|^PART$|^RESUME$/;
     for (const command of table.values()) {
       const categories = command.categories;
       expect(categories.length, command.name).toBeGreaterThan(0);
@@ -194,6 +195,7 @@ describe("commandsWithin", () => {
       "TXN",
       "TXN.EXEC",
       "TXN.EXEC_RO",
+      "VOTE.OPEN",
     ]);
     for (const command of takers) expect(command.within, command.name).toBeDefined();
   });

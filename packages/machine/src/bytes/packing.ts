@@ -37,6 +37,11 @@ export function sized(text: ByteString): ByteString {
   return varint(text.length) + text;
 }
 
+/** Byte strings, preceded by their number. */
+export function packList(items: readonly ByteString[]): ByteString {
+  return varint(items.length) + items.map(sized).join("");
+}
+
 /**
  * Reads the fields of a record in order. The machine writes all records itself, so a record that is too short is an
  * internal error.
@@ -81,6 +86,10 @@ export class Unpacker {
     invariant(this.#offset + length <= this.#text.length, "a record is shorter than its format says");
     this.#offset += length;
     return this.#text.slice(this.#offset - length, this.#offset);
+  }
+
+  list(): ByteString[] {
+    return Array.from({ length: this.varint() }, () => this.sized());
   }
 
   skipSized(): void {

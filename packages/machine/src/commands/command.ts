@@ -21,7 +21,8 @@ import type { AuthorIndex, CommitIndex, Millis } from "@quorate/core";
 import type { ByteString } from "../bytes/byte-string.ts";
 import type { LoggedCommand } from "../bytes/logged-command.ts";
 import type { Module, Records } from "../modules/module.ts";
-import type { Reply } from "../reply/reply.ts";
+import type { ErrorReply, Reply } from "../reply/reply.ts";
+import type { StepLimit } from "../state/budget.ts";
 import type { MachineConfig } from "../state/config.ts";
 import type { KeyType } from "../state/headers.ts";
 import type { Keyspace } from "../state/keyspace.ts";
@@ -117,6 +118,8 @@ export interface CommandDefinition {
   validate?(args: Arguments): void;
   /** The commands that this command would run. Servers refuse them early if the user may not run one. Must not throw. */
   within?(args: Arguments): readonly Arguments[];
+  /** Like `within`, for commands that may run with more permissions than the user has. Only the machine checks those. */
+  delegates?(args: Arguments): readonly Arguments[];
   /**
    * For commands that wait: how many milliseconds the server repeats the command while its reply is null; 0: without limit;
    * undefined: not with these arguments. Throws if they are invalid.
@@ -124,6 +127,8 @@ export interface CommandDefinition {
   blocks?(args: Arguments): Millis | undefined;
   /** For commands that wait: the keys whose changes they wait for. Default: all keys. */
   readonly waitsFor?: KeySpec;
+  /** For reads that wait for no key: the name in the change log at which they run again. */
+  waitsForEvent?(args: Arguments): ByteString;
   /** For commands that wait for streams: fail as soon as one of them is removed. */
   readonly needsStreams?: boolean;
   /** The arguments with which the server repeats the command. `query` reads the state of the first reply. */
@@ -159,6 +164,31 @@ export interface Message {
   readonly isSharded: boolean;
 }
 
+/** Whose permissions a command has. */
+export type Authority =
+  | { readonly kind: "user" }
+  /** A panel has approved the command. It has the permissions of the panel, besides those of its user. */
+  | {
+      readonly kind: "panel";
+      readonly panel: ByteString;
+      readonly allow: readonly ByteString[];
+      readonly deny: readonly ByteString[];
+    };
+
+export const USER_AUTHORITY: Authority = { kind: "user" };
+
+/** Commands that a user has left in the state, to run later. */
+export interface StoredCommands {
+  readonly commands: readonly Arguments[];
+  readonly database: number;
+  readonly user: string;
+  readonly authority: Authority;
+  /** The start of their deadlines. */
+  readonly start: Millis;
+  /** For all of them together. */
+  readonly limit: StepLimit;
+}
+
 /** What a command can read and change. */
 export interface CommandContext {
   readonly keys: Keyspace;
@@ -179,7 +209,11 @@ export interface CommandContext {
   readonly author: AuthorIndex;
   /** Empty for commands of a replica or of the application that embeds it. They have all permissions. */
   readonly user: string;
-  /** Whether the user has the category `admin`. */
+  /** The commands that a script calls never have the authority of a panel: its voters have not seen them. */
+  readonly authority: Authority;
+  /** The hash of the cluster's first genesis, in hexadecimal. */
+  readonly cluster: string;
+  /** Whether the command has the category `admin`, from its user or its panel. */
   readonly isAdministrator: boolean;
   readonly random: Random;
   /** All commands by lower-case name. */
@@ -197,6 +231,8 @@ export interface CommandContext {
    * too large, the outermost command fails. `found` is the result of `find`, if the caller has it.
    */
   call(words: readonly ByteString[], found?: TableEntry): Reply;
+  /** Runs all of the commands or none, with a budget of their own. Returns the error that has undone them. */
+  runStored(stored: StoredCommands): ErrorReply | undefined;
   /** Runs a function, and then undoes its changes, its messages, its random numbers and its use of the budget. */
   rehearse<T>(run: () => T): T;
   /** The command with this name, in any case. */
@@ -209,6 +245,6 @@ export interface CommandContext {
   publish(message: Message): void;
   /** Reports a command that a script is about to run, for displays. */
   reportScriptCall(words: readonly ByteString[]): void;
-  /** Throws if the command is unknown, has the wrong number of arguments, or the user may not run it. */
-  check(words: readonly ByteString[]): void;
+  /** Throws if the command is unknown, has the wrong number of arguments, or the user may not run it with this authority. */
+  check(words: readonly ByteString[], authority?: Authority): void;
 }

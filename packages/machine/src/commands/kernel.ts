@@ -1,5 +1,7 @@
 // The commands that every machine has.
 import type { Module } from "../modules/module.ts";
+import { panelCommands } from "../polls/panel-commands.ts";
+import { pollCommands } from "../polls/poll-commands.ts";
 import { changeCommands } from "./changes.ts";
 import { evictionCommands } from "./eviction.ts";
 import { leaseCommands } from "./leases.ts";
@@ -17,6 +19,8 @@ export const kernelModule: Module = {
     transactionCommands,
     leaseCommands,
     timerCommands,
+    pollCommands,
+    panelCommands,
     limitCommands,
     evictionCommands,
     stepLimitCommands,

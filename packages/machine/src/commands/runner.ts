@@ -15,28 +15,33 @@ import { type ByteString, bytesOf, utf8 } from "../bytes/byte-string.ts";
 import type { LoggedCommand } from "../bytes/logged-command.ts";
 import type { Module, Records } from "../modules/module.ts";
 import { ModuleRecords } from "../modules/module-records.ts";
-import { copyOfReply, type Reply, replyBytes } from "../reply/reply.ts";
+import { copyOfReply, type ErrorReply, type Reply, replyBytes } from "../reply/reply.ts";
 import type { MachineConfig } from "../state/config.ts";
 import { databaseOf } from "../state/databases.ts";
 import { DeadlinePassed, type Keyspace } from "../state/keyspace.ts";
 import { isPostponing, POSTPONED, postpone, RESUME } from "../state/postponed.ts";
 import { isForeign } from "../state/sessions.ts";
 import type { Savepoint, State } from "../state/state.ts";
+import { permits } from "../state/users.ts";
 import { runSteps } from "../steps.ts";
 import { StoreFailure } from "../store/store.ts";
 import { categoriesIn } from "./categories.ts";
 import {
+  type Authority,
   arityFits,
   type CommandContext,
   type CommandDefinition,
   type Message,
   NESTING_MAX,
   type ScriptObserver,
+  type StoredCommands,
+  USER_AUTHORITY,
 } from "./command.ts";
 import { DeclaredError, OverBudget } from "./command-error.ts";
 import { errors, unknownCommand, wrongArity } from "./errors.ts";
 import { Random } from "./random.ts";
 import { type CommandTable, keysOf, type TableEntry } from "./table.ts";
+import { runOrAbort } from "./transactions.ts";
 
 /** Whether the signature of a message is valid for a client's public key. */
 export type VerifyClient = (key: Uint8Array, message: Uint8Array, signature: Uint8Array) => boolean;
@@ -56,6 +61,7 @@ export class Runner implements CommandContext {
   readonly state: State;
   readonly keys: Keyspace;
   readonly config: MachineConfig;
+  readonly cluster: string;
   index: CommitIndex = 0;
   time: Millis = 0;
   start: Millis = 0;
@@ -77,6 +83,7 @@ export class Runner implements CommandContext {
   #chainDigest = "";
   #query = false;
   readonly #verifyClient: VerifyClient | undefined;
+  #authority = USER_AUTHORITY;
   #ordinal = 0;
   #depth = 0;
   /** The current command was called by a script, directly or through other commands. */
@@ -90,7 +97,8 @@ export class Runner implements CommandContext {
   #random: Random | undefined;
   #categories: ReadonlySet<string> | undefined;
 
-  constructor(commands: CommandTable, state: State, verifyClient: VerifyClient | undefined) {
+  constructor(commands: CommandTable, state: State, verifyClient: VerifyClient | undefined, cluster: string) {
+    this.cluster = cluster;
     this.commands = commands;
     this.#verifyClient = verifyClient;
     this.state = state;
@@ -302,6 +310,37 @@ export class Runner implements CommandContext {
     }
   }
 
+  runStored(stored: StoredCommands): ErrorReply | undefined {
+    const { state } = this;
+    const [before, messages, selected] = [state.savepoint(), this.messages.length, state.meta.database];
+    const { author, start, now, innerReplyBytes } = this;
+    const outer = { author, start, now, innerReplyBytes, user: this.user };
+    const [replyBytesMax, isHookCalling] = [this.#replyBytesMax, this.#isHookCalling];
+    this.#actAs(stored.user);
+    this.start = this.now = stored.start;
+    this.#authority = stored.authority;
+    this.#isHookCalling = false;
+    this.innerReplyBytes = 0;
+    state.select(stored.database);
+    try {
+      state.budget.aside(stored.limit, () => {
+        for (const words of stored.commands) runOrAbort(this, words);
+      });
+      return undefined;
+    } catch (error) {
+      if (!(error instanceof DeclaredError)) throw error;
+      state.rollback(before);
+      this.messages.length = messages;
+      return error.declared;
+    } finally {
+      state.release(before);
+      state.select(selected);
+      Object.assign(this, outer);
+      this.#authority = USER_AUTHORITY;
+      [this.#replyBytesMax, this.#isHookCalling] = [replyBytesMax, isHookCalling];
+    }
+  }
+
   rehearse<T>(run: () => T): T {
     const before = this.state.savepoint();
     const chance = this.random.save();
@@ -317,12 +356,22 @@ export class Runner implements CommandContext {
     }
   }
 
+  get authority(): Authority {
+    return this.#isInScript ? USER_AUTHORITY : this.#authority;
+  }
+
   permits(command: TableEntry): boolean {
-    return this.user === "" || this.state.users.allows(this.user, command.categories);
+    return this.#allows(command.categories);
   }
 
   get isAdministrator(): boolean {
-    return this.user === "" || this.state.users.allows(this.user, ["admin"]);
+    return this.#allows(["admin"]);
+  }
+
+  #allows(categories: readonly string[], stated?: Authority): boolean {
+    if (this.user === "" || this.state.users.allows(this.user, categories)) return true;
+    const authority = stated ?? this.authority;
+    return authority.kind === "panel" && permits(authority, categories);
   }
 
   reportScriptCall(words: readonly ByteString[]): void {
@@ -335,8 +384,8 @@ export class Runner implements CommandContext {
     this.messages.push(message);
   }
 
-  check(words: readonly ByteString[]): void {
-    const command = this.#checked(words);
+  check(words: readonly ByteString[], authority?: Authority): void {
+    const command = this.#checked(words, undefined, authority);
     if (command.flags.includes("no-multi")) throw errors.notNestable(command.name.toLowerCase());
   }
 
@@ -415,14 +464,14 @@ export class Runner implements CommandContext {
     if (this.#query) runSteps(this.state.headers.record());
   }
 
-  #checked(words: readonly ByteString[], command = this.find(words[0] ?? "")): TableEntry {
+  #checked(words: readonly ByteString[], command = this.find(words[0] ?? ""), authority?: Authority): TableEntry {
     if (words.length === 0) throw errors.emptyCommand();
     if (command === undefined) throw unknownCommand(words);
     if (!arityFits(command, words.length)) throw wrongArity(command.name);
     command.validate?.(words.slice(1));
     if (command.flags.includes("connection") || (this.#query && !command.flags.includes("readonly")))
       throw errors.notHere(command.name.toLowerCase());
-    if (!this.permits(command))
+    if (!this.#allows(command.categories, authority))
       throw this.#isInScript ? errors.scriptNotPermitted() : errors.noPermission(command.name.toLowerCase());
     return command;
   }

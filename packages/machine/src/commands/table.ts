@@ -50,6 +50,8 @@ export interface InnerCommand {
   readonly command: TableEntry | undefined;
   /** 1 for commands directly inside the outermost one. */
   readonly depth: number;
+  /** It may run with more permissions than the user has. */
+  readonly isDelegated: boolean;
 }
 
 /**
@@ -62,14 +64,17 @@ export function commandsWithin(
   outermostArgs: Arguments,
 ): readonly InnerCommand[] {
   const found: InnerCommand[] = [];
-  const waiting = [{ command: outermost, args: outermostArgs, depth: 1 }];
+  const waiting = [{ command: outermost, args: outermostArgs, depth: 1, isDelegated: false }];
   for (let outer = waiting.pop(); outer !== undefined; outer = waiting.pop()) {
     const { depth } = outer;
-    for (const [word = "", ...args] of outer.command.within?.(outer.args) ?? []) {
+    const own = outer.command.within?.(outer.args) ?? [];
+    const delegated = outer.command.delegates?.(outer.args) ?? [];
+    for (const [at, [word = "", ...args]] of own.concat(delegated).entries()) {
+      const isDelegated = outer.isDelegated || at >= own.length;
       const name = word.toLowerCase();
       const command = commands.get(name);
-      found.push({ name, command, depth });
-      if (command !== undefined && depth <= NESTING_MAX) waiting.push({ command, args, depth: depth + 1 });
+      found.push({ name, command, depth, isDelegated });
+      if (command !== undefined && depth <= NESTING_MAX) waiting.push({ command, args, depth: depth + 1, isDelegated });
     }
   }
   return found;

@@ -181,20 +181,33 @@ function parse(args: Arguments, lenient = false): Parsed {
         at += words;
       }
     }
-    for (const branch of ["then", "else"] as const) {
-      if (word(args[at]) !== branch) continue;
-      at++;
-      while (at < args.length && !(branch === "then" && word(args[at]) === "else")) {
-        const { words, next } = readQueued(args, at);
-        (branch === "then" ? whenTrue : whenFalse).push(words);
-        at = next;
-      }
-    }
+    at = readBranches(args, at, { whenTrue, whenFalse });
     if (at !== args.length || args.length === 0) throw syntaxError();
   } catch (error) {
     if (!lenient) throw error;
   }
   return { conditions, whenTrue, whenFalse, keyPositions };
+}
+
+/** The commands after THEN and after ELSE. */
+export interface Branches {
+  readonly whenTrue: QueuedCommand[];
+  readonly whenFalse: QueuedCommand[];
+}
+
+/** Adds the commands at a position to the branches. Returns the position after them. */
+export function readBranches(args: Arguments, position: number, { whenTrue, whenFalse }: Branches): number {
+  let at = position;
+  for (const branch of ["then", "else"] as const) {
+    if (word(args[at]) !== branch) continue;
+    at++;
+    while (at < args.length && !(branch === "then" && word(args[at]) === "else")) {
+      const { words, next } = readQueued(args, at);
+      (branch === "then" ? whenTrue : whenFalse).push(words);
+      at = next;
+    }
+  }
+  return at;
 }
 
 const isBranch = (arg: ByteString | undefined): boolean => word(arg) === "then" || word(arg) === "else";
@@ -241,7 +254,7 @@ function compares<T extends string | number>(left: T, operator: string, right: T
   return operator === "<" ? left < right : left > right;
 }
 
-function runOrAbort(context: CommandContext, words: QueuedCommand): Reply {
+export function runOrAbort(context: CommandContext, words: QueuedCommand): Reply {
   const reply = context.call(words);
   if (reply.kind === "error") throw errors.aborted(word(words[0]), reply);
   return reply;

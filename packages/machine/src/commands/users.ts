@@ -2,7 +2,7 @@
 import type { ByteString } from "../bytes/byte-string.ts";
 import { array, bulk, bulkOrNull, integer, NULL, OK } from "../reply/reply.ts";
 import type { State } from "../state/state.ts";
-import { permits, type User } from "../state/users.ts";
+import { permits, USER_NAME, type User } from "../state/users.ts";
 import { word } from "./arguments.ts";
 import { type Arguments, type CommandFamily, NO_KEYS } from "./command.ts";
 import { errors } from "./errors.ts";
@@ -62,7 +62,7 @@ export function userChanges(words: Arguments): readonly UserChange[] {
 }
 
 function checkUserName(name: ByteString): void {
-  if (!/^[A-Za-z0-9._@-]{1,64}$/.test(name)) throw errors.userName();
+  if (!USER_NAME.test(name)) throw errors.userName();
 }
 
 /** Applies changes in order. `categories` are the valid categories. */

@@ -176,6 +176,34 @@ export class Budget {
     }
   }
 
+  /** Interrupts the current command for work with its own limit, which runs `apart`. The caller checks `isSpent` first. */
+  aside<T>(limit: StepLimit, run: () => T): T {
+    const left = [
+      this.#steps,
+      this.#bytes,
+      this.#readBytes,
+      this.#unpaidValues,
+      this.#freeLoads,
+      this.#loaded,
+    ] as const;
+    const granted = [this.#stepsGranted, this.#bytesGranted, this.#readBytesGranted, this.#scriptBytesGranted] as const;
+    const limits = [this.#limit, this.#ordinarySteps, this.#ordinaryBytes, this.#longAt] as const;
+    return this.apart(() => {
+      this.#loaded = undefined;
+      this.beginCommand([], limit);
+      try {
+        return run();
+      } finally {
+        this.endCommand();
+        // The scripts of such work do not count for the commit's size of scripts.
+        this.#shared.steps -= SCRIPT_BYTES_MAX - this.#shared.scriptBytes;
+        [this.#steps, this.#bytes, this.#readBytes, this.#unpaidValues, this.#freeLoads, this.#loaded] = left;
+        [this.#stepsGranted, this.#bytesGranted, this.#readBytesGranted, this.#scriptBytesGranted] = granted;
+        [this.#limit, this.#ordinarySteps, this.#ordinaryBytes, this.#longAt] = limits;
+      }
+    });
+  }
+
   /** Runs a part of the current command, and then forgets its work. */
   rehearse<T>(run: () => T): T {
     const shared = this.#shared;

@@ -56,6 +56,12 @@ export interface MachineConfig {
   /** Open sessions of one signed-in user. */
   readonly sessionsPerUserMax: number;
   readonly timersPerUserMax: number;
+  readonly panelsPerUserMax: number;
+  readonly openVotesPerUserMax: number;
+  /** Votes of one user that are open or kept. */
+  readonly votesPerUserMax: number;
+  /** Work of the commands that a vote runs. */
+  readonly stepsPerVote: number;
   /** Distance between the last acknowledged number of a session and the highest accepted one. */
   readonly sessionWindow: number;
   /** Default log time without a command after which a session ends. */
@@ -90,6 +96,10 @@ export const DEFAULT_CONFIG: MachineConfig = {
   sessionsMax: 65_536,
   sessionsPerUserMax: 8192,
   timersPerUserMax: 100_000,
+  panelsPerUserMax: 1000,
+  openVotesPerUserMax: 10_000,
+  votesPerUserMax: 1_000_000,
+  stepsPerVote: 200_000,
   sessionWindow: 1024,
   sessionTimeoutMs: 600_000,
   sessionReplyBytesMax: 4 * 1024 * 1024,

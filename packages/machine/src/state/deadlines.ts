@@ -1,4 +1,4 @@
-// The deadlines of keys, leases, timers, sessions and modules, in log time, as one ordered list in the store.
+// The deadlines of keys, leases, timers, sessions, votes and modules, in log time, as one ordered list in the store.
 import type { Millis } from "@quorate/core";
 import type { ByteString } from "../bytes/byte-string.ts";
 import { readU48, u48 } from "../bytes/packing.ts";
@@ -7,7 +7,7 @@ import { endOf } from "./layout.ts";
 
 interface Deadline {
   readonly at: Millis;
-  /** `k`: key, `l`: lease, `p`: parts of a command, `t`: timer, `s`: session, `u`: module. */
+  /** `k`: key, `l`: lease, `p`: parts of a command, `t`: timer, `s`: session, `u`: module, `v`: vote. */
   readonly kind: string;
   readonly ident: ByteString;
 }

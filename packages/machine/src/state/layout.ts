@@ -23,7 +23,8 @@
 //   p id                           when the parts of a large command expire
 //   p id number                    part of a large command
 //   f f name                       the library of a function
-//   q kind user                    number of the user's sessions or timers
+//   q kind user                    number of the user's sessions, timers, panels or votes
+//   v ...                          panels and votes (polls/layout.ts)
 //   d                              digests of the state after the last commit (digest/digests.ts)
 import { afterPrefix, type ByteString } from "../bytes/byte-string.ts";
 import { readU48, sized, u48 } from "../bytes/packing.ts";

@@ -1,9 +1,10 @@
-// How many sessions and timers each user has, so that one user cannot take those of all others.
+// How many sessions, timers, panels and votes each user has, so that one user cannot take those of all others.
 import { type ByteString, utf8 } from "../bytes/byte-string.ts";
 import { Unpacker, varint } from "../bytes/packing.ts";
 import type { Batch } from "../store/batch.ts";
 
-export type Counted = "session" | "timer";
+/** The first letter is the code in records. */
+export type Counted = "session" | "timer" | "panel" | "vote" | "open vote";
 
 export class Quotas {
   readonly #batch: Batch;

@@ -5,7 +5,7 @@
 // them can sign in and administer users.
 import { ByteMap } from "../bytes/byte-map.ts";
 import { type ByteString, utf8 } from "../bytes/byte-string.ts";
-import { sized, Unpacker, varint } from "../bytes/packing.ts";
+import { packList, Unpacker, varint } from "../bytes/packing.ts";
 import type { Batch } from "../store/batch.ts";
 import { endOf } from "./layout.ts";
 
@@ -23,6 +23,8 @@ export interface User {
   /** The steps that one command may use, if the cluster allows more; 0: no limit of its own. */
   readonly stepsMax: number;
 }
+
+export const USER_NAME: RegExp = /^[A-Za-z0-9._@-]{1,64}$/;
 
 /** Stands for every category. */
 export const ALL_CATEGORIES = "all";
@@ -135,10 +137,13 @@ function packUser({ enabled, passwords, tokens, allow, deny, stepsMax }: User): 
 function unpackUser(name: ByteString, record: ByteString): User {
   const from = new Unpacker(record);
   const enabled = from.varint() === 1;
-  const list = (): ByteString[] => Array.from({ length: from.varint() }, () => from.sized());
-  return { name, enabled, passwords: list(), tokens: list(), allow: list(), deny: list(), stepsMax: from.varint() };
-}
-
-function packList(items: readonly ByteString[]): ByteString {
-  return varint(items.length) + items.map(sized).join("");
+  return {
+    name,
+    enabled,
+    passwords: from.list(),
+    tokens: from.list(),
+    allow: from.list(),
+    deny: from.list(),
+    stepsMax: from.varint(),
+  };
 }

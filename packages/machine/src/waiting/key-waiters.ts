@@ -85,7 +85,13 @@ export class KeyWaiter {
     this.#waiters = waiters;
     this.#words = command.words;
     this.#keys = keysOf(command.command.waitsFor ?? command.command.keys, command.words);
-    this.names = this.#keys.map((key) => databasePrefix(command.database) + key);
+    const event = command.command.waitsForEvent?.(command.words.slice(1));
+    this.names = event === undefined ? this.#keys.map((key) => databasePrefix(command.database) + key) : [event];
+  }
+
+  /** Whether each entry of the change log with its name wakes the command, whatever the key with that name contains. */
+  get waitsForEvent(): boolean {
+    return this.#command.command.waitsForEvent !== undefined;
   }
 
   get isAsleep(): boolean {
@@ -314,7 +320,10 @@ export class KeyWaiters {
       const key = sizesIn(this.query(database, ["CHANGES.SIZES", name.slice(databasePrefix(database).length)]))?.[0];
       // All readers of a stream get its entries.
       const isStream = key === undefined || key.type === "stream";
-      if (!isStream) for (const waiter of waiting) waiter.lose();
+      for (const waiter of waiting) {
+        if (waiter.waitsForEvent) waiter.wake();
+        else if (!isStream) waiter.lose();
+      }
       // With `behind`, two such commands would wake each other without end.
       if (key?.type === "none" && behind === undefined) for (const waiter of waiting) waiter.wakeIfWrongType();
       let count = isStream ? waiting.size : key.size;

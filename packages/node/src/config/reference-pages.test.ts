@@ -65,7 +65,13 @@ describe("docs/operations.md", () => {
     const transport = () => ({ peers, refused: newRefusalCounters(), handshakes: 0 });
     made.watch({
       status: () => statusReport(),
-      census: () => ({ keys: 1, leases: 0, sessions: 0, scripts: 0 }),
+      census: () => ({
+        keys: 1,
+        leases: 0,
+        sessions: 0,
+        scripts: 0,
+        polls: { panels: 0, open: 0, ended: { approved: 0 } },
+      }),
       transport,
       directory: tmpdir(),
     });

@@ -36,7 +36,13 @@ function metrics() {
   const made = createMetrics(MEMBERS);
   made.watch({
     status: () => STATUS,
-    census: () => ({ keys: 7, leases: 2, sessions: 3, scripts: 0 }),
+    census: () => ({
+      keys: 7,
+      leases: 2,
+      sessions: 3,
+      scripts: 0,
+      polls: { panels: 1, open: 4, ended: { expired: 5 } },
+    }),
     transport: facts,
     directory: DIRECTORY,
   });

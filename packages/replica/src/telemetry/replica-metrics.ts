@@ -31,7 +31,7 @@ export function addProcessMetrics({ gauge, counterOf }: Instruments): void {
 }
 
 /** `census` returns undefined while there is no state. */
-export function addStateMetrics({ gauge }: Instruments, census: () => Census | undefined): void {
+export function addStateMetrics({ counterOf, gauge }: Instruments, census: () => Census | undefined): void {
   const count = (name: string, help: string, read: (census: Census) => number): void => {
     gauge(name, help, (set) => {
       const current = census();
@@ -41,6 +41,16 @@ export function addStateMetrics({ gauge }: Instruments, census: () => Census | u
   count("keys", "Keys of all types.", ({ keys }) => keys);
   count("leases", "Locks, semaphores and elections that are held or waited for.", ({ leases }) => leases);
   count("sessions", "Open client sessions.", ({ sessions }) => sessions);
+  count("panels", "Panels of voters.", ({ polls }) => polls.panels);
+  count("votes_open", "Open votes.", ({ polls }) => polls.open);
+  counterOf(
+    "votes_ended_total",
+    "Votes that have ended in the whole cluster, by their state.",
+    (set) => {
+      for (const [state, votes] of Object.entries(census()?.polls.ended ?? {})) set(votes, { state });
+    },
+    ["state"],
+  );
 }
 
 export function addDiskMetrics({ gauge }: Instruments, directory: string): void {

@@ -177,6 +177,7 @@ class ReplicatedAccess implements Access {
       return permits(user, []) && user.deny.length === 0 ? undefined : noPermission(command.name);
     for (const inner of this.#commandsWithin(command, words)) {
       if (inner.depth > NESTING_MAX) return "ERR commands are nested too deeply";
+      if (inner.isDelegated) continue;
       // The machine reports unknown commands.
       const refused = inner.command && refusalOf(user, inner.name, inner.command.categories);
       if (refused !== undefined) return refused;

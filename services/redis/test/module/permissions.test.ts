@@ -30,6 +30,7 @@ const WRAPPERS: Readonly<Record<string, (count: string) => Words>> = {
   "TXN.EXEC_RO": (count) => ["0", count],
   "TIMER.SET": () => ["timer", "1"],
   "TIMER.AT": () => ["timer", "1"],
+  "VOTE.OPEN": (count) => ["panel", "subject", "1", "ELSE", count],
   EVAL: () => [SCRIPT, "0"],
   EVAL_RO: () => [SCRIPT, "0"],
   EVALSHA: () => [sha1(SCRIPT), "0"],
@@ -51,6 +52,7 @@ function withUser(rules: string, ...probes: readonly CommandDefinition[]): Drive
   const driver = new Driver({ modules: [forward, moduleOf({ name: "probe", title: "", commands: probes })] });
   for (const words of [
     ["LOCK.TRY", "lock", "ann", "1000000000"],
+    ["PANEL.SET", "panel", "VOTERS", "ann"],
     ["SCRIPT", "LOAD", SCRIPT],
     ["FUNCTION", "LOAD", LIBRARY],
     ["USER.SET", "root", "HASH", HASH, "ALLOW", "all"],

@@ -6,7 +6,7 @@
 import { existsSync } from "node:fs";
 import { setImmediate } from "node:timers/promises";
 import { getHeapStatistics } from "node:v8";
-import type { Genesis } from "@quorate/core";
+import { type Genesis, toHex } from "@quorate/core";
 import {
   configOf,
   createMachine,
@@ -64,6 +64,7 @@ export async function openState(
     if (genesis.initialState !== undefined && store.index === 0 && store.isEmpty)
       await fillState(store, digester, options);
     const cacheBytes = Math.min(CACHE_BYTES_MAX, getHeapStatistics().heap_size_limit * CACHE_SHARE);
+    const cluster = toHex(options.genesisHash);
     const machine = openMachine(
       {
         store,
@@ -72,6 +73,7 @@ export async function openState(
         digester,
         modules,
         verifyClient,
+        cluster,
         cacheBytes,
       },
       data.statePath,

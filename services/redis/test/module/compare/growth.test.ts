@@ -17,12 +17,14 @@ const OWN = [
   "ELECTION.STAND",
   "LOCK.TRY",
   "LOCK.WAIT",
+  "PANEL.SET",
   "RATE.TAKE",
   "SEMAPHORE.TRY",
   "SEMAPHORE.WAIT",
   "SESSION.OPEN",
   "TIMER.AT",
   "TIMER.SET",
+  "VOTE.OPEN",
 ];
 
 /** Redis checks each command of a script. Here, a server decides before the script enters the log. */

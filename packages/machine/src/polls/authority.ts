@@ -1,0 +1,37 @@
+// When a vote speaks for its panel, and which commands may change a panel. No other file decides either.
+import type { ByteString } from "../bytes/byte-string.ts";
+import { type Authority, type CommandContext, USER_AUTHORITY } from "../commands/command.ts";
+import { pollErrors } from "./errors.ts";
+import { isSystemPanel, type Panel, requiredWeight } from "./panels.ts";
+import type { Poll } from "./polls.ts";
+
+/**
+ * The authority of a vote's commands for approval. `panel` is the panel as it is now. Voters that were replaced have no power, and
+ * neither have the voters of a time before a grant. Only the rule `approve` lets a voter say no.
+ */
+export function authorityOf(poll: Pick<Poll, "revision" | "rule" | "threshold">, panel: Panel | undefined): Authority {
+  if (panel?.revision !== poll.revision || poll.rule !== "approve") return USER_AUTHORITY;
+  const required = requiredWeight(panel);
+  if (required === 0 || poll.threshold < required) return USER_AUTHORITY;
+  return { kind: "panel", panel: panel.name, allow: panel.grant?.allow ?? [], deny: panel.grant?.deny ?? [] };
+}
+
+/** Whether the running command was attached to a vote that this panel has approved, with its least threshold or more. */
+export function isApprovedBy({ authority }: CommandContext, panel: ByteString): boolean {
+  return authority.kind === "panel" && authority.panel === panel;
+}
+
+/** Throws unless the running command may change the voters of the panel, or remove it. */
+export function checkMayChange(context: CommandContext, panel: Panel): void {
+  if (requiredWeight(panel) > 0 || isSystemPanel(panel.name)) checkApproved(context, panel);
+  else if (panel.owner !== context.user && !context.isAdministrator) throw pollErrors.foreignPanel();
+}
+
+/** Throws unless the running command, which has the category `admin`, may change the permissions of the panel. */
+export function checkMayGrant(context: CommandContext, panel: Panel): void {
+  if (isSystemPanel(panel.name)) checkApproved(context, panel);
+}
+
+function checkApproved(context: CommandContext, panel: Panel): void {
+  if (!isApprovedBy(context, panel.name)) throw pollErrors.panelNeedsOwnVote(panel.name, requiredWeight(panel));
+}

@@ -1,0 +1,149 @@
+// VOTE.OPEN: parses the terms of a vote, and checks them against its panel and the quotas.
+import type { Millis } from "@quorate/core";
+import { type ByteString, textOf, utf8 } from "../bytes/byte-string.ts";
+import { rangedInteger, word } from "../commands/arguments.ts";
+import { type Arguments, type CommandContext, USER_AUTHORITY } from "../commands/command.ts";
+import { CommandError } from "../commands/command-error.ts";
+import { syntaxError } from "../commands/errors.ts";
+import { type Branches, readBranches } from "../commands/transactions.ts";
+import { authorityOf } from "./authority.ts";
+import { pollErrors } from "./errors.ts";
+import { NUMBERS_MAX } from "./median.ts";
+import { ANY_OPENER, existingPanel, type Panel, requiredWeight } from "./panels.ts";
+import { addPoll, type Motion, nextPollId, type Poll, type Rule } from "./polls.ts";
+import { digestOf } from "./signature.ts";
+import { type Threshold, thresholdArgument, weightOf } from "./threshold.ts";
+
+export const SUBJECT_BYTES_MAX = 1024;
+/** Size of all attached commands. Each word counts one byte more. */
+export const COMMANDS_BYTES_MAX: number = 64 * 1024;
+const DAY_MS = 24 * 3_600_000;
+const DURATION_MS_MAX = 366 * DAY_MS;
+/** The panel, the subject and the duration. */
+const FIXED_ARGUMENTS = 3;
+
+interface Options extends Branches {
+  rule: Rule;
+  tolerated: number;
+  length: ByteString | undefined;
+  threshold: Threshold | undefined;
+  keepMs: Millis;
+}
+
+const noOptions = (): Options => ({
+  rule: "approve",
+  tolerated: 0,
+  length: undefined,
+  threshold: undefined,
+  keepMs: DAY_MS,
+  whenTrue: [],
+  whenFalse: [],
+});
+
+const duration = (arg: ByteString): Millis => rangedInteger(arg, 1, DURATION_MS_MAX, pollErrors.voteDuration);
+
+function readOptions(args: Arguments, options: Options): Options {
+  let at = FIXED_ARGUMENTS;
+  const value = (): ByteString => {
+    if (++at === args.length) throw syntaxError();
+    return args[at]!;
+  };
+  for (; at < args.length; at++) {
+    const option = word(args[at]);
+    if (option === "agree" && options.rule === "approve") options.rule = option;
+    else if (option === "median" && options.rule === "approve") {
+      options.rule = option;
+      options.tolerated = rangedInteger(value(), 0, Number.MAX_SAFE_INTEGER, pollErrors.toleratedWeight);
+    } else if (option === "length" && options.rule === "median") options.length = value();
+    else if (option === "threshold") options.threshold = thresholdArgument(value());
+    else if (option === "keep") options.keepMs = duration(value());
+    else break;
+  }
+  if (readBranches(args, at, options) !== args.length) throw syntaxError();
+  return options;
+}
+
+/** The attached commands, up to the first invalid argument. */
+export function attachedCommands(args: Arguments): Branches {
+  const options = noOptions();
+  try {
+    readOptions(args, options);
+  } catch (error) {
+    if (!(error instanceof CommandError)) throw error;
+  }
+  return options;
+}
+
+/** Returns the id of the new vote. */
+export function openPoll(context: CommandContext, args: Arguments): number {
+  const { state, user } = context;
+  const [name = "", subject = "", durationMs = ""] = args;
+  const deadline = context.start + duration(durationMs);
+  const options = readOptions(args, noOptions());
+  const { rule, tolerated, keepMs, whenTrue, whenFalse } = options;
+  const motion = { subject, database: state.meta.database, onApproval: whenTrue, onRejection: whenFalse };
+  checkSize(motion);
+  const panel = existingPanel(state, name);
+  const threshold = thresholdOf(panel, options);
+  checkGrant(panel, user, threshold);
+  checkQuotas(context);
+  const poll: Poll = {
+    id: nextPollId(state),
+    state: "open",
+    cast: 0,
+    support: 0,
+    rule,
+    threshold,
+    total: panel.total,
+    tolerated,
+    length: lengthOf(panel, options),
+    deadline,
+    keepMs,
+    roster: panel.roster,
+    revision: panel.revision,
+    panel: name,
+    opener: utf8(user),
+  };
+  // They are checked again when they run. This check lets the opener see the error.
+  state.budget.step(whenTrue.length + whenFalse.length);
+  for (const words of whenTrue) context.check(words, authorityOf(poll, panel));
+  for (const words of whenFalse) context.check(words, USER_AUTHORITY);
+  addPoll(state, poll, motion, digestOf(state, poll, motion));
+  return poll.id;
+}
+
+function checkSize({ subject, onApproval, onRejection }: Motion): void {
+  if (subject === "" || subject.length > SUBJECT_BYTES_MAX || textOf(subject) === undefined)
+    throw pollErrors.voteSubject(SUBJECT_BYTES_MAX);
+  let bytes = 0;
+  for (const words of [...onApproval, ...onRejection]) for (const { length } of words) bytes += length + 1;
+  if (bytes > COMMANDS_BYTES_MAX) throw pollErrors.voteTooLarge(COMMANDS_BYTES_MAX);
+}
+
+/** The default is the least threshold that is a majority and suffices for the panel and for a median. */
+function thresholdOf(panel: Panel, { threshold: stated, tolerated }: Options): number {
+  const { total } = panel;
+  const least = Math.max(weightOf("majority", total), requiredWeight(panel), 2 * tolerated + 1);
+  const threshold = stated === undefined ? Math.min(least, total) : weightOf(stated, total);
+  if (threshold <= 2 * tolerated) throw pollErrors.toleratesTooMuch(threshold, tolerated);
+  return threshold;
+}
+
+function lengthOf({ voters }: Panel, { rule, length = "1" }: Options): number {
+  const max = Math.floor(NUMBERS_MAX / voters);
+  return rule === "median" ? rangedInteger(length, 1, max, () => pollErrors.vectorLength(max)) : 0;
+}
+
+function checkGrant({ grant, name, total }: Panel, user: string, threshold: number): void {
+  if (grant === undefined) return;
+  if (user !== "" && !grant.openers.includes(user) && !grant.openers.includes(ANY_OPENER))
+    throw pollErrors.notAnOpener(name);
+  const least = weightOf(grant.threshold, total);
+  if (threshold < least) throw pollErrors.thresholdTooLow(name, least);
+}
+
+function checkQuotas({ config, state: { quotas }, user }: CommandContext): void {
+  const { openVotesPerUserMax, votesPerUserMax } = config;
+  if (quotas.count("open vote", user) >= openVotesPerUserMax) throw pollErrors.tooManyOpenVotes(openVotesPerUserMax);
+  if (quotas.count("vote", user) >= votesPerUserMax) throw pollErrors.tooManyVotes(votesPerUserMax);
+}

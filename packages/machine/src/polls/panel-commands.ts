@@ -1,0 +1,220 @@
+// Panel commands.
+import { ByteSet } from "../bytes/byte-map.ts";
+import type { ByteString } from "../bytes/byte-string.ts";
+import { afterArgument, integerArgument, LISTED_MAX, word } from "../commands/arguments.ts";
+import { type Arguments, type CommandContext, type CommandFamily, NO_KEYS } from "../commands/command.ts";
+import { errors, syntaxError } from "../commands/errors.ts";
+import { array, bulk, integer, NULL } from "../reply/reply.ts";
+import { USER_NAME } from "../state/users.ts";
+import { checkMayChange, checkMayGrant } from "./authority.ts";
+import { pollErrors } from "./errors.ts";
+import {
+  ANY_OPENER,
+  createRoster,
+  existingPanel,
+  type Grant,
+  isSystemPanel,
+  listPanels,
+  readPanel,
+  removePanel,
+  VOTERS_MAX,
+  type Voter,
+  WEIGHT_MAX,
+  writePanel,
+} from "./panels.ts";
+import { panelReply, votersReply } from "./replies.ts";
+import { thresholdArgument } from "./threshold.ts";
+
+const OPENERS_MAX = 100;
+
+function voterArgument(arg: ByteString): Voter {
+  const at = arg.indexOf("=");
+  if (at < 0) return { name: arg, weight: 1 };
+  return {
+    name: arg.slice(0, at),
+    weight: integerArgument(arg.slice(at + 1), () => pollErrors.voterWeight(WEIGHT_MAX)),
+  };
+}
+
+function checkNewPanel({ config, state, user }: CommandContext, name: ByteString): void {
+  if (!/^[A-Za-z0-9._:@-]{1,64}$/.test(name)) throw pollErrors.panelName();
+  if (isSystemPanel(name)) throw pollErrors.panelNameReserved();
+  if (state.quotas.count("panel", user) >= config.panelsPerUserMax)
+    throw pollErrors.tooManyPanels(config.panelsPerUserMax);
+}
+
+function setPanel(context: CommandContext, [name = "", ...args]: Arguments): number {
+  const { state, user } = context;
+  const hasSelf = word(args[0]) === "self";
+  const [keyword, ...voters] = args.slice(hasSelf ? 2 : 0);
+  if (word(keyword) !== "voters") throw pollErrors.voterCount(VOTERS_MAX);
+  const before = readPanel(state, name);
+  if (before === undefined) checkNewPanel(context, name);
+  else checkMayChange(context, before);
+  return writePanel(state, {
+    name,
+    owner: before?.owner ?? user,
+    self: hasSelf ? thresholdArgument(args[1]!) : before?.self,
+    grant: before?.grant,
+    ...createRoster(state, voters.map(voterArgument)),
+  });
+}
+
+function grantArguments({ categories }: CommandContext, args: Arguments): Grant {
+  let threshold = "";
+  const lists = { opener: new ByteSet(), allow: new ByteSet(), deny: new ByteSet() };
+  for (let at = 0; at < args.length; at += 2) {
+    const [option, value] = [word(args[at]), args[at + 1]];
+    if (value === undefined) throw syntaxError();
+    if (option === "threshold") threshold = thresholdArgument(value);
+    else if (option === "opener") {
+      if (value !== ANY_OPENER && !USER_NAME.test(value)) throw errors.userName();
+      lists.opener.add(value);
+      if (lists.opener.size > OPENERS_MAX) throw pollErrors.tooManyOpeners(OPENERS_MAX);
+    } else if (option === "allow" || option === "deny") {
+      if (!categories.has(word(value))) throw errors.unknownCategory([...categories].join(", "));
+      lists[option].add(word(value));
+    } else throw syntaxError();
+  }
+  if (threshold === "" || lists.opener.size === 0 || lists.allow.size === 0) throw pollErrors.grantIncomplete();
+  return { threshold, openers: [...lists.opener], allow: [...lists.allow], deny: [...lists.deny] };
+}
+
+const CREATE = { run: "PANEL.SET ops VOTERS ann bob=2", reply: "(integer) 1" };
+const GRANT = { run: "PANEL.GRANT ops 1 THRESHOLD ALL OPENER ann ALLOW dangerous", reply: "(integer) 2" };
+
+export const panelCommands: CommandFamily = {
+  name: "panel",
+  title: "Panels",
+  commands: [
+    {
+      name: "PANEL.DROP",
+      arity: 2,
+      flags: ["write", "fast"],
+      keys: NO_KEYS,
+      summary:
+        "Removes a panel, under the conditions of PANEL.SET. Returns 0 if there is none. Its open votes continue, without its permissions.",
+      syntax: "PANEL.DROP panel",
+      examples: [
+        CREATE,
+        { run: "PANEL.DROP ops", reply: "(integer) 1" },
+        { run: "PANEL.DROP ops", reply: "(integer) 0" },
+      ],
+      run(context, [name]) {
+        const panel = readPanel(context.state, name!);
+        if (panel === undefined) return integer(0);
+        if (isSystemPanel(panel.name)) throw pollErrors.systemPanelDropped();
+        checkMayChange(context, panel);
+        removePanel(context.state, panel);
+        return integer(1);
+      },
+    },
+    {
+      name: "PANEL.GET",
+      arity: 2,
+      flags: ["readonly", "fast"],
+      keys: NO_KEYS,
+      summary:
+        "Returns the revision and the owner of a panel, the number and the total weight of its voters, and its grant. Null if there is none.",
+      syntax: "PANEL.GET panel",
+      examples: [
+        CREATE,
+        GRANT,
+        {
+          run: "PANEL.GET ops",
+          reply: [
+            ' 1) "revision"\n 2) (integer) 2\n 3) "owner"\n 4) ""',
+            ' 5) "voters"\n 6) (integer) 2\n 7) "total"\n 8) (integer) 3',
+            ' 9) "self"\n10) (nil)\n11) "threshold"\n12) "all"',
+            '13) "openers"\n14) 1) "ann"\n15) "allow"\n16) 1) "dangerous"\n17) "deny"\n18) (empty array)',
+          ].join("\n"),
+        },
+      ],
+      run({ state }, [name]) {
+        const panel = readPanel(state, name!);
+        return panel === undefined ? NULL : panelReply(panel);
+      },
+    },
+    // Without the revision, the owner could replace the voters just before the grant.
+    {
+      name: "PANEL.GRANT",
+      arity: -9,
+      flags: ["write", "admin"],
+      keys: NO_KEYS,
+      summary:
+        "Gives a panel permissions for the commands that it approves, if it still has this revision. Replaces an earlier grant, and returns the new revision. The panel then changes only by its own vote.",
+      syntax:
+        "PANEL.GRANT panel revision THRESHOLD threshold OPENER {user | *} ... ALLOW category ... [DENY category] ...",
+      examples: [
+        CREATE,
+        GRANT,
+        {
+          run: "PANEL.SET ops VOTERS eve",
+          reply:
+            "(error) NOPERM the panel 'ops' changes only by its own vote; attach this command to a vote with a threshold of at least 3",
+        },
+      ],
+      run(context, [name, revision, ...args]) {
+        const grant = grantArguments(context, args);
+        const panel = existingPanel(context.state, name!);
+        checkMayGrant(context, panel);
+        if (integerArgument(revision!) !== panel.revision) throw pollErrors.panelRevision(panel.revision);
+        return integer(writePanel(context.state, { ...panel, grant }));
+      },
+    },
+    {
+      name: "PANEL.LIST",
+      arity: -1,
+      flags: ["readonly"],
+      keys: NO_KEYS,
+      summary: "Returns the names of up to 100 panels, in order. `AFTER` continues after a panel.",
+      syntax: "PANEL.LIST [AFTER panel]",
+      examples: [CREATE, { run: "PANEL.LIST", reply: '1) "ops"' }],
+      run: ({ state }, args) => array(listPanels(state, afterArgument(args), LISTED_MAX).map(bulk)),
+    },
+    {
+      name: "PANEL.REVOKE",
+      arity: 2,
+      flags: ["write", "admin", "fast"],
+      keys: NO_KEYS,
+      summary: "Takes all permissions from a panel and from its open votes. Returns 0 if it has none.",
+      syntax: "PANEL.REVOKE panel",
+      examples: [CREATE, GRANT, { run: "PANEL.REVOKE ops", reply: "(integer) 1" }],
+      run(context, [name]) {
+        const panel = existingPanel(context.state, name!);
+        checkMayGrant(context, panel);
+        if (panel.grant === undefined) return integer(0);
+        writePanel(context.state, { ...panel, grant: undefined });
+        return integer(1);
+      },
+    },
+    {
+      name: "PANEL.SET",
+      arity: -4,
+      flags: ["write", "grows"],
+      keys: NO_KEYS,
+      summary:
+        "Creates a panel, or replaces its voters, and returns its revision. A voter is a user, or `key:` and an Ed25519 public key in hexadecimal. Only the creator and administrators may change a panel. After `SELF` or a grant, only its own vote may.",
+      syntax: "PANEL.SET panel [SELF threshold] VOTERS voter[=weight] ...",
+      examples: [
+        { run: "PANEL.SET ops SELF ALL VOTERS ann", reply: "(integer) 1" },
+        { run: "VOTE.OPEN ops grow 60000 THEN 5 PANEL.SET ops VOTERS ann bob", reply: "(integer) 1" },
+        { run: "VOTE.CAST 1 ann yes", reply: "approved" },
+      ],
+      run: (context, args) => integer(setPanel(context, args)),
+    },
+    {
+      name: "PANEL.VOTERS",
+      arity: 2,
+      flags: ["readonly"],
+      keys: NO_KEYS,
+      summary: "Returns the voters of a panel with their weights, in order of their names.",
+      syntax: "PANEL.VOTERS panel",
+      examples: [
+        CREATE,
+        { run: "PANEL.VOTERS ops", reply: '1) 1) "ann"\n   2) (integer) 1\n2) 1) "bob"\n   2) (integer) 2' },
+      ],
+      run: ({ state }, [name]) => votersReply(state, existingPanel(state, name!)),
+    },
+  ],
+};

@@ -1,0 +1,173 @@
+// Panels: voters with weights, and the rules for changing them.
+//
+// The voters are a roster that never changes. Other voters make a new roster, and each vote keeps the roster with which it started.
+// Every change gives the panel a revision that no panel has had before.
+import { invariant } from "@quorate/core";
+import { type ByteString, textOf, utf8 } from "../bytes/byte-string.ts";
+import { packList, sized, Unpacker, varint } from "../bytes/packing.ts";
+import { shown } from "../commands/errors.ts";
+import { endOf } from "../state/layout.ts";
+import type { State } from "../state/state.ts";
+import { USER_NAME } from "../state/users.ts";
+import { pollErrors } from "./errors.ts";
+import { addTo, counterKey, numberIn, PANELS, rosterKey, votersPrefix } from "./layout.ts";
+import { type Threshold, weightOf } from "./threshold.ts";
+
+export const VOTERS_MAX = 1024;
+export const WEIGHT_MAX = 1_000_000_000;
+/** As an opener: every user. */
+export const ANY_OPENER = "*";
+
+export interface Voter {
+  /** A user name, or `key:` and an Ed25519 public key in hexadecimal. */
+  readonly name: ByteString;
+  readonly weight: number;
+}
+
+/** The permissions of a panel, and the conditions for its votes. */
+export interface Grant {
+  readonly threshold: Threshold;
+  readonly openers: readonly ByteString[];
+  readonly allow: readonly ByteString[];
+  readonly deny: readonly ByteString[];
+}
+
+export interface Roster {
+  readonly roster: number;
+  readonly voters: number;
+  /** The sum of the weights. */
+  readonly total: number;
+}
+
+export interface Panel extends Roster {
+  readonly name: ByteString;
+  readonly revision: number;
+  readonly owner: string;
+  /** The threshold of the own vote that a change needs. */
+  readonly self: Threshold | undefined;
+  readonly grant: Grant | undefined;
+}
+
+/** Only `foundPanel` creates such a panel, and administrators have no power over it. */
+export const isSystemPanel = (name: ByteString): boolean => name.startsWith("system:");
+
+/** The least threshold of a vote that speaks for the panel; 0 if the panel has neither permissions nor `SELF`. */
+export function requiredWeight({ grant, self, total }: Pick<Panel, "grant" | "self" | "total">): number {
+  const weight = (threshold: Threshold | undefined): number =>
+    threshold === undefined ? 0 : weightOf(threshold, total);
+  return Math.max(weight(self), weight(grant?.threshold));
+}
+
+export interface SystemPanel {
+  /** Begins with `system:`. */
+  readonly name: string;
+  readonly voters: readonly Voter[];
+  readonly threshold: Threshold;
+  /** Categories of commands. */
+  readonly allow: readonly string[];
+}
+
+/**
+ * Creates a panel of the cluster, or replaces the one of a restored backup. Every user may open its votes. The caller is code that
+ * runs at the same point of the log on all replicas.
+ */
+export function foundPanel(state: State, { name, voters, threshold, allow }: SystemPanel): void {
+  invariant(isSystemPanel(name), () => `the name of a panel of the cluster begins with system:, unlike ${name}`);
+  const grant = { threshold, openers: [ANY_OPENER], allow, deny: [] };
+  writePanel(state, { name, owner: "", self: threshold, grant, ...createRoster(state, voters) });
+}
+
+export function readPanel(state: State, name: ByteString): Panel | undefined {
+  const record = state.batch.get(PANELS + name);
+  return record === undefined ? undefined : unpackPanel(state, name, record);
+}
+
+export function existingPanel(state: State, name: ByteString): Panel {
+  const panel = readPanel(state, name);
+  if (panel === undefined) throw pollErrors.noPanel(shown(name));
+  return panel;
+}
+
+export function listPanels(state: State, after: ByteString, limit: number): readonly ByteString[] {
+  const page = state.batch.range({ from: `${PANELS}${after}\0`, to: endOf(PANELS), limit });
+  return page.map(([key]) => key.slice(PANELS.length));
+}
+
+/** Creates or replaces a panel, and returns its revision. Throws if its voters could not reach its thresholds. */
+export function writePanel(state: State, panel: Omit<Panel, "revision">): number {
+  requiredWeight(panel);
+  holdRoster(state, panel.roster);
+  const before = readPanel(state, panel.name);
+  if (before !== undefined) removePanel(state, before);
+  const revision = addTo(state, counterKey("revision"), 1);
+  state.batch.put(PANELS + panel.name, packPanel({ ...panel, revision }));
+  state.quotas.add("panel", panel.owner, 1);
+  addTo(state, counterKey("panels"), 1);
+  return revision;
+}
+
+export function removePanel(state: State, { name, owner, roster }: Panel): void {
+  state.batch.delete(PANELS + name);
+  state.quotas.add("panel", owner, -1);
+  addTo(state, counterKey("panels"), -1);
+  releaseRoster(state, roster);
+}
+
+export function createRoster(state: State, voters: readonly Voter[]): Roster {
+  if (voters.length === 0 || voters.length > VOTERS_MAX) throw pollErrors.voterCount(VOTERS_MAX);
+  const roster = addTo(state, counterKey("roster"), 1);
+  let total = 0;
+  for (const { name, weight } of voters) {
+    if (!USER_NAME.test(name) && !/^key:[0-9a-f]{64}$/.test(name)) throw pollErrors.voterName(shown(name));
+    if (!Number.isInteger(weight) || weight < 1 || weight > WEIGHT_MAX) throw pollErrors.voterWeight(WEIGHT_MAX);
+    if (weightIn(state, roster, name) > 0) throw pollErrors.voterTwice(name);
+    state.batch.put(votersPrefix(roster) + name, varint(weight));
+    total += weight;
+  }
+  return { roster, voters: voters.length, total };
+}
+
+export function holdRoster(state: State, roster: number): void {
+  addTo(state, rosterKey(roster), 1);
+}
+
+export function releaseRoster(state: State, roster: number): void {
+  if (addTo(state, rosterKey(roster), -1) === 0) state.garbage.add({ kind: "prefix", prefix: votersPrefix(roster) });
+}
+
+/** 0 if the roster has no such voter. */
+export const weightIn = (state: State, roster: number, voter: ByteString): number =>
+  numberIn(state.batch.get(votersPrefix(roster) + voter));
+
+/** In the order of their names. */
+export function votersOf(state: State, roster: number): readonly Voter[] {
+  const prefix = votersPrefix(roster);
+  return state.batch
+    .range({ from: prefix, to: endOf(prefix), limit: VOTERS_MAX })
+    .map(([key, record]) => ({ name: key.slice(prefix.length), weight: numberIn(record) }));
+}
+
+function packPanel({ revision, roster, voters, total, owner, self = "", grant }: Panel): ByteString {
+  const head = [revision, roster, voters, total].map(varint).join("") + sized(utf8(owner)) + sized(self);
+  if (grant === undefined) return head;
+  return head + sized(grant.threshold) + [grant.openers, grant.allow, grant.deny].map(packList).join("");
+}
+
+function unpackPanel(state: State, name: ByteString, record: ByteString): Panel {
+  const from = new Unpacker(record);
+  const list = (): ByteString[] => {
+    const items = from.list();
+    state.budget.unpack(items.length);
+    return items;
+  };
+  return {
+    name,
+    revision: from.varint(),
+    roster: from.varint(),
+    voters: from.varint(),
+    total: from.varint(),
+    owner: textOf(from.sized()) ?? "",
+    self: from.sized() || undefined,
+    grant: from.done ? undefined : { threshold: from.sized(), openers: list(), allow: list(), deny: list() },
+  };
+}

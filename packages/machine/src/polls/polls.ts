@@ -1,0 +1,237 @@
+// The records of votes. In code a vote is a poll, because the engine's votes are references between blocks.
+//
+// A ballot reads and writes a constant number of small records: the vote has its tally, and subject and commands lie apart.
+import { invariant, type Millis } from "@quorate/core";
+import { type ByteString, textOf } from "../bytes/byte-string.ts";
+import { packList, readU48, sized, Unpacker, u48, varint } from "../bytes/packing.ts";
+import type { Arguments } from "../commands/command.ts";
+import { packReply, unpackReply } from "../reply/pack-reply.ts";
+import type { Reply } from "../reply/reply.ts";
+import { endOf } from "../state/layout.ts";
+import type { State } from "../state/state.ts";
+import {
+  addTo,
+  ballotsPrefix,
+  counterKey,
+  detailsPrefix,
+  motionKey,
+  numberIn,
+  OPEN_POLLS,
+  outcomeKey,
+  POLLS,
+} from "./layout.ts";
+import { holdRoster, releaseRoster, VOTERS_MAX } from "./panels.ts";
+
+// The index of a rule or a state is its code in records.
+const RULES = ["approve", "agree", "median"] as const;
+export type Rule = (typeof RULES)[number];
+
+/** `failed`: the vote reached its threshold, and a command for approval failed. */
+const STATES = ["open", "approved", "failed", "rejected", "expired", "cancelled"] as const;
+export type Ending = Exclude<(typeof STATES)[number], "open">;
+
+export interface Poll {
+  readonly id: number;
+  readonly state: (typeof STATES)[number];
+  /** The weight of all ballots. */
+  readonly cast: number;
+  /** The weight that counts towards the threshold: of yes, of the leading value, or of all ballots for a median. */
+  readonly support: number;
+  readonly rule: Rule;
+  readonly threshold: number;
+  readonly total: number;
+  /** For a median: the dishonest weight that it tolerates, and the numbers in a ballot. Otherwise 0. */
+  readonly tolerated: number;
+  readonly length: number;
+  /** Log time. */
+  readonly deadline: Millis;
+  readonly keepMs: Millis;
+  readonly roster: number;
+  /** Of the panel, when the vote was opened. */
+  readonly revision: number;
+  readonly panel: ByteString;
+  /** The user, as UTF-8. */
+  readonly opener: ByteString;
+}
+
+/** What a vote is about. */
+export interface Motion {
+  readonly subject: ByteString;
+  readonly database: number;
+  readonly onApproval: readonly Arguments[];
+  /** Also for expiry. */
+  readonly onRejection: readonly Arguments[];
+}
+
+export interface Ballot {
+  readonly weight: number;
+  /** In hexadecimal; empty for a user. */
+  readonly signature: ByteString;
+  readonly value: ByteString;
+}
+
+export interface Outcome {
+  readonly result: ByteString | undefined;
+  /** The error of an attached command. */
+  readonly failure: Reply | undefined;
+}
+
+/** The key of a vote's entries in the change log. */
+export const changeName = (id: number | string): ByteString => `vote:${id}`;
+
+export const openerOf = ({ opener }: Poll): string => textOf(opener) ?? "";
+
+export const nextPollId = (state: State): number => addTo(state, counterKey("id"), 1);
+
+/** `digest` is the hash of the terms that signatures cover. */
+export function addPoll(state: State, poll: Poll, motion: Motion, digest: ByteString): void {
+  const { id, deadline, roster } = poll;
+  const commands = [motion.onApproval, motion.onRejection].map(packCommands).join("");
+  writePoll(state, poll);
+  state.batch.put(motionKey(id), sized(digest) + sized(motion.subject) + varint(motion.database) + commands);
+  state.batch.put(OPEN_POLLS + u48(id), "");
+  setPollDeadline(state, id, deadline);
+  holdRoster(state, roster);
+  state.quotas.add("open vote", openerOf(poll), 1);
+  state.quotas.add("vote", openerOf(poll), 1);
+  addTo(state, counterKey("open"), 1);
+  state.log.record("vote_opened", changeName(id), "changed");
+}
+
+/** Ends an open vote, and keeps it for its time. */
+export function closePoll(state: State, poll: Poll, ending: Ending, start: Millis): void {
+  const { id, deadline, keepMs } = poll;
+  writePoll(state, { ...poll, state: ending });
+  state.batch.delete(OPEN_POLLS + u48(id));
+  state.deadlines.remove({ at: deadline, kind: "v", ident: u48(id) });
+  setPollDeadline(state, id, start + keepMs);
+  state.quotas.add("open vote", openerOf(poll), -1);
+  addTo(state, counterKey("open"), -1);
+  addTo(state, counterKey(ending), 1);
+  state.log.record(`vote_${ending}`, changeName(id), "changed");
+}
+
+/** Removes a vote that has ended. The garbage list deletes its ballots in steps. */
+export function removePoll(state: State, poll: Poll): void {
+  state.batch.delete(POLLS + u48(poll.id));
+  state.batch.delete(motionKey(poll.id));
+  state.garbage.add({ kind: "prefix", prefix: detailsPrefix(poll.id) });
+  releaseRoster(state, poll.roster);
+  state.quotas.add("vote", openerOf(poll), -1);
+}
+
+function setPollDeadline(state: State, id: number, at: Millis): void {
+  state.deadlines.add({ at, kind: "v", ident: u48(id) });
+}
+
+export function writePoll(state: State, poll: Poll): void {
+  const tally = varint(STATES.indexOf(poll.state)) + varint(poll.cast) + varint(poll.support);
+  const rule = varint(RULES.indexOf(poll.rule)) + varint(poll.threshold) + varint(poll.total);
+  const median = varint(poll.tolerated) + varint(poll.length);
+  const times = u48(poll.deadline) + u48(poll.keepMs);
+  const origin = varint(poll.roster) + varint(poll.revision) + sized(poll.panel) + poll.opener;
+  state.batch.put(POLLS + u48(poll.id), tally + rule + median + times + origin);
+}
+
+export function readPoll(state: State, id: number): Poll | undefined {
+  const record = state.batch.get(POLLS + u48(id));
+  if (record === undefined) return undefined;
+  const from = new Unpacker(record);
+  return {
+    id,
+    state: STATES[from.varint()]!,
+    cast: from.varint(),
+    support: from.varint(),
+    rule: RULES[from.varint()]!,
+    threshold: from.varint(),
+    total: from.varint(),
+    tolerated: from.varint(),
+    length: from.varint(),
+    deadline: from.u48(),
+    keepMs: from.u48(),
+    roster: from.varint(),
+    revision: from.varint(),
+    panel: from.sized(),
+    opener: from.rest(),
+  };
+}
+
+/** Up to `limit` votes with an id below `before`, newest first. */
+export function listPolls(state: State, onlyOpen: boolean, before: number, limit: number): readonly Poll[] {
+  const prefix = onlyOpen ? OPEN_POLLS : POLLS;
+  const page = state.batch.range({ from: prefix, to: prefix + u48(before), reverse: true, limit });
+  return page.map(([key]) => readPoll(state, readU48(key, prefix.length))!);
+}
+
+function openMotion(state: State, id: number): Unpacker {
+  const record = state.batch.get(motionKey(id));
+  invariant(record !== undefined, "a vote has no subject");
+  return new Unpacker(record);
+}
+
+export const readDigest = (state: State, id: number): ByteString => openMotion(state, id).sized();
+
+export function readSubject(state: State, id: number): ByteString {
+  const from = openMotion(state, id);
+  from.skipSized();
+  return from.sized();
+}
+
+export function readMotion(state: State, id: number): Motion {
+  const from = openMotion(state, id);
+  const commands = (): Arguments[] =>
+    Array.from({ length: from.varint() }, () => {
+      const words = from.list();
+      state.budget.unpack(words.length);
+      return words;
+    });
+  from.skipSized();
+  return { subject: from.sized(), database: from.varint(), onApproval: commands(), onRejection: commands() };
+}
+
+const packCommands = (commands: readonly Arguments[]): ByteString =>
+  varint(commands.length) + commands.map(packList).join("");
+
+export function writeBallot(state: State, id: number, voter: ByteString, { weight, signature, value }: Ballot): void {
+  state.batch.put(ballotsPrefix(id) + voter, varint(weight) + sized(signature) + value);
+}
+
+export function readBallot(state: State, id: number, voter: ByteString): Ballot | undefined {
+  const record = state.batch.get(ballotsPrefix(id) + voter);
+  return record === undefined ? undefined : unpackBallot(record);
+}
+
+export function readBallots(state: State, id: number): readonly Ballot[] {
+  const prefix = ballotsPrefix(id);
+  const page = state.batch.range({ from: prefix, to: endOf(prefix), limit: VOTERS_MAX });
+  return page.map(([, record]) => unpackBallot(record));
+}
+
+function unpackBallot(record: ByteString): Ballot {
+  const from = new Unpacker(record);
+  return { weight: from.varint(), signature: from.sized(), value: from.rest() };
+}
+
+export function writeOutcome(state: State, id: number, { result, failure }: Outcome): void {
+  const packed = packList(result === undefined ? [] : [result]) + (failure === undefined ? "" : packReply(failure));
+  state.batch.put(outcomeKey(id), packed);
+}
+
+export function readOutcome(state: State, id: number): Outcome {
+  const from = new Unpacker(state.batch.get(outcomeKey(id)) ?? packList([]));
+  return { result: from.list()[0], failure: from.done ? undefined : unpackReply(from.rest()) };
+}
+
+/** Counts for monitoring. */
+export interface PollCensus {
+  readonly panels: number;
+  readonly open: number;
+  /** All votes so far, by how they ended. */
+  readonly ended: Readonly<Record<string, number>>;
+}
+
+export function pollCensus({ batch }: State): PollCensus {
+  const count = (name: string): number => numberIn(batch.peek(counterKey(name)));
+  const ended = Object.fromEntries(STATES.slice(1).map((ending) => [ending, count(ending)]));
+  return { panels: count("panels"), open: count("open"), ended };
+}

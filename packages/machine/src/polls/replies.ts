@@ -1,0 +1,89 @@
+// Votes and panels as replies. They depend only on the state, so a client can compare the replies of several replicas.
+import { type ByteString, utf8 } from "../bytes/byte-string.ts";
+import type { Arguments, CommandContext } from "../commands/command.ts";
+import { array, bulk, bulkOrNull, integer, NULL, type Reply } from "../reply/reply.ts";
+import type { State } from "../state/state.ts";
+import { type Panel, votersOf } from "./panels.ts";
+import { type Poll, readBallot, readDigest, readMotion, readOutcome, readSubject } from "./polls.ts";
+
+type Fields = Readonly<Record<string, Reply>>;
+
+const mapOf = (fields: Fields): Reply => ({
+  kind: "map",
+  entries: Object.entries(fields).map(([name, value]) => [bulk(name), value]),
+});
+
+const wordsOf = (words: readonly ByteString[] = []): Reply => array(words.map(bulk));
+const commandsOf = (commands: readonly Arguments[]): Reply => array(commands.map((words) => wordsOf(words)));
+
+function summaryOf({ aheadMs, state }: CommandContext, poll: Poll): Fields {
+  return {
+    id: integer(poll.id),
+    state: bulk(poll.state),
+    subject: bulk(readSubject(state, poll.id)),
+    panel: bulk(poll.panel),
+    rule: bulk(poll.rule),
+    threshold: integer(poll.threshold),
+    support: integer(poll.support),
+    cast: integer(poll.cast),
+    total: integer(poll.total),
+    deadline: integer(poll.deadline - aheadMs),
+  };
+}
+
+export const summaryReply = (context: CommandContext, poll: Poll): Reply => mapOf(summaryOf(context, poll));
+
+export function pollReply(context: CommandContext, poll: Poll): Reply {
+  const { cluster, state } = context;
+  const { database, onApproval, onRejection } = readMotion(state, poll.id);
+  const { result, failure } = readOutcome(state, poll.id);
+  return mapOf({
+    ...summaryOf(context, poll),
+    result: bulkOrNull(result),
+    failure: failure?.kind === "error" ? bulk(failure.text) : NULL,
+    onApproval: commandsOf(onApproval),
+    onRejection: commandsOf(onRejection),
+    opener: bulk(poll.opener),
+    revision: integer(poll.revision),
+    tolerated: integer(poll.tolerated),
+    length: integer(poll.length),
+    database: integer(database),
+    keepMs: integer(poll.keepMs),
+    cluster: bulk(cluster),
+    digest: bulk(readDigest(state, poll.id)),
+  });
+}
+
+export const resultReply = (state: State, poll: Poll): Reply =>
+  array([bulk(poll.state), bulkOrNull(readOutcome(state, poll.id).result)]);
+
+export function ballotsReply(state: State, { id, roster }: Poll): Reply {
+  return array(
+    votersOf(state, roster).map(({ name, weight }) => {
+      const ballot = readBallot(state, id, name);
+      return array([
+        bulk(name),
+        integer(weight),
+        bulkOrNull(ballot?.value),
+        bulkOrNull(ballot?.signature || undefined),
+      ]);
+    }),
+  );
+}
+
+export function panelReply({ revision, owner, voters, total, self, grant }: Panel): Reply {
+  return mapOf({
+    revision: integer(revision),
+    owner: bulk(utf8(owner)),
+    voters: integer(voters),
+    total: integer(total),
+    self: bulkOrNull(self),
+    threshold: bulkOrNull(grant?.threshold),
+    openers: wordsOf(grant?.openers),
+    allow: wordsOf(grant?.allow),
+    deny: wordsOf(grant?.deny),
+  });
+}
+
+export const votersReply = (state: State, { roster }: Panel): Reply =>
+  array(votersOf(state, roster).map(({ name, weight }) => array([bulk(name), integer(weight)])));

@@ -1,0 +1,65 @@
+// What the tests of votes share.
+import { createPrivateKey, createPublicKey, sign } from "node:crypto";
+import { type DriveOptions, Driver } from "@quorate/test-kit/driver";
+import { ballotMessage } from "../../src/polls/signature.ts";
+import type { Reply } from "../../src/reply/reply.ts";
+
+const HASH = "scrypt$15$8$1$c2FsdHNhbHRzYWx0$aGFzaGhhc2hoYXNo";
+const PKCS8_PREFIX = "302e020100300506032b657004220420";
+
+export class VoteDriver extends Driver {
+  /** Runs a command line as a user. */
+  as(user: string, line: string): string {
+    this.user = user;
+    try {
+      return this.cli(line);
+    } finally {
+      this.user = "";
+    }
+  }
+
+  /** A field of VOTE.GET, as text. */
+  field(id: number, name: string): string | undefined {
+    const vote = this.query(["VOTE.GET", String(id)]) as Reply;
+    const entries = vote.kind === "map" ? vote.entries : [];
+    const value = entries.find(([key]) => key.kind === "bulk" && key.value === name)?.[1];
+    return value !== undefined && "value" in value ? String(value.value) : undefined;
+  }
+
+  pass(ms: number): void {
+    this.time += ms;
+    this.commit([]);
+  }
+}
+
+/** `root` is an administrator. The others may read and write, but not run FLUSHALL. The key `precious` exists. */
+export function withUsers(options: DriveOptions = {}): VoteDriver {
+  const driver = new VoteDriver(options);
+  driver.cli(`USER.SET root HASH ${HASH} ALLOW all`);
+  for (const name of ["ann", "bob", "cy", "eve"]) driver.cli(`USER.SET ${name} ALLOW read ALLOW write DENY dangerous`);
+  driver.cli("SET precious 1");
+  return driver;
+}
+
+/** Signs with OpenSSL, so the machine's library meets another implementation. */
+export class Key {
+  readonly voter: string;
+  readonly #privateKey;
+
+  constructor(seed: number) {
+    const key = Buffer.concat([Buffer.from(PKCS8_PREFIX, "hex"), Buffer.alloc(32, seed)]);
+    this.#privateKey = createPrivateKey({ key, format: "der", type: "pkcs8" });
+    const { x } = createPublicKey(this.#privateKey).export({ format: "jwk" });
+    this.voter = `key:${Buffer.from(x!, "base64url").toString("hex")}`;
+  }
+
+  sign(driver: VoteDriver, id: number, value: string): string {
+    const message = ballotMessage(driver.field(id, "cluster")!, driver.field(id, "digest")!, this.voter, value);
+    return sign(null, message, this.#privateKey).toString("hex");
+  }
+
+  /** The command line of a signed ballot. */
+  ballot(driver: VoteDriver, id: number, value: string): string {
+    return `VOTE.CAST ${id} ${this.voter} ${value} SIGNATURE ${this.sign(driver, id, value)}`;
+  }
+}
