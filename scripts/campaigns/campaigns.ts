@@ -6,6 +6,7 @@ import {
   RUN_MARKS,
   randomMachineScenario,
   randomScenario,
+  randomVoteScenario,
   randomWorkerScenario,
   runScenario,
   type Scenario,
@@ -75,6 +76,14 @@ export const machine: Campaign = {
   to: 5_000,
   size: 50,
   run: (from, to) => runSeeds(from, to, randomMachineScenario),
+  report: reportSeeds,
+};
+
+export const votes: Campaign = {
+  about: "the same with votes: each one ends once, and its commands run once",
+  to: 500,
+  size: 25,
+  run: (from, to) => runSeeds(from, to, (seed) => randomVoteScenario(seed, { rounds: 100 })),
   report: reportSeeds,
 };
 

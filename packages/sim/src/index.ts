@@ -81,6 +81,7 @@ export {
   type RandomOptions,
   randomMachineScenario,
   randomScenario,
+  randomVoteScenario,
   randomWorkerScenario,
 } from "./scenario/random-scenario.ts";
 export { findScenario, RANDOM, RANDOM_SCENARIOS, SCENARIOS } from "./scenario/registry.ts";

@@ -10,8 +10,10 @@ import { accounts, lists, once, queues, registers, transactions } from "../src/m
 import { expiringKeys, timers } from "../src/machine/exercises/deadlines.ts";
 import { elections, locks } from "../src/machine/exercises/leases.ts";
 import { limits } from "../src/machine/exercises/limits.ts";
+import { polls } from "../src/machine/exercises/polls.ts";
 import { consumerGroup, numberedQueue, reliableQueue, WORKER_EXERCISES } from "../src/machine/exercises/workers.ts";
 import { machineWorkload } from "../src/machine/machine-workload.ts";
+import { listOf } from "../src/machine/words.ts";
 import { createRng } from "../src/rng.ts";
 import { randomFaults } from "../src/scenario/random-faults.ts";
 import { defineScenario } from "../src/scenario/scenario.ts";
@@ -106,7 +108,23 @@ function storeDifferently(): Prepare {
   };
 }
 
+/** A ballot that finds its vote approved runs the commands again, although it only repeats an earlier ballot. */
+const runCommandsAgain: Prepare = redefine("VOTE.CAST", ({ run }) => (context, args) => {
+  const before = listOf(context.call(["VOTE.GET", args[0]!]));
+  const field = (name: string): unknown => before[before.indexOf(name) + 1];
+  const reply = run(context, args);
+  if (field("state") === "approved") for (const words of field("onApproval") as string[][]) context.call(words);
+  return reply;
+});
+
 export const MACHINE_CANARIES: readonly Canary[] = [
+  canary({
+    name: "vote-runs-twice",
+    about: "a repeated ballot runs the commands of its vote again",
+    exercises: [polls],
+    prepare: runCommandsAgain,
+    report: /vote \d+ ran the commands \["then","then"/,
+  }),
   canary({
     name: "fence-ignored",
     about: "FENCE accepts every token",

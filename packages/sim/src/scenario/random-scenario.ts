@@ -8,6 +8,7 @@ import type { TimedFault } from "../fault/fault.ts";
 import { lists, registers, transactions } from "../machine/exercises/data.ts";
 import { expiringKeys } from "../machine/exercises/deadlines.ts";
 import { EXERCISES } from "../machine/exercises/index.ts";
+import { polls } from "../machine/exercises/polls.ts";
 import { WORKER_EXERCISES } from "../machine/exercises/workers.ts";
 import { machineWorkload } from "../machine/machine-workload.ts";
 import { createRng, type Rng } from "../rng.ts";
@@ -240,6 +241,16 @@ export function randomWorkerScenario(seed: number | string, options: RandomOptio
     name: "workers",
     about: "everything is drawn from the seed, with workers that use queues, consumer groups and sessions",
     uses: machineWorkload({ exercises: WORKER_EXERCISES.map((of) => ({ of, weight: 1 })) }),
+  };
+}
+
+/** The random scenario of a seed, with votes. */
+export function randomVoteScenario(seed: number | string, options: RandomOptions = {}): Scenario {
+  return {
+    ...randomScenario(seed, options),
+    name: "votes",
+    about: "everything is drawn from the seed, with votes that run commands",
+    uses: machineWorkload({ exercises: [{ of: polls, weight: 1 }] }),
   };
 }
 

@@ -7,7 +7,13 @@ import { IDLE } from "./named/idle.ts";
 import { LINKS_AND_CLOCKS } from "./named/links-and-clocks.ts";
 import { MACHINE } from "./named/machine.ts";
 import { TRANSITIONS } from "./named/transitions.ts";
-import { type RandomOptions, randomMachineScenario, randomScenario, randomWorkerScenario } from "./random-scenario.ts";
+import {
+  type RandomOptions,
+  randomMachineScenario,
+  randomScenario,
+  randomVoteScenario,
+  randomWorkerScenario,
+} from "./random-scenario.ts";
 import type { Scenario } from "./scenario.ts";
 
 export const SCENARIOS: readonly Scenario[] = [
@@ -39,6 +45,7 @@ export const RANDOM_SCENARIOS: readonly RandomKind[] = [
     about: "the same with workers that use reliable queues (BLMOVE), consumer groups and sessions",
     create: randomWorkerScenario,
   },
+  { name: "votes", about: "the same with votes that run commands", create: randomVoteScenario },
 ];
 
 export function findScenario(name: string, seed: number | string, options: RandomOptions = {}): Scenario | undefined {

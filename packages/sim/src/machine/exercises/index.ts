@@ -5,6 +5,7 @@ import { accounts, lists, once, queues, registers, transactions } from "./data.t
 import { expiringKeys, timers } from "./deadlines.ts";
 import { elections, locks, semaphores } from "./leases.ts";
 import { limits } from "./limits.ts";
+import { polls } from "./polls.ts";
 
 export const EXERCISES: readonly ExerciseFactory[] = [
   registers,
@@ -20,4 +21,5 @@ export const EXERCISES: readonly ExerciseFactory[] = [
   locks,
   elections,
   semaphores,
+  polls,
 ];
