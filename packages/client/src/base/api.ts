@@ -377,3 +377,47 @@ export interface ExplainReport {
   /** The oldest undecided rounds, and the reasons. */
   readonly waiting: readonly { readonly round: number; readonly because: readonly string[] }[];
 }
+
+/** `failed`: the vote reached its threshold, but a command for approval failed, and all were undone. */
+export type VoteState = "open" | "approved" | "failed" | "rejected" | "expired" | "cancelled";
+
+/** A share of the total weight, or a weight. */
+export type VoteThreshold = "majority" | "twothirds" | "all" | number;
+
+export interface VoteSummary {
+  readonly id: number;
+  readonly state: VoteState;
+  readonly subject: string;
+  readonly panel: string;
+  readonly rule: "approve" | "agree" | "median";
+  /** This and the next three fields are weights. */
+  readonly threshold: number;
+  /** Of yes, of the leading value, or of all ballots for a median. */
+  readonly support: number;
+  readonly cast: number;
+  readonly total: number;
+  /** Unix milliseconds. */
+  readonly deadline: number;
+}
+
+/** A vote, with this type for values that need not be text. */
+export interface VoteWith<Bytes> extends VoteSummary {
+  /** The agreed value, or the median as numbers with commas. */
+  readonly result: Bytes | null;
+  /** The error that has undone the attached commands. */
+  readonly failure: Bytes | null;
+  readonly onApproval: readonly (readonly Bytes[])[];
+  /** Also for expiry. */
+  readonly onRejection: readonly (readonly Bytes[])[];
+  readonly opener: string;
+  /** Of the panel, when the vote was opened. */
+  readonly revision: number;
+  /** For a median: the dishonest weight that it tolerates, and the numbers in a ballot. Otherwise 0. */
+  readonly tolerated: number;
+  readonly length: number;
+  readonly database: number;
+  readonly keepMs: number;
+  /** Signatures cover these two hashes: of the cluster's genesis, and of the vote's terms. */
+  readonly cluster: string;
+  readonly digest: string;
+}

@@ -25,7 +25,7 @@ export interface Commands<V>
   query(...words: Word[]): Command<Value>;
 }
 
-type Sending<F> = F extends (...args: infer A) => Command<infer R> ? (...args: A) => Promise<R> : never;
+export type Sending<F> = F extends (...args: infer A) => Command<infer R> ? (...args: A) => Promise<R> : never;
 
 /** The same methods, which send the command. */
 export type Sent<V> = { [Name in keyof Commands<V>]: Sending<Commands<V>[Name]> };

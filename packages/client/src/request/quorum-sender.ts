@@ -81,7 +81,7 @@ export class QuorumSender implements RequestSender {
     const { command } = pending;
     const { deadline } = call;
     while (!deadline.isOver) {
-      const result = await this.#postToQuorum({ words: command.words.map(toJsonWord) }, deadline);
+      const result = await this.#postToQuorum({ words: command.words.map(toJsonWord) }, deadline, call.waitMs);
       if (result.kind === "agreed") {
         if (result.value.outcome === "committed") pending.commit(result.value.reply, undefined);
         else if (result.value.outcome === "rejected") pending.reject(result.value);
@@ -210,8 +210,12 @@ export class QuorumSender implements RequestSender {
     return { state: "none", reason: `no ${this.#needed} replicas reported the same outcome` };
   }
 
-  #postToQuorum(request: CommandRequest, deadline: Deadline): Promise<Agreement<CommandAnswer>> {
-    return this.#agree(async (replica) => toReplicaAnswer(await this.#post(replica, request, deadline)), deadline);
+  #postToQuorum(request: CommandRequest, deadline: Deadline, waitMs = 0): Promise<Agreement<CommandAnswer>> {
+    const attemptMs = this.#http.attemptMs + waitMs;
+    return this.#agree(
+      async (replica) => toReplicaAnswer(await this.#post(replica, request, deadline, attemptMs)),
+      deadline,
+    );
   }
 
   #agree<T>(request: (replica: Replica) => Promise<ReplicaAnswer<T>>, deadline: Deadline): Promise<Agreement<T>> {

@@ -1,0 +1,61 @@
+// The commands of panels as values, which a vote can attach.
+import type { JsonReply } from "../base/api.ts";
+import { type Command, read, write } from "../base/command.ts";
+import { flag, integer, list, orNull, record, text } from "../base/reply.ts";
+import { option } from "../commands/family.ts";
+import type { Grant, Panel, PanelOptions, Threshold } from "./types.ts";
+
+function threshold(reply: JsonReply): Threshold {
+  const name = text(reply);
+  return /^\d+$/.test(name) ? Number(name) : (name as Threshold);
+}
+
+function panel(reply: JsonReply): Panel {
+  const fields = record((value) => value)(reply);
+  const names = (field: string): string[] => list(text)(fields[field]!);
+  const least = orNull(threshold)(fields["threshold"]!);
+  return {
+    revision: integer(fields["revision"]!),
+    owner: text(fields["owner"]!),
+    voters: integer(fields["voters"]!),
+    total: integer(fields["total"]!),
+    self: orNull(threshold)(fields["self"]!),
+    grant:
+      least === null
+        ? null
+        : { threshold: least, openers: names("openers"), allow: names("allow"), deny: names("deny") },
+  };
+}
+
+export interface PanelCommands {
+  /** Creates a panel, or replaces its voters. Returns its revision. */
+  setPanel(name: string, options: PanelOptions): Command<number>;
+  /** Returns false if there is no such panel. */
+  dropPanel(name: string): Command<boolean>;
+  panel(name: string): Command<Panel | null>;
+  /** The weights by voter. */
+  voters(name: string): Command<Record<string, number>>;
+  /** Up to 100 names, in order. */
+  panels(options?: { readonly after?: string }): Command<string[]>;
+  /** For administrators: gives permissions to a panel, if it still has this revision. Returns the new revision. */
+  grant(name: string, revision: number, grant: Grant): Command<number>;
+  /** For administrators. Returns false if the panel has no permissions. */
+  revoke(name: string): Command<boolean>;
+}
+
+export const panelCmd: PanelCommands = {
+  setPanel(name, { voters, self }) {
+    const words = Array.isArray(voters) ? voters : Object.entries(voters).map((entry) => entry.join("="));
+    return write(integer, "PANEL.SET", name, ...option("SELF", self), "VOTERS", ...words);
+  },
+  dropPanel: (name) => write(flag, "PANEL.DROP", name),
+  panel: (name) => read(orNull(panel), "PANEL.GET", name),
+  voters: (name) => read(record(integer), "PANEL.VOTERS", name),
+  panels: ({ after } = {}) => read(list(text), "PANEL.LIST", ...option("AFTER", after)),
+  grant(name, revision, { threshold, openers, allow, deny = [] }) {
+    const each = (keyword: string, values: readonly string[]): string[] => values.flatMap((value) => [keyword, value]);
+    const rules = [...each("OPENER", openers), ...each("ALLOW", allow), ...each("DENY", deny)];
+    return write(integer, "PANEL.GRANT", name, revision, "THRESHOLD", threshold, ...rules);
+  },
+  revoke: (name) => write(flag, "PANEL.REVOKE", name),
+};

@@ -1,0 +1,74 @@
+// The commands of votes as values, for pipelines and transactions.
+import type { JsonReply } from "../base/api.ts";
+import { type Command, read, type Word, write } from "../base/command.ts";
+import { anything, integer, list, nothing, orNull, record, text, tuple } from "../base/reply.ts";
+import { option, when } from "../commands/family.ts";
+import type { Ballot, BallotValue, Bytes, OpenOptions, Vote, VoteState, VoteSummary } from "./types.ts";
+
+/** The value as the cluster stores it, and as a signature covers it. */
+export function ballotWord(value: BallotValue): Word {
+  if (typeof value === "boolean") return value ? "yes" : "no";
+  return typeof value !== "object" || value instanceof Uint8Array ? value : [...value].join(",");
+}
+
+const summary = (reply: JsonReply): VoteSummary => record(anything)(reply) as unknown as VoteSummary;
+
+function vote(reply: JsonReply): Vote {
+  const fields = summary(reply) as Vote;
+  const { rule, result } = fields;
+  return { ...fields, median: rule === "median" && typeof result === "string" ? result.split(",").map(Number) : null };
+}
+
+function ballot(reply: JsonReply): Ballot {
+  const [voter, weight, value, signature] = tuple(reply, 4);
+  return {
+    voter: text(voter!),
+    weight: integer(weight!),
+    value: anything(value!) as Bytes | null,
+    signature: orNull(text)(signature!),
+  };
+}
+
+function branch(keyword: string, commands: OpenOptions["onApproval"] = []): Word[] {
+  return commands.length === 0 ? [] : [keyword, ...commands.flatMap(({ words }) => [words.length, ...words])];
+}
+
+export interface VoteCommands {
+  /** Returns the id of the new vote. */
+  open(options: OpenOptions): Command<number>;
+  /** Returns the state after the ballot. A key needs its `signature`. Transactions cannot contain this command. */
+  cast(id: number, voter: string, value: BallotValue, signature?: string): Command<VoteState>;
+  /** Only for the user that opened the vote. */
+  cancel(id: number): Command<void>;
+  /** Null if the vote does not exist, or is no longer kept. */
+  get(id: number): Command<Vote | null>;
+  /** All voters, also those that have not voted. */
+  ballots(id: number): Command<Ballot[]>;
+  /** Up to 100 votes, newest first. `before` is an id. */
+  list(options?: { readonly open?: boolean | undefined; readonly before?: number | undefined }): Command<VoteSummary[]>;
+}
+
+export const voteCmd: VoteCommands = {
+  open(options) {
+    const rule =
+      options.rule === "median"
+        ? ["MEDIAN", options.tolerated, ...option("LENGTH", options.length)]
+        : when("AGREE", options.rule === "agree");
+    return write(
+      integer,
+      ...["VOTE.OPEN", options.panel, options.subject, options.durationMs, ...rule],
+      ...option("THRESHOLD", options.threshold),
+      ...option("KEEP", options.keepMs),
+      ...branch("THEN", options.onApproval),
+      ...branch("ELSE", options.onRejection),
+    );
+  },
+  cast(id, voter, value, signature) {
+    const words = ["VOTE.CAST", id, voter, ballotWord(value), ...option("SIGNATURE", signature)];
+    return write((reply) => text(reply) as VoteState, ...words);
+  },
+  cancel: (id) => write(nothing, "VOTE.CANCEL", id),
+  get: (id) => read(orNull(vote), "VOTE.GET", id),
+  ballots: (id) => read(list(ballot), "VOTE.BALLOTS", id),
+  list: ({ open, before } = {}) => read(list(summary), "VOTE.LIST", ...when("OPEN", open), ...option("BEFORE", before)),
+};
