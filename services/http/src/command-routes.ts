@@ -3,7 +3,7 @@ import type { CommandRequest, CommandsRequest, Operation } from "@quorate/client
 import type { Reply } from "@quorate/machine";
 import { splitError, type Words } from "@quorate/server";
 import type { Exchange } from "./exchange.ts";
-import { readable, toJsonReply } from "./json-reply.ts";
+import { itemsOf, readable, toJsonReply } from "./json-reply.ts";
 import { badRequest, problem, problemOf } from "./problem.ts";
 import {
   bytesOfWord,
@@ -73,11 +73,16 @@ function txnWords({ compare = [], then = [], else: otherwise = [] }: TxnRequest)
   ];
 }
 
-function branchWords(name: "then" | "else", commands: NonNullable<TxnRequest["then"]>): Words {
+/** `path` is the place of the commands in the body, for error messages. */
+export function branchWords(
+  name: "then" | "else",
+  commands: NonNullable<TxnRequest["then"]>,
+  path: string = name,
+): Words {
   if (commands.length === 0) return [];
   const steps = commands.flatMap((words, at) => [
     ...commandWords(words.length),
-    ...bytesOfWords(words, `${name}.${at}`),
+    ...bytesOfWords(words, `${path}.${at}`),
   ]);
   return [...commandWords(name.toUpperCase()), ...steps];
 }
@@ -95,8 +100,6 @@ function conditionWords(condition: TxnCondition, path: string): Words {
       return commandWords(condition.kind.toUpperCase(), key);
   }
 }
-
-const itemsOf = (reply: Reply | undefined): readonly Reply[] => (reply?.kind === "array" ? reply.items : []);
 
 export async function openSession(exchange: Exchange): Promise<void> {
   const { timeoutMs, key } = await exchange.json(sessionRequest);

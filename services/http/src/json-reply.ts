@@ -42,6 +42,8 @@ export function toJsonReply(reply: Reply): JsonReply {
   }
 }
 
+export const itemsOf = (reply: Reply | undefined): readonly Reply[] => (reply?.kind === "array" ? reply.items : []);
+
 /** About how much memory a reply takes. */
 export function replyBytes(reply: Reply): number {
   switch (reply.kind) {

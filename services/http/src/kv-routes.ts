@@ -119,7 +119,7 @@ function revisionIs(key: Uint8Array, operator: "=" | "!=", header: string): Word
 }
 
 /** Adds the session and the expiry of the request, if it has them. */
-function prepareWrite(exchange: Exchange, words: Words): PreparedCommand {
+export function prepareWrite(exchange: Exchange, words: Words): PreparedCommand {
   const id = exchange.header("quorate-session");
   const sequence = exchange.headerWhole("Quorate-Seq", 1);
   const acknowledgedUpTo = exchange.headerWhole("Quorate-Ack", 0) ?? 0;

@@ -21,6 +21,7 @@ import {
   getStatus,
 } from "./report-routes.ts";
 import { SCHEMAS, type SchemaName } from "./schemas.ts";
+import { deleteVote, getBallots, getVote, getVotes, postBallot, postVote } from "./vote-routes.ts";
 import { getWatch } from "./watch-route.ts";
 
 /** By content type: the name of a schema, or plain text or bytes. */
@@ -190,6 +191,65 @@ export const ROUTES: readonly Route[] = [
     summary: "Make the outcome of a numbered command final. If it has not been applied, it never will be.",
     responses: { 200: json("The final outcome.", "Operation") },
     handle: resolveOperation,
+  },
+  {
+    method: "POST",
+    path: "/v1/votes",
+    summary: "Open a vote.",
+    parameters: [WITHIN, ...SESSION],
+    body: { "application/json": "VoteRequest" },
+    responses: { 201: json("The id of the vote.", "VoteChanged") },
+    handle: postVote,
+  },
+  {
+    method: "GET",
+    path: "/v1/votes",
+    summary: "List up to 100 votes.",
+    parameters: [
+      { name: "open", in: "query", type: "boolean", description: "Only open votes." },
+      { name: "before", in: "query", type: "integer", description: "Only votes with a lower id." },
+    ],
+    responses: { 200: json("The votes, newest first.", "VoteList") },
+    handle: getVotes,
+  },
+  {
+    method: "GET",
+    path: "/v1/votes/{id}",
+    summary: "Read a vote, or wait for its end.",
+    parameters: [
+      {
+        name: "waitMs",
+        in: "query",
+        type: "integer",
+        description: "Wait so long while the vote is open, at most 50 s.",
+      },
+    ],
+    responses: { 200: json("The vote.", "Vote") },
+    handle: getVote,
+  },
+  {
+    method: "DELETE",
+    path: "/v1/votes/{id}",
+    summary: "Cancel an own vote.",
+    parameters: [WITHIN, ...SESSION],
+    responses: { 200: json("The vote is cancelled.", "VoteChanged") },
+    handle: deleteVote,
+  },
+  {
+    method: "GET",
+    path: "/v1/votes/{id}/ballots",
+    summary: "List the voters of a vote with their ballots.",
+    responses: { 200: json("The voters, in the order of their names.", "BallotList") },
+    handle: getBallots,
+  },
+  {
+    method: "POST",
+    path: "/v1/votes/{id}/ballots",
+    summary: "Cast a ballot. It is safe to repeat the request.",
+    parameters: [WITHIN, ...SESSION],
+    body: { "application/json": "BallotRequest" },
+    responses: { 200: json("The state of the vote after the ballot.", "VoteChanged") },
+    handle: postBallot,
   },
   {
     method: "GET",

@@ -24,13 +24,8 @@ import type {
   StatusReport,
 } from "@quorate/client/api";
 import { z } from "zod";
-
-const whole = z.int().min(0).max(Number.MAX_SAFE_INTEGER);
-const bytes = z.strictObject({ base64: z.string() });
-
-export const jsonWord: z.ZodType<JsonWord> = z
-  .union([z.string(), z.number(), bytes])
-  .describe("A word of a command. Text is sent as UTF-8, a number in decimal, base64 as its bytes.");
+import { ballotList, ballotRequest, vote, voteChanged, voteList, voteRequest } from "./vote-schemas.ts";
+import { bytes, jsonWord, whole } from "./word-schemas.ts";
 
 export const jsonReply: z.ZodType<JsonReply> = z
   .union([
@@ -444,6 +439,8 @@ const commandList: z.ZodType<{ readonly commands: readonly CommandSummary[] }> =
 export type SchemaName =
   | "AnyObject"
   | "Answer"
+  | "BallotList"
+  | "BallotRequest"
   | "ChangeStreamEnd"
   | "ChangeStreamEvent"
   | "ClientsReport"
@@ -474,11 +471,17 @@ export type SchemaName =
   | "SocketResponse"
   | "StatusReport"
   | "TxnRequest"
-  | "TxnResponse";
+  | "TxnResponse"
+  | "Vote"
+  | "VoteChanged"
+  | "VoteList"
+  | "VoteRequest";
 
 export const SCHEMAS: Readonly<Record<SchemaName, z.ZodType>> = {
   AnyObject: z.record(z.string(), z.unknown()),
   Answer: answer,
+  BallotList: ballotList,
+  BallotRequest: ballotRequest,
   ChangeStreamEnd: changeStreamEnd,
   ChangeStreamEvent: changeStreamEvent,
   ClusterReport: clusterReport,
@@ -510,4 +513,8 @@ export const SCHEMAS: Readonly<Record<SchemaName, z.ZodType>> = {
   StatusReport: statusReport,
   TxnRequest: txnRequest,
   TxnResponse: txnResponse,
+  Vote: vote,
+  VoteChanged: voteChanged,
+  VoteList: voteList,
+  VoteRequest: voteRequest,
 };

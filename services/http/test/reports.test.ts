@@ -191,6 +191,14 @@ async function requestAll({ fetch, command }: OpenServer): Promise<readonly (rea
   // Without a quorum, no session can be opened.
   const { session = "1.1" } = (await post("/v1/sessions", { timeoutMs: 1000 })).json;
   await command("LPUSH", "list", "x");
+  await command("PANEL.SET", "jury", "VOTERS", "ann", "bob");
+  const terms = {
+    panel: "jury",
+    subject: "s",
+    durationMs: 9000,
+    rule: "agree",
+    onApproval: [["DEL", { base64: "/w==" }]],
+  };
   const accept = { accept: "application/json" };
   return [
     [
@@ -235,6 +243,14 @@ async function requestAll({ fetch, command }: OpenServer): Promise<readonly (rea
     ["get", "/v1/ops/{session}/{seq}", await fetch("/v1/ops/9.9/2")],
     ["post", "/v1/ops/{session}/{seq}/resolve", await post(`/v1/ops/${session}/2/resolve`, {})],
     ["delete", "/v1/sessions/{session}", await fetch(`/v1/sessions/${session}`, { method: "DELETE" })],
+    ["post", "/v1/votes", await post("/v1/votes", terms)],
+    ["post", "/v1/votes/{id}/ballots", await post("/v1/votes/1/ballots", { voter: "ann", value: { base64: "/w==" } })],
+    ["post", "/v1/votes/{id}/ballots", await post("/v1/votes/1/ballots", { value: 1 })],
+    ["get", "/v1/votes/{id}/ballots", await fetch("/v1/votes/1/ballots")],
+    ["get", "/v1/votes", await fetch("/v1/votes?open")],
+    ["get", "/v1/votes/{id}", await fetch("/v1/votes/1?waitMs=1")],
+    ["get", "/v1/votes/{id}", await fetch("/v1/votes/9")],
+    ["delete", "/v1/votes/{id}", await fetch("/v1/votes/1", { method: "DELETE" })],
     ["get", "/v1/watch", await fetch("/v1/watch?from=9999")],
     ["get", "/v1/ws", await fetch("/v1/ws")],
     ["get", "/v1/status", await fetch("/v1/status")],
