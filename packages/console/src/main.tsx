@@ -13,15 +13,18 @@ import { Agreement } from "./operate/agreement.tsx";
 import { BreakIt } from "./operate/break-it.tsx";
 import { Overview } from "./overview/overview.tsx";
 import { page } from "./route.ts";
+import { Votes } from "./votes/votes.tsx";
 import "./style/base.css";
 import "./style/cluster.css";
 import "./style/learn.css";
+import "./style/votes.css";
 
 /** Pages about this cluster. They need the replica. */
 const CLUSTER: Readonly<Record<string, FunctionComponent>> = {
   "": Overview,
   data: DataBrowser,
   commands: CommandLine,
+  votes: Votes,
   administration: Administration,
   agreement: Agreement,
   break: BreakIt,

@@ -1,0 +1,35 @@
+// A value that is loaded again while its page is visible.
+import { useSignal } from "@preact/signals";
+import { useEffect } from "preact/hooks";
+
+const REFRESH_MS = 1000;
+
+export interface Refreshed<T> {
+  readonly value: T | undefined;
+  /** Why the last request failed; empty if it succeeded. */
+  readonly problem: string;
+  refresh(): void;
+}
+
+/** `key` changes when `load` asks for something else. */
+export function useRefreshed<T>(key: string, load: () => Promise<T>): Refreshed<T> {
+  const value = useSignal<T | undefined>(undefined);
+  const problem = useSignal("");
+  const requests = useSignal(0);
+  useEffect(() => {
+    let isCurrent = true;
+    const next = async (): Promise<void> => {
+      if (!isCurrent) return;
+      try {
+        const loaded = document.hidden ? value.peek() : await load();
+        if (isCurrent) [value.value, problem.value] = [loaded, ""];
+      } catch (error) {
+        if (isCurrent) problem.value = (error as Error).message;
+      }
+      setTimeout(() => void next(), REFRESH_MS);
+    };
+    void next();
+    return () => void (isCurrent = false);
+  }, [key, requests.value]);
+  return { value: value.value, problem: problem.value, refresh: () => void (requests.value += 1) };
+}
