@@ -13,6 +13,7 @@
 //   npm run bench -- byzantine         writes with and without Byzantine tolerance, three runs
 //   npm run bench -- five              writes of five replicas beside three, three runs
 //   npm run bench -- killed            writes of three replicas before and after one is killed, three runs
+//   npm run bench -- votes             CPU time of a ballot beside that of a SET, three runs
 //   npm run bench -- failover          pauses of a real cluster during faults, five runs (`failover 1`: one run)
 //   npm run bench -- failover-peer     the same for etcd, if it is installed
 //   npm run bench -- pauses            the same for three replicas instead of five
@@ -23,6 +24,7 @@ import { benchEndurance } from "./cluster/endurance.ts";
 import { benchFailover, benchPauses, benchPeer } from "./cluster/failover.ts";
 import { benchLostDisk } from "./cluster/lost-disk.ts";
 import { benchStart } from "./cluster/start.ts";
+import { benchVotes } from "./cluster/votes.ts";
 import { benchByzantine, benchFive, benchKilled } from "./compare/committees.ts";
 import { benchCompare } from "./compare/compare.ts";
 import { benchJobs } from "./compare/jobs.ts";
@@ -61,6 +63,7 @@ const sections: Readonly<Record<string, (argument: string | undefined) => Promis
   byzantine: async (runs) => table(await benchByzantine(Number(runs ?? COMPARE_RUNS))),
   five: async (runs) => table(await benchFive(Number(runs ?? COMPARE_RUNS))),
   killed: async (runs) => table(await benchKilled(Number(runs ?? COMPARE_RUNS))),
+  votes: async (runs) => table(await benchVotes(Number(runs ?? COMPARE_RUNS))),
   failover: (runs) => benchFailover(runs === undefined ? FAILOVER_RUNS : Number(runs)),
   "failover-peer": (runs) => benchPeer(runs === undefined ? FAILOVER_RUNS : Number(runs)),
   pauses: (runs) => benchPauses(Number(runs ?? FAILOVER_RUNS)),

@@ -4,6 +4,7 @@ import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { endScope } from "@quorate/test-kit";
 import { type ProcessCluster, startProcessCluster } from "@quorate/test-kit/process-cluster";
+import { cpuSeconds } from "./cpu-seconds.ts";
 import { now, pause } from "./load/clock.ts";
 import { ConnectionEnded, RedisClient, RespError } from "./load/redis.ts";
 
@@ -18,8 +19,6 @@ const ROWS = 12;
 const RESIDENT_MIB_MAX = 400;
 const IDLE_PERCENT_MAX = 1;
 const VALUE = "v".repeat(200);
-/** The unit of CPU time in /proc. */
-const TICKS_PER_SECOND = 100;
 
 export async function benchEndurance(minutes: number): Promise<string> {
   try {
@@ -142,13 +141,6 @@ function forEachReplica(cluster: ProcessCluster, of: (cluster: ProcessCluster, i
 function residentMib(cluster: ProcessCluster, index: number): number {
   const status = readFileSync(`/proc/${cluster.process(index).pid}/status`, "utf8");
   return Number(/^VmRSS:\s+(\d+) kB/m.exec(status)?.[1] ?? Number.NaN) / 1_024;
-}
-
-function cpuSeconds(cluster: ProcessCluster, index: number): number {
-  // The name of the program is in parentheses and may contain spaces.
-  const stat = readFileSync(`/proc/${cluster.process(index).pid}/stat`, "utf8");
-  const fields = stat.split(") ").at(-1)!.split(" ");
-  return (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND;
 }
 
 function diskMib(cluster: ProcessCluster, index: number): number {
