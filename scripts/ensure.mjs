@@ -66,6 +66,7 @@ const needs = {
   build: () => [TOOLS],
   screenshots: () => ["packages/console/test/browser"],
   bench: () => ["bench"],
+  example: () => lockedFolders("examples").filter((folder) => folder === join("examples", rest[0] ?? "")),
 };
 
 /** All folders below `parent` that have their own lock file. */

@@ -31,6 +31,16 @@ describe("examples", () => {
     expect(runExample("presence")).toMatch(/the valve is lost once[\s\S]*seed 3: held/);
   });
 
+  // These examples check their own results.
+  it.each([
+    ["approval", /release container-7: approved[\s\S]*release container-8: rejected[\s\S]*the diagnosis is migraine/],
+    ["sensors", /median 72, alarms: 0\n.*median 95.5, alarms: 1/],
+    ["verified-compute", /a replica is killed[\s\S]*9592 primes are below 100000/],
+    ["federated-learning", /a replica is killed[\s\S]*^ +8 +(8[5-9]|9\d)\.\d % +[1-6]?\d\.\d %$/m],
+  ])("%s: the honest parties decide, although one party lies and a replica is killed", (name, output) => {
+    expect(runExample(name)).toMatch(output);
+  });
+
   it("tell how to run each of them", () => {
     const folders = readdirSync(join(root, "examples"), { withFileTypes: true }).filter((entry) => entry.isDirectory());
     for (const { name } of folders)

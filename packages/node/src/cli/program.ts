@@ -11,6 +11,7 @@ import { addPlan } from "./plan.ts";
 import { addCall, addExplain, addStatus } from "./remote-commands.ts";
 import { addStart } from "./start.ts";
 import { columns } from "./text.ts";
+import { addVote } from "./vote.ts";
 
 /** Runs the command line and resolves to the exit code. Never rejects. */
 export async function runCommand(argv: readonly string[], io: Io): Promise<number> {
@@ -54,6 +55,7 @@ export function createProgram(context: Context): Command {
     addStatus,
     addExplain,
     addCall,
+    addVote,
     addBackup,
     addRestore,
     addImport,

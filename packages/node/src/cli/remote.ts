@@ -8,12 +8,15 @@ import type { Problem } from "@quorate/client/api";
 import { UsageError } from "./exit-code.ts";
 import type { Context } from "./io.ts";
 
-const LOCAL_PORTS: readonly number[] = Array.from({ length: 9 }, (_, index) => 8_001 + index);
+export const LOCAL_URLS: readonly string[] = Array.from(
+  { length: 9 },
+  (_, index) => `http://127.0.0.1:${8_001 + index}`,
+);
 /** Longer than a server lets a command wait. */
 const TIMEOUT_MS = 15_000;
 const DOWNLOAD_MS = 24 * 60 * 60 * 1000;
 
-type RemoteErrorCode = "usage" | "unavailable" | "indeterminate" | "not-allowed" | "failed";
+type RemoteErrorCode = "usage" | "not-found" | "unavailable" | "indeterminate" | "not-allowed" | "failed";
 
 export class RemoteError extends Error {
   override readonly name: string = "RemoteError";
@@ -38,6 +41,15 @@ export interface RemoteResponse {
   readonly url: string;
 }
 
+/** From the flags, or from the environment. */
+export function credentialsOf(options: RemoteOptions, env: Context["env"]): Omit<RemoteOptions, "url"> {
+  const user = options.user ?? (env["QUORATE_USER"] || undefined);
+  const token = options.token ?? (env["QUORATE_TOKEN"] || undefined);
+  if (token === undefined && user !== undefined)
+    throw new UsageError(`the password of ${user} is missing: set QUORATE_TOKEN, or give --token`);
+  return { user, token };
+}
+
 export class Remote {
   readonly #urls: readonly string[];
   readonly #isNamed: boolean;
@@ -46,13 +58,9 @@ export class Remote {
   constructor(options: RemoteOptions, env: Context["env"]) {
     const url = options.url ?? (env["QUORATE_URL"] || undefined);
     this.#isNamed = url !== undefined;
-    this.#urls = url === undefined ? LOCAL_PORTS.map((port) => `http://127.0.0.1:${port}`) : [readUrl(url)];
-    const user = options.user ?? (env["QUORATE_USER"] || undefined);
-    const token = options.token ?? (env["QUORATE_TOKEN"] || undefined);
+    this.#urls = url === undefined ? LOCAL_URLS : [readUrl(url)];
+    const { user, token } = credentialsOf(options, env);
     if (token === undefined) {
-      if (user !== undefined) {
-        throw new UsageError(`the password of ${user} is missing: set QUORATE_TOKEN, or give --token`);
-      }
       this.#headers = {};
       return;
     }
@@ -129,7 +137,7 @@ export function problemError({ status, body, url }: RemoteResponse): RemoteError
   return new RemoteError("failed", message);
 }
 
-function readUrl(text: string): string {
+export function readUrl(text: string): string {
   const url = URL.canParse(text) ? new URL(text) : undefined;
   if (url === undefined || !/^https?:$/.test(url.protocol) || url.username !== "") {
     throw new UsageError(`--url takes an address such as http://127.0.0.1:8001, not ${JSON.stringify(text)}`);

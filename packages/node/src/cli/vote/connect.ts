@@ -1,0 +1,38 @@
+// Connects the verbs of `quorate vote`. They use the client, because it compares the answers of a Byzantine-tolerant cluster.
+import { connect, IndeterminateError, QuorateError } from "@quorate/client";
+import { type Votes, votesOf } from "@quorate/client/votes";
+import type { Context } from "../io.ts";
+import { credentialsOf, LOCAL_URLS, RemoteError, type RemoteOptions, readUrl } from "../remote.ts";
+
+const CODES: Readonly<Record<string, RemoteError["code"]>> = {
+  USAGE: "usage",
+  NOTFOUND: "not-found",
+  NOAUTH: "not-allowed",
+  WRONGPASS: "not-allowed",
+  NOPERM: "not-allowed",
+  NOVOTER: "not-allowed",
+  UNAVAILABLE: "unavailable",
+  NOQUORUM: "unavailable",
+  OVERLOADED: "unavailable",
+  LOADING: "unavailable",
+};
+
+export async function withVotes<T>(
+  options: RemoteOptions,
+  { env }: Context,
+  use: (votes: Votes) => Promise<T>,
+): Promise<T> {
+  const urls = (options.url ?? (env["QUORATE_URL"] || undefined))?.split(",").map(readUrl) ?? LOCAL_URLS;
+  const { user, token } = credentialsOf(options, env);
+  const credentials = token === undefined ? {} : user === undefined ? { token } : { user, password: token };
+  const client = connect(urls, credentials);
+  try {
+    return await use(votesOf(client));
+  } catch (error) {
+    if (!(error instanceof QuorateError)) throw error;
+    const code = error instanceof IndeterminateError ? "indeterminate" : (CODES[error.code] ?? "failed");
+    throw new RemoteError(code, error.message, error);
+  } finally {
+    await client.close();
+  }
+}

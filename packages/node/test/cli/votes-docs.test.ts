@@ -1,0 +1,75 @@
+// Runs the examples of votes in the README and in docs/votes.md, on three replicas.
+import { execFile, spawnSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import * as client from "@quorate/client";
+import * as votes from "@quorate/client/votes";
+import { atScale, temporaryDirectory } from "@quorate/test-kit";
+import { splitLine } from "@quorate/test-kit/driver";
+import { describe, expect, it, onTestFinished } from "vitest";
+import { openServers } from "../../src/create-replica.ts";
+import { createLocalCluster } from "../../src/local-cluster.ts";
+import { consoleExamples, outputPattern } from "../console-examples.ts";
+import { start } from "./run.ts";
+
+const hasRedisCli = spawnSync("redis-cli", ["--version"]).status === 0;
+const read = (path: string): string => readFileSync(new URL(`../../../../${path}`, import.meta.url), "utf8");
+
+/** Checks the output of each line. Returns the URL of a replica. */
+async function runExamples(page: string): Promise<string> {
+  const listen = { host: "127.0.0.1", port: 0 };
+  const cluster = await createLocalCluster({
+    durability: "memory",
+    openServers: (replica) => openServers(replica, { redis: { listen }, http: { listen } }),
+  });
+  onTestFinished(() => cluster.close());
+  const address = (index: number, server: string): string =>
+    cluster
+      .replica(index)
+      .status()
+      .servers.find(({ name }) => name === server)!.address;
+  const url = `http://${address(0, "http")}`;
+  const directory = temporaryDirectory("keys");
+
+  async function run(line: string): Promise<string> {
+    const [inner, innerLine] = /\$\((.*?)\)/.exec(line) ?? [];
+    if (inner !== undefined) return await run(line.replace(inner, await run(innerLine!)));
+    const [program, ...words] = splitLine(line).map((word) => (word.endsWith(".pem") ? join(directory, word) : word));
+    if (program === "quorate") {
+      const { code, output } = start(words, { env: { QUORATE_URL: url } });
+      expect(await code, output.stderr).toBe(0);
+      return output.stdout.trim();
+    }
+    const port = address(Number(words[1]) - 7001, "redis").split(":")[1]!;
+    return (await promisify(execFile)(program!, ["--no-raw", ...words.with(1, port)])).stdout.trim();
+  }
+
+  for (const { line, output } of consoleExamples(page)) expect(await run(line), line).toMatch(outputPattern(output));
+  return url;
+}
+
+describe.skipIf(!hasRedisCli)("the examples of votes", () => {
+  it("in the README have at most five lines, use different replicas, and show the real output", async () => {
+    const section = read("README.md")
+      .split(/^## /m)
+      .find((text) => text.includes("VOTE.OPEN"))!;
+    const lines = consoleExamples(section).map(({ line }) => line);
+    expect(lines.length).toBeLessThanOrEqual(5);
+    expect(new Set(lines.map((line) => /^redis-cli -p (\d+)/.exec(line)![1])).size).toBe(3);
+    await runExamples(section);
+  });
+
+  it.runIf(atScale("all"))("in docs/votes.md show the real output", async () => {
+    const page = read("docs/votes.md");
+    const url = await runExamples(page);
+    const code = /```ts\n([\s\S]*?)```/
+      .exec(page)![1]!
+      .replace(/^import .*$/gm, "")
+      .replace("http://127.0.0.1:8001", url);
+    const printed: string[] = [];
+    const names = { ...client, ...votes, console: { log: (text: string) => printed.push(text) } };
+    await new Function(...Object.keys(names), `return (async () => { ${code} })();`)(...Object.values(names));
+    expect(printed).toEqual(["approved"]);
+  });
+});
