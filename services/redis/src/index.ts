@@ -1,5 +1,5 @@
 // The Redis service.
-import type { Service } from "@quorate/server";
+import { addressSchema, type Service } from "@quorate/server";
 import { redisExtension } from "./connection/handler.ts";
 import { redisModule } from "./module/index.ts";
 import type { RedisSettings } from "./server/redis-server.ts";
@@ -16,6 +16,14 @@ export const redisService: Service<"redis", RedisSettings> = {
     title: "Redis",
     clients: "Redis clients",
     localPort: 7_000,
+    settings: [
+      {
+        key: "advertise",
+        help: "address of this replica for Sentinel clients, if they cannot reach the address that it listens on",
+        value: "HOST:PORT",
+        schema: addressSchema(1),
+      },
+    ],
     async start({ settings, ...host }) {
       // Loaded here, because most verbs of the command line need no server.
       const { startRedisServer } = await import("./server/redis-server.ts");

@@ -6,6 +6,7 @@ import { createServer as createTlsServer, type TlsOptions } from "node:tls";
 import type { ClientsReport } from "@quorate/client/api";
 import {
   type Access,
+  type Address,
   type ClientControls,
   type ClientServer,
   type Counter,
@@ -31,12 +32,15 @@ import { type AnsweredCall, type ClientHost, RedisClient } from "./redis-client.
 import { createRouter, type Route, SERVER_COMMANDS } from "./router.ts";
 import { withoutSecrets } from "./secret-words.ts";
 import { SentinelEvents } from "./sentinel-events.ts";
+import { Sentinels } from "./sentinels.ts";
 import { type ClientView, newStatistics } from "./server-command.ts";
 import { printable, SlowLog } from "./slow-log.ts";
 import { Subscriptions } from "./subscriptions.ts";
 import { Tracking } from "./tracking.ts";
 
 export interface RedisSettings {
+  /** The address that Sentinel clients get for this replica. */
+  readonly advertise?: Address | undefined;
   readonly limits?: Partial<RedisLimits> | undefined;
   /** A write without an outcome after this time is answered as indeterminate. */
   readonly deadlineMs?: number | undefined;
@@ -70,7 +74,7 @@ export async function startRedisServer(options: RedisServerOptions): Promise<Cli
   await listenAt({ ...options.listen, backlog: BACKLOG }, server, SERVICE);
   const address = server.address();
   if (address === null || typeof address === "string") throw new TypeError("the Redis server needs a host and a port");
-  clients.begin(address.port);
+  clients.begin({ host: address.address, port: address.port });
   const where = printAddress({ host: options.listen.host, port: address.port });
   return new RedisServer(where, server, options.tls ?? {}, clients, limits);
 }
@@ -163,6 +167,7 @@ class Clients implements ClientHost {
   readonly tracking: Tracking;
   readonly monitors: Monitors;
   readonly cluster: ClusterClients = new ClusterClients(this);
+  readonly sentinels: Sentinels;
   readonly sentinelEvents: SentinelEvents = new SentinelEvents(this, (client) => {
     this.logRefusal("unavailable", client);
     client.kill();
@@ -187,7 +192,7 @@ class Clients implements ClientHost {
   #readyCheck: NodeJS.Timeout | undefined;
 
   constructor(
-    { replica, access, log, deadlineMs, instruments, nextClientId }: RedisServerOptions,
+    { replica, access, advertise, log, deadlineMs, instruments, nextClientId }: RedisServerOptions,
     limits: RedisLimits,
   ) {
     this.replica = replica;
@@ -200,6 +205,7 @@ class Clients implements ClientHost {
     this.subscriptions = new Subscriptions(replica, this.pushes, limits.heldBytesMax / 2);
     this.tracking = new Tracking(this, limits.heldBytesMax / 2);
     this.monitors = new Monitors(replica, this.pushes);
+    this.sentinels = new Sentinels(replica, advertise);
     this.access = access;
     this.log = log;
     this.deadlineMs = deadlineMs;
@@ -225,8 +231,9 @@ class Clients implements ClientHost {
     return this.access.open;
   }
 
-  begin(port: number): void {
-    this.port = port;
+  begin(listen: Address): void {
+    this.port = listen.port;
+    this.sentinels.listen = listen;
     const { counts } = this.subscriptions;
     this.#stopServing = this.replica.peers.serve(SERVICE, {
       up: (member) => counts.up(member),
@@ -234,7 +241,8 @@ class Clients implements ClientHost {
         counts.down(member);
         this.sentinelEvents.linkLost();
       },
-      answer: (member, request) => this.cluster.answer(request) ?? counts.receive(member, request),
+      answer: (member, request) =>
+        this.sentinels.answer(request) ?? this.cluster.answer(request) ?? counts.receive(member, request),
     });
     this.parameters = this.#createParameters();
     this.#sweep = setInterval(() => this.#checkClients(), SWEEP_MS).unref();

@@ -3,7 +3,9 @@
 //
 // Most Sentinel clients ask again only when their connection ends. So a replica that named itself as the master disconnects its
 // clients when it cannot serve them any more, as Sentinel does with a former master.
+
 import { type ByteString, bytesOf } from "@quorate/machine";
+import type { Address } from "@quorate/server";
 import { bulk } from "./replies.ts";
 import { writePush } from "./resp-writer.ts";
 import type { ClientView, ServerView } from "./server-command.ts";
@@ -16,17 +18,6 @@ const OLD_ADDRESS = "0.0.0.0 0";
 
 /** Shorter interruptions, such as the restart of another replica, end no connections. */
 const UNAVAILABLE_CHECKS_MAX = 3;
-
-export interface Address {
-  readonly host: string;
-  readonly port: string;
-}
-
-/** The address of this replica that the client has connected to. */
-function addressFor({ localAddress }: ClientView): Address {
-  const [, host = "", port = ""] = /^\[?(.*?)\]?:(\d+)$/.exec(localAddress) ?? [];
-  return { host, port };
-}
 
 export class SentinelEvents {
   readonly #server: ServerView;
@@ -48,11 +39,11 @@ export class SentinelEvents {
     this.#names.set(client, Buffer.from(name.slice(0, NAME_BYTES_MAX), "latin1"));
   }
 
-  /** The address at which this replica serves the client; undefined if it cannot serve. */
-  masterFor(client: ClientView): Address | undefined {
-    if (!this.#server.replica.ready().ready) return undefined;
-    this.#isMaster = true;
-    return addressFor(client);
+  /** The address of the client's master; undefined if this replica cannot serve. */
+  async masterFor(client: ClientView, name: ByteString): Promise<Address | undefined> {
+    const master = await this.#server.sentinels.masterFor(client, name);
+    if (master?.isOwn === true) this.#isMaster = true;
+    return master?.address;
   }
 
   linkLost(): void {
@@ -76,6 +67,7 @@ export class SentinelEvents {
     this.#unavailableChecks = replica.ready().ready ? 0 : this.#unavailableChecks + 1;
     if (this.#unavailableChecks <= UNAVAILABLE_CHECKS_MAX) return;
     this.#isMaster = false;
+    this.#server.sentinels.resign();
     this.#unavailableChecks = 0;
     const subscribers = new Set(this.#subscribers());
     // Stale reads work without a quorum.
@@ -90,7 +82,7 @@ export class SentinelEvents {
 
   #announce(client: ClientView): void {
     this.#isMaster = true;
-    const { host, port } = addressFor(client);
+    const { host, port } = this.#server.sentinels.addressFor(client);
     const name = this.#names.get(client)?.toString("latin1") ?? DEFAULT_MASTER_NAME;
     client.push(writePush(["message", CHANNEL, `${name} ${OLD_ADDRESS} ${host} ${port}`].map(bulk), client.protocol));
   }

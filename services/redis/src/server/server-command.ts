@@ -1,5 +1,6 @@
 // The interface of commands that the server answers itself, without the machine: about the connection, the server and the
 // protocol. router.ts lists them.
+
 import type { ByteString, KeySpec, Reply } from "@quorate/machine";
 import type { Connection, LocalOptions, RunningReplica } from "@quorate/server";
 import type { BlockingCommands } from "../connection/blocking.ts";
@@ -13,6 +14,7 @@ import type { Parameters } from "./parameters.ts";
 import type { Protocol } from "./resp-writer.ts";
 import type { Route } from "./router.ts";
 import type { SentinelEvents } from "./sentinel-events.ts";
+import type { Sentinels } from "./sentinels.ts";
 import type { SlowLog } from "./slow-log.ts";
 import type { Subscriptions } from "./subscriptions.ts";
 import type { Tracking } from "./tracking.ts";
@@ -97,6 +99,7 @@ export interface ServerView {
   readonly tracking: Tracking;
   readonly clients: ReadonlyMap<number, ClientView>;
   readonly cluster: ClusterClients;
+  readonly sentinels: Sentinels;
   readonly sentinelEvents: SentinelEvents;
   readonly monitors: Monitors;
   readonly slowLog: SlowLog;

@@ -40,3 +40,33 @@ it("a replica without a quorum disconnects its clients if it has named itself as
   expect(await stale.run("GET", "a")).toBe("nil");
   expect(await direct.run("PING")).toBe("PONG");
 });
+
+it("all sentinels name the same master to a client, and list the other replicas that they reach", async () => {
+  const cluster = await startCluster({ durability: "memory", redis: {} });
+  const clients = await Promise.all([0, 1, 2].map((index) => RespClient.connect(cluster.redisPort(index))));
+  const ask = (index: number, name = "quorate") => clients[index]!.run("SENTINEL", "GET-MASTER-ADDR-BY-NAME", name);
+  const address = (index: number) => `["127.0.0.1" "${cluster.redisPort(index)}"]`;
+  const listed = async (index: number) => {
+    const reply = await clients[index]!.run("SENTINEL", "SENTINELS", "quorate");
+    return Array.from(reply.matchAll(/"ip" "127.0.0.1" "port" "(\d+)"/g), ([, port]) => Number(port));
+  };
+  const isLinked = async (index: number) => (await listed(index)).length === 2;
+  await waitUntil(async () => (await isLinked(0)) && (await isLinked(1)), "all links");
+  expect(await listed(0)).toEqual([1, 2].map(cluster.redisPort));
+  expect([await ask(1), await ask(0), await ask(2)]).toEqual([1, 1, 1].map(address));
+  expect(await ask(2, "other")).toBe(address(2));
+
+  await Promise.all([0, 1, 2].map((index) => ask(index, "race")));
+  expect(new Set([await ask(2, "race"), await ask(1, "race"), await ask(0, "race")]).size).toBe(1);
+
+  await cluster.stop(1);
+  await waitUntil(async () => (await listed(0)).length === 1 && (await listed(2)).length === 1, "the end of the links");
+  expect([await ask(2), await ask(0)]).toEqual([2, 2].map(address));
+});
+
+it("a sentinel names the advertised address", async () => {
+  const cluster = await startCluster({ durability: "memory", redis: { advertise: { host: "a.example", port: 6379 } } });
+  const client = await RespClient.connect(cluster.redisPort(0));
+  expect(await client.run("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "quorate")).toBe('["a.example" "6379"]');
+  expect(await client.run("SENTINEL", "SENTINELS", "quorate")).toContain('"ip" "a.example" "port" "6379"');
+});

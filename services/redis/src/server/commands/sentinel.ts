@@ -1,8 +1,11 @@
-// SENTINEL, for clients that are configured for Redis Sentinel: every replica answers as a sentinel, and names itself as the
-// master if it serves. So such a client finds a live replica, and another one when that dies.
-import { utf8 } from "@quorate/machine";
+// SENTINEL, for clients that are configured for Redis Sentinel: every replica answers as a sentinel, and names a replica
+// that serves as the master. So such a client finds a live replica, and another one when that dies.
+
+import { type Reply, utf8 } from "@quorate/machine";
+import type { Address } from "@quorate/server";
 import { array, bulk, EMPTY, error, help, map, NULL_ARRAY, simple, unknownSubcommand, wrongArity } from "../replies.ts";
-import { type Address, DEFAULT_MASTER_NAME } from "../sentinel-events.ts";
+import { DEFAULT_MASTER_NAME } from "../sentinel-events.ts";
+import type { Sentinel } from "../sentinels.ts";
 import type { CommandCall, ServerCommand } from "../server-command.ts";
 
 /** The fields that clients read. */
@@ -11,7 +14,7 @@ function describeMaster(call: CommandCall, name: string, { host, port }: Address
   return map({
     name: bulk(name),
     ip: bulk(host),
-    port: bulk(port),
+    port: bulk(String(port)),
     runid: bulk(call.server.replica.genesis.clusterId.padEnd(40, "0")),
     flags: bulk("master"),
     "link-pending-commands": bulk("0"),
@@ -32,6 +35,25 @@ function describeMaster(call: CommandCall, name: string, { host, port }: Address
   });
 }
 
+function describeSentinel({ name, member, address }: Sentinel): Reply {
+  return map({
+    name: bulk(utf8(name)),
+    ip: bulk(address.host),
+    port: bulk(String(address.port)),
+    runid: bulk(String(member).padStart(40, "0")),
+    flags: bulk("sentinel"),
+    "link-pending-commands": bulk("0"),
+    "link-refcount": bulk("1"),
+    "last-ping-sent": bulk("0"),
+    "last-ok-ping-reply": bulk("0"),
+    "last-ping-reply": bulk("0"),
+    "down-after-milliseconds": bulk("5000"),
+    "last-hello-message": bulk("0"),
+    "voted-leader": bulk("?"),
+    "voted-leader-epoch": bulk("0"),
+  });
+}
+
 const NOT_SERVING = error("ERR No such master with that name");
 /** Subcommands with the name of a master. */
 const NAMED: ReadonlySet<string> = new Set(
@@ -43,30 +65,35 @@ export const sentinel: ServerCommand = {
   arity: -2,
   group: "server",
   summary:
-    "Names this replica as the master, under any name, if it serves. For clients that are configured for Sentinel.",
+    "Names a replica that serves as the master, under any name, and the other replicas as sentinels. For clients that are configured for Sentinel.",
   syntax: "SENTINEL subcommand [argument ...]",
   subcommands: [...NAMED, "masters", "myid", "help"],
   run(call) {
     const [word, name = DEFAULT_MASTER_NAME, ...rest] = call.args;
     const subcommand = word!.toLowerCase();
-    const address = call.server.sentinelEvents.masterFor(call.client);
+    const { sentinelEvents, sentinels } = call.server;
+    const withMaster = (describe: (address: Address) => Reply, otherwise: Reply): Promise<Reply> =>
+      sentinelEvents
+        .masterFor(call.client, name)
+        .then((address) => (address === undefined ? otherwise : describe(address)));
     if (NAMED.has(subcommand) && (call.args.length < 2 || rest.length > 0)) return wrongArity(`sentinel|${subcommand}`);
     switch (subcommand) {
       case "get-master-addr-by-name":
-        call.server.sentinelEvents.setName(call.client, name);
-        return address === undefined ? NULL_ARRAY : array([bulk(address.host), bulk(address.port)]);
+        sentinelEvents.setName(call.client, name);
+        return withMaster(({ host, port }) => array([bulk(host), bulk(String(port))]), NULL_ARRAY);
       case "master":
-        return address === undefined ? NOT_SERVING : describeMaster(call, name, address);
+        return withMaster((address) => describeMaster(call, name, address), NOT_SERVING);
       case "masters":
-        return address === undefined ? EMPTY : array([describeMaster(call, name, address)]);
-      // Clients that ask know the other replicas from their configuration.
+        return withMaster((address) => array([describeMaster(call, name, address)]), EMPTY);
+      case "sentinels":
+        return sentinels.others().then((others) => array(others.map(describeSentinel)));
+      // No replica follows a master.
       case "replicas":
       case "slaves":
-      case "sentinels":
         return EMPTY;
       case "ckquorum": {
         const { quorum } = call.server.replica.status();
-        if (address === undefined) return error("NOQUORUM this replica cannot reach a quorum");
+        if (!call.server.replica.ready().ready) return error("NOQUORUM this replica cannot reach a quorum");
         return simple(`OK ${quorum.reachable} usable Sentinels. Quorum and failover authorization can be reached`);
       }
       case "myid":
@@ -75,10 +102,11 @@ export const sentinel: ServerCommand = {
         return error("ERR SENTINEL FAILOVER is refused: there is no leader");
       case "help":
         return help("SENTINEL", {
-          "GET-MASTER-ADDR-BY-NAME <name>": "Return the address of this replica, if it serves.",
-          "MASTER <name>, MASTERS": "Describe this replica as a master.",
+          "GET-MASTER-ADDR-BY-NAME <name>": "Return the address of a replica that serves.",
+          "MASTER <name>, MASTERS": "Describe that replica as a master.",
           "CKQUORUM <name>": "Check whether this replica reaches a quorum.",
-          "REPLICAS, SENTINELS <name>": "Always empty.",
+          "SENTINELS <name>": "List the other replicas that this one reaches.",
+          "REPLICAS <name>": "Always empty.",
         });
       default:
         return unknownSubcommand("SENTINEL", word!);
