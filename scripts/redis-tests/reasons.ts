@@ -4,7 +4,8 @@ const REASONS: readonly (readonly [titles: RegExp, reason: string])[] = [
     /script timeout|Timedout|function kill|script kill|load timeout/i,
     "A script ends when it reaches its limit of steps. So the server is never busy with it, and there is nothing to end.",
   ],
-  [/evict|LRU|LFU/, "Reads leave no trace in the state, and keys are evicted at the end of a commit."],
+  [/RESTORE can set/, "`IDLETIME` and `FREQ` of `RESTORE` have no effect."],
+  [/evict/, "Keys are evicted at the end of a commit."],
   [
     /Circular BRPOPLPUSH/,
     "Between the two moves, other clients can see the element in the other list. The test passes if the replicas are fast.",
@@ -20,7 +21,7 @@ const REASONS: readonly (readonly [titles: RegExp, reason: string])[] = [
   ],
   [/XRANGE|XREVRANGE|XREAD with non empty/, "The test reads the entries that `XADD mass insertion` did not add."],
   [/cmsgpack pack/, "The script of the test needs more than the 200,000 steps that a command may use."],
-  [/last access time/, "Reads leave no trace in the state."],
+  [/last access time/, "The time of the last use is kept only under an `lru` policy."],
   [/PFDEBUG|HyperLogLog self test|sparse to dense|cache invalidation/, "It examines the internal form of the value."],
   [/trim on SET with big value/, "It runs only with the allocator jemalloc."],
   [/MIGRATE/, "`MIGRATE` does not exist."],

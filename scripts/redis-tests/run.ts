@@ -1,23 +1,24 @@
-// Runs the external tests of Redis 7.0 against a cluster and against a real server, with the same flags, and prints how many
-// pass. Needs Debian with `redis-server` and `tclsh`; the tests come from Debian's source package.
+// Runs the external tests of Redis 7.0 against a cluster and against a real Redis 7.4, with the same flags, and prints how many
+// pass. Needs Debian with `tclsh`, and the server that `.ci/run` installs; the tests come from Debian's source package.
 //
 //   npm run test:redis                  all units
 //   npm run test:redis -- type/list     some units; prints the failed tests too
 //   npm run test:redis -- --write       also writes the table into the documentation
+
 import { execFileSync, spawn } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { stripVTControlCharacters } from "node:util";
-import { endProcess, endScope, freePorts, pause, startProcess, temporaryDirectory } from "@quorate/test-kit";
+import { endScope } from "@quorate/test-kit";
 import { startProcessCluster } from "@quorate/test-kit/process-cluster";
+import { hasReference, RedisServer } from "../../services/redis/test/module/compare/redis-server.ts";
 import { reasonFor } from "./reasons.ts";
 
 const ROOT = join(dirname(fileURLToPath(import.meta.url)), "../..");
 const PAGE = join(ROOT, "docs/reference/redis-compatibility.md");
 const HEADING = "## Redis's own tests";
 const UNIT_MS = 300_000;
-const SERVER_START_MS = 500;
 
 const UNITS = [
   ...["string", "incr", "hash", "set", "list", "list-2", "list-3", "zset", "stream", "stream-cgroups"].map(
@@ -31,6 +32,8 @@ const UNITS = [
 const FLAGS = [
   ...["--singledb", "--ignore-encoding", "--ignore-digest", "--durable", "--no-latency", "--clients", "1"],
   ...["--skiptest", "/[Ff]uzz|[Ss]tress|FUZZ"],
+  // On Redis 7.4, this test waits without end.
+  ...["--skiptest", "/Tracking only occurs for scripts"],
   ...["--tags", "-needs:debug -needs:repl -needs:save -needs:reset -slow -large-memory"],
 ];
 
@@ -92,10 +95,10 @@ function runUnit(tests: string, unit: string, port: number): Promise<Result> {
 const sizeOf = (passed: ReadonlyMap<string, number>): number =>
   [...passed.values()].reduce((sum, each) => sum + each, 0);
 
+if (!hasReference()) throw new Error("Redis 7.4 is not installed; CONTRIBUTING.md shows how to install it");
 const args = process.argv.slice(2);
 const chosen = args.filter((arg) => !arg.startsWith("--"));
 const tests = findTests();
-const [redisPort = 0] = await freePorts(1);
 // The tests examine replies. Without waiting for the disk, they take half the time.
 const cluster = await startProcessCluster({ durability: "os" });
 const rows: string[] = [];
@@ -103,12 +106,9 @@ const missing: string[] = [];
 const total = { real: 0, own: 0 };
 for (const unit of chosen.length > 0 ? chosen : UNITS) {
   // Some tests change the configuration and leave it so.
-  const server = startProcess(["redis-server", "--port", String(redisPort), "--save", ""], {
-    cwd: temporaryDirectory("redis"),
-  });
-  await pause(SERVER_START_MS);
-  const real = await runUnit(tests, unit, redisPort);
-  await endProcess(server, "SIGKILL");
+  const server = await RedisServer.start();
+  const real = await runUnit(tests, unit, server.port);
+  await server.stop();
   const own = await runUnit(tests, unit, cluster.redisPort(0));
   let passed = 0;
   for (const [title, count] of real.passed) {
@@ -132,9 +132,9 @@ if (args.includes("--write")) {
   const text = [
     HEADING,
     "",
-    `\`npm run test:redis\` runs the tests of Redis 7.0 against a cluster and against a real server. ${percent} % of those that pass on the real server pass here.`,
+    `\`npm run test:redis\` runs the tests of Redis 7.0 against a cluster and against a real Redis 7.4. ${percent} % of those that pass on the real server pass here.`,
     "",
-    "| unit | Redis 7.0 | Quorate |",
+    "| unit | Redis 7.4 | Quorate |",
     "|---|---:|---:|",
     ...rows,
     `| all | ${total.real} | ${total.own} |`,

@@ -102,6 +102,11 @@ describe("commands", () => {
     expect(await client.hset("h", { name: "Ada", age: 36 })).toBe(2);
     expect(await client.hget("h", "name")).toBe("Ada");
     expect([await client.hsetnx("h", "name", "Bob"), await client.hexists("h", "age")]).toEqual([false, true]);
+    expect(await client.hexpire("h", 100, "age", "none")).toEqual([1, -2]);
+    expect((await client.hpttl("h", "age"))[0]).toBeGreaterThan(90_000);
+    expect(await client.hpexpire("h", 100_000, "name")).toEqual([1]);
+    expect(await client.hpersist("h", "age", "name")).toEqual([1, 1]);
+    expect(await client.httl("h", "age", "none")).toEqual([-1, -2]);
     expect(await client.hgetall("h")).toEqual({ name: "Ada", age: "36" });
     expect(await client.hgetall("none")).toEqual({});
     expect(await client.hmget("h", "age", "none")).toEqual(["36", null]);

@@ -4,6 +4,7 @@
 // A commit first processes due deadlines, then runs its commands, then deletes some garbage. A failed command is undone
 // without effect on the others. Changes go to the store in batches, each with the commit index and the digests. When the
 // machine is opened again, the log has to supply the commits after the store's index.
+
 import {
   type AppliedCommit,
   type ApplyContext,
@@ -18,11 +19,12 @@ import {
   type Millis,
   printRejection,
 } from "@quorate/core";
-import { byteString, utf8 } from "./bytes/byte-string.ts";
+import { byteString, bytesOf, utf8 } from "./bytes/byte-string.ts";
 import { decodeLogged } from "./bytes/logged-command.ts";
 import { readU48 } from "./bytes/packing.ts";
 import type { Message, ScriptObserver } from "./commands/command.ts";
 import { errors } from "./commands/errors.ts";
+import { takeReport } from "./commands/eviction.ts";
 import { Random } from "./commands/random.ts";
 import { isStackOverflow, Runner, type VerifyClient } from "./commands/runner.ts";
 import { type CommandTable, commandTable } from "./commands/table.ts";
@@ -33,7 +35,7 @@ import type { Module } from "./modules/module.ts";
 import { ownerOfDeadline } from "./modules/module-records.ts";
 import type { Reply } from "./reply/reply.ts";
 import { checkConfig, DEFAULT_CONFIG, type MachineConfig } from "./state/config.ts";
-import { evict, isEvicting } from "./state/eviction.ts";
+import { applyReads, evict, isEvicting } from "./state/eviction.ts";
 import { DeadlinePassed } from "./state/keyspace.ts";
 import { processLeaseDeadline } from "./state/leases.ts";
 import { State } from "./state/state.ts";
@@ -216,6 +218,7 @@ export class Machine {
       runner.runHook((hookContext) => module.endCommit?.(hookContext));
       yield;
     }
+    if (runner.reads.size > 0) yield* applyReads(state, runner.reads);
     state.mark();
     if (state.meta.dataBytesMax > 0) {
       // As many keys as the commit changed, so that the removal keeps up with any load.
@@ -275,6 +278,16 @@ export class Machine {
     }
   }
 
+  /** Whether queries have read keys that the eviction policy should keep. */
+  get hasUnreportedReads(): boolean {
+    return this.#reader.reads.size > 0;
+  }
+
+  /** The command that reports a limited number of those reads to all replicas. */
+  takeReadReport(): readonly Uint8Array[] | undefined {
+    return this.hasUnreportedReads ? takeReport(this.#reader.reads).map(bytesOf) : undefined;
+  }
+
   /** Writes all changes to the store. Happens by itself from time to time. */
   flush(): void {
     if (this.isApplying) return;
@@ -329,6 +342,9 @@ export class Machine {
 /**
  * Processes due deadlines in order, up to the budget. The next commit continues with the rest. Until then, expired keys and
  * leases are already invisible; timers and sessions are late.
+ *
+ * The fields of hashes have a budget of the same size. After a large hash has used it, the others share a second one: each
+ * removes one field.
  */
 function* processDeadlines(
   state: State,
@@ -337,11 +353,13 @@ function* processDeadlines(
   modules: readonly Module[],
 ): Generator<undefined, void> {
   state.mark();
+  let fieldWork = 0;
   for (const { kind, ident, at } of state.deadlines.due(state.meta.time, budget)) {
     // Timers and hooks run commands.
     if ((kind === "t" || kind === "u") && state.budget.isSpent) continue;
     if (kind === "k" || kind === "l") state.selectKeyspace(readU48(ident, 0));
-    if (kind === "k") state.keys.expireDue(ident, at);
+    const fieldWorkMax = fieldWork < 2 * budget ? Math.max(1, budget - fieldWork) : 0;
+    if (kind === "k") fieldWork += state.keys.expireDue(ident, at, fieldWorkMax);
     else if (kind === "p") state.parts.remove(ident);
     else if (kind === "s") state.sessions.processDeadline(ident, at);
     else if (kind === "l") processLeaseDeadline(state, ident, at);

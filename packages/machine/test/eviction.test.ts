@@ -1,9 +1,12 @@
 // The limit for keys and values: which keys are removed, and that all replicas remove the same ones.
+
 import { scaled } from "@quorate/test-kit";
 import { Driver } from "@quorate/test-kit/driver";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { EVICTION_POLICIES } from "../src/state/eviction.ts";
+import { byteString } from "../src/bytes/byte-string.ts";
+import { printReply } from "../src/reply/print-reply.ts";
+import { EVICTION_POLICIES } from "../src/state/key-uses.ts";
 
 function sizeOf(driver: Driver): number {
   return Number(/3\) \(integer\) (\d+)/.exec(driver.cli("EVICTION.GET"))![1]);
@@ -154,12 +157,85 @@ describe("a limit for keys and values", () => {
         ["LTRIM", `l${at % 15}`, "-9", "-1"],
         ["PEXPIRE", `h${at % 40}`, "4000"],
         ["\0\x05", "SET", `other${at}`, "x".repeat(100), "PX", "9000"],
+        ["HPEXPIRE", `h${at % 40}`, "200", "FIELDS", "1", `f${at}`],
+        ["GET", `s${at - (at % 20)}`],
+        ["EVICTION.TOUCH", "5", `other${at - (at % 9)}`, "3"],
       );
+      // Only one replica sees this read.
+      drivers[0]!.query(["GET", `s${at}`]);
       if (at % 37 === 0) drivers[1] = new Driver({ store: drivers[1]!.store, time: drivers[1]!.time });
       if (at % 50 === 0) expect(new Set(drivers.map(({ machine }) => machine.digest)).size).toBe(1);
     }
     expect(new Set(drivers.map(({ machine }) => machine.digest)).size).toBe(1);
     expect(sizeOf(drivers[0]!)).toBeLessThanOrEqual(30_000);
     expect(drivers[0]!.cli("EVICTION.GET")).not.toMatch(/4\) \(integer\) 0$/);
+  });
+});
+
+describe("reads", () => {
+  const HOT = Array.from({ length: 20 }, (_, at) => `key ${at}`);
+  const report = (driver: Driver): readonly string[] => driver.machine.takeReadReport()?.map(byteString) ?? [];
+  const READS: Readonly<Record<string, (driver: Driver) => unknown>> = {
+    "a report": (driver) => [driver.query(["MGET", ...HOT]), driver.run(...report(driver))],
+    "the log": (driver) => driver.run("MGET", ...HOT),
+    "a script": (driver) => driver.run("EVAL", "return redis.call('MGET', unpack(ARGV))", "0", ...HOT),
+    nothing: (driver) => driver.run("EXISTS", ...HOT),
+  };
+  const keptCount = (driver: Driver): number => Number(/\d+/.exec(printReply(driver.run("EXISTS", ...HOT))));
+
+  it.each(Object.keys(READS).flatMap((way) => ["allkeys-lru", "allkeys-lfu"].map((policy) => [way, policy] as const)))(
+    "through %s decide whether old keys stay (%s)",
+    (way, policy) => {
+      const driver = new Driver();
+      driver.run("EVICTION.SET", "20000", policy);
+      for (let from = 0; from < 800; from += 50) {
+        fill(driver, from, from + 50);
+        READS[way]!(driver);
+      }
+      expect(keptCount(driver)).toBe(way === "nothing" ? 0 : HOT.length);
+    },
+  );
+
+  it("keep keys under lfu through a flood of new keys, until their count has decayed", () => {
+    const driver = new Driver();
+    driver.run("EVICTION.SET", "20000", "allkeys-lfu");
+    fill(driver, 0, 50);
+    for (let round = 0; round < 20; round++) driver.run("MGET", ...HOT);
+    expect(driver.cli('OBJECT FREQ "key 0"')).toBe("(integer) 7");
+    fill(driver, 50, 800);
+    expect(keptCount(driver)).toBe(HOT.length);
+    driver.time += 3_600_000;
+    fill(driver, 800, 1600);
+    expect(keptCount(driver)).toBe(0);
+  });
+
+  it("change no revision, and reset the idle time", () => {
+    const driver = new Driver();
+    driver.run("EVICTION.SET", "0", "allkeys-lru");
+    driver.run("SET", "a", "1");
+    driver.time += 5000;
+    expect(driver.cli("OBJECT IDLETIME a")).toBe("(integer) 5");
+    driver.run("GET", "a");
+    expect([driver.cli("OBJECT IDLETIME a"), driver.cli("REVISION a")]).toEqual(["(integer) 0", "(integer) 1"]);
+  });
+
+  it("are reported in batches of limited size, and only for keys that exist under a policy that needs them", () => {
+    const driver = new Driver();
+    const keys = Array.from({ length: 9000 }, (_, at) => `key ${at}`);
+    for (let from = 0; from < keys.length; from += 3000)
+      driver.run("MSET", ...keys.slice(from, from + 3000).flatMap((key) => [key, "1"]));
+    driver.query(["GET", "key 0"]);
+    driver.run("EVICTION.SET", "0", "volatile-lfu");
+    for (const words of [
+      ["GET", "missing"],
+      ["TTL", "key 0"],
+      ["CHANGES.SIZES", "key 0"],
+    ])
+      driver.query(words);
+    expect(report(driver)).toEqual([]);
+    driver.query(["MGET", "key 0", ...keys]);
+    const reports = Array.from({ length: 9 }, () => report(driver));
+    expect(reports[0]!.slice(0, 7)).toEqual(["EVICTION.TOUCH", "0", "key 0", "2", "0", "key 1", "1"]);
+    expect(reports.map(({ length }) => Math.floor(length / 3))).toEqual([...Array(8).fill(1024), 0]);
   });
 });

@@ -9,6 +9,8 @@ export interface FieldPage<V> {
   readonly fields: Record<string, V>;
 }
 
+const counted = (fields: readonly Word[]): readonly Word[] => ["FIELDS", fields.length, ...fields];
+
 export class HashCommands<V> extends Family<V> {
   /** Null if the field is missing. */
   hget(key: Word, field: Word): Command<V | null> {
@@ -64,6 +66,31 @@ export class HashCommands<V> extends Family<V> {
   /** Like `hincrby`, for numbers with a fraction. */
   hincrbyfloat(key: Word, field: Word, amount: number): Command<number> {
     return write(float, "HINCRBYFLOAT", key, field, amount);
+  }
+
+  /** Sets the time to live of fields in seconds. Returns for each field 1; 2 if it was removed at once; -2 if it is missing. */
+  hexpire(key: Word, seconds: number, ...fields: Word[]): Command<number[]> {
+    return write(list(integer), "HEXPIRE", key, seconds, ...counted(fields));
+  }
+
+  /** Like `hexpire`, in milliseconds. */
+  hpexpire(key: Word, ms: number, ...fields: Word[]): Command<number[]> {
+    return write(list(integer), "HPEXPIRE", key, ms, ...counted(fields));
+  }
+
+  /** Removes the time to live of fields. Returns for each field 1; -1 if it had none; -2 if it is missing. */
+  hpersist(key: Word, ...fields: Word[]): Command<number[]> {
+    return write(list(integer), "HPERSIST", key, ...counted(fields));
+  }
+
+  /** The estimated time to live of each field in seconds; -1 if there is none, -2 if the field is missing. */
+  httl(key: Word, ...fields: Word[]): Command<number[]> {
+    return read(list(integer), "HTTL", key, ...counted(fields));
+  }
+
+  /** Like `httl`, in milliseconds. */
+  hpttl(key: Word, ...fields: Word[]): Command<number[]> {
+    return read(list(integer), "HPTTL", key, ...counted(fields));
   }
 
   /** One page of the fields. The first cursor is `"0"`. */

@@ -70,7 +70,7 @@ export const changeCommands: CommandFamily = {
     {
       name: "CHANGES.SIZES",
       arity: -2,
-      flags: ["readonly", "fast"],
+      flags: ["readonly", "fast", "no-touch"],
       keys: ALL_KEYS,
       summary:
         "Returns the type of each key, and the number of its elements if it is a list or a sorted set; otherwise 0. The number is null if the user may not read the key. Replicas use it to wake commands that wait for a key.",
@@ -101,7 +101,7 @@ export const changeCommands: CommandFamily = {
     {
       name: "CHANGES.VALUES",
       arity: -2,
-      flags: ["readonly"],
+      flags: ["readonly", "no-touch"],
       keys: ALL_KEYS,
       summary:
         "Returns the revision of the last change, the type and the value of each key. For a missing key: the revision of its removal, `none` and null. The value is also null for streams and locks, if the user may not read it, and if it is larger than 1 MiB or has more than 10,000 elements.",
@@ -130,7 +130,7 @@ export const changeCommands: CommandFamily = {
     {
       name: "REVISION",
       arity: 2,
-      flags: ["readonly", "fast"],
+      flags: ["readonly", "fast", "no-touch"],
       keys: FIRST_KEY,
       summary: "Returns the revision of the last change of a key; 0 if the key is missing.",
       syntax: "REVISION key",

@@ -17,6 +17,7 @@
 //    group over it, and never spread a list of any length into a call: both use the stack.
 // 6. Write examples. The tests run them in order on an empty machine and compare the output exactly.
 // 7. Extend the generator in `test/redis/<family>.ts`, so that the comparison with a real Redis covers the command.
+
 import type { AuthorIndex, CommitIndex, Millis } from "@quorate/core";
 import type { ByteString } from "../bytes/byte-string.ts";
 import type { LoggedCommand } from "../bytes/logged-command.ts";
@@ -24,6 +25,7 @@ import type { Module, Records } from "../modules/module.ts";
 import type { Reply } from "../reply/reply.ts";
 import type { MachineConfig } from "../state/config.ts";
 import type { KeyType } from "../state/headers.ts";
+import type { ReadCounts } from "../state/key-uses.ts";
 import type { Keyspace } from "../state/keyspace.ts";
 import type { State } from "../state/state.ts";
 import type { Random } from "./random.ts";
@@ -54,6 +56,8 @@ export type CommandFlag =
   | "dangerous"
   /** A write that never changes a key. It does not count in `Machine.commandCount`. */
   | "changes-no-keys"
+  /** Describes its keys. That is no use of them for eviction. */
+  | "no-touch"
   /** A replica whose state has diverged still answers this read, so that operators can sign in. */
   | "when-diverged"
   /** Executed by the server for the connection. The machine never runs it. */
@@ -188,6 +192,8 @@ export interface CommandContext {
   readonly categories: ReadonlySet<string>;
   /** Whether sessions can be bound to client keys. */
   readonly bindsClients: boolean;
+  /** For eviction: the reads of this commit; in a query, those that the replica has not reported. */
+  readonly reads: ReadCounts;
   /** The running script may add data although the state is full. */
   mayExceedMemory: boolean;
   /** Size of the replies of nested commands so far. */

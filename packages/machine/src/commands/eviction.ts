@@ -1,9 +1,12 @@
 // The limit for keys and values. CONFIG SET maxmemory of the Redis server uses these commands.
+import type { ByteString } from "../bytes/byte-string.ts";
 import { array, bulk, integer, OK } from "../reply/reply.ts";
-import { dataBytes, EVICTION_POLICIES } from "../state/eviction.ts";
+import { DATABASES } from "../state/databases.ts";
+import { dataBytes } from "../state/eviction.ts";
+import { EVICTION_POLICIES, type ReadCounts, USES_MAX, useOrder } from "../state/key-uses.ts";
 import { rangedInteger, word } from "./arguments.ts";
 import { type CommandFamily, NO_KEYS } from "./command.ts";
-import { errors } from "./errors.ts";
+import { errors, wrongArity } from "./errors.ts";
 
 export const evictionCommands: CommandFamily = {
   name: "eviction",
@@ -35,7 +38,7 @@ export const evictionCommands: CommandFamily = {
       flags: ["write", "admin"],
       keys: NO_KEYS,
       summary:
-        "Sets the limit for keys and values in bytes (0: none) and what to do above it. `noeviction` refuses commands that add data. The other policies remove keys from random samples: those written longest ago (`lru`), those that expire first (`ttl`), or any. `volatile` policies remove only keys with an expiry. Locks are never removed.",
+        "Sets the limit for keys and values in bytes (0: none) and what to do above it. `noeviction` refuses commands that add data. The other policies remove keys from random samples: those used longest ago (`lru`), those used least often (`lfu`), those that expire first (`ttl`), or any. `volatile` policies remove only keys with an expiry. Locks are never removed.",
       syntax: `EVICTION.SET bytes <${EVICTION_POLICIES.join(" | ")}>`,
       examples: [
         { run: "EVICTION.SET 1000000 allkeys-lru", reply: "OK" },
@@ -50,5 +53,41 @@ export const evictionCommands: CommandFamily = {
         return OK;
       },
     },
+    {
+      name: "EVICTION.TOUCH",
+      arity: -4,
+      flags: ["write", "admin", "changes-no-keys"],
+      keys: NO_KEYS,
+      summary:
+        "Counts reads of keys for the policies `lru` and `lfu`; no effect under others. Replicas use it to report the reads that did not enter the log.",
+      syntax: "EVICTION.TOUCH database key reads [database key reads ...]",
+      examples: [{ run: "EVICTION.TOUCH 0 a 3", reply: "OK" }],
+      run({ config, reads, state: { meta } }, args) {
+        if (args.length % 3 !== 0) throw wrongArity("EVICTION.TOUCH");
+        for (let at = 0; at < args.length; at += 3) {
+          const database = rangedInteger(args[at]!, 0, DATABASES - 1);
+          const count = rangedInteger(args[at + 2]!, 1, USES_MAX);
+          const key = args[at + 1]!;
+          if (key.length > config.keyBytesMax) throw errors.keyTooLong(config.keyBytesMax);
+          if (useOrder(meta) !== undefined) reads.add(database, key, count);
+        }
+        return OK;
+      },
+    },
   ],
 };
+
+const REPORTED_KEYS_MAX = 1024;
+const REPORTED_BYTES_MAX = 64 * 1024;
+
+/** The command that reports the oldest of these reads, which are removed. There must be one. */
+export function takeReport(reads: ReadCounts): readonly ByteString[] {
+  const words = ["EVICTION.TOUCH"];
+  let bytes = 0;
+  for (const { database, key, count } of reads.take()) {
+    words.push(String(database), key, String(count));
+    bytes += key.length;
+    if (words.length > 3 * REPORTED_KEYS_MAX || bytes >= REPORTED_BYTES_MAX) break;
+  }
+  return words;
+}

@@ -3,6 +3,7 @@
 //
 // Every command passes `#checked`, whether it comes from the log, a query, a timer, a script or another command. That is the
 // one place where the permissions of its user are enforced.
+
 import {
   type ApplyContext,
   type CommandGroup,
@@ -18,6 +19,7 @@ import { ModuleRecords } from "../modules/module-records.ts";
 import { copyOfReply, type Reply, replyBytes } from "../reply/reply.ts";
 import type { MachineConfig } from "../state/config.ts";
 import { databaseOf } from "../state/databases.ts";
+import { ReadCounts, useOrder } from "../state/key-uses.ts";
 import { DeadlinePassed, type Keyspace } from "../state/keyspace.ts";
 import { isPostponing, POSTPONED, postpone, RESUME } from "../state/postponed.ts";
 import { isForeign } from "../state/sessions.ts";
@@ -66,6 +68,7 @@ export class Runner implements CommandContext {
   innerReplyBytes = 0;
   mayExceedMemory = false;
   scriptObserver: ScriptObserver | undefined;
+  reads: ReadCounts = new ReadCounts();
   /** Messages of this commit. */
   messages: Message[] = [];
   /** Commands of this commit that may have changed keys, and timers and hooks that did. */
@@ -306,9 +309,12 @@ export class Runner implements CommandContext {
     const before = this.state.savepoint();
     const chance = this.random.save();
     const [innerReplyBytes, messages] = [this.innerReplyBytes, this.messages.length];
+    const { reads } = this;
+    this.reads = new ReadCounts();
     try {
       return this.state.budget.rehearse(run);
     } finally {
+      this.reads = reads;
       this.state.rollback(before);
       this.state.release(before);
       this.random.restore(chance);
@@ -397,7 +403,10 @@ export class Runner implements CommandContext {
       throw errors.outOfMemory();
     if (command.runsScript === true) this.#enterScript();
     const inner = this.innerReplyBytes;
+    const { meta } = this.state;
+    const { revision } = meta;
     const reply = command.run(this, words.slice(1));
+    if (useOrder(meta) !== undefined) this.#countReads(command, words, revision);
     const bytes = replyBytes(reply, this.#replyBytesMax);
     // The reply of this command usually contains the replies of its nested commands. They are not counted twice.
     if (this.#depth > 0) this.innerReplyBytes = Math.max(this.innerReplyBytes, inner + bytes);
@@ -406,6 +415,14 @@ export class Runner implements CommandContext {
     // The digest of the commit covers the replies.
     if (this.#depth === 0) this.state.budget.readBytes(bytes);
     return reply;
+  }
+
+  /** The keys that a command has not changed since `revision` count as read. Nested commands count their own keys. */
+  #countReads(command: CommandDefinition, words: readonly ByteString[], revision: number): void {
+    if (command.runsScript === true || command.within !== undefined || command.flags.includes("no-touch")) return;
+    const { headers, meta } = this.state;
+    for (const key of keysOf(command.keys, words))
+      if ((headers.get(key)?.revision ?? Infinity) <= revision) this.reads.add(meta.database, key, 1);
   }
 
   #enterScript(): void {

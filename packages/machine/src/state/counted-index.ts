@@ -3,7 +3,7 @@
 // position. The root is part of its owner's record, so that a small collection is a single record. The other nodes, and
 // a root with a large entry, are records of their own.
 //
-// The entries of a hash are in the order in which they were added, as in Redis, as long as a single node has room for them.
+// The entries of a hash or set are in the order in which they were added, as in Redis, as long as a single node has room for them.
 //
 // A node is split when it has too many entries or bytes, and merged with a neighbour when both fit into one node. The
 // nodes depend only on the order of the changes, so they are equal on all replicas. Removing a range adds the subtrees

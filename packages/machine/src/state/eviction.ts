@@ -1,31 +1,30 @@
 // Keeps keys and values below a limit, for clusters that are used as a cache.
 //
 // Each commit that exceeds the limit ends with the removal of keys. They are chosen from random samples, as in Redis, and the
-// log seeds the random numbers: all replicas remove the same keys at the same point. Reads do not enter the log, so "recently
-// used" means recently written.
+// log seeds the random numbers: all replicas remove the same keys at the same point. key-uses.ts describes how reads count.
+
+import type { Millis } from "@quorate/core";
+import { ByteMap } from "../bytes/byte-map.ts";
+import type { ByteString } from "../bytes/byte-string.ts";
 import type { Random } from "../commands/random.ts";
 import type { KeyEntry } from "./headers.ts";
+import { EVICTION_POLICIES, type ReadCounts, recentUses } from "./key-uses.ts";
 import { LEASES } from "./keyspace.ts";
 import type { Meta } from "./meta.ts";
 import type { State } from "./state.ts";
 
-/** The position of a policy is its code in records. */
-export const EVICTION_POLICIES = [
-  "noeviction",
-  "allkeys-lru",
-  "allkeys-random",
-  "volatile-lru",
-  "volatile-random",
-  "volatile-ttl",
-] as const;
 type Policy = (typeof EVICTION_POLICIES)[number];
 
-/** Keys in a sample. */
+type Candidate = readonly [key: ByteString, entry: KeyEntry];
+
+/** Keys from one place of a sample. */
 const SAMPLE = 16;
-/** At most so many keys of a sample are removed. */
-const REMOVED_MAX = 4;
+const PLACES_MAX = 8;
+/** At most this share of the candidates in a sample is removed. */
+const REMOVED_SHARE = 1 / 4;
 /** After so many samples without a key that may be removed, the data counts as full. */
 const FAILURES_MAX = 64;
+const TOUCHED_PER_STEP = 64;
 const POSITIONS = 2 ** 48;
 /** A state without keys takes memory, too. With a limit below it, no command can add data. */
 const EMPTY_BYTES = 64;
@@ -37,7 +36,8 @@ export function dataBytes(meta: Meta): number {
   return bytes;
 }
 
-const exceedsLimit = (meta: Meta): boolean => EMPTY_BYTES + dataBytes(meta) > meta.dataBytesMax;
+const excessBytes = (meta: Meta): number => EMPTY_BYTES + dataBytes(meta) - meta.dataBytesMax;
+const exceedsLimit = (meta: Meta): boolean => excessBytes(meta) > 0;
 
 /** Whether later commits will remove more keys. */
 export function isEvicting(meta: Meta): boolean {
@@ -53,9 +53,9 @@ export function* evict(state: State, random: Random, limit: number): Generator<u
   const canRemove = (): boolean => policy !== "noeviction" && failures < FAILURES_MAX && dataBytes(meta) > 0;
   while (left > 0 && exceedsLimit(meta) && canRemove()) {
     state.select(chooseDatabase(meta, random));
-    const sample = sampleKeys(state, random, policy);
+    const sample = rank(sampleKeys(state, random), policy, meta.time);
     failures = sample.length === 0 ? failures + 1 : 0;
-    for (const [key] of sample.slice(0, REMOVED_MAX)) {
+    for (const [key] of sample.slice(0, Math.ceil(sample.length * REMOVED_SHARE))) {
       if (!exceedsLimit(meta)) break;
       state.keys.remove(key, "evicted");
       meta.evictedCount++;
@@ -78,13 +78,39 @@ function chooseDatabase(meta: Meta, random: Random): number {
   return 0;
 }
 
-/** Keys that may be removed, the best first. Neighbours in the order of hashes are a random sample. */
-function sampleKeys({ keys }: State, random: Random, policy: Policy): readonly (readonly [string, KeyEntry])[] {
+/**
+ * Neighbours in the order of hashes are a random sample. If many keys must go, several places are sampled together: one place
+ * alone can contain only keys that should stay.
+ */
+function sampleKeys({ keys, meta }: State, random: Random): readonly Candidate[] {
+  const excessKeys = (excessBytes(meta) * keys.count) / Math.max(1, meta.dataBytes);
+  const places = Math.min(PLACES_MAX, Math.ceil(excessKeys / (SAMPLE * REMOVED_SHARE)));
+  const sample = new ByteMap<KeyEntry>();
+  for (let place = 0; place < places; place++) {
+    const after = keys.scan(random.below(POSITIONS), SAMPLE).keys;
+    const fromStart = after.length < SAMPLE ? keys.scan(0, SAMPLE - after.length).keys : [];
+    for (const [key, entry] of [...after, ...fromStart]) sample.set(key, entry);
+  }
+  return [...sample];
+}
+
+/** The keys that may be removed, the best first. */
+function rank(sample: readonly Candidate[], policy: Policy, time: Millis): readonly Candidate[] {
   const onlyVolatile = policy.startsWith("volatile");
-  const after = keys.scan(random.below(POSITIONS), SAMPLE).keys;
-  const sample = after.length > 0 ? after : keys.scan(0, SAMPLE).keys;
   const found = sample.filter(([, { type, expireAt }]) => !LEASES.has(type) && (expireAt !== 0 || !onlyVolatile));
   if (policy.endsWith("random")) return found;
-  const age = policy === "volatile-ttl" ? "expireAt" : "revision";
-  return found.toSorted(([, a], [, b]) => a[age] - b[age]);
+  if (policy === "volatile-ttl") return found.toSorted(([, a], [, b]) => a.expireAt - b.expireAt);
+  const uses = ({ use }: KeyEntry): number => (policy.endsWith("lfu") ? recentUses(use, time) : 0);
+  const usedAt = ({ use }: KeyEntry): number => use?.at ?? 0;
+  return found.toSorted(([, a], [, b]) => uses(a) - uses(b) || usedAt(a) - usedAt(b) || a.revision - b.revision);
+}
+
+/** Adds the reads of a commit to the uses of their keys. */
+export function* applyReads(state: State, reads: ReadCounts): Generator<undefined, void> {
+  for (const { database, key, count } of reads.take()) {
+    state.select(database);
+    state.keys.touch(key, count);
+    state.select(0);
+    if (reads.size % TOUCHED_PER_STEP === 0) yield;
+  }
 }

@@ -16,6 +16,8 @@ import type { Batch } from "../store/batch.ts";
 import { UndoLog } from "../store/undo-log.ts";
 import type { Budget } from "./budget.ts";
 import { packTree, type TreeState, unpackTree } from "./counted-index.ts";
+import type { ExpiriesState } from "./field-expiries.ts";
+import type { KeyUse } from "./key-uses.ts";
 import { headerKey } from "./layout.ts";
 
 /** Types as returned by TYPE. The index of a type is its code in records, so new types are added at the end. */
@@ -30,6 +32,8 @@ export interface Trees {
   readonly index: TreeState;
   /** The second tree, if the type has two. */
   readonly scores: TreeState | undefined;
+  /** Only in a hash whose fields have had an expiry. */
+  readonly expiries: ExpiriesState | undefined;
 }
 
 /** A value that is too large for the header. Its record is stored under the generation. */
@@ -47,6 +51,8 @@ export interface KeyEntry {
   /** The value; empty for collections. `Keyspace.bodyOf` loads a large one. */
   readonly body: ByteString | LargeBody;
   readonly trees: Trees | undefined;
+  /** Undefined if the key was not used under an eviction policy that needs it. */
+  readonly use: KeyUse | undefined;
 }
 
 interface Header {
@@ -62,7 +68,10 @@ interface Header {
   isChanged: boolean;
 }
 
-const BODY_AT = 13;
+const USE_AT = 13;
+const USE_BYTES = 12;
+/** Added to the code of the type if the use of the key precedes the body. */
+const USED = 0x40;
 /** Added to the code of the type if the header refers to a large body. */
 const LARGE = 0x80;
 const LARGE_BODY_BYTES = 12;
@@ -234,35 +243,44 @@ function contentBytes(entry: KeyEntry | undefined): number {
   if (entry === undefined) return 0;
   const { body, trees } = entry;
   if (trees === undefined) return typeof body === "string" ? body.length : LARGE_BODY_BYTES;
-  return TREES_BYTES + trees.index.record.length + (trees.scores?.record.length ?? 0);
+  return TREES_BYTES + trees.index.record.length + (secondTree(trees)?.record.length ?? 0);
 }
 
-export function packHeader({ type, revision, expireAt, body, trees }: KeyEntry): ByteString {
-  const code = TYPES.indexOf(type);
-  const times = u48(revision) + u48(expireAt);
+export function packHeader({ type, revision, expireAt, body, trees, use }: KeyEntry): ByteString {
+  const code = TYPES.indexOf(type) + (use === undefined ? 0 : USED);
+  const times = u48(revision) + u48(expireAt) + (use === undefined ? "" : u48(use.at) + u48(use.count));
   if (typeof body === "string") return String.fromCharCode(code) + times + (trees ? packTrees(trees) : body);
   return String.fromCharCode(code + LARGE) + times + u48(body.generation) + u48(body.length);
 }
 
 export function unpackHeader(record: ByteString): KeyEntry {
-  const type = TYPES[record.charCodeAt(0) % LARGE]!;
+  const code = record.charCodeAt(0);
+  const type = TYPES[code % USED]!;
   const [revision, expireAt] = [readU48(record, 1), readU48(record, 7)];
-  if (record.charCodeAt(0) >= LARGE) {
-    const body = { generation: readU48(record, BODY_AT), length: readU48(record, BODY_AT + 6) };
-    return { type, revision, expireAt, body, trees: undefined };
+  const use = (code & USED) === 0 ? undefined : { at: readU48(record, USE_AT), count: readU48(record, USE_AT + 6) };
+  const bodyAt = use === undefined ? USE_AT : USE_AT + USE_BYTES;
+  if (code >= LARGE) {
+    const body = { generation: readU48(record, bodyAt), length: readU48(record, bodyAt + 6) };
+    return { type, revision, expireAt, body, trees: undefined, use };
   }
-  if (!COLLECTIONS.has(type)) return { type, revision, expireAt, body: record.slice(BODY_AT), trees: undefined };
-  return { type, revision, expireAt, body: "", trees: unpackTrees(type, new Unpacker(record, BODY_AT)) };
+  if (!COLLECTIONS.has(type)) return { type, revision, expireAt, body: record.slice(bodyAt), trees: undefined, use };
+  return { type, revision, expireAt, body: "", trees: unpackTrees(type, new Unpacker(record, bodyAt)), use };
 }
 
-function packTrees({ generation, index, scores }: Trees): ByteString {
-  return u48(generation) + packTree(index) + (scores === undefined ? "" : packTree(scores));
+function packTrees({ generation, index, scores, expiries }: Trees): ByteString {
+  const first = u48(generation) + packTree(index);
+  if (expiries !== undefined) return first + packTree(expiries.tree) + u48(expiries.first) + u48(expiries.last);
+  return scores === undefined ? first : first + packTree(scores);
 }
 
 function unpackTrees(type: KeyType, from: Unpacker): Trees {
   const [generation, index] = [from.u48(), unpackTree(from)];
-  return { generation, index, scores: hasScores(type) ? unpackTree(from) : undefined };
+  const scores = hasScores(type) ? unpackTree(from) : undefined;
+  const expiries = from.done ? undefined : { tree: unpackTree(from), first: from.u48(), last: from.u48() };
+  return { generation, index, scores, expiries };
 }
+
+export const secondTree = ({ scores, expiries }: Trees): TreeState | undefined => scores ?? expiries?.tree;
 
 /**
  * Whether collections of this type have two trees. A sorted set has members by score, and scores by member. A stream has its

@@ -6,18 +6,21 @@
 // deleting them is one entry in the garbage list.
 //
 // A key is invisible to commands from the commit in which log time reaches its expiry, even if its records still exist.
+// The same applies to a hash whose fields have all expired. A key has one deadline: its expiry, or an earlier one of a field.
+
 import { invariant, type Millis } from "@quorate/core";
 import type { ByteString } from "../bytes/byte-string.ts";
 import { readU48, U48_MAX, u48 } from "../bytes/packing.ts";
 import { wrongType } from "../commands/errors.ts";
 import { runSteps } from "../steps.ts";
 import type { Batch } from "../store/batch.ts";
-import { pagesOf } from "../store/store.ts";
+import { pagesOf, SMALL_RECORD_BYTES } from "../store/store.ts";
 import type { Budget } from "./budget.ts";
 import type { ChangeLog } from "./change-log.ts";
-import { CountedIndex, hasRecords, type NodeStore, nodeKey } from "./counted-index.ts";
+import { CountedIndex, hasRecords, type NodeStore, nodeKey, type TreeState } from "./counted-index.ts";
 import { databasePrefix } from "./databases.ts";
 import type { Deadlines } from "./deadlines.ts";
+import { FieldExpiries } from "./field-expiries.ts";
 import type { Garbage } from "./garbage.ts";
 import {
   type Headers,
@@ -25,9 +28,11 @@ import {
   type KeyEntry,
   type KeyType,
   type LargeBody,
+  secondTree,
   type Trees,
   unpackHeader,
 } from "./headers.ts";
+import { afterUses, useOrder } from "./key-uses.ts";
 import { endOf, generationPrefix, HEADER_KEY_PREFIX_BYTES, headerKey, keyspacePrefix, tombstoneKey } from "./layout.ts";
 import type { Meta } from "./meta.ts";
 
@@ -60,13 +65,15 @@ export interface Collection {
   readonly index: CountedIndex;
   /** Sorted set: scores by member. Stream: entries by ID. */
   readonly scores: CountedIndex | undefined;
+  /** Hash: see `withExpiries`. `index` can contain fields that have expired; commands must not show them. */
+  readonly expiries: FieldExpiries | undefined;
 }
 
 /** An entry with its value. */
 type LoadedEntry = KeyEntry & { readonly body: ByteString };
 
-/** What a key contains, without the revision of its last change. */
-type Content = Omit<KeyEntry, "revision">;
+/** What a key contains, without its last change and its use. */
+type Content = Omit<KeyEntry, "revision" | "use">;
 
 interface KeyspaceParts {
   readonly batch: Batch;
@@ -89,6 +96,10 @@ const VISIT_STEPS = 3;
 /** Commands hash and compare the members that they visit. */
 const KEY_BYTES_PER_STEP = 128;
 const SORT_STEPS = 6;
+
+const FIELDS_EXPIRED = "hexpired";
+/** To read so many bytes of large nodes counts as the removal of one more expired field. */
+const BYTES_PER_FIELD = 16 * 1024;
 
 /** The latest expiry that records can store, in the year 10889. */
 export const EXPIRE_AT_MAX: Millis = U48_MAX;
@@ -137,7 +148,7 @@ export class Keyspace {
   /** The entry of a key, or undefined if the key is missing. */
   read(key: ByteString): KeyEntry | undefined {
     const entry = this.#headers.get(key);
-    return entry === undefined || entry.expireAt === 0 ? entry : this.#live(key, entry);
+    return entry && this.#live(key, entry);
   }
 
   /** As `read`, with the value. Throws if the key has another type. */
@@ -179,6 +190,14 @@ export class Keyspace {
     return this.#collection(type, ++this.#meta.generation, 0, undefined);
   }
 
+  /** The hash with a tree for the expiries of its fields. The hash keeps that tree, so that no number of a node is used twice. */
+  withExpiries(hash: Collection): Collection & { readonly expiries: FieldExpiries } {
+    return {
+      ...hash,
+      expiries: hash.expiries ?? new FieldExpiries(secondIndex(this.#nodes, hash.generation, undefined)),
+    };
+  }
+
   /** The collection of an entry. */
   open(entry: KeyEntry): Collection {
     const { type, expireAt, trees } = entry;
@@ -190,14 +209,14 @@ export class Keyspace {
    * second event. The previous content of the key is deleted.
    */
   saveCollection(key: ByteString, collection: Collection, event: string, emptied = "del"): number {
-    const { type, generation, index, scores, expireAt } = collection;
-    if (index.size === 0) {
+    const { type, generation, index, scores, expiries, expireAt } = collection;
+    if (index.size === 0 || expiries?.countDue(this.#meta.time) === index.size) {
       // Redis also emits two events: the change, and the removal of the key.
       if (this.read(key) === undefined) return this.#meta.revision;
       this.#log.record(event, this.#nameOf(key), "changed");
       return this.remove(key, emptied);
     }
-    const trees = { generation, index: index.save(), scores: scores?.save() };
+    const trees = { generation, index: index.save(), scores: scores?.save(), expiries: expiries?.save(index.size) };
     return this.write(key, { type, body: "", trees, expireAt }, event);
   }
 
@@ -212,10 +231,18 @@ export class Keyspace {
       this.#count(before.type, -1);
       this.#release(before, typeof body === "string" ? trees?.generation : body.generation);
     }
-    this.#meta.dataBytes += valueBytes(now) - (before === undefined ? -KEY_BYTES - key.length : valueBytes(before));
-    this.#moveDeadline(key, before === undefined ? 0 : before.expireAt, expireAt);
-    this.#headers.set(key, { type, revision, expireAt, body, trees });
+    this.#meta.dataBytes += keyBytes(key, now) - (before === undefined ? 0 : keyBytes(key, before));
+    this.#moveDeadline(key, before === undefined ? 0 : deadlineOf(before), deadlineOf(now));
+    const isUse = useOrder(this.#meta) !== undefined && event !== FIELDS_EXPIRED;
+    const use = isUse ? afterUses(before?.use, this.#meta.time, 1) : before?.use;
+    this.#headers.set(key, { type, revision, expireAt, body, trees, use });
     return revision;
+  }
+
+  /** Counts reads of a key, if it exists. That is no change: the key keeps its revision, and no watch sees it. */
+  touch(key: ByteString, reads: number): void {
+    const entry = this.#headers.get(key);
+    if (entry !== undefined) this.#headers.set(key, { ...entry, use: afterUses(entry.use, this.#meta.time, reads) });
   }
 
   /** Writes the record of a large value. Returns the body for the header. */
@@ -246,8 +273,8 @@ export class Keyspace {
     invariant(before !== undefined, "a key that is not there was removed");
     const revision = this.#log.record(event, this.#nameOf(key), "removed");
     this.#release(before);
-    this.#meta.dataBytes -= valueBytes(before) + KEY_BYTES + key.length;
-    this.#moveDeadline(key, before.expireAt, 0);
+    this.#meta.dataBytes -= keyBytes(key, before);
+    this.#moveDeadline(key, deadlineOf(before), 0);
     this.#headers.set(key, undefined);
     this.#batch.put(tombstoneKey(this.#nameOf(key)), u48(revision));
     this.#count(before.type, -1);
@@ -262,8 +289,8 @@ export class Keyspace {
   /** Removes a key but not its content, which becomes that of another key. */
   detach(key: ByteString, entry: KeyEntry, event: string): Content {
     const revision = this.#log.record(event, this.#nameOf(key), "removed");
-    this.#meta.dataBytes -= valueBytes(entry) + KEY_BYTES + key.length;
-    this.#moveDeadline(key, entry.expireAt, 0);
+    this.#meta.dataBytes -= keyBytes(key, entry);
+    this.#moveDeadline(key, deadlineOf(entry), 0);
     this.#headers.set(key, undefined);
     this.#batch.put(tombstoneKey(this.#nameOf(key)), u48(revision));
     this.#count(entry.type, -1);
@@ -310,15 +337,39 @@ export class Keyspace {
     this.#headers.forget(storeKey, record);
     const header = unpackHeader(record);
     this.#release(header);
-    if (header.expireAt !== 0) this.#deadlines.remove({ at: header.expireAt, kind: "k", ident: storeKey.slice(1) });
+    const at = deadlineOf(header);
+    if (at !== 0) this.#deadlines.remove({ at, kind: "k", ident: storeKey.slice(1) });
   }
 
-  /** Removes the key of a due deadline. */
-  expireDue(ident: ByteString, at: Millis): void {
+  /**
+   * Removes the key of a due deadline, or some of its fields. If expired fields remain, the key stays due. Returns the work, which
+   * ends at `workMax`: the number of removed fields, and more if they were large.
+   */
+  expireDue(ident: ByteString, at: Millis, workMax: number): number {
     const key = ident.slice(HEADER_KEY_PREFIX_BYTES - 1);
-    const isCurrent = readU48(ident, 0) === this.#meta.keyspace;
-    if (isCurrent && this.#headers.get(key)?.expireAt === at) this.remove(key, "expired");
-    else this.#deadlines.remove({ at, kind: "k", ident });
+    const entry = readU48(ident, 0) === this.#meta.keyspace ? this.#headers.get(key) : undefined;
+    if (entry === undefined || deadlineOf(entry) !== at) this.#deadlines.remove({ at, kind: "k", ident });
+    else if (this.#live(key, entry) !== undefined && workMax > 0) return this.#expireFields(key, entry, workMax);
+    return 0;
+  }
+
+  #expireFields(key: ByteString, { type, expireAt, trees }: KeyEntry, workMax: number): number {
+    let work = 0;
+    const get = (node: ByteString): ByteString | undefined => {
+      const record = this.#batch.get(node);
+      if (record !== undefined && record.length > SMALL_RECORD_BYTES)
+        work += Math.ceil(record.length / BYTES_PER_FIELD);
+      return record;
+    };
+    const hash = this.#collection(type, trees!.generation, expireAt, trees, { ...this.#nodes, get });
+    do {
+      const field = hash.expiries!.firstDue(this.#meta.time);
+      if (field === undefined) break;
+      hash.expiries!.delete(field);
+      hash.index.delete(field);
+    } while (++work < workMax);
+    this.saveCollection(key, hash, FIELDS_EXPIRED);
+    return work;
   }
 
   /** The revision at which a missing key was removed; 0 if the change log no longer covers it. */
@@ -332,7 +383,8 @@ export class Keyspace {
   changedSince(key: ByteString, revision: number, wasMissing = false): boolean {
     if (this.#meta.swapRevision > revision) return true;
     const entry = this.read(key);
-    if (entry !== undefined) return entry.revision > revision;
+    // A hash that is due has lost fields, although its revision does not show it yet.
+    if (entry !== undefined) return entry.revision > revision || this.#hasPassed(deadlineOf(entry));
     // FLUSHALL writes no record for each key. It counts as a change of every key that existed.
     if (!wasMissing && this.#meta.flushRevision > revision) return true;
     const tombstone = this.#batch.get(tombstoneKey(this.#nameOf(key)));
@@ -370,25 +422,40 @@ export class Keyspace {
     }
   }
 
-  #collection(type: KeyType, generation: number, expireAt: Millis, trees: Trees | undefined): Collection {
+  #collection(
+    type: KeyType,
+    generation: number,
+    expireAt: Millis,
+    trees: Trees | undefined,
+    nodes = this.#nodes,
+  ): Collection {
     const prefix = generationPrefix(generation);
-    const index = new CountedIndex(this.#nodes, `${prefix}a`, trees?.index, type === "hash");
-    const scores = hasScores(type) ? new CountedIndex(this.#nodes, `${prefix}b`, trees?.scores) : undefined;
-    return { type, generation, expireAt, index, scores };
+    const index = new CountedIndex(nodes, `${prefix}a`, trees?.index, type === "hash" || type === "set");
+    const scores = hasScores(type) ? secondIndex(nodes, generation, trees?.scores) : undefined;
+    const expiries = trees?.expiries && new FieldExpiries(secondIndex(nodes, generation, trees.expiries.tree));
+    return { type, generation, expireAt, index, scores, expiries };
   }
 
   /**
-   * The entry, unless its expiry has passed in log time. While commits are applied, an expired key is removed at once.
+   * The entry, unless its expiry, or that of its last field, has passed in log time. While commits are applied, such a key is
+   * removed at once.
    */
   #live(key: ByteString, entry: KeyEntry, removing = true): KeyEntry | undefined {
-    const { expireAt } = entry;
-    if (expireAt === 0) return entry;
-    if (expireAt <= this.#meta.time) {
-      if (removing && this.wall === undefined) this.remove(key, "expired");
-      return undefined;
+    const end = earlier(entry.expireAt, entry.trees?.expiries?.last ?? 0);
+    if (end === 0) return entry;
+    if (!this.#hasPassed(end)) {
+      this.checkDeadline(end);
+      return entry;
     }
-    this.checkDeadline(expireAt);
-    return entry;
+    if (!removing || this.wall !== undefined) return undefined;
+    const hasExpired = end === entry.expireAt;
+    if (!hasExpired) this.#log.record(FIELDS_EXPIRED, this.#nameOf(key), "changed");
+    this.remove(key, hasExpired ? "expired" : "del");
+    return undefined;
+  }
+
+  #hasPassed(deadline: Millis): boolean {
+    return deadline !== 0 && deadline <= this.#meta.time;
   }
 
   /** Deletes a large value or the nodes of a collection, unless their generation is `kept`. */
@@ -396,7 +463,8 @@ export class Keyspace {
     if (typeof body !== "string" && body.generation !== kept)
       this.#nodes.drop(generationPrefix(body.generation), BODY_NODE, 0);
     if (trees === undefined || trees.generation === kept) return;
-    if (!hasRecords(trees.index) && (trees.scores === undefined || !hasRecords(trees.scores))) return;
+    const second = secondTree(trees);
+    if (!hasRecords(trees.index) && (second === undefined || !hasRecords(second))) return;
     this.#garbage.add({ kind: "prefix", prefix: generationPrefix(trees.generation) });
   }
 
@@ -410,7 +478,18 @@ export class Keyspace {
 
 const bodyKey = ({ generation }: LargeBody): ByteString => nodeKey(generationPrefix(generation), BODY_NODE);
 
+const secondIndex = (nodes: NodeStore, generation: number, state: TreeState | undefined): CountedIndex =>
+  new CountedIndex(nodes, `${generationPrefix(generation)}b`, state);
+
+/** 0 stands for never. */
+const earlier = (one: Millis, other: Millis): Millis => (one === 0 || (other !== 0 && other < one) ? other : one);
+
+const deadlineOf = ({ expireAt, trees }: Content): Millis => earlier(expireAt, trees?.expiries?.first ?? 0);
+
+/** What a key adds to the size of the data. */
+export const keyBytes = (key: ByteString, content: Content): number => KEY_BYTES + key.length + valueBytes(content);
+
 /** Size of a value: that of a string, or of all entries of a collection. */
 function valueBytes({ body, trees }: Content): number {
-  return trees === undefined ? body.length : trees.index.bytes + (trees.scores?.bytes ?? 0);
+  return trees === undefined ? body.length : trees.index.bytes + (secondTree(trees)?.bytes ?? 0);
 }

@@ -40,7 +40,9 @@ it.skipIf(redisVersion() === undefined)(
     const fill = async (...commands: readonly Words[]): Promise<void> => {
       for (const reply of await exchange(source, commands)) expect(reply.type, printWire(reply)).not.toBe("-");
     };
-    for (const [key, [create, read]] of Object.entries(VALUES)) {
+    const hasFieldExpiry = (await source.run("COMMAND", "INFO", "HEXPIRE")).includes("hexpire");
+    const values = Object.entries(VALUES).filter(([key]) => hasFieldExpiry || !key.endsWith("with expiries"));
+    for (const [key, [create, read]] of values) {
       const named = (words: Words): Words => words.map((word) => (word === "v" ? key : word));
       await fill(...create.map(named));
       if (read[0] !== "XINFO") reads.push(named(read));
@@ -68,7 +70,7 @@ it.skipIf(redisVersion() === undefined)(
     reads.push(["LRANGE", "large list", "0", "-1"], ["SMEMBERS", "large set"], ["HGETALL", "large hash"]);
     reads.push(["ZRANGE", "large zset", "0", "-1", "WITHSCORES"], ["GET", "long string"], ["GET", "\x00\xff binary"]);
     reads.push(["PTTL", "expires"], ["PTTL", "large list"], ["PTTL", "long string"]);
-    const keys = Object.keys(VALUES).length + 8;
+    const keys = values.length + 8;
 
     const from = `redis://:${encodeURIComponent(PASSWORD)}@127.0.0.1:${redis.port}`;
     const to = `redis://127.0.0.1:${cluster.redisPort(0)}`;
@@ -103,15 +105,6 @@ it.skipIf(redisVersion() === undefined)(
     const third = await run(`${from}/0`, "--to", to, "--replace");
     expect(third).toMatchObject({ code: 0, stdout: expect.stringContaining(`copied ${keys} of ${keys} keys`) });
     await compareAll();
-
-    // Redis 7.4 and newer.
-    await fill(["HSET", "hash with expiry", "a", "1", "b", "2"]);
-    const [expiring] = await exchange(source, [["HPEXPIRE", "hash with expiry", "3600000", "FIELDS", "1", "a"]]);
-    const fourth = await run(from, "--to", to);
-    const isReported = fourth.stderr.includes(
-      '"hash with expiry" in database 0 was copied without the expiry of single',
-    );
-    expect([fourth.code, isReported]).toEqual(expiring!.type === "-" ? [0, false] : [1, true]);
 
     expect(await run(from.replace(/:[^:]*@/, ":wrong@"), "--to", to)).toMatchObject({
       code: 4,

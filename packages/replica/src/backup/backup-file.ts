@@ -7,7 +7,7 @@ import type { CommitIndex, MachineSnapshot } from "@quorate/core";
 import type { OpenBackup } from "@quorate/server";
 import { StorageError } from "../disk/log/storage-error.ts";
 
-const FORMAT = "quorate-backup-2";
+const FORMAT = "quorate-backup-3";
 const LENGTH_BYTES = 4;
 const HASH_BYTES = 32;
 const HEAD_BYTES_MAX = 4096;

@@ -25,6 +25,7 @@ import {
 } from "@quorate/engine";
 import { byteString, type Machine, POSTPONED, type Reply } from "@quorate/machine";
 import {
+  DEFAULT_DEADLINE_MS,
   type Log,
   type Outcome,
   type RefusalReason,
@@ -42,6 +43,7 @@ import { DiskLog, MemoryLog } from "./log.ts";
 import { NodeLoop } from "./loop.ts";
 import { type CommandTicket, machineHooks, type ReplicaHooks } from "./machine.ts";
 import { Pauses } from "./pauses.ts";
+import { ReadReports } from "./read-reports.ts";
 import { Reads } from "./reads.ts";
 import { type ConsensusStatus, readinessOf, type Standing, statusOf, waitingOf } from "./status.ts";
 
@@ -130,7 +132,10 @@ export class Consensus {
       machine: this.#machine,
       mark: (mark, facts) => this.#logMark(mark, facts),
     });
-    this.#reads = new Reads({ machine, runtime: this.#runtime, failed, ...this.#pending });
+    const reports = new ReadReports(machine, (words, answered) =>
+      this.submit({ words, user: "", notAfter: this.time + DEFAULT_DEADLINE_MS }, answered),
+    );
+    this.#reads = new Reads({ machine, runtime: this.#runtime, reports, failed, ...this.#pending });
   }
 
   /** Resolves after the first turn, or when this stops. */

@@ -1,4 +1,5 @@
 // Linearizable reads of clients, until they are answered from the state.
+
 import type { Millis } from "@quorate/core";
 import type { Read, Runtime } from "@quorate/engine";
 import type { Machine } from "@quorate/machine";
@@ -6,6 +7,7 @@ import type { Outcome, Words } from "@quorate/server";
 import type { Clock } from "../clock.ts";
 import type { ReplicaObserver } from "../telemetry/observer.ts";
 import type { CommandTicket } from "./machine.ts";
+import type { ReadReports } from "./read-reports.ts";
 
 export interface ReadsOptions {
   readonly machine: Machine;
@@ -14,6 +16,7 @@ export interface ReadsOptions {
   readonly observer: Pick<ReplicaObserver, "read">;
   /** Why the replica refuses reads now. */
   readonly refusal: () => Outcome;
+  readonly reports: ReadReports;
   /** Called if the state cannot be read. Calls `stop`. */
   readonly failed: (cause: unknown) => void;
 }
@@ -76,6 +79,7 @@ export class Reads {
 
   stop(): void {
     this.#isStopped = true;
+    this.#options.reports.stop();
     const overdue = this.#overdue;
     this.#overdue = [];
     for (const read of overdue) this.finish(read);
@@ -83,8 +87,9 @@ export class Reads {
 
   /** The reply, or the deadline that log time must pass first. */
   #query(words: Words, user: string, time: Millis): Outcome | Millis {
-    const { machine, runtime } = this.#options;
+    const { machine, reports, runtime } = this.#options;
     const result = machine.query(words, time, user, runtime.aheadMs);
+    reports.check();
     if ("deadline" in result) return result.deadline;
     return { kind: "reply", reply: result.reply, index: machine.index, block: undefined };
   }

@@ -13,7 +13,7 @@ export interface ImportOptions {
   readonly database: number | undefined;
   /** Replace existing keys. Default: keep them. */
   readonly replace: boolean;
-  /** Called for each key that was not copied, or not completely. */
+  /** Called for each key that was not copied. */
   readonly report: (problem: string) => void;
 }
 
@@ -144,11 +144,10 @@ class DatabaseImport {
     const { source, config, options, counts } = this.#parts;
     const reader = READERS[type];
     if (reader === undefined) throw new NotCopied(`Quorate has no type ${type}`);
-    const lost: string[] = [];
     let isPartial = false;
     let steps: Step[] = [];
     let [bytes, count, total] = [0, 0, 0];
-    for await (const step of reader(source, key, (what) => lost.push(what))) {
+    for await (const step of reader(source, key)) {
       const words = step(key);
       const size = sizeOf(words, config);
       if (steps.length > 0 && (bytes + size > PART_BYTES || count + words.length > PART_WORDS)) {
@@ -173,7 +172,6 @@ class DatabaseImport {
     else {
       counts.copied++;
       counts.bytes += total;
-      for (const what of lost) this.#report(key, `was copied without ${what}`);
     }
   }
 

@@ -6,8 +6,7 @@ import type { RespClient, RespReply } from "./resp-client.ts";
 /** Creates a command for a key. */
 export type Step = (key: ByteString) => readonly ByteString[];
 
-/** `lost` is called for each part of the value that Quorate cannot store. */
-type Reader = (source: RespClient, key: ByteString, lost: (what: string) => void) => AsyncGenerator<Step>;
+type Reader = (source: RespClient, key: ByteString) => AsyncGenerator<Step>;
 
 /** Elements that are read at once. */
 const PAGE = 500;
@@ -34,16 +33,18 @@ export const READERS: Readonly<Record<string, Reader>> = {
 
 const readFields = scanned("HSCAN", 2, (name, fields) => ["HSET", name, ...fields]);
 
-async function* readHash(...[source, key, lost]: Parameters<Reader>): AsyncGenerator<Step> {
-  let expiring = 0;
-  for await (const step of readFields(source, key, lost)) {
+async function* readHash(source: RespClient, key: ByteString): AsyncGenerator<Step> {
+  for await (const step of readFields(source, key)) {
     const fields = step(key).filter((_, at) => at > 0 && at % 2 === 0);
     // Unknown before Redis 7.4.
-    const times = await source.send(["HPEXPIRETIME", key, "FIELDS", String(fields.length), ...fields]);
-    expiring += itemsOf(times).filter((time) => Number(time) > 0).length;
+    const times = itemsOf(await source.send(["HPEXPIRETIME", key, "FIELDS", String(fields.length), ...fields]));
     yield step;
+    for (const [at, time] of times.entries()) {
+      // -2: the field has expired since it was read.
+      if (time === -2) yield (name) => ["HDEL", name, fields[at]!];
+      else if (time !== -1) yield (name) => ["HPEXPIREAT", name, textOf(time), "FIELDS", "1", fields[at]!];
+    }
   }
-  if (expiring > 0) lost(`the expiry of single fields (${expiring})`);
 }
 
 function scanned(

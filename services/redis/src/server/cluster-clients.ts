@@ -25,6 +25,8 @@ export interface ClientFilter {
   localAddress?: ByteString | undefined;
   user?: ByteString | undefined;
   type?: string | undefined;
+  /** Connected for at least so many seconds. */
+  age?: number | undefined;
 }
 
 const ACTIONS = ["list", "kill", "unblock", "unblock-with-error"] as const;
@@ -47,6 +49,7 @@ const requestSchema = z.object({
       localAddress: z.string(),
       user: z.string(),
       type: z.string(),
+      age: z.number(),
     })
     .partial(),
   from: z.int(),
@@ -132,9 +135,10 @@ export class ClusterClients {
     return result;
   }
 
-  #matches(client: ClientView, { address, except, localAddress, type, user }: ClientFilter): boolean {
+  #matches(client: ClientView, { address, age, except, localAddress, type, user }: ClientFilter): boolean {
     return (
       client.id !== except &&
+      (age === undefined || performance.now() - client.connectedAt >= 1000 * age) &&
       (address === undefined || address === client.address) &&
       (localAddress === undefined || localAddress === client.localAddress) &&
       (user === undefined || user === utf8(client.connection.user ?? "default")) &&

@@ -99,12 +99,7 @@ const KEY_EVENTS: Parameter = {
   },
 };
 
-const POLICIES = choice(...(EVICTION_POLICIES as readonly [string, ...string[]]));
-const POLICY: Parameter = {
-  ...POLICIES,
-  parse: (text) =>
-    /-lfu$/i.test(text) ? refusal("uses are not counted; choose a policy with lru") : POLICIES.parse(text),
-};
+const POLICY = choice(...(EVICTION_POLICIES as readonly [string, ...string[]]));
 
 /** The values that the server has, from its own configuration. */
 export interface ServerValues {
@@ -136,7 +131,7 @@ function parametersOf(server: ServerValues): Readonly<Record<string, Parameter>>
     databases: fixed(DATABASES, IMMUTABLE),
     dbfilename: fixed("", elsewhere),
     dir: fixed("", elsewhere),
-    "hash-max-listpack-entries": whole(128),
+    "hash-max-listpack-entries": whole(512),
     "hash-max-listpack-value": whole(64),
     "hll-sparse-max-bytes": whole(3000),
     hz: whole(10, 1, 500),
@@ -173,6 +168,8 @@ function parametersOf(server: ServerValues): Readonly<Record<string, Parameter>>
     requirepass: fixed("", "manage users with USER.SET"),
     save: SAVE_POINTS,
     "set-max-intset-entries": whole(512),
+    "set-max-listpack-entries": whole(128),
+    "set-max-listpack-value": whole(64),
     "slowlog-log-slower-than": whole(10_000, -1),
     "slowlog-max-len": whole(128),
     "stop-writes-on-bgsave-error": yesOrNo("yes"),

@@ -74,6 +74,11 @@ export function* filling(members: number): Generator<Words> {
   for (const [head, entry] of Object.entries(entries))
     for (let start = 0; start < members; start += FILL)
       yield [...head.split("/"), ...Array.from({ length: FILL }, (_, n) => entry(start + n)).flat()];
+  // Half of the fields expire at the same moment.
+  for (let start = 0; start < members; start += FILL) {
+    const fields = Array.from({ length: FILL / 2 }, (_, n) => `field ${start + 2 * n}`);
+    yield ["HPEXPIRE", "hash", "20", "FIELDS", String(fields.length), ...fields];
+  }
   yield ["SET", "text", "a".repeat(1_000_000)];
   yield ["SET", "number", "1"];
 }

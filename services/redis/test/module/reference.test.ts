@@ -28,12 +28,13 @@ describe("the command reference", () => {
     expect(page).not.toContain("```text\n\n```");
   });
 
-  it("contains all Redis 7.0 commands of the supported families", () => {
+  it("contains all Redis 7.4 commands of the supported families", () => {
     const wanted =
       "get set getset getdel getex mget mset msetnx setnx setex psetex append strlen getrange setrange incr decr incrby decrby incrbyfloat " +
       "del unlink exists type rename renamenx copy keys scan randomkey dbsize flushdb flushall expire pexpire expireat pexpireat ttl pttl expiretime pexpiretime persist touch object sort sort_ro " +
       "setbit getbit bitcount bitpos bitop bitfield bitfield_ro lcs " +
       "hdel hexists hget hgetall hincrby hincrbyfloat hkeys hlen hmget hmset hrandfield hscan hset hsetnx hstrlen hvals " +
+      "hexpire hexpireat hexpiretime hpersist hpexpire hpexpireat hpexpiretime hpttl httl " +
       "lindex linsert llen lmove lmpop lpop lpos lpush lpushx lrange lrem lset ltrim rpop rpoplpush rpush rpushx " +
       "sadd scard sdiff sdiffstore sinter sintercard sinterstore sismember smembers smismember smove spop srandmember srem sscan sunion sunionstore " +
       "zadd zcard zcount zdiff zdiffstore zincrby zinter zintercard zinterstore zlexcount zmpop zmscore zpopmax zpopmin zrandmember zrange zrangebylex zrangebyscore zrangestore zrank zrem zremrangebylex zremrangebyrank zremrangebyscore zrevrange zrevrangebylex zrevrangebyscore zrevrank zscan zscore zunion zunionstore " +

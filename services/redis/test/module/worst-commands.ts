@@ -33,6 +33,7 @@ for (let commit = 0; commit < commits; commit++) {
   // Servers refuse a transaction that is too long.
   const count = commands.reduce((sum, words) => sum + words.length + 1, 2);
   const words = commands.length === 1 || count > argumentsMax ? commands[0]! : transaction(commands);
+  driver.time++;
   const began = process.cpuUsage();
   const reply = driver.commit([words])[0]!;
   const { user, system } = process.cpuUsage(began);

@@ -2,7 +2,7 @@
 import { atEnd, atScale, encode, RespClient, SEED, type Wire } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 import { Chance } from "../module/compare/chance.ts";
-import { RedisServer, redisVersion } from "../module/compare/redis-server.ts";
+import { hasReference, RedisServer, redisVersion } from "../module/compare/redis-server.ts";
 import { openTestServer } from "./open-server.ts";
 
 const isRedisInstalled = redisVersion() !== undefined;
@@ -27,8 +27,8 @@ async function both() {
 }
 
 describe.runIf(atScale("all") && isRedisInstalled)("Redis server compared with Redis", () => {
-  it.runIf(redisVersion()?.startsWith("7.0."))(
-    "has all commands of Redis 7.0, except for MIGRATE and those that programs do not use",
+  it.runIf(hasReference())(
+    "has all commands of Redis 7.4, except for MIGRATE and those that programs do not use",
     async () => {
       const { pair } = await both();
       const lists = await Promise.all((await pair()).map((client) => client.run("COMMAND", "LIST")));

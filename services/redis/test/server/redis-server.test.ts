@@ -48,7 +48,7 @@ describe("Redis server", () => {
     const replies = await client.replies(7);
     expect([replies[0], replies[1]]).toEqual([":1", '["f" "v"]']);
     expect(replies[2]).toMatch(
-      /^\{"server" "redis" "version" "7\.0\.\d+" "proto" :3 "id" :\d+ "mode" "standalone" "role" "master" "modules" \[\]\}$/,
+      /^\{"server" "redis" "version" "7\.4\.\d+" "proto" :3 "id" :\d+ "mode" "standalone" "role" "master" "modules" \[\]\}$/,
     );
     expect(replies.slice(3)).toEqual(['{"f" "v"}', "nil", "RESET", '["f" "v"]']);
   });
@@ -406,7 +406,7 @@ describe("Redis server", () => {
     const noPermission = "-NOPERM this user has no permissions to run the 'memory' command";
     expect(await mute.run("MEMORY", "USAGE", "secret")).toBe(noPermission);
     mute.send(["MULTI"], ["memory", "usage", "secret"], ["EXEC"]);
-    expect((await mute.replies(3))[2]).toBe(`[${noPermission}]`);
+    expect((await mute.replies(3)).slice(1)).toEqual([noPermission, expect.stringContaining("EXECABORT")]);
     expect(await mute.run("MEMORY", "STATS")).toBe(noPermission);
     expect(await ann.run("MEMORY", "STATS")).toMatch(/"keys.count" :1 "dataset.bytes" :1\d{3}]/);
     expect(await mute.run("MEMORY", "DOCTOR")).toMatch(/metrics/);
@@ -492,7 +492,7 @@ describe("Redis server", () => {
       "connected_slaves:0",
     ])
       expect(info).toContain(line);
-    expect(info).toMatch(/redis_version:7\.0\.\d+/);
+    expect(info).toMatch(/redis_version:7\.4\.\d+/);
   });
 
   it("answers unsupported commands like unknown commands", async () => {
@@ -518,7 +518,7 @@ describe("Redis server", () => {
   it("limits the data of all replicas with CONFIG SET maxmemory", async () => {
     const { connect } = await openTestServer();
     const client = await connect();
-    expect(await client.run("CONFIG", "SET", "maxmemory-policy", "allkeys-lfu")).toContain("uses are not counted");
+    expect(await client.run("CONFIG", "SET", "maxmemory-policy", "allkeys-lfu")).toBe("OK");
     expect(await client.run("CONFIG", "SET", "maxmemory", "10kb", "maxmemory-policy", "allkeys-lru")).toBe("OK");
     expect(await client.run("CONFIG", "SET", "hz", "20", "maxmemory", "20kb")).toBe("OK");
     expect(await client.run("EVICTION.GET")).toBe('[:20480 "allkeys-lru" :0 :0]');

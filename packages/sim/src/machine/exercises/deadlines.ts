@@ -1,4 +1,4 @@
-// Exercises on deadlines: keys that expire, and timers.
+// Exercises on deadlines: keys and fields that expire, and timers.
 //
 // A deadline starts at the later of log time and the timestamp of its block. It takes effect in the first later commit whose log
 // time has reached it: not before, not after, and only once.
@@ -11,7 +11,7 @@ import { HistoryRecorder } from "../../history/recorder.ts";
 import type { CommandLog, LoggedCommand } from "../command-log.ts";
 import type { Change, Exercise, ExerciseContext, ExerciseEnd } from "../exercise.ts";
 import type { MachineClient, Step } from "../machine-client.ts";
-import { listOf, nested, numberOf, replyValue } from "../words.ts";
+import { listOf, nested, replyValue, type Words } from "../words.ts";
 
 interface Deadline {
   readonly key: string;
@@ -50,7 +50,22 @@ function checkDeadlines(
 
 const EXPIRING = "lent:";
 
-/** Keys with a time to live: once a key has expired, it is gone on every replica, whatever its clock. */
+const FIELD = ["FIELDS", 1, "value"];
+
+/** Keys with an odd number are hashes, and the value is one of their fields. */
+const isHash = (key: string): boolean => Number(key.slice(EXPIRING.length)) % 2 === 1;
+
+function lend(key: string, value: number, ttlMs: Millis, isOneCommand: boolean): Words {
+  if (!isHash(key)) {
+    if (isOneCommand) return ["SET", key, value, "PX", ttlMs];
+    return ["TXN", "THEN", ...nested("SET", key, value), ...nested("PEXPIRE", key, ttlMs)];
+  }
+  // Without the other field, the key ends with the value.
+  const other = value % 2 === 0 ? nested("HSET", key, "other", 1) : nested("HDEL", key, "other");
+  return ["TXN", "THEN", ...nested("HSET", key, "value", value), ...other, ...nested("HPEXPIRE", key, ttlMs, ...FIELD)];
+}
+
+/** Values with a time to live: once a value has expired, it is gone on every replica, whatever its clock. */
 export function expiringKeys(context: ExerciseContext): Exercise {
   const ttls = new Map<Value, Millis>();
   /** Not in the run's history: other checkers do not know that keys can expire. */
@@ -65,9 +80,7 @@ export function expiringKeys(context: ExerciseContext): Exercise {
         const ttlMs = 1 + client.rng.integer(context.spec.ttlMs);
         ttls.set(value, ttlMs);
         counts["values lent"] += 1;
-        const words = client.rng.chance(0.5)
-          ? ["SET", key, value, "PX", ttlMs]
-          : ["TXN", "THEN", ...nested("SET", key, value), ...nested("PEXPIRE", key, ttlMs)];
+        const words = lend(key, value, ttlMs, client.rng.chance(0.5));
         const operation = client.command(words, { raw: client.drawRaw() });
         yield* client.observe({ f: "write", key, value }, operation, () => ({ type: "ok" }), history);
         if (client.rng.chance(0.5)) return;
@@ -80,16 +93,17 @@ export function expiringKeys(context: ExerciseContext): Exercise {
         yield* read(client, key);
         return;
       case "ttl": {
-        const result = yield* client.read(["PTTL", key]);
-        const left = result.kind === "reply" ? numberOf(result.reply) : undefined;
-        if (left !== undefined && left <= 0 && left !== -2) context.fail(`PTTL of ${key} is ${left}`);
+        const result = yield* client.read(isHash(key) ? ["HPTTL", key, ...FIELD] : ["PTTL", key]);
+        const [left] = result.kind === "reply" ? [replyValue(result.reply)].flat() : [];
+        if (typeof left === "number" && left <= 0 && left !== -2) context.fail(`PTTL of ${key} is ${left}`);
       }
     }
   }
 
   function* read(client: MachineClient, key: string): Step {
     const found = (got: Reply): { type: "ok"; value: Value } => ({ type: "ok", value: replyValue(got) });
-    const reply = yield* client.observe({ f: "read", key, value: null }, client.read(["GET", key]), found, history);
+    const words = isHash(key) ? ["HGET", key, "value"] : ["GET", key];
+    const reply = yield* client.observe({ f: "read", key, value: null }, client.read(words), found, history);
     if (reply?.kind === "null" && ttls.size > 0) counts["found gone"] += 1;
   }
 
@@ -99,7 +113,11 @@ export function expiringKeys(context: ExerciseContext): Exercise {
       const next = set.slice(place + 1).find((other) => other.key === key);
       return { key, at, from, until: next?.from };
     });
-    for (const fault of checkDeadlines(deadlines, { events: ["expired"], prefix: EXPIRING }, { changes, log }))
+    for (const fault of checkDeadlines(
+      deadlines,
+      { events: ["expired", "hexpired"], prefix: EXPIRING },
+      { changes, log },
+    ))
       fail(fault);
     const { events } = history;
     const verdict = checkExpiry(pairOperations(events), events, ttls, { clocksRight, expiryLateMs });
@@ -114,7 +132,7 @@ function expiryOf({ index, start, words }: LoggedCommand): readonly Omit<Deadlin
   const [name, ...rest] = words;
   const key = name === "SET" ? rest[0] : rest[3];
   if (key?.startsWith(EXPIRING) !== true) return [];
-  return [{ key, at: start + Number(words.at(-1)), from: index }];
+  return [{ key, at: start + Number(words.at(isHash(key) ? -1 - FIELD.length : -1)), from: index }];
 }
 
 const FIRED = "fired";

@@ -24,8 +24,8 @@ interface BitRange {
 }
 
 /** Parses `start [end [BYTE | BIT]]` for a string of `length` bytes. */
-function bitRange([from, to, unitWord]: Arguments, length: number): BitRange {
-  const start = integerArgument(from!);
+function bitRange([from = "0", to, unitWord]: Arguments, length: number): BitRange {
+  const start = integerArgument(from);
   const unit = word(unitWord ?? "byte");
   if (unit !== "bit" && unit !== "byte") throw syntaxError();
   const end = to === undefined ? -1 : integerArgument(to);
@@ -34,6 +34,12 @@ function bitRange([from, to, unitWord]: Arguments, length: number): BitRange {
   // An end before the start of the string counts as its first position.
   const { first, count } = positionRange(start, end < -size ? 0 : end, size);
   return { first: scale * first, count: scale * count };
+}
+
+/** Redis checks the arguments before it reads the key. */
+function checkRange(args: Arguments): void {
+  if (args.length > 3) throw syntaxError();
+  bitRange(args, 0);
 }
 
 /** The byte at a position, with the bits outside of the range replaced by `filler` (0 or 1). */
@@ -105,12 +111,12 @@ export const bitCommands: CommandFamily = {
         { run: "BITCOUNT word 5 30 BIT", reply: "(integer) 17" },
       ],
       run({ keys, state }, [key, ...range]) {
+        if (range.length === 1 || range.length > 3) throw syntaxError();
+        const [start = 0, end = -1] = range.slice(0, 2).map((arg) => integerArgument(arg));
+        checkRange(range);
         const value = keys.readString(key!);
         if (value === undefined) return integer(0);
         state.budget.readBytes(value.length);
-        if (range.length === 0) return integer(countBits(value, { first: 0, count: 8 * value.length }));
-        if (range.length === 1 || range.length > 3) throw syntaxError();
-        const [start, end] = [integerArgument(range[0]!), integerArgument(range[1]!)];
         if (start < 0 && end < 0 && start > end) return integer(0);
         return integer(countBits(value, bitRange(range, value.length)));
       },
@@ -161,11 +167,11 @@ export const bitCommands: CommandFamily = {
       run({ keys, state }, [key, wanted, ...range]) {
         const bit = integerArgument(wanted!);
         if (bit !== 0 && bit !== 1) throw errors.bitArgument();
+        checkRange(range);
         const value = keys.readString(key!);
         if (value === undefined) return integer(bit === 1 ? -1 : 0);
         state.budget.readBytes(value.length);
-        if (range.length > 3) throw syntaxError();
-        const within = bitRange(range.length === 0 ? ["0"] : range, value.length);
+        const within = bitRange(range, value.length);
         const found = findBit(value, within, bit);
         const isOpen = bit === 0 && range.length < 2 && within.count > 0;
         return integer(found ?? (isOpen ? 8 * value.length : -1));

@@ -67,7 +67,7 @@ export const blockingListCommands: readonly CommandDefinition[] = [
   {
     name: "BLPOP",
     arity: -3,
-    flags: ["write", "no-script"],
+    flags: ["write"],
     keys: KEYS_BEFORE_TIMEOUT,
     summary:
       "Removes the first element of the first list that exists, and returns its key and the element. Waits up to `timeout` seconds for an element; 0: without limit.",
@@ -82,7 +82,7 @@ export const blockingListCommands: readonly CommandDefinition[] = [
   {
     name: "BRPOP",
     arity: -3,
-    flags: ["write", "no-script"],
+    flags: ["write"],
     keys: KEYS_BEFORE_TIMEOUT,
     summary: "As BLPOP, with the last element.",
     syntax: "BRPOP key [key ...] timeout",
@@ -113,7 +113,7 @@ export const blockingListCommands: readonly CommandDefinition[] = [
   {
     name: "BLMOVE",
     arity: 6,
-    flags: ["write", "grows", "no-script"],
+    flags: ["write", "grows"],
     keys: TWO_KEYS,
     waitsFor: FIRST_KEY,
     summary: "As LMOVE. Waits up to `timeout` seconds for an element; 0: without limit.",
@@ -131,7 +131,7 @@ export const blockingListCommands: readonly CommandDefinition[] = [
   {
     name: "BRPOPLPUSH",
     arity: 4,
-    flags: ["write", "grows", "no-script"],
+    flags: ["write", "grows"],
     keys: TWO_KEYS,
     waitsFor: FIRST_KEY,
     summary: "As RPOPLPUSH. Waits up to `timeout` seconds for an element; 0: without limit.",
@@ -152,7 +152,7 @@ export const blockingSortedSetCommands: readonly CommandDefinition[] = [
   {
     name: "BZPOPMIN",
     arity: -3,
-    flags: ["write", "fast", "no-script"],
+    flags: ["write", "fast"],
     keys: KEYS_BEFORE_TIMEOUT,
     summary:
       "Removes the member with the lowest score of the first sorted set that exists, and returns its key, the member and the score. Waits up to `timeout` seconds for a member; 0: without limit.",
@@ -167,7 +167,7 @@ export const blockingSortedSetCommands: readonly CommandDefinition[] = [
   {
     name: "BZPOPMAX",
     arity: -3,
-    flags: ["write", "fast", "no-script"],
+    flags: ["write", "fast"],
     keys: KEYS_BEFORE_TIMEOUT,
     summary: "As BZPOPMIN, with the highest score.",
     syntax: "BZPOPMAX key [key ...] timeout",

@@ -1,4 +1,4 @@
-// DUMP and RESTORE. A dump has the format of Redis 7.0, so that values can move between Redis and Quorate.
+// DUMP and RESTORE. A dump has the format of Redis, so that values can move between Redis and Quorate.
 
 import {
   type Arguments,
@@ -14,15 +14,16 @@ import {
 } from "@quorate/machine";
 import { errors } from "../errors.ts";
 import { sealed, unsealed } from "../rdb/seal.ts";
-import { readValue, writeValue } from "../rdb/values.ts";
+import { readValue, versionOf, writeValue } from "../rdb/values.ts";
 import { expireTime, hasPassed } from "./expiry.ts";
+import { fieldCount } from "./hash-fields.ts";
 
 interface RestoreOptions {
   readonly replace: boolean;
   readonly absolute: boolean;
 }
 
-/** IDLETIME and FREQ are accepted and have no effect, because reads leave no trace in the state. */
+/** IDLETIME and FREQ are accepted and have no effect: the key counts as used now. */
 function restoreOptions(args: Arguments): RestoreOptions {
   let [replace, absolute] = [false, false];
   let statistic: string | undefined;
@@ -51,7 +52,8 @@ function restore(context: CommandContext, [key, ttl, dump, ...options]: Argument
   const value = readValue(context, unsealed(dump!));
   const form = { unit: 1, absolute } as const;
   const expireAt = ttl === "0" ? 0 : expireTime(context, "RESTORE", form, ttl!);
-  if (expireAt !== 0 && hasPassed(context, form, expireAt)) {
+  const hasNoFields = typeof value !== "string" && fieldCount(context, value) === 0;
+  if (hasNoFields || (expireAt !== 0 && hasPassed(context, form, expireAt))) {
     if (before !== undefined) keys.remove(key!, "del");
   } else if (typeof value === "string") keys.writeString(key!, value, "restore", expireAt);
   else keys.saveCollection(key!, { ...value, expireAt }, "restore");
@@ -63,7 +65,8 @@ export const dumpCommands: readonly CommandDefinition[] = [
     arity: 2,
     flags: ["readonly"],
     keys: FIRST_KEY,
-    summary: "Returns the value of a key in the format of Redis 7.0, for RESTORE here or in Redis.",
+    summary:
+      "Returns the value of a key for RESTORE here or in Redis. The format is that of Redis 7.0; for a hash whose fields have an expiry, that of 7.4.",
     syntax: "DUMP key",
     examples: [
       { run: "SET city Delft", reply: "OK" },
@@ -74,7 +77,7 @@ export const dumpCommands: readonly CommandDefinition[] = [
       if (entry === undefined) return NULL;
       const value = writeValue(context, entry);
       context.state.budget.readBytes(2 * value.length);
-      return bulk(sealed(value));
+      return bulk(sealed(value, versionOf(value)));
     },
   },
   {
@@ -83,7 +86,7 @@ export const dumpCommands: readonly CommandDefinition[] = [
     flags: ["write", "grows"],
     keys: FIRST_KEY,
     summary:
-      "Creates a key from the result of DUMP, also of Redis 5.0 to 7.0. A time to live of 0 means none. IDLETIME and FREQ have no effect.",
+      "Creates a key from the result of DUMP, also of Redis 5.0 to 7.4. A time to live of 0 means none. IDLETIME and FREQ have no effect.",
     syntax: "RESTORE key ttl-milliseconds serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]",
     examples: [{ run: "RESTORE city 0 x", reply: "(error) ERR DUMP payload version or checksum are wrong" }],
     run(context, args) {

@@ -50,3 +50,11 @@ function timeOf(context: CommandContext, name: string, { unit, absolute }: TimeF
 export function hasPassed(context: CommandContext, { absolute }: TimeForm, at: Millis): boolean {
   return at <= (absolute ? context.time : context.start);
 }
+
+/** Whether NX, XX, GT or LT, in lower case, allows a change of the expiry from `before` (0: none) to `at`. */
+export function isMet(condition: string, before: Millis, at: Millis): boolean {
+  if (condition === "nx") return before === 0;
+  if (condition === "xx") return before !== 0;
+  // No expiry counts as later than every other.
+  return condition === "gt" ? before !== 0 && at > before : before === 0 || at < before;
+}

@@ -25,8 +25,10 @@ const scanAll = (driver: Driver, name: string, count: number, between: (step: nu
   for (let step = 0; ; step++) {
     assert(step < 2000);
     const page = pageOf(driver.run(name, "key", cursor, "COUNT", String(count)));
-    // A small hash is returned at once.
-    assert(page.found.length <= (name === "HSCAN" ? 2 * Math.max(count, ENTRIES_MAX) : count));
+    // A small hash or set is returned at once.
+    assert(
+      page.found.length <= (name === "HSCAN" ? 2 * Math.max(count, ENTRIES_MAX) : page.next === "0" ? 128 : count),
+    );
     found.push(...page.found);
     if (page.next === "0") return found;
     cursor = page.next;

@@ -1,12 +1,13 @@
 // Hash commands.
+
 import {
   type Arguments,
   array,
   bulk,
   bulkOrNull,
+  type Collection,
   type CommandContext,
   type CommandFamily,
-  type CountedIndex,
   choiceCount,
   distinctRanks,
   EMPTY_ARRAY,
@@ -28,19 +29,28 @@ import {
 } from "@quorate/machine";
 import { errors } from "../errors.ts";
 import { addExtended, formatExtended, parseExtended } from "./extended-float.ts";
+import { fieldExpiryCommands } from "./hash-expiry.ts";
+import { allFields, clearExpiry, fieldCount, fieldValue, removeField, removeIfExpired } from "./hash-fields.ts";
 import { scanMembers } from "./scan.ts";
 
 /** The entries of a hash. HGETALL, HKEYS and HVALS return them in the same order. */
-function entriesOf({ keys }: CommandContext, [key]: Arguments): Iterable<TreeEntry> {
-  return keys.readCollection(key!, "hash")?.index.walk() ?? [];
+function entriesOf(context: CommandContext, [key]: Arguments): Iterable<TreeEntry> {
+  const hash = context.keys.readCollection(key!, "hash");
+  return hash === undefined ? [] : allFields(context, hash);
+}
+
+function readField(context: CommandContext, [key, field]: Arguments): string | undefined {
+  return fieldValue(context, context.keys.readCollection(key!, "hash"), memberKey(field!));
 }
 
 /** Sets fields and returns the number of new ones. */
-function setFields({ keys }: CommandContext, name: string, [key, ...fields]: Arguments): number {
+function setFields(context: CommandContext, name: string, [key, ...fields]: Arguments): number {
+  const { keys } = context;
   if (fields.length % 2 === 1) throw wrongArity(name);
   const hash = keys.editCollection(key!, "hash");
   const entries: TreeEntry[] = [];
   for (let at = 0; at < fields.length; at += 2) entries.push([memberKey(fields[at]!), fields[at + 1]!]);
+  if (hash.expiries !== undefined) for (const [field] of entries) clearExpiry(context, hash, field);
   const added = hash.index.putAll(entries);
   keys.saveCollection(key!, hash, "hset");
   return added;
@@ -55,7 +65,7 @@ export const hashCommands: CommandFamily = {
       arity: -4,
       flags: ["write", "grows", "fast"],
       keys: FIRST_KEY,
-      summary: "Sets fields of a hash and returns the number of new fields.",
+      summary: "Sets fields of a hash and returns the number of new fields. The fields lose their expiry.",
       syntax: "HSET key field value [field value ...]",
       examples: [
         { run: "HSET book title Momo pages 304", reply: "(integer) 2" },
@@ -76,9 +86,11 @@ export const hashCommands: CommandFamily = {
         { run: "HSETNX seat 12A Bob", reply: "(integer) 0" },
         { run: "HGET seat 12A", reply: '"Ada"' },
       ],
-      run({ keys }, [key, field, value]) {
+      run(context, [key, field, value]) {
+        const { keys } = context;
         const hash = keys.editCollection(key!, "hash");
         const treeKey = memberKey(field!);
+        removeIfExpired(context, hash, treeKey);
         if (hash.index.has(treeKey)) return integer(0);
         hash.index.put(treeKey, value!);
         keys.saveCollection(key!, hash, "hset");
@@ -113,7 +125,7 @@ export const hashCommands: CommandFamily = {
         { run: "HGET book title", reply: '"Momo"' },
         { run: "HGET book author", reply: "(nil)" },
       ],
-      run: ({ keys }, [key, field]) => bulkOrNull(keys.readCollection(key!, "hash")?.index.get(memberKey(field!))),
+      run: (context, args) => bulkOrNull(readField(context, args)),
     },
     {
       name: "HMGET",
@@ -126,9 +138,9 @@ export const hashCommands: CommandFamily = {
         { run: "HSET book title Momo pages 304", reply: "(integer) 2" },
         { run: "HMGET book pages author title", reply: '1) "304"\n2) (nil)\n3) "Momo"' },
       ],
-      run({ keys }, [key, ...fields]) {
-        const hash = keys.readCollection(key!, "hash");
-        return array(fields.map((field) => bulkOrNull(hash?.index.get(memberKey(field)))));
+      run(context, [key, ...fields]) {
+        const hash = context.keys.readCollection(key!, "hash");
+        return array(fields.map((field) => bulkOrNull(fieldValue(context, hash, memberKey(field)))));
       },
     },
     {
@@ -188,8 +200,7 @@ export const hashCommands: CommandFamily = {
         { run: "HEXISTS book title", reply: "(integer) 1" },
         { run: "HEXISTS book author", reply: "(integer) 0" },
       ],
-      run: ({ keys }, [key, field]) =>
-        integer(keys.readCollection(key!, "hash")?.index.has(memberKey(field!)) === true ? 1 : 0),
+      run: (context, args) => integer(readField(context, args) === undefined ? 0 : 1),
     },
     {
       name: "HLEN",
@@ -202,7 +213,10 @@ export const hashCommands: CommandFamily = {
         { run: "HSET book title Momo pages 304", reply: "(integer) 2" },
         { run: "HLEN book", reply: "(integer) 2" },
       ],
-      run: ({ keys }, [key]) => integer(keys.readCollection(key!, "hash")?.index.size ?? 0),
+      run(context, [key]) {
+        const hash = context.keys.readCollection(key!, "hash");
+        return integer(hash === undefined ? 0 : fieldCount(context, hash));
+      },
     },
     {
       name: "HSTRLEN",
@@ -216,8 +230,7 @@ export const hashCommands: CommandFamily = {
         { run: "HSTRLEN book title", reply: "(integer) 4" },
         { run: "HSTRLEN book author", reply: "(integer) 0" },
       ],
-      run: ({ keys }, [key, field]) =>
-        integer(keys.readCollection(key!, "hash")?.index.get(memberKey(field!))?.length ?? 0),
+      run: (context, args) => integer(readField(context, args)?.length ?? 0),
     },
     {
       name: "HINCRBY",
@@ -232,10 +245,12 @@ export const hashCommands: CommandFamily = {
         { run: "HSET stock apples many", reply: "(integer) 1" },
         { run: "HINCRBY stock apples 1", reply: "(error) ERR hash value is not an integer" },
       ],
-      run({ keys }, [key, field, increment]) {
+      run(context, [key, field, increment]) {
+        const { keys } = context;
         const amount = int64(increment!);
         const hash = keys.editCollection(key!, "hash");
         const treeKey = memberKey(field!);
+        removeIfExpired(context, hash, treeKey);
         const before = int64(hash.index.get(treeKey) ?? "0", errors.hashNotAnInteger);
         const sum = before + amount;
         if (sum < INT64_MIN || sum > INT64_MAX) throw errors.incrementOverflow();
@@ -256,11 +271,14 @@ export const hashCommands: CommandFamily = {
         { run: "HINCRBYFLOAT tank litres 0.1", reply: '"10.6"' },
         { run: "HINCRBYFLOAT tank litres -5.0e3", reply: '"-4989.39999999999999991"' },
       ],
-      run({ keys, state: { budget } }, [key, field, increment]) {
+      run(context, [key, field, increment]) {
+        const { keys } = context;
+        const { budget } = context.state;
         const amount = parseExtended(budget, increment!);
         if (typeof amount === "string") throw errors.notFinite();
         const hash = keys.editCollection(key!, "hash");
         const treeKey = memberKey(field!);
+        removeIfExpired(context, hash, treeKey);
         const before = parseExtended(budget, hash.index.get(treeKey) ?? "0", errors.hashNotAFloat);
         const sum = addExtended(before, amount);
         if (typeof sum === "string") throw errors.incrementNotFinite();
@@ -283,11 +301,12 @@ export const hashCommands: CommandFamily = {
         { run: "HDEL book pages", reply: "(integer) 1" },
         { run: "HLEN book", reply: "(integer) 0" },
       ],
-      run({ keys }, [key, ...fields]) {
+      run(context, [key, ...fields]) {
+        const { keys } = context;
         const hash = keys.readCollection(key!, "hash");
         if (hash === undefined) return integer(0);
         let removed = 0;
-        for (const field of fields) if (hash.index.delete(memberKey(field))) removed++;
+        for (const field of fields) if (removeField(context, hash, memberKey(field))) removed++;
         if (removed > 0) keys.saveCollection(key!, hash, "hdel");
         return integer(removed);
       },
@@ -308,15 +327,15 @@ export const hashCommands: CommandFamily = {
       ],
       run(context, [key, count, option, ...rest]) {
         if (count === undefined) {
-          const index = context.keys.readCollection(key!, "hash")?.index;
-          return index === undefined ? NULL : bulk(memberOf(index.at(context.random.below(index.size))![0]));
+          const hash = context.keys.readCollection(key!, "hash");
+          return hash === undefined ? NULL : bulk(memberOf(choose(context, hash, -1)[0]![0]));
         }
         choiceCount(count);
         if (rest.length > 0 || (option !== undefined && word(option) !== "withvalues")) throw syntaxError();
         const wanted = choiceCount(count, option !== undefined);
-        const index = context.keys.readCollection(key!, "hash")?.index;
-        if (index === undefined || wanted === 0) return EMPTY_ARRAY;
-        return fieldsReply(choose(context, index, wanted), option !== undefined);
+        const hash = context.keys.readCollection(key!, "hash");
+        if (hash === undefined || wanted === 0) return EMPTY_ARRAY;
+        return fieldsReply(choose(context, hash, wanted), option !== undefined);
       },
     },
     {
@@ -326,22 +345,27 @@ export const hashCommands: CommandFamily = {
       keys: FIRST_KEY,
       summary:
         "Returns some fields of a hash with their values, and the cursor for the next call. Start with cursor 0; the scan is complete when the returned cursor is 0. Fields that exist during the whole scan are returned at least once.",
-      syntax: "HSCAN key cursor [MATCH pattern] [COUNT count]",
+      syntax: "HSCAN key cursor [MATCH pattern] [COUNT count] [NOVALUES]",
       examples: [
         { run: "HSET book title Momo", reply: "(integer) 1" },
         { run: "HSCAN book 0", reply: '1) "0"\n2) 1) "title"\n   2) "Momo"' },
+        { run: "HSCAN book 0 NOVALUES", reply: '1) "0"\n2) 1) "title"' },
         { run: "HSCAN book 0 MATCH p*", reply: '1) "0"\n2) (empty array)' },
       ],
       run: (context, args) => scanMembers(context, args, "hash", (field, value) => [field, value]),
     },
+    ...fieldExpiryCommands,
   ],
 };
 
-function choose(context: CommandContext, index: CountedIndex, count: number): readonly TreeEntry[] {
-  if (count >= index.size) return [...index.walk()];
-  if (count > 0) return distinctRanks(context.random, index.size, count).map((rank) => index.at(rank)!);
-  return repeatedChoices(context, index.size, -count, (rank) => {
-    const entry = index.at(rank)!;
+function choose(context: CommandContext, hash: Collection, count: number): readonly TreeEntry[] {
+  const size = fieldCount(context, hash);
+  if (count >= size) return [...allFields(context, hash)];
+  // The ranks of the tree also count fields that have expired.
+  const fields = size === hash.index.size ? hash.index : [...allFields(context, hash)];
+  if (count > 0) return distinctRanks(context.random, size, count).map((rank) => fields.at(rank)!);
+  return repeatedChoices(context, size, -count, (rank) => {
+    const entry = fields.at(rank)!;
     return { chosen: entry, bytes: entry[0].length + entry[1].length };
   });
 }

@@ -1,5 +1,4 @@
 // Commands for keys of every type: existence, names and expiry.
-import type { Millis } from "@quorate/core";
 import {
   ALL_KEYS,
   type Arguments,
@@ -28,8 +27,8 @@ import {
 } from "@quorate/machine";
 import { errors } from "../errors.ts";
 import { dumpCommands } from "./dump.ts";
-import { expireTime, hasPassed, type TimeForm } from "./expiry.ts";
-import { objectCommand } from "./objects.ts";
+import { expireTime, hasPassed, isMet, type TimeForm } from "./expiry.ts";
+import { memoryCommand, objectCommand } from "./objects.ts";
 import { CURSOR_MAX, parseCursor, parseScanOptions } from "./scan.ts";
 import { sortCommands } from "./sort.ts";
 
@@ -208,7 +207,7 @@ export const keyCommands: CommandFamily = {
     {
       name: "EXISTS",
       arity: -2,
-      flags: ["readonly", "fast"],
+      flags: ["readonly", "fast", "no-touch"],
       keys: ALL_KEYS,
       summary: "Returns how many of the given keys exist. A key that is given twice counts twice.",
       syntax: "EXISTS key [key ...]",
@@ -250,7 +249,7 @@ export const keyCommands: CommandFamily = {
     {
       name: "EXPIRETIME",
       arity: 2,
-      flags: ["readonly", "fast"],
+      flags: ["readonly", "fast", "no-touch"],
       keys: FIRST_KEY,
       summary: "Returns the expiry of a key as a Unix time in seconds; -1 without expiry, -2 if the key is missing.",
       syntax: "EXPIRETIME key",
@@ -311,6 +310,7 @@ export const keyCommands: CommandFamily = {
         return array(found);
       },
     },
+    memoryCommand,
     objectCommand,
     {
       name: "PERSIST",
@@ -362,7 +362,7 @@ export const keyCommands: CommandFamily = {
     {
       name: "PEXPIRETIME",
       arity: 2,
-      flags: ["readonly", "fast"],
+      flags: ["readonly", "fast", "no-touch"],
       keys: FIRST_KEY,
       summary:
         "Returns the expiry of a key as a Unix time in milliseconds; -1 without expiry, -2 if the key is missing.",
@@ -376,7 +376,7 @@ export const keyCommands: CommandFamily = {
     {
       name: "PTTL",
       arity: 2,
-      flags: ["readonly", "fast"],
+      flags: ["readonly", "fast", "no-touch"],
       keys: FIRST_KEY,
       summary:
         "Returns the estimated time to live of a key in milliseconds; -1 without expiry, -2 if the key is missing.",
@@ -459,7 +459,7 @@ export const keyCommands: CommandFamily = {
       ],
       run(context, [cursor, ...rest]) {
         const position = parseCursor(cursor!);
-        const { matches, count, type } = parseScanOptions(context, rest, true);
+        const { matches, count, type } = parseScanOptions(context, rest);
         if (position > CURSOR_MAX) return array([bulk("0"), array([])]);
         const page = context.keys.scan(position, count);
         const found = page.keys.filter(
@@ -468,13 +468,12 @@ export const keyCommands: CommandFamily = {
         return array([bulk(String(page.next)), array(found.map(([key]) => bulk(key)))]);
       },
     },
-    // Redis also updates the time of last access. The machine evicts nothing and keeps no such time.
     {
       name: "TOUCH",
       arity: -2,
       flags: ["readonly", "fast"],
       keys: ALL_KEYS,
-      summary: "Returns how many of the given keys exist.",
+      summary: "Returns how many of the given keys exist. Like other reads, it counts as their use for eviction.",
       syntax: "TOUCH key [key ...]",
       examples: [
         { run: "SET a 1", reply: "OK" },
@@ -485,7 +484,7 @@ export const keyCommands: CommandFamily = {
     {
       name: "TTL",
       arity: 2,
-      flags: ["readonly", "fast"],
+      flags: ["readonly", "fast", "no-touch"],
       keys: FIRST_KEY,
       summary: "Returns the estimated time to live of a key in seconds; -1 without expiry, -2 if the key is missing.",
       syntax: "TTL key",
@@ -499,7 +498,7 @@ export const keyCommands: CommandFamily = {
     {
       name: "TYPE",
       arity: 2,
-      flags: ["readonly", "fast"],
+      flags: ["readonly", "fast", "no-touch"],
       keys: FIRST_KEY,
       summary:
         "Returns the type of a key: `string`, `list`, `hash`, `set`, `zset`, `lock`, `election`, `semaphore`, `rate`, or `none` if the key is missing.",
@@ -561,13 +560,6 @@ function inDatabase<Result>(state: State, database: number, run: () => Result): 
   const result = run();
   state.select(current);
   return result;
-}
-
-function isMet(condition: string, before: Millis, at: Millis): boolean {
-  if (condition === "nx") return before === 0;
-  if (condition === "xx") return before !== 0;
-  // A key without expiry counts as expiring later than every other.
-  return condition === "gt" ? before !== 0 && at > before : before === 0 || at < before;
 }
 
 function parseConditions(args: Arguments): string[] {

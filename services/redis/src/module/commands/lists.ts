@@ -324,7 +324,7 @@ export const listCommands: CommandFamily = {
         { run: "LRANGE queue 0 -1", reply: '1) "a"\n2) "b"\n3) "b"' },
       ],
       run({ keys }, [key, wanted, element]) {
-        const count = integerArgument(wanted!);
+        const count = signedCount(wanted!);
         const list = keys.readCollection(key!, "list");
         if (list === undefined) return integer(0);
         const positions = take(list.index.ranksOf(element!, count < 0), count === 0 ? Infinity : Math.abs(count));
@@ -459,7 +459,7 @@ function parseSearch(options: Arguments): Search {
     const value = options[at + 1];
     if (value === undefined) throw syntaxError();
     if (option === "rank") {
-      rank = rankArgument(value);
+      rank = signedCount(value);
       if (rank === 0) throw errors.rankZero();
     } else if (option === "count") count = rangedInteger(value, 0, Infinity, errors.countNegative);
     else if (option === "maxlen") lengthMax = rangedInteger(value, 0, Infinity, errors.maxlenNegative);
@@ -475,8 +475,8 @@ function find(index: CountedIndex, element: ByteString, { rank, count, lengthMax
   return take(index.ranksOf(element, rank < 0, most), skipped + wanted).slice(skipped);
 }
 
-/** -2^63 cannot be negated. Redis 7.0 overflows; later versions reject it with this text. */
-function rankArgument(arg: ByteString): number {
+/** -2^63 cannot be negated. Redis rejects it with this text. */
+function signedCount(arg: ByteString): number {
   const rank = int64(arg);
   if (rank === INT64_MIN) throw kernelErrors.notBetween(INT64_MIN + 1n, -(INT64_MIN + 1n));
   return Number(rank);

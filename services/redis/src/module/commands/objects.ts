@@ -1,67 +1,42 @@
-// OBJECT. The machine does not keep values in the forms of Redis. Tools that ask get the form that Redis would choose with
+// OBJECT and MEMORY USAGE. The machine does not keep values in the forms of Redis. Tools that ask get the form that Redis would choose with
 // its default settings.
 import {
-  type ByteString,
   bulk,
+  type CommandContext,
   type CommandDefinition,
   integer,
+  integerArgument,
   type KeyEntry,
   type Keyspace,
-  memberOf,
+  keyBytes,
   NULL,
   parseInt64,
   type Reply,
+  recentUses,
+  syntaxError,
+  useOrder,
+  word,
 } from "@quorate/machine";
 import { errors } from "../errors.ts";
-import { SortedSet } from "./sorted-set.ts";
+import { collectionEncoding } from "./encodings.ts";
 import { type Subcommand, withSubcommands } from "./subcommands.ts";
 
-const LISTPACK_ENTRIES_MAX = 128;
-const LISTPACK_BYTES_MAX = 64;
-const INTSET_ENTRIES_MAX = 512;
 const EMBEDDED_BYTES_MAX = 44;
 
 function encodingOf(keys: Keyspace, entry: KeyEntry): string {
-  switch (entry.type) {
-    case "string":
-      if (entry.body.length > EMBEDDED_BYTES_MAX) return "raw";
-      return parseInt64(keys.bodyOf(entry)) === undefined ? "embstr" : "int";
-    case "list":
-      return "quicklist";
-    case "set": {
-      const { index } = keys.open(entry);
-      if (index.size > INTSET_ENTRIES_MAX) return "hashtable";
-      const isWhole = index.slice(0, index.size).every(([key]) => parseInt64(memberOf(key)) !== undefined);
-      return isWhole ? "intset" : "hashtable";
-    }
-    case "hash": {
-      const { index } = keys.open(entry);
-      if (index.size > LISTPACK_ENTRIES_MAX) return "hashtable";
-      const isSmall = index.slice(0, index.size).every(([key, value]) => isShort(memberOf(key)) && isShort(value));
-      return isSmall ? "listpack" : "hashtable";
-    }
-    case "zset": {
-      const set = new SortedSet(keys.open(entry));
-      if (set.size > LISTPACK_ENTRIES_MAX) return "skiplist";
-      return set.slice({ first: 0, count: set.size }).every(({ member }) => isShort(member)) ? "listpack" : "skiplist";
-    }
-    case "stream":
-      return "stream";
-    default:
-      return "raw";
-  }
+  if (entry.trees !== undefined) return collectionEncoding(keys.open(entry));
+  if (entry.type !== "string" || entry.body.length > EMBEDDED_BYTES_MAX) return "raw";
+  return parseInt64(keys.bodyOf(entry)) === undefined ? "embstr" : "int";
 }
 
-const isShort = (text: ByteString): boolean => text.length <= LISTPACK_BYTES_MAX;
-
 /** A subcommand that describes the value of a key. The reply is null if the key is missing. */
-function describing(help: string, describe: (keys: Keyspace, entry: KeyEntry) => Reply): Subcommand {
+function describing(help: string, describe: (context: CommandContext, entry: KeyEntry) => Reply): Subcommand {
   return {
     arity: 3,
     help,
-    run({ keys }, [key]) {
-      const entry = keys.read(key!);
-      return entry === undefined ? NULL : describe(keys, entry);
+    run(context, [key]) {
+      const entry = context.keys.read(key!);
+      return entry === undefined ? NULL : describe(context, entry);
     },
   };
 }
@@ -69,26 +44,60 @@ function describing(help: string, describe: (keys: Keyspace, entry: KeyEntry) =>
 export const objectCommand: CommandDefinition = {
   name: "OBJECT",
   arity: -2,
-  flags: ["readonly"],
+  flags: ["readonly", "no-touch"],
   keys: { first: 2, last: 2, step: 1 },
-  summary: "Returns the encoding that Redis would use for a value, or its reference count, which is always 1.",
+  summary:
+    "Returns the encoding that Redis would use for a value, or its reference count, which is always 1. With an `lru` policy, IDLETIME returns the seconds since the last use of the key. With an `lfu` policy, FREQ returns its uses on the logarithmic scale of Redis.",
   syntax: "OBJECT <ENCODING | REFCOUNT | FREQ | IDLETIME> key | OBJECT HELP",
   examples: [
     { run: "SET a 1", reply: "OK" },
     { run: "OBJECT ENCODING a", reply: '"int"' },
     { run: "OBJECT REFCOUNT a", reply: "(integer) 1" },
-    { run: "OBJECT IDLETIME a", reply: "(error) ERR idle time is not tracked" },
   ],
   ...withSubcommands("OBJECT", {
-    encoding: describing("OBJECT ENCODING key: the form in which Redis would keep it.", (keys, entry) =>
+    encoding: describing("OBJECT ENCODING key: the form in which Redis would keep it.", ({ keys }, entry) =>
       bulk(encodingOf(keys, entry)),
     ),
     refcount: describing("OBJECT REFCOUNT key: always 1.", () => integer(1)),
-    freq: describing("OBJECT FREQ key: refused, since uses are not counted.", () => {
-      throw errors.frequencyNotTracked();
+    freq: describing("OBJECT FREQ key: how often it was used lately.", ({ state: { meta } }, { use }) => {
+      if (useOrder(meta) !== "lfu") throw errors.frequencyNotTracked();
+      return integer(logarithmic(recentUses(use, meta.time)));
     }),
-    idletime: describing("OBJECT IDLETIME key: refused, since uses are not tracked.", () => {
-      throw errors.idleTimeNotTracked();
+    idletime: describing("OBJECT IDLETIME key: seconds since its last use.", ({ now, state: { meta } }, { use }) => {
+      if (useOrder(meta) !== "lru") throw errors.idleTimeNotTracked();
+      return use === undefined ? NULL : integer(Math.floor((now - use.at) / 1000));
     }),
+  }),
+};
+
+/** The counter of Redis begins at 5, and reaches 5 + n after about 5 n² uses. */
+const logarithmic = (uses: number): number => (uses === 0 ? 0 : Math.min(255, 5 + Math.floor(Math.sqrt(uses / 5))));
+
+/** The server answers the other subcommands, which describe one replica. */
+export const memoryCommand: CommandDefinition = {
+  name: "MEMORY",
+  arity: -2,
+  flags: ["readonly", "no-touch"],
+  keys: { first: 2, last: 2, step: 1 },
+  summary:
+    "Returns the bytes that a key counts for `maxmemory`: its name, its value and 64 bytes. SAMPLES has no effect.",
+  syntax: "MEMORY USAGE key [SAMPLES count]",
+  examples: [
+    { run: "SET city Delft", reply: "OK" },
+    { run: "MEMORY USAGE city", reply: "(integer) 73" },
+  ],
+  ...withSubcommands("MEMORY", {
+    usage: {
+      arity: -3,
+      help: "MEMORY USAGE key [SAMPLES count]: the bytes of a key.",
+      run({ keys }, [key, ...options]) {
+        for (let at = 0; at < options.length; at += 2) {
+          const count = options[at + 1];
+          if (word(options[at]) !== "samples" || count === undefined || integerArgument(count) < 0) throw syntaxError();
+        }
+        const entry = keys.read(key!);
+        return entry === undefined ? NULL : integer(keyBytes(key!, entry));
+      },
+    },
   }),
 };

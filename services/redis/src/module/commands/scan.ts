@@ -1,16 +1,18 @@
 // SCAN, HSCAN, SSCAN and ZSCAN. A cursor is a position in the order of hashes. A step ends between two positions, never
 // inside one. Therefore a scan returns every entry that exists during the whole scan at least once, also if other
 // entries are added or removed.
+
 import {
   type Arguments,
   array,
   type ByteString,
   bulk,
+  type Collection,
   type CommandContext,
-  type CountedIndex,
   globOf,
   integerArgument,
   memberOf,
+  parseInt64,
   type Reply,
   readU48,
   syntaxError,
@@ -20,6 +22,8 @@ import {
   word,
 } from "@quorate/machine";
 import { errors } from "../errors.ts";
+import { smallEntries } from "./encodings.ts";
+import { hasExpired } from "./hash-fields.ts";
 
 /** The highest cursor position. */
 export const CURSOR_MAX: number = 2 ** 48 - 1;
@@ -29,12 +33,13 @@ interface ScanOptions {
   readonly matches: (text: string) => boolean;
   readonly count: number;
   readonly type: string | undefined;
+  readonly noValues: boolean;
 }
 
-/** Parses a cursor like `strtoul`. Values above `CURSOR_MAX` are past the end. */
+/** Parses a cursor like `strtoul`, except that Redis refuses plain negative numbers. Values above `CURSOR_MAX` are past the end. */
 export function parseCursor(arg: string): number {
-  const digits = untilZero(arg);
-  if (digits === "") return 0;
+  const digits = untilZero(arg).replace(/^[ \t-\r]+/, "");
+  if ((parseInt64(untilZero(arg)) ?? 0n) < 0n) throw errors.invalidCursor();
   const [, sign, number] = /^([+-]?)([0-9]+)$/.exec(digits) ?? [];
   const significant = number?.replace(/^0+(?=.)/, "");
   // Longer numbers do not fit into 64 bits.
@@ -43,22 +48,29 @@ export function parseCursor(arg: string): number {
   return Number(BigInt.asUintN(64, sign === "-" ? -value : value));
 }
 
-export function parseScanOptions({ state }: CommandContext, args: Arguments, withType = false): ScanOptions {
+/** `scanned` is the type of the key; undefined for SCAN. */
+export function parseScanOptions({ state }: CommandContext, args: Arguments, scanned?: string): ScanOptions {
   let matches = (_: string): boolean => true;
   let type: string | undefined;
   let count = 10;
-  for (let at = 0; at < args.length; at += 2) {
+  let noValues = false;
+  for (let at = 0; at < args.length; at++) {
     const option = word(args[at]);
-    const value = args[at + 1];
+    if (option === "novalues") {
+      if (scanned !== "hash") throw errors.noValuesOutsideHash();
+      noValues = true;
+      continue;
+    }
+    const value = args[++at];
     if (value === undefined) throw syntaxError();
     if (option === "count") {
       count = integerArgument(value);
       if (count < 1) throw syntaxError();
     } else if (option === "match") matches = globOf(value, state.budget);
-    else if (option === "type" && withType) type = value;
+    else if (option === "type" && scanned === undefined) type = value;
     else throw syntaxError();
   }
-  return { matches, count, type };
+  return { matches, count, type, noValues };
 }
 
 /** One step over a hash, a set or a sorted set. `print` returns the part of the reply for an entry. */
@@ -72,12 +84,13 @@ export function scanMembers(
   const collection = context.keys.readCollection(key!, type);
   // Redis does not parse the options if the key is missing.
   if (collection === undefined) return reply(0, []);
-  const { count, matches } = parseScanOptions(context, options);
-  const { entries, next } = step(collection.scores ?? collection.index, position, count);
+  const { count, matches, noValues } = parseScanOptions(context, options, type);
+  const { entries, next } = step(collection, position, count);
   const found: ByteString[] = [];
   for (const [treeKey, value] of entries) {
     const member = memberOf(treeKey);
-    if (matches(member)) found.push(...print(member, value));
+    if (!matches(member) || hasExpired(context, collection, treeKey)) continue;
+    found.push(...(noValues ? [member] : print(member, value)));
   }
   return reply(next, found);
 }
@@ -86,11 +99,17 @@ export function scanMembers(
  * The entries from a position on, and the position of the next ones. Entries with the same position are returned
  * together.
  */
-function step(index: CountedIndex, position: number, count: number): { entries: readonly TreeEntry[]; next: number } {
+function step(
+  collection: Collection,
+  position: number,
+  count: number,
+): { entries: readonly TreeEntry[]; next: number } {
   const entries: TreeEntry[] = [];
   if (position > CURSOR_MAX) return { entries, next: 0 };
-  // Redis also returns small hashes at once.
-  if (index.isUnsorted) return { entries: [...index.walk()].filter(([key]) => readU48(key, 0) >= position), next: 0 };
+  const index = collection.scores ?? collection.index;
+  // Redis also returns small collections at once.
+  const small = smallEntries(collection) ?? (index.isUnsorted ? [...index.walk()] : undefined);
+  if (small !== undefined) return { entries: small.filter(([key]) => readU48(key, 0) >= position), next: 0 };
   let last = -1;
   for (const entry of index.walk(index.rank(u48(position)))) {
     const at = readU48(entry[0], 0);

@@ -1,6 +1,7 @@
 // Set commands.
 //
 // Set operations work on the tree keys: a member has the same key in every set, so no member is hashed again.
+
 import {
   ALL_KEYS,
   type Arguments,
@@ -32,6 +33,7 @@ import {
   word,
 } from "@quorate/machine";
 import { errors } from "../errors.ts";
+import { inSetOrder } from "./encodings.ts";
 import { scanMembers } from "./scan.ts";
 
 /** The trees of sets; undefined for missing keys. */
@@ -54,8 +56,10 @@ function union(sets: Sets): Members {
   return merged(union(present.slice(0, half)), union(present.slice(half)));
 }
 
+/** In ascending order, also for a small set. */
 function* keysOf(set: CountedIndex): Generator<ByteString> {
-  for (const [member] of set.walk()) yield member;
+  if (set.isUnsorted) yield* Array.from(set.walk(), ([member]) => member).sort();
+  else for (const [member] of set.walk()) yield member;
 }
 
 /** Merges two ascending sequences and removes duplicates. */
@@ -74,7 +78,7 @@ function* merged(left: Members, right: Members): Generator<ByteString> {
 /** The members of the first set that are in no other set. */
 function* difference([first, ...others]: Sets): Generator<ByteString> {
   if (first === undefined) return;
-  for (const [member] of first.walk()) {
+  for (const member of keysOf(first)) {
     if (!others.some((other) => other?.has(member) === true)) yield member;
   }
 }
@@ -84,13 +88,13 @@ function* intersection(sets: Sets): Generator<ByteString> {
   const present = sets.filter((set) => set !== undefined);
   if (present.length < sets.length) return;
   const [smallest, ...others] = present.sort((left, right) => left.size - right.size);
-  for (const [member] of smallest!.walk()) {
+  for (const member of keysOf(smallest!)) {
     if (others.every((other) => other.has(member))) yield member;
   }
 }
 
 function membersReply(members: Members): Reply {
-  return { kind: "set", items: Array.from(members, (member) => bulk(memberOf(member))) };
+  return { kind: "set", items: inSetOrder([...members]).map((member) => bulk(memberOf(member))) };
 }
 
 /** Stores the members as a new set, or removes the key if there are none. Returns their number. */
@@ -261,7 +265,7 @@ export const setCommands: CommandFamily = {
         if (wanted >= index.size && count !== undefined) {
           for (const [member] of index.walk()) popped.push(member);
           index.removeRange(0, index.size);
-        } else if (isLargePart(wanted, index.size)) {
+        } else if (!index.isUnsorted && isLargePart(wanted, index.size)) {
           // Selection sampling: each member is removed with the probability `missing / left`.
           let [left, missing] = [index.size, wanted];
           const keep = ([member]: TreeEntry): boolean => {

@@ -1,4 +1,5 @@
 // SORT: the elements of a list, set or sorted set in another order, or values of keys that are named after them.
+
 import {
   type Arguments,
   array,
@@ -23,6 +24,7 @@ import {
   wrongType,
 } from "@quorate/machine";
 import { errors } from "../errors.ts";
+import { fieldValue } from "./hash-fields.ts";
 import { SortedSet } from "./sorted-set.ts";
 
 interface SortOptions {
@@ -62,7 +64,8 @@ function sortOptions(args: Arguments, canStore: boolean): SortOptions {
 }
 
 /** The value that a pattern names: `*` stands for the element, `->` precedes a hash field, `#` is the element itself. */
-function lookUp({ keys, config }: CommandContext, pattern: ByteString, element: ByteString): ByteString | undefined {
+function lookUp(context: CommandContext, pattern: ByteString, element: ByteString): ByteString | undefined {
+  const { keys, config } = context;
   if (pattern === "#") return element;
   const star = pattern.indexOf("*");
   if (star < 0) return undefined;
@@ -71,7 +74,7 @@ function lookUp({ keys, config }: CommandContext, pattern: ByteString, element: 
   const key = pattern.slice(0, star) + element + pattern.slice(star + 1, hasField ? arrow : undefined);
   const entry = key.length > config.keyBytesMax ? undefined : keys.read(key);
   if (entry?.type !== (hasField ? "hash" : "string")) return undefined;
-  return hasField ? keys.open(entry).index.get(memberKey(pattern.slice(arrow + 2))) : keys.bodyOf(entry);
+  return hasField ? fieldValue(context, keys.open(entry), memberKey(pattern.slice(arrow + 2))) : keys.bodyOf(entry);
 }
 
 /** The elements in the order of the collection, from `offset` on. Sets are in no useful order. */

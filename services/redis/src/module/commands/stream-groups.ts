@@ -236,6 +236,8 @@ class Claimer {
   readonly #name: ByteString;
   readonly #minIdle: number;
   readonly #options: ClaimOptions;
+  /** The group did not have the consumer. */
+  readonly isNew: boolean;
   #consumer: Consumer | undefined;
 
   constructor(context: CommandContext, open: OpenGroup, name: ByteString, minIdle: number, options: ClaimOptions) {
@@ -244,6 +246,8 @@ class Claimer {
     this.#name = name;
     this.#minIdle = minIdle;
     this.#options = options;
+    this.isNew = open.stream.consumer(open.group, name) === undefined;
+    if (this.isNew) open.stream.createConsumer(open.group, name, context.start);
   }
 
   claim(id: StreamId, before: Pending | undefined): void {
@@ -257,10 +261,14 @@ class Claimer {
     }
     if (before === undefined && !force) return;
     if (before !== undefined && this.#minIdle > 0 && this.#context.time - before.deliveredAt < this.#minIdle) return;
-    this.#consumer ??= stream.seeConsumer(group, this.#name, this.#context.start);
+    this.#consumer ??= stream.seeConsumer(group, this.#name, this.#context.start, true);
     const counted = deliveries ?? (before?.deliveries ?? 1) + (justId ? 0 : 1);
     stream.savePending(group, { id, consumer: this.#consumer.number, deliveredAt, deliveries: counted }, before);
     this.claimed.push(id);
+  }
+
+  get hasChanges(): boolean {
+    return this.isNew || this.claimed.length + this.deleted.length > 0;
   }
 
   reply(): Reply {
@@ -288,12 +296,11 @@ function claim(context: CommandContext, [key, groupName, name, idleWord, ...args
     ids.push(id);
   }
   const options = claimOptions(context, args.slice(ids.length));
-  const event = stream.consumer(group, name!) === undefined ? CONSUMER_CREATED : "xclaim";
   const claimer = new Claimer(context, open, name!, minIdle, options);
   for (const id of ids) claimer.claim(id, stream.pending(group, id));
   const moves = options.lastId > group.lastId;
   if (moves) stream.saveGroup({ ...group, lastId: options.lastId });
-  if (moves || claimer.claimed.length + claimer.deleted.length > 0) stream.save(context, key!, event);
+  if (moves || claimer.hasChanges) stream.save(context, key!, claimer.isNew ? CONSUMER_CREATED : "xclaim");
   return claimer.reply();
 }
 
@@ -324,7 +331,7 @@ function autoClaim(context: CommandContext, [key, groupName, name, idleWord, fro
     claimer.claim(pending.id, pending);
     pending = pending.id === HIGHEST_ID ? undefined : stream.nextPending(group, nextId(pending.id)!);
   }
-  if (claimer.claimed.length + claimer.deleted.length > 0) stream.save(context, key!, "xautoclaim");
+  if (claimer.hasChanges) stream.save(context, key!, claimer.isNew ? CONSUMER_CREATED : "xautoclaim");
   return array([
     bulk(formatId(pending?.id ?? LOWEST_ID)),
     claimer.reply(),

@@ -32,7 +32,8 @@ function openStream(context: CommandContext, key: ByteString): Stream {
 
 /** The number of entries that the group has not received, or undefined if entries in between were deleted. */
 function lagOf(stream: Stream, { lastId, entriesRead }: Group): number | undefined {
-  if (stream.entriesAdded === 0) return 0;
+  if (stream.length === 0) return 0;
+  if (lastId < stream.firstId && stream.maxDeletedId < stream.firstId) return stream.length;
   const read = entriesRead === undefined || stream.hasGap(lastId) ? stream.entriesUpTo(lastId) : entriesRead;
   return read === undefined ? undefined : stream.entriesAdded - read;
 }
@@ -100,6 +101,7 @@ function fullGroup({ aheadMs }: CommandContext, stream: Stream, group: Group, co
         record({
           name: bulk(consumer.name),
           "seen-time": integer(consumer.seenAt - aheadMs),
+          "active-time": integer(consumer.activeAt === 0 ? -1 : consumer.activeAt - aheadMs),
           "pel-count": integer(stream.pendingCount(group, consumer)),
           pending: pending(consumer),
         }),
@@ -134,6 +136,7 @@ function consumersReply(context: CommandContext, [key, name]: Arguments): Reply 
         name: bulk(consumer.name),
         pending: integer(stream.pendingCount(group, consumer)),
         idle: integer(Math.max(0, context.now - consumer.seenAt)),
+        inactive: integer(consumer.activeAt === 0 ? -1 : Math.max(0, context.now - consumer.activeAt)),
       }),
     ),
   );

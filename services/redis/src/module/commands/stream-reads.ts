@@ -28,7 +28,7 @@ import {
   type Stream,
   takeEntries,
 } from "./stream.ts";
-import { HIGHEST_ID, LOWEST_ID, nextId, parseId, type StreamId } from "./stream-id.ts";
+import { HIGHEST_ID, LOWEST_ID, nextId, parseId, previousId, type StreamId } from "./stream-id.ts";
 
 type Name = "XREAD" | "XREADGROUP";
 
@@ -55,7 +55,7 @@ function readOptions(name: Name, args: Arguments): ReadOptions {
     if (option === "block" && left >= 1) block = timeout(args[++at]!);
     else if (option === "count" && left >= 1) count = Math.max(0, integerArgument(args[++at]!));
     else if (option === "streams" && left >= 1) {
-      if (left % 2 !== 0) throw errors.unbalancedStreams();
+      if (left % 2 !== 0) throw errors.unbalancedStreams(name.toLowerCase(), name === "XREAD" ? "$" : ">");
       if (name === "XREADGROUP" && group === undefined) throw errors.groupOptionMissing();
       const ids = at + 1 + left / 2;
       return { keys: args.slice(at + 1, ids), ids: args.slice(ids), count, block, group, noAck };
@@ -115,6 +115,7 @@ function readNew(context: CommandContext, args: Arguments): Reply {
     const stream = readStream(context, key);
     const id = ids[at]!;
     if (id === ">") throw errors.newIdNeedsGroup();
+    if (id === "+") return { key, stream, after: previousId(stream?.lastEntryId ?? LOWEST_ID) ?? LOWEST_ID };
     return { key, stream, after: id === "$" ? (stream?.lastId ?? LOWEST_ID) : parseId(id) };
   });
   const found = sources.flatMap(({ key, stream, after }) => {
@@ -127,10 +128,10 @@ function readNew(context: CommandContext, args: Arguments): Reply {
 
 /** The entries that no consumer of the group has received. They become pending entries of this consumer. */
 function deliver(context: CommandContext, stream: Stream, group: Group, options: ReadOptions): readonly Entry[] {
-  const consumer = stream.seeConsumer(group, options.group!.consumer, context.start);
+  const consumer = stream.seeConsumer(group, options.group!.consumer, context.start, !options.noAck);
   const entries = takeEntries(context, stream.range(nextId(group.lastId)!, HIGHEST_ID), options.count);
   for (const { id } of entries) {
-    const isCounted = group.entriesRead !== undefined && !stream.hasGap(id);
+    const isCounted = group.entriesRead !== undefined && group.lastId >= stream.firstId && !stream.hasGap(group.lastId);
     group.entriesRead = isCounted ? group.entriesRead! + 1 : stream.entriesUpTo(id);
     group.lastId = id;
     const pending = { id, consumer: consumer.number, deliveredAt: context.start, deliveries: 1 };
@@ -170,15 +171,22 @@ function readAsGroup(context: CommandContext, args: Arguments): Reply {
   const after = options.keys.map((key, at) => {
     open(key);
     const id = options.ids[at]!;
-    if (id === "$") throw errors.lastIdInGroup();
+    if (id === "$" || id === "+") throw errors.lastIdInGroup(id);
     return id === ">" ? HIGHEST_ID : parseId(id);
   });
   const found = options.keys.flatMap((key, at) => {
     // A key can occur twice, so each stream is opened after the previous one was saved.
     const { stream, group } = open(key);
     const isNew = after[at] === HIGHEST_ID;
-    if (isNew && stream.lastEntryId <= group.lastId) return [];
-    const event = stream.consumer(group, options.group!.consumer) === undefined ? CONSUMER_CREATED : "xreadgroup";
+    const { consumer } = options.group!;
+    const event = stream.consumer(group, consumer) === undefined ? CONSUMER_CREATED : "xreadgroup";
+    if (isNew && stream.lastEntryId <= group.lastId) {
+      // A known consumer is not updated: the change would wake the clients that wait, and their next read would do the same.
+      if (event !== CONSUMER_CREATED) return [];
+      stream.createConsumer(group, consumer, context.start);
+      stream.save(context, key, event);
+      return [];
+    }
     const entries = isNew
       ? deliver(context, stream, group, options)
       : deliverAgain(context, stream, group, options, after[at]!);
@@ -195,12 +203,16 @@ export const readCommands: readonly CommandDefinition[] = [
     flags: ["readonly"],
     keys: STREAM_KEYS,
     summary:
-      "Returns the entries of several streams after an ID each; null if there are none. `$` is the last ID of a stream.",
+      "Returns the entries of several streams after an ID each; null if there are none. `$` is the last ID of a stream; `+` returns its last entry.",
     syntax: "XREAD [COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]",
     examples: [
       { run: "XADD trips 5-1 to Utrecht", reply: '"5-1"' },
       {
         run: "XREAD COUNT 10 STREAMS trips 0",
+        reply: '1) 1) "trips"\n   2) 1) 1) "5-1"\n         2) 1) "to"\n            2) "Utrecht"',
+      },
+      {
+        run: "XREAD STREAMS trips +",
         reply: '1) 1) "trips"\n   2) 1) 1) "5-1"\n         2) 1) "to"\n            2) "Utrecht"',
       },
       { run: "XREAD STREAMS trips 5-1", reply: "(nil)" },

@@ -56,6 +56,8 @@ export interface Consumer {
   readonly name: ByteString;
   readonly number: number;
   readonly seenAt: Millis;
+  /** When the consumer last received or claimed an entry; 0: never. */
+  readonly activeAt: Millis;
 }
 
 /** An entry that was delivered and not acknowledged. */
@@ -176,14 +178,16 @@ export class Stream {
   /** Whether an entry at or after `start` was deleted, so that counting the entries after it is not exact. */
   hasGap(start: StreamId): boolean {
     const { maxDeletedId } = this;
-    return this.length > 0 && maxDeletedId !== LOWEST_ID && this.firstId <= maxDeletedId && start <= maxDeletedId;
+    return this.length > 0 && maxDeletedId !== LOWEST_ID && start <= maxDeletedId;
   }
 
   /** The number of entries up to this ID that were ever added, or undefined if it cannot be derived. */
   entriesUpTo(id: StreamId): number | undefined {
     const { entriesAdded, length, lastId, maxDeletedId, firstId } = this;
     if (entriesAdded === 0) return 0;
-    if (id === lastId || (length === 0 && id < lastId)) return entriesAdded;
+    if (length === 0 && id <= lastId) return entriesAdded;
+    if (id !== LOWEST_ID && id < maxDeletedId) return undefined;
+    if (id === lastId) return entriesAdded;
     if (id > lastId || (maxDeletedId !== LOWEST_ID && maxDeletedId >= firstId) || id > firstId) return undefined;
     return entriesAdded - length + (id === firstId ? 1 : 0);
   }
@@ -218,7 +222,7 @@ export class Stream {
 
   consumerOf(group: Group, number: number): Consumer {
     const record = new Unpacker(this.#state.get(`${membersOf(group)}n${u48(number)}`)!);
-    return { number, seenAt: record.u48(), name: record.rest() };
+    return { number, seenAt: record.u48(), activeAt: record.u48(), name: record.rest() };
   }
 
   /** The consumers of a group, sorted by name. */
@@ -231,23 +235,23 @@ export class Stream {
     return this.#countPrefix(`${membersOf(group)}c`);
   }
 
-  /** Updates when a consumer was last seen, or creates it. */
-  seeConsumer(group: Group, name: ByteString, seenAt: Millis): Consumer {
+  /** Updates when a consumer was last seen, or creates it. `isActive`: it gets entries now. */
+  seeConsumer(group: Group, name: ByteString, seenAt: Millis, isActive = false): Consumer {
     const known = this.consumer(group, name);
-    if (known === undefined) return this.createConsumer(group, name, seenAt);
-    this.#saveConsumer(group, { ...known, seenAt });
+    if (known === undefined) return this.createConsumer(group, name, seenAt, isActive ? seenAt : 0);
+    this.#saveConsumer(group, { ...known, seenAt, activeAt: isActive ? seenAt : known.activeAt });
     return known;
   }
 
-  createConsumer(group: Group, name: ByteString, seenAt: Millis): Consumer {
-    const consumer = { name, number: this.#nextNumber++, seenAt };
+  createConsumer(group: Group, name: ByteString, seenAt: Millis, activeAt: Millis = 0): Consumer {
+    const consumer = { name, number: this.#nextNumber++, seenAt, activeAt };
     this.#state.put(`${membersOf(group)}c${name}`, u48(consumer.number));
     this.#saveConsumer(group, consumer);
     return consumer;
   }
 
-  #saveConsumer(group: Group, { name, number, seenAt }: Consumer): void {
-    this.#state.put(`${membersOf(group)}n${u48(number)}`, u48(seenAt) + name);
+  #saveConsumer(group: Group, { name, number, seenAt, activeAt }: Consumer): void {
+    this.#state.put(`${membersOf(group)}n${u48(number)}`, u48(seenAt) + u48(activeAt) + name);
   }
 
   /** Removes a consumer with its pending entries. */

@@ -252,6 +252,7 @@ export const streamCommands: CommandFamily = {
         const { added, deleted } = setIdOptions(options, id);
         const stream = readStream(context, key!);
         if (stream === undefined) throw errors.noSuchKey();
+        if (id < stream.maxDeletedId) throw errors.setIdBelowCurrentDeleted();
         if (stream.length > 0 && id < stream.lastEntryId) throw errors.setIdBelowTop();
         if (stream.length > 0 && added !== undefined && added < stream.length) throw errors.entriesAddedBelowLength();
         stream.lastId = id;

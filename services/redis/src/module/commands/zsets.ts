@@ -24,6 +24,7 @@ import {
   repeatedChoices,
   syntaxError,
   word,
+  wrongArity,
 } from "@quorate/machine";
 import { errors } from "../errors.ts";
 import { scanMembers } from "./scan.ts";
@@ -227,38 +228,32 @@ export const sortedSetCommands: CommandFamily = {
     },
     {
       name: "ZRANK",
-      arity: 3,
+      arity: -3,
       flags: ["readonly", "fast"],
       keys: FIRST_KEY,
       summary: "Returns the rank of a member in ascending order of scores. The lowest score has rank 0.",
-      syntax: "ZRANK key member",
+      syntax: "ZRANK key member [WITHSCORE]",
       examples: [
         { run: "ZADD board 10 ann 20 bob 30 cas", reply: "(integer) 3" },
         { run: "ZRANK board cas", reply: "(integer) 2" },
+        { run: "ZRANK board cas WITHSCORE", reply: '1) (integer) 2\n2) "30"' },
         { run: "ZRANK board zoe", reply: "(nil)" },
       ],
-      run(context, [key, member]) {
-        const rank = readSortedSet(context, key!)?.rank(member!);
-        return rank === undefined ? NULL : integer(rank);
-      },
+      run: (context, args) => rankReply(context, "ZRANK", args),
     },
     {
       name: "ZREVRANK",
-      arity: 3,
+      arity: -3,
       flags: ["readonly", "fast"],
       keys: FIRST_KEY,
       summary: "Returns the rank of a member in descending order of scores. The highest score has rank 0.",
-      syntax: "ZREVRANK key member",
+      syntax: "ZREVRANK key member [WITHSCORE]",
       examples: [
         { run: "ZADD board 10 ann 20 bob 30 cas", reply: "(integer) 3" },
         { run: "ZREVRANK board cas", reply: "(integer) 0" },
         { run: "ZREVRANK board zoe", reply: "(nil)" },
       ],
-      run(context, [key, member]) {
-        const set = readSortedSet(context, key!);
-        const rank = set?.rank(member!);
-        return set === undefined || rank === undefined ? NULL : integer(set.size - 1 - rank);
-      },
+      run: (context, args) => rankReply(context, "ZREVRANK", args),
     },
     {
       name: "ZREM",
@@ -372,7 +367,7 @@ export const sortedSetCommands: CommandFamily = {
         { run: "ZSCAN board 0 MATCH a*", reply: '1) "0"\n2) 1) "ann"\n   2) "10"' },
       ],
       run: (context, args) =>
-        scanMembers(context, args, "zset", (member, packed) => [member, scanText(readScore(packed))]),
+        scanMembers(context, args, "zset", (member, packed) => [member, formatDouble(readScore(packed))]),
     },
     ...zsetRanges,
     ...zsetAlgebra,
@@ -388,7 +383,16 @@ function choose(context: CommandContext, set: SortedSet, count: number): readonl
   });
 }
 
-/** In ZSCAN, Redis prints integer scores with all digits while the sorted set is small. */
-function scanText(score: number): string {
-  return Number.isInteger(score) && Math.abs(score) <= 2 ** 62 ? String(BigInt(score)) : formatDouble(score);
+function rankReply(
+  context: CommandContext,
+  name: "ZRANK" | "ZREVRANK",
+  [key, member, option, ...rest]: Arguments,
+): Reply {
+  if (rest.length > 0) throw wrongArity(name);
+  if (option !== undefined && word(option) !== "withscore") throw syntaxError();
+  const set = readSortedSet(context, key!);
+  const rank = set?.rank(member!);
+  if (set === undefined || rank === undefined) return option === undefined ? NULL : NULL_ARRAY;
+  const reply = integer(name === "ZRANK" ? rank : set.size - 1 - rank);
+  return option === undefined ? reply : array([reply, double(set.at(rank).score)]);
 }

@@ -3,14 +3,15 @@ import type { ByteString } from "@quorate/machine";
 import { errors } from "../errors.ts";
 import { crc64 } from "./crc64.ts";
 
-/** The version of Redis's file format. Higher versions are refused. */
-const VERSION = 10;
+/** Versions of Redis's file format. Redis refuses a dump with a higher version than its own. */
+const VERSION_7_0 = 10;
+export const VERSION_7_4 = 12;
 const VERSION_BYTES = 2;
 const CHECKSUM_BYTES = 8;
 
 /** Adds the version, little-endian, and a checksum. */
-export function sealed(value: ByteString): ByteString {
-  const content = `${value}${String.fromCharCode(VERSION, 0)}`;
+export function sealed(value: ByteString, version: number = VERSION_7_0): ByteString {
+  const content = `${value}${String.fromCharCode(version, 0)}`;
   return content + crc64(content);
 }
 
@@ -18,6 +19,6 @@ export function sealed(value: ByteString): ByteString {
 export function unsealed(dump: ByteString): ByteString {
   const end = dump.length - CHECKSUM_BYTES;
   const version = dump.charCodeAt(end - 2) + 256 * dump.charCodeAt(end - 1);
-  if (!(version <= VERSION) || crc64(dump.slice(0, end)) !== dump.slice(end)) throw errors.dumpChecksum();
+  if (!(version <= VERSION_7_4) || crc64(dump.slice(0, end)) !== dump.slice(end)) throw errors.dumpChecksum();
   return dump.slice(0, end - VERSION_BYTES);
 }

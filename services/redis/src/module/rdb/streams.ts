@@ -82,8 +82,10 @@ function groupDump(stream: Stream, group: Group): ByteString {
   ].join("");
 }
 
-/** Before Redis 7.0 (`isOld`), streams did not count the entries that were ever added. */
-export function readStreamDump({ keys, state }: CommandContext, reader: DumpReader, isOld: boolean): Collection {
+/** Form 2 (Redis 7.0) added the count of all entries ever added. Form 3 (7.2) added when each consumer last received entries. */
+type Form = 1 | 2 | 3;
+
+export function readStreamDump({ keys, state }: CommandContext, reader: DumpReader, form: Form): Collection {
   const collection = keys.newCollection("stream");
   const stream = new Stream(collection, state.budget);
   for (let left = reader.length(); left > 0; left--) {
@@ -97,12 +99,12 @@ export function readStreamDump({ keys, state }: CommandContext, reader: DumpRead
   if (reader.length() !== stream.length) throw errors.badFormat();
   stream.lastId = readId(reader);
   if (stream.lastId < stream.lastEntryId) throw errors.badFormat();
-  if (!isOld) {
+  if (form > 1) {
     readId(reader);
     stream.maxDeletedId = readId(reader);
     stream.entriesAdded = safeLength(reader);
   }
-  for (let left = reader.length(); left > 0; left--) readGroup(reader, stream, isOld);
+  for (let left = reader.length(); left > 0; left--) readGroup(reader, stream, form);
   stream.pack();
   return collection;
 }
@@ -150,10 +152,16 @@ function readTime(reader: DumpReader): number {
   return time;
 }
 
-function readGroup(reader: DumpReader, stream: Stream, isOld: boolean): void {
+/** Redis writes -1 for a consumer that never received an entry. */
+function readActiveTime(reader: DumpReader): number {
+  const time = reader.unsigned(8);
+  return time >= 2 ** 48 ? 0 : time;
+}
+
+function readGroup(reader: DumpReader, stream: Stream, form: Form): void {
   const name = reader.string();
   const lastId = readId(reader);
-  const read = isOld ? undefined : reader.u64();
+  const read = form === 1 ? undefined : reader.u64();
   const entriesRead = read === undefined ? stream.entriesUpTo(lastId) : read === UNKNOWN ? undefined : numberOf(read);
   if (stream.group(name) !== undefined) throw errors.badFormat();
   stream.createGroup(name, lastId, entriesRead);
@@ -167,7 +175,9 @@ function readGroup(reader: DumpReader, stream: Stream, isOld: boolean): void {
   for (let left = reader.length(); left > 0; left--) {
     const consumerName = reader.string();
     if (stream.consumer(group, consumerName) !== undefined) throw errors.badFormat();
-    const consumer = stream.createConsumer(group, consumerName, readTime(reader)).number;
+    const seenAt = readTime(reader);
+    const activeAt = form === 3 ? readActiveTime(reader) : seenAt;
+    const consumer = stream.createConsumer(group, consumerName, seenAt, activeAt).number;
     for (let owned = reader.length(); owned > 0; owned--) {
       const id = reader.take(ID_BYTES);
       const pending = waiting.get(id);

@@ -1,5 +1,6 @@
 // The values of keys as Redis's dumps contain them. Values are written in Redis's general form of their type, and read in
-// all forms of Redis 5.0 to 7.0.
+// all forms of Redis 5.0 to 7.4.
+
 import {
   ByteSet,
   type ByteString,
@@ -16,7 +17,9 @@ import { compareScored, type ScoredMember, SortedSet } from "../commands/sorted-
 import { Stream } from "../commands/stream.ts";
 import { errors } from "../errors.ts";
 import { readIntegerSet, readListpack, readZiplist } from "./compact.ts";
+import { expiringFields, readFieldList, readFieldTable } from "./hashes.ts";
 import { DumpReader } from "./reader.ts";
+import { VERSION_7_4 } from "./seal.ts";
 import { readStreamDump, writeStreamDump } from "./streams.ts";
 import { dumpLength, dumpString } from "./writer.ts";
 
@@ -37,7 +40,15 @@ const TYPE = {
   zsetListpack: 17,
   listQuicklist2: 18,
   streamListpacks2: 19,
+  setListpack: 20,
+  streamListpacks3: 21,
+  hashMetadata: 24,
+  hashListpackEx: 25,
 } as const;
+
+/** The version of the format that a written value needs; undefined: that of Redis 7.0. */
+export const versionOf = (value: ByteString): number | undefined =>
+  value.charCodeAt(0) === TYPE.hashMetadata ? VERSION_7_4 : undefined;
 
 export function writeValue(context: CommandContext, entry: KeyEntry): ByteString {
   const { keys, config } = context;
@@ -45,8 +56,8 @@ export function writeValue(context: CommandContext, entry: KeyEntry): ByteString
   if (entry.trees === undefined) throw wrongType();
   const collection = keys.open(entry);
   const { index } = collection;
-  const all = (type: number, parts: Iterable<ByteString>): ByteString => {
-    let text = String.fromCharCode(type) + dumpLength(index.size);
+  const all = (type: number, parts: Iterable<ByteString>, head = dumpLength(index.size)): ByteString => {
+    let text = String.fromCharCode(type) + head;
     for (const part of parts) {
       text += part;
       if (text.length > config.replyBytesMax) throw wouldExceed(config.replyBytesMax);
@@ -69,6 +80,7 @@ export function writeValue(context: CommandContext, entry: KeyEntry): ByteString
         mapped((key) => dumpString(memberOf(key))),
       );
     case "hash":
+      if ((collection.expiries?.size ?? 0) > 0) return all(TYPE.hashMetadata, expiringFields(context, collection), "");
       return all(
         TYPE.hash,
         mapped((key, value) => dumpString(memberOf(key)) + dumpString(value)),
@@ -124,6 +136,12 @@ function readTyped(context: CommandContext, reader: DumpReader, type: number): B
       return newSet(context, strings(1));
     case TYPE.setIntset:
       return newSet(context, readIntegerSet(reader));
+    case TYPE.setListpack:
+      return newSet(context, readListpack(reader));
+    case TYPE.hashMetadata:
+      return readFieldTable(context, reader);
+    case TYPE.hashListpackEx:
+      return readFieldList(context, reader);
     case TYPE.hash:
       return newHash(context, strings(2));
     case TYPE.hashZiplist:
@@ -137,8 +155,11 @@ function readTyped(context: CommandContext, reader: DumpReader, type: number): B
     case TYPE.zsetListpack:
       return newSortedSet(context, textScores(readListpack(reader)));
     case TYPE.streamListpacks:
+      return readStreamDump(context, reader, 1);
     case TYPE.streamListpacks2:
-      return readStreamDump(context, reader, type === TYPE.streamListpacks);
+      return readStreamDump(context, reader, 2);
+    case TYPE.streamListpacks3:
+      return readStreamDump(context, reader, 3);
     default:
       throw errors.badFormat();
   }

@@ -1,4 +1,5 @@
 // The table `redis` of scripts. Its functions act for the script that runs now; scripts do not run inside each other.
+
 import {
   FRACTION_STEPS,
   type LuaEngine,
@@ -22,6 +23,7 @@ import {
   sha1,
 } from "@quorate/machine";
 import { errors } from "../errors.ts";
+import { REDIS_VERSION, REDIS_VERSION_NUM } from "../version.ts";
 import { type Protocol, toLua } from "./convert.ts";
 
 export interface RunningScript {
@@ -44,14 +46,14 @@ const REPLY_TABLE_BYTES = 256;
 
 const LOG_LEVELS = { LOG_DEBUG: 0, LOG_VERBOSE: 1, LOG_NOTICE: 2, LOG_WARNING: 3 };
 const REPLICATION = { REPL_NONE: 0, REPL_AOF: 1, REPL_SLAVE: 2, REPL_REPLICA: 2, REPL_ALL: 3 };
-const VERSION = { REDIS_VERSION: "7.0.15", REDIS_VERSION_NUM: 0x07000f };
+const VERSION = { REDIS_VERSION, REDIS_VERSION_NUM };
 
 const isForbidden = (flag: CommandFlag): boolean =>
   flag === "connection" || flag === "no-multi" || flag === "no-script";
 
 /** Redis has commands that scripts cannot call, and that are not commands of the state. */
 const OF_SERVER: ReadonlySet<string> = new Set(
-  "acl asking auth bgrewriteaof bgsave client cluster config debug failover hello latency memory module monitor psubscribe psync punsubscribe quit readonly readwrite replconf replicaof reset role save shutdown slaveof slowlog ssubscribe subscribe sunsubscribe swapdb sync unsubscribe wait".split(
+  "acl asking auth bgrewriteaof bgsave client cluster config debug failover hello latency module monitor psubscribe psync punsubscribe quit readonly readwrite replconf replicaof reset role save shutdown slaveof slowlog ssubscribe subscribe sunsubscribe swapdb sync unsubscribe wait".split(
     " ",
   ),
 );
@@ -155,8 +157,6 @@ function run({ context, isReadonly }: RunningScript, words: readonly ByteString[
   if (!arityFits(command, words.length)) return errors.arityInScript.reply();
   if (command.flags.some(isForbidden)) return kernelErrors.notFromScript.reply();
   if (isReadonly && !command.flags.includes("readonly")) return errors.writeInReadonlyScript.reply();
-  if (command.blocks !== undefined && command.name.startsWith("XREAD") && command.blocks(words.slice(1)) !== undefined)
-    return errors.blockInScript.reply(command.name.toLowerCase());
   context.reportScriptCall(words);
   return context.call(words, command);
 }

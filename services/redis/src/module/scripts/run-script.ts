@@ -133,10 +133,11 @@ export function runFunction(context: CommandContext, library: ByteString, call: 
     script.main();
     registration.isOver = true;
     engine.setGlobal("redis", redis);
+    engine.setGlobal("server", redis);
     const { callback } = registration.functions.get(nameOf(call.name))!;
     return callback(listOf(call.keys), listOf(call.args)) as LuaValue;
   };
-  return run(context, { ...script, main: begin }, call, { redis: registration.library });
+  return run(context, { ...script, main: begin }, call, { redis: registration.library, server: registration.library });
 }
 
 /** Redis finds functions by their names in any case. */
@@ -158,7 +159,12 @@ export function functionsOf(context: CommandContext, library: ByteString, isNew 
   }
   const run = (): void => {
     try {
-      engine.run(script, { limits: limitsOf(context), seed: () => 0, globals: { redis }, isBare: isNew });
+      engine.run(script, {
+        limits: limitsOf(context),
+        seed: () => 0,
+        globals: { redis, server: redis },
+        isBare: isNew,
+      });
     } catch (error) {
       if (!(error instanceof LuaError)) throw error;
       const text = textOf(error.value);

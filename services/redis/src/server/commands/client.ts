@@ -43,17 +43,18 @@ function typeOf(word: ByteString): string {
   throw new CommandError(`ERR Unknown client type '${word.slice(0, 128)}'`);
 }
 
-function idOf(word: ByteString, refusal: string): number {
-  const id = wholeNumber(word) ?? 0;
-  if (id === 0) throw new CommandError(refusal);
-  return id;
+function positiveNumber(word: ByteString, refusal: string): number {
+  const number = wholeNumber(word) ?? 0;
+  if (number === 0) throw new CommandError(refusal);
+  return number;
 }
 
 async function list(call: CommandCall, [option, ...values]: readonly ByteString[]): Promise<Reply> {
   const filter: ClientFilter = {};
   const word = option?.toLowerCase();
   if (word === "type" && values.length === 1) filter.type = typeOf(values[0]!);
-  else if (word === "id" && values.length > 0) filter.ids = values.map((id) => idOf(id, "ERR Invalid client ID"));
+  else if (word === "id" && values.length > 0)
+    filter.ids = values.map((id) => positiveNumber(id, "ERR Invalid client ID"));
   else if (option !== undefined) return SYNTAX_ERROR;
   const { lines } = await call.server.cluster.run("list", filter, call);
   return { kind: "verbatim", format: "txt", text: lines };
@@ -69,10 +70,11 @@ function killFilterOf({ client, server }: CommandCall, args: readonly ByteString
   if (args.length % 2 === 1) throw new CommandError("ERR syntax error");
   for (let at = 0; at < args.length; at += 2) {
     const [option, value] = [args[at]!.toLowerCase(), args[at + 1]!];
-    if (option === "id") filter.ids = [idOf(value, "ERR client-id should be greater than 0")];
+    if (option === "id") filter.ids = [positiveNumber(value, "ERR client-id should be greater than 0")];
     else if (option === "addr") filter.address = addressOf(value);
     else if (option === "laddr") filter.localAddress = addressOf(value);
     else if (option === "type") filter.type = typeOf(value);
+    else if (option === "maxage") filter.age = positiveNumber(value, "ERR maxage should be greater than 0");
     else if (option === "user") {
       if (!isUser(server, value)) throw new CommandError(`ERR No such user '${value.slice(0, 128)}'`);
       filter.user = value;
@@ -166,7 +168,7 @@ const SUBCOMMANDS: ReadonlyMap<string, readonly [words: number, run: Subcommand]
           "ID | INFO": "Describe this connection.",
           "LIST [TYPE <type> | ID <id> ...]": "List the connections to all replicas.",
           "KILL <address> | KILL <option> <value> ...":
-            "Close connections to any replica, selected by ID, ADDR, LADDR, TYPE and USER; SKIPME.",
+            "Close connections to any replica, selected by ID, ADDR, LADDR, TYPE, USER and MAXAGE; SKIPME.",
           "UNBLOCK <id> [TIMEOUT|ERROR]": "End the wait of a connection for a key.",
           "REPLY (ON|OFF|SKIP)": "Control whether commands of this connection are answered.",
           "TRACKING (ON|OFF) [REDIRECT <id>] [BCAST] [PREFIX <prefix> ...] [OPTIN] [OPTOUT] [NOLOOP]":

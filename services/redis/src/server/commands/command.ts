@@ -236,7 +236,7 @@ export const command: ServerCommand = {
         return list(server, args);
       case "getkeys":
       case "getkeysandflags":
-        return args.length < 2 ? misfit() : getKeys(call, args, word!.toLowerCase() === "getkeysandflags");
+        return args.length < 1 ? misfit() : getKeys(call, args, word!.toLowerCase() === "getkeysandflags");
       case "help":
         return help("COMMAND", {
           "(no subcommand)": "Return INFO of all commands.",

@@ -1,6 +1,7 @@
 // Commands about the connection: PING, AUTH, HELLO, QUIT, RESET, WAIT, READ.MODE and others.
 
 import { type ByteString, CommandError, DATABASES, type Reply, textOf } from "@quorate/machine";
+import { REDIS_VERSION } from "../../module/version.ts";
 import {
   array,
   bulk,
@@ -18,7 +19,6 @@ import {
 import type { ClientView, CommandCall, ServerCommand, ServerView } from "../server-command.ts";
 import { DEFAULT_USER } from "./acl.ts";
 import { nameRefusal } from "./client.ts";
-import { REDIS_VERSION } from "./info.ts";
 
 const ping: ServerCommand = {
   name: "PING",

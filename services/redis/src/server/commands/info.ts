@@ -1,12 +1,11 @@
 // INFO: the sections and fields of Redis, and a section `quorate`. Fields of features that Quorate does not have contain what
 // an ordinary Redis server reports, because some programs refuse to work without them.
+
 import { bytesOf, DATABASES, locatedWords, utf8 } from "@quorate/machine";
 import type { RunningReplica } from "@quorate/server";
+import { REDIS_VERSION } from "../../module/version.ts";
 import { readLimit } from "../memory-limit.ts";
 import type { CommandCall, ServerCommand, ServerView } from "../server-command.ts";
-
-/** The Redis version whose protocol and commands the server supports. */
-export const REDIS_VERSION = "7.0.15";
 
 type Fields = Readonly<Record<string, string | number>>;
 type Section = (server: ServerView, call: CommandCall) => Fields;

@@ -1,5 +1,5 @@
 // Commands about the server: CONFIG, SAVE, ROLE, SLOWLOG, LATENCY, MEMORY, CLUSTER, and those that are not supported.
-import { type ByteString, bytesOf, CommandError, locatedWords, type Reply } from "@quorate/machine";
+import type { ByteString, Reply } from "@quorate/machine";
 import { readLimit, setLimit } from "../memory-limit.ts";
 import {
   array,
@@ -10,9 +10,7 @@ import {
   help,
   integer,
   map,
-  NULL,
   OK,
-  SYNTAX_ERROR,
   simple,
   text,
   unknownSubcommand,
@@ -170,49 +168,6 @@ const latency: ServerCommand = {
   },
 };
 
-const SAMPLE_SIZE = 8;
-/** Approximate bytes of a key and of an element, without their content. */
-const KEY_OVERHEAD = 96;
-const ELEMENT_OVERHEAD = 64;
-
-/** By type: the commands that count the elements and return a sample of them. "" stands for the key. */
-const MEMORY_SAMPLES: Readonly<Record<string, { readonly count: string; readonly sample: readonly string[] }>> = {
-  list: { count: "LLEN", sample: ["LRANGE", "", "0", String(SAMPLE_SIZE - 1)] },
-  hash: { count: "HLEN", sample: ["HRANDFIELD", "", String(SAMPLE_SIZE), "WITHVALUES"] },
-  set: { count: "SCARD", sample: ["SRANDMEMBER", "", String(SAMPLE_SIZE)] },
-  zset: { count: "ZCARD", sample: ["ZRANGE", "", "0", String(SAMPLE_SIZE - 1)] },
-  stream: { count: "XLEN", sample: ["XRANGE", "", "-", "+", "COUNT", String(SAMPLE_SIZE)] },
-};
-
-/** Estimates the size of a key from the number of its elements and a sample of them. */
-function memoryUsage({ client, server }: CommandCall, key: ByteString): Reply {
-  const { database } = client.connection;
-  const query = (...words: readonly string[]): Reply => {
-    const outcome = server.replica.readStale(locatedWords(database, words).map(bytesOf));
-    if (outcome.kind !== "reply")
-      throw new CommandError("NOQUORUM this replica cannot read its state; use another one");
-    return outcome.reply;
-  };
-  const number = (reply: Reply): number => (reply.kind === "integer" ? Number(reply.value) : 0);
-  const typeReply = query("TYPE", key);
-  const type = typeReply.kind === "simple" ? typeReply.text : "none";
-  if (type === "none") return NULL;
-  if (type === "string") return integer(KEY_OVERHEAD + key.length + number(query("STRLEN", key)));
-  const commands = MEMORY_SAMPLES[type];
-  if (commands === undefined) return integer(KEY_OVERHEAD + key.length);
-  const count = number(query(commands.count, key));
-  const sample = query(...commands.sample.map((word) => (word === "" ? key : word)));
-  const items = sample.kind === "array" || sample.kind === "set" ? sample.items : [];
-  const pairs = sample.kind === "pairs" || sample.kind === "map" ? sample.entries : [];
-  const sizeOf = (item: Reply): number => {
-    if (item.kind === "array") return item.items.reduce((sum, each) => sum + sizeOf(each), 0);
-    return item.kind === "bulk" ? item.value.length : 8;
-  };
-  const bytes = [...items, ...pairs.flat()].reduce((sum, item) => sum + sizeOf(item), 0);
-  const sampled = Math.max(1, items.length + pairs.length);
-  return integer(Math.round(KEY_OVERHEAD + key.length + count * (ELEMENT_OVERHEAD + bytes / sampled)));
-}
-
 /** The fields of Redis that have a meaning here, with the values of INFO. */
 function memoryStats({ replica, statistics }: ServerView): Reply {
   const { heapUsed, rss } = process.memoryUsage();
@@ -229,23 +184,16 @@ const memory: ServerCommand = {
   name: "MEMORY",
   arity: -2,
   group: "server",
-  summary: "USAGE estimates the bytes of a key from the number of its elements and a sample of them.",
+  summary: "USAGE returns the bytes of a key. STATS returns the sizes of the process and of the data.",
   syntax: "MEMORY subcommand [argument ...]",
   subcommands: ["usage", "doctor", "purge", "stats", "malloc-stats", "help"],
   keys: { first: 2, last: 2, step: 1 },
   isRead: ([subcommand]) => /^(usage|stats)$/i.test(subcommand ?? ""),
   when: "answered",
+  translate: (args) => (args[0]?.toLowerCase() === "usage" ? ["MEMORY", ...args] : undefined),
   run(call) {
     const [word, ...args] = call.args;
     switch (word!.toLowerCase()) {
-      case "usage": {
-        const [key, option, samples, ...rest] = args;
-        if (key === undefined) return wrongArity("memory|usage");
-        const isValid =
-          option === undefined || (option.toLowerCase() === "samples" && wholeNumber(samples) !== undefined);
-        if (!isValid || rest.length > 0) return SYNTAX_ERROR;
-        return attempt(() => memoryUsage(call, key));
-      }
       case "doctor":
         return text("No diagnosis available. See the metrics of the process.\n");
       case "purge":
@@ -256,7 +204,7 @@ const memory: ServerCommand = {
         return text("The allocator has no statistics. See the metrics of the process.\n");
       case "help":
         return help("MEMORY", {
-          "USAGE <key>": "Estimate the bytes of a key.",
+          "USAGE <key>": "Return the bytes of a key.",
           STATS: "Return the sizes of the process and of the data.",
           PURGE: "Accepted. No effect.",
         });

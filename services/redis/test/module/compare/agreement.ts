@@ -1,5 +1,6 @@
 // Decides whether a reply of the machine agrees with the reply of Redis. They must be equal, except for the rules in
 // this file. See docs/reference/redis-compatibility.md.
+import { formatDouble } from "@quorate/machine";
 import { printWire, type Wire } from "./wire.ts";
 
 type Agreement = (ours: Wire, theirs: Wire, words: readonly string[]) => boolean;
@@ -15,6 +16,13 @@ const sorted = ({ type, value }: Wire): Wire => ({
 const zeroSign = ({ type, value }: Wire): Wire => {
   if (Array.isArray(value)) return { type, value: value.map(zeroSign) };
   return { type, value: value === "-0" ? "0" : value };
+};
+
+/** For about one double in a thousand, Redis prints a digit more than necessary, or another last digit. The value is the same. */
+const longDoubles = ({ type, value }: Wire): Wire => {
+  if (Array.isArray(value)) return { type, value: value.map(longDoubles) };
+  const isLong = typeof value === "string" && /^-?[0-9.]{17,}(?:e[+-][0-9]+)?$/.test(value);
+  return { type, value: isLong && Number.isFinite(Number(value)) ? formatDouble(Number(value)) : value };
 };
 
 /** Sets and hashes have no order. */
@@ -37,6 +45,15 @@ const withinSeconds =
     const [left, right] = [Number(ours.value), Number(theirs.value)];
     if (ours.type !== ":" || theirs.type !== ":" || left < 0 || right < 0) return equal(ours, theirs, []);
     return Math.abs(left - right) * unit <= 1500;
+  };
+
+/** For commands that return one value for each field. */
+const each =
+  (agreement: Agreement): Agreement =>
+  (ours, theirs, words) => {
+    const [left, right] = [ours.value, theirs.value];
+    if (!Array.isArray(left) || !Array.isArray(right)) return equal(ours, theirs, words);
+    return left.length === right.length && left.every((item, at) => agreement(item, right[at], words));
   };
 
 /** The reply is random. Only its structure is compared. */
@@ -65,17 +82,12 @@ const aPage: Agreement = (ours, theirs, words) => {
   const count = words.findLastIndex((word) => word.toLowerCase() === "count");
   if (words[2] !== "0" || count < 3 || !asksForAll(words[count + 1])) return ours.value.length === 2;
   const [left, right] = [ours.value, theirs.value as readonly Wire[]];
-  const page = ["hscan", "zscan"].includes(words[0]!.toLowerCase()) ? unorderedPairs : unordered;
+  const page =
+    ["hscan", "zscan"].includes(words[0]!.toLowerCase()) && !/^novalues$/i.test(words.at(-1)!)
+      ? unorderedPairs
+      : unordered;
   return equal(left[0]!, right[0]!, words) && page(left[1]!, right[1]!, words);
 };
-
-/** ZSCAN of Redis prints scores from 10^17 with all digits in small sorted sets, and with an exponent in large ones. */
-const largeScores = ({ type, value }: Wire): Wire => {
-  if (Array.isArray(value)) return { type, value: value.map(largeScores) };
-  const large = typeof value === "string" && /^-?(?:[0-9]{18,19}|[0-9](?:\.[0-9]+)?e\+1[78])$/.test(value);
-  return { type, value: large ? String(Number(value)) : value };
-};
-const aScoredPage: Agreement = (ours, theirs, words) => aPage(largeScores(ours), largeScores(theirs), words);
 
 /** The compilers describe syntax errors differently. The line must be the same. */
 const sameLine: Agreement = (ours, theirs, words) => {
@@ -83,7 +95,9 @@ const sameLine: Agreement = (ours, theirs, words) => {
     type,
     value: typeof value === "string" ? value.replace(/^(ERR Error compiling .*?:[0-9]+:).*/s, "$1") : value,
   });
-  return equal(place(ours), place(theirs), words);
+  // A script gets a hash as a table, whose keys have no order.
+  const isMap = /setresp\(3\).*HGETALL/.test(words[1] ?? "");
+  return (isMap ? unorderedPairs : equal)(place(ours), place(theirs), words);
 };
 
 /** Redis leaves the order of equal texts open, and that of a set that is not sorted. */
@@ -104,7 +118,8 @@ const aroundAlike: Agreement = (ours, theirs, words) => {
 
 /** Replaces what depends on the clock, and the size of Redis's tree. */
 const withoutTimes = (wire: Wire, name = ""): Wire => {
-  if (["idle", "seen-time", "radix-tree-keys", "radix-tree-nodes"].includes(name)) return { type: ":", value: "?" };
+  if (/^(idle|inactive|seen-time|active-time|radix-tree-.*)$/.test(name) && wire.value !== "-1")
+    return { type: ":", value: "?" };
   if (!Array.isArray(wire.value)) return /^1[0-9]{12}$/.test(String(wire.value)) ? { type: ":", value: "?" } : wire;
   const items: readonly Wire[] = wire.value;
   return { type: wire.type, value: items.map((item, at) => withoutTimes(item, String(items[at - 1]?.value))) };
@@ -136,6 +151,10 @@ const AGREEMENTS: ReadonlyMap<string, Agreement> = new Map([
   ["pttl", withinSeconds(1)],
   ["expiretime", withinSeconds(1000)],
   ["pexpiretime", withinSeconds(1)],
+  ["httl", each(withinSeconds(1000))],
+  ["hpttl", each(withinSeconds(1))],
+  ["hexpiretime", each(withinSeconds(1000))],
+  ["hpexpiretime", each(withinSeconds(1))],
   ["randomkey", sameShape],
   ["srandmember", chosen],
   ["spop", chosen],
@@ -154,7 +173,7 @@ const AGREEMENTS: ReadonlyMap<string, Agreement> = new Map([
   ["scan", aPage],
   ["sscan", aPage],
   ["hscan", aPage],
-  ["zscan", aScoredPage],
+  ["zscan", aPage],
   ["eval", sameLine],
   ["eval_ro", sameLine],
   ["script", sameLine],
@@ -165,5 +184,7 @@ const AGREEMENTS: ReadonlyMap<string, Agreement> = new Map([
 export function agree(words: readonly string[], ours: Wire, theirs: Wire): boolean {
   const name = words[0]?.toLowerCase() ?? "";
   const agreement = AGREEMENTS.get(name) ?? equal;
-  return name.startsWith("z") ? agreement(zeroSign(ours), zeroSign(theirs), words) : agreement(ours, theirs, words);
+  if (!name.startsWith("z")) return agreement(ours, theirs, words);
+  const scored = zeroSign(ours);
+  return agreement(scored, zeroSign(theirs), words) || agreement(scored, longDoubles(zeroSign(theirs)), words);
 }

@@ -6,13 +6,13 @@ import { crc64 } from "../../../src/module/rdb/crc64.ts";
 import { agree } from "./agreement.ts";
 import { Chance } from "./chance.ts";
 import { exchange, type Words } from "./compare.ts";
-import { RedisServer, redisVersion } from "./redis-server.ts";
+import { hasReference, RedisServer } from "./redis-server.ts";
 import { scored, VALUES, words } from "./values.ts";
 import { printWire, toWire } from "./wire.ts";
 
 const ENCODING: Words = ["OBJECT", "ENCODING", "v"];
 
-describe.skipIf(redisVersion()?.startsWith("7.0.") !== true)("DUMP and RESTORE", () => {
+describe.skipIf(!hasReference())("DUMP and RESTORE", () => {
   it("move values of every form from Redis to the machine and back", async () => {
     const server = await RedisServer.start();
     const client = await RespClient.connect(server.port);
@@ -36,6 +36,27 @@ describe.skipIf(redisVersion()?.startsWith("7.0.") !== true)("DUMP and RESTORE",
   });
 });
 
+describe.skipIf(!hasReference())("small collections", () => {
+  it("have the order of Redis", async () => {
+    const client = await RespClient.connect((await RedisServer.start()).port);
+    const integers = Array.from({ length: 512 }, (_, at) => String(((at * 7919) % 1009) - 500));
+    const commands: readonly Words[] = [
+      ["SADD", "integers", ...integers.slice(2), "9223372036854775807", "9223372036854775806"],
+      ["SMEMBERS", "integers"],
+      ["SSCAN", "integers", "0", "COUNT", "1"],
+      ["SUNION", "integers", "missing"],
+      ["SADD", "words", ...words(30)],
+      ["SREM", "words", words(30)[7]!],
+      ["SMEMBERS", "words"],
+      ["SSCAN", "words", "0", "COUNT", "1"],
+      ["ZADD", "scores", ...integers.slice(0, 128).flatMap((text, at) => [String((at % 9) - 4.5), text])],
+      ["ZSCAN", "scores", "0", "COUNT", "1"],
+    ];
+    expect(new Driver().commit(commands).map((reply) => toWire(reply, 2))).toEqual(await exchange(client, commands));
+    client.close();
+  });
+});
+
 describe("RESTORE", () => {
   it("rejects damaged dumps", () => {
     const driver = new Driver();
@@ -52,13 +73,15 @@ describe("RESTORE", () => {
   it("rejects or reads any content that has a valid checksum", () => {
     const driver = new Driver();
     driver.run("HSET", "hash", ...words(20));
+    driver.run("COPY", "hash", "expiring");
+    driver.run("HEXPIRE", "expiring", "100", "FIELDS", "1", words(1)[0]!);
     driver.run("ZADD", "zset", ...scored(words(9)));
     driver.run("XADD", "stream", "1-1", "field", "value");
     driver.run("XGROUP", "CREATE", "stream", "group", "0");
     driver.run("XREADGROUP", "GROUP", "group", "ann", "STREAMS", "stream", ">");
     // A listpack with a text and an integer, as a hash.
     const hash = "\x10\x10\x10\x00\x00\x00\x02\x00\x83abc\x04\xf1\x10\x27\x03\xff\x0a\x00";
-    const dumps = ["hash", "zset", "stream"].map((key) => {
+    const dumps = ["hash", "expiring", "zset", "stream"].map((key) => {
       const dump = driver.run("DUMP", key);
       return dump.kind === "bulk" ? dump.value.slice(0, -8) : "";
     });

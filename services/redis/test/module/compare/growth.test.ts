@@ -5,7 +5,7 @@ import { redisModule } from "@quorate/redis/module";
 import { RespClient } from "@quorate/test-kit";
 import { beforeAll, describe, expect, it } from "vitest";
 import { exchange } from "./compare.ts";
-import { RedisServer, redisVersion } from "./redis-server.ts";
+import { hasReference, RedisServer } from "./redis-server.ts";
 import type { Wire } from "./wire.ts";
 
 const table = commandTable([redisModule]);
@@ -30,7 +30,7 @@ const SCRIPTS = ["EVAL", "EVALSHA", "FCALL"];
 
 const FORBIDDEN = ["connection", "no-multi", "no-script"] as const;
 
-describe.skipIf(redisVersion()?.startsWith("7.0.") !== true)('the flag "grows" of Redis\'s commands', () => {
+describe.skipIf(!hasReference())('the flag "grows" of Redis\'s commands', () => {
   let server: RedisServer;
   beforeAll(async () => {
     server = await RedisServer.start();

@@ -21,6 +21,23 @@ function withValues(chance: Chance): string[] {
   return [chance.once(10) ? chance.pick(["WITHVALUE", "", "1"]) : chance.cased("WITHVALUES")];
 }
 
+/** Expiries are far away or have passed, because the two sides have different clocks. */
+function expiryWords(chance: Chance, key: string): Words {
+  const fields = chance.some(1, 3, () => field(chance));
+  const list = [chance.cased("FIELDS"), chance.once(12) ? chance.integer() : String(fields.length), ...fields];
+  if (chance.once(2)) return [chance.pick(["HTTL", "HPTTL", "HEXPIRETIME", "HPEXPIRETIME", "HPERSIST"]), key, ...list];
+  const condition = chance.once(2) ? [chance.cased(chance.pick(["NX", "XX", "GT", "LT"]))] : [];
+  const invalid = ["-1", "x", "70368744177664", "9223372036854775807"];
+  const [name, times] = chance.pick([
+    // With GT and LT, the clock would decide between equal relative times.
+    ["HEXPIRE", /^.t$/i.test(condition.join()) ? ["0"] : ["0", "100000"]],
+    ["HPEXPIRE", /^.t$/i.test(condition.join()) ? ["0"] : ["0", "200000000"]],
+    ["HEXPIREAT", ["5", "4102444800", "4102444801"]],
+    ["HPEXPIREAT", ["0", "4102444800000", "4102444800001", "70368744177663"]],
+  ] as const);
+  return [name, key, chance.pick<string>(chance.once(12) ? invalid : times), ...condition, ...list];
+}
+
 export const hashes: Generator = (chance) => {
   const key = chance.key();
   const pairs = (): string[] => chance.some(1, 4, () => [field(chance), value(chance)]).flat();
@@ -43,6 +60,9 @@ export const hashes: Generator = (chance) => {
     [2, () => ["HRANDFIELD", key, "1000", ...withValues(chance)]],
     [1, () => ["HRANDFIELD", key, "4611686018427387904", "WITHVALUES"]],
     [4, () => ["HSCAN", key, ...scanWords(chance, () => chance.pick(["*", "f*", "f[0-5]", "?2", "", "f1"]))]],
+    [1, () => ["HSCAN", key, "0", "COUNT", "1000", chance.cased("NOVALUES")]],
+    [24, () => expiryWords(chance, key)],
+    [1, () => [chance.pick(["RENAME", "COPY"]), key, chance.key()]],
     [1, () => ["SET", key, chance.value()]],
     [1, () => ["DEL", key]],
     [1, () => ["EXPIRE", key, "100000"]],

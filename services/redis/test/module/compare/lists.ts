@@ -19,8 +19,7 @@ function lposOptions(chance: Chance): string[] {
   return chance
     .some(0, 3, () =>
       chance.weighted(
-        // Redis 7.0 overflows for the lowest integer. The machine rejects it, as later versions do.
-        [6, () => [chance.cased("RANK"), count(chance).replace("-9223372036854775808", "0")]],
+        [6, () => [chance.cased("RANK"), count(chance)]],
         [6, () => [chance.cased("COUNT"), count(chance)]],
         [6, () => [chance.cased("MAXLEN"), count(chance)]],
         [1, () => [chance.pick(["RANK", "COUNT", "MAXLEN", "LIMIT"])]],
@@ -49,7 +48,7 @@ export const lists: Generator = (chance) => {
     [6, () => ["LRANGE", key, chance.index(), chance.index()]],
     [3, () => ["LRANGE", key, "0", "-1"]],
     [5, () => ["LINDEX", key, chance.index()]],
-    [5, () => ["LSET", key, chance.index(), element(chance)]],
+    [5, () => ["LSET", key, lsetIndex(chance.index()), element(chance)]],
     [
       5,
       () => [
@@ -76,3 +75,8 @@ export const lists: Generator = (chance) => {
   const [name, ...rest] = misspoken(chance, make());
   return [[chance.cased(name!), ...rest]];
 };
+
+/** Redis 7.4 uses only 32 bits of the index in a small list. */
+function lsetIndex(index: string): string {
+  return /^-?[0-9]{10,}$/.test(index) ? "1000000" : index;
+}

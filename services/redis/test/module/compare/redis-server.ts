@@ -1,11 +1,22 @@
 // A real redis-server to compare with, on a free loopback port and without persistence. It ends with the test that starts
 // it, or with the file if it is started in `beforeAll`.
+
 import { type ChildProcess, spawnSync } from "node:child_process";
+import { existsSync } from "node:fs";
+import { fileURLToPath } from "node:url";
 import { endProcess, freePorts, RespClient, startProcess, temporaryDirectory, waitUntil } from "@quorate/test-kit";
+
+const INSTALLED = fileURLToPath(new URL("../../../../../.campaign/redis-7.4/bin/redis-server", import.meta.url));
+
+/** Distributions have other versions than the one that Quorate follows. `.ci/run` installs that one in a folder of its own. */
+const REDIS_SERVER = existsSync(INSTALLED) ? INSTALLED : "redis-server";
+
+/** Whether the server has the version whose replies Quorate returns. */
+export const hasReference = (): boolean => redisVersion()?.startsWith("7.4.") === true;
 
 /** The version of the installed redis-server, or undefined if there is none. */
 export function redisVersion(): string | undefined {
-  const { stdout } = spawnSync("redis-server", ["--version"], { encoding: "utf8" });
+  const { stdout } = spawnSync(REDIS_SERVER, ["--version"], { encoding: "utf8" });
   return /v=(\S+)/.exec(stdout ?? "")?.[1];
 }
 
@@ -26,8 +37,8 @@ export class RedisServer {
     const dir = temporaryDirectory("redis");
     const options = { port, bind: "127.0.0.1", dir, save: "", appendonly: "no", ...settings };
     const args = Object.entries(options).flatMap(([name, value]) => [`--${name}`, String(value)]);
-    const limited = `ulimit -v ${MEMORY_KIB_MAX}; exec redis-server "$@"`;
-    const server = new RedisServer(port, startProcess(["sh", "-c", limited, "redis-server", ...args]));
+    const limited = `ulimit -v ${MEMORY_KIB_MAX}; exec "$0" "$@"`;
+    const server = new RedisServer(port, startProcess(["sh", "-c", limited, REDIS_SERVER, ...args]));
     await waitUntil(() => server.#serves(), "redis-server");
     return server;
   }

@@ -1,20 +1,20 @@
-// Compares the machine with a real Redis 7.0: the same random commands must return the same replies.
+// Compares the machine with a real Redis 7.4: the same random commands must return the same replies.
 // `TEST_SEED` and `QUORATE_REDIS_COMMANDS` select another run.
 import { atScale, SEED, scaled } from "@quorate/test-kit";
 import { beforeAll, describe, expect, it } from "vitest";
 import { compare, type Generator } from "./compare.ts";
 import { GENERATORS, largeValues } from "./families.ts";
-import { RedisServer, redisVersion } from "./redis-server.ts";
+import { hasReference, RedisServer, redisVersion } from "./redis-server.ts";
 import { transactions } from "./transactions.ts";
 import type { Protocol } from "./wire.ts";
 
 const COMMANDS = Number(process.env["QUORATE_REDIS_COMMANDS"] ?? scaled({ small: 4_000, all: 128_000 }));
 
 const version = redisVersion();
-const usable = version?.startsWith("7.0.") === true;
+const usable = hasReference();
 if (!usable) {
   process.stderr.write(
-    `\n*** SKIPPED: the comparison with Redis needs redis-server 7.0 (found ${version ?? "none"}); install it, for example with: apt-get install redis-server ***\n\n`,
+    `\n*** SKIPPED: the comparison with Redis needs redis-server 7.4 (found ${version ?? "none"}); CONTRIBUTING.md shows how to install it ***\n\n`,
   );
 }
 

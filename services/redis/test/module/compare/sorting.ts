@@ -43,6 +43,6 @@ export const sorting: Generator = (chance) => {
     [3, () => ["DEL", key]],
   );
   const words = misspoken(chance, make());
-  // Redis 7.0 reports an overflow in an earlier command as an error of SORT. SCAN clears that state.
-  return words[0]!.startsWith("SORT") ? [["SCAN", "0", "COUNT", "1"], words] : [words];
+  // Redis reports an overflow in an earlier command as an error of SORT. SCAN with such a cursor clears that state.
+  return words[0]!.startsWith("SORT") ? [["SCAN", "00", "COUNT", "1"], words] : [words];
 };

@@ -120,7 +120,7 @@ function question(chance: Chance, key: string): Words {
     [3, () => ["XLEN", key]],
     [6, () => ["XRANGE", key, bound(chance, "-"), bound(chance, "+"), ...countWords(chance)]],
     [6, () => ["XREVRANGE", key, bound(chance, "+"), bound(chance, "-"), ...countWords(chance)]],
-    [8, () => ["XREAD", ...readWords(chance, "$")]],
+    [8, () => ["XREAD", ...readWords(chance, chance.pick(["$", "+"]))]],
     [4, () => ["XINFO", "STREAM", key]],
     [4, () => ["XINFO", chance.cased("STREAM"), key, "FULL", ...countWords(chance)]],
     [4, () => ["XINFO", "GROUPS", key]],

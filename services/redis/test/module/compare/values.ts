@@ -8,7 +8,22 @@ export const words = (count: number): string[] =>
 const paired = (texts: readonly string[]): string[] => texts.flatMap((text, at) => [text, `${at}`]);
 export const scored = (texts: readonly string[]): string[] => texts.flatMap((text, at) => [`${at / 3}`, text]);
 
-/** Commands that create a value, and a command that reads it. They cover all forms in which Redis 7.0 keeps values. */
+function expiring(fields: readonly string[]): readonly [create: readonly Words[], read: Words] {
+  const expire = (at: number): Words => [
+    "HPEXPIREAT",
+    "v",
+    String(4_102_444_800_000 + at ** 9),
+    "FIELDS",
+    "1",
+    fields[at]!,
+  ];
+  return [
+    [["HSET", "v", ...paired(fields)], ...[0, 3, 4, 15].map(expire)],
+    ["HPEXPIRETIME", "v", "FIELDS", String(fields.length), ...fields],
+  ];
+}
+
+/** Commands that create a value, and a command that reads it. They cover all forms in which Redis 7.4 keeps values. */
 export const VALUES: Readonly<Record<string, readonly [create: readonly Words[], read: Words]>> = {
   "a small integer": [[["SET", "v", "-7"]], ["GET", "v"]],
   "a large integer": [[["SET", "v", "-1234567890"]], ["GET", "v"]],
@@ -22,6 +37,9 @@ export const VALUES: Readonly<Record<string, readonly [create: readonly Words[],
   "a set": [[["SADD", "v", ...words(300)]], ["SMEMBERS", "v"]],
   "a small hash": [[["HSET", "v", ...paired(words(50))]], ["HGETALL", "v"]],
   "a large hash": [[["HSET", "v", ...paired(words(700))]], ["HGETALL", "v"]],
+  "a small set": [[["SADD", "v", "7", ...words(20)]], ["SMEMBERS", "v"]],
+  "a small hash with expiries": expiring(words(20)),
+  "a large hash with expiries": expiring(words(700)),
   "a small sorted set": [
     [["ZADD", "v", "inf", "a", "-inf", "b", ...scored(words(50))]],
     ["ZRANGE", "v", "0", "-1", "WITHSCORES"],

@@ -165,6 +165,7 @@ function question(chance: Chance, key: string): Words {
     [3, () => ["ZREVRANGEBYSCORE", key, scoreBound(chance), scoreBound(chance), ...rangeOptions(chance)]],
     [3, () => ["ZREVRANGE", key, chance.index(), chance.index(), ...rangeOptions(chance)]],
     [4, () => [chance.pick(["ZRANK", "ZREVRANK"]), key, member(chance)]],
+    [3, () => [chance.pick(["ZRANK", "ZREVRANK"]), key, member(chance), chance.cased("WITHSCORE")]],
     [10, () => [chance.pick(["ZUNION", "ZINTER", "ZDIFF", "ZINTERCARD"]), ...combineWords(chance)]],
     [1, () => ["ZRANDMEMBER", key]],
     [3, () => ["ZRANDMEMBER", key, choiceCount(chance), ...chance.some(0, 1, () => chance.cased("WITHSCORES"))]],

@@ -1,0 +1,47 @@
+// Reports the keys that clients read on this replica, so that eviction keeps them on all replicas.
+//
+// A replica sends one report at a time, and only after reads under a policy that needs them. A refused report is not repeated.
+import type { Machine } from "@quorate/machine";
+import type { Words } from "@quorate/server";
+
+/** With the size of a report, it limits the writes that reads cause on each replica. */
+const PAUSE_MS = 250;
+
+type Source = Pick<Machine, "hasUnreportedReads" | "takeReadReport">;
+type Submit = (words: Words, answered: () => void) => void;
+
+export class ReadReports {
+  readonly #machine: Source;
+  readonly #submit: Submit;
+  #state: "idle" | "reporting" | "stopped" = "idle";
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(machine: Source, submit: Submit) {
+    this.#machine = machine;
+    this.#submit = submit;
+  }
+
+  /** Call it after each query. */
+  check(): void {
+    if (this.#state !== "idle" || !this.#machine.hasUnreportedReads) return;
+    this.#state = "reporting";
+    this.#timer = setTimeout(() => this.#report(), PAUSE_MS).unref();
+  }
+
+  stop(): void {
+    this.#state = "stopped";
+    clearTimeout(this.#timer);
+  }
+
+  #report(): void {
+    const words = this.#machine.takeReadReport();
+    if (words === undefined) this.#finish();
+    else this.#submit(words, () => this.#finish());
+  }
+
+  #finish(): void {
+    if (this.#state === "stopped") return;
+    this.#state = "idle";
+    this.check();
+  }
+}

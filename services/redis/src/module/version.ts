@@ -1,0 +1,3 @@
+/** The version of Redis whose behaviour the commands follow. Clients and scripts choose their commands by it. */
+export const REDIS_VERSION = "7.4.0";
+export const REDIS_VERSION_NUM = 0x070400;
