@@ -1,8 +1,10 @@
 // Clients in other languages. The tests download them, and need Python, Go, and Java with Maven.
+
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { temporaryDirectory } from "@quorate/test-kit";
-import { beforeAll, describe, it } from "vitest";
+import { startProcessCluster } from "@quorate/test-kit/process-cluster";
+import { beforeAll, describe, expect, it } from "vitest";
 import { CLIENTS, expectFailover, MODES } from "./failover.ts";
 import { begin } from "./tools.ts";
 
@@ -14,14 +16,43 @@ interface Client {
   /** The arguments of the installer. */
   install(directory: string): readonly string[];
   command(directory: string): readonly string[];
+  /** Default: all. */
+  readonly modes?: readonly string[];
+  /** Defines further tests. */
+  more?(directory: () => string): void;
+}
+
+const PYTHON = {
+  installer: "python3",
+  install: (directory: string) => ["-m", "pip", "install", "--target", directory, "-r", "requirements.txt"],
+};
+const JAVA = {
+  installer: "mvn",
+  install: (directory: string) => ["--batch-mode", "dependency:copy-dependencies", `-DoutputDirectory=${directory}`],
+};
+
+const python = (file: string) => (directory: string) => ["env", `PYTHONPATH=${directory}`, "python3", file];
+const java = (file: string) => (directory: string) => ["java", "-cp", join(directory, "*"), file];
+
+function testCache(directory: () => string): void {
+  it("answers reads from its cache until another replica changes the key", async () => {
+    const cluster = await startProcessCluster();
+    const [program, ...args] = [
+      ...python("cache.py")(directory()),
+      ...[0, 1].map((at) => String(cluster.redisPort(at))),
+    ];
+    const { stdout } = await begin(program!, args, "", { cwd: CLIENTS }).ended;
+    expect(stdout).toMatch(/^reads of the replica: [12]\nsaw a write\nsaw the expiry of a field\n$/);
+  });
 }
 
 const DOWNLOADED: readonly Client[] = [
+  { name: "redis-py", ...PYTHON, command: python("client.py"), more: testCache },
   {
-    name: "redis-py",
-    installer: "python3",
-    install: (directory) => ["-m", "pip", "install", "--target", directory, "-r", "requirements.txt"],
-    command: (directory) => ["env", `PYTHONPATH=${directory}`, "python3", "client.py"],
+    name: "valkey-glide",
+    ...PYTHON,
+    command: python("glide_client.py"),
+    modes: MODES.filter((mode) => mode === "proxy"),
   },
   {
     name: "go-redis",
@@ -29,15 +60,11 @@ const DOWNLOADED: readonly Client[] = [
     install: (directory) => ["build", "-o", directory, "client.go"],
     command: (directory) => [join(directory, "client")],
   },
-  {
-    name: "Jedis",
-    installer: "mvn",
-    install: (directory) => ["--batch-mode", "dependency:copy-dependencies", `-DoutputDirectory=${directory}`],
-    command: (directory) => ["java", "-cp", join(directory, "*"), "Client.java"],
-  },
+  { name: "Jedis", ...JAVA, command: java("Client.java") },
+  { name: "Redisson", ...JAVA, command: java("RedissonUser.java") },
 ];
 
-for (const { command, install, installer, name } of DOWNLOADED) {
+for (const { command, install, installer, modes = MODES, more, name } of DOWNLOADED) {
   describe.skipIf(spawnSync(installer, ["--help"]).error !== undefined)(name, () => {
     let directory: string;
     beforeAll(async () => {
@@ -45,6 +72,7 @@ for (const { command, install, installer, name } of DOWNLOADED) {
       await begin(installer, install(directory), "", { cwd: CLIENTS }).ended;
     }, INSTALL_MS);
 
-    it.each(MODES)("finds a live replica through a %s", (mode) => expectFailover(command(directory), mode));
+    it.each(modes)("finds a live replica through a %s", (mode) => expectFailover(command(directory), mode));
+    more?.(() => directory);
   });
 }
