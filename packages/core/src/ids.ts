@@ -7,6 +7,9 @@ export type Round = number;
 /** A member's position in the committee. Also identifies the author of a block. */
 export type AuthorIndex = number;
 
+/** Identifies a member in all epochs. The members of the genesis have their positions; no number is used twice. */
+export type MemberNumber = number;
+
 /** Position of a commit in the log, from 1. 0 means that nothing is committed. */
 export type CommitIndex = number;
 

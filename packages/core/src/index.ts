@@ -27,6 +27,19 @@ export {
   type Member,
 } from "./committee/committee.ts";
 export {
+  type Epoch,
+  type EpochMember,
+  firstEpoch,
+  MEMBER_TEXT_BYTES_MAX,
+  type Membership,
+  memberStatement,
+  PUBLIC_KEY_BYTES,
+  readEpoch,
+  readMember,
+  writeEpoch,
+  writeMember,
+} from "./committee/epoch.ts";
+export {
   activeStakeMin,
   ConfigurationError,
   defaultCrash,
@@ -45,6 +58,7 @@ export {
   type BlockRef,
   type CommitIndex,
   type Digest,
+  type MemberNumber,
   type Millis,
   type Round,
 } from "./ids.ts";

@@ -1,0 +1,93 @@
+// The interface of the supervisor, which runs one epoch after the other. `createSupervisor` implements it.
+//
+// Outside of the engine, members have their permanent numbers. Only the graph and the members of the status are in the order of
+// the present epoch.
+import type { CommitIndex, Epoch, EpochMember, MemberNumber, Membership, Round } from "@quorate/core";
+import type { MarkListener } from "./marks.ts";
+import type { Rules, Tuning } from "./options.ts";
+import type { Channel, Links, Log, LogRecord, Loop, StateMachine, Ticket } from "./ports.ts";
+import type { Runtime, RuntimeStatus } from "./runtime-interface.ts";
+
+export interface SupervisorOptions {
+  /** The hash of the genesis, in hex. */
+  readonly cluster: string;
+  readonly first: Epoch;
+  /** The id of the block log: empty for the first log of a member of the genesis, and random for each other log. */
+  readonly directory: string;
+  readonly rules: Rules;
+  readonly tuning: Tuning;
+}
+
+/** Hashes and Ed25519 signatures. A replica has two private keys while its key is rotated. */
+export interface Keys {
+  /** A collision-resistant hash of 32 bytes that includes the hash of the genesis. */
+  hash(bytes: Uint8Array): Uint8Array;
+  /** Whether this replica has the private key. */
+  owns(publicKey: Uint8Array): boolean;
+  sign(publicKey: Uint8Array, bytes: Uint8Array): Uint8Array;
+  verify(publicKey: Uint8Array, bytes: Uint8Array, signature: Uint8Array): boolean;
+}
+
+export interface SupervisedMachine<T extends Ticket = Ticket> extends StateMachine<T> {
+  /** After the last commit. The same object until it changes. */
+  readonly membership: Membership;
+  /** Begins to make the state durable now. The owner calls `stateDurable` afterwards. */
+  flush(): void;
+}
+
+export interface SupervisorPorts<T extends Ticket = Ticket> {
+  readonly loop: Loop;
+  /** One log for all epochs. The round of a record is `epoch * 2 ** 31 + round`. */
+  readonly log: Log;
+  /** By member number. */
+  readonly links: Links;
+  readonly machine: SupervisedMachine<T>;
+  readonly keys: Keys;
+  /** Appends the certificate that ends an epoch to a list that is never deleted. It is durable when this returns. */
+  keepEnd(end: Uint8Array): void;
+  /** Called when `epoch`, `self`, `role` or `peers` may have changed. */
+  changed?(): void;
+  readonly mark?: MarkListener;
+}
+
+export interface SupervisorStart {
+  /** All records of the log, in order. */
+  readonly records: Iterable<LogRecord>;
+  /** All arguments of `keepEnd`, in order. */
+  readonly ends: readonly Uint8Array[];
+}
+
+/**
+ * - `member`: the newest known epoch names a key of this replica.
+ * - `learner`: no known epoch has named it. The replica follows the log.
+ * - `leaving`: an epoch has removed it. The new members may still need its state.
+ * - `retired`: the new members run without it. The process can end.
+ */
+export type Role = "member" | "learner" | "leaving" | "retired";
+
+export interface Peer extends EpochMember {
+  readonly role: Exclude<Role, "retired">;
+}
+
+export interface Supervisor<T extends Ticket = Ticket>
+  extends Omit<Runtime<T>, "start" | "receive" | "witnesses" | "handOver" | "statePoint"> {
+  /** The newest epoch that a certificate proves. */
+  readonly epoch: Epoch;
+  readonly role: Role;
+  /** Undefined until an epoch or the state names a key of this replica. */
+  readonly self: EpochMember | undefined;
+  /** The replicas that may have a link with this one: members, learners, and the members that the last change removed. */
+  readonly peers: readonly Peer[];
+
+  /** The state must be durable. Links may come up at any time afterwards. */
+  start(start: SupervisorStart): void;
+  receive(from: MemberNumber, frame: Uint8Array, channel: Channel): void;
+  /** The certificates that end this epoch and later ones. They prove themselves, so any process may get them. */
+  endsFrom(epoch: number): readonly Uint8Array[];
+  /** Takes a certificate from any source. Returns whether it is valid and ends the newest known epoch. */
+  takeEnd(end: Uint8Array): boolean;
+  /** `members` are those of `epoch`. */
+  status(): RuntimeStatus;
+  /** Number of other members that have an own block, which the commit `index` has ordered. */
+  witnesses(index: CommitIndex, round: Round): number;
+}
