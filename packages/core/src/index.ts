@@ -20,6 +20,28 @@ export {
   tolerance,
 } from "./committee/availability.ts";
 export {
+  decodeEnd,
+  type End,
+  type EndHeader,
+  encodeEnd,
+  endStatement,
+  isEndOf,
+  isSigned,
+  readSignatures,
+  type Signatures,
+  signedStake,
+  type Verify,
+  writeSignatures,
+} from "./committee/certificates.ts";
+export {
+  applyChange,
+  type Change,
+  type Composition,
+  lowersTolerance,
+  membersAfter,
+  toleranceOf,
+} from "./committee/change.ts";
+export {
   type Committee,
   type CommitteeOptions,
   createCommittee,

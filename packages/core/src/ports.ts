@@ -1,5 +1,5 @@
 // What packages agree on: cryptography, commands, and how the state machine gets them.
-import type { AuthorIndex, CommitIndex, Digest, Millis } from "./ids.ts";
+import type { AuthorIndex, CommitIndex, Digest, MemberNumber, Millis } from "./ids.ts";
 
 export interface Crypto {
   /** A collision-resistant 32-byte hash. */
@@ -32,6 +32,8 @@ export interface ApplyContext {
   readonly time: Millis;
   /** Seeds every random choice of the commit. */
   readonly chainDigest: Digest;
+  /** The epoch has used its rounds, so this commit ends it, also without a change of the members. */
+  readonly endsEpoch?: boolean;
 }
 
 /** Log time between two comparisons of the replicas' states under load. */
@@ -44,7 +46,7 @@ export function isDigestDue(before: Millis, time: Millis): boolean {
 
 /** The commands of one block. Deadlines that they start count from `max(log time, timestamp)`. */
 export interface CommandGroup {
-  readonly author: AuthorIndex;
+  readonly author: MemberNumber;
   readonly timestamp: Millis;
   /** How far log time was ahead of the wall clocks after a jump. Converts the Unix times of commands. Default: 0. */
   readonly aheadMs?: Millis;

@@ -39,7 +39,7 @@ export class EpochCore {
   #areRoundsWanted = false;
   #isCheckpointWanted = false;
 
-  constructor({ committee, rules, self }: EngineOptions, submissions: PayloadSource, mark: MarkListener) {
+  constructor({ committee, origin, rules, self }: EngineOptions, submissions: PayloadSource, mark: MarkListener) {
     this.committee = committee;
     this.self = self;
     this.rules = rules;
@@ -48,7 +48,7 @@ export class EpochCore {
     this.#submissions = submissions;
     this.#headerBytes = headerBytesMax(committee.members.length);
     this.dag = new Dag(committee);
-    this.log = new CommitLog(committee, rules, this.dag);
+    this.log = new CommitLog(committee, rules, this.dag, origin);
     this.own = new OwnBlocks(submissions, mark);
     this.pace = new Pace(committee, self, this.dag);
     this.intake = new Intake(committee, self, this.dag, {

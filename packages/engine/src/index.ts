@@ -18,6 +18,7 @@ export type {
   Channel,
   Commit,
   CommittedBlock,
+  Counters,
   Crypto,
   Links,
   Log,
@@ -35,10 +36,20 @@ export { createRuntime } from "./runtime.ts";
 export type {
   Availability,
   CommandWriter,
-  Counters,
   MemberStatus,
   Runtime,
   RuntimeStatus,
   Start,
 } from "./runtime-interface.ts";
+export { createSupervisor } from "./supervisor.ts";
+export type {
+  Keys,
+  Peer,
+  Role,
+  SupervisedMachine,
+  Supervisor,
+  SupervisorOptions,
+  SupervisorPorts,
+  SupervisorStart,
+} from "./supervisor-interface.ts";
 export { catchUpMs } from "./time/cluster-clock.ts";

@@ -8,10 +8,12 @@ import type {
   CommitIndex,
   Digest,
   MachineSnapshot,
+  Membership,
   Millis,
 } from "@quorate/core";
 import { commandsOf } from "./dag/payload.ts";
-import type { Commit, Progress, StateMachine, StateRestore, StateSnapshot, Ticket } from "./ports.ts";
+import type { Commit, Progress, StateRestore, StateSnapshot, Ticket } from "./ports.ts";
+import type { SupervisedMachine } from "./supervisor-interface.ts";
 
 /** After this time, the rest of a commit waits for the next turn. A single command can take longer. */
 export const WORK_MS_MAX: Millis = 10;
@@ -27,6 +29,9 @@ interface Machine<Reply> {
   readonly index: CommitIndex;
   readonly digest: Digest;
   readonly nextDeadline: Millis | undefined;
+  readonly membership: Membership;
+  readonly time: Millis;
+  flush(): void;
   applyInSteps(context: ApplyContext, groups: readonly CommandGroup[]): Generator<undefined, AppliedCommit<Reply>>;
   snapshot(): MachineSnapshot;
   beginRestore(): Restoration;
@@ -50,6 +55,9 @@ export interface MachineHooks<Reply> {
   /** The machine or a hook threw an error during a commit. The adapter throws the error again. */
   failed?(index: CommitIndex, error: unknown): void;
 
+  /** The machine has written its changes to its store. The hook must make them durable at once. */
+  flush?(): void;
+
   /** Divides the bytes of a snapshot for the transfer. Default: the pieces of the machine. */
   divide?(pieces: Iterable<Uint8Array>): Iterable<Uint8Array>;
   /** Throws if there is no room for a received piece. The restore then fails. */
@@ -68,7 +76,7 @@ interface PartialCommit<Reply> {
   tookMs: Millis;
 }
 
-export class MachineAdapter<Reply> implements StateMachine<ReplyTicket<Reply>> {
+export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Reply>> {
   readonly #machine: Machine<Reply>;
   readonly #hooks: MachineHooks<Reply>;
   nextDeadline: Millis;
@@ -84,6 +92,19 @@ export class MachineAdapter<Reply> implements StateMachine<ReplyTicket<Reply>> {
     return this.#machine.index;
   }
 
+  get membership(): Membership {
+    return this.#machine.membership;
+  }
+
+  get time(): Millis {
+    return this.#machine.time;
+  }
+
+  flush(): void {
+    this.#machine.flush();
+    this.#hooks.flush?.();
+  }
+
   apply(commit: Commit<ReplyTicket<Reply>>): Progress {
     if (this.#current === undefined && this.#hooks.isFull?.() === true) return "waiting";
     this.#current ??= this.#begin(commit);
@@ -91,7 +112,7 @@ export class MachineAdapter<Reply> implements StateMachine<ReplyTicket<Reply>> {
   }
 
   #begin(commit: Commit<ReplyTicket<Reply>>): PartialCommit<Reply> {
-    const { blocks, digest, index, time } = commit;
+    const { blocks, digest, endsEpoch, index, time } = commit;
     const skipped = this.#hooks.begin?.(index);
     const groups = blocks.map((block) => ({
       author: block.author,
@@ -99,7 +120,7 @@ export class MachineAdapter<Reply> implements StateMachine<ReplyTicket<Reply>> {
       aheadMs: block.aheadMs,
       payload: skipped === undefined ? commandsOf(block.payload) : [],
     }));
-    const steps = this.#machine.applyInSteps({ index, time, chainDigest: digest }, groups);
+    const steps = this.#machine.applyInSteps({ index, time, chainDigest: digest, endsEpoch }, groups);
     return { commit, steps, skipped, tookMs: 0 };
   }
 

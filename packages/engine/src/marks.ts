@@ -22,6 +22,13 @@ export type Mark =
   | "commands-overtaken"
   | "blocks-from-log"
   | "blocks-deleted"
+  | "end-signed"
+  | "epoch-ended"
+  | "epoch-started"
+  | "member-retired"
+  | "follower-snapshot-served"
+  | "follower-snapshot-restored"
+  | "follower-refused"
   | "frame-malformed"
   | "member-ignored"
   | "budget-exhausted";
@@ -57,6 +64,13 @@ export const MARKS: Readonly<Record<Mark, MarkLine>> = {
   "commands-overtaken": info("later own commands were ordered before an own block: refusing its commands"),
   "blocks-from-log": debug("a member needs blocks that are not in memory: reading the block log"),
   "blocks-deleted": debug("a member needs blocks that the block log has deleted"),
+  "end-signed": debug("the last state of the epoch is durable: waiting for the signatures of a quorum"),
+  "epoch-ended": info("a quorum has signed the end of the epoch"),
+  "epoch-started": info("taking part in an epoch"),
+  "member-retired": info("the new members run without this replica"),
+  "follower-snapshot-served": info("sending a snapshot to a replica that follows the log"),
+  "follower-snapshot-restored": info("a snapshot has replaced the state: following the commits since the snapshot"),
+  "follower-refused": warn("the commits or the snapshot of a member lack a valid proof: trying the next member"),
   "frame-malformed": warn("a member sent a malformed frame"),
   "member-ignored": warn("a member sent a false signature: ignoring the member until the next start"),
   "budget-exhausted": debug("a member has used up its budget: delaying or dropping its requests"),

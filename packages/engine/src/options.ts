@@ -1,5 +1,5 @@
 // The rules that all members of an epoch share, and the settings of each replica.
-import type { AuthorIndex, Committee, Millis, Round } from "@quorate/core";
+import type { AuthorIndex, CommitIndex, Committee, Digest, Millis, Round } from "@quorate/core";
 
 /** Rules of the log. All members of an epoch must use the same values. */
 export interface Rules {
@@ -15,6 +15,8 @@ export interface Rules {
   readonly slotRegain: number;
   /** Commits between two checkpoints. */
   readonly checkpointCommits: number;
+  /** An anchor above this round ends the epoch, because rounds end at 2^31. */
+  readonly epochRounds: Round;
 }
 
 export const DEFAULT_RULES: Rules = {
@@ -24,6 +26,7 @@ export const DEFAULT_RULES: Rules = {
   slotDrop: 8,
   slotRegain: 128,
   checkpointCommits: 1024,
+  epochRounds: 2 ** 30,
 };
 
 /** Local settings. Members may differ in them. */
@@ -43,6 +46,8 @@ export interface Tuning {
   readonly answerBytesPerSecond: number;
   /** Bytes that the log retains for a member that takes a snapshot, besides twice the bytes of the snapshot that were sent. */
   readonly retainedBytesMax: number;
+  /** Memory for the recent commits while a learner or a late member has a link. */
+  readonly followedBytesMax: number;
 }
 
 export const DEFAULT_TUNING: Tuning = {
@@ -52,6 +57,7 @@ export const DEFAULT_TUNING: Tuning = {
   bulkBytesMax: 1024 * 1024,
   answerBytesPerSecond: 128 * 1024 * 1024,
   retainedBytesMax: 1024 * 1024 * 1024,
+  followedBytesMax: 256 * 1024 * 1024,
 };
 
 export interface EngineOptions {
@@ -59,4 +65,13 @@ export interface EngineOptions {
   readonly self: AuthorIndex;
   readonly rules: Rules;
   readonly tuning: Tuning;
+  /** Undefined in epoch 0. */
+  readonly origin?: Origin | undefined;
+}
+
+/** The last commit of the epoch before, and the digest of the state after it. */
+export interface Origin {
+  readonly index: CommitIndex;
+  readonly time: Millis;
+  readonly digest: Digest;
 }

@@ -5,6 +5,19 @@
 import type { AuthorIndex, CommitIndex, Digest, Millis, Round } from "@quorate/core";
 import type { MarkListener } from "./marks.ts";
 
+/** Plain counters, read when metrics are collected. They never decrease. */
+export interface Counters {
+  turns: number;
+  syncs: number;
+  frames: number;
+  ownBlocks: number;
+  blocks: number;
+  commits: number;
+  commands: number;
+  reads: number;
+  fetches: number;
+}
+
 /** The event loop and its clocks. */
 export interface Loop {
   /** Monotonic time in milliseconds, with fractions. Used for waiting. */
@@ -36,8 +49,8 @@ export interface Log {
   /** Appends a record and returns its position. The bytes do not change afterwards; the log may keep them. */
   append(round: Round, bytes: Uint8Array): number;
   /**
-   * Makes all records appended so far durable, then calls `done`. `done` may run before `sync` returns. The runtime calls
-   * `sync` again only after `done`.
+   * Makes all records appended so far durable, then calls `done`. `done` may run before `sync` returns. A runtime calls
+   * `sync` again only after `done`, but the runtime of the next epoch may call it earlier.
    */
   sync(done: () => void): void;
   /** The position from which all records of rounds above this one can be read; undefined if some are deleted. */
@@ -100,6 +113,8 @@ export interface Commit<T extends Ticket = Ticket> {
   readonly time: Millis;
   /** Digest of the log up to this commit. Seeds random choices of the state machine. */
   readonly digest: Digest;
+  /** The epoch has used its rounds, so the state machine must end it with this commit. */
+  readonly endsEpoch: boolean;
   readonly blocks: readonly CommittedBlock<T>[];
 }
 
@@ -129,6 +144,8 @@ export interface StateMachine<T extends Ticket = Ticket> {
   readonly index: CommitIndex;
   /** Log time at which the state changes by itself (expiry, timers); `Infinity` if it does not. */
   readonly nextDeadline: Millis;
+  /** The state includes the last commit of the epoch. The runtime discards later commits. */
+  readonly isSealed?: boolean;
   /** Applies the next commit and answers its tickets. Unless it is `done`, call it again with the same commit. */
   apply(commit: Commit<T>): Progress;
   /** Digest of the state and of the commits that led to it. Detects divergence and verifies snapshots. */
@@ -156,6 +173,8 @@ export interface Ports<T extends Ticket = Ticket> {
   readonly machine: StateMachine<T>;
   /** Required if members may be Byzantine, and not used otherwise. */
   readonly crypto?: Crypto;
+  /** The runtime adds to these counters. Default: new ones. */
+  readonly counters?: Counters;
   /** Called each time that the engine takes a rare path. */
   readonly mark?: MarkListener;
 }

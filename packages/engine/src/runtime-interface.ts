@@ -1,8 +1,10 @@
 // The interface of the runtime for servers, links and the owner of a replica. `createRuntime` implements it.
 import type { AuthorIndex, CommitIndex, Millis, Round } from "@quorate/core";
 import type { GraphRound } from "./dag/graph.ts";
+import type { CommitPoint, EngineCommit } from "./order/commit.ts";
 import type { Divergence } from "./order/divergence.ts";
-import type { LogRecord, Read, Ticket } from "./ports.ts";
+import type { Counters, LogRecord, Read, Ticket } from "./ports.ts";
+import type { OwnCommands } from "./propose/submissions.ts";
 
 /**
  * Whether the replica serves clients now. This is the only place where that is decided.
@@ -12,12 +14,20 @@ import type { LogRecord, Read, Ticket } from "./ports.ts";
  * - `recovering`: the replica lost its disk, or restores a snapshot.
  * - `overloaded`: too many commands wait. Reads are accepted.
  * - `diverged`: the log or the state differs from that of the other members; see `RuntimeStatus.divergence`.
+ * - `removed`: the replica is no member any more.
  * - `stopped`: the runtime has not been started, or it has been stopped.
  */
-export type Availability = "ready" | "no-quorum" | "recovering" | "overloaded" | "diverged" | "stopped";
+export type Availability = "ready" | "no-quorum" | "recovering" | "overloaded" | "diverged" | "removed" | "stopped";
+
+/** The commands and reads that move from one runtime to the next. */
+export interface Unfinished<T extends Ticket> {
+  /** In the order of their submission. */
+  readonly commands: readonly OwnCommands<T>[];
+  readonly reads: readonly Read[];
+}
 
 /** How a replica starts. */
-export interface Start {
+export interface Start<T extends Ticket = Ticket> {
   /** All records of the log in order, also when it is empty. */
   readonly records: Iterable<LogRecord>;
   /**
@@ -25,19 +35,12 @@ export interface Start {
    * False for a member that never ran before.
    */
   readonly lostDisk: boolean;
-}
-
-/** Plain counters, read when metrics are collected. They never decrease. */
-export interface Counters {
-  turns: number;
-  syncs: number;
-  frames: number;
-  ownBlocks: number;
-  blocks: number;
-  commits: number;
-  commands: number;
-  reads: number;
-  fetches: number;
+  /** The position of a snapshot that has replaced the state since the log was written. */
+  readonly restored?: CommitPoint | undefined;
+  /** What the runtime of the epoch before has left. Clients then wait for the other members instead of being refused. */
+  readonly unfinished?: Unfinished<T> | undefined;
+  /** Called when the log is read, and the runtime takes frames. */
+  begun?(): void;
 }
 
 export interface RuntimeStatus {
@@ -99,13 +102,19 @@ export interface Runtime<T extends Ticket = Ticket> {
   readonly aheadMs: Millis;
   readonly commands: CommandWriter<T>;
   readonly counters: Readonly<Counters>;
+  /** The position of the state; undefined while a commit is partly applied, or the state is ahead of the log. */
+  readonly statePoint: CommitPoint | undefined;
+  /** The state may differ from that of the other members. */
+  readonly isDoubtful: boolean;
 
   /**
    * Starts with the records of the log. Links may come up at any time; frames that arrive before the start are dropped.
    */
-  start(start: Start): void;
+  start(start: Start<T>): void;
   /** Stops permanently, and fails all waiting tickets and reads. */
   stop(): void;
+  /** Stops permanently, and returns what waits. `commits` are decided but not applied. */
+  handOver(): Unfinished<T> & { readonly commits: readonly EngineCommit[] };
 
   /** Adds a command whose bytes are complete. Fails the ticket at once if commands are refused now. */
   submit(command: Uint8Array, ticket: T): void;

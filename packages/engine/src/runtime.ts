@@ -43,9 +43,9 @@ import { type Checkpoint, Checkpoints, decodeCheckpoint } from "./order/checkpoi
 import type { CommitPoint, EngineCommit } from "./order/commit.ts";
 import { Comparison, VERDICT_KIND } from "./order/divergence.ts";
 import { Reads } from "./order/reads.ts";
-import type { Commit, LogRecord, Ports, Progress, Read, Ticket } from "./ports.ts";
-import { Submissions } from "./propose/submissions.ts";
-import type { Availability, CommandWriter, Counters, Runtime, RuntimeStatus, Start } from "./runtime-interface.ts";
+import type { Commit, Counters, LogRecord, Ports, Progress, Read, Ticket } from "./ports.ts";
+import { type OwnCommands, Submissions } from "./propose/submissions.ts";
+import type { Availability, CommandWriter, Runtime, RuntimeStatus, Start, Unfinished } from "./runtime-interface.ts";
 import { Answers } from "./sync/answers.ts";
 import { Budgets } from "./sync/budgets.ts";
 import { CatchUp } from "./sync/catch-up.ts";
@@ -57,6 +57,8 @@ import { RoundTrips } from "./time/round-trips.ts";
 
 /** After this time without a quorum, the replica refuses clients. Shorter interruptions only delay them. */
 const QUORUM_PATIENCE_MS = 1000;
+/** The same at the start of an epoch, where each member first writes its state to its disk. */
+export const HANDOVER_PATIENCE_MS = 5000;
 /** All members see the same deadline. They make their ticks at this interval, so that one tick is usually enough. */
 const DEADLINE_STAGGER_MS = 5;
 /** The least log time between two checkpoints that blocks request. */
@@ -70,6 +72,10 @@ const WAITING_COMMITS_MAX = 256;
 /** Records between two turns of the core while the log is read at the start. */
 const START_BATCH = 256;
 
+export function newCounters(): Counters {
+  return { turns: 0, syncs: 0, frames: 0, ownBlocks: 0, blocks: 0, commits: 0, commands: 0, reads: 0, fetches: 0 };
+}
+
 export function createRuntime<T extends Ticket>(options: EngineOptions, ports: Ports<T>): Runtime<T> {
   if (options.committee.fault.byzantine > 0 && ports.crypto === undefined) {
     throw new ConfigurationError("members may be Byzantine, but the replica has no signatures", [
@@ -79,7 +85,7 @@ export function createRuntime<T extends Ticket>(options: EngineOptions, ports: P
   return new EngineRuntime(options, ports);
 }
 
-class EngineRuntime<T extends Ticket> implements Runtime<T> {
+export class EngineRuntime<T extends Ticket> implements Runtime<T> {
   readonly #options: EngineOptions;
   readonly #ports: Ports<T>;
   readonly #core: EpochCore;
@@ -98,17 +104,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
   /** In Byzantine mode. */
   readonly #signer: Signer | undefined;
   readonly #certifier: Certifier | undefined;
-  readonly counters: Counters = {
-    turns: 0,
-    syncs: 0,
-    frames: 0,
-    ownBlocks: 0,
-    blocks: 0,
-    commits: 0,
-    commands: 0,
-    reads: 0,
-    fetches: 0,
-  };
+  readonly counters: Counters;
   availability: Availability = "stopped";
   #now: Millis = 0;
   #isRunning = false;
@@ -121,6 +117,12 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
   #wakeAt: Millis = Number.POSITIVE_INFINITY;
   /** Since when too few members are linked; `Infinity` while there are enough. */
   #quorumLostAt: Millis = Number.NEGATIVE_INFINITY;
+  /** After this time without a quorum, the replica refuses clients. */
+  #patienceMs = QUORUM_PATIENCE_MS;
+  /** The position after the last commit that was not discarded. */
+  #appliedPoint: CommitPoint;
+  /** Own commands in the commits after the last one of the epoch. */
+  #discarded: OwnCommands<T>[] = [];
   /** The last result of `machine.apply`. Unless it is `done`, it belongs to the oldest commit that is not applied. */
   #progress: Progress = "done";
   /** Log time of the last checkpoint. */
@@ -137,6 +139,8 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     this.#submissions = new Submissions<T>(committee.members.length, rules, tuning, () => this.#plan());
     const { links, log, machine, mark = () => undefined } = ports;
     this.#core = new EpochCore(options, this.#submissions, mark);
+    this.counters = ports.counters ?? newCounters();
+    this.#appliedPoint = this.#core.log.point;
     this.#clock = new ClusterClock(committee, self);
     const core = this.#core;
     const send = (to: AuthorIndex, message: Message) => this.#send(to, message);
@@ -187,26 +191,71 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     return this.#submissions;
   }
 
-  start({ lostDisk, records }: Start): void {
-    if (lostDisk) this.#recovery.begin();
+  get statePoint(): CommitPoint | undefined {
+    const point = this.#appliedPoint;
+    return point.index === this.#ports.machine.index && this.#progress !== "working" ? point : undefined;
+  }
+
+  get isDoubtful(): boolean {
+    return this.#comparison.isDoubtful;
+  }
+
+  /** The position from which a snapshot is served. */
+  get #servedPoint(): CommitPoint {
+    return this.#ports.machine.isSealed === true ? this.#appliedPoint : this.#core.log.point;
+  }
+
+  start(start: Start<T>): void {
+    if (start.lostDisk) this.#recovery.begin();
+    if (start.unfinished !== undefined) this.#takeOver(start.unfinished);
     // A process that was killed may have written records that only the page cache holds. Own blocks among them must not count
     // before they are durable.
     this.#ports.log.sync(() => {
-      if (!this.#isStopped) this.#begin(records);
+      if (!this.#isStopped) this.#begin(start);
     });
   }
 
+  #takeOver({ commands, reads }: Unfinished<T>): void {
+    this.availability = "ready";
+    this.#submissions.closed = false;
+    this.#quorumLostAt = this.#ports.loop.now();
+    this.#patienceMs = HANDOVER_PATIENCE_MS;
+    for (const each of commands) this.#submissions.carry(each);
+    for (const read of reads) this.#reads.add(read);
+  }
+
   stop(): void {
+    const { commands, reads } = this.handOver();
+    for (const { round, tickets } of commands)
+      for (const ticket of tickets) ticket.fail(round === 0 ? "not-applied" : "unknown");
+    for (const read of reads) read.fail();
+  }
+
+  handOver(): ReturnType<Runtime<T>["handOver"]> {
     this.#isRunning = false;
     this.#isStopped = true;
     this.availability = "stopped";
     this.#ports.loop.wakeAt(Number.POSITIVE_INFINITY, this.#run);
     this.#submissions.closed = true;
-    this.#submissions.refuseWaiting();
-    this.#core.abandon();
-    this.#reads.failAll();
     this.#source.close();
     this.#receiver.abort();
+    const { own } = this.#core;
+    // A backup may have completed a partly applied commit, and answered its tickets.
+    const commits = this.#core.commits.filter(({ index }) => index > this.#ports.machine.index);
+    this.#core.applied(this.#core.commits.length);
+    const blocks = new Set([...commits.flatMap((commit) => commit.blocks), ...own.takeUnordered()]);
+    const inBlocks = [...this.#discarded.splice(0), ...this.#takeCommands(blocks)].sort((a, b) => a.round - b.round);
+    return { commits, commands: [...inBlocks, ...this.#submissions.drain()], reads: this.#reads.takeAll() };
+  }
+
+  #takeCommands(blocks: Iterable<Block>): readonly OwnCommands<T>[] {
+    const commands: OwnCommands<T>[] = [];
+    for (const block of blocks) {
+      if (block.tickets === undefined) continue;
+      commands.push({ round: block.round, payload: block.payload, tickets: block.tickets as readonly T[] });
+      block.tickets = undefined;
+    }
+    return commands;
   }
 
   submit(command: Uint8Array, ticket: T): void {
@@ -330,17 +379,19 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     return count;
   }
 
-  #begin(records: Iterable<LogRecord>): void {
+  #begin({ begun, records, restored }: Start<T>): void {
     this.#now = this.#ports.loop.now();
     this.#load(records);
     const { log, mark, own } = this.#core;
     if (log.isRestoring) mark("snapshot-resumed", { commit: log.point.index });
+    if (restored !== undefined && restored.index > log.point.index) this.#continueAfter(restored, this.#now, 0);
     if (own.proposed !== undefined) mark("proposal-resumed", { round: own.proposed.round });
     this.#isRunning = true;
     this.#comparison.started();
     this.#clock.committed(this.logTime, this.#now);
     this.#sendKeepAlives();
     this.#plan();
+    begun?.();
   }
 
   /** Reads the log, and makes its commits again. */
@@ -373,6 +424,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     this.#recovery.resume();
     if (base !== undefined) {
       core.restore(base.point);
+      this.#appliedPoint = base.point;
       this.#checkpointTime = base.point.time;
     }
     for (const [at, block] of blocks.entries()) {
@@ -422,13 +474,19 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     }
     // If a digest has just turned out to differ, the replica must refuse reads before it answers any.
     if (this.#comparison.hasNews) this.#checkAvailability(time);
-    this.#reads.run(loop, this.#progress === "working" ? undefined : this.#ports.machine.index);
-    if (this.#reads.isWaiting && this.#progress !== "working") this.#plan();
+    // The next epoch may have acknowledged writes already, so a sealed state answers no read.
+    const isReadable = this.#progress !== "working" && this.isOpenToReads;
+    this.#reads.run(loop, isReadable ? this.#ports.machine.index : undefined);
+    if (this.#reads.isWaiting && isReadable) this.#plan();
     this.#runPeriodic();
     links.flush();
     this.#core.pace.measuredTurn(loop.now() - this.#now);
     this.#isTurning = false;
     this.#setTimer(time);
+  }
+
+  get isOpenToReads(): boolean {
+    return this.#ports.machine.isSealed !== true;
   }
 
   #appendRecords(): void {
@@ -457,6 +515,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     log.sync(() => {
       this.#isSyncing = false;
       core.pace.measuredSync(loop.now() - startedAt);
+      if (this.#isStopped) return;
       keepCheckpoints();
       core.durable(upTo);
       this.#certifier?.turn(this.#now);
@@ -492,6 +551,11 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     const until = mayWait ? loop.now() + APPLY_MS_MAX : Number.POSITIVE_INFINITY;
     let applied = 0;
     for (const commit of commits) {
+      if (this.isBeyondEpoch(commit)) {
+        this.#discarded.push(...this.#takeCommands(commit.blocks));
+        applied += 1;
+        continue;
+      }
       const isResumed = this.#progress === "working";
       // After a restart, the state may already include this commit.
       do this.#progress = commit.index > machine.index ? machine.apply(commit as Commit<T>) : "done";
@@ -507,7 +571,13 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     if (commits.length > 0 && this.#progress !== "waiting") this.#plan();
   }
 
+  isBeyondEpoch({ index }: EngineCommit): boolean {
+    const { machine } = this.#ports;
+    return machine.isSealed === true && index > machine.index;
+  }
+
   #applied(commit: EngineCommit): void {
+    this.#appliedPoint = commit.point;
     this.counters.commits += 1;
     let isCheckpoint = commit.index % this.#options.rules.checkpointCommits === 0;
     for (const block of commit.blocks) {
@@ -552,15 +622,20 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
   #takeState(now: Millis): void {
     const taken = this.#receiver.finish();
     if (taken === undefined) return;
-    const { point, startedAt } = taken;
+    this.#continueAfter(taken.point, now, now - taken.startedAt);
+    this.#core.mark("snapshot-restored", { commit: taken.point.index });
+  }
+
+  /** A snapshot of this commit has replaced the state. Its transfer took `stateMs`. */
+  #continueAfter(point: CommitPoint, now: Millis, stateMs: Millis): void {
     this.#appendRecords();
     this.#core.restore(point);
+    this.#appliedPoint = point;
     this.#progress = "done";
     this.#comparison.replaced();
     this.#checkpoints.restored(point);
-    this.#catchUp.restored(now + replayMs(now - startedAt));
+    this.#catchUp.restored(now + replayMs(stateMs));
     this.#writeCheckpoint(point);
-    this.#core.mark("snapshot-restored", { commit: point.index });
   }
 
   get #mayCatchUp(): boolean {
@@ -572,11 +647,12 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     this.#recovery.run(now);
     this.#core.wantRounds(this.#recovery.areRoundsRequested || this.#reads.needRounds);
     this.#answers.run(now);
+    const { fetches } = this.#fetcher;
     this.#fetcher.run(now);
     if (this.#mayCatchUp) this.#catchUp.run(now);
     this.#receiver.run(now);
     this.#source.run(now);
-    this.counters.fetches = this.#fetcher.fetches;
+    this.counters.fetches += this.#fetcher.fetches - fetches;
     if (now >= this.#keepAliveAt) this.#sendKeepAlives();
   }
 
@@ -634,7 +710,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
         break;
       case STATE_REQUEST:
         if (this.#comparison.isDoubtful) break;
-        if (this.#source.requested(from, message.piece, core.log.point, now)) core.wantCheckpoint();
+        if (this.#source.requested(from, message.piece, this.#servedPoint, now)) core.wantCheckpoint();
         break;
       case SIGNATURE:
         this.#certifier?.signed(from, message);
@@ -647,7 +723,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
         this.#takeState(now);
         break;
       case DIGEST_REQUEST: {
-        const { point } = core.log;
+        const point = this.#servedPoint;
         // If the cluster commits nothing, the source of a snapshot uses its last commit as the checkpoint.
         const isLast = message.checkpoint === point.index;
         const digest = this.#checkpoints.digestAt(message.checkpoint) ?? (isLast ? this.#digestOf(point) : undefined);
@@ -668,8 +744,10 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     for (const [member, isLinked] of pace.linked.entries()) if (isLinked) stake += committee.stakes[member]!;
     if (stake >= committee.thresholds.quorum && time !== undefined) this.#quorumLostAt = Number.POSITIVE_INFINITY;
     else this.#quorumLostAt = Math.min(this.#quorumLostAt, this.#now);
+    if (this.#quorumLostAt > this.#now) this.#patienceMs = QUORUM_PATIENCE_MS;
     // While commits wait for the state machine, more commands would only make them wait longer.
-    this.#submissions.isHeld = this.#quorumLostAt <= this.#now || this.#core.commits.length > 1;
+    const isBusy = this.#core.commits.length > 1 || this.#ports.machine.isSealed === true;
+    this.#submissions.isHeld = this.#quorumLostAt <= this.#now || isBusy;
     const isServing = this.availability === "ready" || this.availability === "overloaded";
     if (this.#comparison.decide(this.#now, isServing)) {
       // The other members get the digest before this replica stops, and the next turn syncs the verdict at the latest.
@@ -678,7 +756,7 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     }
     if (this.#comparison.verdict !== undefined) this.availability = "diverged";
     else if (this.#recovery.isActive || this.#isRestoring) this.availability = "recovering";
-    else if (this.#now >= this.#quorumLostAt + QUORUM_PATIENCE_MS) this.availability = "no-quorum";
+    else if (this.#now >= this.#quorumLostAt + this.#patienceMs) this.availability = "no-quorum";
     else this.availability = this.#submissions.isOverloaded ? "overloaded" : "ready";
     const serves = this.availability === "ready" || this.availability === "overloaded";
     this.#submissions.closed = !serves;
@@ -698,8 +776,8 @@ class EngineRuntime<T extends Ticket> implements Runtime<T> {
     const isDue = time !== undefined && timeWanted > time;
     const at = Math.min(
       this.#keepAliveAt,
-      this.#quorumLostAt + QUORUM_PATIENCE_MS > this.#now
-        ? this.#quorumLostAt + QUORUM_PATIENCE_MS
+      this.#quorumLostAt + this.#patienceMs > this.#now
+        ? this.#quorumLostAt + this.#patienceMs
         : Number.POSITIVE_INFINITY,
       pace.wakeAt,
       isDue ? this.#now + timeWanted - time : Number.POSITIVE_INFINITY,

@@ -2,7 +2,7 @@
 //
 // Outside of the engine, members have their permanent numbers. Only the graph and the members of the status are in the order of
 // the present epoch.
-import type { CommitIndex, Epoch, EpochMember, MemberNumber, Membership, Round } from "@quorate/core";
+import type { CommitIndex, Epoch, EpochMember, MemberNumber, Membership, Millis, Round } from "@quorate/core";
 import type { MarkListener } from "./marks.ts";
 import type { Rules, Tuning } from "./options.ts";
 import type { Channel, Links, Log, LogRecord, Loop, StateMachine, Ticket } from "./ports.ts";
@@ -31,6 +31,8 @@ export interface Keys {
 export interface SupervisedMachine<T extends Ticket = Ticket> extends StateMachine<T> {
   /** After the last commit. The same object until it changes. */
   readonly membership: Membership;
+  /** Log time of the last commit. */
+  readonly time: Millis;
   /** Begins to make the state durable now. The owner calls `stateDurable` afterwards. */
   flush(): void;
 }
@@ -70,7 +72,7 @@ export interface Peer extends EpochMember {
 }
 
 export interface Supervisor<T extends Ticket = Ticket>
-  extends Omit<Runtime<T>, "start" | "receive" | "witnesses" | "handOver" | "statePoint"> {
+  extends Omit<Runtime<T>, "start" | "receive" | "witnesses" | "handOver" | "statePoint" | "isDoubtful"> {
   /** The newest epoch that a certificate proves. */
   readonly epoch: Epoch;
   readonly role: Role;

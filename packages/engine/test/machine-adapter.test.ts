@@ -13,7 +13,7 @@ const adapterWith = (hooks: Partial<MachineHooks<Reply>>): MachineAdapter<Reply>
 /** Copies the state after one commit to the adapter. */
 function restore(target: MachineAdapter<Reply>): boolean {
   const source = adapterWith({});
-  source.apply({ index: 1, time: 1, digest: "00", blocks: [] });
+  source.apply({ index: 1, time: 1, digest: "00", endsEpoch: false, blocks: [] });
   const restoring = target.restore();
   for (const piece of source.machineSnapshot().pieces) restoring.write(piece);
   return restoring.finish(1, source.digest());

@@ -45,7 +45,7 @@ it("a member makes a checkpoint after 64 MiB of blocks", () => {
     replica.turn();
     replica.finishSync();
   }
-  expect(Math.floor((firstCheckpoint(replica.records, 1) * command.length) / 2 ** 20)).toBe(64);
+  expect(Math.floor((firstCheckpoint(replica.records) * command.length) / 2 ** 20)).toBe(64);
 });
 
 /** Two of three members, which are linked and ready. */

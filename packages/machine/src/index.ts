@@ -1,3 +1,5 @@
+export { checkJoin } from "./commands/members.ts";
+export type { Cluster, Invitation, Learner, Roster } from "./state/members.ts";
 export { ByteMap, ByteSet } from "./bytes/byte-map.ts";
 export {
   afterPrefix,

@@ -7,6 +7,7 @@ import { sized, Unpacker } from "./bytes/packing.ts";
 import type { ContentHash, Digester } from "./digest/digester.ts";
 import { DIGESTS_KEY, packDigests, readDigests, stateDigest } from "./digest/digests.ts";
 import { META_KEY } from "./state/layout.ts";
+import { MEMBERS_KEY } from "./state/members.ts";
 import { packMeta, unpackMeta } from "./state/meta.ts";
 import { type Entry, pagesOf, type Store, type StoreReplacement, type StoreSnapshot } from "./store/store.ts";
 
@@ -102,7 +103,7 @@ export class Restoration {
   }
 }
 
-/** Makes the content of a snapshot the first state of a new cluster. Its log time begins anew. */
+/** Makes the content of a snapshot the first state of a new cluster. Its log time and its members begin anew. */
 export function restoreAsNew(store: Store, digester: Digester, from: Iterable<Uint8Array>): void {
   const replacement = store.replace();
   const reader = new EntryReader();
@@ -110,7 +111,7 @@ export function restoreAsNew(store: Store, digester: Digester, from: Iterable<Ui
     const content = digester.content();
     for (const piece of from) {
       const kept = reader.read(piece).flatMap(([key, value]): Entry[] => {
-        if (key === DIGESTS_KEY) return [];
+        if (key === DIGESTS_KEY || key === MEMBERS_KEY) return [];
         return [[key, key === META_KEY ? packMeta({ ...unpackMeta(value), time: 0 }) : value]];
       });
       for (const [key, value] of kept) content.add(content.hash(key, value));

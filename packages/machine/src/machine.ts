@@ -36,6 +36,7 @@ import { checkConfig, DEFAULT_CONFIG, type MachineConfig } from "./state/config.
 import { evict, isEvicting } from "./state/eviction.ts";
 import { DeadlinePassed } from "./state/keyspace.ts";
 import { processLeaseDeadline } from "./state/leases.ts";
+import { type Cluster, type Roster } from "./state/members.ts";
 import { State } from "./state/state.ts";
 import { processTimerDeadline } from "./state/timers.ts";
 import { runSteps } from "./steps.ts";
@@ -46,6 +47,8 @@ export interface MachineOptions {
   readonly config?: Partial<MachineConfig>;
   /** Default: the fast digester, for crash mode. */
   readonly digester?: Digester;
+  /** Default: one member, and no signature is valid. */
+  readonly cluster?: Cluster;
   /** Verifies client signatures. If undefined, sessions cannot be bound to client keys. */
   readonly verifyClient?: VerifyClient;
   /** Memory for the keys in use, roughly. */
@@ -115,9 +118,9 @@ export class Machine {
   }
 
   #open(): { index: CommitIndex; state: State; runner: Runner; reader: Runner } {
-    const { cacheBytes = CACHE_BYTES, verifyClient } = this.#options;
+    const { cacheBytes = CACHE_BYTES, cluster, verifyClient } = this.#options;
     const digests = new Digests(this.#store, this.#digester);
-    const state = new State(this.#store, digests, this.config, cacheBytes);
+    const state = new State(this.#store, digests, this.config, cacheBytes, cluster);
     const runner = new Runner(this.commands, state, verifyClient);
     const reader = new Runner(this.commands, state, verifyClient);
     for (const each of [runner, reader]) each.scriptObserver = this.#scriptObserver;
@@ -133,6 +136,11 @@ export class Machine {
   /** The last commit. The store can be behind it. */
   get index(): CommitIndex {
     return this.#index;
+  }
+
+  /** Log time of the last commit, or of the one that is partly applied. */
+  get time(): Millis {
+    return this.#state.meta.time;
   }
 
   /** The digest after the last commit. Writes all changes to the store, because it covers their content. */
@@ -168,6 +176,11 @@ export class Machine {
     return this.#state.users.revision;
   }
 
+  /** The same object until it changes. During a commit, it includes the commands that have run. */
+  get membership(): Roster {
+    return this.#state.members.roster;
+  }
+
   apply(context: ApplyContext, groups: readonly CommandGroup[]): AppliedCommit<Reply> {
     return runSteps(this.applyInSteps(context, groups));
   }
@@ -187,6 +200,7 @@ export class Machine {
     const isFlushDue = context.index % COMMITS_MAX === 0 || isDigestDue(state.meta.time, context.time);
     state.meta.time = context.time;
     runner.beginCommit(context, groups.at(-1)?.aheadMs ?? 0);
+    if (context.endsEpoch === true) state.members.beginEpoch(context.index, state.members.roster);
     const { deadlinesPerCommit, deadlinesPerCommand, reclaimPerCommit, reclaimPerCommand } = this.config;
     const { garbageNext } = state.meta;
     const commandCount = groups.reduce((count, { payload }) => count + payload.length, 0);

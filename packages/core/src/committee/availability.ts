@@ -144,7 +144,7 @@ export function tolerance(stakes: readonly number[], thresholds: Thresholds): To
 }
 
 /** How many members fit into an amount of stake: the heaviest for `any`, the lightest for `best`. */
-function countWithin(stakes: readonly number[], amount: number): MemberCount {
+export function countWithin(stakes: readonly number[], amount: number): MemberCount {
   const ascending = stakes.toSorted((left, right) => left - right);
   return { any: countPrefix(ascending.toReversed(), amount), best: countPrefix(ascending, amount) };
 }

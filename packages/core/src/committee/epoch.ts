@@ -35,7 +35,13 @@ export interface Membership extends Epoch {
 }
 
 /** The epoch of the genesis. */
-export function firstEpoch({ fault, members }: { readonly fault: FaultBounds; readonly members: readonly Member[] }): Epoch {
+export function firstEpoch({
+  fault,
+  members,
+}: {
+  readonly fault: FaultBounds;
+  readonly members: readonly Member[];
+}): Epoch {
   return {
     epoch: 0,
     start: 0,

@@ -39,10 +39,13 @@ export function decodeCheckpoint(bytes: Uint8Array, members: number): Checkpoint
 }
 
 /** The commit of the first checkpoint in these records; `Infinity` if there is none. */
-export function firstCheckpoint(records: Iterable<LogRecord>, members: number): CommitIndex {
+export function firstCheckpoint(records: Iterable<LogRecord>): CommitIndex {
   for (const { bytes } of records) {
-    const checkpoint = bytes[0] === CHECKPOINT_KIND ? decodeCheckpoint(bytes, members) : undefined;
-    if (checkpoint !== undefined) return checkpoint.point.index;
+    const reader = new Reader(bytes);
+    if (reader.byte() !== CHECKPOINT_KIND) continue;
+    // The rest of the record depends on the committee of its epoch.
+    const [, , index] = [reader.round(), reader.round(), reader.varint()];
+    return index;
   }
   return Number.POSITIVE_INFINITY;
 }

@@ -2,10 +2,10 @@
 //
 // The same blocks give the same commits on every replica, in any order of arrival. Empty blocks make no commits. So the
 // slot of an empty block is passed without a verdict, unless an older block is open.
-import type { Committee, Round } from "@quorate/core";
+import { type Committee, fromHex, type Round } from "@quorate/core";
 import type { Block } from "../dag/block.ts";
 import { COMMIT, type Dag, SKIP } from "../dag/dag.ts";
-import type { Rules } from "../options.ts";
+import type { Origin, Rules } from "../options.ts";
 import { type CommitPoint, EngineCommit } from "./commit.ts";
 import { LogDigest } from "./log-digest.ts";
 import { Slots } from "./slots.ts";
@@ -30,16 +30,17 @@ export class CommitLog {
   /** The accepted blocks above the horizon that are neither empty nor ordered, in the order of their arrival. */
   open: Block[] = [];
 
-  constructor(committee: Committee, rules: Rules, dag: Dag) {
+  constructor(committee: Committee, rules: Rules, dag: Dag, origin?: Origin) {
+    if (origin !== undefined) this.#digest.addBytes(fromHex(origin.digest));
     this.#dag = dag;
     this.#rules = rules;
     this.slots = new Slots(committee, rules);
     this.#verdicts = new Verdicts(committee, dag, this.slots);
     this.point = {
-      index: 0,
+      index: origin?.index ?? 0,
       round: 0,
       author: 0,
-      time: 0,
+      time: origin?.time ?? 0,
       digestHigh: this.#digest.high,
       digestLow: this.#digest.low,
       covering: [],
@@ -91,7 +92,7 @@ export class CommitLog {
     this.#digest.low = point.digestLow;
     this.slots.use(point.credits);
     this.undecidedRound = Math.max(1, point.round + (point.ownersChanged ? 1 : 0));
-    this.#rank = point.ownersChanged || point.index === 0 ? 0 : this.slots.of(point.round).indexOf(point.author) + 1;
+    this.#rank = point.ownersChanged || point.round === 0 ? 0 : this.slots.of(point.round).indexOf(point.author) + 1;
     this.#covering = [];
     this.open = [];
     this.isRestoring = true;
@@ -168,7 +169,7 @@ export class CommitLog {
     const { high: digestHigh, low: digestLow } = digest;
     const { round, author } = anchor;
     this.point = { index, round, author, time, digestHigh, digestLow, covering, credits, ownersChanged };
-    commits.push(new EngineCommit(this.point, blocks));
+    commits.push(new EngineCommit(this.point, blocks, round > this.#rules.epochRounds));
     if (!ownersChanged) return;
     // The remaining slots of the anchor's round are dropped. All later rounds are decided again with the new owners.
     this.undecidedRound = round + 1;

@@ -30,8 +30,10 @@ export interface CommitPoint {
 export class EngineCommit implements Commit {
   readonly point: CommitPoint;
   readonly blocks: readonly Block[];
+  readonly endsEpoch: boolean;
 
-  constructor(point: CommitPoint, blocks: readonly Block[]) {
+  constructor(point: CommitPoint, blocks: readonly Block[], endsEpoch: boolean) {
+    this.endsEpoch = endsEpoch;
     this.point = point;
     this.blocks = blocks;
   }

@@ -95,11 +95,16 @@ export class Reads {
   }
 
   failAll(): void {
+    for (const read of this.takeAll()) read.fail();
+  }
+
+  /** Removes the reads without an answer. */
+  takeAll(): readonly Read[] {
     const reads = [...this.#passed, ...this.#barriers.flatMap((barrier) => barrier.reads), ...this.#reads];
     this.#passed = [];
     this.#barriers = [];
     this.#reads = [];
-    for (const read of reads) read.fail();
+    return reads;
   }
 
   #begin(now: Millis): void {

@@ -219,6 +219,11 @@ export class OwnBlocks {
     }
   }
 
+  /** Removes the blocks whose tickets wait, and that no commit has ordered. */
+  takeUnordered(): readonly Block[] {
+    return this.#unordered.splice(0);
+  }
+
   /** Fails all tickets, because this replica will not learn their result. `ordered`: blocks of commits that are not applied. */
   abandon(ordered: readonly Block[]): void {
     this.#fail([...ordered, ...this.#unordered.splice(0)], "unknown");

@@ -1,8 +1,8 @@
 // Holds the commands of local clients until a block takes them. A server writes each command once, after the space for
 // the block's header. The same buffer becomes the record, the frame and the state machine's input.
-import { allocateBytes, type Millis } from "@quorate/core";
+import { allocateBytes, type Millis, type Round } from "@quorate/core";
 import { headerBytesMax, writeWord } from "../dag/block.ts";
-import { COMMAND_OVERHEAD } from "../dag/payload.ts";
+import { COMMAND_OVERHEAD, commandEnd } from "../dag/payload.ts";
 import type { Rules, Tuning } from "../options.ts";
 import type { Ticket } from "../ports.ts";
 import type { CommandWriter } from "../runtime-interface.ts";
@@ -21,6 +21,14 @@ export interface Payload {
   readonly start: number;
   readonly end: number;
   readonly tickets: readonly Ticket[];
+}
+
+/** Commands that move to another runtime. */
+export interface OwnCommands<T extends Ticket> {
+  /** The round of the own block with the commands; 0 if no commit can order them. */
+  readonly round: Round;
+  readonly payload: Uint8Array;
+  readonly tickets: readonly T[];
 }
 
 /** The core's source of commands. */
@@ -135,9 +143,29 @@ export class Submissions<T extends Ticket> implements CommandWriter<T>, PayloadS
 
   /** Fails all commands that no block carries. */
   refuseWaiting(): void {
-    for (let payload = this.#next(); payload !== undefined; payload = this.#next()) {
-      this.#waitingBytes -= payload.end - payload.start;
-      for (const ticket of payload.tickets) ticket.fail("not-applied");
+    for (const { tickets } of this.drain()) for (const ticket of tickets) ticket.fail("not-applied");
+  }
+
+  /** Removes all commands that no block carries. */
+  drain(): readonly OwnCommands<T>[] {
+    const commands: OwnCommands<T>[] = [];
+    for (let next = this.#next(); next !== undefined; next = this.#next()) {
+      const { buffer, end, start, tickets } = next;
+      this.#waitingBytes -= end - start;
+      commands.push({ round: 0, payload: buffer.subarray(start, end), tickets: tickets as readonly T[] });
+    }
+    return commands;
+  }
+
+  /** Adds the commands of an earlier runtime, also above the limit. */
+  carry({ payload, tickets }: OwnCommands<T>): void {
+    let at = 0;
+    for (const ticket of tickets) {
+      const command = payload.subarray(at + COMMAND_OVERHEAD, (at = commandEnd(payload, at)));
+      this.#reserve(COMMAND_OVERHEAD + command.length);
+      const offset = this.#end + COMMAND_OVERHEAD;
+      this.buffer.set(command, offset);
+      this.end(offset + command.length, ticket);
     }
   }
 

@@ -17,7 +17,7 @@
 //    group over it, and never spread a list of any length into a call: both use the stack.
 // 6. Write examples. The tests run them in order on an empty machine and compare the output exactly.
 // 7. Extend the generator in `test/redis/<family>.ts`, so that the comparison with a real Redis covers the command.
-import type { AuthorIndex, CommitIndex, Millis } from "@quorate/core";
+import type { CommitIndex, MemberNumber, Millis } from "@quorate/core";
 import type { ByteString } from "../bytes/byte-string.ts";
 import type { LoggedCommand } from "../bytes/logged-command.ts";
 import type { Module, Records } from "../modules/module.ts";
@@ -30,7 +30,7 @@ import type { Random } from "./random.ts";
 import type { CommandTable, TableEntry } from "./table.ts";
 
 /** Gets the commands of scripts, and the member that took the script; -1: this one, for a read. */
-export type ScriptObserver = (words: readonly ByteString[], author: AuthorIndex) => void;
+export type ScriptObserver = (words: readonly ByteString[], author: MemberNumber) => void;
 
 /** The words after the command's name. Their number matches the arity. */
 export type Arguments = readonly ByteString[];
@@ -176,7 +176,7 @@ export interface CommandContext {
   /** Log time minus Unix time: 0, except after a jump of log time. Add it to Unix times of arguments, and subtract it in replies. */
   readonly aheadMs: Millis;
   /** The member whose block contains the command; -1 in a query. */
-  readonly author: AuthorIndex;
+  readonly author: MemberNumber;
   /** Empty for commands of a replica or of the application that embeds it. They have all permissions. */
   readonly user: string;
   /** Whether the user has the category `admin`. */

@@ -4,6 +4,7 @@ import { changeCommands } from "./changes.ts";
 import { evictionCommands } from "./eviction.ts";
 import { leaseCommands } from "./leases.ts";
 import { limitCommands } from "./limits.ts";
+import { memberCommands } from "./members.ts";
 import { partCommands } from "./parts.ts";
 import { sessionCommands } from "./sessions.ts";
 import { timerCommands } from "./timers.ts";
@@ -21,6 +22,7 @@ export const kernelModule: Module = {
     changeCommands,
     sessionCommands,
     userCommands,
+    memberCommands,
     partCommands,
   ],
 };

@@ -15,6 +15,7 @@
 //   a n name                       user
 //   a t hash                       user of a token
 //   a r                            number of changes of users
+//   c                              the committee, learners and invitations (members.ts)
 //   u module key                   record of a module
 //   e generation s sha1            script
 //   e generation l sha1            mark of a script that SCRIPT LOAD keeps

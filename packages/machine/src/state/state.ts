@@ -15,6 +15,7 @@ import { Headers } from "./headers.ts";
 import { Keyspace } from "./keyspace.ts";
 import { HEADER, META_KEY } from "./layout.ts";
 import { LimitedBatch } from "./limited-batch.ts";
+import { type Cluster, Members, SOLO_CLUSTER } from "./members.ts";
 import { copyMeta, type Meta, packMeta, unpackMeta } from "./meta.ts";
 import { Parts } from "./parts.ts";
 import { Quotas } from "./quotas.ts";
@@ -51,6 +52,7 @@ export class State {
   readonly quotas: Quotas;
   readonly sessions: Sessions;
   readonly users: Users;
+  readonly members: Members;
   readonly scripts: Scripts;
   readonly parts: Parts;
   readonly config: MachineConfig;
@@ -58,7 +60,7 @@ export class State {
   readonly #records: RecordCache;
 
   /** `cacheBytes` limits the memory for records that the store also has. */
-  constructor(store: Store, digests: Digests, config: MachineConfig, cacheBytes: number) {
+  constructor(store: Store, digests: Digests, config: MachineConfig, cacheBytes: number, cluster: Cluster = SOLO_CLUSTER) {
     this.config = config;
     this.#store = store;
     this.digests = digests;
@@ -81,6 +83,7 @@ export class State {
     this.quotas = new Quotas(this.batch);
     this.sessions = new Sessions(this);
     this.users = new Users(this.batch);
+    this.members = new Members(this.batch, cluster);
     this.scripts = new Scripts(this);
     this.parts = new Parts(this);
   }

@@ -57,6 +57,7 @@ const REFUSALS: Readonly<Record<Availability, RefusalReason>> = {
   "no-quorum": "no-quorum",
   recovering: "recovering",
   diverged: "diverged",
+  removed: "stopping",
   stopped: "stopping",
 };
 
@@ -116,7 +117,7 @@ export class Consensus {
   }
 
   /** Resolves after the first turn, or when this stops. */
-  async start(start: Start): Promise<void> {
+  async start(start: Start<CommandTicket>): Promise<void> {
     const begun = new Promise<void>((resolve) => {
       this.#begun = resolve;
     });

@@ -22,7 +22,7 @@ export async function prepareConsensus(
   options: InstanceOptions,
   data: DataDirectory,
   { machine, store }: OpenedState,
-): Promise<{ readonly consensusOptions: ConsensusOptions; readonly start: Start }> {
+): Promise<{ readonly consensusOptions: ConsensusOptions; readonly start: Start<never> }> {
   const { committee, crypto, directory, files = nodeFiles, genesis, genesisHash } = options;
   const records: LogRecord[] = [];
   for await (const { bytes, round, sequence } of data.blockLog?.range() ?? [])
@@ -32,7 +32,7 @@ export async function prepareConsensus(
     throw options.rebuild
       ? new StateLost(describeDivergence(divergence, committee))
       : new DivergenceError(divergence, committee);
-  const first = records[0]?.position === 1 ? 0 : firstCheckpoint(records, committee.members.length);
+  const first = records[0]?.position === 1 ? 0 : firstCheckpoint(records);
   const isNew = records.length === 0 && machine.index === 0;
   if (first > machine.index && !isNew)
     throw new StateLost(`the state in ${data.statePath} is of commit ${machine.index}, and the log does not follow it`);

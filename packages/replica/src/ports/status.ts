@@ -28,6 +28,7 @@ const MODES: Readonly<Record<Availability, ConsensusStatus["mode"]>> = {
   "no-quorum": "normal",
   recovering: "recovering",
   diverged: "suspicious",
+  removed: "halted",
   stopped: "halted",
 };
 

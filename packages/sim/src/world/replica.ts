@@ -265,7 +265,7 @@ export class Replica implements Endpoint {
     const { committee, disk } = this.#options;
     const first = disk.records[0]?.position ?? 1;
     if (first === 1) return disk.records.length > 0 || disk.state === undefined;
-    return firstCheckpoint(disk.records, committee.members.length) <= (disk.state?.index ?? 0);
+    return firstCheckpoint(disk.records) <= (disk.state?.index ?? 0);
   }
 
   #ports(): Ports<CommandTicket> {

@@ -1,0 +1,56 @@
+// Changes of the committee. The state machine applies them, and `quorate member plan` shows their result beforehand.
+import { unreachable } from "../invariant.ts";
+import { countWithin, type Tolerance } from "./availability.ts";
+import { createCommittee } from "./committee.ts";
+import type { Epoch, EpochMember } from "./epoch.ts";
+import { defaultCrash, type FaultBounds, totalStake } from "./quorum.ts";
+
+export type Change =
+  /** Adds the member, or changes the one with its number. `replaces` names a member that leaves in the same step. */
+  | { readonly kind: "put"; readonly member: EpochMember; readonly replaces?: number | undefined }
+  | { readonly kind: "remove"; readonly number: number }
+  | { readonly kind: "fault"; readonly fault: FaultBounds };
+
+export type Composition = Pick<Epoch, "fault" | "members">;
+
+/**
+ * The committee after a change. If the total stake changes, the crash bound becomes the largest one that fits. Throws a
+ * `ConfigurationError` if that committee cannot work.
+ */
+export function applyChange(before: Composition, change: Change): Composition {
+  const members = membersAfter(before.members, change);
+  const [was, total] = [before.members, members].map((list) => totalStake(list.map(({ stake }) => stake)));
+  const { byzantine } = before.fault;
+  const derived = total === was ? before.fault : { byzantine, crash: defaultCrash(total!, byzantine) };
+  const after = { members, fault: change.kind === "fault" ? change.fault : derived };
+  createCommittee(after);
+  return after;
+}
+
+export function membersAfter(members: readonly EpochMember[], change: Change): readonly EpochMember[] {
+  switch (change.kind) {
+    case "put":
+      return members
+        .filter(({ number }) => number !== change.member.number && number !== change.replaces)
+        .concat(change.member)
+        .sort((a, b) => a.number - b.number);
+    case "remove":
+      return members.filter(({ number }) => number !== change.number);
+    case "fault":
+      return members;
+    default:
+      return unreachable(change);
+  }
+}
+
+/** Whether fewer members may stop, or fewer may be Byzantine, whichever members these are. */
+export function lowersTolerance(before: Composition, after: Composition): boolean {
+  const [was, is] = [toleranceOf(before), toleranceOf(after)];
+  return is.stopped.any < was.stopped.any || is.byzantine.any < was.byzantine.any;
+}
+
+export function toleranceOf(composition: Composition): Pick<Tolerance, "byzantine" | "stopped"> {
+  const { stakes, thresholds } = createCommittee(composition);
+  const { byzantine, quorum, total } = thresholds;
+  return { stopped: countWithin(stakes, total - quorum), byzantine: countWithin(stakes, byzantine) };
+}

@@ -1,0 +1,127 @@
+// The chain of End certificates, and the signatures for the next one.
+//
+// An End needs a quorum, also in crash mode. The signers then include an honest member that stays up and holds the last state of
+// the epoch. With fewer signers, the only holder could crash after the other members have stopped their runtimes.
+import {
+  type Committee,
+  createCommittee,
+  decodeEnd,
+  type End,
+  type EndHeader,
+  type Epoch,
+  type EpochMember,
+  encodeEnd,
+  endStatement,
+  invariant,
+  isEndOf,
+  type MemberNumber,
+  signedStake,
+} from "@quorate/core";
+import type { Keys } from "../supervisor-interface.ts";
+
+/** The own signature of the present epoch's end, and the valid signatures so far. */
+interface Signing {
+  readonly header: EndHeader;
+  readonly statement: Uint8Array;
+  readonly own: Uint8Array;
+  readonly signatures: Map<MemberNumber, Uint8Array>;
+}
+
+export class Ends {
+  readonly #cluster: string;
+  readonly #keys: Keys;
+  readonly #encoded: Uint8Array[] = [];
+  /** The newest epoch, and its committee. */
+  epoch: Epoch;
+  committee: Committee;
+  /** The epoch before it, and the certificate that ended that epoch. */
+  previous: Epoch | undefined;
+  last: End | undefined;
+  /** This replica in the newest epoch. */
+  self: EpochMember | undefined;
+  /** This replica in the last epoch that named it. */
+  lastSeat: { readonly epoch: number; readonly member: EpochMember } | undefined;
+  /** The members of all epochs. */
+  readonly numbers: Set<MemberNumber> = new Set();
+  #signing: Signing | undefined;
+  /** Signatures that are not checked yet. Each member has one attempt on each link. */
+  readonly #unchecked = new Map<MemberNumber, Uint8Array>();
+
+  constructor(cluster: string, first: Epoch, keys: Keys) {
+    this.#cluster = cluster;
+    this.#keys = keys;
+    this.epoch = first;
+    this.committee = createCommittee(first);
+    this.#enter(first);
+  }
+
+  /** The certificates that end this epoch and later ones. */
+  from(epoch: number, limit: number = Number.POSITIVE_INFINITY): readonly Uint8Array[] {
+    return this.#encoded.slice(epoch, epoch + limit);
+  }
+
+  /** Whether the certificate is valid, and ends the newest epoch. `other`: it concerns another epoch. */
+  check(bytes: Uint8Array): "valid" | "other" | "false" {
+    const end = decodeEnd(bytes);
+    if (end === undefined) return "false";
+    if (end.next.epoch !== this.epoch.epoch + 1) return "other";
+    return this.isValid(end) ? "valid" : "false";
+  }
+
+  isValid(end: End): boolean {
+    return isEndOf(this.#cluster, this.epoch, end, this.#keys.verify);
+  }
+
+  /** Takes a certificate that was valid. */
+  add(bytes: Uint8Array): void {
+    const end = decodeEnd(bytes);
+    invariant(end?.next.epoch === this.epoch.epoch + 1, "a stored certificate does not follow the one before");
+    this.#encoded.push(bytes);
+    this.previous = this.epoch;
+    this.last = end;
+    this.committee = createCommittee(end.next);
+    this.#signing = undefined;
+    this.#unchecked.clear();
+    this.#enter(end.next);
+  }
+
+  /** Defined after `sign`. */
+  get ownSignature(): Uint8Array | undefined {
+    return this.#signing?.own;
+  }
+
+  /** Call it when the last state of the newest epoch is durable. */
+  sign(header: EndHeader): void {
+    const { number, publicKey } = this.self!;
+    const statement = endStatement(this.#cluster, header);
+    const own = this.#keys.sign(publicKey, statement);
+    this.#signing = { header, statement, own, signatures: new Map([[number, own]]) };
+  }
+
+  signed(member: MemberNumber, signature: Uint8Array): void {
+    this.#unchecked.set(member, signature);
+  }
+
+  /** The certificate, if a quorum has signed what this replica has signed. */
+  assemble(): Uint8Array | undefined {
+    if (this.#signing === undefined) return undefined;
+    const { header, signatures, statement } = this.#signing;
+    for (const { number, publicKey } of this.epoch.members) {
+      const signature = this.#unchecked.get(number);
+      if (signature !== undefined && this.#keys.verify(publicKey, statement, signature)) signatures.set(number, signature);
+    }
+    this.#unchecked.clear();
+    return signedStake(this.epoch, signatures) >= this.stakeNeeded ? encodeEnd({ ...header, signatures }) : undefined;
+  }
+
+  get stakeNeeded(): number {
+    return this.committee.thresholds.quorum;
+  }
+
+  #enter(epoch: Epoch): void {
+    this.epoch = epoch;
+    for (const { number } of epoch.members) this.numbers.add(number);
+    this.self = epoch.members.find(({ publicKey }) => this.#keys.owns(publicKey));
+    if (this.self !== undefined) this.lastSeat = { epoch: epoch.epoch, member: this.self };
+  }
+}

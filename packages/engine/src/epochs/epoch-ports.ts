@@ -1,0 +1,101 @@
+// The ports of one epoch's runtime. They turn author indexes into member numbers, and rounds into those of the shared log.
+import type { Epoch, EpochMember, Millis, Round } from "@quorate/core";
+import type { EngineCommit } from "../order/commit.ts";
+import type { Crypto, Links, Log, LogRecord, Loop, StateMachine, Ticket } from "../ports.ts";
+import type { Keys, SupervisedMachine } from "../supervisor-interface.ts";
+import type { EpochCommit, History } from "./history.ts";
+
+const EPOCH_ROUNDS = 2 ** 31;
+/** Replaces a record of another epoch. No kind of record begins with 0. */
+const FOREIGN = Uint8Array.of(0);
+
+/** The records of the epoch's runtime. */
+export function recordsOf({ epoch }: Epoch, records: readonly LogRecord[]): readonly LogRecord[] {
+  const base = epoch * EPOCH_ROUNDS;
+  return records.filter(({ round }) => round > base && round < base + EPOCH_ROUNDS);
+}
+
+export function loopOf(loop: Loop, wakeAt: Loop["wakeAt"]): Loop {
+  return {
+    now: () => loop.now(),
+    wall: () => loop.wall(),
+    defer: (run) => loop.defer(run),
+    yieldProcessor: () => loop.yieldProcessor?.(),
+    wakeAt,
+  };
+}
+
+export function logOf({ epoch }: Epoch, log: Log): Log {
+  const base: Round = epoch * EPOCH_ROUNDS;
+  const own = (record: LogRecord): LogRecord => (record.round > base ? record : { ...record, bytes: FOREIGN });
+  return {
+    append: (round, bytes) => log.append(base + round, bytes),
+    sync: (done) => log.sync(done),
+    find: (above) => log.find(base + above),
+    read: (position, bytesMax, done) => log.read(position, bytesMax, (records) => done(records.map(own))),
+    forget: (round) => log.forget(base + round),
+  };
+}
+
+/** A runtime that has ended must send nothing, because peers would take its frames for those of the next epoch. */
+export function linksOf({ members }: Epoch, links: Links, isCurrent: () => boolean): Links {
+  return {
+    send(to, channel, frame) {
+      if (isCurrent()) links.send(members[to]!.number, channel, frame);
+    },
+    flush: () => links.flush(),
+  };
+}
+
+export function cryptoOf({ members }: Epoch, self: EpochMember, keys: Keys): Crypto {
+  return {
+    hash: keys.hash,
+    sign: (digest) => keys.sign(self.publicKey, digest),
+    verify: (member, digest, signature) =>
+      members[member] !== undefined && keys.verify(members[member].publicKey, digest, signature),
+  };
+}
+
+/** The copy keeps no block of the DAG in memory. */
+export function commitOf<T extends Ticket>({ epoch, members }: Epoch, commit: EngineCommit): EpochCommit<T> {
+  const blocks = commit.blocks.map(({ aheadMs, author, commands, payload, round, tickets, time }) => ({
+    author: members[author]!.number,
+    round,
+    time,
+    aheadMs,
+    commands,
+    payload,
+    tickets: tickets as readonly T[] | undefined,
+  }));
+  return { epoch, index: commit.index, time: commit.time, digest: commit.digest, endsEpoch: commit.endsEpoch, blocks };
+}
+
+/** `noted` is called when the history has kept a claim about the present state. */
+export function machineOf<T extends Ticket>(
+  epoch: Epoch,
+  machine: SupervisedMachine<T>,
+  history: History<T>,
+  noted: () => void,
+): StateMachine<T> {
+  return {
+    get index() {
+      return history.index;
+    },
+    get nextDeadline(): Millis {
+      return machine.nextDeadline;
+    },
+    get isSealed() {
+      return history.membership.epoch > epoch.epoch;
+    },
+    apply(commit) {
+      const made = commit as unknown as EngineCommit;
+      const { time } = history;
+      const progress = history.apply(history.partial ?? commitOf(epoch, made));
+      if (progress === "done" && history.note(time, { epoch: epoch.epoch, point: made.point })) noted();
+      return progress;
+    },
+    digest: () => machine.digest(),
+    snapshot: () => machine.snapshot(),
+    restore: () => history.restore(),
+  };
+}

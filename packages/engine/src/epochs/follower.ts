@@ -1,0 +1,242 @@
+// Brings the state up to date without a DAG: for learners, and for members that lack the last commit of the epoch before.
+//
+//   idle ──► asking ──► receiving ──► commits are queued and applied, or a snapshot replaces the state ──► idle
+//               └───────────┴──► no offer, a false proof, or silence: the next source
+//
+// The follower applies nothing before an honest member has attested it.
+import { type CommitIndex, concatBytes, type MemberNumber, type Millis } from "@quorate/core";
+import type { MarkListener } from "../marks.ts";
+import type { Loop, StateRestore, Ticket } from "../ports.ts";
+import type { Keys } from "../supervisor-interface.ts";
+import { isProven } from "./attestations.ts";
+import type { Ends } from "./ends.ts";
+import { type Claim, FOLLOW, type Frame, type FrameOf, NO_OFFER, OFFER, type PIECE } from "./frames.ts";
+import { decodeCommits, type EpochCommit, type EpochPoint, type History, pointOf } from "./history.ts";
+import type { Handover } from "./handover.ts";
+
+const SILENCE_MS = 5000;
+/** The follower changes its source after this time, because a Byzantine source could supply commits too slowly. */
+const TURN_MS = 10_000;
+/** A Byzantine source could send pieces of a snapshot for ever. Each transfer that takes too long doubles the limit. */
+const BYZANTINE_TRANSFER_MS = 600_000;
+/** The pause after all sources had nothing. It doubles up to its limit. */
+const PAUSE_MS_MIN = 5;
+const PAUSE_MS_MAX = 500;
+/** A turn applies commits for at most this time. */
+const APPLY_MS_MAX = 20;
+
+type Answer = FrameOf<typeof OFFER | typeof NO_OFFER | typeof PIECE>;
+
+interface Transfer {
+  readonly id: number;
+  readonly source: MemberNumber;
+  readonly askedAt: Millis;
+  readonly takesState: boolean;
+  heardAt: Millis;
+  offer: FrameOf<typeof OFFER> | undefined;
+  piece: number;
+  /** For commits. */
+  readonly pieces: Uint8Array[];
+  bytes: number;
+  /** For a state. */
+  restore: StateRestore | undefined;
+}
+
+interface FollowerPorts<T extends Ticket> {
+  readonly ends: Ends;
+  readonly history: History<T>;
+  readonly handover: Handover<T>;
+  readonly keys: Keys;
+  readonly loop: Loop;
+  readonly mark: MarkListener;
+  /** The peers that can be sources now, in ascending order. */
+  sources(): readonly MemberNumber[];
+  send(to: MemberNumber, frame: Frame): void;
+}
+
+export class Follower<T extends Ticket> {
+  readonly #ports: FollowerPorts<T>;
+  /** Proven commits that are not applied, oldest first. */
+  #queue: EpochCommit<T>[] = [];
+  #transfer: Transfer | undefined;
+  #lastId = 0;
+  #source: MemberNumber = -1;
+  #turnEndsAt: Millis = Number.NEGATIVE_INFINITY;
+  /** Transfers without a result since the last one with a result, and whether a source lacked the commits. */
+  #failures = 0;
+  #isGone = false;
+  #pauseUntil: Millis = 0;
+  #stateMsMax: Millis = BYZANTINE_TRANSFER_MS;
+  #isNewest = false;
+  /** The position of the last snapshot. */
+  restoredAt: EpochPoint | undefined;
+  wakeAt: Millis = Number.POSITIVE_INFINITY;
+
+  constructor(ports: FollowerPorts<T>) {
+    this.#ports = ports;
+  }
+
+  get isRestoring(): boolean {
+    return this.#transfer?.restore !== undefined;
+  }
+
+  get hasCommits(): boolean {
+    return this.#queue.length > 0;
+  }
+
+  /** Whether the state includes all commits that the last source had. */
+  get isCaughtUp(): boolean {
+    return this.#isNewest && !this.hasCommits;
+  }
+
+  /** Takes commits that the own runtime has made. */
+  add(commits: readonly EpochCommit<T>[]): void {
+    this.#queue = this.#queue.concat(commits);
+  }
+
+  /** Ends the transfer, and drops the commits that are not begun. */
+  stop(): void {
+    this.#transfer?.restore?.abort();
+    this.#transfer = undefined;
+    this.#queue = this.#queue.filter((commit) => commit === this.#ports.history.partial);
+    this.#succeeded(false);
+    this.wakeAt = Number.POSITIVE_INFINITY;
+  }
+
+  linkDown(member: MemberNumber, now: Millis): void {
+    if (this.#transfer?.source === member) this.#failed(now);
+  }
+
+  /** Applies queued commits up to `until`. Returns whether more can be applied at once. */
+  apply(until: CommitIndex): boolean {
+    const { handover, history, loop } = this.#ports;
+    const endsAt = loop.now() + APPLY_MS_MAX;
+    for (let commit = this.#queue[0]; commit !== undefined; commit = this.#queue[0]) {
+      if (commit.index > history.index) {
+        if (commit.index > until && commit !== history.partial) return false;
+        if (loop.now() >= endsAt) return true;
+        handover.attach(commit);
+        const progress = history.apply(commit);
+        if (progress !== "done") return progress === "working";
+      }
+      handover.applied(commit);
+      this.#queue.shift();
+    }
+    return false;
+  }
+
+  /** Asks for the commits up to `until`, unless a transfer is under way or commits are queued. */
+  run(now: Millis, until: CommitIndex): void {
+    const transfer = this.#transfer;
+    if (transfer !== undefined && now >= this.#deadlineOf(transfer)) {
+      if (transfer.restore !== undefined && now < transfer.heardAt + SILENCE_MS) this.#stateMsMax *= 2;
+      this.#failed(now);
+    }
+    if (this.#transfer === undefined && !this.hasCommits && now >= this.#pauseUntil) this.#ask(now, until);
+    if (this.#transfer !== undefined) this.wakeAt = this.#deadlineOf(this.#transfer);
+    else this.wakeAt = now < this.#pauseUntil ? this.#pauseUntil : Number.POSITIVE_INFINITY;
+  }
+
+  received(from: MemberNumber, answer: Answer, now: Millis): void {
+    const transfer = this.#transfer;
+    if (transfer?.source !== from || transfer.id !== answer.id) return;
+    transfer.heardAt = now;
+    if (answer.kind === NO_OFFER) {
+      this.#isGone ||= answer.isGone;
+      this.#isNewest = !answer.isGone && this.#ports.history.index > 0;
+      this.#failed(now);
+    } else if (!(answer.kind === OFFER ? this.#accept(transfer, answer) : this.#take(transfer, answer, now))) {
+      this.#ports.mark("follower-refused", { member: from });
+      this.#failed(now);
+    }
+  }
+
+  /** Whether an honest member has attested the claim. */
+  isProven({ claim, signatures }: FrameOf<typeof OFFER>): boolean {
+    return isProven(this.#ports.ends, this.#ports.keys, claim, signatures);
+  }
+
+  #deadlineOf({ askedAt, bytes, heardAt, restore }: Transfer): Millis {
+    if (this.#ports.ends.epoch.fault.byzantine === 0) return heardAt + SILENCE_MS;
+    // Commits must arrive at 100 bytes in a millisecond.
+    return Math.min(heardAt + SILENCE_MS, askedAt + (restore ? this.#stateMsMax : TURN_MS + bytes / 100));
+  }
+
+  #ask(now: Millis, until: CommitIndex): void {
+    const { history, send } = this.#ports;
+    const sources = this.#ports.sources();
+    if (sources.length === 0) return;
+    if (now >= this.#turnEndsAt || !sources.includes(this.#source)) {
+      this.#source = sources.find((member) => member > this.#source) ?? sources[0]!;
+      this.#turnEndsAt = now + TURN_MS;
+    }
+    // Another source may still have the commits, which cost less than a snapshot.
+    const takesState = history.index === 0 || (this.#isGone && this.#failures >= sources.length);
+    const [id, source] = [++this.#lastId, this.#source];
+    const content = { offer: undefined, piece: 0, pieces: [], bytes: 0, restore: undefined };
+    this.#transfer = { id, source, askedAt: now, heardAt: now, takesState, ...content };
+    send(source, { kind: FOLLOW, id, piece: 0, index: history.index, until: Number.isFinite(until) ? until : 0, takesState });
+  }
+
+  #accept(transfer: Transfer, offer: FrameOf<typeof OFFER>): boolean {
+    const { history } = this.#ports;
+    const { first, last } = offer.claim;
+    const fits = first === 0 ? transfer.takesState : first === history.index + 1 && history.index > 0;
+    if (transfer.offer !== undefined || !fits || last <= history.index || !this.isProven(offer)) return false;
+    transfer.offer = offer;
+    if (first === 0) transfer.restore = history.restore();
+    return true;
+  }
+
+  #take(transfer: Transfer, { bytes, isLast, piece }: FrameOf<typeof PIECE>, now: Millis): boolean {
+    const { id, offer, restore, source } = transfer;
+    if (offer === undefined || piece !== transfer.piece++ || (bytes.length === 0 && !isLast)) return false;
+    transfer.bytes += bytes.length;
+    if (restore !== undefined) restore.write(bytes);
+    else if (transfer.bytes > offer.claim.bytes) return false;
+    else transfer.pieces.push(bytes);
+    if (!isLast) {
+      this.#ports.send(source, { kind: FOLLOW, id, piece: transfer.piece, index: 0, until: 0, takesState: false });
+      return true;
+    }
+    transfer.restore = undefined;
+    if (!(restore === undefined ? this.#queueCommits(offer.claim, transfer) : this.#replaceState(offer.claim, restore)))
+      return false;
+    // The source of a snapshot has the commits after it.
+    if (restore !== undefined) this.#turnEndsAt = now + TURN_MS;
+    this.#transfer = undefined;
+    this.#succeeded(offer.isNewest);
+    return true;
+  }
+
+  #queueCommits(claim: Claim, { pieces }: Transfer): boolean {
+    const commits = decodeCommits<T>(this.#ports.keys, claim, pieces.length === 1 ? pieces[0]! : concatBytes(pieces));
+    if (commits !== undefined) this.add(commits);
+    return commits !== undefined;
+  }
+
+  #replaceState(claim: Claim, restore: StateRestore): boolean {
+    if (!restore.finish(claim.last, claim.digest)) return false;
+    this.restoredAt = pointOf(claim);
+    this.#ports.handover.abandon();
+    this.#ports.mark("follower-snapshot-restored", { commit: claim.last });
+    return true;
+  }
+
+  #succeeded(isNewest: boolean): void {
+    this.#failures = 0;
+    this.#isGone = false;
+    this.#isNewest = isNewest;
+    this.#pauseUntil = 0;
+  }
+
+  #failed(now: Millis): void {
+    this.#transfer?.restore?.abort();
+    this.#transfer = undefined;
+    this.#turnEndsAt = now;
+    this.#failures += 1;
+    const sources = Math.max(1, this.#ports.sources().length);
+    if (this.#failures % sources === 0)
+      this.#pauseUntil = now + Math.min(PAUSE_MS_MAX, PAUSE_MS_MIN * 2 ** (this.#failures / sources - 1));
+  }
+}

@@ -1,0 +1,193 @@
+// Frames between supervisors. They belong to no epoch. The first byte tells the kind; the runtime uses lower numbers.
+import {
+  type CommitIndex,
+  type Digest,
+  Reader,
+  readSignatures,
+  SIGNATURE_BYTES,
+  type Signatures,
+  Writer,
+  writeSignatures,
+} from "@quorate/core";
+
+export const POSITION = 16;
+export const END_CERTIFICATE = 17;
+export const END_SIGNATURE = 18;
+export const FOLLOW = 19;
+export const OFFER = 20;
+export const NO_OFFER = 21;
+export const PIECE = 22;
+export const ATTEST = 23;
+export const ATTESTATION = 24;
+export const READY = 25;
+
+export const isSupervisorFrame = (frame: Uint8Array): boolean => frame[0]! >= POSITION;
+
+/** The newest epoch that a replica knows, and whether it runs that epoch. */
+export interface Position {
+  readonly epoch: number;
+  readonly isRunning: boolean;
+}
+
+/** The commits from `first` to `last`. With `first` 0: the state after `last`. */
+export interface Subject {
+  readonly first: CommitIndex;
+  readonly last: CommitIndex;
+}
+
+/** What members attest about a subject. */
+export interface Claim extends Subject {
+  /** The digest of the state, or the hash of the hashes of the commits. */
+  readonly digest: Digest;
+  /** The size of the commits; 0 for a state. */
+  readonly bytes: number;
+  /** For a state: the epoch and the commit point from which a runtime can continue. May be empty. */
+  readonly point: Uint8Array;
+}
+
+export type Frame =
+  /** Sent on both channels. Later frames of a runtime on that channel belong to this epoch. */
+  | ({ readonly kind: typeof POSITION } & Position)
+  | { readonly kind: typeof END_CERTIFICATE; readonly end: Uint8Array }
+  | { readonly kind: typeof END_SIGNATURE; readonly epoch: number; readonly signature: Uint8Array }
+  /** Piece 0 begins the transfer `id`, and asks for an offer of the commits after `index`, up to `until` if that is not 0. */
+  | {
+      readonly kind: typeof FOLLOW;
+      readonly id: number;
+      readonly piece: number;
+      readonly index: CommitIndex;
+      readonly until: CommitIndex;
+      readonly takesState: boolean;
+    }
+  /** Piece 0 follows without a request. `isNewest`: the source had no later commit. */
+  | {
+      readonly kind: typeof OFFER;
+      readonly id: number;
+      readonly claim: Claim;
+      readonly signatures: Signatures;
+      readonly isNewest: boolean;
+    }
+  /** `isGone`: the source has later commits, but cannot supply them. Otherwise it has none. */
+  | { readonly kind: typeof NO_OFFER; readonly id: number; readonly isGone: boolean }
+  | {
+      readonly kind: typeof PIECE;
+      readonly id: number;
+      readonly piece: number;
+      readonly isLast: boolean;
+      readonly bytes: Uint8Array;
+    }
+  | ({ readonly kind: typeof ATTEST } & Subject)
+  | ({ readonly kind: typeof ATTESTATION; readonly signature: Uint8Array } & Subject)
+  /** A learner has caught up. The receiver writes MEMBER.READY. */
+  | { readonly kind: typeof READY; readonly directory: string; readonly signature: Uint8Array };
+
+export type FrameOf<Kind> = Extract<Frame, { readonly kind: Kind }>;
+
+const END_BYTES_MAX = 256 * 1024;
+const POINT_BYTES_MAX = 1024 * 1024;
+const PIECE_BYTES_MAX = 2 * 1024 * 1024;
+const DIGEST_BYTES_MAX = 64;
+
+export function encodeFrame(frame: Frame): Uint8Array {
+  const writer = new Writer(frame.kind === PIECE ? frame.bytes.length + 32 : 128);
+  writer.byte(frame.kind);
+  switch (frame.kind) {
+    case POSITION:
+      writer.varint(frame.epoch);
+      writer.flag(frame.isRunning);
+      break;
+    case END_CERTIFICATE:
+      writer.sized(frame.end);
+      break;
+    case END_SIGNATURE:
+      writer.varint(frame.epoch);
+      writer.raw(frame.signature);
+      break;
+    case FOLLOW:
+      for (const value of [frame.id, frame.piece, frame.index, frame.until]) writer.varint(value);
+      writer.flag(frame.takesState);
+      break;
+    case OFFER:
+      writer.varint(frame.id);
+      writeClaim(writer, frame.claim);
+      writeSignatures(writer, frame.signatures);
+      writer.flag(frame.isNewest);
+      break;
+    case NO_OFFER:
+      writer.varint(frame.id);
+      writer.flag(frame.isGone);
+      break;
+    case PIECE:
+      writer.varint(frame.id);
+      writer.varint(frame.piece);
+      writer.flag(frame.isLast);
+      writer.sized(frame.bytes);
+      break;
+    case ATTEST:
+    case ATTESTATION:
+      writer.varint(frame.first);
+      writer.varint(frame.last);
+      if (frame.kind === ATTESTATION) writer.raw(frame.signature);
+      break;
+    case READY:
+      writer.sizedHex(frame.directory);
+      writer.raw(frame.signature);
+      break;
+  }
+  return writer.finish();
+}
+
+/** Undefined if the bytes are not a frame of a supervisor. */
+export function decodeFrame(bytes: Uint8Array): Frame | undefined {
+  const reader = new Reader(bytes);
+  const frame = readFrame(reader);
+  reader.end();
+  return reader.failure === undefined ? frame : undefined;
+}
+
+function readFrame(reader: Reader): Frame | undefined {
+  const kind = reader.byte();
+  const number = (): number => reader.varint();
+  const signature = (): Uint8Array => reader.take(SIGNATURE_BYTES);
+  switch (kind) {
+    case POSITION:
+      return { kind, epoch: number(), isRunning: reader.flag() };
+    case END_CERTIFICATE:
+      return { kind, end: reader.sized(END_BYTES_MAX) };
+    case END_SIGNATURE:
+      return { kind, epoch: number(), signature: signature() };
+    case FOLLOW:
+      return { kind, id: number(), piece: number(), index: number(), until: number(), takesState: reader.flag() };
+    case OFFER:
+      return { kind, id: number(), claim: readClaim(reader), signatures: readSignatures(reader), isNewest: reader.flag() };
+    case NO_OFFER:
+      return { kind, id: number(), isGone: reader.flag() };
+    case PIECE:
+      return { kind, id: number(), piece: number(), isLast: reader.flag(), bytes: reader.sized(PIECE_BYTES_MAX) };
+    case ATTEST:
+      return { kind, first: number(), last: number() };
+    case ATTESTATION:
+      return { kind, first: number(), last: number(), signature: signature() };
+    case READY:
+      return { kind, directory: reader.sizedHex(DIGEST_BYTES_MAX), signature: signature() };
+    default:
+      reader.fail("bad-tag", { kind });
+      return undefined;
+  }
+}
+
+export function writeClaim(writer: Writer, { bytes, digest, first, last, point }: Claim): void {
+  for (const value of [first, last, bytes]) writer.varint(value);
+  writer.sizedHex(digest);
+  writer.sized(point);
+}
+
+function readClaim(reader: Reader): Claim {
+  return {
+    first: reader.varint(),
+    last: reader.varint(),
+    bytes: reader.varint(),
+    digest: reader.sizedHex(DIGEST_BYTES_MAX),
+    point: reader.sized(POINT_BYTES_MAX),
+  };
+}

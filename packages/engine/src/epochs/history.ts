@@ -1,0 +1,263 @@
+// Applies the commits of all epochs to the state machine, and keeps the recent ones for followers.
+//
+// The history is in memory only. A follower that needs an older commit takes a snapshot.
+import {
+  type CommitIndex,
+  concatBytes,
+  type Digest,
+  isDigestDue,
+  type Membership,
+  type Millis,
+  Reader,
+  toHex,
+  Writer,
+} from "@quorate/core";
+import { readPoint, writePoint } from "../messages.ts";
+import type { CommitPoint } from "../order/commit.ts";
+import type { Commit, CommittedBlock, Progress, StateRestore, Ticket } from "../ports.ts";
+import type { Keys, SupervisedMachine } from "../supervisor-interface.ts";
+import type { Claim, Subject } from "./frames.ts";
+
+/** A commit whose authors are member numbers. */
+export interface EpochCommit<T extends Ticket = Ticket> extends Commit<T> {
+  readonly epoch: number;
+  readonly blocks: readonly (CommittedBlock<T> & { tickets: readonly T[] | undefined })[];
+}
+
+/** A position in the DAG of an epoch. */
+export interface EpochPoint {
+  readonly epoch: number;
+  readonly point: CommitPoint;
+}
+
+interface Entry<T extends Ticket> {
+  readonly commit: EpochCommit<T>;
+  /** Its memory, roughly. */
+  readonly weight: number;
+  /** The hash and the size of its encoding, once a follower has needed them. */
+  encoded: { readonly hash: Uint8Array; readonly bytes: number } | undefined;
+}
+
+/** Memory of a block besides its payload. The estimate is high, so that small commits cannot fill the heap. */
+const BLOCK_WEIGHT = 1024;
+/** Without a follower, the history only serves a member that misses the last commits of an epoch. */
+const RECENT_WEIGHT_MAX = 1024 * BLOCK_WEIGHT;
+/** One claim covers at most so much weight besides its first commit. */
+const CLAIM_WEIGHT_MAX = 2 * 1024 * 1024;
+const STATES_KEPT = 8;
+const NO_BYTES = new Uint8Array(0);
+
+export class History<T extends Ticket> {
+  readonly #machine: SupervisedMachine<T>;
+  readonly #keys: Keys;
+  readonly #followedWeightMax: number;
+  readonly #advanced: (isMembershipNew: boolean) => void;
+  /** Consecutive commits from `#first` on. The last one may be partly applied. */
+  #entries: (Entry<T> | undefined)[] = [];
+  #first = 0;
+  #weight = 0;
+  #index: CommitIndex;
+  #membership: Membership;
+  /** Claims about the states after the commits at which all members take a digest. */
+  readonly #states = new Map<CommitIndex, Claim>();
+  /** Log time after the last commit. */
+  time: Millis;
+  /** The weight of all commits so far. */
+  totalWeight = 0;
+  /** A peer may follow, so the history keeps more. */
+  isFollowed = false;
+
+  /** `advanced` is called after each change of the state. */
+  constructor(
+    { keys, machine }: { readonly keys: Keys; readonly machine: SupervisedMachine<T> },
+    followedWeightMax: number,
+    advanced: (isMembershipNew: boolean) => void,
+  ) {
+    this.#machine = machine;
+    this.#keys = keys;
+    this.#followedWeightMax = followedWeightMax;
+    this.#advanced = advanced;
+    this.#index = machine.index;
+    this.#membership = machine.membership;
+    this.time = machine.time;
+  }
+
+  /** The last commit that is completely applied. */
+  get index(): CommitIndex {
+    this.#refresh();
+    return this.#index;
+  }
+
+  /** After that commit. */
+  get membership(): Membership {
+    this.#refresh();
+    return this.#membership;
+  }
+
+  /** The commit that is partly applied. */
+  get partial(): EpochCommit<T> | undefined {
+    const commit = this.#entries.at(-1)?.commit;
+    return commit !== undefined && commit.index > this.index ? commit : undefined;
+  }
+
+  /** Applies the next commit. Unless the result is `done`, call it again with `partial`. */
+  apply(commit: EpochCommit<T>): Progress {
+    if (commit !== this.partial) this.#add(commit);
+    const progress = this.#machine.apply(commit);
+    this.#refresh();
+    return progress;
+  }
+
+  restore(): StateRestore {
+    const restore = this.#machine.restore();
+    return {
+      ...restore,
+      finish: (index, digest) => {
+        if (!restore.finish(index, digest)) return false;
+        this.#entries = [];
+        this.#first = this.#weight = 0;
+        this.#refresh();
+        return true;
+      },
+    };
+  }
+
+  /** Keeps a claim about the present state if all members take a digest after this commit. Returns whether they do. */
+  note(timeBefore: Millis, at: EpochPoint): boolean {
+    if (!this.isFollowed || !isDigestDue(timeBefore, this.time)) return false;
+    this.#states.set(this.#index, this.stateClaim(at));
+    for (const index of this.#states.keys()) if (this.#states.size > STATES_KEPT) this.#states.delete(index);
+    return true;
+  }
+
+  /** About the present state. No commit may be partly applied. */
+  stateClaim(at: EpochPoint | undefined): Claim {
+    const point = at === undefined ? NO_BYTES : encodePoint(at);
+    return { first: 0, last: this.index, bytes: 0, digest: this.#machine.digest(), point };
+  }
+
+  /** Undefined if the history lacks the subject, or if the subject is too large. `at` is the position of the present state. */
+  claim({ first, last }: Subject, at: EpochPoint | undefined): Claim | undefined {
+    if (first === 0)
+      return this.#states.get(last) ?? (last === this.index && !this.partial ? this.stateClaim(at) : undefined);
+    if (last < first || this.lastOfClaim(first, last) !== last) return undefined;
+    const encoded = this.#range(first, last).map((entry) => {
+      if (entry.encoded !== undefined) return entry.encoded;
+      const bytes = encodeCommit(entry.commit);
+      return (entry.encoded = { hash: this.#keys.hash(bytes), bytes: bytes.length });
+    });
+    const hashes = encoded.map(({ hash }) => hash);
+    const bytes = encoded.reduce((sum, each) => sum + each.bytes, 0);
+    return { first, last, bytes, digest: digestOfHashes(this.#keys, hashes), point: NO_BYTES };
+  }
+
+  /** The last commit up to `until` that one claim from `first` on can cover; undefined if the history lacks `first`. */
+  lastOfClaim(first: CommitIndex, until: CommitIndex): CommitIndex | undefined {
+    if (first > this.index || this.#entry(first) === undefined) return undefined;
+    let last = first;
+    for (let weight = 0; last < Math.min(until, this.#index); last++) {
+      weight += this.#entry(last + 1)!.weight;
+      if (weight > CLAIM_WEIGHT_MAX) break;
+    }
+    return last;
+  }
+
+  /** The bytes of the commits of a claim. */
+  encode({ first, last }: Subject): Uint8Array {
+    return concatBytes(this.#range(first, last).map(({ commit }) => encodeCommit(commit)));
+  }
+
+  #entry(index: CommitIndex): Entry<T> | undefined {
+    const at = index - (this.#entries[this.#first]?.commit.index ?? Number.POSITIVE_INFINITY);
+    return at < 0 ? undefined : this.#entries[this.#first + at];
+  }
+
+  #range(first: CommitIndex, last: CommitIndex): readonly Entry<T>[] {
+    return Array.from({ length: last - first + 1 }, (_, at) => this.#entry(first + at)!);
+  }
+
+  #add(commit: EpochCommit<T>): void {
+    let weight = 0;
+    for (const { payload } of commit.blocks) weight += BLOCK_WEIGHT + payload.length;
+    const weightMax = this.isFollowed ? this.#followedWeightMax : RECENT_WEIGHT_MAX;
+    while (this.#weight > weightMax) {
+      this.#weight -= this.#entries[this.#first]!.weight;
+      this.#entries[this.#first++] = undefined;
+    }
+    if (2 * this.#first > this.#entries.length) {
+      this.#entries = this.#entries.slice(this.#first);
+      this.#first = 0;
+    }
+    this.#entries.push({ commit, weight, encoded: undefined });
+    this.#weight += weight;
+    this.totalWeight += weight;
+  }
+
+  /** A backup also completes a partly applied commit, so each access looks at the machine. */
+  #refresh(): void {
+    const machine = this.#machine;
+    if (machine.index === this.#index) return;
+    const before = this.#membership;
+    this.#index = machine.index;
+    this.#membership = machine.membership;
+    this.time = machine.time;
+    for (const block of this.#entries.at(-1)?.commit.blocks ?? []) block.tickets = undefined;
+    this.#advanced(this.#membership !== before);
+  }
+}
+
+function digestOfHashes(keys: Keys, hashes: readonly Uint8Array[]): Digest {
+  return toHex(keys.hash(concatBytes(hashes)));
+}
+
+function encodeCommit({ blocks, digest, endsEpoch, epoch, index, time }: EpochCommit): Uint8Array {
+  const writer = new Writer(blocks.reduce((sum, { payload }) => sum + 48 + payload.length, 64));
+  for (const value of [epoch, index, time, blocks.length]) writer.varint(value);
+  writer.sizedHex(digest);
+  writer.flag(endsEpoch);
+  for (const { aheadMs, author, commands, payload, round, time } of blocks) {
+    for (const value of [author, round, time, aheadMs, commands]) writer.varint(value);
+    writer.sized(payload);
+  }
+  return writer.finish();
+}
+
+/** The commits of a claim; undefined if the bytes are not these commits. */
+export function decodeCommits<T extends Ticket>(keys: Keys, claim: Claim, bytes: Uint8Array): EpochCommit<T>[] | undefined {
+  const reader = new Reader(bytes);
+  const commits: EpochCommit<T>[] = [];
+  const hashes: Uint8Array[] = [];
+  for (let at = claim.first; at <= claim.last && reader.failure === undefined; at++) {
+    const start = reader.offset;
+    const [epoch, index, time, count] = [reader.varint(), reader.varint(), reader.varint(), reader.count(bytes.length, 6)];
+    const [digest, endsEpoch] = [reader.sizedHex(64), reader.flag()];
+    const blocks = Array.from({ length: count }, () => ({
+      author: reader.varint(),
+      round: reader.varint(),
+      time: reader.varint(),
+      aheadMs: reader.varint(),
+      commands: reader.varint(),
+      payload: reader.sized(bytes.length),
+      tickets: undefined,
+    }));
+    commits.push({ epoch, index, time, digest, endsEpoch, blocks });
+    hashes.push(keys.hash(bytes.subarray(start, reader.offset)));
+  }
+  reader.end();
+  return reader.failure === undefined && digestOfHashes(keys, hashes) === claim.digest ? commits : undefined;
+}
+
+function encodePoint({ epoch, point }: EpochPoint): Uint8Array {
+  const writer = new Writer(128);
+  writer.varint(epoch);
+  writer.varint(point.credits.length);
+  writePoint(writer, point);
+  return writer.finish();
+}
+
+/** Reads the point of an attested claim. */
+export function pointOf({ point }: Claim): EpochPoint | undefined {
+  if (point.length === 0) return undefined;
+  const reader = new Reader(point);
+  return { epoch: reader.varint(), point: readPoint(reader, reader.varint()) };
+}

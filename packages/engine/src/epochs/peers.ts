@@ -1,0 +1,116 @@
+// The links of a supervisor: which replicas may have one, in which epoch each peer is, and what each peer still needs to learn.
+//
+// Frames of a runtime carry no epoch. So each side states its position on both channels before it sends any, and a frame counts
+// only if the last position on its channel is the epoch that runs here. A new link begins at the position "epoch 0 runs".
+import type { EpochMember, MemberNumber, Membership } from "@quorate/core";
+import type { Channel, Links } from "../ports.ts";
+import type { Peer } from "../supervisor-interface.ts";
+import type { Ends } from "./ends.ts";
+import { END_CERTIFICATE, END_SIGNATURE, encodeFrame, type Frame, OFFER, PIECE, POSITION, type Position } from "./frames.ts";
+
+const FIRST_POSITION: Position = { epoch: 0, isRunning: true };
+/** The peer's next position asks for more. */
+const ENDS_AT_ONCE = 64;
+
+export class Link {
+  /** What the peer has stated on each channel. */
+  readonly positions: Record<Channel, Position> = { blocks: FIRST_POSITION, bulk: FIRST_POSITION };
+  /** Until its first frame, the position of the peer is only assumed. */
+  hasSpoken = false;
+  /** The peer has sent a false certificate. */
+  isIgnored = false;
+  /** The runtime regards the link as up. */
+  isInEpoch = false;
+  /** What this replica has stated and sent: its position, the certificates below an epoch, and its signature of an epoch's end. */
+  stated: Position = FIRST_POSITION;
+  endsSent = 0;
+  signatureSent = -1;
+  /** The epoch whose end the peer has signed. */
+  signatureReceived = -1;
+
+  get position(): Position {
+    return this.positions.blocks;
+  }
+
+  runs(epoch: number, channel: Channel = "blocks"): boolean {
+    const position = this.positions[channel];
+    return position.epoch === epoch && position.isRunning;
+  }
+}
+
+export class Peers {
+  readonly #ends: Ends;
+  readonly #links: Links;
+  readonly linked: Map<MemberNumber, Link> = new Map();
+  /** By number, without this replica. */
+  known: ReadonlyMap<MemberNumber, Peer> = new Map();
+
+  constructor(ends: Ends, links: Links) {
+    this.#ends = ends;
+    this.#links = links;
+  }
+
+  /** `membership` is that of the state, which may be older or newer than the newest certificate. */
+  update(membership: Membership, self: EpochMember | undefined): void {
+    const { epoch, numbers, previous } = this.#ends;
+    const known = new Map<MemberNumber, Peer>();
+    // A learner is a member in the state before a certificate confirms that.
+    for (const member of [...membership.members, ...membership.learners])
+      if (!numbers.has(member.number)) known.set(member.number, { ...member, role: "learner" });
+    for (const member of previous?.members ?? []) known.set(member.number, { ...member, role: "leaving" });
+    for (const member of epoch.members) known.set(member.number, { ...member, role: "member" });
+    if (self !== undefined) known.delete(self.number);
+    this.known = known;
+  }
+
+  roleOf(member: MemberNumber): Peer["role"] | undefined {
+    return this.known.get(member)?.role;
+  }
+
+  /** Whether a linked peer follows the log, or is about to. */
+  get hasFollower(): boolean {
+    for (const [member, link] of this.linked) {
+      const role = this.roleOf(member);
+      if (role === "learner" || (role === "member" && !link.runs(this.#ends.epoch.epoch))) return true;
+    }
+    return false;
+  }
+
+  /** The linked members and leaving members that know the newest epoch, in ascending order. */
+  get sources(): readonly MemberNumber[] {
+    const isSource = ([member, { isIgnored, position }]: readonly [MemberNumber, Link]): boolean =>
+      (this.roleOf(member) ?? "learner") !== "learner" && !isIgnored && position.epoch === this.#ends.epoch.epoch;
+    return [...this.linked]
+      .filter(isSource)
+      .map(([member]) => member)
+      .sort((a, b) => a - b);
+  }
+
+  readonly send = (to: MemberNumber, frame: Frame): void => {
+    // An offer and its pieces stay in order.
+    const isBulk = frame.kind === PIECE || frame.kind === OFFER;
+    if (this.linked.has(to)) this.#links.send(to, isBulk ? "bulk" : "blocks", encodeFrame(frame));
+  };
+
+  /** Sends the certificates, the position and the signature that the peer lacks. */
+  inform(member: MemberNumber, link: Link, isRunning: boolean): void {
+    const { epoch: current, ownSignature } = this.#ends;
+    const { epoch } = current;
+    if (link.hasSpoken && link.position.epoch >= link.endsSent) {
+      const ends = this.#ends.from(link.position.epoch, ENDS_AT_ONCE);
+      for (const end of ends) this.send(member, { kind: END_CERTIFICATE, end });
+      if (ends.length > 0) link.endsSent = link.position.epoch + ends.length;
+    }
+    if (link.stated.epoch !== epoch || link.stated.isRunning !== isRunning) {
+      link.stated = { epoch, isRunning };
+      const frame = encodeFrame({ kind: POSITION, epoch, isRunning });
+      this.#links.send(member, "blocks", frame);
+      this.#links.send(member, "bulk", frame);
+    }
+    const isCosigner = link.position.epoch === epoch && this.roleOf(member) === "member";
+    if (ownSignature !== undefined && isCosigner && link.signatureSent !== epoch) {
+      link.signatureSent = epoch;
+      this.send(member, { kind: END_SIGNATURE, epoch, signature: ownSignature });
+    }
+  }
+}

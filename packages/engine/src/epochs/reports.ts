@@ -1,0 +1,73 @@
+// The two commands that replicas write about themselves: a learner has caught up, and a member has a new block log.
+import {
+  type EpochMember,
+  encodeCommand,
+  encodeUtf8,
+  type MemberNumber,
+  type Millis,
+  memberStatement,
+  toHex,
+} from "@quorate/core";
+import type { ReplyTicket } from "../machine-adapter.ts";
+import type { Keys, SupervisorOptions } from "../supervisor-interface.ts";
+import { type Frame, type FrameOf, READY } from "./frames.ts";
+
+/** A report is repeated after this time. The time doubles for a learner, because the machine may refuse it for good. */
+const REPEAT_MS_MIN = 250;
+const REPEAT_MS_MAX = 60_000;
+/** The runtime refuses the command until its recovery has ended. */
+const DIRECTORY_POLL_MS = 20;
+
+interface ReportsPorts<Reply> {
+  readonly keys: Keys;
+  submit(command: Uint8Array, ticket: ReplyTicket<Reply>): void;
+  send(to: MemberNumber, frame: Frame): void;
+}
+
+export class Reports<Reply> {
+  readonly #options: SupervisorOptions;
+  readonly #ports: ReportsPorts<Reply>;
+  #attempts = 0;
+  #repeatAt: Millis = Number.NEGATIVE_INFINITY;
+  /** By the number of the replica that the command is about: until when no further command is written. */
+  readonly #heldUntil = new Map<MemberNumber, Millis>();
+  wakeAt: Millis = Number.POSITIVE_INFINITY;
+
+  constructor(options: SupervisorOptions, ports: ReportsPorts<Reply>) {
+    this.#options = options;
+    this.#ports = ports;
+  }
+
+  /** A learner that has caught up asks each of these members in turn for its promotion. */
+  askForPromotion({ name, publicKey }: EpochMember, members: readonly MemberNumber[], now: Millis): void {
+    const { cluster, directory } = this.#options;
+    if (members.length === 0) return;
+    if (now >= this.#repeatAt) {
+      const signature = this.#ports.keys.sign(publicKey, memberStatement(cluster, ["ready", name, directory]));
+      this.#ports.send(members[this.#attempts % members.length]!, { kind: READY, directory, signature });
+      const laps = Math.floor(this.#attempts++ / (4 * members.length));
+      this.#repeatAt = now + Math.min(REPEAT_MS_MAX, REPEAT_MS_MIN * 2 ** laps);
+    }
+    this.wakeAt = this.#repeatAt;
+  }
+
+  /** The machine checks the signature. */
+  promote({ name, number }: EpochMember, { directory, signature }: FrameOf<typeof READY>, now: Millis): void {
+    this.#write(number, ["MEMBER.READY", name, directory, toHex(signature)], now);
+  }
+
+  /** Call it until the state has the id of the own block log. */
+  recordDirectory({ number }: EpochMember, now: Millis): void {
+    this.#write(number, ["MEMBER.DIRECTORY", this.#options.directory], now);
+    this.wakeAt = now + DIRECTORY_POLL_MS;
+  }
+
+  #write(about: MemberNumber, words: readonly string[], now: Millis): void {
+    if (now < (this.#heldUntil.get(about) ?? now)) return;
+    this.#heldUntil.set(about, Number.POSITIVE_INFINITY);
+    const reply = (): void => void this.#heldUntil.set(about, now + REPEAT_MS_MIN);
+    const fail = (): void => void this.#heldUntil.delete(about);
+    const command = { notAfter: Number.MAX_SAFE_INTEGER, session: undefined, user: "", clientSignature: undefined };
+    this.#ports.submit(encodeCommand({ ...command, words: words.map(encodeUtf8) }), { reply, fail });
+  }
+}

@@ -1,0 +1,631 @@
+// Runs one epoch after the other. The machine, the log and the links outlive the runtime of an epoch.
+//
+//   following ──► running ──► sealed ──► signed ──► End ──► following, or leaving ──► retired
+//
+// - following: a learner, or a member whose durable state lacks the last commit of the epoch before.
+// - sealed: the state includes the last commit of the epoch. The runtime still votes and answers, but applies nothing.
+// - signed: that state is durable, and the member has signed the end.
+// - End: a quorum has signed. Only this certificate stops a runtime, in any of its states.
+//
+// docs/protocol.md, "Epochs", gives the reasons.
+import type { CommitIndex, Epoch, EpochMember, MemberNumber, Millis, Round } from "@quorate/core";
+import type { GraphRound } from "./dag/graph.ts";
+import { Attester, attestingEpochs, statementOf } from "./epochs/attestations.ts";
+import { Ends } from "./epochs/ends.ts";
+import { commitOf, cryptoOf, linksOf, logOf, loopOf, machineOf, recordsOf } from "./epochs/epoch-ports.ts";
+import { Follower } from "./epochs/follower.ts";
+import {
+  ATTEST,
+  ATTESTATION,
+  type Claim,
+  decodeFrame,
+  END_CERTIFICATE,
+  END_SIGNATURE,
+  FOLLOW,
+  type Frame,
+  isSupervisorFrame,
+  POSITION,
+  READY,
+  type Subject,
+} from "./epochs/frames.ts";
+import { Handover } from "./epochs/handover.ts";
+import { type EpochPoint, History } from "./epochs/history.ts";
+import { Link, Peers } from "./epochs/peers.ts";
+import { Reports } from "./epochs/reports.ts";
+import { Source } from "./epochs/source.ts";
+import type { ReplyTicket } from "./machine-adapter.ts";
+import type { MarkListener } from "./marks.ts";
+import type { Channel, Counters, LogRecord, Read } from "./ports.ts";
+import { createRuntime, HANDOVER_PATIENCE_MS, newCounters } from "./runtime.ts";
+import type { Availability, CommandWriter, Runtime, RuntimeStatus } from "./runtime-interface.ts";
+import type {
+  Peer,
+  Role,
+  Supervisor,
+  SupervisorOptions,
+  SupervisorPorts,
+  SupervisorStart,
+} from "./supervisor-interface.ts";
+
+/** A state without any record in the log counts as the remains of a lost log. So a follower writes this record first. */
+const FOLLOWING = Uint8Array.of(34);
+
+export function createSupervisor<Reply>(
+  options: SupervisorOptions,
+  ports: SupervisorPorts<ReplyTicket<Reply>>,
+): Supervisor<ReplyTicket<Reply>> {
+  return new EpochSupervisor(options, ports);
+}
+
+/** The runtime of the newest epoch. */
+interface Running<Reply> {
+  readonly runtime: Runtime<ReplyTicket<Reply>>;
+  readonly indexes: ReadonlyMap<MemberNumber, number>;
+  /** The runtime takes frames. Epoch 0 needs no position, and its peers send again what is dropped before the start. */
+  isAnnounced: boolean;
+}
+
+export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
+  readonly #options: SupervisorOptions;
+  readonly #ports: SupervisorPorts<ReplyTicket<Reply>>;
+  readonly #mark: MarkListener;
+  readonly #ends: Ends;
+  readonly #peers: Peers;
+  readonly #history: History<ReplyTicket<Reply>>;
+  readonly #handover: Handover<ReplyTicket<Reply>>;
+  readonly #follower: Follower<ReplyTicket<Reply>>;
+  readonly #source: Source<ReplyTicket<Reply>>;
+  readonly #attester: Attester;
+  readonly #reports: Reports<Reply>;
+  readonly counters: Counters = newCounters();
+  role: Role = "learner";
+  self: EpochMember | undefined;
+  #running: Running<Reply> | undefined;
+  #state: "new" | "started" | "stopped" = "new";
+  /** The records that the start found, until a runtime takes them. */
+  #records: readonly LogRecord[] = [];
+  /** The log has a durable record, or its sync is under way. */
+  #log: "empty" | "syncing" | "used" = "empty";
+  #durableIndex: CommitIndex;
+  #flushedIndex: CommitIndex = 0;
+  /** The state names another block log of this member. Until that changes, the next epoch would begin with a recovery. */
+  #isUnrecorded = false;
+  /** The members that have run the newest epoch. */
+  readonly #started = new Set<MemberNumber>();
+  /** The last runtime's time minus the wall clock, and its lead over the wall clocks. */
+  #clock = { offset: 0, aheadMs: 0 };
+  #timeAsked: Millis = 0;
+  #isPlanned = false;
+  /** The loop has one timer. It serves the runtime and the supervisor. */
+  #runtimeTimer: { readonly time: Millis; readonly run: () => void } | undefined;
+  #wakeAt: Millis = Number.POSITIVE_INFINITY;
+
+  constructor(options: SupervisorOptions, ports: SupervisorPorts<ReplyTicket<Reply>>) {
+    const { cluster, first, rules, tuning } = options;
+    const { keys, links, loop, machine, mark = () => undefined } = ports;
+    this.#options = options;
+    this.#ports = ports;
+    this.#mark = mark;
+    this.#durableIndex = machine.index;
+    const ends = (this.#ends = new Ends(cluster, first, keys));
+    const peers = (this.#peers = new Peers(ends, links));
+    const { send } = peers;
+    const history = (this.#history = new History(ports, tuning.followedBytesMax, (isNew) => this.#advanced(isNew)));
+    const handover = (this.#handover = new Handover(first.members.length, rules, tuning));
+    const common = { ends, history, keys, mark, send };
+    this.#follower = new Follower({ ...common, handover, loop, sources: () => peers.sources });
+    this.#source = new Source({
+      ...common,
+      machine,
+      retainedBytesMax: tuning.retainedBytesMax,
+      at: () => this.#statePoint,
+      isRunning: () => this.#running !== undefined,
+      sign: (claim, signatures) => {
+        const signature = this.#attest(claim);
+        if (signature !== undefined) signatures.set(this.self!.number, signature);
+      },
+    });
+    const attest = (subject: Subject) => this.#attest(history.claim(subject, this.#statePoint));
+    this.#attester = new Attester({ attest, index: () => history.index, send });
+    const submit: Runtime<ReplyTicket<Reply>>["submit"] = (command, ticket) =>
+      this.#running === undefined ? ticket.fail("not-applied") : this.#running.runtime.submit(command, ticket);
+    this.#reports = new Reports(options, { keys, send, submit });
+    this.#findPlace();
+  }
+
+  get epoch(): Epoch {
+    return this.#ends.epoch;
+  }
+
+  get peers(): readonly Peer[] {
+    return [...this.#peers.known.values()];
+  }
+
+  get availability(): Availability {
+    if (this.#state !== "started") return "stopped";
+    const availability = this.#running?.runtime.availability;
+    if (availability !== undefined) return this.#isUnrecorded && serves(availability) ? "recovering" : availability;
+    if (this.role === "leaving" || this.role === "retired") return "removed";
+    if (this.#handover.until === undefined) return "recovering";
+    return this.#handover.commands.isOverloaded ? "overloaded" : "ready";
+  }
+
+  /** The runtime, if it may get the commands and reads of clients. */
+  get #serving(): Runtime<ReplyTicket<Reply>> | undefined {
+    return this.#isUnrecorded ? undefined : this.#running?.runtime;
+  }
+
+  get commands(): CommandWriter<ReplyTicket<Reply>> {
+    return this.#serving?.commands ?? this.#handover.commands;
+  }
+
+  get logTime(): Millis {
+    return this.#running?.runtime.logTime ?? this.#history.time;
+  }
+
+  get time(): Millis {
+    return this.#running?.runtime.time ?? Math.max(this.logTime, Math.floor(this.#ports.loop.wall() + this.#clock.offset));
+  }
+
+  get aheadMs(): Millis {
+    return this.#running?.runtime.aheadMs ?? this.#clock.aheadMs;
+  }
+
+  start({ ends, records }: SupervisorStart): void {
+    for (const end of ends) this.#ends.add(end);
+    this.#records = [...records];
+    if (this.#records.length > 0) this.#log = "used";
+    this.#state = "started";
+    this.#findPlace();
+    this.#turn();
+  }
+
+  stop(): void {
+    this.#state = "stopped";
+    this.#running?.runtime.stop();
+    this.#follower.stop();
+    this.#source.close();
+    this.#handover.abandon();
+    this.#handover.refuse();
+    this.#ports.loop.wakeAt(Number.POSITIVE_INFINITY, this.#run);
+  }
+
+  submit(command: Uint8Array, ticket: ReplyTicket<Reply>): void {
+    const { commands } = this;
+    const offset = commands.begin(command.length);
+    if (offset < 0) return ticket.fail("not-applied");
+    commands.buffer.set(command, offset);
+    commands.end(offset + command.length, ticket);
+  }
+
+  read(read: Read): void {
+    (this.#serving ?? this.#handover).read(read);
+  }
+
+  advanceTime(until: Millis): void {
+    this.#timeAsked = Math.max(this.#timeAsked, until);
+    this.#running?.runtime.advanceTime(until);
+  }
+
+  linkUp(member: MemberNumber): void {
+    const link = new Link();
+    this.#peers.linked.set(member, link);
+    this.#connect(member, link);
+    this.#linksChanged();
+  }
+
+  linkDown(member: MemberNumber): void {
+    this.#peers.linked.delete(member);
+    const index = this.#running?.indexes.get(member);
+    if (index !== undefined) this.#running!.runtime.linkDown(index);
+    this.#follower.linkDown(member, this.#ports.loop.now());
+    this.#source.end(member);
+    this.#attester.linkDown(member);
+    this.#linksChanged();
+  }
+
+  receive(from: MemberNumber, bytes: Uint8Array, channel: Channel): void {
+    const link = this.#peers.linked.get(from);
+    if (link === undefined || this.#state !== "started") return;
+    if (!link.hasSpoken && this.epoch.epoch > 0) this.#plan();
+    link.hasSpoken = true;
+    if (!isSupervisorFrame(bytes)) {
+      const index = this.isInEpoch(link, channel) ? this.#running?.indexes.get(from) : undefined;
+      if (index !== undefined) this.#running!.runtime.receive(index, bytes);
+      return;
+    }
+    const frame = link.isIgnored ? undefined : decodeFrame(bytes);
+    if (frame === undefined) return this.#mark("frame-malformed", { member: from, kind: bytes[0]!, bytes: bytes.length });
+    this.#handle(from, link, frame, channel);
+    this.#plan();
+  }
+
+  /** Whether the next frame on this channel belongs to the newest epoch. */
+  isInEpoch(link: Link, channel: Channel): boolean {
+    return link.runs(this.epoch.epoch, channel);
+  }
+
+  stateDurable(index: CommitIndex): void {
+    this.#durableIndex = Math.max(this.#durableIndex, index);
+    this.#running?.runtime.stateDurable(Math.min(index, this.#source.pinnedIndex(this.#ports.loop.now())));
+    if (this.#running === undefined || this.#isSealed) this.#plan();
+  }
+
+  endsFrom(epoch: number): readonly Uint8Array[] {
+    return this.#ends.from(epoch);
+  }
+
+  takeEnd(end: Uint8Array): boolean {
+    return this.#state === "started" && this.#ends.check(end) === "valid" && this.#endEpoch(end);
+  }
+
+  status(): RuntimeStatus {
+    const status = this.#running?.runtime.status() ?? this.#statusWithoutRuntime();
+    const members = status.members.map((member, index) =>
+      this.#isUnrecorded && this.epoch.members[index] === this.self ? { ...member, recovers: true } : member,
+    );
+    return { ...status, availability: this.availability, members };
+  }
+
+  graph(from: Round): readonly GraphRound[] {
+    return this.#running?.runtime.graph(from) ?? [];
+  }
+
+  witnesses(index: CommitIndex, round: Round): number {
+    const { epoch, members, start } = this.epoch;
+    if (index > start) return this.#running?.runtime.witnesses(round, members.indexOf(this.#ends.self!)) ?? 0;
+    return members.filter(({ number }) => this.#peers.linked.get(number)?.runs(epoch)).length;
+  }
+
+  #statusWithoutRuntime(): RuntimeStatus {
+    const none = { round: 0, ownsSlots: false, isIgnored: false, equivocations: 0, recovers: false };
+    return {
+      availability: this.availability,
+      isRestoring: this.#follower.isRestoring,
+      divergence: undefined,
+      round: 0,
+      undecidedRound: 0,
+      roundsBehind: 0,
+      commitIndex: this.#history.index,
+      logTime: this.logTime,
+      waitingBytes: this.#handover.waitingBytes,
+      members: this.epoch.members.map(({ number }) => ({
+        ...none,
+        linked: number === this.self?.number || this.#peers.linked.has(number),
+        clockOffset: undefined,
+        roundTripMs: undefined,
+      })),
+    };
+  }
+
+  #handle(from: MemberNumber, link: Link, frame: Frame, channel: Channel): void {
+    const now = this.#ports.loop.now();
+    const role = this.#peers.roleOf(from);
+    switch (frame.kind) {
+      case POSITION:
+        link.positions[channel] = frame;
+        this.#connect(from, link);
+        this.#history.isFollowed = this.#peers.hasFollower;
+        break;
+      case END_CERTIFICATE: {
+        const verdict = this.#ends.check(frame.end);
+        if (verdict === "valid") this.#endEpoch(frame.end);
+        link.isIgnored = verdict === "false";
+        if (link.isIgnored) this.#mark("member-ignored", { member: from });
+        break;
+      }
+      case END_SIGNATURE:
+        if (frame.epoch !== this.epoch.epoch || link.signatureReceived === frame.epoch || role !== "member") break;
+        link.signatureReceived = frame.epoch;
+        this.#ends.signed(from, frame.signature);
+        break;
+      case FOLLOW:
+        if ((role === "member" || role === "learner") && this.#maySpeak) this.#source.requested(from, frame, now);
+        break;
+      case ATTEST:
+        if (role === "member" || role === "leaving") this.#attester.requested(from, frame, now);
+        break;
+      case ATTESTATION:
+        this.#source.attested(from, frame);
+        break;
+      case READY: {
+        const learner = this.#history.membership.learners.find(({ number }) => number === from);
+        if (learner !== undefined) this.#reports.promote(learner, frame, now);
+        break;
+      }
+      default:
+        this.#follower.received(from, frame, now);
+    }
+  }
+
+  /** Whether this replica may vouch for its state. */
+  get #maySpeak(): boolean {
+    return this.role !== "learner" && this.#running?.runtime.isDoubtful !== true;
+  }
+
+  get #statePoint(): EpochPoint | undefined {
+    const point = this.#running?.runtime.statePoint;
+    return point && { epoch: this.epoch.epoch, point };
+  }
+
+  #attest(claim: Claim | undefined): Uint8Array | undefined {
+    if (claim === undefined || !this.#maySpeak) return undefined;
+    const { keys } = this.#ports;
+    const seat = attestingEpochs(this.#ends, claim)
+      .flatMap(({ members }) => members)
+      .find(({ publicKey }) => keys.owns(publicKey));
+    return seat && keys.sign(seat.publicKey, statementOf(keys, claim));
+  }
+
+  /** Whether the state includes the last commit of the newest epoch, and no later one. */
+  get #isSealed(): boolean {
+    const { index, membership } = this.#history;
+    return membership.epoch === this.epoch.epoch + 1 && membership.start === index;
+  }
+
+  #advanced(isMembershipNew: boolean): void {
+    if (isMembershipNew) this.#findPlace();
+    if (isMembershipNew || this.#source.isWaiting || this.#attester.isWaiting) this.#plan();
+  }
+
+  /** Derives the role and the peers from the certificates and the state. */
+  #findPlace(): void {
+    const { epoch, lastSeat, self } = this.#ends;
+    const { membership } = this.#history;
+    const { keys } = this.#ports;
+    const inState = () => [...membership.members, ...membership.learners].find(({ publicKey }) => keys.owns(publicKey));
+    this.self = lastSeat?.member ?? inState();
+    if (self !== undefined) this.role = "member";
+    else if (lastSeat === undefined) this.role = "learner";
+    else if (this.role !== "retired") this.role = epoch.epoch > lastSeat.epoch + 1 ? "retired" : "leaving";
+    const recorded = (membership.epoch < epoch.epoch ? epoch : membership).members.find(
+      ({ number }) => number === self?.number,
+    );
+    this.#isUnrecorded = recorded !== undefined && recorded.directory !== this.#options.directory;
+    this.#peers.update(membership, this.self);
+    this.#history.isFollowed = this.#peers.hasFollower;
+    if (this.#state === "started") this.#ports.changed?.();
+  }
+
+  /** Tells the peer what it lacks, and tells the runtime whether the peer takes part in its epoch. */
+  #connect(member: MemberNumber, link: Link): void {
+    if (this.#state !== "started") return;
+    const running = this.#running?.isAnnounced === true ? this.#running : undefined;
+    this.#peers.inform(member, link, running !== undefined);
+    const runs = link.runs(this.epoch.epoch);
+    if (runs) this.#started.add(member);
+    const index = running?.indexes.get(member);
+    if (index === undefined || link.isInEpoch === runs) return;
+    link.isInEpoch = runs;
+    if (runs) running!.runtime.linkUp(index);
+    else running!.runtime.linkDown(index);
+  }
+
+  #linksChanged(): void {
+    this.#history.isFollowed = this.#peers.hasFollower;
+    if (this.#running === undefined || this.epoch.epoch > 0 || this.#isSealed) this.#plan();
+  }
+
+  #plan(): void {
+    if (this.#isPlanned || this.#state !== "started") return;
+    this.#isPlanned = true;
+    this.#ports.loop.defer(this.#run);
+  }
+
+  readonly #run = (): void => {
+    this.#isPlanned = false;
+    if (this.#state === "started") this.#turn();
+  };
+
+  #turn(): void {
+    const now = this.#ports.loop.now();
+    this.#reports.wakeAt = Number.POSITIVE_INFINITY;
+    this.#signEnd();
+    if (this.#running === undefined) this.#follow(now);
+    if (this.#isUnrecorded && this.#running !== undefined) this.#reports.recordDirectory(this.self!, now);
+    if (now >= (this.#handover.until ?? Number.POSITIVE_INFINITY)) this.#handover.refuse();
+    for (const [member, link] of this.#peers.linked) this.#connect(member, link);
+    this.#retire();
+    this.#source.run(now);
+    this.#attester.run(now);
+    this.#ports.links.flush();
+    this.#setTimer();
+  }
+
+  /** Whether the state is durable up to this commit. If it is not, it soon will be. */
+  #isDurable(index: CommitIndex): boolean {
+    if (this.#durableIndex >= index) return true;
+    if (this.#flushedIndex < index && this.#history.partial === undefined) {
+      this.#flushedIndex = this.#history.index;
+      this.#ports.machine.flush();
+    }
+    return false;
+  }
+
+  #signEnd(): void {
+    const ends = this.#ends;
+    if (ends.self === undefined || !this.#isSealed || !this.#maySpeak) return;
+    const { index, membership, time } = this.#history;
+    if (ends.ownSignature === undefined && this.#isDurable(index)) {
+      ends.sign({ next: membership, time, digest: this.#ports.machine.digest() });
+      this.#mark("end-signed", { epoch: this.epoch.epoch, commit: index });
+    }
+    const end = ends.assemble();
+    if (end !== undefined) this.#endEpoch(end);
+  }
+
+  /** Takes a valid certificate. A replica whose state has diverged stays in its epoch, so that its verdict stays. */
+  #endEpoch(end: Uint8Array): boolean {
+    const runtime = this.#running?.runtime;
+    if (runtime?.availability === "diverged" && runtime.status().divergence?.isFinal === true) return false;
+    const [{ epoch, self }, wasServing] = [this.#ends, serves(this.availability)];
+    this.#ports.keepEnd(end);
+    this.#ends.add(end);
+    this.#started.clear();
+    this.#mark("epoch-ended", { epoch: epoch.epoch, commit: this.epoch.start });
+    this.#running = undefined;
+    // The links of a removed member or of an old key end after these frames.
+    for (const [member, link] of this.#peers.linked) {
+      link.isInEpoch = false;
+      this.#connect(member, link);
+    }
+    this.#ports.links.flush();
+    this.#findPlace();
+    if (runtime !== undefined) this.#stopRuntime(runtime, epoch, self!, wasServing && this.role === "member");
+    else if (this.role !== "member") this.#handover.refuse();
+    this.#plan();
+    return true;
+  }
+
+  #stopRuntime(runtime: Runtime<ReplyTicket<Reply>>, epoch: Epoch, self: EpochMember, mayWait: boolean): void {
+    const { loop } = this.#ports;
+    this.#clock = { offset: runtime.time - loop.wall(), aheadMs: runtime.aheadMs };
+    const { commits, ...unfinished } = runtime.handOver();
+    this.#runtimeTimer = undefined;
+    const { partial } = this.#history;
+    const made = commits.filter(({ index }) => index <= this.epoch.start);
+    this.#follower.add(made.map((commit) => (commit.index === partial?.index ? partial : commitOf(epoch, commit))));
+    this.#handover.begin(epoch.epoch, self.number, unfinished, mayWait ? loop.now() + HANDOVER_PATIENCE_MS : undefined);
+  }
+
+  #follow(now: Millis): void {
+    const [follower, history] = [this.#follower, this.#history];
+    const until = this.role === "learner" ? Number.POSITIVE_INFINITY : this.epoch.start;
+    if (follower.apply(until)) return this.#plan();
+    if (history.partial !== undefined) return;
+    if (history.index >= until) {
+      follower.stop();
+      this.#handover.passed();
+      if (this.role === "member" && this.#mayRun()) this.#startRuntime();
+    } else if (this.role === "leaving" || this.role === "retired") {
+      follower.stop();
+      this.#handover.abandon();
+    } else if (this.#isLogUsed()) {
+      follower.run(now, until);
+      const isLearner = history.membership.learners.some(({ number }) => number === this.self?.number);
+      if (isLearner && follower.isCaughtUp) {
+        const members = this.#peers.sources.filter((member) => this.#peers.roleOf(member) === "member");
+        this.#reports.askForPromotion(this.self!, members, now);
+      }
+    }
+  }
+
+  #isLogUsed(): boolean {
+    if (this.#log === "empty") {
+      this.#log = "syncing";
+      this.#ports.log.append(0, FOLLOWING);
+      this.#ports.log.sync(() => {
+        this.#log = "used";
+        this.#plan();
+      });
+    }
+    return this.#log === "used";
+  }
+
+  /**
+   * The first state of the epoch must be durable: after a crash of all new members, the old ones may be gone. A state of a later
+   * epoch waits for the certificates that lead to it.
+   */
+  #mayRun(): boolean {
+    const isLater = this.#history.membership.epoch > this.epoch.epoch && !this.#isSealed;
+    return !isLater && this.#log !== "syncing" && this.#isDurable(this.epoch.start);
+  }
+
+  /**
+   * If End names this block log, the log is older than the epoch, and has all that the member did in it. Otherwise the member
+   * begins with a recovery. After its first record, the runtime knows by itself whether it recovers.
+   */
+  hasLostLog(self: EpochMember, records: readonly LogRecord[]): boolean {
+    return records.length === 0 && self.directory !== this.#options.directory;
+  }
+
+  #startRuntime(): void {
+    const { committee, epoch, last } = this.#ends;
+    const self = this.#ends.self!;
+    const { keys, links, log, loop, machine } = this.#ports;
+    const { rules, tuning } = this.#options;
+    const origin = last && { index: epoch.start, time: last.time, digest: last.digest };
+    const isCurrent = (): boolean => this.#running === running;
+    const runtime = createRuntime(
+      { committee, self: epoch.members.indexOf(self), rules, tuning, origin },
+      {
+        loop: loopOf(loop, (time, run) => isCurrent() && this.#wakeRuntimeAt(time, run)),
+        log: logOf(epoch, log),
+        links: linksOf(epoch, links, isCurrent),
+        machine: machineOf(epoch, machine, this.#history, () => this.#noted()),
+        crypto: cryptoOf(epoch, self, keys),
+        counters: this.counters,
+        mark: (mark, facts) =>
+          this.#mark(mark, "member" in facts ? { ...facts, member: epoch.members[Number(facts["member"])]!.number } : facts),
+      },
+    );
+    const indexes = new Map(epoch.members.flatMap((member, index) => (member === self ? [] : [[member.number, index] as const])));
+    const running: Running<Reply> = { runtime, indexes, isAnnounced: epoch.epoch === 0 };
+    const records = recordsOf(epoch, this.#records);
+    const { restoredAt } = this.#follower;
+    this.#running = running;
+    this.#records = [];
+    this.#log = "used";
+    if (epoch.epoch > 0) this.#mark("epoch-started", { epoch: epoch.epoch, members: epoch.members.length });
+    runtime.advanceTime(this.#timeAsked);
+    runtime.start({
+      records,
+      lostDisk: this.hasLostLog(self, records),
+      restored: restoredAt?.epoch === epoch.epoch ? restoredAt.point : undefined,
+      unfinished: this.#handover.until === undefined ? undefined : this.#handover.take(),
+      begun: () => {
+        if (!running.isAnnounced) this.#plan();
+        running.isAnnounced = true;
+      },
+    });
+  }
+
+  #noted(): void {
+    if (!this.#source.isWaiting) return;
+    this.#source.run(this.#ports.loop.now(), true);
+    this.#plan();
+  }
+
+  #retire(): void {
+    if (this.role !== "leaving") return;
+    const { committee, epoch } = this.#ends;
+    const stake = epoch.members.reduce((sum, { number, stake }) => sum + (this.#started.has(number) ? stake : 0), 0);
+    if (stake < committee.thresholds.quorum) return;
+    this.role = "retired";
+    this.#mark("member-retired", { epoch: epoch.epoch });
+    this.#ports.changed?.();
+  }
+
+  #wakeRuntimeAt(time: Millis, run: () => void): void {
+    this.#runtimeTimer = { time, run };
+    this.#ports.loop.wakeAt(Math.min(time, this.#wakeAt), this.#wake);
+  }
+
+  #setTimer(): void {
+    const before = this.#wakeAt;
+    const parts = [this.#follower, this.#source, this.#attester, this.#reports];
+    this.#wakeAt = Math.min(this.#handover.until ?? Number.POSITIVE_INFINITY, ...parts.map(({ wakeAt }) => wakeAt));
+    if (this.#wakeAt !== before) this.#armTimer();
+  }
+
+  #armTimer(): void {
+    this.#ports.loop.wakeAt(Math.min(this.#runtimeTimer?.time ?? Number.POSITIVE_INFINITY, this.#wakeAt), this.#wake);
+  }
+
+  readonly #wake = (): void => {
+    const now = this.#ports.loop.now();
+    const timer = this.#runtimeTimer;
+    const isOwn = this.#wakeAt <= now;
+    if (timer !== undefined && timer.time <= now) {
+      this.#runtimeTimer = undefined;
+      timer.run();
+    }
+    if (isOwn) {
+      this.#wakeAt = Number.POSITIVE_INFINITY;
+      this.#plan();
+    }
+    if (isOwn || this.#runtimeTimer === undefined) this.#armTimer();
+  };
+}
+
+const serves = (availability: Availability): boolean => availability === "ready" || availability === "overloaded";

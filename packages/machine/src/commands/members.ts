@@ -1,0 +1,429 @@
+// Commands that change the members of the cluster. A refused command changes nothing.
+import {
+  applyChange,
+  type Change,
+  type Composition,
+  ConfigurationError,
+  type EpochMember,
+  equalBytes,
+  fromHex,
+  lowersTolerance,
+  MEMBERS_MAX,
+  type Millis,
+  membersAfter,
+  memberStatement,
+  PUBLIC_KEY_BYTES,
+  SIGNATURE_BYTES,
+  STAKE_TOTAL_MAX,
+  toHex,
+  toleranceOf,
+} from "@quorate/core";
+import { type ByteString, utf8 } from "../bytes/byte-string.ts";
+import { array, bulk, bulkOrNull, integer, OK, type Reply } from "../reply/reply.ts";
+import type { Cluster, Invitation, Learner, Roster } from "../state/members.ts";
+import { rangedInteger, word } from "./arguments.ts";
+import { type Arguments, type CommandContext, type CommandFamily, NO_KEYS } from "./command.ts";
+import { type DeclaredErrors, declareErrors } from "./command-error.ts";
+import { shown, syntaxError } from "./errors.ts";
+
+const WORDS = {
+  name: "ERR the name of a member has 1 to 63 letters, digits, dots, hyphens or underscores",
+  address: "ERR the address of a member is host:port, with at most 255 characters",
+  hex: "ERR give the {0} as {1} bytes in lower-case hex",
+  unknown: "ERR there is no member '{0}'; the members are {1}",
+  taken: "ERR '{0}' is a member already; choose another name, or replace that member",
+  pending: "ERR a change of '{0}' is under way; wait for it, or end it with MEMBER.CANCEL",
+  tooManyPending: "ERR at most {0} replicas can join at the same time; wait for one, or end it with MEMBER.CANCEL",
+  tooMany: "ERR a cluster has at most {0} members; remove one first",
+  last: "ERR the last member cannot be removed; add another one first",
+  stakeTotal: "ERR the stakes may add up to at most {0}; divide them by a common factor",
+  bounds:
+    "ERR a crash bound of {0} and a Byzantine bound of {1} need a total stake of {2}, but the members would have {3}; add a member first, or lower the bounds",
+  lowers:
+    "ERR the change lowers the tolerance from {0} stopped and {1} Byzantine members to {2} and {3}; repeat it with FORCE if that is intended",
+  faultModel: "ERR a cluster cannot change between crash mode and Byzantine mode; restore a backup into a new cluster",
+  needsVote: "NOPERM in Byzantine mode, only a vote of the operators can change the members",
+  notInvited: "ERR the token for '{0}' is used, cancelled or expired; ask for a new one",
+  noLearner: "ERR there is no learner '{0}'",
+  signature: "NOPERM the signature of the {0} is not valid",
+  keyInUse: "ERR the key belongs to '{0}' already; make a new key",
+  noAuthor: "ERR only a member can report its directory",
+} as const;
+
+const errors: DeclaredErrors<typeof WORDS> = declareErrors("member", WORDS);
+
+/** Learners and invitations together. */
+const PENDING_MAX = 16;
+const INVITATION_MS = 3_600_000;
+const INVITATION_MS_MAX = 30 * 24 * 3_600_000;
+const DIRECTORY_BYTES = 16;
+const SIGNATURE_STEPS = 300;
+
+function memberName(arg: ByteString): string {
+  if (!/^[A-Za-z0-9._-]{1,63}$/.test(arg)) throw errors.name();
+  return arg;
+}
+
+function memberAddress(arg: ByteString): string {
+  const port = arg.length > 255 ? undefined : /^(?:[A-Za-z0-9._-]+|\[[0-9A-Fa-f:.]+\]):([0-9]{1,5})$/.exec(arg)?.[1];
+  if (!(Number(port) >= 1 && Number(port) <= 65_535)) throw errors.address();
+  return arg;
+}
+
+function hexBytes(arg: ByteString, what: string, bytes: number): Uint8Array {
+  if (arg.length !== 2 * bytes || !/^[0-9a-f]+$/.test(arg)) throw errors.hex(what, bytes);
+  return fromHex(arg);
+}
+
+const stakeOf = (arg: ByteString): number => rangedInteger(arg, 1, STAKE_TOTAL_MAX);
+
+/** The values of options by their names in lower case. `arities` has the number of values of each option. */
+function optionsOf(args: Arguments, arities: Readonly<Record<string, number>>): ReadonlyMap<string, Arguments> {
+  const options = new Map<string, Arguments>();
+  for (let at = 0; at < args.length; ) {
+    const name = word(args[at++]);
+    if (!Object.hasOwn(arities, name) || options.has(name) || at + arities[name]! > args.length) throw syntaxError();
+    options.set(name, args.slice(at, (at += arities[name]!)));
+  }
+  return options;
+}
+
+function memberNamed({ members }: Roster, name: ByteString): EpochMember {
+  const member = members.find((other) => utf8(other.name) === name);
+  if (member === undefined) throw errors.unknown(shown(name), shown(utf8(members.map(({ name }) => name).join(", "))));
+  return member;
+}
+
+function checkSignature(cluster: Cluster, signer: string, key: Uint8Array, words: Arguments, signature: ByteString): void {
+  const bytes = hexBytes(signature, "signature", SIGNATURE_BYTES);
+  if (!cluster.verify(key, memberStatement(cluster.id, words), bytes)) throw errors.signature(signer);
+}
+
+function checkNewKey({ learners, members }: Roster, key: Uint8Array): void {
+  const owner = [...members, ...learners].find(({ publicKey }) => equalBytes(publicKey, key));
+  if (owner !== undefined) throw errors.keyInUse(utf8(owner.name));
+}
+
+/** One Byzantine member can write any command as any user, so permissions prove nothing in Byzantine mode. */
+function authorize({ state }: CommandContext): Roster {
+  const { roster } = state.members;
+  if (roster.fault.byzantine > 0) throw errors.needsVote();
+  return roster;
+}
+
+/** The committee after a change. Throws if it cannot work, or tolerates less without force. */
+function changed(before: Composition, change: Change, isForced: boolean): Composition {
+  const after = possible(before, change);
+  if (after.fault.byzantine > 0 !== before.fault.byzantine > 0) throw errors.faultModel();
+  if (isForced || !lowersTolerance(before, after)) return after;
+  const [was, is] = [toleranceOf(before), toleranceOf(after)];
+  throw errors.lowers(was.stopped.any, was.byzantine.any, is.stopped.any, is.byzantine.any);
+}
+
+/** The words of a `ConfigurationError` must not enter the digests, so this finds the cause again. */
+function possible(before: Composition, change: Change): Composition {
+  try {
+    return applyChange(before, change);
+  } catch (error) {
+    if (!(error instanceof ConfigurationError)) throw error;
+  }
+  const members = membersAfter(before.members, change);
+  const total = members.reduce((sum, { stake }) => sum + stake, 0);
+  if (members.length === 0) throw errors.last();
+  if (members.length > MEMBERS_MAX) throw errors.tooMany(MEMBERS_MAX);
+  if (total > STAKE_TOTAL_MAX) throw errors.stakeTotal(STAKE_TOTAL_MAX);
+  const { byzantine, crash } = change.kind === "fault" ? change.fault : { ...before.fault, crash: 0 };
+  throw errors.bounds(crash, byzantine, 3 * byzantine + 2 * crash + 1, total);
+}
+
+/** Returns the number of the new epoch. */
+function beginEpoch({ index, state }: CommandContext, change: Change, isForced: boolean): Reply {
+  state.members.beginEpoch(index, changed(state.members.roster, change, isForced));
+  return integer(state.members.roster.epoch);
+}
+
+const promotionOf = ({ isForced: _, replaces, ...member }: Learner): Change => ({ kind: "put", member, replaces });
+
+const openInvitations = ({ invitations }: Roster, time: Millis): readonly Invitation[] =>
+  invitations.filter(({ expiresAt }) => expiresAt > time);
+
+function invite(context: CommandContext, [name, token, ...rest]: Arguments): Reply {
+  const roster = authorize(context);
+  const options = optionsOf(rest, { stake: 1, replace: 1, ttl: 1, force: 0 });
+  const [stake, replace, ttl] = ["stake", "replace", "ttl"].map((option) => options.get(option)?.[0]);
+  const replaced = replace === undefined ? undefined : memberNamed(roster, replace);
+  const invitation: Invitation = {
+    number: roster.nextNumber,
+    name: memberName(name!),
+    stake: stake === undefined ? (replaced?.stake ?? 1) : stakeOf(stake),
+    publicKey: hexBytes(token!, "key", PUBLIC_KEY_BYTES),
+    address: "",
+    directory: "",
+    replaces: replaced?.number,
+    isForced: options.has("force"),
+    expiresAt: context.start + (ttl === undefined ? INVITATION_MS : rangedInteger(ttl, 1, INVITATION_MS_MAX)),
+  };
+  const invitations = openInvitations(roster, context.time);
+  const pending = [...roster.learners, ...invitations];
+  const rival = pending.find((other) => other.name === name || (replaced && other.replaces === replaced.number));
+  if (rival !== undefined) throw errors.pending(rival.name);
+  if (roster.members.some((member) => member.name === name && member !== replaced)) throw errors.taken(name!);
+  if (pending.length >= PENDING_MAX) throw errors.tooManyPending(PENDING_MAX);
+  checkNewKey(roster, invitation.publicKey);
+  changed(roster, promotionOf(invitation), invitation.isForced);
+  context.state.members.update({ invitations: [...invitations, invitation], nextNumber: roster.nextNumber + 1 });
+  return integer(invitation.number);
+}
+
+/**
+ * The learner that the arguments of MEMBER.JOIN describe. Throws a `CommandError` unless they are signed by an open
+ * invitation, or repeat the command of a learner or member.
+ */
+export function checkJoin(cluster: Cluster, roster: Roster, time: Millis, args: Arguments): Learner | EpochMember {
+  const [name = "", key = "", address = "", tokenSignature = "", keySignature = ""] = args;
+  const publicKey = hexBytes(key, "key", PUBLIC_KEY_BYTES);
+  const statement = ["join", memberName(name), key, memberAddress(address)];
+  checkSignature(cluster, "key", publicKey, statement, keySignature);
+  const known = [...roster.learners, ...roster.members].find((other) => equalBytes(other.publicKey, publicKey));
+  if (known?.name === name) return known;
+  checkNewKey(roster, publicKey);
+  const invitation = openInvitations(roster, time).find((other) => other.name === name);
+  if (invitation === undefined) throw errors.notInvited(name);
+  checkSignature(cluster, "token", invitation.publicKey, statement, tokenSignature);
+  const { expiresAt: _, ...learner } = invitation;
+  return { ...learner, publicKey, address };
+}
+
+function join({ state: { budget, members }, time }: CommandContext, args: Arguments): Reply {
+  budget.step(2 * SIGNATURE_STEPS);
+  const { roster } = members;
+  const learner = checkJoin(members.cluster, roster, time, args);
+  const invitations = roster.invitations.filter(({ number }) => number !== learner.number);
+  if (invitations.length < roster.invitations.length)
+    members.update({ invitations, learners: [...roster.learners, learner as Learner] });
+  return integer(learner.number);
+}
+
+function promote(context: CommandContext, [name, directory, signature]: Arguments): Reply {
+  const { budget, members } = context.state;
+  budget.step(SIGNATURE_STEPS);
+  const { learners } = members.roster;
+  const learner = learners.find((other) => other.name === name);
+  if (learner === undefined) throw errors.noLearner(shown(name!));
+  hexBytes(directory!, "directory", DIRECTORY_BYTES);
+  checkSignature(members.cluster, "learner", learner.publicKey, ["ready", name!, directory!], signature!);
+  members.update({ learners: learners.filter((other) => other !== learner) });
+  return beginEpoch(context, promotionOf({ ...learner, directory: directory! }), learner.isForced);
+}
+
+function set(context: CommandContext, [name, ...rest]: Arguments): Reply {
+  const roster = authorize(context);
+  const options = optionsOf(rest, { stake: 1, address: 1, key: 2, force: 0 });
+  let member = memberNamed(roster, name!);
+  const [stake, address, key] = ["stake", "address", "key"].map((option) => options.get(option)?.[0]);
+  if ((stake ?? address ?? key) === undefined) throw syntaxError();
+  if (stake !== undefined) member = { ...member, stake: stakeOf(stake) };
+  if (address !== undefined) member = { ...member, address: memberAddress(address) };
+  if (key !== undefined) {
+    context.state.budget.step(SIGNATURE_STEPS);
+    const publicKey = hexBytes(key, "key", PUBLIC_KEY_BYTES);
+    checkNewKey(roster, publicKey);
+    checkSignature(context.state.members.cluster, "key", publicKey, ["key", member.name, key], options.get("key")![1]!);
+    member = { ...member, publicKey };
+  }
+  return beginEpoch(context, { kind: "put", member }, options.has("force"));
+}
+
+const mapOf = (fields: Readonly<Record<string, Reply>>): Reply => ({
+  kind: "map",
+  entries: Object.entries(fields).map(([name, value]) => [bulk(name), value]),
+});
+
+function list({ state, time, aheadMs }: CommandContext): Reply {
+  const { roster } = state.members;
+  const named = ({ name, number, stake }: EpochMember) => ({
+    name: bulk(utf8(name)),
+    number: integer(number),
+    stake: integer(stake),
+  });
+  const reachable = (member: EpochMember) => ({
+    ...named(member),
+    key: bulk(toHex(member.publicKey)),
+    address: bulk(member.address),
+  });
+  const replaced = ({ replaces }: Learner) => {
+    const member = roster.members.find(({ number }) => number === replaces);
+    return { replaces: bulkOrNull(member && utf8(member.name)) };
+  };
+  return mapOf({
+    epoch: integer(roster.epoch),
+    crash: integer(roster.fault.crash),
+    byzantine: integer(roster.fault.byzantine),
+    members: array(roster.members.map((member) => mapOf(reachable(member)))),
+    learners: array(roster.learners.map((learner) => mapOf({ ...reachable(learner), ...replaced(learner) }))),
+    invitations: array(
+      openInvitations(roster, time).map((invitation) =>
+        mapOf({ ...named(invitation), ...replaced(invitation), expires: integer(invitation.expiresAt - aheadMs) }),
+      ),
+    ),
+  });
+}
+
+const KEY = "3b6a27bcceb6a42d62a3a8d02a6f0d73653215771de243a63ac048a18b59da29";
+const DIRECTORY = "9f86d081884c7d659a2feaa0c55ad015";
+const FLAGS = ["write", "admin", "no-script", "changes-no-keys"] as const;
+
+export const memberCommands: CommandFamily = {
+  name: "member",
+  title: "Members",
+  commands: [
+    {
+      name: "MEMBER.CANCEL",
+      arity: 2,
+      flags: FLAGS,
+      keys: NO_KEYS,
+      summary: "Removes the invitation or the learner with this name. Returns 0 if there is none.",
+      syntax: "MEMBER.CANCEL name",
+      examples: [
+        { run: `MEMBER.INVITE r2 ${KEY}`, reply: "(integer) 1" },
+        { run: "MEMBER.CANCEL r2", reply: "(integer) 1" },
+        { run: "MEMBER.CANCEL r2", reply: "(integer) 0" },
+      ],
+      run(context, [name]) {
+        const roster = authorize(context);
+        const open = openInvitations(roster, context.time);
+        const isOther = (pending: Learner): boolean => pending.name !== name;
+        if ([...roster.learners, ...open].every(isOther)) return integer(0);
+        context.state.members.update({ learners: roster.learners.filter(isOther), invitations: open.filter(isOther) });
+        return integer(1);
+      },
+    },
+    {
+      name: "MEMBER.DIRECTORY",
+      arity: 2,
+      flags: [...FLAGS, "no-multi"],
+      keys: NO_KEYS,
+      summary:
+        "Records the id of the block log of the member that writes the command. A member writes it by itself after it has lost its disk.",
+      syntax: "MEMBER.DIRECTORY id",
+      examples: [{ run: `MEMBER.DIRECTORY ${DIRECTORY}`, reply: "OK" }],
+      run({ author, state }, [directory]) {
+        hexBytes(directory!, "directory", DIRECTORY_BYTES);
+        const { members } = state.members.roster;
+        if (members.every(({ number }) => number !== author)) throw errors.noAuthor();
+        state.members.update({
+          members: members.map((member) => (member.number === author ? { ...member, directory: directory! } : member)),
+        });
+        return OK;
+      },
+    },
+    {
+      name: "MEMBER.FAULTS",
+      arity: -3,
+      flags: FLAGS,
+      keys: NO_KEYS,
+      summary:
+        "Sets the stake that may crash, and the stake that may be Byzantine besides. Returns the number of the new epoch. Each later change of the total stake sets the largest crash bound that fits.",
+      syntax: "MEMBER.FAULTS crash byzantine [FORCE]",
+      examples: [
+        { run: "MEMBER.SET r1 STAKE 3", reply: "(integer) 1" },
+        { run: "MEMBER.FAULTS 0 0", reply: "(integer) 2" },
+        {
+          run: "MEMBER.FAULTS 2 0",
+          reply: `(error) ${errors.bounds.reply(2, 0, 5, 3).text}`,
+        },
+      ],
+      run(context, [crash, byzantine, ...rest]) {
+        authorize(context);
+        const bound = (arg: ByteString): number => rangedInteger(arg, 0, STAKE_TOTAL_MAX);
+        const fault = { crash: bound(crash!), byzantine: bound(byzantine!) };
+        return beginEpoch(context, { kind: "fault", fault }, optionsOf(rest, { force: 0 }).has("force"));
+      },
+    },
+    {
+      name: "MEMBER.INVITE",
+      arity: -3,
+      flags: FLAGS,
+      keys: NO_KEYS,
+      summary:
+        "Allows one replica to join. `key` is the public key of its token, which is valid for `TTL` milliseconds (default: one hour). With `REPLACE`, that member leaves when the new one is promoted. Returns the number of the future member. `quorate member add` makes the token and runs this command.",
+      syntax: "MEMBER.INVITE name key [STAKE stake] [REPLACE member] [TTL milliseconds] [FORCE]",
+      examples: [
+        { run: `MEMBER.INVITE r1 ${KEY}`, reply: `(error) ${errors.taken.reply("r1").text}` },
+        { run: `MEMBER.INVITE r1 ${KEY} REPLACE r1 TTL 60000`, reply: "(integer) 1" },
+      ],
+      run: invite,
+    },
+    {
+      name: "MEMBER.JOIN",
+      arity: 6,
+      flags: [...FLAGS, "no-multi"],
+      keys: NO_KEYS,
+      summary:
+        "Turns an invitation into a learner with this key and address. The token and the key sign the command. Returns the number of the learner. `quorate join` sends it.",
+      syntax: "MEMBER.JOIN name key address token-signature key-signature",
+      examples: [
+        {
+          run: `MEMBER.JOIN r2 ${KEY} 10.0.0.2:9001 00 00`,
+          reply: `(error) ${errors.hex.reply("signature", SIGNATURE_BYTES).text}`,
+        },
+      ],
+      run: join,
+    },
+    {
+      name: "MEMBER.LIST",
+      arity: 1,
+      flags: ["readonly", "admin", "when-diverged"],
+      keys: NO_KEYS,
+      summary: "Returns the epoch, the fault bounds, the members, the learners and the open invitations.",
+      syntax: "MEMBER.LIST",
+      examples: [
+        {
+          run: "MEMBER.LIST",
+          reply: [
+            ' 1) "epoch"\n 2) (integer) 0\n 3) "crash"\n 4) (integer) 0\n 5) "byzantine"\n 6) (integer) 0\n 7) "members"',
+            ' 8) 1)  1) "name"\n        2) "r1"\n        3) "number"\n        4) (integer) 0\n        5) "stake"\n        6) (integer) 1',
+            '        7) "key"\n        8) ""\n        9) "address"\n       10) ""',
+            ' 9) "learners"\n10) (empty array)\n11) "invitations"\n12) (empty array)',
+          ].join("\n"),
+        },
+      ],
+      run: list,
+    },
+    {
+      name: "MEMBER.READY",
+      arity: 4,
+      flags: [...FLAGS, "no-multi"],
+      keys: NO_KEYS,
+      summary:
+        "Promotes a learner. The learner signs the command when it has caught up, and a member writes it. Returns the number of the new epoch.",
+      syntax: "MEMBER.READY name directory signature",
+      examples: [{ run: `MEMBER.READY r2 ${DIRECTORY} 00`, reply: `(error) ${errors.noLearner.reply("r2").text}` }],
+      run: promote,
+    },
+    {
+      name: "MEMBER.REMOVE",
+      arity: -2,
+      flags: FLAGS,
+      keys: NO_KEYS,
+      summary: "Removes a member. Returns the number of the new epoch.",
+      syntax: "MEMBER.REMOVE name [FORCE]",
+      examples: [{ run: "MEMBER.REMOVE r1 FORCE", reply: `(error) ${WORDS.last}` }],
+      run(context, [name, ...rest]) {
+        const { number } = memberNamed(authorize(context), name!);
+        return beginEpoch(context, { kind: "remove", number }, optionsOf(rest, { force: 0 }).has("force"));
+      },
+    },
+    {
+      name: "MEMBER.SET",
+      arity: -4,
+      flags: FLAGS,
+      keys: NO_KEYS,
+      summary:
+        "Changes the stake, the address or the key of a member. The new key signs its change; `quorate key rotate` does that. Returns the number of the new epoch.",
+      syntax: "MEMBER.SET name [STAKE stake] [ADDRESS host:port] [KEY key signature] [FORCE]",
+      examples: [{ run: "MEMBER.SET r1 ADDRESS db1.example.org:9001", reply: "(integer) 1" }],
+      run: set,
+    },
+  ],
+};

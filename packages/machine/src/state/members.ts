@@ -1,0 +1,129 @@
+// The committee of the newest epoch, and the replicas that are about to join it. No key command reaches this record.
+//
+//   invitation ──MEMBER.JOIN──► learner ──MEMBER.READY──► member ──MEMBER.REMOVE, or a successor──► removed
+//
+// A change of the committee ends the epoch with the present commit. All changes of one commit form one new epoch.
+import {
+  type CommitIndex,
+  type Composition,
+  type Epoch,
+  type EpochMember,
+  firstEpoch,
+  type MemberNumber,
+  type Membership,
+  type Millis,
+  Reader,
+  readEpoch,
+  readMember,
+  Writer,
+  writeEpoch,
+  writeMember,
+} from "@quorate/core";
+import { type ByteString, byteString, bytesOf } from "../bytes/byte-string.ts";
+import type { Batch } from "../store/batch.ts";
+
+export const MEMBERS_KEY = "c";
+
+/** What the machine knows of its cluster before the first commit. */
+export interface Cluster {
+  /** The hash of the genesis, in hex. */
+  readonly id: string;
+  readonly first: Epoch;
+  /** Checks an Ed25519 signature. All replicas must get the same result. */
+  verify(publicKey: Uint8Array, message: Uint8Array, signature: Uint8Array): boolean;
+}
+
+export const SOLO_CLUSTER: Cluster = {
+  id: "",
+  first: firstEpoch({
+    fault: { crash: 0, byzantine: 0 },
+    members: [{ name: "r1", stake: 1, publicKey: new Uint8Array(0) }],
+  }),
+  verify: () => false,
+};
+
+export interface Learner extends EpochMember {
+  /** The member that leaves when this one is promoted. */
+  readonly replaces: MemberNumber | undefined;
+  /** The promotion may lower the tolerance. */
+  readonly isForced: boolean;
+}
+
+/** A future learner. Its `publicKey` is that of the token. */
+export interface Invitation extends Learner {
+  readonly expiresAt: Millis;
+}
+
+export interface Roster extends Membership {
+  readonly learners: readonly Learner[];
+  /** Expired ones stay until the next invitation. */
+  readonly invitations: readonly Invitation[];
+  readonly nextNumber: MemberNumber;
+}
+
+export class Members {
+  readonly cluster: Cluster;
+  readonly #batch: Batch;
+  readonly #first: Roster;
+  /** Valid while its record is the current one. */
+  #decoded: { readonly record: ByteString; readonly roster: Roster } | undefined;
+
+  constructor(batch: Batch, cluster: Cluster) {
+    this.cluster = cluster;
+    this.#batch = batch;
+    this.#first = { ...cluster.first, learners: [], invitations: [], nextNumber: cluster.first.members.length };
+  }
+
+  /** Costs no steps, because the record has a small limit. */
+  get roster(): Roster {
+    const record = this.#batch.peek(MEMBERS_KEY);
+    if (record === undefined) return this.#first;
+    if (this.#decoded?.record !== record) this.#decoded = { record, roster: unpackRoster(record) };
+    return this.#decoded.roster;
+  }
+
+  /** Changes what the engine does not need for the present epoch. */
+  update(changes: Partial<Pick<Roster, "invitations" | "learners" | "members" | "nextNumber">>): void {
+    this.#batch.put(MEMBERS_KEY, packRoster({ ...this.roster, ...changes }));
+  }
+
+  /** Makes the commit `index` the last one of its epoch. */
+  beginEpoch(index: CommitIndex, { fault, members }: Composition): void {
+    const { roster } = this;
+    const epoch = roster.start === index ? roster.epoch : roster.epoch + 1;
+    this.#batch.put(MEMBERS_KEY, packRoster({ ...roster, epoch, start: index, fault, members }));
+  }
+}
+
+function packRoster(roster: Roster): ByteString {
+  const writer = new Writer(512);
+  const writeLearner = (learner: Learner): void => {
+    writeMember(writer, learner);
+    writer.varint((learner.replaces ?? -1) + 1);
+    writer.flag(learner.isForced);
+  };
+  writeEpoch(writer, roster);
+  writer.varint(roster.nextNumber);
+  writer.varint(roster.learners.length);
+  for (const learner of roster.learners) writeLearner(learner);
+  writer.varint(roster.invitations.length);
+  for (const invitation of roster.invitations) {
+    writeLearner(invitation);
+    writer.varint(invitation.expiresAt);
+  }
+  return byteString(writer.finish());
+}
+
+function unpackRoster(record: ByteString): Roster {
+  const reader = new Reader(bytesOf(record));
+  const readLearner = (): Learner => {
+    const [member, replaces] = [readMember(reader), reader.varint() - 1];
+    return { ...member, replaces: replaces < 0 ? undefined : replaces, isForced: reader.flag() };
+  };
+  return {
+    ...readEpoch(reader),
+    nextNumber: reader.varint(),
+    learners: Array.from({ length: reader.varint() }, readLearner),
+    invitations: Array.from({ length: reader.varint() }, () => ({ ...readLearner(), expiresAt: reader.varint() })),
+  };
+}
