@@ -24,6 +24,24 @@ export { graphOf, type SlotState } from "./dag/graph.ts";
 export { Intake } from "./dag/intake.ts";
 export { addMember, hasMember, makeMask } from "./dag/mask.ts";
 export { isProvedBy, StrippedBlocks } from "./dag/stripped-blocks.ts";
+export { statementOf } from "./epochs/attestations.ts";
+export { Ends } from "./epochs/ends.ts";
+export { cryptoOf, recordsOf } from "./epochs/epoch-ports.ts";
+export { Follower } from "./epochs/follower.ts";
+export {
+  ATTESTATION,
+  decodeFrame,
+  END_CERTIFICATE,
+  END_SIGNATURE,
+  encodeFrame,
+  type Frame,
+  isSupervisorFrame,
+  NO_OFFER,
+  OFFER,
+  PIECE,
+  POSITION,
+} from "./epochs/frames.ts";
+export { Handover } from "./epochs/handover.ts";
 export {
   ALL,
   DIGEST,
@@ -49,6 +67,8 @@ export type { EngineCommit } from "./order/commit.ts";
 export { CommitLog } from "./order/commit-log.ts";
 export { Verdicts } from "./order/verdicts.ts";
 export { OwnBlocks } from "./propose/own-blocks.ts";
+export { EngineRuntime } from "./runtime.ts";
+export { EpochSupervisor } from "./supervisor.ts";
 export { Answers } from "./sync/answers.ts";
 export { Recovery } from "./sync/recovery.ts";
 export { StateReceiver } from "./sync/state-transfer.ts";

@@ -24,13 +24,14 @@ import {
   FOLLOW,
   type Frame,
   isSupervisorFrame,
+  NO_OFFER,
   POSITION,
   READY,
   type Subject,
 } from "./epochs/frames.ts";
 import { Handover } from "./epochs/handover.ts";
 import { type EpochPoint, History } from "./epochs/history.ts";
-import { Link, Peers } from "./epochs/peers.ts";
+import { FIRST_POSITION, Link, Peers } from "./epochs/peers.ts";
 import { Reports } from "./epochs/reports.ts";
 import { Source } from "./epochs/source.ts";
 import type { ReplyTicket } from "./machine-adapter.ts";
@@ -164,7 +165,9 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   }
 
   get time(): Millis {
-    return this.#running?.runtime.time ?? Math.max(this.logTime, Math.floor(this.#ports.loop.wall() + this.#clock.offset));
+    return (
+      this.#running?.runtime.time ?? Math.max(this.logTime, Math.floor(this.#ports.loop.wall() + this.#clock.offset))
+    );
   }
 
   get aheadMs(): Millis {
@@ -235,7 +238,8 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
       return;
     }
     const frame = link.isIgnored ? undefined : decodeFrame(bytes);
-    if (frame === undefined) return this.#mark("frame-malformed", { member: from, kind: bytes[0]!, bytes: bytes.length });
+    if (frame === undefined)
+      return this.#mark("frame-malformed", { member: from, kind: bytes[0]!, bytes: bytes.length });
     this.#handle(from, link, frame, channel);
     this.#plan();
   }
@@ -304,6 +308,8 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     switch (frame.kind) {
       case POSITION:
         link.positions[channel] = frame;
+        // The peer sends its certificates only to a replica that has spoken.
+        if (frame.epoch > 0 && link.stated === FIRST_POSITION) link.stated = undefined;
         this.#connect(from, link);
         this.#history.isFollowed = this.#peers.hasFollower;
         break;
@@ -321,6 +327,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
         break;
       case FOLLOW:
         if ((role === "member" || role === "learner") && this.#maySpeak) this.#source.requested(from, frame, now);
+        else this.#peers.send(from, { kind: NO_OFFER, id: frame.id, isGone: true });
         break;
       case ATTEST:
         if (role === "member" || role === "leaving") this.#attester.requested(from, frame, now);
@@ -556,10 +563,15 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
         crypto: cryptoOf(epoch, self, keys),
         counters: this.counters,
         mark: (mark, facts) =>
-          this.#mark(mark, "member" in facts ? { ...facts, member: epoch.members[Number(facts["member"])]!.number } : facts),
+          this.#mark(
+            mark,
+            "member" in facts ? { ...facts, member: epoch.members[Number(facts["member"])]!.number } : facts,
+          ),
       },
     );
-    const indexes = new Map(epoch.members.flatMap((member, index) => (member === self ? [] : [[member.number, index] as const])));
+    const indexes = new Map(
+      epoch.members.flatMap((member, index) => (member === self ? [] : [[member.number, index] as const])),
+    );
     const running: Running<Reply> = { runtime, indexes, isAnnounced: epoch.epoch === 0 };
     const records = recordsOf(epoch, this.#records);
     const { restoredAt } = this.#follower;
@@ -586,13 +598,17 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     this.#plan();
   }
 
-  #retire(): void {
-    if (this.role !== "leaving") return;
+  /** Whether a quorum of the newest epoch has its first state on disk. */
+  get isSucceeded(): boolean {
     const { committee, epoch } = this.#ends;
     const stake = epoch.members.reduce((sum, { number, stake }) => sum + (this.#started.has(number) ? stake : 0), 0);
-    if (stake < committee.thresholds.quorum) return;
+    return stake >= committee.thresholds.quorum;
+  }
+
+  #retire(): void {
+    if (this.role !== "leaving" || !this.isSucceeded) return;
     this.role = "retired";
-    this.#mark("member-retired", { epoch: epoch.epoch });
+    this.#mark("member-retired", { epoch: this.epoch.epoch });
     this.#ports.changed?.();
   }
 

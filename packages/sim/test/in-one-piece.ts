@@ -4,6 +4,11 @@ import type * as simulator from "../src/index.ts";
 
 const path = new URL("../.run/index.mjs", import.meta.url).href;
 
-export const { randomMachineScenario, randomScenario, randomWorkerScenario, runScenario } = (await import(
-  path
-)) as typeof simulator;
+export const {
+  crashDuringHandover,
+  randomMachineScenario,
+  randomMemberScenario,
+  randomScenario,
+  randomWorkerScenario,
+  runScenario,
+} = (await import(path)) as typeof simulator;

@@ -108,7 +108,8 @@ export class Ends {
     const { header, signatures, statement } = this.#signing;
     for (const { number, publicKey } of this.epoch.members) {
       const signature = this.#unchecked.get(number);
-      if (signature !== undefined && this.#keys.verify(publicKey, statement, signature)) signatures.set(number, signature);
+      if (signature !== undefined && this.#keys.verify(publicKey, statement, signature))
+        signatures.set(number, signature);
     }
     this.#unchecked.clear();
     return signedStake(this.epoch, signatures) >= this.stakeNeeded ? encodeEnd({ ...header, signatures }) : undefined;

@@ -11,8 +11,8 @@ import type { Keys } from "../supervisor-interface.ts";
 import { isProven } from "./attestations.ts";
 import type { Ends } from "./ends.ts";
 import { type Claim, FOLLOW, type Frame, type FrameOf, NO_OFFER, OFFER, type PIECE } from "./frames.ts";
-import { decodeCommits, type EpochCommit, type EpochPoint, type History, pointOf } from "./history.ts";
 import type { Handover } from "./handover.ts";
+import { decodeCommits, type EpochCommit, type EpochPoint, type History, pointOf } from "./history.ts";
 
 const SILENCE_MS = 5000;
 /** The follower changes its source after this time, because a Byzantine source could supply commits too slowly. */
@@ -175,7 +175,14 @@ export class Follower<T extends Ticket> {
     const [id, source] = [++this.#lastId, this.#source];
     const content = { offer: undefined, piece: 0, pieces: [], bytes: 0, restore: undefined };
     this.#transfer = { id, source, askedAt: now, heardAt: now, takesState, ...content };
-    send(source, { kind: FOLLOW, id, piece: 0, index: history.index, until: Number.isFinite(until) ? until : 0, takesState });
+    send(source, {
+      kind: FOLLOW,
+      id,
+      piece: 0,
+      index: history.index,
+      until: Number.isFinite(until) ? until : 0,
+      takesState,
+    });
   }
 
   #accept(transfer: Transfer, offer: FrameOf<typeof OFFER>): boolean {

@@ -159,7 +159,13 @@ function readFrame(reader: Reader): Frame | undefined {
     case FOLLOW:
       return { kind, id: number(), piece: number(), index: number(), until: number(), takesState: reader.flag() };
     case OFFER:
-      return { kind, id: number(), claim: readClaim(reader), signatures: readSignatures(reader), isNewest: reader.flag() };
+      return {
+        kind,
+        id: number(),
+        claim: readClaim(reader),
+        signatures: readSignatures(reader),
+        isNewest: reader.flag(),
+      };
     case NO_OFFER:
       return { kind, id: number(), isGone: reader.flag() };
     case PIECE:

@@ -26,7 +26,10 @@ export class Handover<T extends Ticket> {
   }
 
   get waitingBytes(): number {
-    return [...this.#blocks, ...this.#free].reduce((sum, { payload }) => sum + payload.length, this.commands.waitingBytes);
+    return [...this.#blocks, ...this.#free].reduce(
+      (sum, { payload }) => sum + payload.length,
+      this.commands.waitingBytes,
+    );
   }
 
   /** Takes what a runtime has left. Without `until`, clients are refused at once. */

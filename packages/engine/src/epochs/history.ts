@@ -223,13 +223,22 @@ function encodeCommit({ blocks, digest, endsEpoch, epoch, index, time }: EpochCo
 }
 
 /** The commits of a claim; undefined if the bytes are not these commits. */
-export function decodeCommits<T extends Ticket>(keys: Keys, claim: Claim, bytes: Uint8Array): EpochCommit<T>[] | undefined {
+export function decodeCommits<T extends Ticket>(
+  keys: Keys,
+  claim: Claim,
+  bytes: Uint8Array,
+): EpochCommit<T>[] | undefined {
   const reader = new Reader(bytes);
   const commits: EpochCommit<T>[] = [];
   const hashes: Uint8Array[] = [];
   for (let at = claim.first; at <= claim.last && reader.failure === undefined; at++) {
     const start = reader.offset;
-    const [epoch, index, time, count] = [reader.varint(), reader.varint(), reader.varint(), reader.count(bytes.length, 6)];
+    const [epoch, index, time, count] = [
+      reader.varint(),
+      reader.varint(),
+      reader.varint(),
+      reader.count(bytes.length, 6),
+    ];
     const [digest, endsEpoch] = [reader.sizedHex(64), reader.flag()];
     const blocks = Array.from({ length: count }, () => ({
       author: reader.varint(),

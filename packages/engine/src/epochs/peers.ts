@@ -6,9 +6,18 @@ import type { EpochMember, MemberNumber, Membership } from "@quorate/core";
 import type { Channel, Links } from "../ports.ts";
 import type { Peer } from "../supervisor-interface.ts";
 import type { Ends } from "./ends.ts";
-import { END_CERTIFICATE, END_SIGNATURE, encodeFrame, type Frame, OFFER, PIECE, POSITION, type Position } from "./frames.ts";
+import {
+  END_CERTIFICATE,
+  END_SIGNATURE,
+  encodeFrame,
+  type Frame,
+  OFFER,
+  PIECE,
+  POSITION,
+  type Position,
+} from "./frames.ts";
 
-const FIRST_POSITION: Position = { epoch: 0, isRunning: true };
+export const FIRST_POSITION: Position = { epoch: 0, isRunning: true };
 /** The peer's next position asks for more. */
 const ENDS_AT_ONCE = 64;
 
@@ -22,7 +31,7 @@ export class Link {
   /** The runtime regards the link as up. */
   isInEpoch = false;
   /** What this replica has stated and sent: its position, the certificates below an epoch, and its signature of an epoch's end. */
-  stated: Position = FIRST_POSITION;
+  stated: Position | undefined = FIRST_POSITION;
   endsSent = 0;
   signatureSent = -1;
   /** The epoch whose end the peer has signed. */
@@ -101,7 +110,7 @@ export class Peers {
       for (const end of ends) this.send(member, { kind: END_CERTIFICATE, end });
       if (ends.length > 0) link.endsSent = link.position.epoch + ends.length;
     }
-    if (link.stated.epoch !== epoch || link.stated.isRunning !== isRunning) {
+    if (link.stated?.epoch !== epoch || link.stated.isRunning !== isRunning) {
       link.stated = { epoch, isRunning };
       const frame = encodeFrame({ kind: POSITION, epoch, isRunning });
       this.#links.send(member, "blocks", frame);

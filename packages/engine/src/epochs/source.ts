@@ -222,7 +222,13 @@ export class Source<T extends Ticket> {
     const { claim } = content;
     const signatures = new Map<MemberNumber, Uint8Array>();
     sign(claim, signatures);
-    transfer.stage = { kind: "attesting", content, statement: statementOf(keys, claim), signatures, answered: new Set() };
+    transfer.stage = {
+      kind: "attesting",
+      content,
+      statement: statementOf(keys, claim),
+      signatures,
+      answered: new Set(),
+    };
     transfer.since = now;
     if (suffices(ends, claim, signatures)) return;
     const members = attestingEpochs(ends, claim).flatMap((epoch) => epoch.members.map(({ number }) => number));
@@ -238,7 +244,12 @@ export class Source<T extends Ticket> {
     } else if (this.#isDue(transfer.since + ATTEST_MS_MAX, now)) this.#refuse(follower, transfer, true);
   }
 
-  #sendPiece(follower: MemberNumber, transfer: Transfer, stage: Extract<Stage, { kind: "sending" }>, now: Millis): void {
+  #sendPiece(
+    follower: MemberNumber,
+    transfer: Transfer,
+    stage: Extract<Stage, { kind: "sending" }>,
+    now: Millis,
+  ): void {
     if (!stage.isWanted) {
       if (this.#isDue(transfer.since + IDLE_MS, now)) this.end(follower);
       return;

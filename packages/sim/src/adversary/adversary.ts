@@ -93,7 +93,7 @@ interface Twin {
   readonly signatures: Map<AuthorIndex, BlockSignature>;
 }
 
-export interface AdversaryOptions {
+interface AdversaryOptions {
   readonly coalition: Coalition;
   readonly committee: Committee;
   /** Signs for this member only. */
@@ -210,7 +210,9 @@ export class Adversary {
     if (message?.kind !== STATE || message.point === undefined || !this.#coalition.does("misreport", 0.5)) return false;
     this.#firstPiece = { to, frame };
     const request = encodeMessage({ kind: DIGEST_REQUEST, checkpoint: message.point.index });
-    const honest = [...this.#committee.members.keys()].filter((member) => !this.#coalition.members.includes(member));
+    const honest = [...this.#committee.members.keys()].filter(
+      (member) => member !== this.#self && !this.#coalition.members.includes(member),
+    );
     for (const member of honest) this.#send(member, request);
     return true;
   }

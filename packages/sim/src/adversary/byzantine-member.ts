@@ -1,15 +1,22 @@
 // The place of a Byzantine member in the network: a replica, and an adversary between it and its links.
-import { encodeCommand } from "@quorate/core";
+import { createCommittee, type Epoch, encodeCommand, type MemberNumber } from "@quorate/core";
+import type { Channel } from "@quorate/engine";
+import { cryptoOf, isSupervisorFrame, recordsOf } from "@quorate/engine/internals";
 import type { Machine } from "@quorate/machine";
 import { wordsOf } from "../machine/words.ts";
 import type { Rng } from "../rng.ts";
 import type { Events } from "../world/events.ts";
 import type { Endpoint, Network } from "../world/network.ts";
 import type { Replica, Wire } from "../world/replica.ts";
-import { Adversary, type AdversaryOptions } from "./adversary.ts";
+import { toyKeys } from "../world/toy-crypto.ts";
+import { Adversary, type Coalition } from "./adversary.ts";
 import { BadCommands } from "./bad-commands.ts";
+import { tamperWith } from "./epoch-attacks.ts";
 
-export interface ByzantineMemberOptions extends Omit<AdversaryOptions, "send"> {
+export interface ByzantineMemberOptions {
+  readonly coalition: Coalition;
+  readonly first: Epoch;
+  readonly self: MemberNumber;
   readonly events: Events;
   readonly rng: Rng;
   readonly network: () => Network;
@@ -23,16 +30,23 @@ const COMMAND_BYTES_MAX = 40;
 
 export class ByzantineMember implements Endpoint {
   readonly replica: Replica;
-  readonly #adversary: Adversary;
+  readonly #options: ByzantineMemberOptions;
+  /** Of the newest epoch that the replica knows. Undefined if that epoch lacks this member. */
+  #seat: { readonly epoch: Epoch; readonly adversary: Adversary | undefined } | undefined;
 
-  constructor({ createReplica, events, network, rng, ...options }: ByzantineMemberOptions) {
-    const { self } = options;
-    this.#adversary = new Adversary({ ...options, send: (to, frame) => network().send(self, to, "blocks", frame) });
+  constructor(options: ByzantineMemberOptions) {
+    const { coalition, createReplica, events, network, rng, self } = options;
+    this.#options = options;
     const wire: Wire = {
       connect: () => network().connect(self),
       disconnect: (how) => network().disconnect(self, how),
       send: (to, channel, frame) => {
-        for (const sent of this.#adversary.outgoing(to, frame))
+        if (isSupervisorFrame(frame)) {
+          const sent = tamperWith(frame, { coalition, epoch: this.#epoch, keys: toyKeys(this.replica.publicKeys) });
+          if (sent !== undefined) events.after(0, () => network().send(self, to, channel, sent));
+          return;
+        }
+        for (const sent of this.#adversary!.outgoing(this.#indexOf(to), frame))
           events.after(sent.delay, () => network().send(self, to, channel, sent.frame));
       },
     };
@@ -48,7 +62,7 @@ export class ByzantineMember implements Endpoint {
         ? (badCommands ??= new BadCommands(this.replica.machine.commands, rng)).next()
         : Uint8Array.from({ length: 1 + rng.integer(COMMAND_BYTES_MAX) }, () => 0xff);
       this.replica.submit(bytes, () => undefined);
-      if (this.isUp) this.#adversary.attack(this.replica.disk.records);
+      if (this.isUp) this.#adversary?.attack(recordsOf(this.#epoch, this.replica.disk.records));
       events.after(SUBMIT_MS * rng.next(), submit);
     };
     submit();
@@ -66,8 +80,37 @@ export class ByzantineMember implements Endpoint {
     this.replica.linkDown(peer);
   }
 
-  receive(from: number, frame: Uint8Array): void {
-    if (this.#adversary.incoming(from, frame)) this.replica.receive(from, frame);
+  receive(from: number, frame: Uint8Array, channel: Channel): void {
+    const isOwn = isSupervisorFrame(frame) || this.#indexOf(from) < 0;
+    if (isOwn || this.#adversary?.incoming(this.#indexOf(from), frame) !== false)
+      this.replica.receive(from, frame, channel);
+  }
+
+  get #epoch(): Epoch {
+    return this.replica.runtime?.epoch ?? this.#options.first;
+  }
+
+  #indexOf(member: MemberNumber): number {
+    return this.#epoch.members.findIndex(({ number }) => number === member);
+  }
+
+  get #adversary(): Adversary | undefined {
+    const epoch = this.#epoch;
+    if (this.#seat?.epoch.epoch === epoch.epoch) return this.#seat.adversary;
+    const { coalition, network, self } = this.#options;
+    const index = this.#indexOf(self);
+    const adversary =
+      index < 0
+        ? undefined
+        : new Adversary({
+            coalition,
+            committee: createCommittee(epoch),
+            crypto: cryptoOf(epoch, epoch.members[index]!, toyKeys(this.replica.publicKeys)),
+            self: index,
+            send: (to, frame) => network().send(self, epoch.members[to]!.number, "blocks", frame),
+          });
+    this.#seat = { epoch, adversary };
+    return adversary;
   }
 }
 

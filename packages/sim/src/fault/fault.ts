@@ -2,6 +2,8 @@
 import type { AuthorIndex, Millis } from "@quorate/core";
 import type { Mark } from "@quorate/engine";
 
+export const CHANGES = ["add", "add", "replace", "replace", "remove", "stake", "rotate"] as const;
+
 export type Fault =
   /** Members of different groups cannot reach each other. Members in no group reach all others. */
   | { readonly verb: "partition"; readonly groups: readonly (readonly AuthorIndex[])[] }
@@ -47,6 +49,8 @@ export type Fault =
       readonly syncMs: Millis;
       readonly forMs: Millis;
     }
+  /** The operator changes the members, if the new committee tolerates the lost disks. Another member stands in for one that has left. */
+  | { readonly verb: "change"; readonly change: (typeof CHANGES)[number]; readonly member: AuthorIndex }
   /**
    * The next so many times that an honest replica reaches the mark, these faults follow. Their times count from that moment, and their
    * members from that replica: member 0 is the replica itself.

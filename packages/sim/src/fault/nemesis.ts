@@ -2,13 +2,14 @@
 // has recovered. If another one would exceed the bounds, the fault is only a crash.
 //
 // A fault is counted only if it changed something.
-import type { AuthorIndex, Millis } from "@quorate/core";
+import type { AuthorIndex, Composition, Millis } from "@quorate/core";
 import type { Mark } from "@quorate/engine";
 import type { DiskModel } from "../world/disk.ts";
 import type { Replica } from "../world/replica.ts";
 import { EVENT } from "../world/trace.ts";
 import type { World } from "../world/world.ts";
 import { type Fault, type FaultVerb, printFault, shiftFault, type TimedFault } from "./fault.ts";
+import { Operator } from "./operator.ts";
 
 type Speed = Pick<Extract<Fault, { readonly verb: "slow" }>, "factor" | "syncMs" | "turnMs">;
 
@@ -21,20 +22,19 @@ export class Nemesis {
   readonly #disk: DiskModel;
   /** Members that lost a part of their log and may not have recovered. */
   readonly #incomplete = new Set<AuthorIndex>();
-  readonly #incompleteStakeMax: number;
+  readonly operator: Operator;
   /** Members that never start again. */
   readonly #gone = new Set<AuthorIndex>();
+  readonly #retired = new Set<AuthorIndex>();
   readonly #aims: { readonly mark: Mark; readonly faults: readonly TimedFault[]; left: number }[] = [];
   #hasEnded = false;
   /** Number of effective faults by verb. */
   readonly applied: Map<FaultVerb, number> = new Map();
 
   constructor(world: World) {
-    const { coalition, committee, replicas } = world;
     this.#world = world;
-    this.#disk = replicas[0]!.disk.model;
-    const byzantine = coalition.members.reduce((sum, member) => sum + committee.stakes[member]!, 0);
-    this.#incompleteStakeMax = committee.fault.crash + Math.max(0, committee.fault.byzantine - byzantine);
+    this.#disk = world.replicas[0]!.disk.model;
+    this.operator = new Operator(world, (committee) => this.#tolerates(committee, this.#lasting));
   }
 
   apply(fault: Fault): void {
@@ -53,6 +53,12 @@ export class Nemesis {
   /** An honest replica has reached a mark: starts the faults that are aimed at it. */
   marked(member: AuthorIndex, mark: Mark): void {
     const { events, replicas } = this.#world;
+    // The process of a retired replica ends.
+    if (mark === "member-retired")
+      events.after(0, () => {
+        this.#retired.add(member);
+        replicas[member]!.crash();
+      });
     for (const aim of this.#aims) {
       if (aim.mark !== mark || aim.left === 0 || this.#hasEnded) continue;
       aim.left -= 1;
@@ -62,14 +68,16 @@ export class Nemesis {
     }
   }
 
+  /** Whether the replica need not apply later commits: it stays down, or it is no member. */
   isGone(member: AuthorIndex): boolean {
-    return this.#gone.has(member);
+    return this.#gone.has(member) || this.operator.roster.members.every(({ number }) => number !== member);
   }
 
   /** Ends all faults. The members of `staysDown` crash for good, as far as the fault bounds allow. */
   end(staysDown: readonly AuthorIndex[] = []): void {
     const { honest, network, trace } = this.#world;
     this.#hasEnded = true;
+    this.operator.dropRequests();
     for (const member of staysDown) {
       const replica = honest.find(({ self }) => self === member);
       if (replica === undefined || !this.#mayLoseLog(member)) continue;
@@ -104,6 +112,9 @@ export class Nemesis {
         this.#aims.push({ mark: fault.mark, faults: fault.faults, left: fault.times });
         // Counted when it hits.
         return undefined;
+      case "change":
+        this.operator.request(fault);
+        return verb;
       case "heal":
         return changed(this.#block(() => true, false));
       case "hold":
@@ -128,7 +139,10 @@ export class Nemesis {
     }
   }
 
-  #performOn(replica: Replica, fault: Extract<Fault, { readonly member: AuthorIndex }>): FaultVerb | undefined {
+  #performOn(
+    replica: Replica,
+    fault: Exclude<Extract<Fault, { readonly member: AuthorIndex }>, { readonly verb: "change" }>,
+  ): FaultVerb | undefined {
     const { disk, self } = replica;
     const { verb } = fault;
     switch (verb) {
@@ -209,19 +223,29 @@ export class Nemesis {
   }
 
   #start(replica: Replica): void {
-    if (!this.#gone.has(replica.self)) replica.start();
+    const { self } = replica;
+    if (!this.#gone.has(self) && !this.#retired.has(self) && self < this.operator.roster.nextNumber) replica.start();
   }
 
   /** Whether one more member may lose a part of its log now. */
   #mayLoseLog(member: AuthorIndex): boolean {
-    const { committee, replicas } = this.#world;
+    const faulty = [...this.#lasting, member];
+    return this.operator.committees.every((committee) => this.#tolerates(committee, faulty));
+  }
+
+  /** The honest members that count against the fault bounds. */
+  get #lasting(): readonly AuthorIndex[] {
     for (const lost of this.#incomplete) {
-      const availability = replicas[lost]!.runtime?.availability;
+      const availability = this.#world.replicas[lost]!.runtime?.availability;
       if (availability === "ready" || availability === "overloaded") this.#incomplete.delete(lost);
     }
-    const stakeOf = (members: Iterable<AuthorIndex>): number =>
-      [...members].reduce((sum, each) => sum + committee.stakes[each]!, 0);
-    return stakeOf(new Set([...this.#incomplete, ...this.#gone, member])) <= this.#incompleteStakeMax;
+    return [...this.#incomplete, ...this.#gone];
+  }
+
+  #tolerates({ fault, members }: Composition, faulty: readonly AuthorIndex[]): boolean {
+    const stakeOf = (numbers: readonly AuthorIndex[]): number =>
+      members.reduce((sum, { number, stake }) => sum + (numbers.includes(number) ? stake : 0), 0);
+    return stakeOf(faulty) <= fault.crash + Math.max(0, fault.byzantine - stakeOf(this.#world.coalition.members));
   }
 
   /** Blocks or unblocks the links that `isChosen` selects. Returns whether that changed something. */

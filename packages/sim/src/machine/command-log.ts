@@ -83,6 +83,8 @@ export class CommandLog {
       return { command: `undecodable in commit ${index}`, fresh: false };
     }
     const name = commandName(command);
+    // Replicas and the operator repeat these commands until they see the result.
+    if (name.startsWith("MEMBER.")) return { command: name, fresh: false };
     const isLate = command.notAfter < time;
     const packed = packReply(reply);
     const before = this.#replies.get(name);

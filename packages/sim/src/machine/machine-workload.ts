@@ -49,10 +49,11 @@ export interface MachineWorkloadOptions {
 
 export function machineWorkload(options: MachineWorkloadOptions = {}): Workload {
   return {
-    createMachine() {
+    createMachine(cluster) {
       const { config, digester, modules = [], prepare } = options;
       const machine = createMachine({
         store: new MemoryStore(),
+        ...(cluster === undefined ? {} : { cluster }),
         ...(config === undefined ? {} : { config }),
         modules: [redisModule, ...modules],
         ...(digester === undefined ? {} : { digester }),

@@ -1,7 +1,8 @@
 // Records a run for the checkers: the log of each honest replica, the time at which it applied each command, failed replicas, and the
 // largest sizes of data structures.
-import type { AuthorIndex, CommitIndex, Digest, Millis } from "@quorate/core";
-import { isProposal, type Mark, type MarkFacts, type RuntimeStatus } from "@quorate/engine";
+import type { AuthorIndex, CommitIndex, Digest, Epoch, Millis } from "@quorate/core";
+import { BLOCK_KIND, isProposal, type Mark, type MarkFacts, type RuntimeStatus } from "@quorate/engine";
+import { readWord } from "@quorate/engine/internals";
 import type { AppliedCommand, CommandName, LogEntry, MemorySample, ReplicaLog } from "../checkers/types.ts";
 import type { MachineClients } from "../machine/machine-workload.ts";
 import type { Scenario } from "../scenario/scenario.ts";
@@ -39,15 +40,15 @@ export class RunRecorder implements ReplicaObserver {
   restores = 0;
   crashes = 0;
   readonly marks: MarkCounts;
-  readonly #chains: Chains;
+  /** By the number of the epoch. */
+  readonly #epochs = new Map<number, { readonly epoch: Epoch; readonly chains: Chains }>();
   readonly #byzantine: readonly AuthorIndex[];
   /** Called for each mark of an honest replica. */
   onMark: (member: AuthorIndex, mark: Mark) => void = () => undefined;
 
-  constructor({ adversaries, fault, rules, stakes }: Scenario, now: () => Millis, clients: () => MachineClients) {
-    const members = stakes.length;
+  constructor({ adversaries, rules, spares, stakes }: Scenario, now: () => Millis, clients: () => MachineClients) {
+    const members = stakes.length + spares;
     this.marks = new MarkCounts(Object.keys(rules).length === 0);
-    this.#chains = new Chains(members, fault.byzantine > 0, (text) => this.violations.add(`chains: ${text}`));
     this.#byzantine = adversaries.members;
     this.#now = now;
     this.#clients = clients;
@@ -58,7 +59,8 @@ export class RunRecorder implements ReplicaObserver {
 
   started(replica: Replica, how: StartKind): void {
     this.starts[how] += 1;
-    if (how === "lost-disk") this.#chains.lostDisk(replica.self);
+    if (how === "lost-disk")
+      for (const { chains, epoch } of this.#epochs.values()) chains.lostDisk(indexIn(epoch, replica.self));
     this.#logs[replica.self]!.push({ kind: "started", index: replica.index });
     if (how !== "new") this.#clients().scrub(replica, "after a start");
   }
@@ -92,7 +94,8 @@ export class RunRecorder implements ReplicaObserver {
     this.#clients().scrub(replica, "after a snapshot");
   }
 
-  marked({ self }: Replica, mark: Mark, { member }: MarkFacts): void {
+  marked({ runtime, self }: Replica, mark: Mark, { member }: MarkFacts): void {
+    if (mark === "epoch-ended") this.#noteEpoch(runtime!.epoch);
     if (!this.#byzantine.includes(member as AuthorIndex)) {
       if (mark === "frame-malformed") this.violations.add(`the honest member ${member} sent a malformed frame`);
       if (mark === "member-ignored") this.violations.add(`the honest member ${member} is ignored`);
@@ -101,9 +104,23 @@ export class RunRecorder implements ReplicaObserver {
     this.onMark(self, mark);
   }
 
-  received(_: Replica, from: AuthorIndex, frame: Uint8Array): void {
-    if (this.#byzantine.includes(from)) return;
-    this.#chains.arrived(from, frame);
+  #noteEpoch(epoch: Epoch): void {
+    const known = this.#epochs.get(epoch.epoch)?.epoch;
+    const fail = (text: string): void => void this.violations.add(`chains: ${text}`);
+    if (known === undefined)
+      this.#epochs.set(epoch.epoch, {
+        epoch,
+        chains: new Chains(epoch.members.length, epoch.fault.byzantine > 0, fail),
+      });
+    else if (JSON.stringify(known) !== JSON.stringify(epoch))
+      this.violations.add(`epoch ${epoch.epoch} has two committees`);
+  }
+
+  received({ runtime }: Replica, from: AuthorIndex, frame: Uint8Array): void {
+    if (this.#epochs.size === 0 && runtime !== undefined) this.#noteEpoch(runtime.epoch);
+    if (this.#byzantine.includes(from) || frame[0] !== BLOCK_KIND) return;
+    const { chains, epoch } = this.#epochs.get(readWord(frame, 4)) ?? {};
+    chains?.arrived(indexIn(epoch!, from), frame);
     if (isProposal(frame)) this.marks.proposed(from);
   }
 
@@ -145,3 +162,6 @@ export class RunRecorder implements ReplicaObserver {
     return [...this.#effects].flatMap(([index, commands]) => commands.map((command) => ({ command, index })));
   }
 }
+
+const indexIn = ({ members }: Epoch, member: AuthorIndex): number =>
+  members.findIndex(({ number }) => number === member);

@@ -31,6 +31,8 @@ export interface RunStats {
   readonly fault: FaultBounds;
   readonly rounds: number;
   readonly commits: number;
+  /** Epochs that have ended. */
+  readonly epochs: number;
   readonly operations: number;
   readonly virtualMs: Millis;
   /** From the end of the faults until everything was answered and applied. */
@@ -81,6 +83,7 @@ function statsOf(run: ScenarioRun): RunStats {
     fault: scenario.fault,
     rounds: run.round,
     commits: recorder.highest,
+    epochs: run.nemesis.operator.roster.epoch,
     operations: run.operations,
     virtualMs: Math.round(world.now),
     settledMs: run.quietAt === undefined ? undefined : Math.round(run.quietAt - run.healedAt),
@@ -152,7 +155,8 @@ function expiryLateMs({ replicas, scenario }: ScenarioRun): Millis {
 
 /** The limits of the data structures of one replica. */
 function memoryBounds({ recorder, round, scenario }: ScenarioRun): Readonly<Record<string, number>> {
-  const { adversaries, disk, rules, stakes, tuning } = scenario;
+  const { adversaries, disk, rules, spares, stakes, tuning } = scenario;
+  const members = stakes.length + spares;
   const { checkpointCommits, gcDepth, payloadBytesMax } = { ...DEFAULT_RULES, ...rules };
   const { waitingBytesMax } = { ...DEFAULT_TUNING, ...tuning };
   // Of the records from before the last durable state, the log keeps those after the checkpoint before it, and a horizon more. For half
@@ -160,18 +164,18 @@ function memoryBounds({ recorder, round, scenario }: ScenarioRun): Readonly<Reco
   const isServing = recorder.restores > 0 || adversaries.members.length > 0;
   const rounds = 2 * gcDepth + 4 * checkpointCommits + (isServing ? round : 0);
   // A record for each block, and in Byzantine mode one for each proposal and signature.
-  const logRecords = 4 * stakes.length * rounds + (disk.segmentRecords ?? 1) - 1;
-  return { waitingBytes: waitingBytesMax + payloadBytesMax, logRecords, logReads: stakes.length - 1 };
+  const logRecords = 4 * members * rounds + (disk.segmentRecords ?? 1) - 1;
+  return { waitingBytes: waitingBytesMax + payloadBytesMax, logRecords, logReads: members - 1 };
 }
 
-function liveness({ healedAt, now, recorder, replicas, scenario, submitted }: ScenarioRun) {
+function liveness({ healedAt, nemesis, now, recorder, replicas, scenario, submitted }: ScenarioRun) {
   return checkLiveness({
     healedAt,
     bound: scenario.boundMs,
     endedAt: now,
     submitted: [...submitted].map(([command, at]) => ({ command, at })),
     replicas: replicas
-      .filter(({ isUp }) => isUp)
+      .filter(({ isUp, self }) => isUp && !nemesis.isGone(self))
       .map(({ self }) => ({ replica: self, applied: recorder.appliedAt(self) })),
   });
 }
@@ -179,7 +183,8 @@ function liveness({ healedAt, now, recorder, replicas, scenario, submitted }: Sc
 function describeUnrest({ clients, healedAt, replicas, scenario }: ScenarioRun): string {
   const positions = replicas.map(({ index, runtime, self }) => {
     const status = runtime?.status();
-    const position = status === undefined ? "down" : `${status.availability}, round ${status.round}`;
+    const position =
+      status === undefined ? "down" : `${status.availability}, epoch ${runtime!.epoch.epoch}, round ${status.round}`;
     return `${self}: commit ${index} (${position})`;
   });
   return `not quiet ${scenario.boundMs} ms after ${healedAt.toFixed(0)} ms: ${clients.waiting} operations without a reply; ${positions.join("; ")}`;

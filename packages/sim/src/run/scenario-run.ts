@@ -46,6 +46,8 @@ export class ScenarioRun implements WorkloadHost {
   #open = true;
   #mustAnswer = false;
   #round: Round = 0;
+  /** The highest round of each epoch. */
+  readonly #rounds: Round[] = [];
   /** When `#round` last rose. */
   #roundAt: Millis = 0;
   #clientsAt: Millis = 0;
@@ -63,13 +65,14 @@ export class ScenarioRun implements WorkloadHost {
     this.world = new World({
       seed: `${scenario.name} ${seed}`,
       committee: committeeOf(scenario),
+      spares: scenario.spares,
       rules,
       tuning,
       delays,
       noticeMs,
       disk,
       adversaries,
-      createMachine: () => uses.createMachine(),
+      createMachine: (cluster) => uses.createMachine(cluster),
       observer: this.recorder,
       ...(sink === undefined ? {} : { sink }),
     });
@@ -113,7 +116,7 @@ export class ScenarioRun implements WorkloadHost {
     return this.latencies.length;
   }
 
-  /** The highest round of all honest replicas, at the last sample. */
+  /** The rounds of all epochs together, at the last sample. */
   get round(): Round {
     return this.#round;
   }
@@ -199,7 +202,7 @@ export class ScenarioRun implements WorkloadHost {
   #isQuiet(): boolean {
     const { clients, nemesis, recorder, replicas } = this;
     const hasAll = ({ index, isUp, self }: Replica) => nemesis.isGone(self) || (isUp && index === recorder.highest);
-    return replicas.every(hasAll) && clients.waiting === 0;
+    return replicas.every(hasAll) && clients.waiting === 0 && !nemesis.operator.isBusy;
   }
 
   #sampleRegularly(): void {
@@ -211,8 +214,13 @@ export class ScenarioRun implements WorkloadHost {
     for (const replica of this.replicas) {
       const status = replica.runtime?.status();
       if (status === undefined) continue;
-      if (status.round > this.#round) this.#roundAt = this.now;
-      this.#round = Math.max(this.#round, status.round);
+      const { epoch } = replica.runtime!.epoch;
+      const gained = status.round - (this.#rounds[epoch] ?? 0);
+      if (gained > 0) {
+        this.#rounds[epoch] = status.round;
+        this.#round += gained;
+        this.#roundAt = this.now;
+      }
       this.recorder.sample(replica, status);
     }
   }

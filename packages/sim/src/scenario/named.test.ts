@@ -12,6 +12,8 @@ const SAMPLE = [
   "lost-disk-of-three",
   "snapshot-during-recovery",
   "restart-during-second-recovery",
+  "grow-and-shrink",
+  "lost-disk-in-new-epoch",
   "padded-signatures",
   "fence-paused",
   "not-after",

@@ -8,7 +8,10 @@ import type { Rng } from "../rng.ts";
  * The verbs that start a fault. Not `truncate`: a member notices the lost end of its log only if members that have its last blocks are up.
  * `outlast` and `reboot` have schedules of their own.
  */
-type Strike = Exclude<FaultVerb, "heal" | "release" | "restart" | "resume" | "truncate" | "outlast" | "reboot">;
+type Strike = Exclude<
+  FaultVerb,
+  "heal" | "release" | "restart" | "resume" | "truncate" | "outlast" | "reboot" | "change"
+>;
 
 export const STRIKES: readonly Strike[] = [
   "partition",

@@ -2,11 +2,13 @@
 import { ATTACKS } from "./named/attacks.ts";
 import { BYZANTINE } from "./named/byzantine.ts";
 import { DURABILITY } from "./named/durability.ts";
+import { EPOCHS } from "./named/epochs.ts";
 import { EXPIRY } from "./named/expiry.ts";
 import { IDLE } from "./named/idle.ts";
 import { LINKS_AND_CLOCKS } from "./named/links-and-clocks.ts";
 import { MACHINE } from "./named/machine.ts";
 import { TRANSITIONS } from "./named/transitions.ts";
+import { randomMemberScenario } from "./random-members.ts";
 import { type RandomOptions, randomMachineScenario, randomScenario, randomWorkerScenario } from "./random-scenario.ts";
 import type { Scenario } from "./scenario.ts";
 
@@ -16,6 +18,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...LINKS_AND_CLOCKS,
   ...DURABILITY,
   ...TRANSITIONS,
+  ...EPOCHS,
   ...BYZANTINE,
   ...ATTACKS,
   ...MACHINE,
@@ -39,6 +42,7 @@ export const RANDOM_SCENARIOS: readonly RandomKind[] = [
     about: "the same with workers that use reliable queues (BLMOVE), consumer groups and sessions",
     create: randomWorkerScenario,
   },
+  { name: "members", about: "the same while members join, leave and change", create: randomMemberScenario },
 ];
 
 export function findScenario(name: string, seed: number | string, options: RandomOptions = {}): Scenario | undefined {

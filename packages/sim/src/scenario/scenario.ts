@@ -23,6 +23,8 @@ export interface Scenario {
   /** Stake by member. */
   readonly stakes: readonly number[];
   readonly fault: FaultBounds;
+  /** Further replicas that can join. */
+  readonly spares: number;
   readonly rules: Partial<Rules>;
   readonly tuning: Partial<Tuning>;
   readonly delays: DelayModel;
@@ -60,6 +62,7 @@ export interface Violation {
 const BASE: Omit<Scenario, "name" | "about"> = {
   stakes: [1, 1, 1],
   fault: { crash: 1, byzantine: 0 },
+  spares: 0,
   rules: {},
   tuning: {},
   delays: { kind: "constant", ms: 10 },

@@ -33,6 +33,11 @@ export class Disk implements Log {
   model: DiskModel;
   records: LogRecord[] = [];
   state: ReturnType<Machine["snapshot"]> | undefined;
+  /** The End certificates. */
+  ends: Uint8Array[] = [];
+  /** The id of the log. */
+  directory = "";
+  #directories = 0;
   /** Records before this position are durable. */
   #durable = 1;
   #next = 1;
@@ -143,12 +148,18 @@ export class Disk implements Log {
     this.#generation += 1;
     this.#reads = 0;
     this.records = [];
+    this.ends = [];
+    this.renewDirectory();
     this.state?.close();
     this.state = undefined;
     this.#forgotten = 0;
     this.#removed = 0;
     this.#cut(1);
     this.#isReplaced = true;
+  }
+
+  renewDirectory(): void {
+    this.directory = (++this.#directories).toString(16).padStart(32, "0");
   }
 
   /** Positions are consecutive. */

@@ -10,7 +10,7 @@ export interface Endpoint {
   readonly isUp: boolean;
   linkUp(peer: AuthorIndex): void;
   linkDown(peer: AuthorIndex): void;
-  receive(from: AuthorIndex, frame: Uint8Array): void;
+  receive(from: AuthorIndex, frame: Uint8Array, channel: Channel): void;
 }
 
 export interface NetworkOptions {
@@ -159,7 +159,7 @@ export class Network {
     this.#events.at(time, () => {
       const endpoint = this.#endpoints[to]!;
       const arrived = link.generation === generation && endpoint.isUp ? this.tamper(frame, from, to) : undefined;
-      if (arrived !== undefined) endpoint.receive(from, arrived);
+      if (arrived !== undefined) endpoint.receive(from, arrived, channel);
     });
   }
 

@@ -1,27 +1,19 @@
-// One replica of the simulated cluster: the production runtime with a simulated disk, links and clocks, and the real state machine.
+// One replica of the simulated cluster: the production supervisor with a simulated disk, links and clocks, and the real state machine.
 // The simulator can crash the replica before each write, sync, frame and commit. The replica then loses everything that is not on its
 // disk.
-import {
-  type AuthorIndex,
-  type CommitIndex,
-  type Committee,
-  type Crypto,
-  type Digest,
-  invariant,
-  type Millis,
-} from "@quorate/core";
+import { type AuthorIndex, type CommitIndex, type Digest, invariant, type Millis } from "@quorate/core";
 import {
   type Channel,
-  createRuntime,
+  createSupervisor,
   firstCheckpoint,
   type Mark,
   type MarkFacts,
-  type Ports,
   type Rules,
-  type Runtime,
+  type Supervisor,
+  type SupervisorPorts,
   type Tuning,
 } from "@quorate/engine";
-import type { Machine, Reply } from "@quorate/machine";
+import type { Cluster, Machine, Reply } from "@quorate/machine";
 import type { Rng } from "../rng.ts";
 import type { Clock } from "./clock.ts";
 import type { Disk } from "./disk.ts";
@@ -29,6 +21,7 @@ import type { Events } from "./events.ts";
 import type { Endpoint } from "./network.ts";
 import { Server, type WaitingRequest } from "./server.ts";
 import { type AppliedCommit, adaptMachine, type CommandTicket } from "./state.ts";
+import { toyKey, toyKeys } from "./toy-crypto.ts";
 import { describeFrame, EVENT, type Trace } from "./trace.ts";
 
 /** How a process started: for the first time, with its log, or without what its log had contained. */
@@ -63,17 +56,16 @@ export interface Wire {
 
 export interface ReplicaOptions {
   readonly self: AuthorIndex;
-  readonly committee: Committee;
+  readonly cluster: Cluster;
   readonly rules: Rules;
   readonly tuning: Tuning;
-  readonly crypto: Crypto;
   readonly clock: Clock;
   readonly disk: Disk;
   readonly events: Events;
   readonly rng: Rng;
   readonly trace: Trace;
   readonly wire: Wire;
-  readonly createMachine: () => Machine;
+  readonly createMachine: (cluster: Cluster) => Machine;
   readonly observer: Partial<ReplicaObserver>;
 }
 
@@ -101,9 +93,11 @@ export class Replica implements Endpoint {
   readonly self: AuthorIndex;
   readonly clock: Clock;
   readonly disk: Disk;
+  /** The keys whose private keys the replica has. */
+  readonly publicKeys: Uint8Array[];
   readonly #options: ReplicaOptions;
   #state: "stopped" | "running" | "paused" = "stopped";
-  #runtime: Runtime<CommandTicket> | undefined;
+  #runtime: Supervisor<CommandTicket> | undefined;
   machine: Machine;
   #server: Server;
   /** Changes with each start and crash: events of the process before are dropped. */
@@ -129,7 +123,8 @@ export class Replica implements Endpoint {
     this.clock = options.clock;
     this.disk = options.disk;
     this.#options = options;
-    this.machine = options.createMachine();
+    this.publicKeys = [toyKey(options.self, 0)];
+    this.machine = options.createMachine(options.cluster);
     this.#server = this.#createServer();
   }
 
@@ -142,7 +137,7 @@ export class Replica implements Endpoint {
   }
 
   /** The runtime of the running process. */
-  get runtime(): Runtime<CommandTicket> | undefined {
+  get runtime(): Supervisor<CommandTicket> | undefined {
     return this.isUp ? this.#runtime : undefined;
   }
 
@@ -153,11 +148,11 @@ export class Replica implements Endpoint {
 
   start(): void {
     if (this.#state !== "stopped") return;
-    const { committee, createMachine, disk, observer, rules, self, trace, tuning, wire } = this.#options;
+    const { cluster, createMachine, disk, observer, rules, self, trace, tuning, wire } = this.#options;
     if (!this.#isLogComplete()) disk.replace();
     this.#generation += 1;
     this.#state = "running";
-    this.machine = createMachine();
+    this.machine = createMachine(cluster);
     if (disk.state !== undefined) this.machine.restore(disk.state.pieces, disk.state);
     this.#server = this.#createServer();
     const how = disk.isLost ? "lost-disk" : this.#hasRun ? "restart" : "new";
@@ -166,8 +161,9 @@ export class Replica implements Endpoint {
     trace.line(self, () => `starts (${how}) with ${disk.records.length} records and the state of commit ${this.index}`);
     observer.started?.(this, how);
     this.#enter(() => {
-      this.#runtime = createRuntime<CommandTicket>({ committee, self, rules, tuning }, this.#ports());
-      this.#runtime.start({ records: disk.records.slice(), lostDisk: disk.isLost });
+      const options = { cluster: cluster.id, first: cluster.first, directory: disk.directory, rules, tuning };
+      this.#runtime = createSupervisor<Reply>(options, this.#ports());
+      this.#runtime.start({ records: disk.records.slice(), ends: disk.ends.slice() });
     });
     wire.connect();
   }
@@ -211,9 +207,9 @@ export class Replica implements Endpoint {
     this.#enter(() => this.#runtime!.linkDown(peer));
   }
 
-  receive(from: AuthorIndex, frame: Uint8Array): void {
+  receive(from: AuthorIndex, frame: Uint8Array, channel: Channel = "blocks"): void {
     this.#options.observer.received?.(this, from, frame);
-    this.#enter(() => this.#runtime!.receive(from, frame));
+    this.#enter(() => this.#runtime!.receive(from, frame, channel));
   }
 
   /** Submits an encoded command. `answer` is called once, after this returns. */
@@ -262,17 +258,22 @@ export class Replica implements Endpoint {
 
   /** Whether the log follows the state. */
   #isLogComplete(): boolean {
-    const { committee, disk } = this.#options;
+    const { disk } = this.#options;
     const first = disk.records[0]?.position ?? 1;
     if (first === 1) return disk.records.length > 0 || disk.state === undefined;
     return firstCheckpoint(disk.records) <= (disk.state?.index ?? 0);
   }
 
-  #ports(): Ports<CommandTicket> {
-    const { clock, committee, crypto, disk, events, observer, rng, self, trace, wire } = this.#options;
+  #ports(): SupervisorPorts<CommandTicket> {
+    const { clock, disk, events, observer, rng, self, trace, wire } = this.#options;
     const later = this.#later;
     return {
-      crypto,
+      keys: toyKeys(this.publicKeys),
+      keepEnd: (end) => {
+        this.#act();
+        disk.ends.push(end);
+        this.#act();
+      },
       mark: (mark, facts) => {
         trace.line(self, () => `${mark} ${JSON.stringify(facts)}`);
         observer.marked?.(this, mark, facts);
@@ -291,7 +292,7 @@ export class Replica implements Endpoint {
         append: (round, bytes) => {
           this.#act();
           trace.add(EVENT.append, self, round, bytes.length);
-          trace.line(self, () => `writes ${describeFrame(bytes, committee.members.length)}`);
+          trace.line(self, () => `writes ${describeFrame(bytes, this.#runtime!.epoch.members.length)}`);
           return disk.append(round, bytes);
         },
         sync: (done) => {
@@ -319,6 +320,11 @@ export class Replica implements Endpoint {
           for (const read of this.#overdue.splice(0)) this.#query(read);
           this.#flushLater();
         },
+        flush: () =>
+          events.after(
+            disk.model.syncMs,
+            later(() => this.#flush()),
+          ),
         answered: (index, commands) => this.#server.committed(index, commands),
         restored: (index, digest) => {
           trace.add(EVENT.restored, self, index, 0);

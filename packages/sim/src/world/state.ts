@@ -29,6 +29,7 @@ export interface StateObserver {
   /** Called after the replies. */
   answered(index: CommitIndex, commands: number): void;
   restored(index: CommitIndex, digest: Digest): void;
+  flush(): void;
 }
 
 const groupOf = ({ aheadMs, author, payload, round, time }: CommittedBlock): AppliedBlock => ({
@@ -56,6 +57,7 @@ export function adaptMachine(machine: Machine, observer: Partial<StateObserver>)
         index,
         blocks.reduce((count, block) => count + block.commands, 0),
       ),
+    flush: () => observer.flush?.(),
     restored: (index, digest) => observer.restored?.(index, digest),
   });
 }

@@ -3,7 +3,16 @@
 //
 // Guarantees within a simulation: equal input gives equal output on every platform, accidental collisions are unlikely,
 // and an adversary that holds only its own member's object cannot sign for another member.
-import { type AuthorIndex, type Crypto, SIGNATURE_BYTES } from "@quorate/core";
+import {
+  type AuthorIndex,
+  type Crypto,
+  equalBytes,
+  invariant,
+  type MemberNumber,
+  PUBLIC_KEY_BYTES,
+  SIGNATURE_BYTES,
+} from "@quorate/core";
+import type { Keys } from "@quorate/engine";
 
 interface ToyCryptoOptions {
   readonly self: AuthorIndex;
@@ -21,6 +30,29 @@ export function createToyCrypto({ self, seed }: ToyCryptoOptions): Crypto {
       for (let index = 0; index < SIGNATURE_BYTES; index++) if (given[index] !== expected[index]) return false;
       return true;
     },
+  };
+}
+
+/** The public key of a member. A rotation raises the generation. */
+export function toyKey(member: MemberNumber, generation: number): Uint8Array {
+  const key = new Uint8Array(PUBLIC_KEY_BYTES);
+  key.set([member, generation]);
+  return key;
+}
+
+/** The first key of a member signs as `createToyCrypto` does with the seed 1. The list may grow. */
+export function toyKeys(owned: readonly Uint8Array[]): Keys {
+  const owns = (publicKey: Uint8Array): boolean => owned.some((key) => equalBytes(key, publicKey));
+  const signer = (publicKey: Uint8Array): number => publicKey[0]! + 256 * publicKey[1]!;
+  const { hash, verify } = createToyCrypto({ self: 0, seed: 1 });
+  return {
+    hash,
+    owns,
+    sign(publicKey, bytes) {
+      invariant(owns(publicKey), "a replica signs with its own keys only");
+      return signature(bytes, signer(publicKey), 1);
+    },
+    verify: (publicKey, bytes, given) => verify(signer(publicKey), bytes, given),
   };
 }
 

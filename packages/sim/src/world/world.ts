@@ -1,7 +1,7 @@
 // The simulated world: virtual time, a network, and one replica for each member. Everything follows from the options and the seed.
-import type { AuthorIndex, Committee, Millis } from "@quorate/core";
+import { type AuthorIndex, type Committee, type Epoch, firstEpoch, type Millis } from "@quorate/core";
 import { DEFAULT_RULES, DEFAULT_TUNING, type Rules, type Tuning } from "@quorate/engine";
-import { createMachine, type Machine, MemoryStore } from "@quorate/machine";
+import { type Cluster, createMachine, type Machine, MemoryStore } from "@quorate/machine";
 import { redisModule } from "@quorate/redis/module";
 import { type Behaviour, Coalition } from "../adversary/adversary.ts";
 import { ByzantineMember, falsify } from "../adversary/byzantine-member.ts";
@@ -12,8 +12,11 @@ import { Disk, type DiskModel, FAST_DISK } from "./disk.ts";
 import { Events } from "./events.ts";
 import { Network } from "./network.ts";
 import { Replica, type ReplicaObserver, type Wire } from "./replica.ts";
-import { createToyCrypto } from "./toy-crypto.ts";
+import { toyKey, toyKeys } from "./toy-crypto.ts";
 import { describeFrame, EVENT, Trace } from "./trace.ts";
+
+/** Stands for the hash of the genesis. */
+export const CLUSTER = "51";
 
 /** Byzantine members, and what they do. */
 export interface Adversaries {
@@ -24,6 +27,8 @@ export interface Adversaries {
 export interface WorldOptions {
   readonly seed: number | string;
   readonly committee: Committee;
+  /** Further replicas, which are down until they join. */
+  readonly spares?: number;
   readonly rules?: Partial<Rules>;
   readonly tuning?: Partial<Tuning>;
   readonly delays?: DelayModel;
@@ -31,7 +36,7 @@ export interface WorldOptions {
   readonly noticeMs?: readonly [Millis, Millis];
   readonly disk?: DiskModel;
   readonly adversaries?: Adversaries;
-  readonly createMachine?: () => Machine;
+  readonly createMachine?: (cluster: Cluster) => Machine;
   /** Gets what the honest replicas do. */
   readonly observer?: Partial<ReplicaObserver>;
   /** Receives the lines of the trace. */
@@ -42,30 +47,35 @@ export class World {
   readonly events: Events = new Events();
   readonly rng: Rng;
   readonly trace: Trace;
+  /** Of the first epoch. */
   readonly committee: Committee;
+  readonly first: Epoch;
   readonly network: Network;
   readonly replicas: readonly Replica[];
   readonly honest: readonly Replica[];
   readonly coalition: Coalition;
 
   constructor(options: WorldOptions) {
-    const { adversaries, committee, delays = LAN, noticeMs = [1, 3] } = options;
+    const { adversaries, committee, delays = LAN, noticeMs = [1, 3], spares = 0 } = options;
     this.rng = createRng(options.seed);
     this.trace = new Trace(() => this.events.now, options.sink);
     this.committee = committee;
+    const members = committee.members.map((member, number) => ({ ...member, publicKey: toyKey(number, 0) }));
+    this.first = firstEpoch({ members, fault: committee.fault });
     this.coalition = new Coalition(
       this.rng.fork("adversaries"),
       adversaries?.members ?? [],
       adversaries?.behaviours ?? [],
     );
     const isByzantine = (member: AuthorIndex): boolean => this.coalition.members.includes(member);
-    const endpoints = committee.members.map((_, self) =>
+    const endpoints = Array.from({ length: members.length + spares }, (_, self) =>
       isByzantine(self) ? this.#createByzantineMember(self, options) : this.#createHonest(self, options),
     );
     this.replicas = endpoints.map((endpoint) => (endpoint instanceof Replica ? endpoint : endpoint.replica));
     this.honest = this.replicas.filter(({ self }) => !isByzantine(self));
     this.network = new Network(this.events, this.rng.fork("network"), endpoints, { delays, noticeMs });
-    for (const replica of this.replicas) replica.start();
+    for (const replica of this.replicas.slice(0, members.length)) replica.start();
+    for (const { disk } of this.replicas.slice(members.length)) disk.renewDirectory();
   }
 
   get now(): Millis {
@@ -79,7 +89,10 @@ export class World {
       disconnect: (how) => this.network.disconnect(self, how),
       send: (to, channel, frame) => {
         this.trace.add(EVENT.frame, self, to, frame.length);
-        this.trace.line(self, () => `sends ${describeFrame(frame, this.committee.members.length)} to ${to}`);
+        this.trace.line(
+          self,
+          () => `sends ${describeFrame(frame, this.replicas[self]!.runtime!.epoch.members.length)} to ${to}`,
+        );
         this.network.send(self, to, channel, frame);
       },
     });
@@ -87,13 +100,15 @@ export class World {
 
   #createByzantineMember(self: AuthorIndex, options: WorldOptions): ByzantineMember {
     const { createMachine = newMachine } = options;
-    const { coalition, committee, events } = this;
+    const { coalition, events } = this;
     const lies = coalition.behaviours.has("misreport");
-    const own = { ...options, createMachine: lies ? () => falsify(createMachine()) : createMachine };
+    const own = {
+      ...options,
+      createMachine: lies ? (cluster: Cluster) => falsify(createMachine(cluster)) : createMachine,
+    };
     return new ByzantineMember({
       coalition,
-      committee,
-      crypto: this.#cryptoOf(self),
+      first: this.first,
       self,
       events,
       rng: this.rng.fork(`commands of ${self}`),
@@ -108,13 +123,12 @@ export class World {
     observer: Partial<ReplicaObserver>,
     wire: Wire,
   ): Replica {
-    const { committee, events, trace } = this;
+    const { events, first, trace } = this;
     return new Replica({
       self,
-      committee,
+      cluster: { id: CLUSTER, first, verify: toyKeys([]).verify },
       rules: { ...DEFAULT_RULES, ...rules },
       tuning: { ...DEFAULT_TUNING, ...tuning },
-      crypto: this.#cryptoOf(self),
       clock: new Clock(() => events.now),
       disk: new Disk(events, this.rng.fork(`disk of ${self}`), disk),
       events,
@@ -125,12 +139,8 @@ export class World {
       observer,
     });
   }
-
-  #cryptoOf(self: AuthorIndex): ReturnType<typeof createToyCrypto> {
-    return createToyCrypto({ self, seed: 1 });
-  }
 }
 
-function newMachine(): Machine {
-  return createMachine({ modules: [redisModule], store: new MemoryStore() });
+function newMachine(cluster: Cluster): Machine {
+  return createMachine({ cluster, modules: [redisModule], store: new MemoryStore() });
 }

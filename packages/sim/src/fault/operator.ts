@@ -1,0 +1,190 @@
+// Changes the members of the simulated cluster as an operator does: one change at a time, repeated until it has happened.
+import {
+  applyChange,
+  type Change,
+  type Composition,
+  ConfigurationError,
+  type EpochMember,
+  encodeCommand,
+  equalBytes,
+  type MemberNumber,
+  memberStatement,
+  toHex,
+} from "@quorate/core";
+import type { Roster } from "@quorate/machine";
+import { type Words, wordsOf } from "../machine/words.ts";
+import type { Rng } from "../rng.ts";
+import { toyKey, toyKeys } from "../world/toy-crypto.ts";
+import { CLUSTER, type World } from "../world/world.ts";
+import type { Fault } from "./fault.ts";
+
+type Request = Extract<Fault, { readonly verb: "change" }>;
+
+/** A change under way. `next` returns the command that the change needs now; undefined if it only waits. */
+interface Task {
+  readonly after: Composition;
+  isDone(roster: Roster): boolean;
+  next(roster: Roster): Words | undefined;
+}
+
+const POLL_MS = 10;
+/** A command without an answer is sent again after this time. */
+const REPEAT_MS = 500;
+const TOKEN = toyKey(255, 0);
+
+export class Operator {
+  readonly #world: World;
+  readonly #rng: Rng;
+  readonly #isTolerated: (composition: Composition) => boolean;
+  readonly #requests: Request[] = [];
+  #task: Task | undefined;
+  #repeatAt = 0;
+  /** The committees that may still have to work: all since the members of one epoch last ran together. */
+  #open: Composition[];
+  /** The newest roster of any honest replica. */
+  #newest: { readonly index: number; readonly roster: Roster };
+  #isPolling = false;
+  /** Changes that have happened. */
+  changes = 0;
+
+  /** `isTolerated`: whether a committee would work with the present lasting faults. */
+  constructor(world: World, isTolerated: (composition: Composition) => boolean) {
+    this.#world = world;
+    this.#rng = world.rng.fork("operator");
+    this.#isTolerated = isTolerated;
+    this.#open = [world.first];
+    this.#newest = { index: 0, roster: world.honest[0]!.machine.membership };
+  }
+
+  get isBusy(): boolean {
+    return this.#task !== undefined;
+  }
+
+  get roster(): Roster {
+    for (const { index, machine } of this.#world.honest)
+      if (index > this.#newest.index && !machine.isApplying) this.#newest = { index, roster: machine.membership };
+    return this.#newest.roster;
+  }
+
+  get committees(): readonly Composition[] {
+    const { roster } = this;
+    const runs = ({ number }: EpochMember): boolean => {
+      const { runtime } = this.#world.replicas[number]!;
+      return runtime?.epoch.epoch === roster.epoch && runtime.status().round > 0;
+    };
+    if (!this.isBusy && roster.members.every(runs)) this.#open = [roster];
+    return this.#open;
+  }
+
+  request(request: Request): void {
+    this.#requests.push(request);
+    if (!this.#isPolling) this.#poll();
+  }
+
+  /** The change under way continues. */
+  dropRequests(): void {
+    this.#requests.length = 0;
+  }
+
+  #poll(): void {
+    const { roster } = this;
+    if (this.#task?.isDone(roster) === true) {
+      this.#task = undefined;
+      this.changes += 1;
+    }
+    while (this.#task === undefined && this.#requests.length > 0) this.#begin(this.#requests.shift()!, roster);
+    const words = this.#world.now < this.#repeatAt ? undefined : this.#task?.next(roster);
+    if (words !== undefined) this.#submit(words, roster);
+    this.#isPolling = this.isBusy;
+    if (this.#isPolling) this.#world.events.after(POLL_MS, () => this.#poll());
+  }
+
+  #submit(words: Words, { members }: Roster): void {
+    const { honest, now } = this.#world;
+    const replica = this.#rng.pick(honest.filter(({ self }) => members.some(({ number }) => number === self)));
+    // A late repetition must not undo a later change.
+    const notAfter = (replica.runtime?.time ?? 0) + 3_600_000;
+    const command = { words: wordsOf(words), notAfter, session: undefined, user: "", clientSignature: undefined };
+    this.#repeatAt = now + REPEAT_MS;
+    replica.submit(encodeCommand(command), () => {
+      this.#repeatAt = 0;
+    });
+  }
+
+  #begin(request: Request, roster: Roster): void {
+    try {
+      const task = this.#taskOf(request, roster);
+      if (task === undefined || !this.#isTolerated(task.after)) return;
+      this.#world.trace.line("!", () => `the operator begins to ${request.change} ${request.member}`);
+      this.#open = [...this.committees, task.after];
+      this.#task = task;
+      this.#repeatAt = 0;
+    } catch (error) {
+      if (!(error instanceof ConfigurationError)) throw error;
+    }
+  }
+
+  #taskOf({ change, member: place }: Request, roster: Roster): Task | undefined {
+    const member =
+      roster.members.find(({ number }) => number === place) ?? roster.members[place % roster.members.length]!;
+    const { name, number } = member;
+    const find = ({ members }: Roster): EpochMember | undefined => members.find((other) => other.number === number);
+    const direct = (made: Change, words: Words, isDone: Task["isDone"]): Task => ({
+      after: applyChange(roster, made),
+      isDone,
+      next: () => [...words, "FORCE"],
+    });
+    switch (change) {
+      case "add":
+        return this.#joining(roster, undefined);
+      case "replace":
+        return this.#joining(roster, member);
+      case "remove":
+        return direct({ kind: "remove", number }, ["MEMBER.REMOVE", name], (now) => find(now) === undefined);
+      case "stake": {
+        // Each member gains stake once, so a repeated command changes nothing.
+        const stake = (this.#world.first.members[number]?.stake ?? 1) + 1;
+        if (member.stake >= stake) return undefined;
+        const made = { kind: "put", member: { ...member, stake } } as const;
+        return direct(made, ["MEMBER.SET", name, "STAKE", stake], (now) => find(now)?.stake === stake);
+      }
+      case "rotate": {
+        if (member.publicKey[1] !== 0) return undefined;
+        const publicKey = toyKey(number, 1);
+        const key = toHex(publicKey);
+        this.#world.replicas[number]!.publicKeys.push(publicKey);
+        const words = ["MEMBER.SET", name, "KEY", key, signed(publicKey, ["key", name, key])];
+        const isDone = (now: Roster): boolean => equalBytes(find(now)!.publicKey, publicKey);
+        return direct({ kind: "put", member: { ...member, publicKey } }, words, isDone);
+      }
+    }
+  }
+
+  #joining(roster: Roster, replaced: EpochMember | undefined): Task | undefined {
+    const number: MemberNumber = roster.nextNumber;
+    const replica = this.#world.replicas[number];
+    if (replica === undefined) return undefined;
+    const [name, publicKey, address] = [`m${number}`, toyKey(number, 0), `m${number}:9000`];
+    const member = { number, name, stake: replaced?.stake ?? 1, publicKey, address, directory: "" };
+    const statement = ["join", name, toHex(publicKey), address];
+    const has = (list: readonly EpochMember[]): boolean => list.some((other) => other.number === number);
+    let isStarted = false;
+    return {
+      after: applyChange(roster, { kind: "put", member, replaces: replaced?.number }),
+      isDone: ({ members }) => has(members),
+      next: ({ invitations, learners }) => {
+        if (has(invitations))
+          return ["MEMBER.JOIN", ...statement.slice(1), signed(TOKEN, statement), signed(publicKey, statement)];
+        const replaces = replaced === undefined ? [] : ["REPLACE", replaced.name];
+        if (!has(learners)) return ["MEMBER.INVITE", name, toHex(TOKEN), ...replaces, "TTL", 2 ** 31, "FORCE"];
+        if (!isStarted) replica.start();
+        isStarted = true;
+        return undefined;
+      },
+    };
+  }
+}
+
+function signed(publicKey: Uint8Array, words: readonly string[]): string {
+  return toHex(toyKeys([publicKey]).sign(publicKey, memberStatement(CLUSTER, words)));
+}

@@ -1,0 +1,340 @@
+// Changes of the members, with faults in the middle of the hand-over.
+import type { MemberNumber } from "@quorate/core";
+import { isSupervisorFrame } from "@quorate/engine/internals";
+import type { Fault, TimedFault } from "../../fault/fault.ts";
+import { WORKER_EXERCISES } from "../../machine/exercises/workers.ts";
+import { machineWorkload } from "../../machine/machine-workload.ts";
+import { replyValue, wordsOf } from "../../machine/words.ts";
+import type { ScenarioRun } from "../../run/scenario-run.ts";
+import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
+import { defineScenario, equalStakes, type Scenario, type Violation } from "../scenario.ts";
+import { expectNote, expectThat, noteWrite, when } from "./expect.ts";
+
+const NO_CLIENTS = { ...DEFAULT_WORKLOAD, clients: 0 };
+const [A, B, C, D, E] = [0, 1, 2, 3, 4];
+const FIVE = { stakes: equalStakes(5), fault: { crash: 2, byzantine: 0 } };
+const BYZANTINE = { stakes: equalStakes(4), fault: { crash: 0, byzantine: 1 } };
+/** Changes the epoch, and nothing else. */
+const NEW_ADDRESS = ["MEMBER.SET", "m0", "ADDRESS", "m0:9000"];
+
+type Change = Extract<Fault, { readonly verb: "change" }>["change"];
+
+const change = (at: number, kind: Change, member: MemberNumber = 0): TimedFault => ({
+  at,
+  fault: { verb: "change", change: kind, member },
+});
+
+const crash = (at: number, member: MemberNumber): TimedFault => ({
+  at,
+  fault: { verb: "crash", member, power: false },
+});
+
+function expectMembers({ nemesis }: ScenarioRun, numbers: readonly MemberNumber[]): readonly Violation[] {
+  const found = nemesis.operator.roster.members.map(({ number }) => number).join(" ");
+  return expectThat(found === numbers.join(" "), "no-progress", `the members are ${found}`);
+}
+
+function expectMarks({ recorder }: ScenarioRun, name: string, least: number, most = Number.POSITIVE_INFINITY) {
+  return expectNote({ notes: new Map([[name, 0], ...recorder.marks.counts]) }, name, { least, most });
+}
+
+const growAndShrink = defineScenario({
+  name: "grow-and-shrink",
+  about: "three members become five and three again under load: replicas that stay refuse nothing",
+  spares: 2,
+  faults: [change(100, "add"), change(100, "add"), change(100, "remove", B), change(100, "remove", D)],
+  script(run) {
+    const write = (member: MemberNumber): void => {
+      if (!run.open) return;
+      run.world.replicas[member]!.read(wordsOf(["GET", "load"]), ({ kind }) => {
+        if (kind !== "reply") run.note("refused", 1);
+        run.submit(member, ["SET", "load", run.clients.unique()], () => write(member));
+      });
+      run.note(`last write of ${member}`, run.now - run.clientsAt);
+    };
+    for (const member of [A, C]) write(member);
+  },
+  check: (run) => [
+    ...expectMembers(run, [A, C, E]),
+    ...expectThat(!run.notes.has("refused"), "no-progress", "a read was refused"),
+    ...[A, C].flatMap((member) => expectNote(run, `last write of ${member}`, { least: 2_000 })),
+    ...expectMarks(run, "member-retired", 2),
+  ],
+});
+
+const allReplaced = defineScenario({
+  name: "all-members-replaced",
+  about: "each member is replaced, so author indexes change, while frames have long and random delays",
+  spares: 3,
+  delays: { kind: "tail", base: 2, mean: 15 },
+  faults: [change(100, "replace", A), change(100, "replace", C), change(100, "replace", B), change(100, "rotate", 4)],
+  chaosMs: [4_000, 4_000],
+  check: (run) => expectMembers(run, [3, 4, 5]),
+});
+
+const onlyMemberReplaced = defineScenario({
+  name: "only-member-replaced",
+  about: "the only member leaves after its successor has the last state",
+  stakes: [1],
+  fault: { crash: 0, byzantine: 0 },
+  spares: 1,
+  faults: [change(100, "replace", A)],
+  chaosMs: [1_000, 1_000],
+  check: (run) => [...expectMembers(run, [B]), ...expectMarks(run, "member-retired", 1)],
+});
+
+const deadMemberReplaced = defineScenario({
+  name: "dead-member-replaced",
+  about: "one of three members is dead for good, and a new one takes its place",
+  spares: 1,
+  faults: [crash(100, C), change(500, "replace", C), crash(1_500, A)],
+  staysDown: [A],
+  check: (run) => expectMembers(run, [A, B, D]),
+});
+
+const missedEpochs = defineScenario({
+  name: "missed-epochs",
+  about: "two members miss five epochs: one rejoins with a snapshot, and the other learns that it was removed",
+  ...FIVE,
+  spares: 3,
+  faults: [
+    crash(100, D),
+    crash(100, E),
+    ...[change(200, "replace", D), change(200, "replace", A), change(200, "rotate", B)],
+    ...[change(200, "replace", C), change(200, "stake", B)],
+  ],
+  tuning: { followedBytesMax: 100_000 },
+  chaosMs: [4_000, 4_000],
+  calmMs: 1_000,
+  check: (run) => [
+    ...expectMembers(run, [B, E, 5, 6, 7]),
+    ...expectThat(
+      run.world.replicas[D]!.runtime?.role === "retired",
+      "no-progress",
+      "the removed member is not retired",
+    ),
+  ],
+});
+
+/** B and C vote for the change, but only A gets both votes. So only A has the last commit when it signs. */
+function oneSigner(parts: Pick<Scenario, "name" | "about" | "staysDown">, lost: MemberNumber): Scenario {
+  const faults = [{ at: lost === A ? 12 : 0, fault: { verb: "crash", member: lost, power: false } } as const];
+  return defineScenario({
+    ...FIVE,
+    workload: NO_CLIENTS,
+    faults: [
+      { at: 0, fault: { verb: "aim", mark: "end-signed", times: 1, faults } },
+      crash(10, D),
+      crash(10, E),
+      { at: 10, fault: { verb: "partition", groups: [[B], [C]] } },
+    ],
+    chaosMs: [900, 900],
+    calmMs: 3_000,
+    script(run) {
+      run.after(800, () => run.submit(A, NEW_ADDRESS));
+      run.after(2_500, () => noteWrite(run, B, "write in the next epoch"));
+      // B and C must not fetch each other's votes from A.
+      run.world.network.tamper = (frame, from) =>
+        from === A && frame[0] === 1 && frame[2] !== A && run.now < run.healedAt ? undefined : frame;
+    },
+    check: (run) => [
+      ...expectMarks(run, "epoch-started", 3),
+      ...expectNote(run, "write in the next epoch", { most: 500 }),
+    ],
+    ...parts,
+  });
+}
+
+const firstSignerCrashes = oneSigner(
+  {
+    name: "first-signer-crashes",
+    about: "the only member with the last state of the epoch signs and is lost: the others still reach that state",
+    staysDown: [A],
+  },
+  A,
+);
+
+const sealedMemberAnswers = oneSigner(
+  {
+    name: "sealed-member-answers",
+    about: "a voter of the last commit is lost: the others need the member that has already signed",
+    staysDown: [C, E],
+  },
+  C,
+);
+
+const signerNeedsSnapshot = defineScenario({
+  name: "signer-needs-snapshot",
+  about: "a member is lost before it signs, and the third one can sign only after a snapshot of the sealed state",
+  rules: { gcDepth: 24, weakDepth: 12, checkpointCommits: 8 },
+  faults: [crash(50, C)],
+  staysDown: [B],
+  calmMs: 3_000,
+  script(run) {
+    run.world.network.tamper = (frame, from) => (from === B && isSupervisorFrame(frame) ? undefined : frame);
+    run.after(1_500, () => run.submit(A, NEW_ADDRESS));
+    const second = run.world.replicas[B]!;
+    when(
+      run,
+      () => second.machine.membership.epoch > 0,
+      () => second.crash(),
+    );
+  },
+  check: (run) => [...expectMarks(run, "snapshot-restored", 1), ...expectMarks(run, "epoch-started", 2)],
+});
+
+const lostDiskInNewEpoch = defineScenario({
+  name: "lost-disk-in-new-epoch",
+  about: "a member loses its blocks of a new epoch, and the only other member with them is down: it waits",
+  workload: NO_CLIENTS,
+  faults: [
+    crash(500, A),
+    crash(1_000, B),
+    { at: 1_000, fault: { verb: "wipe", member: C, restartMs: 10 } },
+    { at: 1_010, fault: { verb: "restart", member: A } },
+    { at: 1_500, fault: { verb: "reboot", member: C } },
+    { at: 2_000, fault: { verb: "reboot", member: C } },
+    { at: 4_000, fault: { verb: "restart", member: B } },
+  ],
+  chaosMs: [7_000, 7_000],
+  script(run) {
+    run.after(100, () => run.submit(A, NEW_ADDRESS));
+    run.after(700, () => noteWrite(run, C, "acknowledged after"));
+    run.after(3_000, () => run.submit(A, ["SET", "y", 1]));
+    // The member has recorded its new log, so the next epoch needs no recovery, and no member may be missing.
+    run.after(5_500, () => run.nemesis.apply(crash(0, B).fault));
+    run.after(5_600, () => run.submit(A, [...NEW_ADDRESS, "FORCE"]));
+    run.after(6_500, () => noteWrite(run, C, "write in epoch 2"));
+  },
+  check: (run) => [
+    ...expectNote(run, "acknowledged after", { most: 200 }),
+    ...expectNote(run, "write in epoch 2", { most: 200 }),
+  ],
+});
+
+const readAfterTheEnd = defineScenario({
+  name: "read-after-the-end",
+  about: "two members lack the End while the third one acknowledges a write of the next epoch: their reads wait",
+  workload: NO_CLIENTS,
+  faults: [
+    { at: 1_500, fault: { verb: "partition", groups: [[A], [B], [C]] } },
+    { at: 1_500, fault: { verb: "heal" } },
+  ],
+  script(run) {
+    const isWithheld = (frame: Uint8Array, to: MemberNumber): boolean =>
+      to !== C && isSupervisorFrame(frame) && run.now < run.clientsAt + 1_500;
+    run.world.network.tamper = (frame, _, to) => (isWithheld(frame, to) ? undefined : frame);
+    run.after(100, () => run.submit(A, ["MEMBER.SET", "m2", "STAKE", 5, "FORCE"]));
+    const read = (): void =>
+      run.world.replicas[A]!.read(wordsOf(["GET", "k"]), (answer) => {
+        if (answer.kind === "reply") run.note("value", Number(replyValue(answer.reply)));
+        else run.after(50, read);
+      });
+    run.after(500, () => run.submit(C, ["SET", "k", 1], read));
+  },
+  calmMs: 2_000,
+  check: ({ notes }) => expectThat(notes.get("value") === 1, "safety", `a stale read returned ${notes.get("value")}`),
+});
+
+const frequentEpochs = defineScenario({
+  name: "frequent-epochs",
+  about: "epochs run out of rounds every few commits under commands without sessions, and no member needs a snapshot",
+  ...FIVE,
+  rules: { epochRounds: 6 },
+  delays: { kind: "tail", base: 1, mean: 8 },
+  workload: { ...DEFAULT_WORKLOAD, clients: 8, rawShare: 0.7, thinkMs: 1 },
+  chaosMs: [3_000, 3_000],
+  check: (run) => [...expectMarks(run, "epoch-ended", 50), ...expectMarks(run, "follower-snapshot-restored", 0, 0)],
+});
+
+const workersAcrossEpochs = defineScenario({
+  ...frequentEpochs,
+  name: "workers-across-epochs",
+  about: "the same with workers that wait for queues and streams",
+  workload: DEFAULT_WORKLOAD,
+  uses: machineWorkload({ exercises: WORKER_EXERCISES.map((of) => ({ of, weight: 1 })) }),
+});
+
+const forgedEnd = defineScenario({
+  name: "forged-end",
+  about: "a Byzantine member sends certificates that make it the only member",
+  ...BYZANTINE,
+  rules: { epochRounds: 8 },
+  adversaries: { members: [A], behaviours: ["forge"] },
+  check: (run) => [...expectMarks(run, "epoch-ended", 6), ...expectMembers(run, [A, B, C, D])],
+});
+
+const falseStateForFollower = defineScenario({
+  name: "false-state-for-follower",
+  about: "a Byzantine member offers its false state to a member that has lost its disk in a later epoch",
+  stakes: equalStakes(6),
+  fault: { crash: 1, byzantine: 1 },
+  adversaries: { members: [A], behaviours: ["false-snapshot", "misreport"] },
+  rules: { epochRounds: 10 },
+  faults: [1_000, 2_500, 4_000].map((at) => ({ at, fault: { verb: "wipe", member: D, restartMs: 50 } })),
+  chaosMs: [5_000, 5_000],
+  check: (run) => expectMarks(run, "follower-snapshot-restored", 1),
+});
+
+const changeByByzantineMember = defineScenario({
+  name: "change-by-byzantine-member",
+  about: "a Byzantine member writes commands that change the members, with all permissions: the machine refuses them",
+  ...BYZANTINE,
+  adversaries: { members: [A], behaviours: ["delay"] },
+  script(run) {
+    const commands = [
+      ["MEMBER.REMOVE", "m1", "FORCE"],
+      ["MEMBER.SET", "m0", "STAKE", 100, "FORCE"],
+      ["MEMBER.FAULTS", 1, 0, "FORCE"],
+      ["MEMBER.INVITE", "m9", "ab".repeat(32), "FORCE"],
+      ["TXN", "THEN", 3, "MEMBER.REMOVE", "m2", "FORCE"],
+    ];
+    for (const words of commands) run.after(200, () => run.submit(A, words, () => run.note(words.join(" "), 1)));
+  },
+  check({ nemesis, notes }) {
+    const { epoch, invitations } = nemesis.operator.roster;
+    return [
+      ...expectThat(notes.size === 5, "no-progress", "a command has no reply"),
+      ...expectThat(epoch === 0 && invitations.length === 0, "safety", "a Byzantine member has changed the members"),
+    ];
+  },
+});
+
+/** The k-th action after the promotion of a learner is a crash: of an old member, the learner, or all of them. */
+export function crashDuringHandover(action: number, members: readonly MemberNumber[]): Scenario {
+  return defineScenario({
+    name: "crash-during-handover",
+    about: "replicas crash between the last commit of an epoch and the first block of the next one",
+    spares: 1,
+    workload: { ...DEFAULT_WORKLOAD, clients: 2, rawShare: 0.5 },
+    faults: [change(0, "replace", B)],
+    chaosMs: [600, 600],
+    calmMs: 100,
+    script(run) {
+      const isPromoted = (): boolean => run.nemesis.operator.roster.epoch > 0;
+      const strike = (member: MemberNumber): void =>
+        run.nemesis.apply({ verb: "crash-at", member, action, restartMs: 30 });
+      when(run, isPromoted, () => members.forEach(strike));
+    },
+    check: (run) => expectMembers(run, [A, C, D]),
+  });
+}
+
+export const EPOCHS: readonly Scenario[] = [
+  growAndShrink,
+  allReplaced,
+  onlyMemberReplaced,
+  deadMemberReplaced,
+  missedEpochs,
+  firstSignerCrashes,
+  sealedMemberAnswers,
+  signerNeedsSnapshot,
+  lostDiskInNewEpoch,
+  readAfterTheEnd,
+  frequentEpochs,
+  workersAcrossEpochs,
+  forgedEnd,
+  falseStateForFollower,
+  changeByByzantineMember,
+  crashDuringHandover(5, [A, B, C, D]),
+];

@@ -1,0 +1,54 @@
+// The random scenario of a seed, in which an operator also changes the members, and epochs run out of rounds.
+import type { Mark } from "@quorate/engine";
+import { CHANGES, type Fault, type TimedFault } from "../fault/fault.ts";
+import { createRng, type Rng } from "../rng.ts";
+import { inOrder } from "./random-faults.ts";
+import { type RandomOptions, randomScenario, randomWorkerScenario } from "./random-scenario.ts";
+import type { Scenario } from "./scenario.ts";
+
+const SPARES = 4;
+const MARKS: readonly Mark[] = ["end-signed", "epoch-ended", "epoch-started", "follower-snapshot-restored"];
+
+export function randomMemberScenario(seed: number | string, options: RandomOptions = {}): Scenario {
+  const rng = createRng(seed).fork("members");
+  const cluster = (rng.chance(0.2) ? randomWorkerScenario : randomScenario)(seed, options);
+  const { chaosMs, delays, rounds, stakes } = cluster;
+  const replicas = stakes.length + SPARES;
+  const changes = Array.from({ length: 1 + rng.integer(6) }, (): TimedFault => {
+    const fault = { verb: "change", change: rng.pick(CHANGES), member: rng.integer(replicas) } as const;
+    return { at: Math.round(rng.next() * chaosMs[0] * 0.8), fault };
+  });
+  const aims = Array.from({ length: rng.integer(4) }, (): TimedFault => {
+    const faults = [{ at: rng.pick([0, 0, 1, 10]), fault: blow(replicas, chaosMs[0] / 4, rng) }];
+    return { at: 0, fault: { verb: "aim", mark: rng.pick(MARKS), times: 1 + rng.integer(4), faults } };
+  });
+  // Later faults also hit the new members.
+  const moved = cluster.faults.map(({ at, fault }) => {
+    const isMoved = "restartMs" in fault && "member" in fault && rng.chance(0.3);
+    return { at, fault: isMoved ? { ...fault, member: rng.integer(replicas) } : fault };
+  });
+  const epochRounds = rng.chance(0.5) ? {} : { epochRounds: Math.ceil(rounds / rng.pick([2, 5, 20])) };
+  return {
+    ...cluster,
+    name: "members",
+    about: "everything is drawn from the seed, and the members change",
+    spares: SPARES,
+    delays: delays.kind === "places" ? { ...delays, places: placesOf(delays.places, replicas) } : delays,
+    rules: { ...cluster.rules, ...epochRounds },
+    tuning: { ...cluster.tuning, followedBytesMax: rng.pick([20_000, 1024 ** 3]) },
+    faults: inOrder([...aims, ...moved, ...changes]),
+  };
+}
+
+/** Member 0 is the replica that has reached the mark. */
+function blow(replicas: number, restartMsMax: number, rng: Rng): Fault {
+  const member = rng.chance(0.7) ? 0 : rng.integer(replicas);
+  const restartMs = Math.round(rng.next() * restartMsMax);
+  return rng.chance(0.3)
+    ? { verb: "wipe", member, restartMs }
+    : { verb: "crash-at", member, action: 1 + rng.integer(12), restartMs };
+}
+
+function placesOf(places: readonly number[], replicas: number): readonly number[] {
+  return Array.from({ length: replicas }, (_, member) => places[member % places.length]!);
+}

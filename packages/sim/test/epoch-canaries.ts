@@ -1,0 +1,101 @@
+// Broken rules of the hand-over between epochs. Each has a named scenario.
+import { endStatement, isSigned } from "@quorate/core";
+import { Ends, EngineRuntime, EpochSupervisor, Follower, Handover } from "@quorate/engine/internals";
+import { findScenario } from "../src/scenario/registry.ts";
+import { toyKeys } from "../src/world/toy-crypto.ts";
+import { CLUSTER } from "../src/world/world.ts";
+import { type Canary, replace } from "./canary.ts";
+
+const named = (name: string): Canary["scenario"] => {
+  const scenario = findScenario(name, 1)!;
+  return () => scenario;
+};
+
+const frequentEpochs = named("frequent-epochs");
+
+export const EPOCH_CANARIES: readonly Canary[] = [
+  {
+    name: "end-with-one-signature",
+    about: "the signature of one honest member ends an epoch",
+    scenario: named("first-signer-crashes"),
+    sabotage() {
+      replace(Ends.prototype, "stakeNeeded", 1);
+      replace(Ends.prototype, "isValid", () => true);
+    },
+    verdict: "no-progress",
+    report: /write in the next epoch: missing/,
+  },
+  {
+    name: "stop-before-end",
+    about: "a member stops its runtime as soon as it has the last commit",
+    scenario: named("sealed-member-answers"),
+    sabotage() {
+      const { receive } = EngineRuntime.prototype;
+      replace(EngineRuntime.prototype, "receive", function (this: EngineRuntime<never>, from, frame) {
+        if (this.isOpenToReads) receive.call(this, from, frame);
+      });
+    },
+    verdict: "no-progress",
+    report: /write in the next epoch: missing/,
+  },
+  {
+    name: "leave-at-end",
+    about: "a removed member leaves as soon as it has the End",
+    scenario: named("only-member-replaced"),
+    sabotage: () => replace(EpochSupervisor.prototype, "isSucceeded", true),
+    verdict: "no-progress",
+    report: /not quiet/,
+  },
+  {
+    name: "no-directory-id",
+    about: "a member without records of an epoch takes itself for new in that epoch",
+    scenario: named("lost-disk-in-new-epoch"),
+    sabotage: () => replace(EpochSupervisor.prototype, "hasLostLog", () => false),
+    report: /the logs differ|two blocks in round/,
+  },
+  {
+    name: "reads-ignore-end",
+    about: "a sealed state answers linearizable reads",
+    scenario: named("read-after-the-end"),
+    sabotage: () => replace(EngineRuntime.prototype, "isOpenToReads", true),
+    report: /a stale read returned 0/,
+  },
+  {
+    name: "commit-after-end",
+    about: "a member applies the commits that follow the last one of the epoch",
+    scenario: frequentEpochs,
+    sabotage: () => replace(EngineRuntime.prototype, "isBeyondEpoch", () => false),
+    report: /the logs differ/,
+  },
+  {
+    name: "ordered-submitted-again",
+    about: "a late member submits commands again that the last commits have ordered",
+    scenario: frequentEpochs,
+    sabotage: () => replace(Handover.prototype, "applied", () => undefined),
+    report: /took effect 2 times|applied after one that was submitted later/,
+  },
+  {
+    name: "frames-of-another-epoch",
+    about: "a runtime gets the frames that a peer has sent in another epoch",
+    scenario: frequentEpochs,
+    sabotage: () => replace(EpochSupervisor.prototype, "isInEpoch", () => true),
+    report: /sent a malformed frame|the logs differ/,
+  },
+  {
+    name: "end-checked-with-new-keys",
+    about: "the next committee may sign the End",
+    scenario: named("forged-end"),
+    sabotage: () =>
+      replace(Ends.prototype, "isValid", (end) =>
+        isSigned(end.next, 1, endStatement(CLUSTER, end), end.signatures, toyKeys([]).verify),
+      ),
+    report: /has two committees/,
+  },
+  {
+    name: "follower-without-proof",
+    about: "a follower takes the word of its source",
+    scenario: named("false-state-for-follower"),
+    sabotage: () => replace(Follower.prototype, "isProven", () => true),
+    report: /the logs differ/,
+  },
+];

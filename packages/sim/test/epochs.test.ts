@@ -1,0 +1,32 @@
+import { scaled } from "@quorate/test-kit";
+import { describe, expect, it } from "vitest";
+import { crashDuringHandover, randomMemberScenario, runScenario } from "./in-one-piece.ts";
+
+const HELD = { verdict: "held", reasons: [], undecided: [] };
+/** A member has sent its first block of the next epoch after about 30 actions. */
+const ACTIONS = scaled({ small: [4], all: Array.from({ length: 40 }, (_, at) => at + 1) });
+const SEEDS = scaled({ small: 2, all: 30, long: 200 });
+
+describe("a hand-over", () => {
+  it.each([
+    ["a member that stays", [0]],
+    ["the member that leaves", [1]],
+    ["the learner", [3]],
+    ["all replicas", [0, 1, 2, 3]],
+  ])("survives a crash of %s at each action", (_, members) => {
+    for (const action of ACTIONS) {
+      const { reasons, undecided, verdict } = runScenario(crashDuringHandover(action, members), { seed: action });
+      expect({ action, verdict, reasons, undecided }).toEqual({ action, ...HELD });
+    }
+  });
+});
+
+describe("random scenarios in which the members change", () => {
+  const scenarioOf = (seed: number) => randomMemberScenario(seed, { rounds: scaled({ small: 20, all: 60 }) });
+  const seeds = Array.from({ length: SEEDS }, (_, seed) => seed).filter((seed) => scenarioOf(seed).stakes.length < 10);
+
+  it.each(seeds)("seed %i holds", (seed) => {
+    const { reasons, undecided, verdict } = runScenario(scenarioOf(seed), { seed });
+    expect({ verdict, reasons, undecided }).toEqual(HELD);
+  });
+});
