@@ -12,6 +12,8 @@ import { write } from "../power/requests.ts";
 function checked(files: Files, check: () => void): Files {
   const wrap = (file: OpenFile): OpenFile => ({
     size: file.size,
+    isSlow: true,
+    syncNow: () => file.syncNow(),
     write: (bytes, position) => file.write(bytes, position),
     writeLater: (bytes, position) => file.writeLater(bytes, position),
     read: (into, position) => file.read(into, position),

@@ -31,6 +31,8 @@ function cramped(files: Files, room: Room): Files {
       const file = await files.create(path);
       return {
         size: file.size,
+        isSlow: true,
+        syncNow: () => file.syncNow(),
         write: (bytes, position) => file.write(bytes, position),
         writeLater: (bytes, position) => (isFull(path) ? Promise.reject(full()) : file.writeLater(bytes, position)),
         read: (into, position) => file.read(into, position),

@@ -11,6 +11,8 @@ export interface Slowness {
 export function slowFiles(files: Files, slowness: Slowness): Files {
   const wrap = (path: string, file: OpenFile): OpenFile => ({
     size: file.size,
+    isSlow: true,
+    syncNow: () => file.syncNow(),
     write: (bytes, position) => file.write(bytes, position),
     writeLater: (bytes, position) => file.writeLater(bytes, position),
     read: (into, position) => file.read(into, position),

@@ -319,12 +319,12 @@ export class BlockLog {
   }
 
   #canSyncNow(): boolean {
-    for (const { file } of this.#dirty) if (file.syncNow === undefined) return false;
-    return this.#active.file.syncNow !== undefined;
+    for (const { file } of this.#dirty) if (file.isSlow === true) return false;
+    return this.#active.file.isSlow !== true;
   }
 
   #syncDirtyNow(startedAt: number): void {
-    for (const { file } of this.#dirty) file.syncNow!();
+    for (const { file } of this.#dirty) file.syncNow();
     this.#dirty.clear();
     const now = performance.now();
     this.#syncMs = Math.min(this.#syncMs, now - startedAt);

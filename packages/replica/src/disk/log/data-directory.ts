@@ -6,16 +6,18 @@
 //   durability `memory`, or the directory was empty
 //   a durable record is lost          → refused as corruption; amnesia with `rebuild`
 //
-// Amnesia is found again at every start until the engine has recorded it in the new log. So a replica that may have sent
-// messages never starts as a new one.
+// A log that may have lost records is never used again, and the next one has a new directory id. The engine recovers unless the
+// epoch names that id. So a replica that may have sent messages never starts as a new one.
 //
 // Each recovery begins a new incarnation with its own folders, `log-2` and `state-2`. The earlier states and the oldest log stay
 // until the replica has recovered: if all members lost their logs for the same reason, they hold the only copies.
+import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { uptime } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import type { SpacePressure } from "@quorate/server";
 import { BlockLog } from "./block-log.ts";
+import { EndFile } from "./end-file.ts";
 import type { Files } from "./files.ts";
 import { type ClusterIdentity, type Meta, readMeta, writeMeta } from "./meta.ts";
 import { nodeFiles } from "./node-files.ts";
@@ -70,6 +72,9 @@ export interface DataDirectory {
   /** Undefined with durability `memory`. */
   readonly blockLog: BlockLog | undefined;
   readonly incarnation: number;
+  /** The directory id of this incarnation. */
+  readonly id: string;
+  readonly ends: EndFile;
   readonly statePath: string;
   /** Folders from before a recovery, which this replica does not use. */
   readonly earlier: readonly string[];
@@ -82,6 +87,9 @@ export interface DataDirectory {
 }
 
 const FOLDER_NAME = /^(?:log|state)-(\d+)$/;
+const ID_BYTES = 16;
+/** The log replaced a lost one, is complete and has no record: it can be used as it is. */
+const UNUSED_LOG: FoundStart = { kind: "amnesia", why: "the previous log was lost" };
 
 /** Creates the data directory of a member of a new cluster. Throws if the directory contains data. */
 export async function createDataDirectory(
@@ -98,7 +106,7 @@ export async function createDataDirectory(
         `${directory} already contains data (${found.join(", ")}); choose another one`,
       );
     }
-    await writeMeta(files, directory, options, { incarnation: 1, born: "fresh", begun: false });
+    await writeMeta(files, directory, options, { incarnation: 1, born: "fresh", id: "", begun: false });
   } finally {
     await unlock();
   }
@@ -129,7 +137,7 @@ async function open(
   const bootId = options.bootId ?? systemBootId();
   const found = await readMeta(files, directory, options);
   if (found === undefined) await checkNoData(files, directory);
-  let meta: Meta = found ?? { incarnation: 0, born: "amnesia", begun: false };
+  let meta: Meta = found ?? { incarnation: 0, born: "amnesia", id: "", begun: false };
   let scan: LogScan | undefined;
   let start: FoundStart = { kind: "amnesia", why: "the data directory was empty" };
   if (found !== undefined) {
@@ -139,10 +147,11 @@ async function open(
         ? determineStart(scan, meta, { bootId, durability, rebuild: options.rebuild === true })
         : { kind: "amnesia", why: options.distrust };
   }
-  if (scan === undefined || (start.kind === "amnesia" && !isUnused(scan, meta))) {
+  if (scan === undefined || (start.kind === "amnesia" && start !== UNUSED_LOG)) {
     closeAll(scan);
     const logs = await foldersBefore(files, directory, meta.incarnation + 1, "log");
-    meta = { incarnation: meta.incarnation + 1, born: "amnesia", begun: false };
+    const id = randomBytes(ID_BYTES).toString("hex");
+    meta = { incarnation: meta.incarnation + 1, born: "amnesia", id, begun: false };
     await writeMeta(files, directory, options, meta);
     // Later logs are those of recoveries that did not finish.
     for (const path of logs.slice(1)) await files.remove(path);
@@ -167,12 +176,18 @@ async function open(
   const earlier = await foldersBefore(files, directory, meta.incarnation);
   // With durability `memory`, it only records that the log was lost.
   if (durability === "memory") await blockLog.close();
+  const ends = await EndFile.open(files, directory, genesisHash).catch(async (error: unknown) => {
+    await blockLog.close();
+    throw error;
+  });
   const statePath = join(directory, `state-${meta.incarnation}`);
   let closing: Promise<void> | undefined;
   return {
     start,
     blockLog: durability === "memory" ? undefined : blockLog,
     incarnation: meta.incarnation,
+    id: meta.id,
+    ends,
     statePath,
     earlier,
     async removeEarlier() {
@@ -186,7 +201,11 @@ async function open(
         throw deviceError(`sync ${statePath}`, cause);
       }
     },
-    close: () => (closing ??= blockLog.close().finally(unlock)),
+    close() {
+      ends.close();
+      closing ??= blockLog.close().finally(unlock);
+      return closing;
+    },
   };
 }
 
@@ -218,17 +237,9 @@ function determineStart(scan: LogScan, meta: Meta, { bootId, durability, rebuild
     if (!rebuild) throw scan.damage;
     return { kind: "amnesia", why: scan.damage.message };
   }
-  if (scan.sequence === 0) {
-    return meta.born === "fresh" ? { kind: "fresh" } : { kind: "amnesia", why: "the previous log was lost" };
-  }
+  if (scan.sequence === 0) return meta.born === "fresh" ? { kind: "fresh" } : UNUSED_LOG;
   if (durability === "memory") return { kind: "amnesia", why: "durability is memory now" };
   return { kind: "restart", isSameBoot: instance?.bootId === bootId };
-}
-
-/** The log replaced a lost one, is complete and has no record: it can be used as it is. */
-function isUnused(scan: LogScan, meta: Meta): boolean {
-  if (meta.born !== "amnesia" || scan.damage !== undefined || scan.sequence !== 0) return false;
-  return scan.instance === undefined ? !meta.begun : decodeInstance(scan.instance).durability !== "memory";
 }
 
 function encodeInstance({

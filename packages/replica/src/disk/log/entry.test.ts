@@ -35,3 +35,13 @@ it("findStrayEntries finds the same headers as a check of each offset", () => {
     { numRuns: 1_000 },
   );
 });
+
+it("an entry keeps any safe integer as its round", () => {
+  fc.assert(
+    fc.property(fc.maxSafeNat(), (round) => {
+      const segment = Buffer.alloc(ENTRY_HEADER_BYTES);
+      writeEntry(segment, 0, SALT, { kind: "record", durable: 0, sequence: 1, round, bytes: new Uint8Array(0) });
+      expect(readEntryHeader(segment, 0, SALT)?.round).toBe(round);
+    }),
+  );
+});

@@ -1,8 +1,8 @@
 // Entries of a segment. Layout, little-endian:
 //
-//   0   checksum of bytes 4 to 27    4   checksum of the payload   8   payload bytes   12  round
+//   0   checksum of bytes 4 to 31    4   checksum of the payload   8   payload bytes   12  round (low 32 bits)
 //   16  sequence (48 bits)           22  kind                      23  zero            24  sequence − durable
-//   28  payload
+//   28  round (high bits)            32  payload
 //
 // Both checksums start from the salt of the segment, so that bytes of another segment or of a client are never taken
 // for an entry. The header has its own checksum, so that corruption of a payload leaves the following entries
@@ -13,13 +13,14 @@
 import { crc32 } from "node:zlib";
 import type { Round } from "@quorate/core";
 
-export const ENTRY_HEADER_BYTES = 28;
+export const ENTRY_HEADER_BYTES = 32;
+const LOW_ROUNDS = 2 ** 32;
 export const SEQUENCE_MAX: number = 2 ** 48 - 1;
 
 /** What the log keeps for the engine. Sequences begin with 1 and have no gaps. */
 export interface LogRecord {
   readonly sequence: number;
-  /** Decides when the record may be removed. */
+  /** Decides when the record may be removed. Any safe integer from 0. */
   readonly round: Round;
   readonly bytes: Uint8Array;
 }
@@ -53,7 +54,8 @@ export function writeEntry(target: Buffer, offset: number, salt: number, entry: 
   const { kind, sequence, round, durable, bytes } = entry;
   target.writeUInt32LE(crc32(bytes, salt), offset + 4);
   target.writeUInt32LE(bytes.length, offset + 8);
-  target.writeUInt32LE(round, offset + 12);
+  target.writeUInt32LE(round % LOW_ROUNDS, offset + 12);
+  target.writeUInt32LE(Math.floor(round / LOW_ROUNDS), offset + 28);
   target.writeUIntLE(sequence, offset + 16, 6);
   target[offset + 22] = KINDS.indexOf(kind) + 1;
   target[offset + 23] = 0;
@@ -74,7 +76,7 @@ export function readEntryHeader(source: Buffer, offset: number, salt: number): E
   return {
     kind,
     sequence,
-    round: source.readUInt32LE(offset + 12),
+    round: source.readUInt32LE(offset + 28) * LOW_ROUNDS + source.readUInt32LE(offset + 12),
     durable: sequence - source.readUInt32LE(offset + 24),
     payloadBytes: source.readUInt32LE(offset + 8),
     payloadSum: source.readUInt32LE(offset + 4),

@@ -14,8 +14,10 @@ export interface OpenFile {
   read(into: Uint8Array, position: number): Promise<number>;
   /** Includes the size of the file. */
   sync(): Promise<void>;
-  /** The same in this thread. Missing if the file cannot do that. */
-  syncNow?(): void;
+  /** The same in this thread. */
+  syncNow(): void;
+  /** If set, the block log never syncs in this thread. */
+  readonly isSlow?: boolean | undefined;
   /** May be called twice. */
   close(): void;
 }

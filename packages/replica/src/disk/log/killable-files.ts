@@ -90,11 +90,11 @@ class Killable implements KillableFiles {
   }
 
   #wrap(file: OpenFile): OpenFile {
-    const syncNow = (): void => {
-      if (this.#killed === undefined) file.syncNow!();
-    };
     return {
-      ...(file.syncNow === undefined ? {} : { syncNow }),
+      isSlow: file.isSlow,
+      syncNow: () => {
+        if (this.#killed === undefined) file.syncNow();
+      },
       size: file.size,
       write: (bytes, position) => {
         if (this.#killed === undefined) file.write(bytes, position);

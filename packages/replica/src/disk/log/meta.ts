@@ -17,6 +17,8 @@ export interface Meta {
   readonly incarnation: number;
   /** `fresh`: the first log of a new cluster. `amnesia`: the log replaces a lost one. */
   readonly born: "fresh" | "amnesia";
+  /** The directory id, which tells this log from the member's other logs. Empty if `fresh`, and otherwise random. */
+  readonly id: string;
   /** Whether the log was opened before. */
   readonly begun: boolean;
 }
@@ -46,6 +48,7 @@ export async function readMeta(files: Files, directory: string, cluster: Cluster
   return {
     incarnation: Number(content["incarnation"]),
     born: content["born"] === "fresh" ? "fresh" : "amnesia",
+    id: String(content["id"]),
     begun: content["begun"] === true,
   };
 }

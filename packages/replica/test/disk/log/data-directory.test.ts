@@ -313,3 +313,19 @@ describe("openDataDirectory", () => {
     }
   });
 });
+
+it("the directory id changes whenever records may be lost, also those of a log that looks unused", async () => {
+  let files = await made();
+  const idAfter = async (options: Partial<DataDirectoryOptions>): Promise<string> => {
+    const data = await open(files, { durability: "os", ...options });
+    files = files.afterKill();
+    await data.close();
+    return data.id;
+  };
+  expect([await idAfter({}), await idAfter({})]).toEqual(["", ""]);
+  const second = await idAfter({ bootId: "boot 2" });
+  expect(second).toMatch(/^[0-9a-f]{32}$/);
+  expect(await idAfter({ bootId: "boot 2" })).toBe(second);
+  const later = [await idAfter({ bootId: "boot 3" }), await idAfter({ bootId: "boot 3", distrust: "corrupt state" })];
+  expect(new Set([second, ...later]).size).toBe(3);
+});

@@ -189,6 +189,12 @@ export class MemoryFiles implements Files {
         if (this.ignoreSyncs) return;
         this.#flush(content, promised);
       },
+      isSlow: true,
+      syncNow: () => {
+        usable();
+        this.onStep();
+        if (!this.ignoreSyncs) this.#flush(content, [...content.dirty]);
+      },
       close: () => {
         closed = true;
       },

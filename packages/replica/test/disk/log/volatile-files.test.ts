@@ -29,6 +29,8 @@ function slowToRead(files: Files): { readonly files: Files; readonly hasRead: Pr
     const file = await files.create(path);
     return {
       size: file.size,
+      isSlow: true,
+      syncNow: () => file.syncNow(),
       write: (bytes, position) => file.write(bytes, position),
       writeLater: (bytes, position) => file.writeLater(bytes, position),
       read: async (into, position) => {

@@ -60,6 +60,7 @@ const POWER_LOST = "the power is lost";
 class VolatileFile implements OpenFile {
   readonly path: string;
   readonly size: number;
+  readonly isSlow = true;
   readonly #file: OpenFile;
   readonly #ignoresSyncs: () => boolean;
   readonly #opened: Set<VolatileFile>;
@@ -108,6 +109,12 @@ class VolatileFile implements OpenFile {
     const syncing = this.#syncing.then(() => this.#sync(last));
     this.#syncing = syncing.catch(() => undefined);
     return syncing;
+  }
+
+  syncNow(): void {
+    if (this.#dead) throw new Error(POWER_LOST);
+    if (this.#ignoresSyncs()) return;
+    for (const { bytes, position } of this.#writes.splice(0)) this.#file.write(bytes, position);
   }
 
   close(): void {
