@@ -8,6 +8,7 @@ import {
   createTlsTransport,
   type ReplicaOptions as OpenOptions,
   openReplica,
+  peersByName,
   type TlsTransport,
 } from "@quorate/replica/open";
 import { type ClientServer, type Listen, type Log, type RunningReplica, type ServerTls, SILENT } from "@quorate/server";
@@ -53,7 +54,7 @@ export async function createReplica(options: ReplicaOptions): Promise<DeployedRe
   const modules = allModules(options);
   const log = limitLines(options.log ?? SILENT);
   const { wrapTransport = (create) => create() } = options;
-  const metrics = createMetrics(genesis.members.map(({ name }) => name));
+  const metrics = createMetrics();
   let transport: TlsTransport | undefined;
   let opened: readonly ClientServer[] = [];
   const replica = await openReplica({
@@ -70,24 +71,21 @@ export async function createReplica(options: ReplicaOptions): Promise<DeployedRe
       return opened;
     },
     linkProblems: () => {
-      const peers = transport?.facts().peers ?? [];
-      const problems = peers.flatMap(({ peer, problem }) => {
-        return problem === undefined ? [] : [[genesis.members[peer]!.name, problem] as const];
-      });
-      return Object.fromEntries(problems);
+      const problems = [...peersByName(transport?.facts())].map(([name, { problem }]) => [name, problem] as const);
+      return Object.fromEntries(problems.filter((entry): entry is [string, string] => entry[1] !== undefined));
     },
     createTransport: (firstBoot) => {
       let boot = firstBoot;
       return wrapTransport(() => {
         transport = createTlsTransport({
-          self: genesis.members.findIndex(({ name }) => name === member),
-          genesis,
-          genesisHash: genesisHash(genesis, createNodeCrypto({ publicKeys: [] })),
+          cluster: {
+            clusterId: genesis.clusterId,
+            genesisHash: genesisHash(genesis, createNodeCrypto({ publicKeys: [] })),
+          },
           boot,
-          privateKey,
           // The transport may be created again; peers expect the same port.
           listen: { host: listen.host, port: transport?.port ?? listen.port },
-          addressOf: (peer) => peers.get(genesis.members[peer]!.name),
+          addresses: () => peers,
           log,
         });
         // Peers refuse an older link of the same boot.
@@ -138,7 +136,7 @@ export function openServers(
   replica: RunningReplica,
   { log = SILENT, ...servers }: ServersOptions & { readonly log?: Log },
 ): Promise<readonly ClientServer[]> {
-  const { instruments } = createMetrics(replica.genesis.members.map(({ name }) => name));
+  const { instruments } = createMetrics();
   return startServers(servers, { replica, log: limitLines(log), instruments });
 }
 

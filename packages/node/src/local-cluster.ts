@@ -125,7 +125,7 @@ class InProcessCluster implements LocalCluster {
   constructor(parts: Parts) {
     this.#parts = parts;
     this.genesis = parts.genesis;
-    this.links = createMemoryHub({ members: parts.keys.length });
+    this.links = createMemoryHub();
     this.replicas = parts.keys.map(() => undefined);
   }
 

@@ -1,6 +1,16 @@
 // Opens a replica. These modules and their libraries load slowly, so the verbs that run no replica do not import them.
+
+export {
+  type ClusterDescription,
+  describeCluster,
+  type JoinAnswer,
+  type JoinOptions,
+  requestJoin,
+} from "./members/join.ts";
 export { type OpenedReplica, openReplica, type ReplicaOptions } from "./replica.ts";
 export { createMetrics, type Metrics } from "./telemetry/metrics.ts";
+export { peersByName } from "./transport/facts.ts";
+export { InquiryError } from "./transport/inquiry.ts";
 export { TransportError } from "./transport/listener.ts";
 export { createMemoryHub, type MemoryHub } from "./transport/memory-hub.ts";
 export { createTlsTransport, type TlsTransport } from "./transport/tls-transport.ts";

@@ -14,6 +14,7 @@ import {
   ConfigurationError,
   createCommittee,
   DEFAULT_LIMITS,
+  firstEpoch,
   type Genesis,
   genesisHash,
   type Limits,
@@ -452,7 +453,21 @@ class OpenReplica implements OpenedReplica {
       skip: new Set(this.#options.skip),
       onLocked: () => this.#openServers(),
       modules: this.#options.modules,
-      createTransport: (boot) => this.peers.share(createTransport(boot)),
+      createTransport: (boot) => {
+        const transport = this.peers.share(createTransport(boot));
+        const { members } = firstEpoch(genesis);
+        const peers = members
+          .filter(({ number }) => number !== this.index)
+          .map((peer) => ({ ...peer, role: "member" as const, isDialed: true }));
+        transport.setPeers({
+          name: this.name,
+          number: this.index,
+          role: "member",
+          privateKey: this.#options.privateKey,
+          peers,
+        });
+        return transport;
+      },
       clock: this.#clock,
       log: this.#log,
       observer: observer ?? NO_OBSERVER,

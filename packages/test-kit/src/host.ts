@@ -12,7 +12,7 @@ export function testHost(replica: RunningReplica, fields: Partial<ServerHost> = 
     tls: undefined,
     settings: {},
     log: SILENT,
-    instruments: fields.instruments ?? createMetrics([]).instruments,
+    instruments: fields.instruments ?? createMetrics().instruments,
     servers: [],
     nextClientId: clientIds(replica),
     ...fields,

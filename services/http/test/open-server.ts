@@ -66,7 +66,7 @@ export async function openServer({
 }: OpenOptions = {}): Promise<OpenServer> {
   const replica = createSoloReplica(solo);
   const access = createTestAccess(replica);
-  const metrics = createMetrics([replica.name]);
+  const metrics = createMetrics();
   metrics.watch({ status: () => replica.status(), census: () => undefined, transport: () => undefined });
   const lines: string[] = [];
   const server = await startHttpServer({

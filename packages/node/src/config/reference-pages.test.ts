@@ -57,11 +57,20 @@ describe("docs/operations.md", () => {
   });
 
   it("lists every metric", async () => {
-    const made = createMetrics(["a", "b"]);
+    const made = createMetrics();
     const { instruments } = made;
     const replica = createSoloReplica();
     for (const { start } of SERVERS) await (await start(testHost(replica, { instruments }))).close();
-    const peers = [{ ...newPeerCounters(), peer: 1, up: true, queuedBytes: { blocks: 0, bulk: 0 } }];
+    const peers = [
+      {
+        ...newPeerCounters(),
+        peer: 1,
+        name: "b",
+        role: "member" as const,
+        up: true,
+        queuedBytes: { blocks: 0, bulk: 0 },
+      },
+    ];
     const transport = () => ({ peers, refused: newRefusalCounters(), handshakes: 0 });
     made.watch({
       status: () => statusReport(),

@@ -22,11 +22,11 @@ async function createCluster(command: readonly string[], rolls: readonly number[
   const directory = join(temporaryDirectory("divergence"), "cluster");
   const members = NAMES.map((name, index) => `${name}=127.0.0.1:${9001 + index}`).join(",");
   expect(await run(...command, "--members", members, "--dir", directory)).toMatchObject({ code: 0 });
-  const hub = createMemoryHub({ members: NAMES.length });
+  const hub = createMemoryHub();
   const configOf = (index: number): string => join(directory, NAMES[index]!, "quorate.yaml");
   const open = async (index: number, rebuild = false) => {
     const loaded = await loadConfig({ file: configOf(index), env: {}, flags: new Map(), directory });
-    const metrics = createMetrics(NAMES);
+    const metrics = createMetrics();
     const dice = defineModule({ name: "dice", commands: { roll: (state) => void state.set("last", rolls[index]!) } });
     const replica = await openReplica({
       ...(await readReplicaFiles(loaded)),

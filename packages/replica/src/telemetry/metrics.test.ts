@@ -25,6 +25,8 @@ function facts(): TransportFacts {
   const peers = [1, 2, 3, 4].map((peer) => ({
     ...newPeerCounters(),
     peer,
+    name: MEMBERS[peer]!,
+    role: "member" as const,
     up: true,
     bytesIn: 10 * peer,
     queuedBytes: { blocks: 5, bulk: 7 },
@@ -33,7 +35,7 @@ function facts(): TransportFacts {
 }
 
 function metrics() {
-  const made = createMetrics(MEMBERS);
+  const made = createMetrics();
   made.watch({
     status: () => STATUS,
     census: () => ({ keys: 7, leases: 2, sessions: 3, scripts: 0 }),
@@ -106,7 +108,7 @@ describe("createMetrics", () => {
   });
 
   it("reads the status once per scrape", async () => {
-    const made = createMetrics(MEMBERS);
+    const made = createMetrics();
     let reads = 0;
     let status = STATUS;
     made.watch({

@@ -35,8 +35,7 @@ export interface Metrics {
   stop(): void;
 }
 
-/** `members` are the names by author index. */
-export function createMetrics(members: readonly string[]): Metrics {
+export function createMetrics(): Metrics {
   const figures = new Figures();
   const instruments = createInstruments((after) => figures.report(after));
   addProcessMetrics(instruments);
@@ -49,7 +48,7 @@ export function createMetrics(members: readonly string[]): Metrics {
       if (directory !== undefined) addDiskMetrics(instruments, directory);
       addStatusMetrics(instruments, oncePerScrape(status));
       addStateMetrics(instruments, oncePerScrape(census));
-      addTransportMetrics(instruments, members, transport);
+      addTransportMetrics(instruments, transport);
     },
   };
 }

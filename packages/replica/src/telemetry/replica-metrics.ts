@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { MemberReport, StatusReport } from "@quorate/client/api";
 import type { Census } from "@quorate/machine";
 import type { Instruments, SetValue } from "@quorate/server";
-import type { PeerFacts, TransportFacts } from "../transport/facts.ts";
+import { type PeerFacts, peersByName, type TransportFacts } from "../transport/facts.ts";
 import { eventLoopLag } from "./event-loop-lag.ts";
 
 /** Replicas in the same process report the same values. */
@@ -179,17 +179,11 @@ export function addStatusMetrics({ counterOf, gauge }: Instruments, status: () =
   );
 }
 
-/** `members` are names by author index. `facts` returns undefined while no transport is open. */
-export function addTransportMetrics(
-  { gauge, counterOf }: Instruments,
-  members: readonly string[],
-  facts: () => TransportFacts | undefined,
-): void {
+/** `facts` returns undefined while no transport is open. */
+export function addTransportMetrics({ gauge, counterOf }: Instruments, facts: () => TransportFacts | undefined): void {
   const forPeers = (read: (peer: PeerFacts, set: SetValue) => void) => (set: SetValue) => {
-    for (const peer of facts()?.peers ?? []) {
-      const name = members[peer.peer] ?? "other";
+    for (const [name, peer] of peersByName(facts()))
       read(peer, (value, labels) => set(value, { peer: name, ...labels }));
-    }
   };
   counterOf(
     "peer_frames_total",

@@ -1,8 +1,8 @@
 // A transport that can be disconnected and slowed down while it is open, to try faults on a local cluster.
 
-import type { AuthorIndex } from "@quorate/core";
+import type { MemberNumber } from "@quorate/core";
 import { type Channel, isProposal } from "@quorate/engine";
-import type { Transport, TransportEvents } from "./transport.ts";
+import type { Roster, Transport, TransportEvents } from "./transport.ts";
 
 export interface LinkFaults {
   readonly isCut: boolean;
@@ -24,7 +24,8 @@ export class BreakableTransport implements Transport {
   /** Undefined while disconnected: the others must notice it, so the real links are closed. */
   #transport: Transport | undefined;
   #events: TransportEvents | undefined;
-  readonly #up = new Set<AuthorIndex>();
+  readonly #up = new Set<MemberNumber>();
+  #roster: Roster | undefined;
   #faults: LinkFaults;
   /** The steps of opening and closing, one after the other. */
   #changing: Promise<void> = Promise.resolve();
@@ -35,19 +36,24 @@ export class BreakableTransport implements Transport {
     this.#faults = faults;
   }
 
+  setPeers(roster: Roster): void {
+    this.#roster = roster;
+    this.#transport?.setPeers(roster);
+  }
+
   async open(events: TransportEvents): Promise<void> {
     this.#events = events;
     await this.set(this.#faults);
   }
 
-  send(to: AuthorIndex, channel: Channel, bytes: Uint8Array): void {
+  send(to: MemberNumber, channel: Channel, bytes: Uint8Array): void {
     if (!this.#up.has(to)) return;
     this.#transport?.send(to, channel, bytes);
     if (this.#faults.isEquivocating && isProposal(bytes)) setTimeout(() => this.#sendTwin(to, bytes), TWIN_MS);
   }
 
   /** Sends the block with another time stamp, after the receiver has signed the first one. */
-  #sendTwin(to: AuthorIndex, block: Uint8Array): void {
+  #sendTwin(to: MemberNumber, block: Uint8Array): void {
     if (!this.#up.has(to)) return;
     const twin = Uint8Array.from(block);
     twin[TIME_OFFSET]! ^= 1;
@@ -77,6 +83,7 @@ export class BreakableTransport implements Transport {
     if (!isCut && this.#transport === undefined) {
       const transport = this.#create();
       this.#transport = transport;
+      transport.setPeers(this.#roster!);
       await transport.open(this.#eventsOf(transport, this.#events));
     } else if (isCut && this.#transport !== undefined) {
       const transport = this.#transport;
@@ -90,6 +97,7 @@ export class BreakableTransport implements Transport {
   #eventsOf(transport: Transport, events: TransportEvents): TransportEvents {
     const isCurrent = () => this.#transport === transport && !this.#isClosed;
     return {
+      ...events,
       up: (peer, isLoopback) => {
         this.#up.add(peer);
         events.up(peer, isLoopback);
@@ -97,10 +105,10 @@ export class BreakableTransport implements Transport {
       down: (peer) => {
         if (isCurrent() && this.#up.delete(peer)) events.down(peer);
       },
-      frame: (from, bytes) => {
-        if (!this.#faults.isSlow) events.frame(from, bytes);
+      frame: (from, bytes, channel) => {
+        if (!this.#faults.isSlow) events.frame(from, bytes, channel);
         // Timers of the same length run in order, so frames stay in order.
-        else setTimeout(() => isCurrent() && this.#up.has(from) && events.frame(from, bytes), SLOW_MS);
+        else setTimeout(() => isCurrent() && this.#up.has(from) && events.frame(from, bytes, channel), SLOW_MS);
       },
     };
   }

@@ -1,17 +1,17 @@
 // Counters of a transport, and the reasons why connections are refused and links end. Reasons are metric labels and
 // log fields. A refusal is also sent to the peer if it can read it.
 
-import type { AuthorIndex } from "@quorate/core";
-import type { Channel } from "@quorate/engine";
+import type { MemberNumber } from "@quorate/core";
+import type { Channel, Peer } from "@quorate/engine";
 
 // The index is the number on the wire: append new ones.
 export const REFUSALS = [
   /** The TLS handshake failed. */
   "tls",
   "no-certificate",
-  /** The key of the certificate is of no member. */
+  /** The key of the certificate is of no peer. */
   "unknown-key",
-  /** Another member answers at the address of a member. */
+  /** Another key answers at the address of a peer. */
   "wrong-key",
   /** The hello is invalid. */
   "malformed",
@@ -19,10 +19,10 @@ export const REFUSALS = [
   "wrong-cluster",
   /** The cluster id is the same, but the genesis differs. */
   "wrong-genesis",
-  /** The hello names another member than the key, or another receiver. */
-  "wrong-member",
-  /** The member with the lower index must connect. */
-  "wrong-direction",
+  /** Both sides dialed at the same time, and the other attempt goes on. */
+  "crossed",
+  /** Too many inquiries arrived in this second. */
+  "busy",
   /** A newer attempt of the peer exists. */
   "stale",
   /** The handshake took too long. */
@@ -47,11 +47,15 @@ export type LinkEnd =
   | "slow"
   /** The peer opened a newer link. */
   | "replaced"
+  /** The key of one side has changed. */
+  | "rekeyed"
   /** The second connection did not arrive. */
   | "timeout";
 
 export interface PeerFacts {
-  readonly peer: AuthorIndex;
+  readonly peer: MemberNumber;
+  readonly name: string;
+  readonly role: Peer["role"];
   readonly up: boolean;
   /** Links that came up; all after the first are reconnects. */
   readonly links: number;
@@ -88,11 +92,19 @@ export function newPeerCounters(): PeerCounters {
     framesOut: 0,
     bytesIn: 0,
     bytesOut: 0,
-    ended: { closed: 0, failed: 0, oversize: 0, silent: 0, slow: 0, replaced: 0, timeout: 0 },
+    ended: { closed: 0, failed: 0, oversize: 0, silent: 0, slow: 0, replaced: 0, rekeyed: 0, timeout: 0 },
     problem: "not connected yet",
   };
 }
 
 export function newRefusalCounters(): Record<Refusal, number> {
   return Object.fromEntries(REFUSALS.map((refusal) => [refusal, 0])) as Record<Refusal, number>;
+}
+
+/** A replica may have the name of the member that it replaces. The name then stands for the one that is a member now. */
+export function peersByName(facts: TransportFacts | undefined): ReadonlyMap<string, PeerFacts> {
+  const peers = new Map<string, PeerFacts>();
+  for (const peer of facts?.peers ?? [])
+    if (peer.role === "member" || !peers.has(peer.name)) peers.set(peer.name, peer);
+  return peers;
 }

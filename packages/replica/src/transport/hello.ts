@@ -1,11 +1,13 @@
 // The first frame in each direction of a connection. TLS has proved the key of the peer; the hello adds cluster,
-// format version, receiver, channel and attempt. It is sent inside TLS, so a recorded hello is useless.
+// format version, channel and attempt. It is sent inside TLS, so a recorded hello is useless.
 
-import { type AuthorIndex, FORMAT_VERSION, Reader, Writer } from "@quorate/core";
+import { equalBytes, FORMAT_VERSION, Reader, Writer } from "@quorate/core";
 import type { Channel } from "@quorate/engine";
 import { REFUSALS, type Refusal } from "./facts.ts";
 
 const VERSION = 1;
+/** The byte after the version: 0 for a hello, this value for an inquiry, and otherwise a refusal. */
+const INQUIRY = 255;
 const MAGIC = Uint8Array.from("quorate peer", (letter) => letter.charCodeAt(0));
 const CLUSTER_ID_BYTES = 16;
 const HASH_BYTES = 32;
@@ -19,15 +21,13 @@ export interface ClusterInfo {
 }
 
 export interface Hello {
-  readonly from: AuthorIndex;
-  readonly to: AuthorIndex;
   readonly channel: Channel;
   /** Start and attempt of the dialing side. The answer repeats both. */
   readonly boot: number;
   readonly attempt: number;
 }
 
-export type Answer = Hello | { readonly refused: Refusal };
+export type Answer = Hello | { readonly refused: Refusal } | { readonly isInquiry: true };
 
 export function encodeHello(hello: Hello, cluster: ClusterInfo): Uint8Array {
   const writer = new Writer(128);
@@ -37,8 +37,6 @@ export function encodeHello(hello: Hello, cluster: ClusterInfo): Uint8Array {
   writer.varint(FORMAT_VERSION);
   writer.hex(cluster.clusterId);
   writer.raw(cluster.genesisHash);
-  writer.varint(hello.from);
-  writer.varint(hello.to);
   writer.flag(hello.channel === "bulk");
   writer.varint(hello.boot);
   writer.varint(hello.attempt);
@@ -53,6 +51,17 @@ export function encodeRefusal(refusal: Refusal): Uint8Array {
   return writer.finish();
 }
 
+/** Announces an inquiry, whose request is the next frame. The answering side sends the same before its answer. */
+export function encodeInquiryHello(genesisHash: Uint8Array): Uint8Array {
+  const writer = new Writer(64);
+  writer.raw(MAGIC);
+  writer.varint(VERSION);
+  writer.byte(INQUIRY);
+  writer.varint(FORMAT_VERSION);
+  writer.raw(genesisHash);
+  return writer.finish();
+}
+
 /** Returns a valid hello of this cluster, the refusal of the peer, or the reason to refuse it. */
 export function decodeAnswer(bytes: Uint8Array, cluster: ClusterInfo): Answer | Refusal {
   const reader = new Reader(bytes);
@@ -60,16 +69,15 @@ export function decodeAnswer(bytes: Uint8Array, cluster: ClusterInfo): Answer | 
   if (reader.failure !== undefined || magic.some((byte, index) => byte !== MAGIC[index])) return "malformed";
   const version = reader.varint();
   if (reader.failure === undefined && version !== VERSION) return "wrong-version";
-  const refused = reader.byte();
-  if (refused > 0) return { refused: REFUSALS[refused - 1] ?? "malformed" };
+  const kind = reader.byte();
+  if (kind > 0 && kind !== INQUIRY) return { refused: REFUSALS[kind - 1] ?? "malformed" };
   const formatVersion = reader.varint();
   // The rest may differ in another version.
   if (reader.failure === undefined && formatVersion !== FORMAT_VERSION) return "wrong-version";
+  if (kind === INQUIRY) return readInquiryHello(reader, cluster);
   const clusterId = reader.hex(CLUSTER_ID_BYTES);
   const genesisHash = reader.take(HASH_BYTES);
   const hello: Hello = {
-    from: reader.varint(),
-    to: reader.varint(),
     channel: reader.flag() ? "bulk" : "blocks",
     boot: reader.varint(),
     attempt: reader.varint(),
@@ -77,6 +85,12 @@ export function decodeAnswer(bytes: Uint8Array, cluster: ClusterInfo): Answer | 
   reader.end();
   if (reader.failure !== undefined) return "malformed";
   if (clusterId !== cluster.clusterId) return "wrong-cluster";
-  if (genesisHash.some((byte, index) => byte !== cluster.genesisHash[index])) return "wrong-genesis";
-  return hello;
+  return equalBytes(genesisHash, cluster.genesisHash) ? hello : "wrong-genesis";
+}
+
+function readInquiryHello(reader: Reader, cluster: ClusterInfo): Answer | Refusal {
+  const genesisHash = reader.take(HASH_BYTES);
+  reader.end();
+  if (reader.failure !== undefined) return "malformed";
+  return equalBytes(genesisHash, cluster.genesisHash) ? { isInquiry: true } : "wrong-genesis";
 }

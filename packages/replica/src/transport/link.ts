@@ -2,7 +2,7 @@
 // behind bulk data. The link is up while both stand; if one fails, both end. Catch-up data is written only while no
 // blocks wait.
 
-import { type AuthorIndex, FRAME_BYTES_MAX } from "@quorate/core";
+import { FRAME_BYTES_MAX } from "@quorate/core";
 import type { Channel } from "@quorate/engine";
 import type { LinkEnd, PeerCounters } from "./facts.ts";
 import { LENGTH_BYTES } from "./frame-reader.ts";
@@ -10,13 +10,14 @@ import type { Wire } from "./wire.ts";
 
 export interface LinkOwner {
   up(link: Link): void;
-  frame(link: Link, bytes: Uint8Array): void;
+  frame(link: Link, bytes: Uint8Array, channel: Channel): void;
   /** Called once, even if the link was never up; never during `send`. */
   ended(link: Link, end: LinkEnd, detail: string): void;
 }
 
 export interface LinkOptions {
-  readonly peer: AuthorIndex;
+  /** This side dialed. */
+  readonly isOutgoing: boolean;
   /** Start and attempt of the dialing side. */
   readonly boot: number;
   readonly attempt: number;
@@ -25,25 +26,27 @@ export interface LinkOptions {
   readonly owner: LinkOwner;
 }
 
+/** After the peer has closed one connection, the other one may deliver its last frames for this time. */
+const CLOSING_MS = 100;
+
 export class Link {
-  readonly peer: AuthorIndex;
+  readonly isOutgoing: boolean;
+  readonly createdAt: number = performance.now();
+  /** This side dialed, and has sent a hello. */
+  hasGreeted = false;
   readonly boot: number;
   readonly attempt: number;
   readonly #options: LinkOptions;
   readonly #wires: { [channel in Channel]?: Wire } = {};
-  readonly #createdAt: number = performance.now();
+  #closing: NodeJS.Timeout | undefined;
   #up = false;
   #ended = false;
 
   constructor(options: LinkOptions) {
-    this.peer = options.peer;
+    this.isOutgoing = options.isOutgoing;
     this.boot = options.boot;
     this.attempt = options.attempt;
     this.#options = options;
-  }
-
-  get isUp(): boolean {
-    return this.#up;
   }
 
   get isEnded(): boolean {
@@ -67,8 +70,8 @@ export class Link {
     this.#wires[channel] = wire;
     wire.frameBytesMax = FRAME_BYTES_MAX;
     wire.owner = {
-      frame: (bytes) => this.#receive(bytes),
-      ended: (end, detail) => this.end(end, `${detail} (${channel})`),
+      frame: (bytes) => this.#receive(bytes, channel),
+      ended: (end, detail) => this.#wireEnded(end, `${detail} (${channel})`),
       drained: () => this.#wires["bulk"]?.flush(),
     };
     const { blocks, bulk } = this.#wires;
@@ -107,7 +110,7 @@ export class Link {
     times: { readonly keepAliveMs: number; readonly silenceMs: number; readonly handshakeMs: number },
   ): void {
     if (!this.#up) {
-      if (now - this.#createdAt > times.handshakeMs) this.end("timeout", "the second connection did not arrive");
+      if (now - this.createdAt > times.handshakeMs) this.end("timeout", "the second connection did not arrive");
       return;
     }
     for (const wire of Object.values(this.#wires)) {
@@ -139,14 +142,20 @@ export class Link {
     if (this.#ended) return;
     this.#ended = true;
     this.#up = false;
+    clearTimeout(this.#closing);
     await Promise.all(Object.values(this.#wires).map((wire) => wire.finish(withinMs)));
   }
 
-  #receive(bytes: Uint8Array): void {
+  #wireEnded(end: LinkEnd, detail: string): void {
+    if (end !== "closed" || !this.#up || this.#closing !== undefined) this.end(end, detail);
+    else this.#closing = setTimeout(() => this.end(end, detail), CLOSING_MS);
+  }
+
+  #receive(bytes: Uint8Array, channel: Channel): void {
     const { counters, owner } = this.#options;
     counters.framesIn += 1;
     counters.bytesIn += LENGTH_BYTES + bytes.length;
-    owner.frame(this, bytes);
+    owner.frame(this, bytes, channel);
   }
 
   /** Do not call it during `send`. */
@@ -159,6 +168,7 @@ export class Link {
   #close(): void {
     this.#ended = true;
     this.#up = false;
+    clearTimeout(this.#closing);
     for (const wire of Object.values(this.#wires)) wire.reset();
   }
 }

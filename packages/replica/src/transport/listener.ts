@@ -1,12 +1,12 @@
-// Accepts connections and identifies the member. Until then, a connection has a deadline and counts towards a limit.
+// Accepts connections and identifies the peer. Until then, a connection has a deadline and counts towards a limit. Both apply to
+// an inquiry until its end.
 import { createServer, type Server, type Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
-import type { AuthorIndex } from "@quorate/core";
 import type { Refusal } from "./facts.ts";
-import { type ClusterInfo, decodeAnswer, encodeHello, encodeRefusal, HELLO_BYTES_MAX, type Hello } from "./hello.ts";
-import type { RefusalLog } from "./refusal-log.ts";
-import type { TlsIdentity } from "./tls-identity.ts";
-import type { TransportTuning } from "./tls-transport.ts";
+import { decodeAnswer, encodeHello, encodeInquiryHello, encodeRefusal, HELLO_BYTES_MAX, type Hello } from "./hello.ts";
+import { decodeJson, encodeJson, INQUIRY_BYTES_MAX, InquiryRate } from "./inquiry.ts";
+import { keyOfPeer, type TlsIdentity } from "./tls-identity.ts";
+import type { PeerHost, TlsPeer } from "./tls-peer.ts";
 import { Wire } from "./wire.ts";
 
 export class TransportError extends Error {
@@ -19,22 +19,16 @@ export class TransportError extends Error {
   }
 }
 
-export interface ListenerOptions {
-  readonly self: AuthorIndex;
-  readonly cluster: ClusterInfo;
-  readonly identity: TlsIdentity;
-  readonly refusals: RefusalLog;
-  readonly tuning: TransportTuning;
-  /** Returns the reason to refuse a member, if there is one. */
-  check(hello: Hello): Refusal | undefined;
-  refused(peer: AuthorIndex, refusal: Refusal): void;
-  /** `wire` is paused. */
-  accepted(hello: Hello, wire: Wire): void;
+export interface ListenerOptions extends Pick<PeerHost, "cluster" | "identity" | "refusals" | "tuning"> {
+  /** `key` is in hex. */
+  peerOf(key: string): TlsPeer | undefined;
+  answer(inquiry: unknown): Promise<unknown>;
 }
 
 export class Listener {
   readonly #options: ListenerOptions;
   readonly #server: Server;
+  readonly #rate: InquiryRate;
   /** Connections with a pending handshake, oldest first. */
   readonly #pending = new Set<PendingConnection>();
   /** The last port; 0 before `open`. */
@@ -42,6 +36,7 @@ export class Listener {
 
   constructor(options: ListenerOptions) {
     this.#options = options;
+    this.#rate = new InquiryRate(options.tuning.inquiriesMax);
     this.#server = createServer({ noDelay: true }, (raw) => this.#accept(raw));
   }
 
@@ -75,7 +70,7 @@ export class Listener {
 
   #accept(raw: Socket): void {
     if (this.#pending.size >= this.#options.tuning.handshakesMax) this.#makeRoom();
-    const connection = new PendingConnection(raw, this.#options);
+    const connection = new PendingConnection(raw, this.#options, this.#rate);
     this.#pending.add(connection);
     connection.onGone = () => this.#pending.delete(connection);
   }
@@ -101,14 +96,18 @@ class PendingConnection {
   onGone: () => void = () => {};
   readonly #raw: Socket;
   readonly #options: ListenerOptions;
+  readonly #rate: InquiryRate;
+  readonly #identity: TlsIdentity;
   readonly #address: string;
   readonly #socket: TLSSocket;
   readonly #deadline: NodeJS.Timeout;
   #wire: Wire | undefined;
   #isDone = false;
 
-  constructor(raw: Socket, options: ListenerOptions) {
+  constructor(raw: Socket, options: ListenerOptions, rate: InquiryRate) {
     this.#raw = raw;
+    this.#rate = rate;
+    this.#identity = options.identity();
     this.#options = options;
     this.host = raw.remoteAddress ?? "unknown";
     this.#address = `${this.host}:${raw.remotePort ?? 0}`;
@@ -121,7 +120,7 @@ class PendingConnection {
       this.#refuse("abandoned", "the peer closed the connection");
       this.onGone();
     });
-    this.#socket = options.identity.accept(raw);
+    this.#socket = this.#identity.accept(raw);
     this.#socket.on("error", (error: NodeJS.ErrnoException) => this.#failed(error));
     this.#socket.once("secure", () => this.#secured());
   }
@@ -139,45 +138,69 @@ class PendingConnection {
   }
 
   #secured(): void {
-    const { identity } = this.#options;
     if (this.#isDone) return;
-    const other = identity.identify(this.#socket);
-    this.#wire = new Wire(this.#raw, this.#socket, HELLO_BYTES_MAX, {
-      frame: (bytes) => this.#receivedHello(bytes, other),
+    const key = keyOfPeer(this.#socket);
+    const wire: Wire = new Wire(this.#raw, this.#socket, HELLO_BYTES_MAX, {
+      frame: (bytes) => this.#receivedHello(wire, bytes, key ?? ""),
       ended: (end, detail) => this.#refuse(end === "oversize" ? "malformed" : "abandoned", detail),
       drained: () => {},
     });
-    if (other === "no-certificate") this.#refuse(other, "no certificate");
-    else if (other === "unknown-key") this.#refuse(other, "the key of the certificate is of no member");
+    this.#wire = wire;
+    if (key === undefined) this.#refuse("no-certificate", "no certificate");
   }
 
-  #receivedHello(bytes: Uint8Array, other: ReturnType<TlsIdentity["identify"]>): void {
-    const { cluster, check, self, accepted } = this.#options;
-    const wire = this.#wire;
-    if (this.#isDone || wire === undefined || typeof other === "string") return;
+  #receivedHello(wire: Wire, bytes: Uint8Array, key: string): void {
+    if (this.#isDone) return;
+    const hello = decodeAnswer(bytes, this.#options.cluster);
+    const peer = this.#options.peerOf(key);
+    if (typeof hello === "string") this.#refusePeer(peer, hello);
+    else if ("isInquiry" in hello) this.#awaitInquiry(wire);
+    // The dialing side does not know the own key.
+    else if ("refused" in hello) this.#refuse("abandoned", `the peer refused the connection: ${hello.refused}`);
+    else if (peer === undefined) this.#refuse("unknown-key", "the key of the certificate is of no member");
+    else this.#link(wire, hello, peer);
+  }
+
+  #link(wire: Wire, hello: Hello, peer: TlsPeer): void {
+    const { cluster, identity } = this.#options;
     wire.pause();
-    const hello = decodeAnswer(bytes, cluster);
-    if (typeof hello === "string" || "refused" in hello) {
-      // Only the accepting side may send a refusal.
-      this.#refuseMember(other.peer, typeof hello === "string" ? hello : "malformed", "");
-      return;
-    }
-    const isGenuine = hello.from === other.peer && hello.to === self;
-    const refusal = isGenuine ? check(hello) : "wrong-member";
+    const refusal = identity() === this.#identity ? peer.check(hello) : "stale";
     if (refusal !== undefined) {
-      this.#refuseMember(other.peer, refusal, `; hello ${JSON.stringify(hello)}`);
+      this.#refusePeer(peer, refusal);
       return;
     }
     this.#finishHandshake();
     this.onGone();
-    wire.send(encodeHello({ ...hello, from: self, to: hello.from }, cluster));
+    wire.send(encodeHello(hello, cluster));
     wire.flush();
-    accepted(hello, wire);
+    peer.accept(hello, wire);
   }
 
-  #refuseMember(peer: AuthorIndex, refusal: Refusal, detail: string): void {
-    this.#refuse(refusal, `member ${peer}${detail}`);
-    this.#options.refused(peer, refusal);
+  #awaitInquiry(wire: Wire): void {
+    const { answer, cluster, tuning } = this.#options;
+    if (!this.#rate.allows(this.host)) {
+      this.#refuse("busy", "too many inquiries in this second");
+      return;
+    }
+    wire.frameBytesMax = INQUIRY_BYTES_MAX;
+    wire.owner.frame = (request) => {
+      wire.pause();
+      answer(decodeJson(request)).then(
+        (result) => {
+          if (this.#isDone) return;
+          this.#finishHandshake();
+          wire.send(encodeInquiryHello(cluster.genesisHash));
+          wire.send(encodeJson(result));
+          void wire.finish(tuning.handshakeMs);
+        },
+        (error: unknown) => this.#refuse("malformed", String(error)),
+      );
+    };
+  }
+
+  #refusePeer(peer: TlsPeer | undefined, refusal: Refusal): void {
+    this.#refuse(refusal, peer?.peer.name ?? "the key of the certificate is of no member");
+    peer?.refused(refusal);
   }
 
   #failed(error: NodeJS.ErrnoException): void {

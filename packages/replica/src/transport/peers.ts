@@ -1,10 +1,11 @@
-// Requests between the servers of two replicas, about state that is not replicated: clients and their subscriptions.
+// Requests between the servers of two members, about state that is not replicated: clients and their subscriptions.
 //
 // The requests share the links with consensus. A replica has one unanswered request for each member, and answers one request of
 // each member in a turn of the event loop. So requests cannot fill a link or stop a replica, even those of a Byzantine member.
-import type { AuthorIndex } from "@quorate/core";
+import type { MemberNumber } from "@quorate/core";
 import { PEER_BYTES_MAX, type PeerServer, type Peers } from "@quorate/server";
-import type { Transport } from "./transport.ts";
+import { decodeJson } from "./inquiry.ts";
+import type { Roster, Transport } from "./transport.ts";
 
 /** The first byte of a frame. JSON follows: for a request, the name of the service and the body. The engine uses lower numbers. */
 export const PEER_REQUEST = 64;
@@ -20,11 +21,15 @@ interface Request {
 }
 
 export class LinkedPeers implements Peers {
-  readonly #peers = new Map<AuthorIndex, Peer>();
+  /** All links. A peer that already counts this replica as a member must get an answer, even if it is empty. */
+  readonly #peers = new Map<MemberNumber, Peer>();
+  /** The other members if this replica is one, and those of them that have a link. */
+  #members: ReadonlySet<MemberNumber> = new Set();
+  readonly #linked = new Set<MemberNumber>();
   readonly #servers = new Map<unknown, PeerServer>();
 
-  get linked(): readonly AuthorIndex[] {
-    return [...this.#peers.keys()].sort((a, b) => a - b);
+  get linked(): readonly MemberNumber[] {
+    return [...this.#linked].sort((a, b) => a - b);
   }
 
   serve(service: string, server: PeerServer): () => void {
@@ -37,11 +42,11 @@ export class LinkedPeers implements Peers {
 
   request(
     service: string,
-    member: AuthorIndex,
+    member: MemberNumber,
     body: unknown,
     { waitsIfSlow = false }: Partial<Request> = {},
   ): Promise<unknown> {
-    const peer = this.#peers.get(member);
+    const peer = this.#linked.has(member) ? this.#peers.get(member) : undefined;
     return new Promise((resolve) =>
       peer === undefined ? resolve(undefined) : peer.add({ body: [service, body], waitsIfSlow, resolve }),
     );
@@ -52,8 +57,13 @@ export class LinkedPeers implements Peers {
     return {
       send: (to, channel, frame) => transport.send(to, channel, frame),
       flush: () => transport.flush(),
+      setPeers: (roster) => {
+        transport.setPeers(roster);
+        this.#setMembers(roster);
+      },
       open: (events) =>
         transport.open({
+          ...events,
           up: (member, isLoopback) => {
             events.up(member, isLoopback);
             this.#up(member, transport);
@@ -62,34 +72,50 @@ export class LinkedPeers implements Peers {
             events.down(member);
             this.#down(member);
           },
-          frame: (from, bytes) => {
+          frame: (from, bytes, channel) => {
             if (bytes[0] === PEER_REQUEST) this.#peers.get(from)?.receiveRequest(bytes);
             else if (bytes[0] === PEER_ANSWER) this.#peers.get(from)?.receiveAnswer(bytes);
-            else events.frame(from, bytes);
+            else events.frame(from, bytes, channel);
           },
         }),
       close: () => {
-        for (const member of this.linked) this.#down(member);
+        for (const member of this.#peers.keys()) this.#down(member);
         return transport.close();
       },
     };
   }
 
-  #up(member: AuthorIndex, transport: Transport): void {
+  #up(member: MemberNumber, transport: Transport): void {
     const send: Send = (kind, body) => {
       transport.send(member, "bulk", Buffer.from(String.fromCharCode(kind) + (JSON.stringify(body) ?? "")));
       transport.flush();
     };
     const answer = (request: unknown): unknown =>
-      Array.isArray(request) ? this.#servers.get(request[0])?.answer(member, request[1]) : undefined;
+      Array.isArray(request) && this.#linked.has(member)
+        ? this.#servers.get(request[0])?.answer(member, request[1])
+        : undefined;
     this.#peers.set(member, new Peer(send, answer));
-    for (const server of this.#servers.values()) server.up(member);
+    this.#tellServers(member);
   }
 
-  #down(member: AuthorIndex): void {
+  #down(member: MemberNumber): void {
     this.#peers.get(member)?.close();
     this.#peers.delete(member);
-    for (const server of this.#servers.values()) server.down(member);
+    this.#tellServers(member);
+  }
+
+  #setMembers({ peers, role }: Roster): void {
+    const members = role === "member" ? peers.filter((peer) => peer.role === "member") : [];
+    this.#members = new Set(members.map(({ number }) => number));
+    for (const member of this.#peers.keys()) this.#tellServers(member);
+  }
+
+  #tellServers(member: MemberNumber): void {
+    const isLinked = this.#peers.has(member) && this.#members.has(member);
+    if (isLinked === this.#linked.has(member)) return;
+    if (isLinked) this.#linked.add(member);
+    else this.#linked.delete(member);
+    for (const server of this.#servers.values()) server[isLinked ? "up" : "down"](member);
   }
 }
 
@@ -146,9 +172,5 @@ class Peer {
 }
 
 function bodyOf(frame: Uint8Array): unknown {
-  try {
-    return frame.length > PEER_BYTES_MAX ? undefined : JSON.parse(new TextDecoder().decode(frame.subarray(1)));
-  } catch {
-    return undefined;
-  }
+  return frame.length > PEER_BYTES_MAX ? undefined : decodeJson(frame.subarray(1));
 }

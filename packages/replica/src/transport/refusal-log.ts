@@ -6,7 +6,7 @@ import type { Log } from "@quorate/server";
 import { newRefusalCounters, type Refusal } from "./facts.ts";
 
 /** Given up by the peer, not refused here. */
-const ABANDONED: ReadonlySet<Refusal> = new Set(["abandoned", "stale"]);
+const ABANDONED: ReadonlySet<Refusal> = new Set(["abandoned", "stale", "crossed"]);
 
 export class RefusalLog {
   readonly counts: Record<Refusal, number> = newRefusalCounters();

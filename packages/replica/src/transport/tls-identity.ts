@@ -3,19 +3,17 @@
 import { constants, type KeyObject } from "node:crypto";
 import type { Socket } from "node:net";
 import { connect, createSecureContext, type SecureContext, TLSSocket } from "node:tls";
-import { type AuthorIndex, toHex } from "@quorate/core";
+import { toHex } from "@quorate/core";
 import { certificateKey, makeCertificate } from "../crypto/certificate.ts";
-
-/** Result of `identify`. */
-export type PeerIdentity = { readonly peer: AuthorIndex } | "no-certificate" | "unknown-key";
+import { publicKeyOf } from "../crypto/keys.ts";
 
 export class TlsIdentity {
+  /** The own public key, in hex. */
+  readonly key: string;
   readonly #context: SecureContext;
-  /** By public key, in hex. */
-  readonly #members: ReadonlyMap<string, AuthorIndex>;
 
-  constructor(privateKey: KeyObject, publicKeys: readonly Uint8Array[]) {
-    this.#members = new Map(publicKeys.map((key, index) => [toHex(key), index]));
+  constructor(privateKey: KeyObject) {
+    this.key = toHex(publicKeyOf(privateKey));
     this.#context = createSecureContext({
       key: privateKey.export({ format: "pem", type: "pkcs8" }),
       cert: makeCertificate(privateKey),
@@ -32,7 +30,7 @@ export class TlsIdentity {
       isServer: true,
       secureContext: this.#context,
       requestCert: true,
-      // The certificates are self-signed; `identify` checks the key.
+      // The certificates are self-signed; the caller checks `keyOfPeer`.
       rejectUnauthorized: false,
     });
   }
@@ -46,13 +44,11 @@ export class TlsIdentity {
       checkServerIdentity: () => undefined,
     });
   }
+}
 
-  /** The peer has proved that it has the key of its certificate. */
-  identify(socket: TLSSocket): PeerIdentity {
-    const certificate = socket.getPeerX509Certificate();
-    if (certificate === undefined || socket.isSessionReused()) return "no-certificate";
-    const key = certificateKey(certificate);
-    const peer = key === undefined ? undefined : this.#members.get(toHex(key));
-    return peer === undefined ? "unknown-key" : { peer };
-  }
+/** The key that the peer has proved to have, in hex. Empty if it is not an Ed25519 key; undefined without a certificate. */
+export function keyOfPeer(socket: TLSSocket): string | undefined {
+  const certificate = socket.getPeerX509Certificate();
+  if (certificate === undefined || socket.isSessionReused()) return undefined;
+  return toHex(certificateKey(certificate) ?? new Uint8Array());
 }

@@ -1,8 +1,8 @@
 import { waitUntil } from "@quorate/test-kit";
 import { expect, it, onTestFinished } from "vitest";
 import { BreakableTransport, NO_LINK_FAULTS } from "../../src/transport/breakable-transport.ts";
-import { createMemoryHub } from "../../src/transport/memory-hub.ts";
 import type { TransportEvents } from "../../src/transport/transport.ts";
+import { hubOf, rosterOf } from "./rosters.ts";
 
 function recorder(): { readonly seen: string[]; readonly events: TransportEvents } {
   const seen: string[] = [];
@@ -17,9 +17,10 @@ function recorder(): { readonly seen: string[]; readonly events: TransportEvents
 }
 
 it("both ends notice a cut, and frames arrive again after it, in order when they are slow", async () => {
-  const hub = createMemoryHub({ members: 2, noticeMs: 1 });
+  const hub = hubOf(2, { noticeMs: 1 });
   const [near, far] = [recorder(), recorder()];
   const breakable = new BreakableTransport(() => hub.transport(0), NO_LINK_FAULTS);
+  breakable.setPeers(rosterOf(hub.keys, 0));
   const other = hub.transport(1);
   onTestFinished(async () => {
     await Promise.all([breakable.close(), other.close()]);

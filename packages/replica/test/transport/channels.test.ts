@@ -4,6 +4,7 @@ import { expect, it } from "vitest";
 import { BreakableTransport, NO_LINK_FAULTS } from "../../src/transport/breakable-transport.ts";
 import { LinkedPeers } from "../../src/transport/peers.ts";
 import { framed, greet, rawTls } from "./raw-peer.ts";
+import { rosterOf } from "./rosters.ts";
 import { TEST_TUNING, TlsCluster } from "./tls-cluster.ts";
 
 /** Member 1 runs. The test acts as member 0, which only sends keep-alives. */
@@ -23,7 +24,7 @@ async function setUp(silenceMs: number) {
   });
   const open = async (channel: "blocks" | "bulk") => {
     const socket = await rawTls(transport.port, cluster.keys[0]);
-    await greet(socket, { from: 0, to: 1, channel, boot: 5, attempt: 1 }, clusterInfo);
+    await greet(socket, { channel, boot: 5, attempt: 1 }, clusterInfo);
     socket.removeAllListeners("data").pause();
     return socket;
   };
@@ -91,6 +92,7 @@ it("both ends of a TLS link to 127.0.0.1 report a peer on loopback, also through
   const reports: boolean[] = [];
   for (const index of [1, 0]) {
     const transport = new LinkedPeers().share(new BreakableTransport(() => cluster.transport(index), NO_LINK_FAULTS));
+    transport.setPeers(rosterOf(cluster.keys, index));
     atEnd(() => transport.close());
     await transport.open({ up: (_, isLoopback) => reports.push(isLoopback), down: () => {}, frame: () => {} });
   }

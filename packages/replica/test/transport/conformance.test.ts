@@ -1,7 +1,7 @@
 // The implementations of the transport port against its conformance suite.
 import { advance, useTestClock } from "@quorate/test-kit/clock";
 import { beforeEach, describe, it } from "vitest";
-import { createMemoryHub } from "../../src/transport/memory-hub.ts";
+import { hubOf } from "./rosters.ts";
 import { TEST_TUNING, TlsCluster } from "./tls-cluster.ts";
 import { transportConformance } from "./transport-conformance.ts";
 
@@ -30,11 +30,12 @@ describe("the memory transport conforms", () => {
     pause,
     create: (members: number) => {
       const queueBytesMax = 8 * 1024 * 1024;
-      const hub = createMemoryHub({ members, noticeMs: 50, queueBytesMax });
+      const hub = hubOf(members, { noticeMs: 50, queueBytesMax });
       return {
         transport: (member: number) => hub.transport(member),
         cut: (from: number, to: number) => hub.cut({ from, to }),
         heal: (from: number, to: number) => hub.heal({ from, to }),
+        keys: hub.keys,
         queueBytesMax,
         silentPauses: 20,
         close: async () => {},

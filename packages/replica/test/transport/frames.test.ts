@@ -70,8 +70,6 @@ describe("FrameReader", () => {
 describe("the hello", () => {
   const clusterInfo = { clusterId: "0123456789abcdef0123456789abcdef", genesisHash: new Uint8Array(32).fill(3) };
   const hellos: fc.Arbitrary<Hello> = fc.record({
-    from: fc.nat(99),
-    to: fc.nat(99),
     channel: fc.constantFrom("blocks", "bulk"),
     boot: fc.nat(2 ** 31 - 1),
     attempt: fc.nat(),
@@ -110,7 +108,7 @@ describe("the hello", () => {
   });
 
   it("is malformed if bytes are missing or added", () => {
-    const bytes = encodeHello({ from: 0, to: 1, channel: "blocks", boot: 5, attempt: 1 }, clusterInfo);
+    const bytes = encodeHello({ channel: "blocks", boot: 5, attempt: 1 }, clusterInfo);
     for (let length = 0; length < bytes.length; length++) {
       expect(decodeAnswer(bytes.subarray(0, length), clusterInfo)).toBe("malformed");
     }

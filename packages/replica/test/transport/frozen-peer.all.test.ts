@@ -3,7 +3,6 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { createRequire } from "node:module";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { toHex } from "@quorate/core";
 import { waitUntil } from "@quorate/test-kit";
 import { afterEach, expect, it } from "vitest";
 import { TlsCluster } from "./tls-cluster.ts";
@@ -22,12 +21,8 @@ function start(cluster: TlsCluster, self: number, boot: number): { child: ChildP
     self,
     boot,
     address: cluster.address(1 - self),
-    genesis: {
-      clusterId: cluster.genesis.clusterId,
-      members: cluster.genesis.members.map(({ name }) => name),
-      keys: cluster.genesis.members.map(({ publicKey }) => toHex(publicKey)),
-    },
-    key: cluster.keys[self]!.privateKey.export({ format: "pem", type: "pkcs8" }),
+    clusterId: cluster.genesis.clusterId,
+    keys: cluster.keys.map(({ privateKey }) => privateKey.export({ format: "pem", type: "pkcs8" })),
   };
   const child = spawn(
     process.execPath,

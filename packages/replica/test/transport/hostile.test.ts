@@ -19,7 +19,8 @@ import type { TlsTransport } from "../../src/transport/tls-transport.ts";
 import { closed, firstFrame, framed, greet, rawTcp, rawTls } from "./raw-peer.ts";
 import { TEST_TUNING, TlsCluster } from "./tls-cluster.ts";
 
-const TUNING = { ...TEST_TUNING, silenceMs: 1_500, handshakeMs: 1_000 };
+/** Only the lower number dials, so that no attempts cross, and the tests cause all refusals. */
+const TUNING = { ...TEST_TUNING, silenceMs: 1_500, handshakeMs: 1_000, secondDialMs: 3_600_000 };
 
 const randomBytes = (length: number): Buffer =>
   createHash("shake256", { outputLength: length }).update(String(SEED)).digest();
@@ -120,8 +121,6 @@ async function refused(expected: Partial<Record<Refusal, number>>): Promise<void
 }
 
 const hello = (changes: Partial<Hello> = {}): Hello => ({
-  from: 0,
-  to: 1,
   channel: "blocks",
   boot: 77,
   attempt: 1,
@@ -134,8 +133,6 @@ async function linkAsZero(attempt: number, boot = 77) {
     (["blocks", "bulk"] as const).map(async (channel: Channel) => {
       const socket = await rawTls(victim.port, cluster.keys[0]);
       expect(await greet(socket, hello({ channel, attempt, boot }), clusterInfo)).toMatchObject({
-        from: 1,
-        to: 0,
         channel,
       });
       return socket;
@@ -213,7 +210,7 @@ describe("a connection without TLS", () => {
     await new Promise<void>((resolve) => relay.listen(0, "127.0.0.1", resolve));
     const { port } = relay.address() as { port: number };
     const socket = await rawTls(port, cluster.keys[0]);
-    expect(await greet(socket, hello(), clusterInfo)).toMatchObject({ from: 1 });
+    expect(await greet(socket, hello(), clusterInfo)).toMatchObject({ attempt: 1 });
     socket.destroy();
     const replayed = await rawTcp(victim.port);
     for (const chunk of recorded) replayed.write(chunk);
@@ -242,7 +239,7 @@ describe("a TLS connection", () => {
     const first = await rawTls(victim.port, cluster.keys[0]);
     const tickets: Buffer[] = [];
     first.on("session", (ticket: Buffer) => tickets.push(ticket));
-    expect(await greet(first, hello(), clusterInfo)).toMatchObject({ from: 1 });
+    expect(await greet(first, hello(), clusterInfo)).toMatchObject({ attempt: 1 });
     await until(() => tickets.length > 0, "a ticket");
     first.destroy();
     const second = await rawTls(victim.port, undefined, { session: tickets[0] });
@@ -253,22 +250,11 @@ describe("a TLS connection", () => {
 });
 
 describe("a member", () => {
-  it("is refused if it names another sender or receiver", async () => {
-    for (const wrong of [{ from: 2 }, { from: 1 }, { from: 9 }, { to: 2 }, { to: 0 }]) {
-      const socket = await rawTls(victim.port, cluster.keys[0]);
-      expect(await greet(socket, hello(wrong), clusterInfo)).toEqual({ refused: "wrong-member" });
-      await closed(socket);
-    }
-    await refused({ "wrong-member": 5 });
-  });
-
-  it("is refused if it connects although it has the higher index", async () => {
-    for (const index of [1, 2]) {
-      const socket = await rawTls(victim.port, cluster.keys[index]);
-      expect(await greet(socket, hello({ from: index }), clusterInfo)).toEqual({ refused: "wrong-direction" });
-      await closed(socket);
-    }
-    await refused({ "wrong-direction": 2 });
+  it("cannot open a link with the key of the replica itself", async () => {
+    const socket = await rawTls(victim.port, cluster.keys[1]);
+    expect(await greet(socket, hello(), clusterInfo)).toEqual({ refused: "unknown-key" });
+    await closed(socket);
+    await refused({ "unknown-key": 1 });
   });
 
   it("is refused with another cluster, genesis or version", async () => {
@@ -320,19 +306,19 @@ describe("a member", () => {
 
   it("is not up with one of two connections", async () => {
     const socket = await rawTls(victim.port, cluster.keys[0]);
-    expect(await greet(socket, hello(), clusterInfo)).toMatchObject({ from: 1 });
+    expect(await greet(socket, hello(), clusterInfo)).toMatchObject({ attempt: 1 });
     await closed(socket);
     expect(eventLog.events).toEqual(["up 2"]);
   });
 
   it("can send frames before its link is up", async () => {
     const blocks = await rawTls(victim.port, cluster.keys[0]);
-    expect(await greet(blocks, hello(), clusterInfo)).toMatchObject({ from: 1 });
+    expect(await greet(blocks, hello(), clusterInfo)).toMatchObject({ attempt: 1 });
     blocks.write(framed(Buffer.from("early")));
     await advance(50);
     expect(eventLog.frames).toEqual([]);
     const bulk = await rawTls(victim.port, cluster.keys[0]);
-    expect(await greet(bulk, hello({ channel: "bulk" }), clusterInfo)).toMatchObject({ from: 1 });
+    expect(await greet(bulk, hello({ channel: "bulk" }), clusterInfo)).toMatchObject({ attempt: 1 });
     await until(() => eventLog.frames.includes("0 early"), "the early frame");
     expect(eventLog.events).toEqual(["up 2", "up 0"]);
     blocks.destroy();
@@ -504,7 +490,7 @@ describe("a server at the address of a member", () => {
   it("is refused with the key of another member", async () => {
     const { transport, events } = await dialTo(victim.port);
     await until(() => transport.facts().refused["wrong-key"] > 2 && events.includes("up 1"), "refusals");
-    expect(problem(transport)).toContain("member 1");
+    expect(problem(transport)).toContain("is of r2");
     expect(events).toEqual(["up 1"]);
     await transport.close();
   });

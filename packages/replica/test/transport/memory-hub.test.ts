@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, it } from "vitest";
-import { createMemoryHub } from "../../src/transport/memory-hub.ts";
+import { hubOf } from "./rosters.ts";
 
 async function setUp(members: number, noticeMs: number) {
-  const hub = createMemoryHub({ members, noticeMs });
+  const hub = hubOf(members, { noticeMs });
   const reported: string[][] = Array.from({ length: members }, () => []);
   const transports = Array.from({ length: members }, (_, member) => hub.transport(member));
   for (const [member, transport] of transports.entries()) {

@@ -1,7 +1,9 @@
 import { PEER_BYTES_MAX } from "@quorate/server";
 import { expect, it, onTestFinished, vi } from "vitest";
+import { makeKeyPair } from "../../src/crypto/keys.ts";
 import { LinkedPeers, PEER_ANSWER, PEER_REQUEST } from "../../src/transport/peers.ts";
-import type { TransportEvents } from "../../src/transport/transport.ts";
+import type { Transport, TransportEvents } from "../../src/transport/transport.ts";
+import { rosterOf } from "./rosters.ts";
 
 /** The test acts as member 1. The server returns each request as its answer. */
 async function link() {
@@ -9,19 +11,24 @@ async function link() {
   onTestFinished(() => void vi.useRealTimers());
   const peers = new LinkedPeers();
   const sent: string[] = [];
+  const keys = [makeKeyPair(), makeKeyPair()];
+  let shared!: Transport;
   const events = await new Promise<TransportEvents>((resolve) => {
-    const shared = peers.share({
+    shared = peers.share({
       open: async (opened) => resolve(opened),
       send: (_to, _channel, frame) => void sent.push(Buffer.from(frame.subarray(1)).toString()),
+      setPeers() {},
       flush() {},
       async close() {},
     });
+    shared.setPeers(rosterOf(keys, 0));
     void shared.open({ up() {}, down() {}, frame() {} });
   });
   peers.serve("echo", { up() {}, down() {}, answer: (_, request) => request });
   events.up(1, false);
-  const receive = (kind: number, text: string) => events.frame(1, Buffer.from(String.fromCharCode(kind) + text));
-  return { events, peers, receive, sent };
+  const receive = (kind: number, text: string) =>
+    events.frame(1, Buffer.from(String.fromCharCode(kind) + text), "bulk");
+  return { events, keys, peers, receive, sent, shared };
 }
 
 it("requests to a slow member end without an answer, and its late answer goes to no other request", async () => {
@@ -71,4 +78,19 @@ it("a request reaches only the server of its service, and each server learns of 
   ask('["other",4]');
   expect(sent).toEqual(['"other"', "2", "", "", ""]);
   expect(links).toEqual(["up", "down", "up"]);
+});
+
+it("servers see a link only while both replicas are members, and other requests get an empty answer", async () => {
+  const { keys, peers, receive, sent, shared } = await link();
+  const links: string[] = [];
+  peers.serve("other", { up: () => links.push("up"), down: () => links.push("down"), answer: () => "other" });
+  const roster = rosterOf(keys, 0);
+  const withLearner = { ...roster, peers: [{ ...roster.peers[0]!, role: "learner" as const }] };
+  for (const next of [withLearner, roster, { ...roster, role: "leaving" as const }]) {
+    shared.setPeers(next);
+    receive(PEER_REQUEST, '["other",1]');
+    vi.runAllTimers();
+  }
+  expect(links).toEqual(["up", "down", "up", "down"]);
+  expect([sent, peers.linked, await peers.request("echo", 1, 1)]).toEqual([["", '"other"', ""], [], undefined]);
 });

@@ -2,12 +2,13 @@
 // drops packets.
 
 import { connect, createServer, type Server, type Socket } from "node:net";
-import type { AuthorIndex } from "@quorate/core";
-import type { Log } from "@quorate/server";
+import type { MemberNumber } from "@quorate/core";
+import type { Address, Log } from "@quorate/server";
 import { makeKeyPair } from "../../src/crypto/keys.ts";
-import type { PeerAddress } from "../../src/transport/dialer.ts";
-import { createTlsTransport, type TlsTransport, type TransportTuning } from "../../src/transport/tls-transport.ts";
+import { createTlsTransport, type TlsTransport } from "../../src/transport/tls-transport.ts";
 import type { Transport } from "../../src/transport/transport.ts";
+import type { TransportTuning } from "../../src/transport/tuning.ts";
+import { rosterOf } from "./rosters.ts";
 
 export const TEST_TUNING: TransportTuning = {
   handshakesMax: 64,
@@ -15,6 +16,9 @@ export const TEST_TUNING: TransportTuning = {
   handshakeMs: 1_500,
   redialMsMin: 10,
   redialMsMax: 100,
+  secondDialMs: 50,
+  strangerMs: 200,
+  inquiriesMax: 20,
   queueBytesMax: 8 * 1024 * 1024,
   drainMs: 200,
 };
@@ -39,18 +43,16 @@ export class TlsCluster {
   }
 
   /** Creates the next transport of a member. */
-  transport(self: AuthorIndex, log?: Log, port = 0): TlsTransport {
+  transport(self: MemberNumber, log?: Log, port = 0): TlsTransport {
     const transport = createTlsTransport({
-      self,
-      genesis: this.genesis,
-      genesisHash: this.genesisHash,
+      cluster: { clusterId: this.genesis.clusterId, genesisHash: this.genesisHash },
       boot: this.#boots++,
-      privateKey: this.keys[self]!.privateKey,
       listen: { host: "127.0.0.1", port },
-      addressOf: (peer) => this.#relays.get(`${self} ${peer}`)?.address ?? this.address(peer),
+      addresses: () => this.#addresses(self),
       tuning: this.#tuning,
       ...(log === undefined ? {} : { log }),
     });
+    transport.setPeers(rosterOf(this.keys, self));
     const { open } = transport;
     return Object.assign(transport, {
       open: async (events: Parameters<Transport["open"]>[0]) => {
@@ -60,7 +62,7 @@ export class TlsCluster {
     });
   }
 
-  address(peer: AuthorIndex): PeerAddress | undefined {
+  address(peer: MemberNumber): Address | undefined {
     const port = this.#ports[peer];
     return port === undefined ? undefined : { host: "127.0.0.1", port };
   }
@@ -69,7 +71,7 @@ export class TlsCluster {
   async relay(): Promise<void> {
     for (const from of this.keys.keys()) {
       for (const to of this.keys.keys()) {
-        if (from >= to) continue;
+        if (from === to) continue;
         const relay = new Relay(() => this.address(to)?.port);
         await relay.open();
         this.#relays.set(`${from} ${to}`, relay);
@@ -77,20 +79,31 @@ export class TlsCluster {
     }
   }
 
-  cut(from: AuthorIndex, to: AuthorIndex): void {
-    this.#way(from, to).cut(from < to ? "there" : "back");
+  cut(from: MemberNumber, to: MemberNumber): void {
+    this.#way(from, to).cut("there");
+    this.#way(to, from).cut("back");
   }
 
-  heal(from: AuthorIndex, to: AuthorIndex): void {
-    this.#way(from, to).heal(from < to ? "there" : "back");
+  heal(from: MemberNumber, to: MemberNumber): void {
+    this.#way(from, to).heal("there");
+    this.#way(to, from).heal("back");
   }
 
   async close(): Promise<void> {
     for (const relay of this.#relays.values()) await relay.close();
   }
 
-  #way(from: AuthorIndex, to: AuthorIndex): Relay {
-    const relay = this.#relays.get(`${Math.min(from, to)} ${Math.max(from, to)}`);
+  #addresses(self: MemberNumber): ReadonlyMap<string, Address> {
+    const addresses = new Map<string, Address>();
+    for (const [peer, { name }] of this.genesis.members.entries()) {
+      const address = this.#relays.get(`${self} ${peer}`)?.address ?? this.address(peer);
+      if (address !== undefined) addresses.set(name, address);
+    }
+    return addresses;
+  }
+
+  #way(from: MemberNumber, to: MemberNumber): Relay {
+    const relay = this.#relays.get(`${from} ${to}`);
     if (relay === undefined) throw new Error("relay() first");
     return relay;
   }
@@ -110,7 +123,7 @@ class Relay {
     this.#server = createServer({ allowHalfOpen: true, noDelay: true }, (near) => this.#accept(near));
   }
 
-  get address(): PeerAddress {
+  get address(): Address {
     const address = this.#server.address();
     if (typeof address !== "object" || address === null) throw new Error("the relay is not open");
     return { host: "127.0.0.1", port: address.port };

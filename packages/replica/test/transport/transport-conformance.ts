@@ -4,10 +4,12 @@
 //
 // During every check, each `TransportMember` also verifies the order and the content of all events and frames.
 
-import { type AuthorIndex, FRAME_BYTES_MAX } from "@quorate/core";
+import { FRAME_BYTES_MAX, type MemberNumber } from "@quorate/core";
 import type { Channel } from "@quorate/engine";
+import { type KeyPair, makeKeyPair } from "../../src/crypto/keys.ts";
 import type { Transport } from "../../src/transport/transport.ts";
 import { assert, assertEqual, assertThrows, type NamedCheck } from "./named-check.ts";
+import { rosterOf } from "./rosters.ts";
 import { TransportMember } from "./transport-member.ts";
 
 export interface TransportSubject {
@@ -18,15 +20,16 @@ export interface TransportSubject {
 }
 
 export interface TransportCluster {
+  readonly keys: readonly KeyPair[];
   /** Creates the next transport of a member. The one before is closed. */
-  transport(member: AuthorIndex): Transport;
+  transport(member: MemberNumber): Transport;
   /** Limit of the queue of one peer and channel. */
   readonly queueBytesMax: number;
   /** Number of pauses after which a link without keep-alives is closed. */
   readonly silentPauses: number;
   /** Loses all traffic in one direction, without an event. Omit it if the transport cannot simulate this. */
-  cut?(from: AuthorIndex, to: AuthorIndex): void;
-  heal?(from: AuthorIndex, to: AuthorIndex): void;
+  cut?(from: MemberNumber, to: MemberNumber): void;
+  heal?(from: MemberNumber, to: MemberNumber): void;
   close(): Promise<void>;
 }
 
@@ -64,7 +67,7 @@ class Members {
   }
 
   /** Opens a new instance of a member. */
-  async open(index: AuthorIndex): Promise<TransportMember> {
+  async open(index: MemberNumber): Promise<TransportMember> {
     const member = new TransportMember(index, this.#all.length, this.cluster.transport(index));
     this.current[index] = member;
     this.#all.push(member);
@@ -318,6 +321,61 @@ const CHECKS: readonly (readonly [name: string, members: number, check: Check])[
     },
   ],
   [
+    "ends the link to a dropped peer after its queued frames, and makes it again when the peer is added",
+    3,
+    async (members) => {
+      const [one, other, third] = (await members.openAll()) as [TransportMember, TransportMember, TransportMember];
+      const roster = rosterOf(members.cluster.keys, 0);
+      let frames = 0;
+      other.onFrame = () => frames++;
+      one.transport.setPeers({ ...roster, peers: roster.peers.slice(1) });
+      for (const channel of CHANNELS) for (let sent = 0; sent < 5; sent++) one.send(1, channel, 1_000);
+      await members.until("both ends see the link down", () => !one.links.has(1) && !other.links.has(0));
+      assertEqual(frames, 10, "number of frames that arrived");
+      await members.pause(20);
+      assert(!one.links.has(1), "no link comes up with a dropped peer");
+      one.transport.setPeers(roster);
+      await members.allLinked();
+      assertEqual(third.events.length, 2, "number of events of the member that was not dropped");
+    },
+  ],
+  [
+    "offers an inquiry instead of a link while a peer does not know the new key",
+    3,
+    async (members) => {
+      const [one, other, late] = (await members.openAll()) as [TransportMember, TransportMember, TransportMember];
+      const keys = members.cluster.keys.with(1, makeKeyPair());
+      for (const { member, transport } of [one, other]) transport.setPeers(rosterOf(keys, member));
+      await members.until("the two have a new link", () => one.events.length === 4 && other.links.has(0));
+      await members.until("one side has an answer", () => other.answers.length + late.answers.length > 0);
+      const expected = other.answers.length > 0 ? { request: { from: 1 }, by: 2 } : { request: { from: 2 }, by: 1 };
+      assertEqual([...other.answers, ...late.answers][0], expected, "the answer");
+      await members.until("the old link is down", () => !late.links.has(1));
+      late.transport.setPeers(rosterOf(keys, 2));
+      await members.allLinked();
+    },
+  ],
+  [
+    "links a replica without a number that its peer does not dial, but not two replicas that do not dial",
+    2,
+    async (members) => {
+      const [one, other] = [await members.open(0), await members.open(1)];
+      const passive = (self: number) => {
+        const roster = rosterOf(members.cluster.keys, self);
+        return { ...roster, peers: roster.peers.map((peer) => ({ ...peer, isDialed: false })) };
+      };
+      await members.allLinked();
+      one.transport.setPeers({ ...passive(0), peers: [] });
+      other.transport.setPeers(passive(1));
+      await members.until("the link is down", () => one.links.size + other.links.size === 0);
+      one.transport.setPeers(passive(0));
+      await members.pause(20);
+      assertEqual(one.links.size, 0, "number of links");
+      other.transport.setPeers({ ...rosterOf(members.cluster.keys, 1), number: undefined });
+      await members.allLinked();
+    },
+  ],
+  [
     "closes both ends of a link that is cut from 0 to 1, until it is healed",
     3,
     (members) => cutAndHeal(members, [[0, 1]]),
@@ -340,7 +398,7 @@ const CHECKS: readonly (readonly [name: string, members: number, check: Check])[
 
 async function cutAndHeal(
   members: Members,
-  directions: readonly (readonly [from: AuthorIndex, to: AuthorIndex])[],
+  directions: readonly (readonly [from: MemberNumber, to: MemberNumber])[],
 ): Promise<void> {
   const all = (await members.openAll()) as [TransportMember, TransportMember, TransportMember];
   const [one, other, third] = all;

@@ -2,9 +2,9 @@
 // contract: up and down alternate; frames arrive only in between, in order, complete, and from one link only; nothing arrives
 // during a call or after `close`.
 
-import type { AuthorIndex } from "@quorate/core";
+import type { MemberNumber } from "@quorate/core";
 import type { Channel } from "@quorate/engine";
-import type { Transport, TransportEvents } from "../../src/transport/transport.ts";
+import type { Inquire, Transport, TransportEvents } from "../../src/transport/transport.ts";
 
 /** Each frame begins with its sender, link, channel and number. */
 const HEADER_BYTES = 12;
@@ -19,22 +19,24 @@ interface Link {
 }
 
 export class TransportMember implements TransportEvents {
-  readonly member: AuthorIndex;
+  readonly member: MemberNumber;
   readonly transport: Transport;
-  readonly links: Map<AuthorIndex, Link> = new Map();
+  readonly links: Map<MemberNumber, Link> = new Map();
   /** The events so far, such as "up 1" and "down 1". */
   readonly events: string[] = [];
   readonly violations: string[] = [];
   onFrame: (bytes: Uint8Array) => void = () => {};
   /** Receives frames unchecked, for checks that send their own. */
   onRawFrame: ((bytes: Uint8Array) => void) | undefined;
+  /** The answers to its inquiries. */
+  readonly answers: unknown[] = [];
   readonly #instance: number;
   #links = 0;
   #closed = false;
   #calling = false;
 
   /** `instance` differs between two instances of the same member. */
-  constructor(member: AuthorIndex, instance: number, transport: Transport) {
+  constructor(member: MemberNumber, instance: number, transport: Transport) {
     this.member = member;
     this.#instance = instance;
     this.transport = transport;
@@ -53,7 +55,7 @@ export class TransportMember implements TransportEvents {
   }
 
   /** Sends a frame of about `length` bytes. */
-  send(to: AuthorIndex, channel: Channel, length: number): void {
+  send(to: MemberNumber, channel: Channel, length: number): void {
     const link = this.links.get(to);
     if (link === undefined) return;
     const bytes = new Uint8Array(Math.max(length, HEADER_BYTES));
@@ -74,16 +76,16 @@ export class TransportMember implements TransportEvents {
   }
 
   /** Frames sent over the current link. */
-  sent(to: AuthorIndex, channel: Channel): number {
+  sent(to: MemberNumber, channel: Channel): number {
     return this.links.get(to)?.sent[channel] ?? 0;
   }
 
   /** Frames received over the current link. */
-  received(from: AuthorIndex, channel: Channel): number {
+  received(from: MemberNumber, channel: Channel): number {
     return this.links.get(from)?.received[channel] ?? 0;
   }
 
-  up(peer: AuthorIndex): void {
+  up(peer: MemberNumber): void {
     this.#event(`up ${peer}`);
     if (this.links.has(peer)) this.#violation(`two events "up ${peer}" in a row`);
     this.links.set(peer, {
@@ -94,27 +96,39 @@ export class TransportMember implements TransportEvents {
     });
   }
 
-  down(peer: AuthorIndex): void {
+  down(peer: MemberNumber): void {
     this.#event(`down ${peer}`);
     if (!this.links.delete(peer)) this.#violation(`event "down ${peer}" without an "up"`);
   }
 
-  frame(from: AuthorIndex, bytes: Uint8Array): void {
+  frame(from: MemberNumber, bytes: Uint8Array, channel: Channel): void {
     if (this.#closed) this.#violation(`frame from ${from} after close`);
     if (this.#calling) this.#violation(`frame from ${from} during a call`);
     const link = this.links.get(from);
     if (link === undefined) this.#violation(`frame from ${from}, which is not up`);
     else if (this.onRawFrame !== undefined) this.onRawFrame(bytes);
-    else this.#check(from, link, bytes);
+    else this.#check(from, link, bytes, channel);
   }
 
-  #check(from: AuthorIndex, link: Link, bytes: Uint8Array): void {
+  stranger(inquire: Inquire): void {
+    inquire({ from: this.member }).then(
+      (answer) => this.answers.push(answer),
+      () => undefined,
+    );
+  }
+
+  async inquiry(request: unknown): Promise<unknown> {
+    return { request, by: this.member };
+  }
+
+  #check(from: MemberNumber, link: Link, bytes: Uint8Array, reported: Channel): void {
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
     const channel: Channel = view.getUint16(6) === 0 ? "blocks" : "bulk";
     const id = view.getUint32(2);
     const number = view.getUint32(8);
     link.remoteId ??= id;
     if (view.getUint16(0) !== from) this.#violation(`frame of ${view.getUint16(0)} delivered as one of ${from}`);
+    if (channel !== reported) this.#violation(`frame from ${from} on ${channel} delivered on ${reported}`);
     if (id !== link.remoteId) this.#violation(`frame from ${from} of another link`);
     if (number !== link.received[channel]) {
       this.#violation(`frame ${number} from ${from} on ${channel} instead of frame ${link.received[channel]}`);

@@ -1,0 +1,63 @@
+// What a new replica asks a member before it starts. `address` is the member's port for peers.
+import type { KeyObject } from "node:crypto";
+import { type Address, parseAddress } from "@quorate/server";
+import { z } from "zod";
+import { InquiryError, inquire } from "../transport/inquiry.ts";
+import { TlsIdentity } from "../transport/tls-identity.ts";
+
+export interface JoinOptions {
+  readonly address: Address;
+  readonly genesisHash: Uint8Array;
+  /** The key of the new replica. */
+  readonly privateKey: KeyObject;
+  readonly signal?: AbortSignal;
+}
+
+export interface ClusterDescription {
+  /** The content of `genesis.json`. The caller must compare its hash. */
+  readonly genesis: string;
+  /** The addresses for peers of the present members, by name, as far as the asked member knows them. */
+  readonly addresses: ReadonlyMap<string, Address>;
+}
+
+/** `error` is the error text of the command, with its error word first. */
+export type JoinAnswer = { readonly reply: string } | { readonly error: string };
+
+const WITHIN_MS = 10_000;
+
+const description = z.object({
+  genesis: z.string(),
+  member: z.string(),
+  addresses: z.array(z.tuple([z.string(), z.string()])),
+});
+const joinAnswer = z.union([z.object({ reply: z.string() }), z.object({ error: z.string() })]);
+
+/** Rejects with an `InquiryError`. */
+export async function describeCluster(options: JoinOptions): Promise<ClusterDescription> {
+  const answer = await ask(options, { kind: "describe" }, description);
+  const addresses = new Map<string, Address>();
+  for (const [name, text] of answer.addresses) {
+    const address = parseAddress(text);
+    if (address !== undefined) addresses.set(name, address);
+  }
+  return { genesis: answer.genesis, addresses: addresses.set(answer.member, options.address) };
+}
+
+/**
+ * Asks the member to submit `MEMBER.JOIN` with these arguments: name, public key, address, signature of the token, signature of the
+ * key. Rejects with an `InquiryError`; the command may have been applied then.
+ */
+export function requestJoin(options: JoinOptions, words: readonly string[]): Promise<JoinAnswer> {
+  return ask(options, { kind: "join", words }, joinAnswer);
+}
+
+async function ask<Answer>(
+  { privateKey, ...options }: JoinOptions,
+  request: object,
+  schema: z.ZodType<Answer>,
+): Promise<Answer> {
+  const answer = await inquire({ ...options, identity: new TlsIdentity(privateKey), withinMs: WITHIN_MS }, request);
+  const { data } = schema.safeParse(answer);
+  if (data === undefined) throw new InquiryError("the answer of the member is invalid; ask another member");
+  return data;
+}

@@ -1,0 +1,111 @@
+// An inquiry is one request and one answer, both JSON, on a short connection to the port for peers. Any key may send one if it
+// knows the hash of the genesis. The key of the answering side is not checked, so an answer must prove itself.
+import { connect } from "node:net";
+import { type Address, printAddress } from "@quorate/server";
+import { decodeAnswer, encodeInquiryHello, HELLO_BYTES_MAX } from "./hello.ts";
+import type { TlsIdentity } from "./tls-identity.ts";
+import { Wire } from "./wire.ts";
+
+/** Limit for a request, and for an answer. */
+export const INQUIRY_BYTES_MAX: number = 256 * 1024;
+
+export class InquiryError extends Error {
+  override readonly name: string = "InquiryError";
+  readonly code: "inquiry-failed" = "inquiry-failed";
+}
+
+export interface InquiryOptions {
+  readonly address: Address;
+  readonly genesisHash: Uint8Array;
+  readonly identity: TlsIdentity;
+  readonly withinMs: number;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Rejects with an `InquiryError`. */
+export function inquire(options: InquiryOptions, request: unknown): Promise<unknown> {
+  const { address, genesisHash, identity, signal, withinMs } = options;
+  return new Promise((resolve, reject) => {
+    const raw = connect({ host: address.host, port: address.port, noDelay: true });
+    const end = (): void => {
+      clearTimeout(timer);
+      signal?.removeEventListener("abort", cancel);
+      raw.destroy();
+    };
+    const fail = (detail: string): void => {
+      end();
+      reject(new InquiryError(`no answer from ${printAddress(address)}: ${detail}`));
+    };
+    const failed = (error: NodeJS.ErrnoException): void => fail(error.code ?? error.message);
+    const cancel = (): void => fail("the request was cancelled");
+    const timer = setTimeout(() => fail(`${withinMs} ms have passed`), withinMs);
+    const greeted = (wire: Wire, hello: Uint8Array): void => {
+      const answer = decodeAnswer(hello, { clusterId: "", genesisHash });
+      if (typeof answer === "string") fail(`its hello is invalid (${answer})`);
+      else if ("refused" in answer) fail(`it refused the connection (${answer.refused})`);
+      wire.frameBytesMax = INQUIRY_BYTES_MAX;
+      wire.owner.frame = (bytes) => {
+        end();
+        resolve(decodeJson(bytes));
+      };
+    };
+    raw.on("error", failed);
+    raw.on("close", () => fail("it closed the connection"));
+    raw.once("connect", () => {
+      const socket = identity.connect(raw);
+      socket.on("error", failed);
+      socket.once("secureConnect", () => {
+        const wire: Wire = new Wire(raw, socket, HELLO_BYTES_MAX, {
+          frame: (hello) => greeted(wire, hello),
+          ended: (_, detail) => fail(detail),
+          drained: () => {},
+        });
+        wire.send(encodeInquiryHello(genesisHash));
+        wire.send(encodeJson(request));
+        wire.flush();
+      });
+    });
+    signal?.addEventListener("abort", cancel);
+    if (signal?.aborted === true) cancel();
+  });
+}
+
+export function encodeJson(value: unknown): Uint8Array {
+  return Buffer.from(JSON.stringify(value ?? null));
+}
+
+/** Undefined if the bytes are not JSON. */
+export function decodeJson(bytes: Uint8Array): unknown {
+  try {
+    return JSON.parse(new TextDecoder().decode(bytes));
+  } catch {
+    return undefined;
+  }
+}
+
+/** Counts the inquiries of the present second. */
+export class InquiryRate {
+  readonly #max: number;
+  readonly #counts = new Map<string, number>();
+  #total = 0;
+  #since = Number.NEGATIVE_INFINITY;
+
+  /** `max` is the limit of one address. */
+  constructor(max: number) {
+    this.#max = max;
+  }
+
+  allows(host: string): boolean {
+    const now = performance.now();
+    if (now - this.#since >= 1_000) {
+      this.#since = now;
+      this.#total = 0;
+      this.#counts.clear();
+    }
+    const count = this.#counts.get(host) ?? 0;
+    if (count >= this.#max || this.#total >= 5 * this.#max) return false;
+    this.#counts.set(host, count + 1);
+    this.#total += 1;
+    return true;
+  }
+}

@@ -1,0 +1,241 @@
+// One peer of the TLS transport: its link, the attempts of both sides to make one, and its counters.
+
+import { toHex } from "@quorate/core";
+import type { Channel } from "@quorate/engine";
+import { type Address, type Log, parseAddress, printAddress } from "@quorate/server";
+import { dial } from "./dial.ts";
+import { Dialer } from "./dialer.ts";
+import { type LinkEnd, newPeerCounters, type PeerFacts, type Refusal } from "./facts.ts";
+import type { ClusterInfo, Hello } from "./hello.ts";
+import { Link } from "./link.ts";
+import type { RefusalLog } from "./refusal-log.ts";
+import type { TlsIdentity } from "./tls-identity.ts";
+import type { LinkPeer, TransportEvents } from "./transport.ts";
+import type { TransportTuning } from "./tuning.ts";
+import type { Wire } from "./wire.ts";
+
+/** What the peers of one transport share. */
+export interface PeerHost extends Pick<TransportEvents, "up" | "down" | "frame"> {
+  readonly cluster: ClusterInfo;
+  readonly boot: number;
+  readonly tuning: TransportTuning;
+  readonly log: Log;
+  readonly refusals: RefusalLog;
+  identity(): TlsIdentity;
+  /** Increases with each call. */
+  nextAttempt(): number;
+  isSecond(peer: LinkPeer): boolean;
+  configuredAddress(name: string): Address | undefined;
+  nameOf(key: string): string | undefined;
+  /** A link that was up has failed. */
+  lost(): void;
+  stranger(address: Address): void;
+}
+
+const CHANNELS: readonly Channel[] = ["blocks", "bulk"];
+
+export class TlsPeer {
+  peer: LinkPeer;
+  /** In hex. */
+  key: string;
+  /** The link that was reported as up, until it is reported as down. */
+  reported: Link | undefined;
+  /** The newest link, up or not. */
+  newest: Link | undefined;
+  readonly #host: PeerHost;
+  readonly #counters = newPeerCounters();
+  readonly #dialer: Dialer;
+  #cancels: (() => void)[] = [];
+
+  constructor(peer: LinkPeer, host: PeerHost) {
+    this.peer = peer;
+    this.key = toHex(peer.publicKey);
+    this.#host = host;
+    this.#dialer = new Dialer({
+      tuning: host.tuning,
+      isSecond: () => host.isSecond(this.peer),
+      dial: () => this.#dial(),
+    });
+  }
+
+  /** Takes changes other than those of keys. */
+  update(peer: LinkPeer): void {
+    const isNews = peer.isDialed !== this.peer.isDialed || peer.address !== this.peer.address;
+    this.peer = peer;
+    if (isNews) this.start({ isUrgent: false });
+  }
+
+  start(options: { readonly isUrgent: boolean }): void {
+    if (this.newest === undefined) this.#dialer.start(options);
+  }
+
+  /** Ends the link, because one of the two keys has changed. Call `start` afterwards. */
+  rekey(peer: LinkPeer): Promise<void> {
+    this.peer = peer;
+    this.key = toHex(peer.publicKey);
+    if (this.reported !== undefined) this.#counters.ended.rekeyed += 1;
+    this.#counters.problem = "rekeyed: a key has changed";
+    return this.finish();
+  }
+
+  /** Stops dialing, and reports the link as down. Resolves when the queued frames are sent. */
+  async finish(): Promise<void> {
+    const link = this.newest;
+    this.newest = undefined;
+    this.#dialer.stop();
+    this.#cancelDial();
+    const finished = link?.finish(this.#host.tuning.drainMs);
+    this.#reportDown();
+    await finished;
+  }
+
+  skipPause(): void {
+    this.#dialer.skipPause();
+  }
+
+  /** Returns the reason to refuse a connection of the peer, if there is one. */
+  check({ attempt, boot, channel }: Hello): Refusal | undefined {
+    const { newest } = this;
+    if (newest === undefined || newest.isEnded) return undefined;
+    if (newest.isOutgoing) return this.#winsCrossing(newest) ? "crossed" : undefined;
+    if (newest.boot !== boot || newest.attempt < attempt) return undefined;
+    return newest.attempt > attempt || newest.has(channel) ? "stale" : undefined;
+  }
+
+  /**
+   * Keys decide, because a joiner does not know its number. An attempt that has not reached the peer does not count: the network
+   * may allow connections in one direction only.
+   */
+  #winsCrossing(own: Link): boolean {
+    const isRecent = performance.now() - own.createdAt < this.#host.tuning.handshakeMs;
+    return own.hasGreeted && isRecent && this.#host.identity().key < this.key;
+  }
+
+  refused(refusal: Refusal): void {
+    if (this.reported === undefined) this.#counters.problem = `refused: ${refusal}`;
+  }
+
+  accept({ attempt, boot, channel }: Hello, wire: Wire): void {
+    let link = this.newest;
+    if (link === undefined || link.isOutgoing || link.boot !== boot || link.attempt !== attempt) {
+      // The peer connects again only if it has lost the earlier link.
+      const earlier = link;
+      this.#dialer.stop();
+      this.#cancelDial();
+      link = this.#begin({ isOutgoing: false, boot, attempt });
+      earlier?.end("replaced", "the peer opened a newer link");
+    }
+    link.add(channel, wire);
+  }
+
+  facts(): PeerFacts {
+    const { name, number, role } = this.peer;
+    const link = this.reported;
+    return {
+      ...this.#counters,
+      peer: number,
+      name,
+      role,
+      up: link !== undefined,
+      ended: { ...this.#counters.ended },
+      queuedBytes: { blocks: link?.backlogBytes("blocks") ?? 0, bulk: link?.backlogBytes("bulk") ?? 0 },
+    };
+  }
+
+  #dial(): void {
+    if (!this.peer.isDialed) return;
+    const host = this.#host;
+    const { boot, cluster, refusals, tuning } = host;
+    const attempt = host.nextAttempt();
+    const link = this.#begin({ isOutgoing: true, boot, attempt });
+    const known = [parseAddress(this.peer.address), host.configuredAddress(this.peer.name)];
+    const addresses = known.filter((address) => address !== undefined);
+    const address = addresses[this.#counters.failedDials % addresses.length];
+    if (address === undefined) {
+      link.endLater("failed", "the address is not configured");
+      return;
+    }
+    const where = printAddress(address);
+    this.#cancels = CHANNELS.map((channel) =>
+      dial({
+        address,
+        hello: { channel, boot, attempt },
+        cluster,
+        identity: host.identity(),
+        key: this.key,
+        drainMs: tuning.drainMs,
+        nameOf: host.nameOf,
+        greeted: () => {
+          link.hasGreeted = true;
+        },
+        connected: (wire) => {
+          if (link.isEnded) wire.reset();
+          else link.add(channel, wire);
+        },
+        failed: ({ detail, isStranger, refusal }) => {
+          if (refusal !== undefined) refusals.refused(refusal, { address: where, detail, peer: this.peer.name });
+          link.end("failed", `${where}: ${detail}`);
+          if (isStranger) host.stranger(address);
+        },
+      }),
+    );
+  }
+
+  #cancelDial(): void {
+    for (const cancel of this.#cancels) cancel();
+    this.#cancels = [];
+  }
+
+  #begin(attempt: Pick<Link, "isOutgoing" | "boot" | "attempt">): Link {
+    this.newest = new Link({
+      ...attempt,
+      queueBytesMax: this.#host.tuning.queueBytesMax,
+      counters: this.#counters,
+      owner: {
+        up: (link) => this.#up(link),
+        frame: (link, bytes, channel) => {
+          if (this.reported === link) this.#host.frame(this.peer.number, bytes, channel);
+        },
+        ended: (link, end, detail) => this.#ended(link, end, detail),
+      },
+    });
+    return this.newest;
+  }
+
+  #up(link: Link): void {
+    // The end of the earlier link may not be reported yet.
+    this.#reportDown();
+    this.#counters.links += 1;
+    this.#counters.problem = undefined;
+    this.reported = link;
+    this.#dialer.up();
+    this.#host.log.info({ peer: this.peer.name }, "link up");
+    this.#host.up(this.peer.number, link.isLoopback);
+  }
+
+  #ended(link: Link, end: LinkEnd, detail: string): void {
+    const counters = this.#counters;
+    const facts = { peer: this.peer.name, end, detail };
+    const problem = `${end}: ${detail}`;
+    const wasUp = this.reported === link;
+    if (wasUp) {
+      counters.ended[end] += 1;
+      this.#host.log[this.peer.role === "leaving" ? "info" : "warn"](facts, "link lost");
+      this.#reportDown();
+      this.#host.lost();
+    }
+    if (this.newest !== link) return;
+    if (!wasUp && counters.problem !== problem) this.#host.log.info(facts, "connection failed");
+    if (!wasUp && link.isOutgoing) counters.failedDials += 1;
+    this.newest = undefined;
+    counters.problem = problem;
+    this.#cancelDial();
+    this.#dialer.ended();
+  }
+
+  #reportDown(): void {
+    if (this.reported === undefined) return;
+    this.reported = undefined;
+    this.#host.down(this.peer.number);
+  }
+}
