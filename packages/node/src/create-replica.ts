@@ -12,6 +12,7 @@ import {
   type TlsTransport,
 } from "@quorate/replica/open";
 import { type ClientServer, type Listen, type Log, type RunningReplica, type ServerTls, SILENT } from "@quorate/server";
+import { printGenesis } from "./config/genesis-file.ts";
 import { type AdditionalModules, allModules, EXTENSIONS } from "./services.ts";
 import { type ServersOptions, startServers } from "./start-servers.ts";
 
@@ -21,6 +22,7 @@ export interface ReplicaOptions
       OpenOptions,
       | "genesis"
       | "member"
+      | "nextKey"
       | "directory"
       | "initialState"
       | "durability"
@@ -33,7 +35,7 @@ export interface ReplicaOptions
   readonly privateKey: KeyObject;
   /** Address for connections from the other members. */
   readonly listen: Listen;
-  /** Addresses of the other members, by name. Read before each attempt, so entries may change. */
+  /** Addresses of other members, by name, besides those in the epoch. Read before each attempt, so entries may change. */
   readonly peers: ReadonlyMap<string, Listen>;
   /** Puts something between the replica and its links. Called for each transport, with the way to make it. */
   readonly wrapTransport?: ((create: () => Transport) => Transport) | undefined;
@@ -63,6 +65,7 @@ export async function createReplica(options: ReplicaOptions): Promise<DeployedRe
     member,
     privateKey,
     modules,
+    description: { genesis: printGenesis(genesis), addresses: peers },
     extensions: EXTENSIONS,
     log,
     observer: metrics.observer,

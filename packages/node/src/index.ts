@@ -1,6 +1,13 @@
 // The public API for applications that embed replicas. See docs/embedding.md.
 
-export { ConfigurationError, type FaultBounds, type Genesis, InvariantError, type Limits } from "@quorate/core";
+export {
+  ConfigurationError,
+  type Epoch,
+  type FaultBounds,
+  type Genesis,
+  InvariantError,
+  type Limits,
+} from "@quorate/core";
 export {
   defineModule,
   type Json,
@@ -20,6 +27,8 @@ export {
   type KeyErrorCode,
   type KeyPair,
   makeKeyPair,
+  type NextKey,
+  nextKeyFile,
   publicKeyOf,
   readPrivateKey,
   StorageError,
@@ -35,6 +44,7 @@ export {
   type Listen,
   type Log,
   type Outcome,
+  type Role,
   type RunningReplica,
   ServerError,
   type ServerHost,
@@ -58,6 +68,12 @@ export {
   type ReplicaOptions,
   whenReady,
 } from "./create-replica.ts";
-export { createLocalCluster, type LocalCluster, type LocalClusterOptions, type StartOptions } from "./local-cluster.ts";
+export {
+  type ChangeOptions,
+  createLocalCluster,
+  type LocalCluster,
+  type LocalClusterOptions,
+  type StartOptions,
+} from "./local-cluster.ts";
 export { SERVICES } from "./services.ts";
 export type { ServerOptions, ServersOptions } from "./start-servers.ts";

@@ -1,25 +1,20 @@
 // A cluster in this process, for tests and for applications without servers. The replicas and their disks are real;
-// the links are in memory. Replicas can be stopped, killed and restarted, and links can be cut.
+// the links are in memory. Replicas can be stopped, killed, restarted, added and removed, and links can be cut.
 
+import type { KeyObject } from "node:crypto";
 import { mkdir, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import {
-  type AuthorIndex,
-  ConfigurationError,
-  defaultCrash,
-  type Genesis,
-  genesisHash,
-  type Limits,
-} from "@quorate/core";
+import { ConfigurationError, defaultCrash, type Genesis, genesisHash, type Limits, toHex } from "@quorate/core";
 import {
   createDataDirectory,
   createNodeCrypto,
-  type KeyPair,
+  joinWords,
   type KillableFiles,
   killableFiles,
   makeKeyPair,
   nodeFiles,
+  rotationWords,
   type Transport,
 } from "@quorate/replica";
 import {
@@ -29,7 +24,7 @@ import {
   openReplica,
   type ReplicaOptions,
 } from "@quorate/replica/open";
-import type { RunningReplica } from "@quorate/server";
+import { CallError, call, type RunningReplica, type Word } from "@quorate/server";
 import { newGenesis } from "./config/genesis-file.ts";
 import { type AdditionalModules, allModules, EXTENSIONS } from "./services.ts";
 
@@ -49,16 +44,18 @@ export interface LocalClusterOptions
   /** Opens the servers of each replica. */
   readonly openServers?: (replica: RunningReplica) => ReturnType<NonNullable<ReplicaOptions["openServers"]>>;
   /** Wraps the transport of each replica, for example to record messages. */
-  readonly wrapTransport?: (transport: Transport, member: AuthorIndex) => Transport;
+  readonly wrapTransport?: (transport: Transport, index: number) => Transport;
 }
 
 export interface LocalCluster {
   readonly genesis: Genesis;
-  /** By member; undefined while a replica is stopped. */
+  /** In the order of their creation; undefined while a replica is stopped, and after it has retired. */
   readonly replicas: readonly (RunningReplica | undefined)[];
   readonly links: MemoryHub;
   /** Throws if the replica is not running. */
   replica(index: number): RunningReplica;
+  /** `r1` for index 0, and so on. */
+  nameOf(index: number): string;
   directoryOf(index: number): string;
   /** Stops a replica in order. */
   stop(index: number): Promise<void>;
@@ -69,9 +66,22 @@ export interface LocalCluster {
   kill(index: number): Promise<void>;
   /** Starts a stopped or killed replica with its data. */
   start(index: number, options?: StartOptions): Promise<RunningReplica>;
+  /** Starts a new replica. Resolves with its index when it is a member and serves. */
+  add(options?: ChangeOptions & { readonly stake?: number }): Promise<number>;
+  /** As `add`, and the member `index` leaves in the same step. It may be stopped. */
+  replace(index: number, options?: ChangeOptions): Promise<number>;
+  /** Resolves when the member is removed, and its replica has retired if it was running. */
+  remove(index: number, options?: ChangeOptions): Promise<void>;
+  /** Gives a member a new key. Resolves when its replica uses the key; at once after the command if it is stopped. */
+  rotateKey(index: number): Promise<void>;
   /** Resolves when all running replicas serve. */
   ready(): Promise<void>;
   close(): Promise<void>;
+}
+
+export interface ChangeOptions {
+  /** Allows a change after which the cluster tolerates fewer faults. */
+  readonly force?: boolean;
 }
 
 export type StartOptions = Pick<ReplicaOptions, "rebuild" | "bootId" | "durability" | "skip">;
@@ -84,11 +94,17 @@ export async function createLocalCluster(options: LocalClusterOptions = {}): Pro
   }
   const crash = options.crash ?? defaultCrash(count, byzantine);
   const keys = Array.from({ length: count }, makeKeyPair);
-  const members = keys.map(({ publicKey }, index) => ({ name: `r${index + 1}`, stake: 1, publicKey }));
+  const members = keys.map(({ publicKey }, index) => ({ name: nameOf(index), stake: 1, publicKey }));
   const genesis = newGenesis({ members, fault: { crash, byzantine }, limits: options.limits });
   const isTemporary = options.directory === undefined;
   const directory = options.directory ?? (await mkdtemp(join(tmpdir(), "quorate-")));
-  const cluster = new InProcessCluster({ genesis, keys, directory, isTemporary, options });
+  const cluster = new InProcessCluster({
+    genesis,
+    keys: keys.map(({ privateKey }) => ({ present: privateKey })),
+    directory,
+    isTemporary,
+    options,
+  });
   try {
     await cluster.create();
     await Promise.all(members.map((_, index) => cluster.start(index)));
@@ -100,9 +116,13 @@ export async function createLocalCluster(options: LocalClusterOptions = {}): Pro
   }
 }
 
+const nameOf = (index: number): string => `r${index + 1}`;
+
+const forced = (force: boolean): readonly string[] => (force ? ["FORCE"] : []);
+
 interface Parts {
   readonly genesis: Genesis;
-  readonly keys: readonly KeyPair[];
+  readonly keys: { present: KeyObject; next?: KeyObject }[];
   readonly directory: string;
   readonly isTemporary: boolean;
   readonly options: LocalClusterOptions;
@@ -118,6 +138,7 @@ class InProcessCluster implements LocalCluster {
   readonly links: MemoryHub;
   readonly replicas: (RunningReplica | undefined)[];
   readonly #parts: Parts;
+  readonly #genesisHash: Uint8Array;
   readonly #running: (Running | undefined)[] = [];
   readonly #ending: Promise<void>[] = [];
   #closing: Promise<void> | undefined;
@@ -125,20 +146,20 @@ class InProcessCluster implements LocalCluster {
   constructor(parts: Parts) {
     this.#parts = parts;
     this.genesis = parts.genesis;
+    this.#genesisHash = genesisHash(parts.genesis, createNodeCrypto({ publicKeys: [] }));
     this.links = createMemoryHub();
     this.replicas = parts.keys.map(() => undefined);
   }
 
   async create(): Promise<void> {
     const { genesis, options } = this.#parts;
-    const hash = genesisHash(genesis, createNodeCrypto({ publicKeys: [] }));
     for (const index of this.#parts.keys.keys()) {
       const directory = this.directoryOf(index);
       await mkdir(directory, { recursive: true });
       const { files } = options;
       await createDataDirectory({
         directory,
-        genesisHash: hash,
+        genesisHash: this.#genesisHash,
         clusterId: genesis.clusterId,
         ...(files === undefined ? {} : { files }),
       });
@@ -151,8 +172,12 @@ class InProcessCluster implements LocalCluster {
     return replica;
   }
 
+  nameOf(index: number): string {
+    return nameOf(index);
+  }
+
   directoryOf(index: number): string {
-    return join(this.#parts.directory, this.genesis.members[index]!.name);
+    return join(this.#parts.directory, nameOf(index));
   }
 
   stop(index: number): Promise<void> {
@@ -180,20 +205,86 @@ class InProcessCluster implements LocalCluster {
       modules: allModules(options),
       extensions: EXTENSIONS,
       genesis,
-      member: genesis.members[index]!.name,
-      privateKey: key.privateKey,
+      member: nameOf(index),
+      privateKey: key.present,
+      nextKey: {
+        read: () => key.next,
+        adopt: (adopted) => {
+          key.present = adopted;
+        },
+      },
       directory: this.directoryOf(index),
       createTransport: () => wrapTransport(this.links.transport(index), index),
       files,
     });
     this.replicas[index] = replica;
     this.#running[index] = { replica, files };
+    void replica.stopped.then(() => {
+      if (replica.role === "retired" && this.replicas[index] === replica) void this.stop(index);
+    });
     return replica;
   }
 
-  async ready(): Promise<void> {
-    while (!this.replicas.every((replica) => replica?.ready().ready !== false))
+  add({ force = false, stake = 1 }: Parameters<LocalCluster["add"]>[0] = {}): Promise<number> {
+    return this.#join(["STAKE", stake, ...forced(force)]);
+  }
+
+  async replace(index: number, { force = false }: ChangeOptions = {}): Promise<number> {
+    const added = await this.#join(["REPLACE", nameOf(index), ...forced(force)]);
+    await this.#until(() => this.replicas[index] === undefined);
+    return added;
+  }
+
+  async remove(index: number, { force = false }: ChangeOptions = {}): Promise<void> {
+    await this.#change("MEMBER.REMOVE", nameOf(index), ...forced(force));
+    await this.#until(() => this.replicas[index] === undefined);
+  }
+
+  async rotateKey(index: number): Promise<void> {
+    const key = this.#parts.keys[index];
+    if (key === undefined) throw new ConfigurationError(`replica ${index} does not exist`, []);
+    if (key.next !== undefined && key.next !== key.present)
+      throw new ConfigurationError(`replica ${index} has not finished its last rotation`, ["start it first"]);
+    const { privateKey } = makeKeyPair();
+    const words = rotationWords({ genesisHash: this.#genesisHash, name: nameOf(index), privateKey });
+    key.next = privateKey;
+    await this.#change("MEMBER.SET", ...words).catch((error: unknown) => {
+      if (error instanceof CallError && error.outcome === "rejected") key.next = key.present;
+      throw error;
+    });
+    await this.#until(() => key.present === privateKey || this.replicas[index] === undefined);
+  }
+
+  async #join(options: readonly Word[]): Promise<number> {
+    const [token, { privateKey }] = [makeKeyPair(), makeKeyPair()];
+    const index = this.#parts.keys.push({ present: privateKey }) - 1;
+    const name = nameOf(index);
+    this.replicas[index] = undefined;
+    await this.#change("MEMBER.INVITE", name, toHex(token.publicKey), ...options);
+    // Links in memory need no address, but the command does.
+    const joiner = { genesisHash: this.#genesisHash, name, privateKey, address: `${name}.invalid:1` };
+    await this.#change("MEMBER.JOIN", ...joinWords({ ...joiner, token: token.privateKey }));
+    await this.start(index);
+    await this.#until(() => this.replicas[index]?.ready().ready === true);
+    return index;
+  }
+
+  /** Runs the command on the first replica that serves. */
+  async #change(name: string, ...words: readonly Word[]): Promise<void> {
+    const serving = () => this.replicas.find((replica) => replica?.ready().ready === true);
+    await this.#until(() => serving() !== undefined);
+    await call(serving()!, name, ...words);
+  }
+
+  async #until(holds: () => boolean): Promise<void> {
+    while (!holds()) {
+      if (this.#closing !== undefined) throw new Error("the cluster was closed");
       await new Promise((resolve) => setTimeout(resolve, 5));
+    }
+  }
+
+  ready(): Promise<void> {
+    return this.#until(() => this.replicas.every((replica) => replica?.ready().ready !== false));
   }
 
   close(): Promise<void> {

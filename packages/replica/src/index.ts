@@ -16,6 +16,9 @@ export { type KillableFiles, killableFiles } from "./disk/log/killable-files.ts"
 export { nodeFiles } from "./disk/log/node-files.ts";
 export { StorageError, type StorageErrorCode } from "./disk/log/storage-error.ts";
 export { bestState, openStopped, type StoppedState, verifyStates } from "./disk/state/stopped-states.ts";
+export type { NextKey } from "./members/key-ring.ts";
+export { nextKeyFile, nextKeyPath } from "./members/next-key-file.ts";
+export { joinWords, type NewKey, rotationWords } from "./members/signed-words.ts";
 export { DivergenceError } from "./ports/divergence.ts";
 export { isUndecided } from "./report/explain-replica.ts";
 export { printDuration } from "./report/print-duration.ts";

@@ -1,20 +1,23 @@
 // What one run of a replica needs.
 
-import type { CommitIndex, Committee, Crypto, Genesis } from "@quorate/core";
-import type { Module } from "@quorate/machine";
+import type { CommitIndex, Genesis } from "@quorate/core";
+import type { Cluster, Module } from "@quorate/machine";
 import type { Log, SpacePressure } from "@quorate/server";
 import type { Clock } from "./clock.ts";
 import type { Durability } from "./disk/log/data-directory.ts";
 import type { Files } from "./disk/log/files.ts";
+import type { KeyRing } from "./members/key-ring.ts";
+import type { Place } from "./members/place.ts";
 import type { ReplicaObserver } from "./telemetry/observer.ts";
 import type { Transport } from "./transport/transport.ts";
 
 export interface InstanceOptions {
   readonly genesis: Genesis;
   readonly genesisHash: Uint8Array;
-  readonly committee: Committee;
-  readonly self: number;
-  readonly crypto: Crypto;
+  readonly cluster: Cluster;
+  /** The configured name of this replica. */
+  readonly name: string;
+  readonly keys: KeyRing;
   readonly directory: string;
   readonly initialState: string | undefined;
   readonly durability: Durability;
@@ -33,6 +36,10 @@ export interface InstanceOptions {
   readonly observer: ReplicaObserver;
   readonly onPressure: (pressure: SpacePressure) => void;
   readonly onCommit: (index: CommitIndex) => void;
+  /** Called at the start, and whenever the place may have changed. */
+  readonly onPlace: (place: Place) => void;
+  /** Answers the inquiries of joiners. */
+  readonly admit: (inquiry: unknown) => Promise<unknown>;
   readonly onFailure: (failure: Error) => void;
   readonly files: Files | undefined;
   readonly bootId: string | undefined;

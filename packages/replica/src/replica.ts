@@ -7,23 +7,23 @@ import type { KeyObject } from "node:crypto";
 import { getHeapStatistics } from "node:v8";
 import type { ExplainReport, GraphRound, StatusReport } from "@quorate/client/api";
 import {
-  type AuthorIndex,
   type BlockRef,
   type CommitIndex,
-  type Committee,
   ConfigurationError,
-  createCommittee,
   DEFAULT_LIMITS,
-  firstEpoch,
+  type Epoch,
   type Genesis,
   genesisHash,
   type Limits,
+  type MemberNumber,
   type Millis,
+  toHex,
 } from "@quorate/core";
 import {
   type ByteString,
   type Census,
   ChangeReader,
+  type Cluster,
   type CommandTable,
   commandTable,
   configOf,
@@ -38,6 +38,7 @@ import {
   type Log,
   type OpenBackup,
   type Outcome,
+  type Role,
   type RunningReplica,
   SharedByConnections,
   SILENT,
@@ -48,12 +49,17 @@ import {
 import { openBackup } from "./backup/backup-file.ts";
 import { type Clock, SYSTEM_CLOCK } from "./clock.ts";
 import { createNodeCrypto } from "./crypto/index.ts";
+import { publicKeyOf } from "./crypto/keys.ts";
+import { verifySignature } from "./crypto/node-crypto.ts";
 import type { Durability } from "./disk/log/data-directory.ts";
 import type { Files } from "./disk/log/files.ts";
 import { StorageError } from "./disk/log/storage-error.ts";
 import { type Instance, openInstance } from "./instance.ts";
 import type { InstanceOptions } from "./instance-options.ts";
 import { isLarge, submitInParts } from "./large-commands.ts";
+import { admit, type Description } from "./members/admit.ts";
+import { KeyRing, type NextKey } from "./members/key-ring.ts";
+import { checkName, firstPlace, type Place } from "./members/place.ts";
 import { explainReport } from "./report/explain.ts";
 import { statusReport } from "./report/status.ts";
 import { type Durations, StatusHistory } from "./report/status-history.ts";
@@ -64,9 +70,14 @@ import type { Transport } from "./transport/transport.ts";
 
 export interface ReplicaOptions {
   readonly genesis: Genesis;
-  /** Name of the member in the genesis. */
+  /** Name of the member. */
   readonly member: string;
+  /** A replica whose key no epoch names is a learner. */
   readonly privateKey: KeyObject;
+  /** Needed to rotate the key. */
+  readonly nextKey?: NextKey | undefined;
+  /** Without it, new replicas cannot ask this one for the genesis. */
+  readonly description?: Description;
   /** Created by `newDataDirectory` or `quorate init`. A replica with an empty directory recovers from the others. */
   readonly directory: string;
   readonly durability?: Durability;
@@ -133,7 +144,6 @@ function checkHeap({ valueBytesMax }: Limits): void {
 
 class OpenReplica implements OpenedReplica {
   readonly name: string;
-  readonly index: AuthorIndex;
   readonly genesis: Genesis;
   readonly machineConfig: MachineConfig;
   readonly commands: CommandTable;
@@ -142,13 +152,19 @@ class OpenReplica implements OpenedReplica {
   readonly connections: SharedByConnections;
   readonly stopped: Promise<{ readonly failure: Error | undefined }>;
   readonly #options: ReplicaOptions;
-  readonly #committee: Committee;
+  readonly #genesisHash: Uint8Array;
+  readonly #cluster: Cluster;
+  readonly #keys: KeyRing;
   readonly #clock: Clock;
   readonly #log: Log;
   readonly #began: Millis;
   readonly #listeners = new Set<CommitListener>();
   readonly #scriptListeners = new Set<(words: readonly ByteString[]) => void>();
   readonly #messageListeners = new Set<(messages: readonly Message[]) => void>();
+  readonly #memberListeners = new Set<() => void>();
+  #place: Place;
+  /** The epoch and the role that the log has reported. */
+  #announced = "";
   #instance: Instance | undefined;
   /** Settles when the instance is open, or failed to open. Until then, it may use the directory. */
   #beginning: Promise<void> = Promise.resolve();
@@ -170,18 +186,17 @@ class OpenReplica implements OpenedReplica {
   #resolveStopped: (stopped: { readonly failure: Error | undefined }) => void = () => undefined;
 
   constructor(options: ReplicaOptions) {
-    const { genesis, member, clock = SYSTEM_CLOCK, log = SILENT, modules } = options;
+    const { genesis, member, clock = SYSTEM_CLOCK, log = SILENT, modules, nextKey, privateKey } = options;
     this.#options = options;
-    this.#committee = createCommittee(genesis);
     this.#clock = clock;
     this.#log = log;
     this.#began = clock.monotonic();
     this.name = member;
-    this.index = genesis.members.findIndex(({ name }) => name === member);
-    if (this.index === -1) {
-      const names = genesis.members.map(({ name }) => name).join(", ");
-      throw new ConfigurationError(`the genesis has no member ${member}`, [`name one of ${names}`]);
-    }
+    this.#genesisHash = genesisHash(genesis, createNodeCrypto({ publicKeys: [] }));
+    this.#place = firstPlace(genesis, publicKeyOf(privateKey));
+    checkName(member, this.#place);
+    this.#cluster = { id: toHex(this.#genesisHash), first: this.#place.epoch, verify: verifySignature };
+    this.#keys = new KeyRing({ genesisHash: this.#genesisHash, privateKey, nextKey, log });
     checkHeap(genesis.limits);
     this.genesis = genesis;
     this.machineConfig = configOf(genesis.limits);
@@ -203,6 +218,7 @@ class OpenReplica implements OpenedReplica {
       this.#clock,
       (durations) => this.#advise(durations),
     );
+    this.#announceSoon();
   }
 
   /** The servers are open while a large state is read, so that health checks are answered. */
@@ -216,6 +232,44 @@ class OpenReplica implements OpenedReplica {
     return this.#isStarted;
   }
 
+  get epoch(): Epoch {
+    return this.#place.epoch;
+  }
+
+  get number(): MemberNumber | undefined {
+    return this.#place.self?.number;
+  }
+
+  get role(): Role {
+    return this.#place.role;
+  }
+
+  onMembers(listener: () => void): () => void {
+    this.#memberListeners.add(listener);
+    return () => this.#memberListeners.delete(listener);
+  }
+
+  /** Not during the turn of the engine: pending commands get their answers first, and listeners may submit commands. */
+  #announceSoon(): void {
+    setImmediate(() => {
+      if (this.#isStarted && this.#closing === undefined) this.#announce();
+    });
+  }
+
+  #announce(): void {
+    const { epoch, members } = this.epoch;
+    const { role } = this;
+    for (const listener of this.#memberListeners) listener();
+    if (this.#announced === `${epoch} ${role}`) return;
+    this.#announced = `${epoch} ${role}`;
+    if (epoch > 0 || role !== "member")
+      this.#log.info({ epoch, role, members: members.map(({ name }) => name) }, "members");
+    if (role === "leaving") for (const server of this.#servers) server.dismiss?.();
+    // `stopped` settles also if the files cannot be closed.
+    if (role === "retired")
+      this.close().catch((cause: unknown) => this.#log.warn({ cause }, "cannot close the replica"));
+  }
+
   submit(submission: Submission, answer: (outcome: Outcome) => void): void {
     const consensus = this.#instance?.consensus;
     const { payloadBytesMax } = this.genesis.limits;
@@ -226,13 +280,18 @@ class OpenReplica implements OpenedReplica {
         answer,
       );
     else if (consensus !== undefined && this.#state === "running") consensus.submit(submission, answer);
-    else answer({ kind: "refused", reason: this.#state === "running" ? "recovering" : "stopping" });
+    else answer(this.#refusal);
   }
 
   read(words: Words, answer: (outcome: Outcome) => void, user = ""): void {
     const consensus = this.#instance?.consensus;
     if (consensus !== undefined && this.#state === "running") consensus.read(words, answer, user);
-    else answer({ kind: "refused", reason: this.#state === "running" ? "recovering" : "stopping" });
+    else answer(this.#refusal);
+  }
+
+  get #refusal(): Outcome {
+    if (this.role === "leaving" || this.role === "retired") return { kind: "refused", reason: "removed" };
+    return { kind: "refused", reason: this.#state === "running" ? "recovering" : "stopping" };
   }
 
   readStale(words: Words, user = ""): Outcome {
@@ -278,8 +337,8 @@ class OpenReplica implements OpenedReplica {
     instance.consensus.read([Buffer.from("USER.REVISION")], answer, "");
   }
 
-  witnesses(block: BlockRef): number {
-    return this.#instance?.consensus.witnesses(block) ?? 0;
+  witnesses(block: BlockRef, index: CommitIndex): number {
+    return this.#instance?.consensus.witnesses(block, index) ?? 0;
   }
 
   onCommit(listener: CommitListener): () => void {
@@ -326,9 +385,9 @@ class OpenReplica implements OpenedReplica {
   status(): StatusReport {
     return statusReport({
       instance: this.#instance,
-      committee: this.#committee,
+      place: this.#place,
       genesis: this.genesis,
-      self: this.index,
+      name: this.name,
       durability: this.#options.durability ?? "fsync",
       pressure: this.#pressure,
       uptimeMs: this.#clock.monotonic() - this.#began,
@@ -349,6 +408,7 @@ class OpenReplica implements OpenedReplica {
       status: this.status(),
       waiting: this.#instance?.consensus.waitingFor() ?? [],
       recovering: this.#instance?.consensus.status().recovering ?? [],
+      epochStart: this.epoch.start,
       isOpening: this.#instance === undefined,
       since: this.#statusHistory?.durations() ?? {},
       logTimeAheadMs: this.#instance?.consensus.aheadMs ?? 0,
@@ -421,11 +481,12 @@ class OpenReplica implements OpenedReplica {
     if (this.#closing !== undefined) return;
     const instance = await openInstance(this.#instanceOptions(distrust));
     instance.machine.observeScripts((words, author) => {
-      if (author === this.index || author === -1) for (const listener of this.#scriptListeners) listener(words);
+      if (author === this.number || author === -1) for (const listener of this.#scriptListeners) listener(words);
     });
     if (this.#closing !== undefined) return await this.#discard(instance);
     this.#instance = instance;
-    this.#hasLostLog = instance.consensus.status().recovering.includes(this.name);
+    const { start } = instance.data;
+    this.#hasLostLog = start.kind === "amnesia" || instance.consensus.status().recovering.includes(this.name);
     this.#readyIndex = undefined;
     this.#confirmState(instance);
   }
@@ -437,14 +498,12 @@ class OpenReplica implements OpenedReplica {
 
   #instanceOptions(distrust: string | undefined): InstanceOptions {
     const { bootId, createTransport, directory, durability = "fsync", files, genesis, observer } = this.#options;
-    const publicKeys = genesis.members.map(({ publicKey }) => publicKey);
-    const crypto = createNodeCrypto({ privateKey: this.#options.privateKey, publicKeys });
     return {
       genesis,
-      genesisHash: genesisHash(genesis, crypto),
-      committee: this.#committee,
-      self: this.index,
-      crypto,
+      genesisHash: this.#genesisHash,
+      cluster: this.#cluster,
+      name: this.name,
+      keys: this.#keys,
       directory,
       initialState: this.#options.initialState,
       durability,
@@ -453,21 +512,7 @@ class OpenReplica implements OpenedReplica {
       skip: new Set(this.#options.skip),
       onLocked: () => this.#openServers(),
       modules: this.#options.modules,
-      createTransport: (boot) => {
-        const transport = this.peers.share(createTransport(boot));
-        const { members } = firstEpoch(genesis);
-        const peers = members
-          .filter(({ number }) => number !== this.index)
-          .map((peer) => ({ ...peer, role: "member" as const, isDialed: true }));
-        transport.setPeers({
-          name: this.name,
-          number: this.index,
-          role: "member",
-          privateKey: this.#options.privateKey,
-          peers,
-        });
-        return transport;
-      },
+      createTransport: (boot) => this.peers.share(createTransport(boot)),
       clock: this.#clock,
       log: this.#log,
       observer: observer ?? NO_OBSERVER,
@@ -476,6 +521,17 @@ class OpenReplica implements OpenedReplica {
         this.#pressure = pressure;
       },
       onCommit: (index) => this.#committed(index),
+      onPlace: (place) => {
+        this.#place = place;
+        this.#announceSoon();
+      },
+      admit: (inquiry) => {
+        const roster = this.#instance?.machine.membership;
+        return admit(
+          { replica: this, cluster: this.#cluster, roster, description: this.#options.description },
+          inquiry,
+        );
+      },
       onFailure: (failure) => void this.#failed(failure),
       files,
       bootId,

@@ -22,7 +22,7 @@ export function statusReport({ members = [], count = 5, ...rest }: Changes = {})
       isIgnored: false,
       equivocations: 0,
     };
-    return { name: "abcdefghi"[index]!, index, ...plain, ...members[index] };
+    return { name: "abcdefghi"[index]!, index, number: index, ...plain, ...members[index] };
   });
   const stake = all.reduce((sum, one) => sum + one.stake, 0);
   const reachable = all.reduce((sum, one) => sum + (one.self || one.up ? one.stake : 0), 0);
@@ -32,7 +32,11 @@ export function statusReport({ members = [], count = 5, ...rest }: Changes = {})
   return {
     version: "0.1.0",
     cluster: { id: "00".repeat(16), fault: { crash, byzantine: 0 }, stake, quorum: needed },
-    replica: { name: "a", index: 0, uptimeSeconds: 600, incarnation: 1, durability: "fsync" },
+    replica: { name: "a", number: 0, uptimeSeconds: 600, incarnation: 1, durability: "fsync" },
+    epoch: 0,
+    role: "member",
+    learners: [],
+    leaving: [],
     mode: "normal",
     ready: reached,
     quorum: { reachable, needed, reached },

@@ -34,6 +34,7 @@ export {
   type PeerServer,
   type Peers,
   type RefusalReason,
+  type Role,
   type RunningReplica,
   type SpacePressure,
   type Submission,
@@ -45,7 +46,7 @@ export {
   clientIds,
   type Listen,
   listenAt,
-  memberOfClient,
+  mayHaveClient,
   ServerError,
 } from "./server.ts";
 export type { ServerDefinition, ServerHost, Service } from "./service.ts";

@@ -2,7 +2,7 @@
 // exactly once, also if the replica stops.
 
 import type { ExplainReport, GraphRound, StatusReport } from "@quorate/client/api";
-import type { AuthorIndex, BlockRef, CommitIndex, Genesis, Millis } from "@quorate/core";
+import type { BlockRef, CommitIndex, Epoch, Genesis, MemberNumber, Millis } from "@quorate/core";
 import type { ByteString, Census, ChangeReader, CommandTable, MachineConfig, Message, Reply } from "@quorate/machine";
 import type { SharedByConnections } from "./connection/shared.ts";
 
@@ -26,6 +26,7 @@ export type RefusalReason =
   | "too-large"
   | "overloaded"
   | "stopping"
+  | "removed"
   | "bad-command";
 
 export type Outcome =
@@ -50,25 +51,25 @@ export type CommitListener = (index: CommitIndex, commandCount: number) => void;
 /** A larger request or answer arrives as undefined. */
 export const PEER_BYTES_MAX: number = 256 * 1024;
 
-/** Requests to the servers of the other replicas. Requests and answers are JSON values, which the receiver must validate. */
+/** Requests to the servers of the other members. Requests and answers are JSON values, which the receiver must validate. */
 export interface Peers {
   /** The members whose link is up. */
-  readonly linked: readonly AuthorIndex[];
+  readonly linked: readonly MemberNumber[];
   /** Sets the server that answers the requests for a service. Returns a function that removes it. */
   serve(service: string, server: PeerServer): () => void;
   /** Resolves with undefined if the member has no link or no server. Without `waitsIfSlow`, also if it is silent for a second. */
   request(
     service: string,
-    member: AuthorIndex,
+    member: MemberNumber,
     body: unknown,
     options?: { readonly waitsIfSlow?: boolean },
   ): Promise<unknown>;
 }
 
 export interface PeerServer {
-  up(member: AuthorIndex): void;
-  down(member: AuthorIndex): void;
-  answer(member: AuthorIndex, request: unknown): unknown;
+  up(member: MemberNumber): void;
+  down(member: MemberNumber): void;
+  answer(member: MemberNumber, request: unknown): unknown;
 }
 
 /**
@@ -85,10 +86,17 @@ export interface OpenBackup {
   close(): void;
 }
 
+export type Role = StatusReport["role"];
+
 export interface RunningReplica {
   readonly name: string;
-  readonly index: AuthorIndex;
+  /** Its members and fault bounds are those of epoch 0. */
   readonly genesis: Genesis;
+  /** The newest epoch that the replica knows. */
+  readonly epoch: Epoch;
+  /** Identifies this replica in all epochs. Undefined until a new replica has learned it. */
+  readonly number: MemberNumber | undefined;
+  readonly role: Role;
   readonly machineConfig: MachineConfig;
   /** Built-in commands and those of modules, by lower-case name. */
   readonly commands: CommandTable;
@@ -114,8 +122,10 @@ export interface RunningReplica {
   readonly appliedIndex: CommitIndex;
   /** Number of changes of users in the state; undefined while the users are not known. */
   readonly usersRevision: number | undefined;
-  /** Number of other members whose newest block has this block in its history. */
-  witnesses(block: BlockRef): number;
+  /** Number of other members whose newest block has this own block in its history. The commit `index` has ordered the block. */
+  witnesses(block: BlockRef, index: CommitIndex): number;
+  /** Called soon after the epoch, the role or the learners may have changed. Returns a function that removes the listener. */
+  onMembers(listener: () => void): () => void;
   /** Called after each applied commit. Listeners must be fast. Returns a function that removes the listener. */
   onCommit(listener: CommitListener): () => void;
   /** Called with the messages of PUBLISH of each applied commit. Returns a function that removes the listener. */
@@ -141,7 +151,7 @@ export interface RunningReplica {
   /** Whether the replica serves linearizable operations, and if not, why. All interfaces report this value. */
   ready(): { readonly ready: boolean; readonly why: string };
 
-  /** Resolves when the replica has stopped. `failure` is set if it stopped because of an error. */
+  /** Resolves when the replica has stopped. `failure` is set if it stopped because of an error. A retired replica stops by itself. */
   readonly stopped: Promise<{ readonly failure: Error | undefined }>;
   /** Refuses new commands, answers pending ones, and closes everything. May be called twice. */
   close(): Promise<void>;

@@ -1,7 +1,7 @@
 // A server accepts clients for a replica, in one protocol.
 import type { Server } from "node:net";
 import type { ClientsReport } from "@quorate/client/api";
-import type { AuthorIndex } from "@quorate/core";
+import type { MemberNumber } from "@quorate/core";
 import { printAddress } from "./address.ts";
 import type { ServerTls } from "./certificates.ts";
 import type { RunningReplica } from "./running-replica.ts";
@@ -17,6 +17,8 @@ export interface ClientServer {
   readonly clients?: ClientControls;
   /** Uses this certificate for new connections. Throws if it is invalid, or if the server has no TLS. */
   renewCertificate(tls: ServerTls): void;
+  /** Gives running commands a moment to finish, then closes the present connections. Called when the replica is removed. */
+  dismiss?(): void;
   /** Accepts no new clients, gives running commands a moment to finish, then closes. May be called twice. */
   close(): Promise<void>;
 }
@@ -28,14 +30,19 @@ export interface ClientControls {
   disconnect(id: number): boolean;
 }
 
-/** Returns a function that numbers the clients of one replica. The remainder of an id names the member, so ids differ between members. */
-export function clientIds({ genesis, index }: RunningReplica): () => number {
+/** The remainder of a client's id names its member. Remainder 0 is that of replicas that do not know their number yet. */
+const ID_MODULUS = 10_000;
+const remainderOf = (member: MemberNumber | undefined): number =>
+  member === undefined ? ID_MODULUS : (member % (ID_MODULUS - 1)) + 1;
+
+/** Returns a function that numbers the clients of one replica, so that ids increase and differ between members. */
+export function clientIds(replica: RunningReplica): () => number {
   let count = 0;
-  return () => count++ * genesis.members.length + index + 1;
+  return () => count++ * ID_MODULUS + remainderOf(replica.number);
 }
 
-export function memberOfClient({ genesis }: RunningReplica, id: number): AuthorIndex {
-  return (id - 1) % genesis.members.length;
+export function mayHaveClient(member: MemberNumber | undefined, id: number): boolean {
+  return [remainderOf(member), ID_MODULUS].includes(((id - 1) % ID_MODULUS) + 1);
 }
 
 export interface Listen {

@@ -41,7 +41,7 @@ export async function startCluster({ redis, http, ...options }: ClusterOptions =
   const cluster = await createLocalCluster({ ...options, openServers: open });
   atEnd(() => cluster.close());
   const port = (index: number, server: string): number => {
-    const found = ports.get(`${cluster.genesis.members[index]!.name} ${server}`);
+    const found = ports.get(`${cluster.nameOf(index)} ${server}`);
     if (found === undefined) throw new Error(`start the cluster with { ${server}: {} }`);
     return found;
   };

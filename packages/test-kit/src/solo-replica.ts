@@ -10,9 +10,11 @@ import {
   type CommitIndex,
   checkCommand,
   DEFAULT_LIMITS,
+  type Epoch,
   encodeCommand,
   type FaultBounds,
   FORMAT_VERSION,
+  firstEpoch,
   type Genesis,
   type Millis,
   type Thresholds,
@@ -93,7 +95,9 @@ class Solo implements SoloReplica {
   readonly peers = new LinkedPeers();
   readonly changes = new ChangeReader(this);
   readonly name: string;
-  readonly index = 0;
+  readonly number = 0;
+  readonly role = "member";
+  readonly epoch: Epoch;
   readonly genesis: Genesis;
   readonly machine: Machine;
   readonly machineConfig: MachineConfig;
@@ -137,6 +141,7 @@ class Solo implements SoloReplica {
       fault,
       limits: DEFAULT_LIMITS,
     };
+    this.epoch = firstEpoch(this.genesis);
     this.#thresholds = thresholds(
       this.genesis.members.map(({ stake }) => stake),
       fault,
@@ -199,6 +204,10 @@ class Solo implements SoloReplica {
     return this.#witnesses;
   }
 
+  onMembers(): () => void {
+    return () => undefined;
+  }
+
   onCommit(listener: CommitListener): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
@@ -233,11 +242,15 @@ class Solo implements SoloReplica {
       cluster: { id: clusterId, fault, stake: total, quorum },
       replica: {
         name: this.name,
-        index: 0,
+        number: 0,
         uptimeSeconds: Math.floor((Date.now() - this.#started) / 1000),
         incarnation: 1,
         durability: "memory",
       },
+      epoch: 0,
+      role: this.role,
+      learners: [],
+      leaving: [],
       mode: this.#closed ? "halted" : "normal",
       ready: reached && !this.#closed,
       quorum: { reachable: reached ? total : 1, needed: quorum, reached },
@@ -252,6 +265,7 @@ class Solo implements SoloReplica {
       members: members.map((member, at) => ({
         name: member.name,
         index: at,
+        number: at,
         stake: member.stake,
         self: at === 0,
         up: at === 0 || reached,

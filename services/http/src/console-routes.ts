@@ -33,7 +33,7 @@ export async function getCluster(exchange: Exchange): Promise<void> {
       return { name, figures: null, problem: signal.aborted ? "it does not answer" : reasonOf(error) };
     }
   };
-  const replicas = await Promise.all(replica.genesis.members.map(({ name }) => ask(name)));
+  const replicas = await Promise.all(replica.epoch.members.map(({ name }) => ask(name)));
   exchange.sendJson(200, { replicas, conditions: exchange.server.faults?.conditions ?? null });
 }
 

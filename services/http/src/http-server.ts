@@ -178,19 +178,24 @@ class HttpServer implements ClientServer {
     return this.#closing;
   }
 
+  /** Returns the timer that ends the remaining connections. */
+  dismiss(): NodeJS.Timeout {
+    this.#context.feed.close("this replica is stopping; resume on another replica");
+    for (const socket of this.#sockets) socket.end();
+    return setTimeout(() => {
+      for (const socket of this.#sockets) socket.terminate();
+      this.#server.closeAllConnections();
+      for (const socket of this.#connections.sockets) socket.destroy();
+    }, this.#limits.closeGraceMs).unref();
+  }
+
   async #close(): Promise<void> {
     // Code that runs because of the steps below reads `#closing`, which is set when this function returns.
     await Promise.resolve();
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
     this.#server.closeIdleConnections();
     clearInterval(this.#pinging);
-    this.#context.feed.close("this replica is stopping; resume on another replica");
-    for (const socket of this.#sockets) socket.end();
-    const cut = setTimeout(() => {
-      for (const socket of this.#sockets) socket.terminate();
-      this.#server.closeAllConnections();
-      for (const socket of this.#connections.sockets) socket.destroy();
-    }, this.#limits.closeGraceMs);
+    const cut = this.dismiss();
     // Node does not close connections that become idle after their last response.
     const sweep = setInterval(() => this.#server.closeIdleConnections(), 20);
     await closed;

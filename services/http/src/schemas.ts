@@ -283,6 +283,7 @@ const MODES = ["normal", "recovering", "restoring", "suspicious", "halted"] as c
 const member = z.strictObject({
   name: z.string(),
   index: whole,
+  number: whole,
   stake: whole,
   self: z.boolean(),
   up: z.boolean(),
@@ -294,6 +295,8 @@ const member = z.strictObject({
   isIgnored: z.boolean(),
   equivocations: whole,
 });
+
+const peer = z.strictObject({ name: z.string(), number: whole, self: z.boolean(), up: z.boolean() });
 
 export const membersReport: z.ZodType<{ readonly members: readonly MemberReport[] }> = z.strictObject({
   members: z.array(member),
@@ -309,11 +312,13 @@ export const statusReport: z.ZodType<StatusReport> = z.strictObject({
   }),
   replica: z.strictObject({
     name: z.string(),
-    index: whole,
+    number: whole.nullable(),
     uptimeSeconds: z.number().min(0),
     incarnation: whole,
     durability: z.enum(["fsync", "os", "memory"]),
   }),
+  epoch: whole,
+  role: z.enum(["member", "learner", "leaving", "retired"]),
   mode: z.enum(MODES),
   ready: z.boolean(),
   quorum: z.strictObject({ reachable: whole, needed: whole, reached: z.boolean() }),
@@ -330,6 +335,8 @@ export const statusReport: z.ZodType<StatusReport> = z.strictObject({
   }),
   servers: z.array(z.strictObject({ name: z.string(), address: z.string(), connections: whole })),
   members: z.array(member),
+  learners: z.array(peer),
+  leaving: z.array(peer),
 });
 
 export const explainReport: z.ZodType<ExplainReport> = z.strictObject({

@@ -36,7 +36,7 @@ async function openCluster(): Promise<readonly number[]> {
     const access = createAccess(replica);
     accesses.push(access);
     const server = await startRedisServer(testHost(replica, { access }));
-    ports[replica.index] = Number(server.address.split(":")[1]);
+    ports[replica.number!] = Number(server.address.split(":")[1]);
     return [server];
   };
   const cluster = await createLocalCluster({ replicas: 3, durability: "memory", openServers });
@@ -59,6 +59,7 @@ const REASONS = Object.keys({
   recovering: true,
   diverged: true,
   stopping: true,
+  removed: true,
   overloaded: true,
   "too-large": true,
   "bad-command": true,

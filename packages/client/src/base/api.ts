@@ -154,7 +154,10 @@ export type SocketResponse =
 /** One member in the status of a replica, as that replica sees it. */
 export interface MemberReport {
   readonly name: string;
+  /** The position in this epoch, as in the block graph. */
   readonly index: number;
+  /** Identifies the member in all epochs. */
+  readonly number: number;
   readonly stake: number;
   /** The member is the reporting replica. */
   readonly self: boolean;
@@ -176,6 +179,9 @@ export interface MemberReport {
   readonly equivocations: number;
 }
 
+/** A replica that is not a member: a learner, or a member that was removed. */
+export type PeerReport = Pick<MemberReport, "name" | "number" | "self" | "up">;
+
 /** The response of `GET /v1/status`, and the output of `quorate status --json`. */
 export interface StatusReport {
   readonly version: string;
@@ -188,12 +194,17 @@ export interface StatusReport {
   };
   readonly replica: {
     readonly name: string;
-    readonly index: number;
+    /** Null until a new replica has learned it. */
+    readonly number: number | null;
     readonly uptimeSeconds: number;
     /** Number of data directories that this member has had. Above 1 after it lost its disk. */
     readonly incarnation: number;
     readonly durability: "fsync" | "os" | "memory";
   };
+  /** Number of changes of the members that the replica knows. */
+  readonly epoch: number;
+  /** `learner`: it catches up to become a member. `leaving`: it was removed. `retired`: it is not needed any more, and stops. */
+  readonly role: "member" | "learner" | "leaving" | "retired";
   /**
    * `recovering`: it lost its disk. `restoring`: it fetches a snapshot. `suspicious`: its state differs from that of other
    * members. `halted`: it stopped.
@@ -216,6 +227,9 @@ export interface StatusReport {
   };
   readonly servers: readonly { readonly name: string; readonly address: string; readonly connections: number }[];
   readonly members: readonly MemberReport[];
+  readonly learners: readonly PeerReport[];
+  /** The members that the last change removed, while they have a link. */
+  readonly leaving: readonly PeerReport[];
 }
 
 /**

@@ -30,7 +30,8 @@ Signals:
   SIGHUP            reload the configuration: log.level and the servers' certificates apply; in a terminal: stop
 
 Exit codes:
-  ${EXIT.ok} stopped by a signal; ${EXIT.configuration} configuration or version; ${EXIT.corruption} corruption, or the state differs from a majority's;
+  ${EXIT.ok} stopped by a signal, or removed from the cluster; ${EXIT.configuration} configuration or version;
+  ${EXIT.corruption} corruption, or the state differs from a majority's;
   ${EXIT.dataDirectoryInUse} another process uses the data directory; ${EXIT.failed} any other failure
 
 --json with --show-config prints one object:

@@ -6,9 +6,7 @@ import { KeyError, publicKeyOf, readPrivateKey } from "@quorate/replica";
 import { certificateProblem, type ServerTls } from "@quorate/server";
 import { readGenesis } from "./genesis-file.ts";
 import type { LoadedConfig, TlsFiles } from "./load-config.ts";
-import { nearest } from "./nearest.ts";
 import { type ConfigProblem, ConfigProblems } from "./problem.ts";
-import { variableOf } from "./settings.ts";
 
 export interface ReplicaFiles {
   readonly genesis: Genesis;
@@ -49,7 +47,7 @@ export async function readReplicaFiles({ config, settings }: LoadedConfig): Prom
     problem("key", error.message);
     return undefined;
   });
-  if (genesis !== undefined) checkMember(genesis, privateKey);
+  if (genesis !== undefined && privateKey !== undefined) checkMember(genesis, privateKey);
   const tls = new Map<string, ServerTls>();
   for (const [name, server] of config.servers) {
     const pair = server.tls && (await readPair(name, server.tls));
@@ -58,30 +56,13 @@ export async function readReplicaFiles({ config, settings }: LoadedConfig): Prom
   if (problems.length > 0 || genesis === undefined || privateKey === undefined) throw new ConfigProblems(problems);
   return { genesis, privateKey, tls };
 
-  function checkMember({ members }: Genesis, key: KeyObject | undefined): void {
-    const names = members.map(({ name }) => name);
-    const self = members.find(({ name }) => name === config.member);
-    if (self === undefined) {
-      const near = nearest(config.member, names);
-      const todo = near === undefined ? `use one of ${names.join(", ")}` : `did you mean ${near}?`;
-      problem("member", `the genesis has no member ${config.member}; ${todo}`);
-    } else if (key !== undefined && !equalBytes(publicKeyOf(key), self.publicKey)) {
-      const owner = members.find(({ publicKey }) => equalBytes(publicKey, publicKeyOf(key)));
-      const whose = owner === undefined ? "no member of this genesis" : owner.name;
-      problem("key", `${config.key} is the key of ${whose}, not of ${config.member}; ${remedy("key")}`);
-    }
-    const { addresses } = config.peers;
-    for (const name of names) {
-      if (name === config.member || addresses.has(name)) continue;
-      const ways = `add ${name}: host:port to the file, or ${name}=host:port to ${variableOf("peers.addresses")}`;
-      problem(`peers.addresses.${name}`, `missing; ${ways}`);
-    }
-    for (const name of addresses.keys()) {
-      if (names.includes(name)) continue;
-      const near = nearest(name, names);
-      const todo = near === undefined ? `use one of ${names.join(", ")}` : `did you mean ${near}?`;
-      problem(`peers.addresses.${name}`, `the genesis has no member ${name}; ${todo}`);
-    }
+  /** Members, names and keys change, so only a key of the genesis tells whose replica this is. */
+  function checkMember({ members }: Genesis, key: KeyObject): void {
+    const owner = members.find(({ publicKey }) => equalBytes(publicKey, publicKeyOf(key)));
+    if (owner === undefined || owner.name === config.member) return;
+    if (members.some(({ name }) => name === config.member))
+      problem("key", `${config.key} is the key of ${owner.name}, not of ${config.member}; ${remedy("key")}`);
+    else problem("member", `the genesis has no member ${config.member}; did you mean ${owner.name}?`);
   }
 }
 

@@ -3,6 +3,7 @@
 //
 // A private key that other users of the machine can read is refused. Errors never contain a private key.
 import { createPrivateKey, createPublicKey, generateKeyPairSync, type KeyObject } from "node:crypto";
+import { closeSync, fstatSync, openSync, readFileSync } from "node:fs";
 import { open } from "node:fs/promises";
 
 export type KeyErrorCode =
@@ -81,11 +82,13 @@ export async function writePrivateKey(path: string, privateKey: KeyObject): Prom
 }
 
 export async function readPrivateKey(path: string): Promise<KeyObject> {
-  const file = await open(path, "r").catch((cause: unknown) => {
-    throw new KeyError("key-missing", `cannot open the private key ${path}; create keys with \`quorate init\``, cause);
-  });
+  return readPrivateKeyNow(path);
+}
+
+export function readPrivateKeyNow(path: string): KeyObject {
+  const file = openKeyFile(path);
   try {
-    const { mode, size } = await file.stat();
+    const { mode, size } = fstatSync(file);
     // Windows has no such permissions.
     if (process.platform !== "win32" && (mode & 0o077) !== 0) {
       const permissions = (mode & 0o777).toString(8);
@@ -95,9 +98,17 @@ export async function readPrivateKey(path: string): Promise<KeyObject> {
       );
     }
     if (size > KEY_FILE_BYTES_MAX) throw notAKey(path);
-    return parsePrivateKey(path, await file.readFile("latin1"));
+    return parsePrivateKey(path, readFileSync(file, "latin1"));
   } finally {
-    await file.close();
+    closeSync(file);
+  }
+}
+
+function openKeyFile(path: string): number {
+  try {
+    return openSync(path, "r");
+  } catch (cause) {
+    throw new KeyError("key-missing", `cannot open the private key ${path}; create keys with \`quorate init\``, cause);
   }
 }
 

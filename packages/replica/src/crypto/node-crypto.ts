@@ -1,7 +1,8 @@
 // The cryptography of replicas: SHA-256 from node:crypto, Ed25519 and ChaCha20 from libsodium.
 //
 // Measured with Node 20.20, node:crypto takes twice as long as libsodium to sign and to verify, and three times as long for a key
-// stream of 2 KiB. Only Byzantine mode needs these functions, so libsodium is loaded at their first use.
+// stream of 2 KiB. Only Byzantine mode and changes of members need these functions,
+// so libsodium is loaded at their first use.
 import { hash as digest, type KeyObject } from "node:crypto";
 import { createRequire } from "node:module";
 import { allocateBytes, type Crypto, invariant, SIGNATURE_BYTES } from "@quorate/core";
@@ -41,12 +42,13 @@ export function createNodeCrypto({ privateKey, publicKeys }: NodeCryptoOptions):
       sodium().crypto_sign_detached(signature, bytes, secretKey);
       return signature;
     },
-    verify(author, bytes, signature) {
-      const key = publicKeys[author];
-      if (key?.length !== PUBLIC_KEY_BYTES || signature.length !== SIGNATURE_BYTES) return false;
-      return sodium().crypto_sign_verify_detached(signature, bytes, key);
-    },
+    verify: (author, bytes, signature) => verifySignature(publicKeys[author], bytes, signature),
   };
+}
+
+export function verifySignature(key: Uint8Array | undefined, bytes: Uint8Array, signature: Uint8Array): boolean {
+  if (key?.length !== PUBLIC_KEY_BYTES || signature.length !== SIGNATURE_BYTES) return false;
+  return sodium().crypto_sign_verify_detached(signature, bytes, key);
 }
 
 /** Fills `stream` with the ChaCha20 key stream of a key, with nonce 0. */
@@ -62,7 +64,7 @@ function secretKeyOf(privateKey: KeyObject): Uint8Array {
   return secretKey;
 }
 
-function sha256(bytes: Uint8Array): Uint8Array {
+export function sha256(bytes: Uint8Array): Uint8Array {
   const text = digest("sha256", bytes, "binary");
   const out = allocateBytes(HASH_BYTES);
   for (let index = 0; index < HASH_BYTES; index++) out[index] = text.charCodeAt(index);

@@ -20,7 +20,7 @@ export interface ClusterDescription {
   readonly addresses: ReadonlyMap<string, Address>;
 }
 
-/** `error` is the error text of the command, with its error word first. */
+/** `reply` is the number of the learner. `error` begins with the error word of the command. */
 export type JoinAnswer = { readonly reply: string } | { readonly error: string };
 
 const WITHIN_MS = 10_000;

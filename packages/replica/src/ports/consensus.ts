@@ -1,35 +1,40 @@
-// Drives the engine's runtime for one replica: gives it the commands and reads of clients, and reports its status.
+// Drives the engine's supervisor for one replica: gives it the commands and reads of clients, and reports its status.
 
 import type { ExplainReport, GraphRound } from "@quorate/client/api";
 import {
   type BlockRef,
   type CommitIndex,
+  type Committee,
   checkCommand,
   commandBytesMax,
+  createCommittee,
   encodeCommand,
   type MachineSnapshot,
+  type MemberNumber,
   type Millis,
   writeCommand,
 } from "@quorate/core";
 import {
   type Availability,
-  type Crypto,
-  createRuntime,
-  type EngineOptions,
+  createSupervisor,
   MARKS,
   MachineAdapter,
   type Mark,
   type MarkFacts,
-  type Runtime,
-  type Start,
+  type Supervisor,
+  type SupervisorOptions,
+  type SupervisorStart,
 } from "@quorate/engine";
 import { byteString, type Machine, type Reply } from "@quorate/machine";
 import type { Log, Outcome, RefusalReason, Submission, Words } from "@quorate/server";
 import type { BlockLog } from "../disk/log/block-log.ts";
+import type { EndFile } from "../disk/log/end-file.ts";
 import type { LmdbStore } from "../disk/state/index.ts";
 import type { InstanceOptions } from "../instance-options.ts";
+import { answerEnds, type EndHolder, endsMessage, exchangeEnds } from "../members/exchange-ends.ts";
+import { linkPeers } from "../members/place.ts";
 import { limitLines } from "../telemetry/limited-log.ts";
-import type { Transport } from "../transport/transport.ts";
+import type { Transport, TransportEvents } from "../transport/transport.ts";
 import { DivergenceError } from "./divergence.ts";
 import { DiskLog, MemoryLog } from "./log.ts";
 import { NodeLoop } from "./loop.ts";
@@ -38,14 +43,17 @@ import { Reads } from "./reads.ts";
 import { type ConsensusStatus, readinessOf, type Standing, statusOf, waitingOf } from "./status.ts";
 
 export interface ConsensusOptions
-  extends Pick<InstanceOptions, "clock" | "log" | "observer" | "onCommit" | "onFailure" | "skip"> {
+  extends Pick<
+    InstanceOptions,
+    "admit" | "clock" | "keys" | "log" | "name" | "observer" | "onCommit" | "onFailure" | "onPlace" | "skip"
+  > {
   readonly machine: Machine;
   readonly store: LmdbStore;
   /** Undefined with durability `memory`. */
   readonly blockLog: BlockLog | undefined;
   readonly transport: Transport;
-  readonly crypto: Crypto;
-  readonly engine: EngineOptions;
+  readonly ends: EndFile;
+  readonly engine: SupervisorOptions;
   /** Bytes that the state of another member may take from the disk. */
   readonly room: () => number;
   readonly marker: string;
@@ -57,11 +65,13 @@ const REFUSALS: Readonly<Record<Availability, RefusalReason>> = {
   "no-quorum": "no-quorum",
   recovering: "recovering",
   diverged: "diverged",
-  removed: "stopping",
+  removed: "removed",
   stopped: "stopping",
 };
 
 const CHECK_MS = 1000;
+/** For this time after a change of the members, a replica counts as ready while commands can wait for the new epoch. */
+const CHANGE_MS = 1000;
 /** Rounds that displays show. */
 const GRAPH_ROUNDS = 60;
 
@@ -73,7 +83,7 @@ interface ClientCommandOptions extends Pick<InstanceOptions, "clock" | "observer
 /** Orders the commands of clients, and answers their reads. Every `answer` is called once. */
 export class Consensus {
   readonly #options: ConsensusOptions;
-  readonly #runtime: Runtime<CommandTicket>;
+  readonly #supervisor: Supervisor<CommandTicket>;
   readonly #hooks: ReplicaHooks;
   readonly #machine: MachineAdapter<Reply>;
   readonly #loop: NodeLoop;
@@ -81,92 +91,163 @@ export class Consensus {
   readonly #pending: ClientCommandOptions;
   /** A Byzantine member can cause some marks without end. */
   readonly #marks: Log;
-  /** When each member last sent a frame, by the monotonic clock. */
-  readonly #heardAt: Millis[];
+  /** When each peer last sent a frame, or became a peer, by the monotonic clock. */
+  #heardAt = new Map<MemberNumber, Millis>();
+  readonly #linked = new Set<MemberNumber>();
+  /** That of the newest epoch, and when this replica learned of the epoch if it was serving. */
+  #committee: Committee;
+  #changedAt: Millis = Number.NEGATIVE_INFINITY;
+  /** The state lacks the last commit of the epoch before. */
+  #isLate = false;
   #begun: () => void = () => undefined;
   #checking: NodeJS.Timeout | undefined;
   #isStopped = false;
   #closing: Promise<void> | undefined;
 
   constructor(options: ConsensusOptions) {
-    const { blockLog, clock, crypto, engine, machine, observer, onCommit, transport } = options;
+    const { blockLog, clock, ends, engine, keys, machine, observer, onCommit, store, transport } = options;
     const synced = observer.synced.bind(observer);
     const failed = (cause: unknown): void => this.fail(cause);
     this.#options = options;
     this.#marks = limitLines(options.log);
-    this.#heardAt = engine.committee.members.map(() => clock.monotonic());
+    this.#committee = createCommittee(engine.first);
     this.#pending = { clock, observer, refusal: this.#refusal };
     this.#loop = new NodeLoop(clock, this.#turn);
     this.#hooks = machineHooks({
       ...options,
       applied: (index) => {
         this.#reads.applied();
+        if (this.#isLate && index >= this.#supervisor.epoch.start) this.#setPeers();
         onCommit(index);
       },
+      flush: () => void store.flush().then(() => this.flushed(store.flushedIndex), failed),
     });
     this.#machine = new MachineAdapter(machine, this.#hooks);
-    this.#runtime = createRuntime<CommandTicket>(engine, {
+    this.#supervisor = createSupervisor(engine, {
       loop: this.#loop,
       log: blockLog === undefined ? new MemoryLog() : new DiskLog({ blockLog, guard: this.#guard, failed, synced }),
       links: transport,
-      crypto,
+      keys,
+      keepEnd: (end) => ends.append(end),
+      changed: () => this.#placeChanged(),
       machine: this.#machine,
       mark: (mark, facts) => this.#logMark(mark, facts),
     });
-    this.#reads = new Reads({ machine, runtime: this.#runtime, failed, ...this.#pending });
+    this.#reads = new Reads({ machine, runtime: this.#supervisor, failed, ...this.#pending });
   }
 
   /** Resolves after the first turn, or when this stops. */
-  async start(start: Start<CommandTicket>): Promise<void> {
+  async start(start: SupervisorStart): Promise<void> {
     const begun = new Promise<void>((resolve) => {
       this.#begun = resolve;
     });
-    this.#guard(() => this.#runtime.start(start));
+    this.#setPeers();
+    this.#guard(() => this.#supervisor.start(start));
+    this.#loop.defer(this.#begun);
     this.#checking = setInterval(() => this.#check(), CHECK_MS).unref();
-    const { clock, transport } = this.#options;
-    await transport.open({
-      up: (peer, isLoopback) => {
-        if (isLoopback) this.#loop.loopbackPeers.add(peer);
-        this.#guard(() => this.#runtime.linkUp(peer));
-      },
-      down: (peer) => {
-        this.#loop.loopbackPeers.delete(peer);
-        this.#guard(() => this.#runtime.linkDown(peer));
-      },
-      frame: (from, bytes) => {
-        this.#heardAt[from] = clock.monotonic();
-        this.#guard(() => this.#runtime.receive(from, bytes));
-      },
-    });
+    await this.#options.transport.open(this.#linkEvents());
     await begun;
     this.#hooks.started();
   }
 
+  #linkEvents(): TransportEvents {
+    const { admit, clock, log } = this.#options;
+    const supervisor = this.#supervisor;
+    const ends: EndHolder = {
+      get epoch() {
+        return supervisor.epoch;
+      },
+      endsFrom: (epoch) => supervisor.endsFrom(epoch),
+      takeEnd: (end) => {
+        const before = supervisor.epoch;
+        this.#guard(() => supervisor.takeEnd(end));
+        return supervisor.epoch !== before;
+      },
+    };
+    return {
+      up: (peer, isLoopback) => {
+        if (isLoopback) this.#loop.loopbackPeers.add(peer);
+        this.#linked.add(peer);
+        this.#guard(() => supervisor.linkUp(peer));
+      },
+      down: (peer) => {
+        this.#loop.loopbackPeers.delete(peer);
+        this.#linked.delete(peer);
+        this.#guard(() => supervisor.linkDown(peer));
+      },
+      frame: (from, bytes, channel) => {
+        this.#heardAt.set(from, clock.monotonic());
+        this.#guard(() => supervisor.receive(from, bytes, channel));
+      },
+      stranger: (inquire) =>
+        void exchangeEnds(ends, inquire).catch((cause: unknown) =>
+          log.debug({ cause }, "cannot exchange certificates"),
+        ),
+      inquiry: async (request) => {
+        const message = endsMessage.safeParse(request).data;
+        return message === undefined ? await admit(request) : answerEnds(ends, message);
+      },
+    };
+  }
+
+  #placeChanged(): void {
+    const { clock, keys, onPlace } = this.#options;
+    const { epoch, peers, role, self } = this.#supervisor;
+    const now = clock.monotonic();
+    if (epoch.epoch !== this.#committee.epoch) {
+      this.#committee = createCommittee(epoch);
+      if (this.#linked.size > 0) this.#changedAt = now;
+    }
+    this.#heardAt = new Map(peers.map(({ number }) => [number, this.#heardAt.get(number) ?? now]));
+    // The key of a learner comes from the state, which may not be durable.
+    if (role !== "learner") keys.use(self!.publicKey);
+    onPlace({ epoch, peers, role, self });
+    this.#setPeers();
+  }
+
+  #setPeers(): void {
+    const { keys, machine, name, transport } = this.#options;
+    const { epoch, role, self } = this.#supervisor;
+    const peers = linkPeers(this.#supervisor, machine.index);
+    this.#isLate = machine.index < epoch.start;
+    transport.setPeers({ name, number: self?.number, role, privateKey: keys.current, peers });
+  }
+
   get #standing(): Standing {
     const { clock, engine } = this.#options;
+    const { epoch, role, self } = this.#supervisor;
     const now = clock.monotonic();
     return {
-      committee: engine.committee,
+      committee: this.#committee,
+      role,
       roundsBehindMax: engine.rules.gcDepth / 2,
-      status: this.#runtime.status(),
-      silentMs: this.#heardAt.map((at, member) => (member === engine.self ? 0 : now - at)),
+      status: this.#supervisor.status(),
+      silentMs: epoch.members.map(({ number }) =>
+        number === self?.number ? 0 : now - (this.#heardAt.get(number) ?? now),
+      ),
+      isChanging: now - this.#changedAt < CHANGE_MS,
       isStopped: this.#isStopped,
     };
   }
 
+  /** The peers whose link is up, in any epoch. */
+  get linked(): ReadonlySet<MemberNumber> {
+    return this.#linked;
+  }
+
   /** The log time that a commit would have now. */
   get time(): Millis {
-    return this.#runtime.time;
+    return this.#supervisor.time;
   }
 
   /** How far that time is ahead of the members' wall clocks after a jump; otherwise 0. */
   get aheadMs(): Millis {
-    return this.#runtime.aheadMs;
+    return this.#supervisor.aheadMs;
   }
 
   /** Whether commands or reads wait for an answer. */
   get isWaiting(): boolean {
-    return this.#reads.size > 0 || this.#runtime.status().waitingBytes > 0;
+    return this.#reads.size > 0 || this.#supervisor.status().waitingBytes > 0;
   }
 
   submit({ words, notAfter, user, session, clientSignature }: Submission, answer: (outcome: Outcome) => void): void {
@@ -177,12 +258,12 @@ export class Consensus {
       return;
     }
     const ticket = new ClientCommand(this.#pending, answer);
-    const { commands } = this.#runtime;
+    const { commands } = this.#supervisor;
     const bytesMax = commandBytesMax(command);
     if (bytesMax > commands.bytesMax) {
       const bytes = encodeCommand(command);
       if (bytes.length > commands.bytesMax) answer({ kind: "refused", reason: "too-large" });
-      else this.#runtime.submit(bytes, ticket);
+      else this.#supervisor.submit(bytes, ticket);
       return;
     }
     const at = commands.begin(bytesMax);
@@ -197,7 +278,8 @@ export class Consensus {
   readStale(words: Words, user: string): Outcome {
     // The state is closed by then, but servers that are closing still read.
     if (this.#isStopped) return { kind: "refused", reason: "stopping" };
-    if (this.#runtime.availability === "diverged") {
+    const { availability } = this.#supervisor;
+    if (availability === "diverged" || availability === "removed") {
       const command = this.#options.machine.commands.get(byteString(words[0]!).toLowerCase());
       if (command?.flags.includes("when-diverged") !== true) return this.#refusal();
     }
@@ -218,13 +300,13 @@ export class Consensus {
     return snapshot;
   }
 
-  witnesses({ author, round }: BlockRef): number {
-    return this.#runtime.witnesses(round, author);
+  witnesses({ round }: BlockRef, index: CommitIndex): number {
+    return this.#supervisor.witnesses(index, round);
   }
 
   /** The last rounds of the block graph. */
   graph(): readonly GraphRound[] {
-    return this.#runtime.graph(this.#runtime.status().round - GRAPH_ROUNDS);
+    return this.#supervisor.graph(this.#supervisor.status().round - GRAPH_ROUNDS);
   }
 
   status(): ConsensusStatus {
@@ -241,7 +323,7 @@ export class Consensus {
 
   /** The state of this commit is durable. */
   flushed(index: CommitIndex): void {
-    this.#guard(() => this.#runtime.stateDurable(index));
+    this.#guard(() => this.#supervisor.stateDurable(index));
   }
 
   /** Stops, and reports the failure of something that consensus relies on. */
@@ -263,22 +345,23 @@ export class Consensus {
     this.#isStopped = true;
     clearInterval(this.#checking);
     this.#loop.stop();
-    this.#runtime.stop();
+    this.#supervisor.stop();
     this.#reads.stop();
     this.#begun();
   }
 
   #logMark(mark: Mark, { member, ...facts }: MarkFacts): void {
-    const name = typeof member === "number" && this.#options.engine.committee.members[member]?.name;
+    const { peers, self } = this.#supervisor;
+    const name = member !== undefined && [self, ...peers].find((known) => known?.number === member)?.name;
     this.#marks[MARKS[mark].level]({ mark, ...(name && { member: name }), ...facts }, MARKS[mark].text);
   }
 
   /** Runs every second. */
   #check(): void {
-    const divergence = this.#runtime.availability === "diverged" ? this.#runtime.status().divergence : undefined;
+    const divergence = this.#supervisor.availability === "diverged" ? this.#supervisor.status().divergence : undefined;
     if (divergence?.isFinal !== true) return;
     this.#options.observer.diverged();
-    this.fail(new DivergenceError(divergence, this.#options.engine.committee));
+    this.fail(new DivergenceError(divergence, this.#supervisor.epoch));
   }
 
   readonly #guard = (run: () => void): void => {
@@ -294,12 +377,11 @@ export class Consensus {
     const { clock, observer } = this.#options;
     const startedAt = clock.monotonic();
     this.#guard(run);
-    this.#begun();
     observer.turned({ tookMs: clock.monotonic() - startedAt });
   };
 
   readonly #refusal = (): Outcome => {
-    const { availability } = this.#runtime;
+    const { availability } = this.#supervisor;
     const reason = availability === "stopped" && !this.#isStopped ? "recovering" : REFUSALS[availability];
     return { kind: "refused", reason };
   };

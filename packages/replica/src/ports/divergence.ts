@@ -5,7 +5,7 @@ import type { Divergence } from "@quorate/engine";
 export const CONTINUE_FROM_ONE =
   "stop all members, choose one, run quorate backup --config quorate.yaml chosen.backup there, and create a new cluster with quorate restore chosen.backup";
 
-export function describeDivergence({ differences }: Divergence, { members }: Committee): string {
+export function describeDivergence({ differences }: Divergence, { members }: Pick<Committee, "members">): string {
   const names = differences.map(({ member }) => members[member]!.name).join(", ");
   const commit = Math.min(...differences.map((difference) => difference.commit));
   return `the log or the state differs from that of ${names} at commit ${commit}`;
@@ -16,7 +16,7 @@ export class DivergenceError extends Error {
   override readonly name: string = "DivergenceError";
   readonly code: "corruption" = "corruption";
 
-  constructor(divergence: Divergence, committee: Committee) {
+  constructor(divergence: Divergence, committee: Pick<Committee, "members">) {
     super(
       `${describeDivergence(divergence, committee)}. If the other members still serve, start this replica with --rebuild. ` +
         `If no majority agrees, ${CONTINUE_FROM_ONE}`,

@@ -1,5 +1,5 @@
 // The event loop as the engine uses it: one turn for each pass.
-import type { AuthorIndex } from "@quorate/core";
+import type { MemberNumber } from "@quorate/core";
 import type { Loop } from "@quorate/engine";
 import type { Clock } from "../clock.ts";
 
@@ -14,7 +14,7 @@ export class NodeLoop implements Loop {
   readonly now: () => number;
   readonly wall: () => number;
   /** The members whose link is up and on loopback. */
-  readonly loopbackPeers: Set<AuthorIndex> = new Set();
+  readonly loopbackPeers: Set<MemberNumber> = new Set();
   readonly #guard: (run: () => void) => void;
   #run: () => void = () => undefined;
   #time = Number.POSITIVE_INFINITY;

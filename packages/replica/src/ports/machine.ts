@@ -24,6 +24,8 @@ export interface MachineOptions {
   readonly marker: string;
   /** Called after each commit, and after a restore. */
   readonly applied: (index: CommitIndex) => void;
+  /** Makes the state durable at once. */
+  readonly flush: () => void;
 }
 
 const SKIPPED: Reply = { kind: "error", text: "ERR an operator skipped this command, because it stopped replicas" };
@@ -38,7 +40,7 @@ export interface ReplicaHooks extends MachineHooks<Reply> {
 }
 
 export function machineHooks(options: MachineOptions): ReplicaHooks {
-  const { applied, clock, log, marker, observer, room, skip, store } = options;
+  const { applied, clock, flush, log, marker, observer, room, skip, store } = options;
   if (existsSync(marker)) {
     const commit = Number(readFileSync(marker, "utf8"));
     log.error({ commit }, "the last start ended while it applied this commit; if that repeats, skip the commit");
@@ -66,6 +68,7 @@ export function machineHooks(options: MachineOptions): ReplicaHooks {
       // The operator must not skip a commit because of a fault of this disk.
       if (!(error instanceof StorageError)) log.error({ commit }, "this commit cannot be applied");
     },
+    flush,
     divide: joined,
     checkRoom(bytes) {
       if (room() < bytes) throw new StorageError("disk-full", "no room for the state of another member");

@@ -1,14 +1,14 @@
 // Reads the log, and connects the ports of `@quorate/engine` with the log, the state and the links of the replica.
 import { randomInt } from "node:crypto";
 import { join } from "node:path";
-import { concatBytes } from "@quorate/core";
+import { ConfigurationError, decodeEnd } from "@quorate/core";
 import {
   DEFAULT_RULES,
   DEFAULT_TUNING,
   divergenceIn,
   firstCheckpoint,
   type LogRecord,
-  type Start,
+  type SupervisorStart,
 } from "@quorate/engine";
 import { type DataDirectory, DEFAULT_LOG_TUNING } from "../disk/log/data-directory.ts";
 import { nodeFiles } from "../disk/log/node-files.ts";
@@ -22,16 +22,19 @@ export async function prepareConsensus(
   options: InstanceOptions,
   data: DataDirectory,
   { machine, store }: OpenedState,
-): Promise<{ readonly consensusOptions: ConsensusOptions; readonly start: Start<never> }> {
-  const { committee, crypto, directory, files = nodeFiles, genesis, genesisHash } = options;
+): Promise<{ readonly consensusOptions: ConsensusOptions; readonly start: SupervisorStart }> {
+  const { cluster, directory, files = nodeFiles, genesis } = options;
+  const ends = data.ends.found;
+  const epoch = ends.length === 0 ? cluster.first : decodeEnd(ends.at(-1)!)!.next;
+  if (data.id === "" && ends.length === 0 && machine.membership.epoch === 0) checkFounder(options);
   const records: LogRecord[] = [];
   for await (const { bytes, round, sequence } of data.blockLog?.range() ?? [])
     records.push({ position: sequence, round, bytes });
   const divergence = divergenceIn(records);
   if (divergence?.isFinal === true)
     throw options.rebuild
-      ? new StateLost(describeDivergence(divergence, committee))
-      : new DivergenceError(divergence, committee);
+      ? new StateLost(describeDivergence(divergence, epoch))
+      : new DivergenceError(divergence, epoch);
   const first = records[0]?.position === 1 ? 0 : firstCheckpoint(records);
   const isNew = records.length === 0 && machine.index === 0;
   if (first > machine.index && !isNew)
@@ -44,15 +47,25 @@ export async function prepareConsensus(
     store,
     blockLog: data.blockLog,
     transport: options.createTransport(randomInt(1, 2 ** 31)),
-    crypto: { ...crypto, hash: (bytes) => crypto.hash(concatBytes([genesisHash, bytes])) },
+    ends: data.ends,
     engine: {
-      committee,
-      self: options.self,
+      cluster: cluster.id,
+      first: cluster.first,
+      directory: data.id,
       rules: { ...DEFAULT_RULES, checkpointCommits, gcDepth, payloadBytesMax, weakDepth },
       tuning: DEFAULT_TUNING,
     },
     // Servers refuse commands that add data below the same limit.
     room: () => files.freeBytes(directory) - DEFAULT_LOG_TUNING.softFreeBytes,
   };
-  return { consensusOptions, start: { records, lostDisk: data.start.kind === "amnesia" } };
+  return { consensusOptions, start: { records, ends } };
+}
+
+/** Without this check, a member of a new cluster with a wrong key would wait as a learner for ever. */
+function checkFounder({ directory, genesis, keys, name }: InstanceOptions): void {
+  if (genesis.members.some(({ publicKey }) => keys.owns(publicKey))) return;
+  throw new ConfigurationError(
+    `${directory} is the data directory of a member of the genesis, but the key of ${name} is of none`,
+    ["use the key.pem that quorate init wrote for this member", "start a new member with an empty data directory"],
+  );
 }

@@ -1,6 +1,6 @@
 // Linearizable reads of clients, until they are answered from the state.
 import type { Millis } from "@quorate/core";
-import type { Read, Runtime } from "@quorate/engine";
+import type { Read, Supervisor } from "@quorate/engine";
 import type { Machine } from "@quorate/machine";
 import type { Outcome, Words } from "@quorate/server";
 import type { Clock } from "../clock.ts";
@@ -9,7 +9,7 @@ import type { CommandTicket } from "./machine.ts";
 
 export interface ReadsOptions {
   readonly machine: Machine;
-  readonly runtime: Runtime<CommandTicket>;
+  readonly runtime: Supervisor<CommandTicket>;
   readonly clock: Clock;
   readonly observer: Pick<ReplicaObserver, "read">;
   /** Why the replica refuses reads now. */

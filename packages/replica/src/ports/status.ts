@@ -1,7 +1,7 @@
 // Describes where a replica stands, from the status of the engine's runtime.
 import type { ExplainReport, MemberReport, StatusReport } from "@quorate/client/api";
 import type { Committee, Millis } from "@quorate/core";
-import type { Availability, RuntimeStatus } from "@quorate/engine";
+import type { Availability, Role, RuntimeStatus } from "@quorate/engine";
 import { describeDivergence } from "./divergence.ts";
 
 export interface ConsensusStatus
@@ -9,16 +9,19 @@ export interface ConsensusStatus
   readonly reachableStake: number;
   /** Names of the members that recover from a lost disk. */
   readonly recovering: readonly string[];
-  readonly members: readonly Omit<MemberReport, "name" | "index" | "stake" | "self">[];
+  readonly members: readonly Omit<MemberReport, "name" | "index" | "number" | "stake" | "self">[];
 }
 
 export interface Standing {
   readonly committee: Committee;
+  readonly role: Role;
   /** With more rounds to fetch, a replica does not count as ready. */
   readonly roundsBehindMax: number;
   readonly status: RuntimeStatus;
   /** Time since the last frame of each member. */
   readonly silentMs: readonly Millis[];
+  /** The epoch has just begun, so some members may not run it yet. */
+  readonly isChanging: boolean;
   readonly isStopped: boolean;
 }
 
@@ -28,7 +31,7 @@ const MODES: Readonly<Record<Availability, ConsensusStatus["mode"]>> = {
   "no-quorum": "normal",
   recovering: "recovering",
   diverged: "suspicious",
-  removed: "halted",
+  removed: "normal",
   stopped: "halted",
 };
 
@@ -63,17 +66,20 @@ function modeOf({ availability, isRestoring }: RuntimeStatus, isStopped: boolean
 }
 
 /** Whether linearizable operations can be served, and if not, why. */
-export function readinessOf({ committee, isStopped, roundsBehindMax, status }: Standing): {
+export function readinessOf({ committee, isChanging, isStopped, role, roundsBehindMax, status }: Standing): {
   readonly ready: boolean;
   readonly why: string;
 } {
   const { availability, members, roundsBehind } = status;
   if (availability === "stopped") return { ready: false, why: isStopped ? "it has stopped" : "it reads its log" };
+  if (availability === "removed") return { ready: false, why: "it was removed from the cluster" };
+  if (role === "learner") return { ready: false, why: "it is not a member yet" };
   if (roundsBehind > roundsBehindMax)
     return { ready: false, why: `it fetches blocks, and is ${roundsBehind} rounds behind` };
   if (availability === "recovering")
     return { ready: false, why: "it fetches the data that it lost or missed from the other members" };
   if (status.divergence !== undefined) return { ready: false, why: describeDivergence(status.divergence, committee) };
+  if (isChanging && availability !== "no-quorum") return { ready: true, why: "" };
   // While the quorum is lost for a moment, commands are accepted and wait.
   const { quorum } = committee.thresholds;
   const linked = stakeOf(committee, (member) => members[member]!.linked);

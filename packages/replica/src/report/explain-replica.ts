@@ -101,7 +101,7 @@ function explainMode({ status, since, dump, notReadyBecause, recovering = [] }: 
   }
 }
 
-function explainSpace({ status, since }: ExplainInput): readonly Finding[] {
+export function explainSpace({ status, since }: ExplainInput): readonly Finding[] {
   const { pressure } = status.storage;
   if (pressure === "none") return [];
   const forMs = since?.pressureMs;

@@ -218,7 +218,7 @@ describe("explainReport", () => {
 
   it("notes the risk of a lower durability, but reports a healthy cluster", () => {
     const weak = explainReport({
-      status: status({ replica: { name: "a", index: 0, uptimeSeconds: 1, incarnation: 1, durability: "os" } }),
+      status: status({ replica: { name: "a", number: 0, uptimeSeconds: 1, incarnation: 1, durability: "os" } }),
     });
     expect(weak).toMatchObject({ healthy: true, findings: [{ severity: "note" }] });
   });

@@ -3,8 +3,9 @@
 // Guarantees: a replica that is not ready has a finding with the reason, every member without a link is named, the most severe
 // finding comes first, and each finding says what to do.
 import type { ExplainReport, Finding, StatusReport } from "@quorate/client/api";
+import { findInLearners, findOutsideEpoch } from "./explain-change.ts";
 import { findInMembers } from "./explain-members.ts";
-import { findInReplica } from "./explain-replica.ts";
+import { explainSpace, findInReplica } from "./explain-replica.ts";
 
 export interface ExplainInput {
   readonly status: StatusReport;
@@ -14,6 +15,8 @@ export interface ExplainInput {
   readonly notReadyBecause?: string;
   /** Names of the members that recover from a lost disk. */
   readonly recovering?: readonly string[];
+  /** The last commit of the epoch before. */
+  readonly epochStart?: number;
   /** The replica still opens its log and its state. */
   readonly isOpening?: boolean;
   /** How long each condition has lasted, if known. */
@@ -38,12 +41,18 @@ const ORDER: Readonly<Record<Finding["severity"], number>> = { critical: 0, warn
 
 export function explainReport(input: ExplainInput): ExplainReport {
   // The mode and the links mean nothing before the data are read.
-  const found = input.isOpening === true ? [] : [...findInReplica(input), ...findInMembers(input)];
+  const found = input.isOpening === true ? [] : find(input);
   const { status } = input;
   if (!status.ready && !found.some(({ severity }) => severity === "critical")) found.push(explainUnready(input));
   const findings = found.toSorted((left, right) => ORDER[left.severity] - ORDER[right.severity]);
   const healthy = findings.every(({ severity }) => severity === "note");
   return { healthy, summary: summarize(status, findings), findings, waiting: input.waiting ?? [] };
+}
+
+function find(input: ExplainInput): Finding[] {
+  const outside = findOutsideEpoch(input);
+  if (outside !== undefined) return [outside, ...explainSpace(input)];
+  return [...findInReplica(input), ...findInMembers(input), ...findInLearners(input)];
 }
 
 function explainUnready({ status, notReadyBecause, since }: ExplainInput): Finding {

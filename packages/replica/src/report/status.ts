@@ -1,16 +1,17 @@
 // The status of a replica as servers report it.
-import type { StatusReport } from "@quorate/client/api";
-import type { AuthorIndex, Committee, Genesis } from "@quorate/core";
+import type { PeerReport, StatusReport } from "@quorate/client/api";
+import { createCommittee, type EpochMember, type Genesis } from "@quorate/core";
 import type { Instance } from "../instance.ts";
+import type { Place } from "../members/place.ts";
 import type { ConsensusStatus } from "../ports/status.ts";
 import { readVersion } from "./version.ts";
 
 export interface StatusOptions {
   /** Undefined while the next instance is opened. */
   readonly instance: Instance | undefined;
-  readonly committee: Committee;
+  readonly place: Place;
   readonly genesis: Genesis;
-  readonly self: AuthorIndex;
+  readonly name: string;
   readonly durability: StatusReport["replica"]["durability"];
   readonly pressure: StatusReport["storage"]["pressure"];
   readonly uptimeMs: number;
@@ -41,25 +42,28 @@ const NO_MEMBER: ConsensusStatus["members"][number] = {
 };
 
 export function statusReport(options: StatusOptions): StatusReport {
-  const { committee, durability, genesis, instance, isReady, pressure, self, servers, uptimeMs } = options;
+  const { durability, genesis, instance, isReady, name, place, pressure, servers, uptimeMs } = options;
+  const { epoch, role, self } = place;
   const status = instance?.consensus.status() ?? NO_STATUS;
   const { reachableStake } = status;
-  const { thresholds } = committee;
+  const { thresholds } = createCommittee(epoch);
   return {
     version: readVersion(),
     cluster: {
       id: genesis.clusterId,
-      fault: genesis.fault,
+      fault: epoch.fault,
       stake: thresholds.total,
       quorum: thresholds.quorum,
     },
     replica: {
-      name: committee.members[self]!.name,
-      index: self,
+      name,
+      number: self?.number ?? null,
       uptimeSeconds: Math.floor(uptimeMs / 1_000),
       incarnation: instance?.data.incarnation ?? 0,
       durability,
     },
+    epoch: epoch.epoch,
+    role,
     mode: status.mode,
     ready: isReady,
     quorum: {
@@ -79,12 +83,24 @@ export function statusReport(options: StatusOptions): StatusReport {
       pressure,
     },
     servers,
-    members: committee.members.map(({ name, stake }, index) => ({
+    members: epoch.members.map(({ name, number, stake }, index) => ({
       name,
       index,
+      number,
       stake,
-      self: index === self,
+      self: number === self?.number,
       ...(status.members[index] ?? NO_MEMBER),
     })),
+    learners: peerReports(options, "learner"),
+    // No replica knows whether a removed member without a link still runs.
+    leaving: peerReports(options, "leaving").filter(({ up }) => up),
   };
+}
+
+function peerReports({ instance, place }: StatusOptions, role: "learner" | "leaving"): readonly PeerReport[] {
+  const own = place.role === role && place.self !== undefined ? [place.self] : [];
+  return [...own, ...place.peers.filter((peer) => peer.role === role)].map(({ name, number }: EpochMember) => {
+    const self = number === place.self?.number;
+    return { name, number, self, up: self || instance?.consensus.linked.has(number) === true };
+  });
 }

@@ -73,6 +73,7 @@ function storeBytes(directory: string): number {
 }
 
 const MODES: readonly StatusReport["mode"][] = ["normal", "recovering", "restoring", "suspicious", "halted"];
+const ROLES: readonly StatusReport["role"][] = ["member", "learner", "leaving", "retired"];
 const PRESSURES: readonly StatusReport["storage"]["pressure"][] = ["none", "soft", "hard"];
 
 export function addStatusMetrics({ counterOf, gauge }: Instruments, status: () => StatusReport): void {
@@ -112,6 +113,17 @@ export function addStatusMetrics({ counterOf, gauge }: Instruments, status: () =
     },
     ["state"],
   );
+  gauge("epoch", "Number of changes of the members that the replica knows.", (set) => set(status().epoch));
+  gauge(
+    "role",
+    "1 for the current role of the replica.",
+    (set) => {
+      const { role } = status();
+      for (const each of ROLES) set(Number(each === role), { role: each });
+    },
+    ["role"],
+  );
+  gauge("learners", "Replicas that catch up to become members.", (set) => set(status().learners.length));
   gauge("quorum_size", "Stake of a quorum.", (set) => set(status().quorum.needed));
   gauge("reachable_weight", "Stake that this replica can reach, including its own.", (set) =>
     set(status().quorum.reachable),

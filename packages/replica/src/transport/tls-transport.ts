@@ -114,6 +114,7 @@ class Links implements TlsTransport {
     this.#tickedAt = performance.now();
     this.#ticker = setInterval(() => this.#tick(), this.#host.tuning.silenceMs / KEEP_ALIVES);
     this.#applyRoster();
+    this.#askOtherAddresses();
   }
 
   send(to: MemberNumber, channel: Channel, bytes: Uint8Array): void {

@@ -165,7 +165,8 @@ export class Connection {
   /** Resolves with the number of other members that have the last write, when it is reached or after the time-out (0: none). */
   wait(members: number, timeoutMs: number): Promise<number> {
     const { signal } = this.#pipeline.closing;
-    return waitForWitnesses({ replica: this.#replica, block: this.#pipeline.lastWrite, members, timeoutMs, signal });
+    const { lastWrite: block, lastWriteIndex: index } = this.#pipeline;
+    return waitForWitnesses({ replica: this.#replica, block, index, members, timeoutMs, signal });
   }
 
   /** Answers all commands that have no answer yet, with an error. May be called twice. */

@@ -7,6 +7,7 @@ const REASONS: Readonly<Record<RefusalReason, string>> = {
   "no-quorum": "NOQUORUM",
   recovering: "NOQUORUM",
   diverged: "NOQUORUM",
+  removed: "NOQUORUM",
   stopping: "NOQUORUM",
   overloaded: "OVERLOADED",
   "too-large": "ERR",

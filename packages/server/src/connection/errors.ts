@@ -16,6 +16,8 @@ export function refusalText(reason: RefusalReason, config: CommandLimit): string
       return "NOQUORUM this replica's state is in doubt; the command was not applied; ask another replica";
     case "stopping":
       return "NOQUORUM this replica is stopping; the command was not applied; ask another replica";
+    case "removed":
+      return "NOQUORUM this replica was removed from the cluster; the command was not applied; ask another replica";
     case "overloaded":
       return "OVERLOADED this replica has as much to do as it may queue; the command was not applied; send it again later";
     case "too-large":
@@ -29,7 +31,7 @@ export function refusalText(reason: RefusalReason, config: CommandLimit): string
 
 /** Reasons that do not depend on the command. It may succeed a moment later. */
 export function isPassing(reason: RefusalReason): boolean {
-  return reason === "no-quorum" || reason === "recovering" || reason === "diverged" || reason === "stopping";
+  return ["no-quorum", "recovering", "diverged", "stopping", "removed"].includes(reason);
 }
 
 /** The command may have been applied, or may still be. */

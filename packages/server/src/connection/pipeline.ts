@@ -57,6 +57,8 @@ export class Pipeline implements HandlerPipeline {
   /** The commit that the last answer reflects; 0 if there was none. */
   lastIndex: CommitIndex = 0;
   lastWrite: BlockRef | "none" | "unknown" = "none";
+  /** The commit that has ordered that block. */
+  lastWriteIndex: CommitIndex = 0;
   /** Aborted when the connection ends. */
   readonly closing: AbortController = new AbortController();
   isClosed = false;
@@ -308,7 +310,10 @@ export class Pipeline implements HandlerPipeline {
       case "reply": {
         entry.index = outcome.index;
         this.#restMs = REST_MS_MIN;
-        if (entry.writes && outcome.block !== undefined) this.lastWrite = outcome.block;
+        if (entry.writes && outcome.block !== undefined) {
+          this.lastWrite = outcome.block;
+          this.lastWriteIndex = outcome.index;
+        }
         const { finish } = entry.options;
         const reply = finish === undefined ? outcome.reply : finish(outcome.reply);
         if (entry.onReply === undefined) this.#settle(entry, reply);

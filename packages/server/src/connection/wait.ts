@@ -1,6 +1,6 @@
 // Counts the other members that have a block. It checks what they report by themselves, after each commit and at
 // intervals.
-import type { BlockRef } from "@quorate/core";
+import type { BlockRef, CommitIndex } from "@quorate/core";
 import type { RunningReplica } from "../running-replica.ts";
 
 const LOOK_EVERY_MS = 20;
@@ -11,6 +11,8 @@ export interface WaitOptions {
   readonly replica: RunningReplica;
   /** The last write. `none`: nothing was written, so all connected members count. `unknown`: no member counts. */
   readonly block: BlockRef | "none" | "unknown";
+  /** The commit that has ordered that block. */
+  readonly index: CommitIndex;
   readonly members: number;
   /** 0: no time-out. */
   readonly timeoutMs: number;
@@ -18,11 +20,11 @@ export interface WaitOptions {
 }
 
 /** Resolves with the number of members when it is large enough, after the time-out, or when the signal is aborted. */
-export function waitForWitnesses({ replica, block, members, timeoutMs, signal }: WaitOptions): Promise<number> {
+export function waitForWitnesses({ replica, block, index, members, timeoutMs, signal }: WaitOptions): Promise<number> {
   const count = (): number => {
     if (block === "unknown") return 0;
     if (block === "none") return replica.status().members.filter(({ self, up }) => up && !self).length;
-    return replica.witnesses(block);
+    return replica.witnesses(block, index);
   };
   return new Promise((resolve) => {
     if (count() >= members || signal.aborted) {

@@ -2,9 +2,9 @@
 //
 // If members may be Byzantine, a replica neither shows its clients to them nor lets them disconnect any.
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { AuthorIndex } from "@quorate/core";
+import type { MemberNumber } from "@quorate/core";
 import { type ByteString, CommandError, utf8 } from "@quorate/machine";
-import { memberOfClient, PEER_BYTES_MAX } from "@quorate/server";
+import { mayHaveClient, PEER_BYTES_MAX } from "@quorate/server";
 import { z } from "zod";
 import { describeClient } from "./describe-client.ts";
 import { SERVICE } from "./name.ts";
@@ -63,10 +63,6 @@ export class ClusterClients {
     this.#server = server;
   }
 
-  memberOf(id: number): AuthorIndex {
-    return memberOfClient(this.#server.replica, id);
-  }
-
   /** Members without a link, and slow ones, are missing in the result. */
   run(action: Action, filter: ClientFilter, call: CommandCall): Promise<Result> {
     if (this.#waiting >= WAITING_MAX)
@@ -88,24 +84,29 @@ export class ClusterClients {
   }
 
   get #trustsMembers(): boolean {
-    return this.#server.replica.genesis.fault.byzantine === 0;
+    return this.#server.replica.epoch.fault.byzantine === 0;
   }
 
   async #runOnAll(action: Action, filter: ClientFilter, call: CommandCall): Promise<Result> {
-    const { index, peers } = this.#server.replica;
-    const members = [index, ...(this.#trustsMembers ? peers.linked : [])].filter(
-      (member) => filter.ids?.some((id) => this.memberOf(id) === member) ?? true,
+    const { number, peers } = this.#server.replica;
+    const members = [number, ...(this.#trustsMembers ? peers.linked : [])].filter(
+      (member) => filter.ids?.some((id) => mayHaveClient(member, id)) ?? true,
     );
     const results = await Promise.all(members.map((member) => this.#runOn(member, action, filter, call)));
     return results.reduce(sumOf, { count: 0, lines: "" });
   }
 
-  async #runOn(member: AuthorIndex, action: Action, filter: ClientFilter, call: CommandCall): Promise<Result> {
-    const { index, peers } = this.#server.replica;
+  async #runOn(
+    member: MemberNumber | undefined,
+    action: Action,
+    filter: ClientFilter,
+    call: CommandCall,
+  ): Promise<Result> {
+    const { number, peers } = this.#server.replica;
     let sum: Result = { count: 0, lines: "" };
     for (let from = 0; ; await nextTurn()) {
       const page: Result | undefined =
-        member === index
+        member === number || member === undefined
           ? this.#runHere(action, filter, from, call)
           : resultSchema.safeParse(await peers.request(SERVICE, member, { action, filter, from })).data;
       if (page !== undefined) sum = sumOf(sum, page);

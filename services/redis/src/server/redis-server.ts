@@ -128,16 +128,21 @@ class RedisServer implements ClientServer, ClientControls {
     return this.#closed;
   }
 
-  async #close(): Promise<void> {
-    const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
-    const { open } = this.#clients;
-    // Commands that wait for the replica to become ready run now, and are refused because it stops.
+  /** Returns the timer that ends the remaining connections. */
+  dismiss(): NodeJS.Timeout {
+    // Commands that wait for the replica to become ready run now, and are refused.
     this.#clients.endOpening();
     this.#clients.pause.end();
-    for (const client of open) client.drain();
-    const late = setTimeout(() => {
-      for (const client of open) client.kill();
-    }, this.#limits.drainMs);
+    const present = [...this.#clients.open];
+    for (const client of present) client.drain();
+    return setTimeout(() => {
+      for (const client of present) client.kill();
+    }, this.#limits.drainMs).unref();
+  }
+
+  async #close(): Promise<void> {
+    const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
+    const late = this.dismiss();
     await Promise.all([closed, this.#clients.allRemoved()]);
     clearTimeout(late);
     this.#clients.close();

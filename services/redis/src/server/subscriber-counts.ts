@@ -2,7 +2,7 @@
 //
 // When a link comes up, both replicas report all their numbers, and from then on the changes. A replica forgets the numbers of a
 // member when its link ends. The member may be Byzantine, so the memory for its numbers is limited.
-import type { AuthorIndex } from "@quorate/core";
+import type { MemberNumber } from "@quorate/core";
 import { ByteMap, ByteSet, type ByteString, CommandError, globOf, PATTERN_BYTES_MAX } from "@quorate/machine";
 import type { Peers, RunningReplica } from "@quorate/server";
 import { z } from "zod";
@@ -66,9 +66,9 @@ const noCounts = (): MemberCounts => ({ topics: byKind(() => new ByteMap()), byt
 
 export class SubscriberCounts {
   readonly #peers: Peers;
-  readonly #memberBytesMax: number;
+  readonly #memberBytesMax: () => number;
   readonly #own = noCounts();
-  readonly #others = new Map<AuthorIndex, Member>();
+  readonly #others = new Map<MemberNumber, Member>();
   #steps = STEPS_PER_SECOND;
   readonly #budget = {
     step: (count = 1): void => {
@@ -79,10 +79,10 @@ export class SubscriberCounts {
   /** `bytesMax` limits the memory for the numbers of other replicas. */
   constructor(replica: RunningReplica, bytesMax: number) {
     this.#peers = replica.peers;
-    this.#memberBytesMax = bytesMax / replica.genesis.members.length;
+    this.#memberBytesMax = () => bytesMax / replica.epoch.members.length;
   }
 
-  up(index: AuthorIndex): void {
+  up(number: MemberNumber): void {
     const member: Member = {
       counts: noCounts(),
       changed: byKind((kind) => new ByteSet(this.#own.topics[kind].keys())),
@@ -90,12 +90,12 @@ export class SubscriberCounts {
       isFirst: true,
       isReporting: false,
     };
-    this.#others.set(index, member);
-    void this.#report(index, member);
+    this.#others.set(number, member);
+    void this.#report(number, member);
   }
 
-  down(index: AuthorIndex): void {
-    this.#others.delete(index);
+  down(number: MemberNumber): void {
+    this.#others.delete(number);
   }
 
   /** Call it every second. */
@@ -106,10 +106,10 @@ export class SubscriberCounts {
   /** The number of subscribers of this replica has changed. */
   set(kind: SubscriptionKind, name: ByteString, count: number): void {
     this.#store(this.#own, kind, name, count);
-    for (const [index, member] of this.#others) {
+    for (const [number, member] of this.#others) {
       if (count === 0 && !member.reported[kind].has(name)) member.changed[kind].delete(name);
       else member.changed[kind].add(name);
-      void this.#report(index, member);
+      void this.#report(number, member);
     }
   }
 
@@ -150,18 +150,18 @@ export class SubscriberCounts {
   }
 
   /** Ignores a request that is not a report. */
-  receive(index: AuthorIndex, request: unknown): void {
+  receive(number: MemberNumber, request: unknown): void {
     const report: Report | undefined = reportSchema.safeParse(request).data;
-    const member = this.#others.get(index);
+    const member = this.#others.get(number);
     if (report === undefined || member === undefined) return;
     if (report.isFirst) {
       member.counts = noCounts();
       for (const kind of KINDS) for (const name of member.reported[kind]) member.changed[kind].add(name);
-      void this.#report(index, member);
+      void this.#report(number, member);
     }
     const { counts } = member;
     for (const [kind, name, count] of report.counts) {
-      const hasRoom = counts.bytes < this.#memberBytesMax || counts.topics[kind].has(name);
+      const hasRoom = counts.bytes < this.#memberBytesMax() || counts.topics[kind].has(name);
       if (hasRoom && name.length <= nameBytesMax(kind)) this.#store(counts, kind, name, count);
     }
   }
@@ -182,14 +182,14 @@ export class SubscriberCounts {
   }
 
   /** The first report leaves at once, before the client has the confirmation of its subscription. */
-  async #report(index: AuthorIndex, member: Member): Promise<void> {
+  async #report(number: MemberNumber, member: Member): Promise<void> {
     if (member.isReporting) return;
     member.isReporting = true;
-    while (this.#others.get(index) === member) {
+    while (this.#others.get(number) === member) {
       const report = this.#nextReport(member);
       if (!report.isFirst && report.counts.length === 0) break;
       member.isFirst = false;
-      await this.#peers.request(SERVICE, index, report, { waitsIfSlow: true });
+      await this.#peers.request(SERVICE, number, report, { waitsIfSlow: true });
     }
     member.isReporting = false;
   }

@@ -1,6 +1,6 @@
 // Runs a replica until a signal stops it. If the process that started this one ends, the replica stops too.
 import { dirname, join } from "node:path";
-import { createLogger, type Logger, scheduleBackups } from "@quorate/replica";
+import { createLogger, type Logger, nextKeyFile, scheduleBackups } from "@quorate/replica";
 import { type Log, type RunningReplica, type ServerTls, validUntil } from "@quorate/server";
 import type { ReplicaConfig } from "../../config/load-config.ts";
 import { INITIAL_STATE_FILE } from "../../config/new-cluster.ts";
@@ -26,7 +26,7 @@ export type ReplicaMessage = { readonly kind: "open" } | { readonly kind: "ready
 const READY_POLL_MS = 25;
 const INTERRUPTED = 130;
 
-/** Resolves when a signal has stopped the replica; rejects if the replica stopped for another reason. */
+/** Resolves when a signal has stopped the replica, or it has retired; rejects if the replica stopped for another reason. */
 export async function runReplica({ reload, ...options }: RunOptions, io: Io): Promise<void> {
   const { config, files } = options;
   const log = createLogger({ level: config.log.level, member: config.member, write: io.stderr });
@@ -84,6 +84,11 @@ export async function runReplica({ reload, ...options }: RunOptions, io: Io): Pr
     clearInterval(poll);
     await endBackups?.();
     if (failure !== undefined) throw failure;
+    if (replica.role === "retired")
+      log.info(
+        { epoch: replica.epoch.epoch },
+        "this replica was removed from the cluster; its data and its key can be deleted",
+      );
     log.info({}, "stopped");
   } finally {
     for (const remove of listeners) remove?.();
@@ -111,6 +116,7 @@ export function openReplica({
     genesis: files.genesis,
     member,
     privateKey: files.privateKey,
+    nextKey: nextKeyFile(config.key),
     directory: data,
     initialState: join(dirname(config.genesis), INITIAL_STATE_FILE),
     durability,

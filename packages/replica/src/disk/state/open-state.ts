@@ -47,7 +47,7 @@ export async function openState(
   options: InstanceOptions,
   flushed: (index: number) => void,
 ): Promise<OpenedState> {
-  const { modules, genesis } = options;
+  const { cluster, modules, genesis } = options;
   let store: LmdbStore | undefined;
   try {
     const { damage, isSuspect } = await trial.begin();
@@ -61,11 +61,13 @@ export async function openState(
     await data.syncState();
     await checkKeys(store, data.statePath);
     const digester = digesterOf(genesis);
-    if (genesis.initialState !== undefined && store.index === 0 && store.isEmpty)
+    // A later member takes a snapshot of another member instead.
+    const isFounder = genesis.members.some(({ publicKey }) => options.keys.owns(publicKey));
+    if (genesis.initialState !== undefined && isFounder && store.index === 0 && store.isEmpty)
       await fillState(store, digester, options);
     const cacheBytes = Math.min(CACHE_BYTES_MAX, getHeapStatistics().heap_size_limit * CACHE_SHARE);
     const machine = openMachine(
-      { store, config: configOf(genesis.limits), digester, modules, verifyClient, cacheBytes },
+      { store, config: configOf(genesis.limits), cluster, digester, modules, verifyClient, cacheBytes },
       data.statePath,
     );
     const isRebooted = data.start.kind === "restart" && !data.start.isSameBoot;

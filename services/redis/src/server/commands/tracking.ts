@@ -1,5 +1,6 @@
 // CLIENT TRACKING, CACHING, TRACKINGINFO and GETREDIR: the settings of tracking.ts.
 import { type ByteString, CommandError, type Reply } from "@quorate/machine";
+import { mayHaveClient } from "@quorate/server";
 import { array, bulk, integer, map, OK, SYNTAX_ERROR, set, wholeNumber } from "../replies.ts";
 import type { CommandCall } from "../server-command.ts";
 import type { TrackingOptions } from "../tracking.ts";
@@ -19,7 +20,7 @@ function optionsOf({ server }: CommandCall, words: readonly ByteString[]): Track
       if (redirect !== 0) throw new CommandError("ERR A client can only redirect to a single other client");
       redirect = wholeNumber(value) ?? -1;
       if (redirect < 0) throw new CommandError("ERR value is not an integer or out of range");
-      if (redirect > 0 && server.cluster.memberOf(redirect) !== server.replica.index)
+      if (redirect > 0 && !mayHaveClient(server.replica.number, redirect))
         throw new CommandError(
           "ERR The client ID you want redirect to does not exist on this replica; connect both clients to one replica, or use RESP3",
         );

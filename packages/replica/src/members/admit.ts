@@ -1,0 +1,67 @@
+// Answers the inquiries of a replica that wants to join; join.ts sends them.
+import { type Cluster, CommandError, checkJoin, type Roster } from "@quorate/machine";
+import { type Address, indeterminateText, printAddress, type RunningReplica, refusalText } from "@quorate/server";
+import { z } from "zod";
+import type { JoinAnswer } from "./join.ts";
+
+/** What a joiner needs for its configuration. */
+export interface Description {
+  /** The content of `genesis.json`. */
+  readonly genesis: string;
+  /** The configured addresses of peers, by name. */
+  readonly addresses: ReadonlyMap<string, Address>;
+}
+
+export interface AdmitOptions {
+  readonly replica: RunningReplica;
+  readonly cluster: Cluster;
+  /** That of the own state; undefined while the state is not open. */
+  readonly roster: Roster | undefined;
+  readonly description: Description | undefined;
+}
+
+const request = z.union([
+  z.object({ kind: z.literal("describe") }),
+  z.object({ kind: z.literal("join"), words: z.array(z.string().max(256)).length(5) }),
+]);
+
+const JOIN_WITHIN_MS = 4_000;
+
+/** Resolves with undefined if the request is invalid. */
+export async function admit(options: AdmitOptions, inquiry: unknown): Promise<unknown> {
+  const { data } = request.safeParse(inquiry);
+  if (data === undefined) return undefined;
+  return data.kind === "describe" ? describe(options) : await join(options, data.words);
+}
+
+function describe({ description, replica }: AdmitOptions): unknown {
+  if (description === undefined) return undefined;
+  const addresses = replica.epoch.members.flatMap(({ address, name }) => {
+    const configured = description.addresses.get(name);
+    return address !== "" ? [[name, address]] : configured === undefined ? [] : [[name, printAddress(configured)]];
+  });
+  return { genesis: description.genesis, member: replica.name, addresses };
+}
+
+/** Only a request with an open invitation reaches the log, so that strangers cannot fill it. */
+async function join({ cluster, replica, roster }: AdmitOptions, words: readonly string[]): Promise<JoinAnswer> {
+  const { ready, why } = replica.ready();
+  if (!ready || roster === undefined)
+    return { error: `NOQUORUM ${replica.name} is not ready (${why}); ask another member` };
+  try {
+    const { number } = checkJoin(cluster, roster, replica.now(), words);
+    if (roster.invitations.every((invitation) => invitation.number !== number)) return { reply: String(number) };
+  } catch (error) {
+    if (error instanceof CommandError) return { error: error.message };
+    throw error;
+  }
+  const command = ["MEMBER.JOIN", ...words].map((word) => Buffer.from(word));
+  return await new Promise((resolve) =>
+    replica.submit({ words: command, user: "", notAfter: replica.now() + JOIN_WITHIN_MS }, (outcome) => {
+      if (outcome.kind === "refused") resolve({ error: refusalText(outcome.reason, replica.machineConfig) });
+      else if (outcome.kind === "indeterminate") resolve({ error: indeterminateText(outcome.why, {}) });
+      else if (outcome.reply.kind === "error") resolve({ error: outcome.reply.text });
+      else resolve({ reply: outcome.reply.kind === "integer" ? String(outcome.reply.value) : "" });
+    }),
+  );
+}

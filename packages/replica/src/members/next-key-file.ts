@@ -1,0 +1,26 @@
+// The next key of a rotation waits in a file beside the key file, and replaces that file when an epoch names it.
+import { closeSync, existsSync, fsyncSync, openSync, renameSync } from "node:fs";
+import { dirname } from "node:path";
+import { readPrivateKeyNow } from "../crypto/keys.ts";
+import type { NextKey } from "./key-ring.ts";
+
+export function nextKeyPath(keyPath: string): string {
+  return `${keyPath}.next`;
+}
+
+export function nextKeyFile(keyPath: string): NextKey {
+  const path = nextKeyPath(keyPath);
+  return {
+    read: () => (existsSync(path) ? readPrivateKeyNow(path) : undefined),
+    adopt(key) {
+      if (!readPrivateKeyNow(path).equals(key)) throw new Error(`${path} has changed during the rotation`);
+      renameSync(path, keyPath);
+      const directory = openSync(dirname(keyPath), "r");
+      try {
+        fsyncSync(directory);
+      } finally {
+        closeSync(directory);
+      }
+    },
+  };
+}

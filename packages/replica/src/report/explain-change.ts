@@ -1,0 +1,62 @@
+// Findings about changes of the members: what a learner, a late member or a removed one waits for.
+import type { Finding } from "@quorate/client/api";
+import type { ExplainInput } from "./explain.ts";
+import { downMembers } from "./explain-members.ts";
+
+/** Undefined if the replica takes part in the newest epoch that it knows. */
+export function findOutsideEpoch(input: ExplainInput): Finding | undefined {
+  const found = waitOf(input);
+  const forMs = input.since?.notReadyMs;
+  const members = [input.status.replica.name];
+  return found && { severity: "critical", members, ...(forMs === undefined ? {} : { forMs }), ...found };
+}
+
+function waitOf(input: ExplainInput): Pick<Finding, "rule" | "todo" | "what"> | undefined {
+  const { epochStart = 0, status } = input;
+  const { appliedIndex, epoch, quorum, replica, role } = status;
+  if (role === "learner") return waitOfLearner(input);
+  if (role !== "member")
+    return {
+      what: `${replica.name} was removed from the cluster, and waits until members with stake ${quorum.needed} run epoch ${epoch}${describeMissing(input)}`,
+      rule: "a removed member stays until the new members do not need its state",
+      todo: "send clients to other members, and start the members that are down; the replica then ends by itself",
+    };
+  if (appliedIndex >= epochStart || status.ready) return undefined;
+  return {
+    what: `${replica.name} fetches the state with which epoch ${epoch} begins: it has commit ${appliedIndex} of ${epochStart}${describeMissing(input)}`,
+    todo: "wait if it has links; otherwise start the other members, or check the network",
+  };
+}
+
+function waitOfLearner(input: ExplainInput): Pick<Finding, "rule" | "todo" | "what"> {
+  const { appliedIndex, members, mode, replica } = input.status;
+  if (members.every(({ up }) => !up))
+    return {
+      what: `no epoch that ${replica.name} knows names its key, and no member has accepted it as a learner${describeMissing(input)}`,
+      todo: `if ${replica.name} is a member, give it the key of that member; if it is new, check that its invitation was not cancelled, and that peers.addresses names a present member`,
+    };
+  const progress = mode === "restoring" ? "fetches a snapshot" : `follows the log, at commit ${appliedIndex}`;
+  return {
+    what: `${replica.name} is a learner, and ${progress}${describeMissing(input)}`,
+    rule: "a learner becomes a member when it has caught up",
+    todo: "wait; if the commit does not grow, run explain on a member, because the promotion needs a quorum",
+  };
+}
+
+function describeMissing({ linkProblems = {}, status }: ExplainInput): string {
+  const down = downMembers(status.members).map(({ name }) =>
+    linkProblems[name] === undefined ? name : `${name} (${linkProblems[name]})`,
+  );
+  return down.length === 0 ? "" : `; it has no link to ${down.join(", ")}`;
+}
+
+export function findInLearners({ linkProblems = {}, status }: ExplainInput): readonly Finding[] {
+  return status.learners.map(({ name, up }) => ({
+    severity: "note",
+    members: [name],
+    what: up
+      ? `the learner ${name} catches up, and does not count for the quorum yet`
+      : `the learner ${name} has no link to ${status.replica.name}${linkProblems[name] === undefined ? "" : ` (${linkProblems[name]})`}`,
+    todo: up ? "nothing; it becomes a member by itself" : `start ${name}, or end its change with MEMBER.CANCEL`,
+  }));
+}
