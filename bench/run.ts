@@ -16,12 +16,14 @@
 //   npm run bench -- failover          pauses of a real cluster during faults, five runs (`failover 1`: one run)
 //   npm run bench -- failover-peer     the same for etcd, if it is installed
 //   npm run bench -- pauses            the same for three replicas instead of five
+//   npm run bench -- members           pauses of changes of the members while 64 connections write, three runs
 //   npm run bench -- start             starts of a replica with 20 MiB and with 2 GiB of state (`start 200`: 200 MiB)
 //   npm run bench -- lost-disk         a member copies 2 GiB of state after it lost its disk (`lost-disk 200`: 200 MiB)
 //   npm run bench -- endurance         CPU, memory and disk during an hour of load (`endurance 10`: ten minutes)
 import { benchEndurance } from "./cluster/endurance.ts";
 import { benchFailover, benchPauses, benchPeer } from "./cluster/failover.ts";
 import { benchLostDisk } from "./cluster/lost-disk.ts";
+import { benchMemberChanges } from "./cluster/member-changes.ts";
 import { benchStart } from "./cluster/start.ts";
 import { benchByzantine, benchFive, benchKilled } from "./compare/committees.ts";
 import { benchCompare } from "./compare/compare.ts";
@@ -64,6 +66,7 @@ const sections: Readonly<Record<string, (argument: string | undefined) => Promis
   failover: (runs) => benchFailover(runs === undefined ? FAILOVER_RUNS : Number(runs)),
   "failover-peer": (runs) => benchPeer(runs === undefined ? FAILOVER_RUNS : Number(runs)),
   pauses: (runs) => benchPauses(Number(runs ?? FAILOVER_RUNS)),
+  members: async (runs) => table(await benchMemberChanges(Number(runs ?? COMPARE_RUNS))),
   "lost-disk": (mib) => benchLostDisk(mib === undefined ? LARGE_MIB : Number(mib)),
   start: (mib) => benchStart(mib === undefined ? LARGE_MIB : Number(mib)),
   endurance: (minutes) => benchEndurance(minutes === undefined ? HOUR_MIN : Number(minutes)),

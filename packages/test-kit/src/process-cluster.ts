@@ -1,17 +1,30 @@
 // A cluster of processes, each a `quorate start` on a loopback port of its own. A replica that was killed starts again with
-// its ports and its disk.
+// its ports and its disk. Members can be added, replaced and removed.
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { closeSync, openSync, readFileSync } from "node:fs";
+import { closeSync, existsSync, mkdirSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { SERVICES } from "quorate";
+import { genesisHash, toHex } from "@quorate/core";
+import {
+  createNodeCrypto,
+  joinWords,
+  makeKeyPair,
+  nextKeyPath,
+  rotationWords,
+  writePrivateKey,
+} from "@quorate/replica";
+import { describeCluster, requestJoin } from "@quorate/replica/open";
+import { printAddress } from "@quorate/server";
+import { readGenesis, SERVICES } from "quorate";
 import { copyCommand } from "../../../scripts/bundle.mjs";
 import { atEnd } from "./clean-up.ts";
 import { redisServes } from "./cluster.ts";
 import { freePorts } from "./ports.ts";
 import { endProcess, spawnGuarded, startProcess } from "./process.ts";
+import { RespClient } from "./resp.ts";
 import { temporaryDirectory } from "./temporary-directory.ts";
+import { waitUntil } from "./wait.ts";
 
 const LOG_LINES = 8;
 const SERVERS = SERVICES.flatMap(({ name, server }) => (server === undefined ? [] : name));
@@ -77,7 +90,7 @@ export async function startProcessCluster({
   );
   const [code] = await once(init, "exit");
   if (code !== 0) throw new Error(`quorate init exited with code ${code}`);
-  const cluster = new ProcessCluster({ command, directory, flags, ports, readyMs });
+  const cluster = new ProcessCluster({ command, directory, durability, flags, ports: [...ports], readyMs });
   await Promise.all(members.map((_, index) => cluster.start(index)));
   return cluster;
 }
@@ -86,21 +99,31 @@ interface Parts {
   readonly command: readonly string[];
   readonly directory: string;
   readonly flags: readonly string[];
-  readonly ports: readonly number[];
+  readonly durability: string;
+  readonly ports: number[];
   readonly readyMs: number;
 }
 
 export class ProcessCluster {
-  readonly size: number;
   readonly #parts: Parts;
   readonly #running = new Map<number, ChildProcess>();
+  readonly #serving = new Set<number>();
   readonly #started: ChildProcess[] = [];
 
   constructor(parts: Parts) {
     this.#parts = parts;
-    this.size = parts.ports.length / PORTS;
     // A restarted replica must also outlive the clients that connected before its restart.
     atEnd(() => Promise.all(this.#started.map((child) => endProcess(child, "SIGKILL"))));
+  }
+
+  /** Number of replicas that were ever made. */
+  get size(): number {
+    return this.#parts.ports.length / PORTS;
+  }
+
+  /** The indexes of the replicas that have become ready, and have not ended since. */
+  get serving(): readonly number[] {
+    return [...this.#serving];
   }
 
   port(index: number, service: string): number {
@@ -160,10 +183,115 @@ export class ProcessCluster {
       });
       child.once("exit", (code, signal) => {
         clearTimeout(timer);
+        if (this.#running.get(index) === child) this.#serving.delete(index);
         fail(`ended with ${code ?? signal}`);
       });
     });
     await redisServes(this.redisPort(index));
+    this.#serving.add(index);
+  }
+
+  /** Makes the files of a new replica, and makes it a learner. `options` are those of `MEMBER.INVITE`. Does not start it. */
+  async invite(...options: readonly string[]): Promise<number> {
+    const { durability, ports } = this.#parts;
+    const index = this.size;
+    ports.push(...(await this.#newPorts()));
+    const [name, folder, via] = [`r${index + 1}`, this.directoryOf(index), this.#newest];
+    const [token, { privateKey }] = [makeKeyPair(), makeKeyPair()];
+    await this.#change(via, "MEMBER.INVITE", name, toHex(token.publicKey), ...options);
+    const asked = { address: this.peerAddress(via), genesisHash: this.genesisHash, privateKey };
+    const { addresses, genesis } = await describeCluster(asked);
+    const listen = printAddress(this.peerAddress(index));
+    const peers = {
+      listen,
+      addresses: Object.fromEntries([...addresses].map(([peer, at]) => [peer, printAddress(at)])),
+    };
+    const config = { member: name, genesis: "genesis.json", key: "key.pem", data: "data", durability, peers };
+    mkdirSync(folder);
+    writeFileSync(join(folder, "genesis.json"), genesis);
+    writeFileSync(join(folder, "quorate.yaml"), JSON.stringify(config));
+    await writePrivateKey(join(folder, "key.pem"), privateKey);
+    const answer = await requestJoin(asked, joinWords({ ...asked, name, address: listen, token: token.privateKey }));
+    if ("error" in answer) throw new Error(`${name} cannot join: ${answer.error}`);
+    return index;
+  }
+
+  /** Resolves with the index of the new member when it serves. */
+  async add(...options: readonly string[]): Promise<number> {
+    const index = await this.invite(...options);
+    await this.start(index);
+    return index;
+  }
+
+  /** Resolves with the index of the new member when it serves, and the old one has ended. */
+  async replace(index: number): Promise<number> {
+    const added = await this.add("REPLACE", `r${index + 1}`);
+    await this.retired(index);
+    return added;
+  }
+
+  /** Resolves when the replica has ended. */
+  async remove(index: number, ...options: readonly string[]): Promise<void> {
+    const via = this.serving.findLast((other) => other !== index)!;
+    await this.#change(via, "MEMBER.REMOVE", `r${index + 1}`, ...options);
+    await this.retired(index);
+  }
+
+  /** Resolves when the replica has replaced its key file; at once after the command if it does not run. */
+  async rotateKey(index: number): Promise<void> {
+    const { privateKey } = makeKeyPair();
+    const path = nextKeyPath(join(this.directoryOf(index), "key.pem"));
+    await writePrivateKey(path, privateKey);
+    const words = rotationWords({ genesisHash: this.genesisHash, name: `r${index + 1}`, privateKey });
+    await this.#change(this.#newest, "MEMBER.SET", ...words);
+    await waitUntil(() => !this.#running.has(index) || !existsSync(path), "the new key", this.#parts.readyMs);
+  }
+
+  /** Resolves when a running replica has ended by itself. Rejects unless it exits with 0. */
+  async retired(index: number): Promise<void> {
+    const child = this.#running.get(index);
+    if (child === undefined) return;
+    await waitUntil(
+      () => (child.exitCode ?? child.signalCode) !== null,
+      `the end of r${index + 1}`,
+      this.#parts.readyMs,
+    );
+    this.#running.delete(index);
+    if (child.exitCode !== 0) throw new Error(`r${index + 1} ended with ${child.exitCode ?? child.signalCode}`);
+  }
+
+  peerAddress(index: number): { readonly host: string; readonly port: number } {
+    return { host: "127.0.0.1", port: this.#parts.ports[PORTS * index]! };
+  }
+
+  get genesisHash(): Uint8Array {
+    const path = join(this.#parts.directory, "genesis.json");
+    return genesisHash(readGenesis(readFileSync(path, "utf8"), path), createNodeCrypto({ publicKeys: [] }));
+  }
+
+  get #newest(): number {
+    return this.serving.at(-1)!;
+  }
+
+  /** The ports of a stopped replica are free, but it needs them again. */
+  async #newPorts(): Promise<readonly number[]> {
+    for (;;) {
+      const free = await freePorts(PORTS);
+      if (free.every((port) => !this.#parts.ports.includes(port))) return free;
+    }
+  }
+
+  /** Repeats the command while the replica has no quorum. */
+  async #change(via: number, ...words: readonly string[]): Promise<void> {
+    const client = await RespClient.connect(this.redisPort(via));
+    let reply = "";
+    const isAnswered = async (): Promise<boolean> => {
+      reply = await client.run(...words);
+      return !reply.startsWith("-NOQUORUM");
+    };
+    await waitUntil(isAnswered, () => `a quorum: ${reply}`, this.#parts.readyMs);
+    client.close();
+    if (reply.startsWith("-")) throw new Error(`${words[0]} failed: ${reply}`);
   }
 
   /** Ends a replica without warning, as a crash does; resolves when the process is gone. */
@@ -179,6 +307,7 @@ export class ProcessCluster {
   async #end(index: number, signal: NodeJS.Signals): Promise<void> {
     const child = this.process(index);
     this.#running.delete(index);
+    this.#serving.delete(index);
     await endProcess(child, signal);
   }
 }

@@ -15,11 +15,11 @@ it("a cluster grows from one member, and its servers count the clients and subsc
   await cluster.ready();
   const [second, subscriber] = await Promise.all([1, 2].map((index) => RespClient.connect(cluster.redisPort(index))));
   await subscriber!.run("SUBSCRIBE", "news");
-  await waitUntil(async () => (await first.run("PUBLISH", "news", "x")) === "1", "the subscriber of r3");
+  await waitUntil(async () => (await first.run("PUBLISH", "news", "x")) === ":1", "the subscriber of r3");
   await cluster.remove(0, { force: true });
-  expect(await second!.run("INCR", "a")).toBe("2");
-  expect(await second!.run("WAIT", "1", "20000")).toBe("1");
-  expect(await second!.run("CLIENT", "KILL", "TYPE", "pubsub")).toBe("1");
+  expect(await second!.run("INCR", "a")).toBe(":2");
+  expect(await second!.run("WAIT", "1", "20000")).toBe(":1");
+  expect(await second!.run("CLIENT", "KILL", "TYPE", "pubsub")).toBe(":1");
   const status = cluster.replica(2).status();
   expect(status).toMatchObject({ epoch: 3, role: "member", replica: { number: 2 }, cluster: { quorum: 2 } });
   expect(status.members).toMatchObject([
