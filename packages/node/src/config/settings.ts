@@ -64,7 +64,7 @@ export const SETTINGS: readonly Setting[] = [
   },
   {
     key: "peers.addresses",
-    help: "address of each other member",
+    help: "addresses of other members, besides those that the cluster has recorded",
     ...MEMBER_ADDRESSES,
   },
   ...SERVERS.flatMap(settingsOf),

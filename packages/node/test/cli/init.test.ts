@@ -123,17 +123,12 @@ describe("readReplicaFiles refuses", () => {
     return dir;
   };
 
-  it("the key of another member, unknown members and missing addresses", async () => {
+  it("the key of another member or a wrong name, but no missing or further addresses", async () => {
     const dir = await made();
-    const flags = { key: "b/key.pem", member: "aa", "peers.addresses": "b=h:1,d=h:2" };
+    const flags = { member: "aa", "peers.addresses": "b=h:1,d=h:2" };
     await expect(readReplicaFiles(await load(dir, "a", flags))).rejects.toMatchObject({
       code: "configuration",
-      problems: [
-        { key: "member", where: "--member", what: "the genesis has no member aa; did you mean a?" },
-        { key: "peers.addresses.a", what: expect.stringContaining("missing") },
-        { key: "peers.addresses.c", what: expect.stringContaining("c=host:port to QUORATE_PEERS_ADDRESSES") },
-        { key: "peers.addresses.d", what: "the genesis has no member d; did you mean a?" },
-      ],
+      problems: [{ key: "member", where: "--member", what: "the genesis has no member aa; did you mean a?" }],
     });
     await expect(readReplicaFiles(await load(dir, "a", { key: "b/key.pem" }))).rejects.toThrow(/key of b, not of a/);
   });

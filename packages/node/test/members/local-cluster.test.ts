@@ -1,7 +1,7 @@
 // Changes of the members in one process: what clients and operators see at each replica.
-import { RespClient, waitUntil } from "@quorate/test-kit";
+import { RespClient, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { startCluster } from "@quorate/test-kit/cluster";
-import { call, tryCall } from "quorate";
+import { call, createReplica, makeKeyPair, newDataDirectory, newGenesis, tryCall } from "quorate";
 import { expect, it } from "vitest";
 
 const namesOf = (list: readonly { readonly name: string }[]): string => list.map(({ name }) => name).join();
@@ -90,4 +90,17 @@ it("a member that missed the rotation of all keys rejoins, and one that was repl
   const replaced = await cluster.start(2);
   expect(await replaced.stopped).toEqual({ failure: undefined });
   expect([replaced.role, namesOf(cluster.replica(1).epoch.members)]).toEqual(["retired", "r1,r2,r4"]);
+});
+
+it("a member of a new cluster does not start with a key that the genesis lacks", async () => {
+  const members = [{ name: "a", stake: 1, publicKey: makeKeyPair().publicKey }];
+  const cluster = {
+    genesis: newGenesis({ members, fault: { crash: 0, byzantine: 0 } }),
+    directory: temporaryDirectory("key"),
+  };
+  await newDataDirectory(cluster);
+  const network = { listen: { host: "127.0.0.1", port: 0 }, peers: new Map() };
+  await expect(createReplica({ ...cluster, ...network, ...makeKeyPair(), member: "a" })).rejects.toThrow(
+    /key of a is of none/,
+  );
 });

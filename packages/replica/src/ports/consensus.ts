@@ -101,6 +101,7 @@ export class Consensus {
   #isLate = false;
   #begun: () => void = () => undefined;
   #checking: NodeJS.Timeout | undefined;
+  #isStarting = true;
   #isStopped = false;
   #closing: Promise<void> | undefined;
 
@@ -136,14 +137,15 @@ export class Consensus {
     this.#reads = new Reads({ machine, runtime: this.#supervisor, failed, ...this.#pending });
   }
 
-  /** Resolves after the first turn, or when this stops. */
+  /** Resolves when the log is read, or when this stops. */
   async start(start: SupervisorStart): Promise<void> {
     const begun = new Promise<void>((resolve) => {
       this.#begun = resolve;
     });
     this.#setPeers();
     this.#guard(() => this.#supervisor.start(start));
-    this.#loop.defer(this.#begun);
+    // A follower without links plans no turn.
+    this.#loop.defer(() => undefined);
     this.#checking = setInterval(() => this.#check(), CHECK_MS).unref();
     await this.#options.transport.open(this.#linkEvents());
     await begun;
@@ -377,6 +379,11 @@ export class Consensus {
     const { clock, observer } = this.#options;
     const startedAt = clock.monotonic();
     this.#guard(run);
+    if (this.#isStarting && this.#supervisor.availability !== "stopped") {
+      this.#isStarting = false;
+      // The runtime's first turn applies the commits of the log. It may be planned after this turn of the supervisor.
+      this.#loop.defer(this.#begun);
+    }
     observer.turned({ tookMs: clock.monotonic() - startedAt });
   };
 

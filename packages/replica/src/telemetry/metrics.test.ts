@@ -170,3 +170,16 @@ describe("createMetrics", () => {
     expect(text.match(/^quorate_requests_refused_total\{/gm)).toHaveLength(65);
   });
 });
+
+it("a member and its successor of the same name have one series, that of the present member", async () => {
+  const made = createMetrics();
+  const [first, second] = facts().peers;
+  const peers = [
+    { ...first!, role: "leaving" as const },
+    { ...second!, name: "b" },
+  ];
+  made.watch({ status: () => STATUS, census: () => undefined, transport: () => ({ ...facts(), peers }) });
+  made.stop();
+  const series = samples(await scrape(made)).filter((line) => /peer_bytes_total.*"in"/.test(line));
+  expect(series).toEqual([expect.stringMatching(/peer="b".* 20$/)]);
+});
