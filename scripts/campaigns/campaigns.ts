@@ -5,6 +5,7 @@ import {
   type Outcome,
   RUN_MARKS,
   randomMachineScenario,
+  randomMemberScenario,
   randomScenario,
   randomWorkerScenario,
   runScenario,
@@ -84,6 +85,15 @@ export const workers: Campaign = {
   size: 25,
   run: (from, to) => runSeeds(from, to, (seed) => randomWorkerScenario(seed, { rounds: 100 })),
   report: reportSeeds,
+};
+
+export const members: Campaign = {
+  about: "the same while members join, leave and change",
+  to: 2_000,
+  size: 25,
+  run: (from, to) => runSeeds(from, to, (seed) => randomMemberScenario(seed, { rounds: 60 })),
+  report: reportSeeds,
+  check: (counts) => missedMarks(marksOf(counts), true).map((mark) => `no seed reached the mark ${mark}`),
 };
 
 export const log: Campaign = {

@@ -34,6 +34,7 @@ export {
   END_CERTIFICATE,
   END_SIGNATURE,
   encodeFrame,
+  FOLLOW,
   type Frame,
   isSupervisorFrame,
   NO_OFFER,

@@ -196,7 +196,10 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   submit(command: Uint8Array, ticket: ReplyTicket<Reply>): void {
     const { commands } = this;
     const offset = commands.begin(command.length);
-    if (offset < 0) return ticket.fail("not-applied");
+    if (offset < 0) {
+      ticket.fail("not-applied");
+      return;
+    }
     commands.buffer.set(command, offset);
     commands.end(offset + command.length, ticket);
   }
@@ -238,9 +241,8 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
       return;
     }
     const frame = link.isIgnored ? undefined : decodeFrame(bytes);
-    if (frame === undefined)
-      return this.#mark("frame-malformed", { member: from, kind: bytes[0]!, bytes: bytes.length });
-    this.#handle(from, link, frame, channel);
+    if (frame === undefined) this.#mark("frame-malformed", { member: from, kind: bytes[0]!, bytes: bytes.length });
+    else this.#handle(from, link, frame, channel);
     this.#plan();
   }
 
@@ -498,8 +500,9 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   #follow(now: Millis): void {
     const [follower, history] = [this.#follower, this.#history];
     const until = this.role === "learner" ? Number.POSITIVE_INFINITY : this.epoch.start;
-    if (follower.apply(until)) return this.#plan();
-    if (history.partial !== undefined) return;
+    const hasMore = follower.apply(until);
+    if (hasMore) this.#plan();
+    if (hasMore || history.partial !== undefined) return;
     if (history.index >= until) {
       follower.stop();
       this.#handover.passed();

@@ -2,8 +2,7 @@
 import { endStatement, isSigned } from "@quorate/core";
 import { Ends, EngineRuntime, EpochSupervisor, Follower, Handover } from "@quorate/engine/internals";
 import { findScenario } from "../src/scenario/registry.ts";
-import { toyKeys } from "../src/world/toy-crypto.ts";
-import { CLUSTER } from "../src/world/world.ts";
+import { CLUSTER, toyKeys } from "../src/world/toy-crypto.ts";
 import { type Canary, replace } from "./canary.ts";
 
 const named = (name: string): Canary["scenario"] => {
@@ -65,7 +64,9 @@ export const EPOCH_CANARIES: readonly Canary[] = [
     about: "a member applies the commits that follow the last one of the epoch",
     scenario: frequentEpochs,
     sabotage: () => replace(EngineRuntime.prototype, "isBeyondEpoch", () => false),
-    report: /the logs differ/,
+    // No member is at the last commit any more, so none signs the end.
+    verdict: "no-progress",
+    report: /not quiet/,
   },
   {
     name: "ordered-submitted-again",

@@ -11,7 +11,7 @@ import type { Replica, Wire } from "../world/replica.ts";
 import { toyKeys } from "../world/toy-crypto.ts";
 import { Adversary, type Coalition } from "./adversary.ts";
 import { BadCommands } from "./bad-commands.ts";
-import { tamperWith } from "./epoch-attacks.ts";
+import { type Attacker, falseState, tamperWith } from "./epoch-attacks.ts";
 
 export interface ByzantineMemberOptions {
   readonly coalition: Coalition;
@@ -35,14 +35,14 @@ export class ByzantineMember implements Endpoint {
   #seat: { readonly epoch: Epoch; readonly adversary: Adversary | undefined } | undefined;
 
   constructor(options: ByzantineMemberOptions) {
-    const { coalition, createReplica, events, network, rng, self } = options;
+    const { createReplica, events, network, rng, self } = options;
     this.#options = options;
     const wire: Wire = {
       connect: () => network().connect(self),
       disconnect: (how) => network().disconnect(self, how),
       send: (to, channel, frame) => {
         if (isSupervisorFrame(frame)) {
-          const sent = tamperWith(frame, { coalition, epoch: this.#epoch, keys: toyKeys(this.replica.publicKeys) });
+          const sent = tamperWith(frame, this.#attacker);
           if (sent !== undefined) events.after(0, () => network().send(self, to, channel, sent));
           return;
         }
@@ -81,9 +81,17 @@ export class ByzantineMember implements Endpoint {
   }
 
   receive(from: number, frame: Uint8Array, channel: Channel): void {
+    const { network, self } = this.#options;
+    const answers = isSupervisorFrame(frame) ? falseState(frame, this.#attacker) : [];
+    for (const answer of answers) network().send(self, from, "bulk", answer);
+    if (answers.length > 0) return;
     const isOwn = isSupervisorFrame(frame) || this.#indexOf(from) < 0;
     if (isOwn || this.#adversary?.incoming(this.#indexOf(from), frame) !== false)
       this.replica.receive(from, frame, channel);
+  }
+
+  get #attacker(): Attacker {
+    return { coalition: this.#options.coalition, epoch: this.#epoch, keys: toyKeys(this.replica.publicKeys) };
   }
 
   get #epoch(): Epoch {

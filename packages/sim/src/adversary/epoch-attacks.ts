@@ -1,5 +1,5 @@
 // What a Byzantine member does to the frames of its supervisor: false certificates, commits, states and positions.
-import { type Epoch, encodeEnd, endStatement } from "@quorate/core";
+import { concatBytes, type Epoch, encodeEnd, endStatement } from "@quorate/core";
 import type { Keys } from "@quorate/engine";
 import {
   ATTESTATION,
@@ -7,6 +7,7 @@ import {
   END_CERTIFICATE,
   END_SIGNATURE,
   encodeFrame,
+  FOLLOW,
   type Frame,
   NO_OFFER,
   OFFER,
@@ -14,7 +15,8 @@ import {
   POSITION,
   statementOf,
 } from "@quorate/engine/internals";
-import { CLUSTER } from "../world/world.ts";
+import { createMachine, MemoryStore } from "@quorate/machine";
+import { CLUSTER } from "../world/toy-crypto.ts";
 import type { Coalition } from "./adversary.ts";
 
 export interface Attacker {
@@ -35,6 +37,21 @@ export function tamperWith(bytes: Uint8Array, attacker: Attacker): Uint8Array | 
   return coalition.does("misreport", 0.2) ? encodeFrame(misreported(frame)) : bytes;
 }
 
+/** The frames with which the member answers a follower's request for a state; none if its supervisor answers. */
+export function falseState(bytes: Uint8Array, attacker: Attacker): readonly Uint8Array[] {
+  const request = decodeFrame(bytes);
+  if (request?.kind !== FOLLOW || !request.takesState || !attacker.coalition.does("false-snapshot", 0.7)) return [];
+  const machine = createMachine({ store: new MemoryStore() });
+  while (machine.index <= request.index) machine.apply({ index: machine.index + 1, time: 0, chainDigest: "" }, []);
+  const { digest, index, pieces } = machine.snapshot();
+  const claim = { first: 0, last: index, digest, bytes: 0, point: new Uint8Array(0) };
+  const { id } = request;
+  const offer = forged({ kind: OFFER, id, claim, signatures: new Map(), isNewest: true }, attacker);
+  return [offer, { kind: PIECE, id, piece: 0, isLast: true, bytes: concatBytes([...pieces]) } as const].map(
+    encodeFrame,
+  );
+}
+
 function forged(frame: Frame, { coalition, epoch, keys }: Attacker): Frame {
   const own = epoch.members.find(({ publicKey }) => keys.owns(publicKey));
   if (own === undefined) return frame;
@@ -52,7 +69,6 @@ function forged(frame: Frame, { coalition, epoch, keys }: Attacker): Frame {
       return { kind: END_CERTIFICATE, end: encodeEnd({ ...header, signatures }) };
     }
     case OFFER:
-      // With `misreport`, the claim is about a false state.
       return {
         ...frame,
         signatures: new Map([[own.number, keys.sign(own.publicKey, statementOf(keys, frame.claim))]]),

@@ -14,8 +14,8 @@ import {
 import type { Roster } from "@quorate/machine";
 import { type Words, wordsOf } from "../machine/words.ts";
 import type { Rng } from "../rng.ts";
-import { toyKey, toyKeys } from "../world/toy-crypto.ts";
-import { CLUSTER, type World } from "../world/world.ts";
+import { CLUSTER, toyKey, toyKeys } from "../world/toy-crypto.ts";
+import type { World } from "../world/world.ts";
 import type { Fault } from "./fault.ts";
 
 type Request = Extract<Fault, { readonly verb: "change" }>;

@@ -17,9 +17,10 @@ export type RunMark = Mark | (typeof FAULT_MARKS)[number];
 /** A campaign must reach each of these. */
 export const RUN_MARKS: readonly RunMark[] = [...(Object.keys(MARKS) as Mark[]), ...FAULT_MARKS];
 
-/** The marks that no run reached. */
-export function missedMarks(counts: Readonly<Record<string, number>>): readonly RunMark[] {
-  return RUN_MARKS.filter((mark) => !(counts[mark]! > 0));
+/** The marks that no run reached: those of runs in which the members change, or all others. */
+export function missedMarks(counts: Readonly<Record<string, number>>, ofEpochs = false): readonly RunMark[] {
+  const isOfEpochs = (mark: RunMark): boolean => /^(end-|epoch-|follower-|member-retired)/.test(mark);
+  return RUN_MARKS.filter((mark) => isOfEpochs(mark) === ofEpochs && !(counts[mark]! > 0));
 }
 
 export class MarkCounts {

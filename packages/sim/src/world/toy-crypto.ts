@@ -14,6 +14,9 @@ import {
 } from "@quorate/core";
 import type { Keys } from "@quorate/engine";
 
+/** Stands for the hash of the genesis. */
+export const CLUSTER = "51";
+
 interface ToyCryptoOptions {
   readonly self: AuthorIndex;
   readonly seed: number;

@@ -12,11 +12,8 @@ import { Disk, type DiskModel, FAST_DISK } from "./disk.ts";
 import { Events } from "./events.ts";
 import { Network } from "./network.ts";
 import { Replica, type ReplicaObserver, type Wire } from "./replica.ts";
-import { toyKey, toyKeys } from "./toy-crypto.ts";
+import { CLUSTER, toyKey, toyKeys } from "./toy-crypto.ts";
 import { describeFrame, EVENT, Trace } from "./trace.ts";
-
-/** Stands for the hash of the genesis. */
-export const CLUSTER = "51";
 
 /** Byzantine members, and what they do. */
 export interface Adversaries {

@@ -1,6 +1,6 @@
 // Changes of the members, with faults in the middle of the hand-over.
 import type { MemberNumber } from "@quorate/core";
-import { isSupervisorFrame } from "@quorate/engine/internals";
+import { BLOCK_KIND, isSupervisorFrame } from "@quorate/engine/internals";
 import type { Fault, TimedFault } from "../../fault/fault.ts";
 import { WORKER_EXERCISES } from "../../machine/exercises/workers.ts";
 import { machineWorkload } from "../../machine/machine-workload.ts";
@@ -116,26 +116,20 @@ const missedEpochs = defineScenario({
   ],
 });
 
-/** B and C vote for the change, but only A gets both votes. So only A has the last commit when it signs. */
+/** A and C vote for the change in a block of B, but only A gets both votes. So only A has the last commit when it signs. */
 function oneSigner(parts: Pick<Scenario, "name" | "about" | "staysDown">, lost: MemberNumber): Scenario {
   const faults = [{ at: lost === A ? 12 : 0, fault: { verb: "crash", member: lost, power: false } } as const];
   return defineScenario({
     ...FIVE,
     workload: NO_CLIENTS,
-    faults: [
-      { at: 0, fault: { verb: "aim", mark: "end-signed", times: 1, faults } },
-      crash(10, D),
-      crash(10, E),
-      { at: 10, fault: { verb: "partition", groups: [[B], [C]] } },
-    ],
+    faults: [{ at: 0, fault: { verb: "aim", mark: "end-signed", times: 1, faults } }, crash(10, D), crash(10, E)],
     chaosMs: [900, 900],
     calmMs: 3_000,
     script(run) {
-      run.after(800, () => run.submit(A, NEW_ADDRESS));
+      run.after(800, () => run.submit(B, NEW_ADDRESS));
       run.after(2_500, () => noteWrite(run, B, "write in the next epoch"));
-      // B and C must not fetch each other's votes from A.
-      run.world.network.tamper = (frame, from) =>
-        from === A && frame[0] === 1 && frame[2] !== A && run.now < run.healedAt ? undefined : frame;
+      run.world.network.tamper = (frame, _, to) =>
+        frame[0] === BLOCK_KIND && frame[2] !== B && to !== A && run.now < run.healedAt ? undefined : frame;
     },
     check: (run) => [
       ...expectMarks(run, "epoch-started", 3),
@@ -269,7 +263,7 @@ const falseStateForFollower = defineScenario({
   about: "a Byzantine member offers its false state to a member that has lost its disk in a later epoch",
   stakes: equalStakes(6),
   fault: { crash: 1, byzantine: 1 },
-  adversaries: { members: [A], behaviours: ["false-snapshot", "misreport"] },
+  adversaries: { members: [A], behaviours: ["false-snapshot"] },
   rules: { epochRounds: 10 },
   faults: [1_000, 2_500, 4_000].map((at) => ({ at, fault: { verb: "wipe", member: D, restartMs: 50 } })),
   chaosMs: [5_000, 5_000],
