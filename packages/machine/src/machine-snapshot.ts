@@ -5,7 +5,7 @@ import type { CommitIndex, Digest, MachineSnapshot } from "@quorate/core";
 import { type ByteString, byteString, bytesOf } from "./bytes/byte-string.ts";
 import { sized, Unpacker } from "./bytes/packing.ts";
 import type { ContentHash, Digester } from "./digest/digester.ts";
-import { DIGESTS_KEY, packDigests, readDigests, stateDigest } from "./digest/digests.ts";
+import { contentOf, DIGESTS_KEY, type Digesters, packDigests, readDigests, stateDigest } from "./digest/digests.ts";
 import { META_KEY } from "./state/layout.ts";
 import { MEMBERS_KEY } from "./state/members.ts";
 import { packMeta, unpackMeta } from "./state/meta.ts";
@@ -35,13 +35,13 @@ export function snapshotOf(store: Store, digest: Digest): MachineSnapshot {
 }
 
 /** Verifies a snapshot of the store against its content hash, page by page. Does not block writers. */
-export function* verify(snapshot: StoreSnapshot, digester: Digester): Generator<undefined, boolean> {
-  const content = digester.content();
+export function* verify(snapshot: StoreSnapshot, digesters: Digesters): Generator<undefined, boolean> {
+  const digests = readDigests(snapshot.get(DIGESTS_KEY), digesters);
+  const content = contentOf(digesters, digests);
   for (const page of pagesOf(snapshot, "")) {
     for (const [key, value] of page) if (key !== DIGESTS_KEY) content.add(content.hash(key, value));
     yield;
   }
-  const digests = readDigests(snapshot.get(DIGESTS_KEY), digester);
   // The index is not part of the content hash. A wrong index would repeat or skip commits.
   return digests.index === snapshot.index && digests.content === content.value();
 }
@@ -62,23 +62,26 @@ function* pieces(snapshot: StoreSnapshot): Generator<Uint8Array> {
 
 /** Takes the pieces of a snapshot, one after the other. The store does not change before `finish`. */
 export class Restoration {
-  readonly #digester: Digester;
-  readonly #content: ContentHash;
+  readonly #digesters: Digesters;
+  #content: ContentHash;
   readonly #replacement: StoreReplacement;
   readonly #reader = new EntryReader();
   #digests: ByteString | undefined;
 
-  constructor(store: Store, digester: Digester) {
-    this.#digester = digester;
-    this.#content = digester.content();
+  constructor(store: Store, digesters: Digesters) {
+    this.#digesters = digesters;
+    this.#content = digesters[0].content();
     this.#replacement = store.replace();
   }
 
   write(piece: Uint8Array): void {
     const entries = this.#reader.read(piece);
     for (const [key, value] of entries) {
-      if (key === DIGESTS_KEY) this.#digests = value;
-      else this.#content.add(this.#content.hash(key, value));
+      if (key < DIGESTS_KEY) throw new SnapshotError("snapshot-malformed", "a key of the snapshot precedes its digests");
+      if (key === DIGESTS_KEY) {
+        this.#digests = value;
+        this.#content = parseOrThrow(() => contentOf(this.#digesters, readDigests(value, this.#digesters)));
+      } else this.#content.add(this.#content.hash(key, value));
     }
     this.#replacement.add(entries);
   }
@@ -86,9 +89,9 @@ export class Restoration {
   /** Replaces the content of the store. Throws a `SnapshotError` if the pieces are not the expected snapshot. */
   finish({ digest, index }: { readonly index: CommitIndex; readonly digest: Digest }): void {
     this.#reader.end();
-    const record = parseOrThrow(() => readDigests(this.#digests, this.#digester));
+    const record = parseOrThrow(() => readDigests(this.#digests, this.#digesters));
     const matches = record.content === this.#content.value() && record.index === index;
-    if (!matches || stateDigest(this.#digester, record) !== digest) {
+    if (!matches || stateDigest(this.#digesters, record) !== digest) {
       throw new SnapshotError(
         "snapshot-mismatch",
         `the snapshot of commit ${index} does not match the digest ${digest}; fetch it from another replica`,
@@ -118,7 +121,7 @@ export function restoreAsNew(store: Store, digester: Digester, from: Iterable<Ui
       replacement.add(kept);
     }
     reader.end();
-    replacement.add([[DIGESTS_KEY, packDigests({ index: 0, running: digester.digest(""), content: content.value() })]]);
+    replacement.add([[DIGESTS_KEY, packDigests({ ...readDigests(undefined, [digester, digester]), content: content.value() })]]);
     replacement.finish(0);
   } catch (error) {
     replacement.abort();

@@ -27,7 +27,7 @@ import { Random } from "./commands/random.ts";
 import { isStackOverflow, Runner, type VerifyClient } from "./commands/runner.ts";
 import { type CommandTable, commandTable } from "./commands/table.ts";
 import { type Digester, fastDigester } from "./digest/digester.ts";
-import { Digests } from "./digest/digests.ts";
+import { type Digesters, Digests } from "./digest/digests.ts";
 import { Restoration, snapshotOf, verify } from "./machine-snapshot.ts";
 import type { Module } from "./modules/module.ts";
 import { ownerOfDeadline } from "./modules/module-records.ts";
@@ -47,6 +47,8 @@ export interface MachineOptions {
   readonly config?: Partial<MachineConfig>;
   /** Default: the fast digester, for crash mode. */
   readonly digester?: Digester;
+  /** The digester after a change of the fault model. Default: the fast one. */
+  readonly otherDigester?: Digester;
   /** Default: one member, and no signature is valid. */
   readonly cluster?: Cluster;
   /** Verifies client signatures. If undefined, sessions cannot be bound to client keys. */
@@ -90,7 +92,7 @@ export class Machine {
   readonly #options: MachineOptions;
   readonly #modules: readonly Module[];
   readonly #store: Store;
-  readonly #digester: Digester;
+  readonly #digesters: Digesters;
   #index: CommitIndex;
   #state: State;
   #runner: Runner;
@@ -112,19 +114,23 @@ export class Machine {
     this.#modules = options.modules ?? [];
     this.commands = commandTable(this.#modules);
     this.#store = options.store;
-    this.#digester = options.digester ?? fastDigester;
+    this.#digesters = [options.digester ?? fastDigester, options.otherDigester ?? fastDigester];
     ({ index: this.#index, state: this.#state, runner: this.#runner, reader: this.#reader } = this.#open());
     this.#store.collect = () => this.flush();
   }
 
   #open(): { index: CommitIndex; state: State; runner: Runner; reader: Runner } {
     const { cacheBytes = CACHE_BYTES, cluster, verifyClient } = this.#options;
-    const digests = new Digests(this.#store, this.#digester);
+    const digests = new Digests(this.#store, this.#digesters);
     const state = new State(this.#store, digests, this.config, cacheBytes, cluster);
     const runner = new Runner(this.commands, state, verifyClient);
     const reader = new Runner(this.commands, state, verifyClient);
     for (const each of [runner, reader]) each.scriptObserver = this.#scriptObserver;
     return { index: this.#store.index, state, runner, reader };
+  }
+
+  #reopen(): void {
+    ({ index: this.#index, state: this.#state, runner: this.#runner, reader: this.#reader } = this.#open());
   }
 
   /** The observer must not change anything: it is called on this replica only. */
@@ -150,10 +156,10 @@ export class Machine {
     return this.#state.digests.digest(this.#index);
   }
 
-  /** Log time at which deadlines, garbage or keys over the limit need a commit. If that time has come: the next millisecond. */
+  /** Log time at which deadlines, garbage, keys over the limit or another digester need a commit. If that time has come: the next millisecond. */
   get nextDeadline(): Millis | undefined {
     const { deadlines, garbage, meta } = this.#state;
-    if (isEvicting(meta)) return meta.time + 1;
+    if (isEvicting(meta) || this.#state.isChangingDigester) return meta.time + 1;
     const next = Math.min(deadlines.next, garbage.dueAt);
     return next === Number.POSITIVE_INFINITY ? undefined : Math.max(next, meta.time + 1);
   }
@@ -238,7 +244,9 @@ export class Machine {
     yield* state.garbage.reclaim(records, state.budget.writtenBytes);
     state.seal(context.index);
     state.digests.add(context, replies);
-    if (state.isFull || isFlushDue) yield* state.flush(context.index);
+    const { isChangingDigester } = state;
+    if (state.isFull || isFlushDue || isChangingDigester) yield* state.flush(context.index);
+    if (isChangingDigester && state.digests.move(context.index)) this.#reopen();
     this.#index = context.index;
     this.messages = runner.messages;
     this.commandCount = runner.commandCount;
@@ -295,7 +303,7 @@ export class Machine {
     this.flush();
     const snapshot = this.#store.snapshot();
     try {
-      return yield* verify(snapshot, this.#digester);
+      return yield* verify(snapshot, this.#digesters);
     } finally {
       snapshot.close();
     }
@@ -325,12 +333,12 @@ export class Machine {
 
   /** For a state whose pieces arrive over time. The present state stays in use until `finishRestore`. */
   beginRestore(): Restoration {
-    return new Restoration(this.#store, this.#digester);
+    return new Restoration(this.#store, this.#digesters);
   }
 
   finishRestore(restoration: Restoration, expected: { readonly index: CommitIndex; readonly digest: Digest }): void {
     restoration.finish(expected);
-    ({ index: this.#index, state: this.#state, runner: this.#runner, reader: this.#reader } = this.#open());
+    this.#reopen();
     this.isApplying = false;
   }
 }

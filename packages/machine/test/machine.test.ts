@@ -132,7 +132,7 @@ describe("a commit", () => {
     plain.commit([]);
     const [failed] = attacked.commit([["VANDAL.FAIL"]]);
     expect(printReply(failed!)).toBe("(error) ERR 'vandal.fail' failed and was not applied");
-    expect(attacked.entries().filter(([key]) => key !== "d")).toEqual(plain.entries().filter(([key]) => key !== "d"));
+    expect(attacked.entries().filter(([key]) => key !== "!")).toEqual(plain.entries().filter(([key]) => key !== "!"));
     expect(attacked.entries().length).toBe(before.length);
     expect(attacked.cli("LRANGE c 0 -1")).toBe('1) "y"');
   });
@@ -451,7 +451,7 @@ describe("the store", () => {
         driver.run("FLUSHALL");
         driver.time += 40 * 24 * 3_600_000;
         for (let commits = 0; commits < 200; commits++) driver.commit([]);
-        expect(driver.entries().map(([key]) => key)).toEqual(["d", "m"]);
+        expect(driver.entries().map(([key]) => key)).toEqual(["!", "m"]);
         expect(driver.nextDeadline).toBeUndefined();
         expect(driver.machine.scrub()).toBe(true);
       }),

@@ -1,5 +1,6 @@
 // The keys of the records in the store. The first byte is the kind of record:
 //
+//   !                              digests of the state after the last commit (digest/digests.ts)
 //   m                              counters of the machine (meta.ts)
 //   k keyspace hash48 key          header of a key: type, revision, expiry, body
 //   n generation tree node         node of a collection's counted index
@@ -25,7 +26,6 @@
 //   p id number                    part of a large command
 //   f f name                       the library of a function
 //   q kind user                    number of the user's sessions or timers
-//   d                              digests of the state after the last commit (digest/digests.ts)
 import { afterPrefix, type ByteString } from "../bytes/byte-string.ts";
 import { readU48, sized, u48 } from "../bytes/packing.ts";
 

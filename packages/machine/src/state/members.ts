@@ -59,6 +59,8 @@ export interface Roster extends Membership {
   /** Expired ones stay until the next invitation. */
   readonly invitations: readonly Invitation[];
   readonly nextNumber: MemberNumber;
+  /** The digester that the state has or changes to: 0 for the fault model of the genesis, and 1 for the other one. */
+  readonly digester: 0 | 1;
 }
 
 export class Members {
@@ -71,7 +73,7 @@ export class Members {
   constructor(batch: Batch, cluster: Cluster) {
     this.cluster = cluster;
     this.#batch = batch;
-    this.#first = { ...cluster.first, learners: [], invitations: [], nextNumber: cluster.first.members.length };
+    this.#first = { ...cluster.first, learners: [], invitations: [], digester: 0, nextNumber: cluster.first.members.length };
   }
 
   /** Costs no steps, because the record has a small limit. */
@@ -83,7 +85,7 @@ export class Members {
   }
 
   /** Changes what the engine does not need for the present epoch. */
-  update(changes: Partial<Pick<Roster, "invitations" | "learners" | "members" | "nextNumber">>): void {
+  update(changes: Partial<Pick<Roster, "digester" | "invitations" | "learners" | "members" | "nextNumber">>): void {
     this.#batch.put(MEMBERS_KEY, packRoster({ ...this.roster, ...changes }));
   }
 
@@ -104,6 +106,7 @@ function packRoster(roster: Roster): ByteString {
   };
   writeEpoch(writer, roster);
   writer.varint(roster.nextNumber);
+  writer.flag(roster.digester === 1);
   writer.varint(roster.learners.length);
   for (const learner of roster.learners) writeLearner(learner);
   writer.varint(roster.invitations.length);
@@ -123,6 +126,7 @@ function unpackRoster(record: ByteString): Roster {
   return {
     ...readEpoch(reader),
     nextNumber: reader.varint(),
+    digester: reader.flag() ? 1 : 0,
     learners: Array.from({ length: reader.varint() }, readLearner),
     invitations: Array.from({ length: reader.varint() }, () => ({ ...readLearner(), expiresAt: reader.varint() })),
   };

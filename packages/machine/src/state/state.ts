@@ -163,6 +163,11 @@ export class State {
     this.log.seal(index, this.meta.time);
   }
 
+  /** Whether the digester is not that of the fault model that the cluster has, or prepares. */
+  get isChangingDigester(): boolean {
+    return this.digests.isMoving || this.digests.digester !== this.members.roster.digester;
+  }
+
   /** Whether the changes should go to the store now. */
   get isFull(): boolean {
     const { batch, headers } = this;

@@ -40,11 +40,11 @@ const ATTACKS: readonly (readonly [what: string, limit: string, Words])[] = [
 describe("the limits of a commit", () => {
   it.each(ATTACKS)("undo %s with an error that names the limit of %s", (_, limit, words) => {
     const driver = filled();
-    const before = driver.entries().filter(([key]) => key !== "d");
+    const before = driver.entries().filter(([key]) => key !== "!");
     const reply = driver.run(...words);
     expect(errorOf(reply)).toMatch(/^ERR .* exceeds? the (limit|maximum) of [0-9]+ /);
     expect(errorOf(reply)).toContain(limit);
-    expect(driver.entries().filter(([key]) => key !== "d")).toEqual(before);
+    expect(driver.entries().filter(([key]) => key !== "!")).toEqual(before);
   });
 
   it("do not reject plain commands and short scripts after a command that has used everything", () => {

@@ -60,14 +60,14 @@ export async function openState(
     // Segments of the log are removed when the state holds what they brought.
     await data.syncState();
     await checkKeys(store, data.statePath);
-    const digester = digesterOf(genesis);
+    const digesters = digestersOf(genesis);
     // A later member takes a snapshot of another member instead.
     const isFounder = genesis.members.some(({ publicKey }) => options.keys.owns(publicKey));
     if (genesis.initialState !== undefined && isFounder && store.index === 0 && store.isEmpty)
-      await fillState(store, digester, options);
+      await fillState(store, digesters.digester, options);
     const cacheBytes = Math.min(CACHE_BYTES_MAX, getHeapStatistics().heap_size_limit * CACHE_SHARE);
     const machine = openMachine(
-      { store, config: configOf(genesis.limits), cluster, digester, modules, verifyClient, cacheBytes },
+      { store, config: configOf(genesis.limits), cluster, ...digesters, modules, verifyClient, cacheBytes },
       data.statePath,
     );
     const isRebooted = data.start.kind === "restart" && !data.start.isSameBoot;
@@ -80,9 +80,11 @@ export async function openState(
   }
 }
 
-export function digesterOf({ fault }: Genesis): Digester {
-  if (fault.byzantine === 0) return fastDigester;
-  return cryptographicDigester(createNodeCrypto({ publicKeys: [] }).hash, keyStream);
+export function digestersOf({ fault }: Genesis): { readonly digester: Digester; readonly otherDigester: Digester } {
+  const cryptographic = cryptographicDigester(createNodeCrypto({ publicKeys: [] }).hash, keyStream);
+  return fault.byzantine === 0
+    ? { digester: fastDigester, otherDigester: cryptographic }
+    : { digester: cryptographic, otherDigester: fastDigester };
 }
 
 /** The cluster began with the content of a backup, and this replica has no state yet. */

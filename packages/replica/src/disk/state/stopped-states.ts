@@ -5,7 +5,7 @@ import type { CommitIndex, Genesis } from "@quorate/core";
 import { createMachine } from "@quorate/machine";
 import { StorageError } from "../log/storage-error.ts";
 import { LmdbStore } from "./lmdb-store.ts";
-import { digesterOf, type OpenedState, StateLost, verifyState } from "./open-state.ts";
+import { digestersOf, type OpenedState, StateLost, verifyState } from "./open-state.ts";
 import { examineState } from "./state-trial.ts";
 
 export interface Cluster {
@@ -56,7 +56,7 @@ export function bestState(states: readonly StoppedState[]): StoppedState | undef
 export async function openStopped(path: string, { genesis, genesisHash }: Cluster): Promise<OpenedState> {
   const store = LmdbStore.open({ path, genesisHash });
   try {
-    return { store, machine: createMachine({ store, digester: digesterOf(genesis) }) };
+    return { store, machine: createMachine({ store, ...digestersOf(genesis) }) };
   } catch (error) {
     await store.close();
     throw error;

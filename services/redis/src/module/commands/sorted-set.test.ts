@@ -8,7 +8,7 @@ import { afterScore, compareScored, packScore, readScore, type ScoredMember, Sor
 
 const newSet = (): SortedSet => {
   const store = new MemoryStore();
-  const state = new State(store, new Digests(store, fastDigester), DEFAULT_CONFIG, 1e6);
+  const state = new State(store, new Digests(store, [fastDigester, fastDigester]), DEFAULT_CONFIG, 1e6);
   return new SortedSet(state.keys.newCollection("zset"));
 };
 
