@@ -100,6 +100,8 @@ export class Machine {
   #reader: Runner;
   #queries = 0;
   #scriptObserver: ScriptObserver | undefined;
+  /** Called inside a command or query that may take seconds, on this replica only. It must not use the machine. */
+  onLongCommand: (() => void) | undefined;
   /** A commit is partly applied. Stays true after an internal error: an incomplete state must not reach the store. */
   isApplying = false;
   /** Messages of the last commit for subscribers. */
@@ -123,6 +125,7 @@ export class Machine {
     const { cacheBytes = CACHE_BYTES, cluster, verifyClient } = this.#options;
     const digests = new Digests(this.#store, this.#digesters);
     const state = new State(this.#store, digests, this.config, cacheBytes, cluster);
+    state.budget.onLong = () => this.onLongCommand?.();
     const runner = new Runner(this.commands, state, verifyClient);
     const reader = new Runner(this.commands, state, verifyClient);
     for (const each of [runner, reader]) each.scriptObserver = this.#scriptObserver;
@@ -355,6 +358,8 @@ function* processDeadlines(
 ): Generator<undefined, void> {
   state.mark();
   for (const { kind, ident, at } of state.deadlines.due(state.meta.time, budget)) {
+    // Timers and hooks run commands.
+    if ((kind === "t" || kind === "u") && state.budget.isSpent) continue;
     if (kind === "k" || kind === "l") state.selectKeyspace(readU48(ident, 0));
     if (kind === "k") state.keys.expireDue(ident, at);
     else if (kind === "p") state.parts.remove(ident);

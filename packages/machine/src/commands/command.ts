@@ -56,6 +56,8 @@ export type CommandFlag =
   | "changes-no-keys"
   /** A replica whose state has diverged still answers this read, so that operators can sign in. */
   | "when-diverged"
+  /** Replicas write it for themselves, so it does not wait behind the postponed commands of their clients. */
+  | "overtakes"
   /** Executed by the server for the connection. The machine never runs it. */
   | "connection";
 

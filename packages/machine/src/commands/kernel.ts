@@ -7,6 +7,7 @@ import { limitCommands } from "./limits.ts";
 import { memberCommands } from "./members.ts";
 import { partCommands } from "./parts.ts";
 import { sessionCommands } from "./sessions.ts";
+import { stepLimitCommands } from "./step-limit.ts";
 import { timerCommands } from "./timers.ts";
 import { transactionCommands } from "./transactions.ts";
 import { userCommands } from "./users.ts";
@@ -19,6 +20,7 @@ export const kernelModule: Module = {
     timerCommands,
     limitCommands,
     evictionCommands,
+    stepLimitCommands,
     changeCommands,
     sessionCommands,
     userCommands,

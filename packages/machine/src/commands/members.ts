@@ -301,7 +301,7 @@ export const memberCommands: CommandFamily = {
     {
       name: "MEMBER.DIRECTORY",
       arity: 2,
-      flags: [...FLAGS, "no-multi"],
+      flags: [...FLAGS, "no-multi", "overtakes"],
       keys: NO_KEYS,
       summary:
         "Records the id of the block log of the member that writes the command. A member writes it by itself after it has lost its disk.",
@@ -393,7 +393,7 @@ export const memberCommands: CommandFamily = {
     {
       name: "MEMBER.READY",
       arity: 4,
-      flags: [...FLAGS, "no-multi"],
+      flags: [...FLAGS, "no-multi", "overtakes"],
       keys: NO_KEYS,
       summary:
         "Promotes a learner. The learner signs the command when it has caught up, and a member writes it. Returns the number of the new epoch.",

@@ -61,6 +61,7 @@ export class LinkedPeers implements Peers {
         transport.setPeers(roster);
         this.#setMembers(roster);
       },
+      announcePause: () => transport.announcePause?.(),
       open: (events) =>
         transport.open({
           ...events,

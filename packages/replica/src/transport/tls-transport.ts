@@ -137,6 +137,10 @@ class Links implements TlsTransport {
     this.#unflushed.clear();
   }
 
+  announcePause(): void {
+    for (const { reported } of this.#peers.values()) reported?.announcePause();
+  }
+
   facts(): TransportFacts {
     return {
       peers: Array.from(this.#peers.values(), (peer) => peer.facts()),

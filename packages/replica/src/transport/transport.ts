@@ -41,5 +41,7 @@ export interface Transport extends Links {
   setPeers(roster: Roster): void;
   /** Starts to connect to the peers. Calls `events` until `close`. */
   open(events: TransportEvents): Promise<void>;
+  /** Tells the peers at once that this process may be silent for a while. Only for transports that end silent links. */
+  announcePause?(): void;
   close(): Promise<void>;
 }
