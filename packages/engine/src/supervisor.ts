@@ -12,7 +12,7 @@ import type { CommitIndex, Epoch, EpochMember, MemberNumber, Millis, Round } fro
 import type { GraphRound } from "./dag/graph.ts";
 import { Attester, attestingEpochs, statementOf } from "./epochs/attestations.ts";
 import { Ends } from "./epochs/ends.ts";
-import { commitOf, cryptoOf, linksOf, logOf, loopOf, machineOf, recordsOf } from "./epochs/epoch-ports.ts";
+import { commitOf, cryptoOf, linksOf, logOf, loopOf, machineOf, recordsAfter, recordsOf } from "./epochs/epoch-ports.ts";
 import { Follower } from "./epochs/follower.ts";
 import {
   ATTEST,
@@ -579,7 +579,8 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     const records = recordsOf(epoch, this.#records);
     const { restoredAt } = this.#follower;
     this.#running = running;
-    this.#records = [];
+    // After the loss of a certificate, the log has records of later epochs.
+    this.#records = recordsAfter(epoch, this.#records);
     this.#log = "used";
     if (epoch.epoch > 0) this.#mark("epoch-started", { epoch: epoch.epoch, members: epoch.members.length });
     runtime.advanceTime(this.#timeAsked);

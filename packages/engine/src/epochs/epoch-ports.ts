@@ -15,6 +15,10 @@ export function recordsOf({ epoch }: Epoch, records: readonly LogRecord[]): read
   return records.filter(({ round }) => round > base && round < base + EPOCH_ROUNDS);
 }
 
+export function recordsAfter({ epoch }: Epoch, records: readonly LogRecord[]): readonly LogRecord[] {
+  return records.filter(({ round }) => round > (epoch + 1) * EPOCH_ROUNDS);
+}
+
 export function loopOf(loop: Loop, wakeAt: Loop["wakeAt"]): Loop {
   return {
     now: () => loop.now(),
