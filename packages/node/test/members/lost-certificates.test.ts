@@ -1,6 +1,6 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { isSupervisorFrame } from "@quorate/engine";
+import { isSupervisorFrame } from "@quorate/engine/internals";
 import { waitUntil } from "@quorate/test-kit";
 import { startCluster } from "@quorate/test-kit/cluster";
 import { call } from "quorate";
@@ -23,9 +23,6 @@ it("a member that lost the last certificate keeps its blocks of the epoch after 
   rmSync(join(cluster.directoryOf(2), "ends"));
   dropsBlocks = true;
   const restarted = await cluster.start(2);
-  await waitUntil(
-    () => restarted.epoch.epoch === 1 && restarted.status().ownRound >= 5,
-    "the own blocks of epoch 1",
-  );
+  await waitUntil(() => restarted.epoch.epoch === 1 && restarted.status().ownRound >= 5, "the own blocks of epoch 1");
   expect(restarted.role).toBe("member");
 });

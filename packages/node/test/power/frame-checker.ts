@@ -2,16 +2,8 @@
 // of each other member per round, also after restarts. After it lost its disk and until it has recovered, it sends no new
 // block of its own, no frontier, and no reply to a recovery request.
 import { type AuthorIndex, concatBytes, fromHex, genesisHash, toHex } from "@quorate/core";
-import {
-  BLOCK_KIND,
-  Block,
-  DIGEST_BYTES,
-  decodeMessage,
-  FRONTIER,
-  isSupervisorFrame,
-  RECOVERY,
-  SIGNATURE,
-} from "@quorate/engine";
+import { BLOCK_KIND, Block, DIGEST_BYTES, decodeMessage, FRONTIER, RECOVERY, SIGNATURE } from "@quorate/engine";
+import { isSupervisorFrame } from "@quorate/engine/internals";
 import { createNodeCrypto, type Transport } from "@quorate/replica";
 import { overridden } from "../../../replica/test/transport/overridden.ts";
 import type { LocalCluster } from "../../src/local-cluster.ts";
