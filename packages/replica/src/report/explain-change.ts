@@ -15,7 +15,9 @@ function waitOf(input: ExplainInput): Pick<Finding, "rule" | "todo" | "what"> | 
   const { epochStart = 0, status } = input;
   const { appliedIndex, epoch, quorum, replica, role } = status;
   if (role === "learner") return waitOfLearner(input);
-  if (role !== "member")
+  if (role === "retired")
+    return { what: `${replica.name} was removed from the cluster, and stops`, todo: "delete its data and its key" };
+  if (role === "leaving")
     return {
       what: `${replica.name} was removed from the cluster, and waits until members with stake ${quorum.needed} run epoch ${epoch}${describeMissing(input)}`,
       rule: "a removed member stays until the new members do not need its state",

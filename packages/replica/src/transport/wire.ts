@@ -191,8 +191,10 @@ export class Wire {
   }
 
   #destroy(): void {
+    // A reset fails while an orderly close is pending. Node.js then never closes the socket, and cannot exit.
+    if (this.#socket.writableEnded) this.#raw.destroy();
     // First the raw socket: destroying the TLS socket would close it in order.
-    if (!this.#raw.destroyed) this.#raw.resetAndDestroy();
+    else if (!this.#raw.destroyed) this.#raw.resetAndDestroy();
     this.#socket.destroy();
   }
 }
