@@ -15,6 +15,7 @@ export { Writer } from "./codec/writer.ts";
 export {
   availability,
   countMinimalQuorums,
+  countWithin,
   type MemberCount,
   minimalQuorums,
   type Tolerance,

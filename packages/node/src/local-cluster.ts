@@ -262,7 +262,7 @@ class InProcessCluster implements LocalCluster {
     this.replicas[index] = undefined;
     await this.#change("MEMBER.INVITE", name, toHex(token.publicKey), ...options);
     // Links in memory need no address, but the command does.
-    const joiner = { genesisHash: this.#genesisHash, name, privateKey, address: `${name}.invalid:1` };
+    const joiner = { genesisHash: this.#genesisHash, name, privateKey, address: "localhost:1" };
     await this.#change("MEMBER.JOIN", ...joinWords({ ...joiner, token: token.privateKey }));
     await this.start(index);
     await this.#until(() => this.replicas[index]?.ready().ready === true);

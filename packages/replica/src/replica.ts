@@ -12,6 +12,7 @@ import {
   ConfigurationError,
   DEFAULT_LIMITS,
   type Epoch,
+  type EpochMember,
   type Genesis,
   genesisHash,
   type Limits,
@@ -32,12 +33,14 @@ import {
   type Module,
 } from "@quorate/machine";
 import {
+  type Address,
   type ClientServer,
   type CommitListener,
   type ConnectionExtension,
   type Log,
   type OpenBackup,
   type Outcome,
+  parseAddress,
   type Role,
   type RunningReplica,
   SharedByConnections,
@@ -145,6 +148,7 @@ function checkHeap({ valueBytesMax }: Limits): void {
 class OpenReplica implements OpenedReplica {
   readonly name: string;
   readonly genesis: Genesis;
+  readonly genesisHash: Uint8Array;
   readonly machineConfig: MachineConfig;
   readonly commands: CommandTable;
   readonly peers = new LinkedPeers();
@@ -152,7 +156,6 @@ class OpenReplica implements OpenedReplica {
   readonly connections: SharedByConnections;
   readonly stopped: Promise<{ readonly failure: Error | undefined }>;
   readonly #options: ReplicaOptions;
-  readonly #genesisHash: Uint8Array;
   readonly #cluster: Cluster;
   readonly #keys: KeyRing;
   readonly #clock: Clock;
@@ -192,11 +195,11 @@ class OpenReplica implements OpenedReplica {
     this.#log = log;
     this.#began = clock.monotonic();
     this.name = member;
-    this.#genesisHash = genesisHash(genesis, createNodeCrypto({ publicKeys: [] }));
+    this.genesisHash = genesisHash(genesis, createNodeCrypto({ publicKeys: [] }));
     this.#place = firstPlace(genesis, publicKeyOf(privateKey));
     checkName(member, this.#place);
-    this.#cluster = { id: toHex(this.#genesisHash), first: this.#place.epoch, verify: verifySignature };
-    this.#keys = new KeyRing({ genesisHash: this.#genesisHash, privateKey, nextKey, log });
+    this.#cluster = { id: toHex(this.genesisHash), first: this.#place.epoch, verify: verifySignature };
+    this.#keys = new KeyRing({ genesisHash: this.genesisHash, privateKey, nextKey, log });
     checkHeap(genesis.limits);
     this.genesis = genesis;
     this.machineConfig = configOf(genesis.limits);
@@ -242,6 +245,10 @@ class OpenReplica implements OpenedReplica {
 
   get role(): Role {
     return this.#place.role;
+  }
+
+  addressOf({ address, name }: EpochMember): Address | undefined {
+    return parseAddress(address) ?? this.#options.description?.addresses.get(name);
   }
 
   onMembers(listener: () => void): () => void {
@@ -509,7 +516,7 @@ class OpenReplica implements OpenedReplica {
     const { bootId, createTransport, directory, durability = "fsync", files, genesis, observer } = this.#options;
     return {
       genesis,
-      genesisHash: this.#genesisHash,
+      genesisHash: this.genesisHash,
       cluster: this.#cluster,
       name: this.name,
       keys: this.#keys,

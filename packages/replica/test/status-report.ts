@@ -18,6 +18,7 @@ export function statusReport({ members = [], count = 5, ...rest }: Changes = {})
       silentMs: 0,
       rttMs: self ? null : 1,
       clockOffsetMs: 0,
+      recovers: false,
       ownsSlots: true,
       isIgnored: false,
       equivocations: 0,

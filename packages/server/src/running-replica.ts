@@ -2,8 +2,9 @@
 // exactly once, also if the replica stops.
 
 import type { ExplainReport, GraphRound, StatusReport } from "@quorate/client/api";
-import type { BlockRef, CommitIndex, Epoch, Genesis, MemberNumber, Millis } from "@quorate/core";
+import type { BlockRef, CommitIndex, Epoch, EpochMember, Genesis, MemberNumber, Millis } from "@quorate/core";
 import type { ByteString, Census, ChangeReader, CommandTable, MachineConfig, Message, Reply } from "@quorate/machine";
+import type { Address } from "./address.ts";
 import type { SharedByConnections } from "./connection/shared.ts";
 
 export type Words = readonly Uint8Array[];
@@ -99,6 +100,7 @@ export interface RunningReplica {
   readonly name: string;
   /** Its members and fault bounds are those of epoch 0. */
   readonly genesis: Genesis;
+  readonly genesisHash: Uint8Array;
   /** The newest epoch that the replica knows. */
   readonly epoch: Epoch;
   /** Identifies this replica in all epochs. Undefined until a new replica has learned it. */
@@ -133,6 +135,8 @@ export interface RunningReplica {
   readonly usersRevision: number | undefined;
   /** Number of other members whose newest block has this own block in its history. The commit `index` has ordered the block. */
   witnesses(block: BlockRef, index: CommitIndex): number;
+  /** The address of a member for its peers: that of the epoch, or else the configured one. */
+  addressOf(member: EpochMember): Address | undefined;
   /** Called soon after the epoch, the role or the learners may have changed. Returns a function that removes the listener. */
   onMembers(listener: () => void): () => void;
   /** Called after each applied commit. Listeners must be fast. Returns a function that removes the listener. */

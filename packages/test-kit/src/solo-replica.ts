@@ -101,6 +101,7 @@ class Solo implements SoloReplica {
   readonly role = "member";
   readonly epoch: Epoch;
   readonly genesis: Genesis;
+  readonly genesisHash: Uint8Array = new Uint8Array(32);
   readonly machine: Machine;
   readonly machineConfig: MachineConfig;
   readonly commands: RunningReplica["commands"];
@@ -223,6 +224,10 @@ class Solo implements SoloReplica {
     return this.#witnesses;
   }
 
+  addressOf(): undefined {
+    return undefined;
+  }
+
   onMembers(): () => void {
     return () => undefined;
   }
@@ -292,6 +297,7 @@ class Solo implements SoloReplica {
         silentMs: 0,
         rttMs: at === 0 ? null : 1,
         clockOffsetMs: 0,
+        recovers: false,
         ownsSlots: true,
         isIgnored: false,
         equivocations: 0,

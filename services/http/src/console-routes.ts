@@ -1,5 +1,6 @@
 // Routes for the console: figures of this replica and of the others, and the list of commands.
 import type { ClusterReport, CommandSummary, FiguresReport } from "@quorate/client/api";
+import type { EpochMember } from "@quorate/core";
 import type { Exchange } from "./exchange.ts";
 import { badRequest, noSuchPath, problem } from "./problem.ts";
 import { faultRequest } from "./schemas.ts";
@@ -14,18 +15,18 @@ export function getFigures(exchange: Exchange): void {
 
 /** Asks the other replicas with the credentials of this request, so that users see what they may see there. */
 export async function getCluster(exchange: Exchange): Promise<void> {
-  const { others, replica, scheme } = exchange.server;
+  const { replica, urls } = exchange.server;
   const after = Math.max(exchange.queryWhole("after", 0) ?? 0, Date.now() - OTHERS_HISTORY_MS);
   const authorization = exchange.header("authorization");
   const headers = authorization === undefined ? {} : { authorization };
-  const ask = async (name: string): Promise<ClusterReport["replicas"][number]> => {
+  const ask = async (member: EpochMember): Promise<ClusterReport["replicas"][number]> => {
+    const { name } = member;
     if (name === replica.name) return { name, figures: ownFigures(exchange), problem: null };
-    const address = others.get(name);
-    if (address === undefined) return { name, figures: null, problem: "no address in http.others" };
-    const host = address.host.includes(":") ? `[${address.host}]` : address.host;
+    const base = await urls.of(member);
+    if (base === undefined) return { name, figures: null, problem: "no address in http.others" };
     const signal = AbortSignal.timeout(ANSWER_WITHIN_MS);
     try {
-      const url = `${scheme}://${host}:${address.port}/v1/figures?after=${after}`;
+      const url = `${base}/v1/figures?after=${after}`;
       const response = await fetch(url, { headers, signal, redirect: "error" });
       if (!response.ok) return { name, figures: null, problem: `it answered with status ${response.status}` };
       return { name, figures: (await response.json()) as FiguresReport, problem: null };
@@ -33,7 +34,7 @@ export async function getCluster(exchange: Exchange): Promise<void> {
       return { name, figures: null, problem: signal.aborted ? "it does not answer" : reasonOf(error) };
     }
   };
-  const replicas = await Promise.all(replica.epoch.members.map(({ name }) => ask(name)));
+  const replicas = await Promise.all(replica.epoch.members.map(ask));
   exchange.sendJson(200, { replicas, conditions: exchange.server.faults?.conditions ?? null });
 }
 

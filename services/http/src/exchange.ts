@@ -4,18 +4,24 @@
 import { isUtf8 } from "node:buffer";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Fault, MemberCondition } from "@quorate/client/api";
-import type { Access, ClientServer, Instruments, Listen, Log, RunningReplica } from "@quorate/server";
+import type { Access, ClientServer, Instruments, Log, RunningReplica } from "@quorate/server";
 import type { z } from "zod";
 import type { ChangeFeed } from "./change-feed.ts";
 import { percentDecoded } from "./json-reply.ts";
 import type { ClientMemory, HttpLimits, MemoryUser } from "./limits.ts";
+import type { MemberUrls } from "./member-urls.ts";
 import { badRequest, type HttpProblem, problem, type RefusalLog } from "./problem.ts";
 
-/** Causes faults in a local cluster. */
+/** Causes faults in a local cluster, and starts its new replicas. */
 export interface FaultControls {
   /** Undefined unless `quorate local` runs this replica. Then the controls do not exist for clients. */
   readonly conditions: readonly MemberCondition[] | undefined;
+  /** No replica `rN` with N from this number on has ever run. */
+  readonly freePlace: number;
   cause(member: string, fault: Fault): void;
+  join(member: string, token: string): void;
+  /** Ends a replica that cannot become a member any more. */
+  cancel(member: string): void;
 }
 
 /** What all requests of a server share. */
@@ -26,12 +32,10 @@ export interface ServerContext {
   readonly log: Log;
   readonly feed: ChangeFeed;
   readonly instruments: Instruments;
-  /** Addresses of the HTTP servers of the other members, by name. */
-  readonly others: ReadonlyMap<string, Listen>;
+  readonly urls: MemberUrls;
   readonly consoleDirectory: string | undefined;
   /** All servers of the replica. */
   readonly servers: readonly ClientServer[];
-  readonly scheme: "http" | "https";
   readonly faults: FaultControls | undefined;
   /** Bytes of request bodies in memory. */
   readonly bodies: { bytes: number };
@@ -210,6 +214,7 @@ export class Exchange implements MemoryUser {
     const bodiless = status === 204 || status === 304;
     response.writeHead(status, {
       ...STANDARD_HEADERS,
+      "Quorate-Epoch": this.server.replica.epoch.epoch,
       ...headers,
       ...(bodiless ? {} : { "Content-Type": contentType, "Content-Length": bytes.length }),
       ...close,

@@ -22,6 +22,7 @@ import { ChangeFeed } from "./change-feed.ts";
 import { ClientGone, Exchange, type FaultControls, hasBody, type ServerContext } from "./exchange.ts";
 import { authenticate, Guard } from "./guard.ts";
 import { Admission, ClientMemory, Connections, DEFAULT_HTTP_LIMITS, type HttpLimits } from "./limits.ts";
+import { MemberUrls } from "./member-urls.ts";
 import { badRequest, HttpProblem, noSuchPath, problem, RefusalLog } from "./problem.ts";
 import { matchRoute, openApiDocument } from "./routes.ts";
 import { ClientSocket } from "./socket.ts";
@@ -106,11 +107,10 @@ class HttpServer implements ClientServer {
       limits: this.#limits,
       log,
       instruments,
-      others,
+      urls: new MemberUrls({ replica, others, scheme: tls === undefined ? "http" : "https", hostName: hosts[0] }),
       servers,
       consoleDirectory,
       faults,
-      scheme: tls === undefined ? "http" : "https",
       feed,
       bodies: { bytes: 0 },
       memory,
@@ -168,6 +168,7 @@ class HttpServer implements ClientServer {
     server.on("error", (error) => this.#log.error({ server: "http", error: error.message }, "the HTTP server failed"));
     const bound = server.address() as AddressInfo;
     this.address = bound.family === "IPv6" ? `[${bound.address}]:${bound.port}` : `${bound.address}:${bound.port}`;
+    this.#context.urls.open({ host, port: bound.port });
     this.#pinging = setInterval(() => {
       for (const socket of this.#sockets) socket.ping();
     }, this.#limits.socketPingMs).unref();
@@ -195,6 +196,7 @@ class HttpServer implements ClientServer {
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
     this.#server.closeIdleConnections();
     clearInterval(this.#pinging);
+    this.#context.urls.close();
     const cut = this.dismiss();
     // Node does not close connections that become idle after their last response.
     const sweep = setInterval(() => this.#server.closeIdleConnections(), 20);
@@ -357,7 +359,10 @@ class HttpServer implements ClientServer {
     const { origin } = request.headers;
     if (origin === undefined || !this.#guard.allows(origin)) return;
     response.setHeader("Access-Control-Allow-Origin", origin);
-    response.setHeader("Access-Control-Expose-Headers", "ETag, Quorate-Index, Quorate-Stale, Retry-After");
+    response.setHeader(
+      "Access-Control-Expose-Headers",
+      "ETag, Quorate-Epoch, Quorate-Index, Quorate-Stale, Retry-After",
+    );
     response.setHeader("Vary", "Origin");
   }
 

@@ -21,10 +21,6 @@ export function getExplain(exchange: Exchange): void {
   exchange.sendJson(200, isAnonymous ? { ...report, findings: report.findings.slice(0, 1), waiting: [] } : report);
 }
 
-export function getMembers(exchange: Exchange): void {
-  exchange.sendJson(200, { members: exchange.server.replica.status().members });
-}
-
 export async function getLive(exchange: Exchange): Promise<void> {
   const ok = await isAlive(exchange.server.replica.alive());
   sendChecks(exchange, [{ name: "alive", ok, why: "the disk does not accept writes, or the replica has stopped" }]);

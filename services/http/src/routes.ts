@@ -6,6 +6,7 @@ import { getConsoleFile, getPage } from "./console-files.ts";
 import { getCluster, getCommands, getFigures, getGraph, postFault } from "./console-routes.ts";
 import type { Exchange } from "./exchange.ts";
 import { deleteKey, getKey, putKey } from "./kv-routes.ts";
+import { deleteJoining, getMembers, postChange, postPlan } from "./member-routes.ts";
 import { problem } from "./problem.ts";
 import {
   deleteClient,
@@ -13,7 +14,6 @@ import {
   getClients,
   getExplain,
   getLive,
-  getMembers,
   getMetrics,
   getOpenApi,
   getReady,
@@ -259,9 +259,32 @@ export const ROUTES: readonly Route[] = [
   {
     method: "GET",
     path: "/v1/members",
-    summary: "List the members of the cluster as this replica sees them.",
+    summary: "List the members and the replicas that join, as this replica sees them.",
     responses: { 200: json("The members, in the order of the committee.", "MembersReport") },
     handle: getMembers,
+  },
+  {
+    method: "POST",
+    path: "/v1/members",
+    summary: "Add, replace, remove or change a member. Only for administrators.",
+    body: { "application/json": "MemberChangeRequest" },
+    responses: { 200: json("The plan. For a new member, also the token for `quorate join`.", "MemberChanged") },
+    handle: postChange,
+  },
+  {
+    method: "POST",
+    path: "/v1/members/plan",
+    summary: "Find out what the cluster tolerates before, during and after a change. Changes nothing.",
+    body: { "application/json": "MemberChange" },
+    responses: { 200: json("The plan.", "MemberPlan") },
+    handle: postPlan,
+  },
+  {
+    method: "DELETE",
+    path: "/v1/members/joining/{name}",
+    summary: "Cancel the token of a new member, or remove it while it is a learner. Only for administrators.",
+    responses: { 200: json("The replica cannot become a member.", "AnyObject") },
+    handle: deleteJoining,
   },
   {
     method: "GET",
@@ -274,7 +297,7 @@ export const ROUTES: readonly Route[] = [
   {
     method: "GET",
     path: "/v1/cluster",
-    summary: "Get the figures of all replicas. This replica asks the others at the addresses in http.others.",
+    summary: "Get the figures of all replicas. This replica asks the others at their HTTP addresses.",
     parameters: [AFTER],
     responses: { 200: json("The figures of each replica, or why there are none.", "ClusterReport") },
     handle: getCluster,

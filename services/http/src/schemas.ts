@@ -16,7 +16,6 @@ import type {
   GraphReport,
   JsonReply,
   JsonWord,
-  MemberReport,
   Operation,
   Problem,
   SocketRequest,
@@ -24,6 +23,7 @@ import type {
   StatusReport,
 } from "@quorate/client/api";
 import { z } from "zod";
+import { memberChange, memberChanged, memberChangeRequest, memberPlan, membersReport } from "./member-schemas.ts";
 
 const whole = z.int().min(0).max(Number.MAX_SAFE_INTEGER);
 const bytes = z.strictObject({ base64: z.string() });
@@ -288,6 +288,7 @@ const member = z.strictObject({
   self: z.boolean(),
   up: z.boolean(),
   round: whole,
+  recovers: z.boolean(),
   silentMs: z.number().min(0),
   rttMs: z.number().nullable(),
   clockOffsetMs: z.number().nullable(),
@@ -297,10 +298,6 @@ const member = z.strictObject({
 });
 
 const peer = z.strictObject({ name: z.string(), number: whole, self: z.boolean(), up: z.boolean() });
-
-export const membersReport: z.ZodType<{ readonly members: readonly MemberReport[] }> = z.strictObject({
-  members: z.array(member),
-});
 
 export const statusReport: z.ZodType<StatusReport> = z.strictObject({
   version: z.string(),
@@ -471,6 +468,10 @@ export type SchemaName =
   | "KvEntry"
   | "KvWrite"
   | "KvWritten"
+  | "MemberChange"
+  | "MemberChanged"
+  | "MemberChangeRequest"
+  | "MemberPlan"
   | "MembersReport"
   | "Operation"
   | "Problem"
@@ -506,6 +507,10 @@ export const SCHEMAS: Readonly<Record<SchemaName, z.ZodType>> = {
   KvEntry: kvEntry,
   KvWrite: kvWrite,
   KvWritten: kvWritten,
+  MemberChange: memberChange,
+  MemberChanged: memberChanged,
+  MemberChangeRequest: memberChangeRequest,
+  MemberPlan: memberPlan,
   MembersReport: membersReport,
   Operation: operation,
   Problem: problemSchema,

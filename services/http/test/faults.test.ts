@@ -9,7 +9,13 @@ function controls(conditions: readonly MemberCondition[] | undefined) {
   const caused: string[] = [];
   return {
     caused,
-    faults: { conditions, cause: (member: string, fault: string) => void caused.push(`${fault} ${member}`) },
+    faults: {
+      conditions,
+      freePlace: 2,
+      join: () => undefined,
+      cancel: () => undefined,
+      cause: (member: string, fault: string) => void caused.push(`${fault} ${member}`),
+    },
   };
 }
 

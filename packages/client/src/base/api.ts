@@ -163,6 +163,8 @@ export interface MemberReport {
   readonly self: boolean;
   /** The link to the member works. */
   readonly up: boolean;
+  /** The member has lost its disk, and cannot vote yet. */
+  readonly recovers: boolean;
   /** The member's newest known round. */
   readonly round: number;
   /** Time since the last message from the member; 0 for the replica itself. */
@@ -230,6 +232,94 @@ export interface StatusReport {
   readonly learners: readonly PeerReport[];
   /** The members that the last change removed, while they have a link. */
   readonly leaving: readonly PeerReport[];
+}
+
+/** A replica that is invited, or catches up to become a member. */
+export interface JoiningReport {
+  readonly name: string;
+  readonly role: "invited" | "learner";
+  /** The member that leaves when this replica is promoted. */
+  readonly replaces: string | null;
+  readonly up: boolean;
+  readonly address: string | null;
+  /** When the token expires, in Unix milliseconds; null for a learner. */
+  readonly expiresAt: number | null;
+}
+
+/** The response of `GET /v1/members`, and the output of `quorate member list --json`. It is the view of one replica. */
+export interface MembersReport {
+  /** The id of the cluster. */
+  readonly cluster: string;
+  readonly epoch: number;
+  readonly fault: StatusReport["cluster"]["fault"];
+  readonly tolerance: PlanStage;
+  readonly members: readonly (Pick<MemberReport, "name" | "number" | "stake" | "self"> & {
+    readonly state: "up" | "down" | "recovering";
+    /** The public key in hex. */
+    readonly key: string;
+    /** For the other members; null if it is not known. */
+    readonly address: string | null;
+    /** For clients; null if it is not known. */
+    readonly url: string | null;
+  })[];
+  readonly joining: readonly JoiningReport[];
+  /** The name of the next replica that `quorate local` can start; null in other clusters. */
+  readonly nextLocalName: string | null;
+}
+
+/** The body of `POST /v1/members/plan`. Default of `stake`: that of the member, or the smallest one for `add`. */
+export type MemberChange =
+  | { readonly kind: "add"; readonly name: string; readonly stake?: number }
+  /** The new member has the same name, unless `successor` gives another one. */
+  | { readonly kind: "replace"; readonly name: string; readonly successor?: string; readonly stake?: number }
+  | { readonly kind: "remove"; readonly name: string }
+  | { readonly kind: "set"; readonly name: string; readonly stake?: number; readonly address?: string };
+
+/** The body of `POST /v1/members`. Without `force`, a change with risks is refused with the code `NEEDSFORCE`. */
+export type MemberChangeRequest = MemberChange & {
+  readonly force?: boolean;
+  /** For `add` and `replace`: how long the token is valid. Default: one hour. */
+  readonly ttlMs?: number;
+  /** For `add` and `replace`: `quorate local` starts the new replica. */
+  readonly start?: boolean;
+};
+
+/** The members at one step of a change. */
+export interface PlanStage {
+  readonly members: readonly string[];
+  /** The members that are down or recover. */
+  readonly failed: readonly string[];
+  /** The unit is `stake` only if stakes differ. */
+  readonly quorum: { readonly unit: "members" | "stake"; readonly needed: number; readonly of: number };
+  /** How many members may fail, whichever they are, if all work. */
+  readonly tolerates: number;
+  /** How many may fail besides `failed`; -1 without a quorum. */
+  readonly failuresLeft: number;
+}
+
+export interface PlanRemark {
+  readonly kind: "loses-quorum" | "lowers-tolerance" | "no-quorum" | "needs-all" | "two-members";
+  readonly members: readonly string[];
+  readonly text: string;
+}
+
+/** The response of `POST /v1/members/plan`, and the output of `quorate member plan --json`. */
+export interface MemberPlan {
+  readonly before: PlanStage;
+  readonly during: PlanStage;
+  readonly after: PlanStage;
+  /** With a risk, the change needs force. */
+  readonly risks: readonly PlanRemark[];
+  readonly notes: readonly PlanRemark[];
+}
+
+/** The response of `POST /v1/members`. */
+export interface MemberChanged {
+  readonly plan: MemberPlan;
+  /** An invitation begins no epoch; the promotion does. */
+  readonly epoch: number;
+  /** For `add` and `replace`. `token` is the secret for `quorate join`; `expiresAt` is in Unix milliseconds. */
+  readonly invitation: { readonly name: string; readonly token: string; readonly expiresAt: number } | null;
 }
 
 /**

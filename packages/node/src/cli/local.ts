@@ -11,8 +11,15 @@ import { printServers } from "../config/new-cluster.ts";
 import { readReplicaFiles } from "../config/replica-files.ts";
 import { SERVERS } from "../services.ts";
 import { type Context, commandName, type Io } from "./io.ts";
-import { checkPorts, type LocalClusterFiles, openLocalCluster, PEER_PORT } from "./local/cluster-files.ts";
-import { type StopRequests, Supervisor } from "./local/supervisor.ts";
+import {
+  checkPorts,
+  flagsOf,
+  type LocalClusterFiles,
+  markRemoved,
+  openLocalCluster,
+  PEER_PORT,
+} from "./local/cluster-files.ts";
+import { type RunningCluster, type StopRequests, Supervisor } from "./local/supervisor.ts";
 import { JSON_HELP, text, VALUE_MIB_HELP, valueMib, wholeNumber } from "./options.ts";
 import { columns } from "./text.ts";
 
@@ -60,6 +67,7 @@ Processes:
   Each replica is a process. DIR/r1/ holds the configuration, key, data and log.jsonl of replica r1.
   If a replica's process ends, it restarts after three seconds. With --no-restart, start it yourself:
   quorate start --config DIR/r3/quorate.yaml
+  The page Members of the console adds, replaces and removes replicas.
   Ctrl-C stops all replicas in order; a second Ctrl-C kills them. No replica outlives this process.
 
 --json prints one object when the cluster is ready:
@@ -76,11 +84,11 @@ Examples:
       try {
         const cluster = await openLocalCluster({ ...options, directory });
         await checkPorts(cluster.members);
-        const show = (pids: ReadonlyMap<string, number>) =>
+        const show = (running: RunningCluster) =>
           context.stdout(
             json
-              ? toJson(cluster, pids)
-              : printCluster(cluster, { pids, isTemporary, command: commandName(context.env) }),
+              ? toJson(cluster, running)
+              : printCluster(cluster, { ...running, isTemporary, command: commandName(context.env) }),
           );
         if (inProcess) await runInProcess(cluster, { io: context, stop, show });
         else await new Supervisor(cluster, { context, stop, restart }).run(show);
@@ -91,16 +99,14 @@ Examples:
     });
 }
 
-interface ClusterText {
-  /** By member name; empty if all replicas run in this process. */
-  readonly pids: ReadonlyMap<string, number>;
+interface ClusterText extends RunningCluster {
   readonly isTemporary: boolean;
   readonly command: string;
 }
 
-function printCluster(cluster: LocalClusterFiles, { pids, isTemporary, command }: ClusterText): string {
-  const { genesis, members, directory, isExisting } = cluster;
-  const { crash, byzantine } = genesis.fault;
+function printCluster({ directory, isExisting }: LocalClusterFiles, text: ClusterText): string {
+  const { command, fault, isTemporary, members, pids } = text;
+  const { crash, byzantine } = fault;
   const first = members[0]!;
   const last = members.at(-1)!;
   const [http, redis, lastRedis] = [first.servers["http"]!, first.servers["redis"]!, last.servers["redis"]!];
@@ -141,7 +147,7 @@ function printCluster(cluster: LocalClusterFiles, { pids, isTemporary, command }
   ].join("\n");
 }
 
-function toJson({ directory, genesis, members }: LocalClusterFiles, pids: ReadonlyMap<string, number>): string {
+function toJson({ directory, genesis }: LocalClusterFiles, { members, pids }: RunningCluster): string {
   const shown = members.map(({ name, peer, servers }) => ({
     name,
     pid: pids.get(name),
@@ -183,7 +189,7 @@ function listenForStop({ host }: Io, seconds: number | undefined): StopRequests 
 interface InProcessOptions {
   readonly io: Io;
   readonly stop: StopRequests;
-  readonly show: (pids: ReadonlyMap<string, number>) => void;
+  readonly show: (running: RunningCluster) => void;
 }
 
 /** Runs all replicas in this process, with the same disks and links. Rejects if one of them fails. */
@@ -193,18 +199,27 @@ async function runInProcess(cluster: LocalClusterFiles, { io, stop, show }: InPr
   const replicas: RunningReplica[] = [];
   const logs: Logger[] = [];
   try {
-    for (const { config: file, flags, name } of cluster.members) {
-      const loaded = await loadConfig({ file, env: {}, flags, directory: cluster.directory });
+    for (const member of cluster.members) {
+      const { config: file, name } = member;
+      const loaded = await loadConfig({ file, env: {}, flags: flagsOf(member, cluster), directory: cluster.directory });
       const log = createLogger({ level: "warn", member: name, write: io.stderr });
       logs.push(log);
       const files = await readReplicaFiles(loaded);
       replicas.push(await openReplica({ config: loaded.config, files, rebuild: false, log }));
     }
-    while (!replicas.every((replica) => replica.ready().ready)) {
+    const ends = replicas.map(async (replica, at) => {
+      const end = await replica.stopped;
+      if (replica.role !== "retired") return end;
+      markRemoved(cluster.members[at]!);
+      return await stop.requested;
+    });
+    while (!replicas.every((replica) => replica.ready().ready || replica.role === "retired")) {
       await new Promise((resolve) => setTimeout(resolve, READY_POLL_MS));
     }
-    show(new Map());
-    const stopped = await Promise.race([stop.requested, ...replicas.map((replica) => replica.stopped)]);
+    const members = cluster.members.filter((_, at) => replicas[at]!.role !== "retired");
+    const { fault } = replicas.find(({ role }) => role !== "retired")?.epoch ?? cluster.genesis;
+    show({ members, fault, pids: new Map() });
+    const stopped = await Promise.race([stop.requested, ...ends]);
     if (stopped?.failure !== undefined) throw stopped.failure;
     io.stderr("quorate: stopping\n");
   } finally {

@@ -6,7 +6,10 @@ import { EXIT, EXIT_MEANINGS, errorCode, exitCodeOf, UsageError } from "./exit-c
 import { addImport } from "./import.ts";
 import { addInit, addRestore } from "./init.ts";
 import type { Context, Io } from "./io.ts";
+import { addJoin } from "./join.ts";
+import { addKey } from "./key.ts";
 import { addLocal } from "./local.ts";
+import { addMember } from "./member.ts";
 import { addPlan } from "./plan.ts";
 import { addCall, addExplain, addStatus } from "./remote-commands.ts";
 import { addStart } from "./start.ts";
@@ -54,6 +57,9 @@ export function createProgram(context: Context): Command {
     addStatus,
     addExplain,
     addCall,
+    addMember,
+    addJoin,
+    addKey,
     addBackup,
     addRestore,
     addImport,

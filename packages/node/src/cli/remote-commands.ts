@@ -22,6 +22,15 @@ export const URL_HELP = "HTTP API of a replica (QUORATE_URL; default: the local 
 export const USER_HELP = "user name, if --token is a password (QUORATE_USER)";
 export const TOKEN_HELP = "token or password; other users of the machine can see flags, so prefer QUORATE_TOKEN";
 
+export function withRemoteOptions<Args extends unknown[]>(
+  command: Command<Args>,
+): Command<Args, { url?: string; user?: string; token?: string }> {
+  return command
+    .option("--url <url>", URL_HELP)
+    .option("--user <name>", USER_HELP)
+    .option("--token <token>", TOKEN_HELP);
+}
+
 export function addStatus(program: Command, context: Context): void {
   program
     .command("status")
@@ -42,7 +51,7 @@ Exit codes:
     mode, ready, quorum { reachable, needed, reached },
     round, ownRound, undecidedRound, commitIndex, appliedIndex, logTime,
     storage { logBytes, flushedIndex, pressure }, servers: [{ name, address, connections }],
-    members: [{ name, index, stake, self, up, round, silentMs, rttMs, clockOffsetMs,
+    members: [{ name, index, stake, self, up, recovers, round, silentMs, rttMs, clockOffsetMs,
       ownsSlots, isIgnored, equivocations }] }
 
 Examples:
@@ -89,6 +98,7 @@ function memberRow(member: MemberReport): readonly string[] {
   const { clockOffsetMs, equivocations, isIgnored, name, ownsSlots, round, rttMs, self, silentMs, stake, up } = member;
   const states = [
     self ? "self" : up ? "up" : "down",
+    ...(member.recovers ? ["recovers"] : []),
     ...(ownsSlots ? [] : ["without slots"]),
     ...(equivocations > 0 ? ["equivocated"] : []),
     ...(isIgnored ? ["ignored"] : []),

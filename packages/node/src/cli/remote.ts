@@ -13,7 +13,14 @@ const LOCAL_PORTS: readonly number[] = Array.from({ length: 9 }, (_, index) => 8
 const TIMEOUT_MS = 15_000;
 const DOWNLOAD_MS = 24 * 60 * 60 * 1000;
 
-type RemoteErrorCode = "usage" | "unavailable" | "indeterminate" | "not-allowed" | "failed";
+type RemoteErrorCode =
+  | "usage"
+  | "unavailable"
+  | "indeterminate"
+  | "not-allowed"
+  | "not-found"
+  | "needs-force"
+  | "failed";
 
 export class RemoteError extends Error {
   override readonly name: string = "RemoteError";
@@ -70,6 +77,10 @@ export class Remote {
       body: JSON.stringify(body),
       headers: { "content-type": "application/json" },
     });
+  }
+
+  delete(path: string): Promise<RemoteResponse> {
+    return this.#request(path, { method: "DELETE" });
   }
 
   /** The body of a response, piece by piece. */

@@ -1,6 +1,6 @@
 // `quorate start`: runs one replica in the foreground.
 import { type Command, Option } from "@commander-js/extra-typings";
-import { type EffectiveSetting, loadConfig } from "../config/load-config.ts";
+import { type EffectiveSetting, type LoadedConfig, loadConfig } from "../config/load-config.ts";
 import { readReplicaFiles } from "../config/replica-files.ts";
 import { configJsonSchema, flagOf, SETTINGS } from "../config/settings.ts";
 import { EXIT } from "./exit-code.ts";
@@ -41,37 +41,49 @@ Examples:
   quorate start --config cluster/a/quorate.yaml
   quorate start --config cluster/a/quorate.yaml --log-level debug --show-config`,
     );
-  const settingOptions = SETTINGS.map(({ key, help, value }) => {
-    const option = new Option(value === undefined ? `--${flagOf(key)}` : `--${flagOf(key)} <${value}>`, help);
-    if (value !== undefined) option.argParser(text);
-    command.addOption(option);
-    return { key, name: option.attributeName() };
-  });
+  const flagsOf = addSettingOptions(command, []);
   command.action(async (options) => {
     if (options.schema) {
       context.stdout(`${JSON.stringify(configJsonSchema(), undefined, 2)}\n`);
       return;
     }
-    const values: Readonly<Record<string, unknown>> = options;
-    const flags = new Map(
-      settingOptions.flatMap(({ key, name }) => (values[name] === undefined ? [] : [[key, String(values[name])]])),
-    );
+    const flags = flagsOf(options);
     const load = () => loadConfig({ file: options.config, env: context.env, flags, directory: process.cwd() });
-    const loaded = await load();
-    if (options.showConfig) {
-      const { settings } = loaded;
-      context.stdout(options.json ? `${JSON.stringify({ settings })}\n` : printSettings(settings));
-      return;
-    }
-    const files = await readReplicaFiles(loaded);
-    // Loaded here, because the other verbs do not need the modules of a replica.
-    const { runReplica } = await import("./start/run-replica.ts");
-    const reload = async () => {
-      const again = await load();
-      return { config: again.config, files: await readReplicaFiles(again) };
-    };
-    await runReplica({ config: loaded.config, files, rebuild: options.rebuild === true, reload }, context);
+    if (!options.showConfig) return await runConfigured(load, options.rebuild === true, context);
+    const { settings } = await load();
+    context.stdout(options.json ? `${JSON.stringify({ settings })}\n` : printSettings(settings));
   });
+}
+
+/** Adds a flag for each setting. The returned function reads their texts from the parsed options, by key. */
+export function addSettingOptions(
+  command: { addOption(option: Option): unknown },
+  omitted: readonly string[],
+): (options: Readonly<Record<string, unknown>>) => ReadonlyMap<string, string> {
+  const added = SETTINGS.filter(({ key }) => !omitted.includes(key)).map(({ key, help, value }) => {
+    const option = new Option(value === undefined ? `--${flagOf(key)}` : `--${flagOf(key)} <${value}>`, help);
+    if (value !== undefined) option.argParser(text);
+    command.addOption(option);
+    return { key, name: option.attributeName() };
+  });
+  return (options) =>
+    new Map(added.flatMap(({ key, name }) => (options[name] === undefined ? [] : [[key, String(options[name])]])));
+}
+
+/** Runs the replica of a configuration until it stops. */
+export async function runConfigured(
+  load: () => Promise<LoadedConfig>,
+  rebuild: boolean,
+  context: Context,
+): Promise<void> {
+  const reload = async () => {
+    const loaded = await load();
+    return { config: loaded.config, files: await readReplicaFiles(loaded) };
+  };
+  const first = await reload();
+  // Loaded here, because the other verbs do not need the modules of a replica.
+  const { runReplica } = await import("./start/run-replica.ts");
+  await runReplica({ ...first, rebuild, reload }, context);
 }
 
 function printSettings(settings: readonly EffectiveSetting[]): string {

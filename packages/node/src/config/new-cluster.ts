@@ -73,6 +73,7 @@ export async function makeCluster(options: NewClusterOptions): Promise<Genesis> 
 }
 
 export const GENESIS_FILE = "genesis.json";
+export const KEY_FILE = "key.pem";
 export const CONFIG_FILE = "quorate.yaml";
 /** Beside the genesis, in clusters that were restored from a backup. */
 export const INITIAL_STATE_FILE = "initial-state";
@@ -85,7 +86,7 @@ async function writeMember(
   const folder = join(directory, member.name);
   await mkdir(folder, { mode: 0o700 });
   if (backup !== undefined) await copyFile(backup.path, join(folder, INITIAL_STATE_FILE));
-  await writePrivateKey(join(folder, "key.pem"), member.key.privateKey);
+  await writePrivateKey(join(folder, KEY_FILE), member.key.privateKey);
   await writeFile(join(folder, GENESIS_FILE), printGenesis(genesis), { flag: "wx" });
   await writeFile(join(folder, CONFIG_FILE), printConfigFile(member, { members, durability, genesis }), { flag: "wx" });
   await createDataDirectory({
@@ -112,7 +113,7 @@ function printConfigFile(member: NewMember, { members, durability, genesis }: Co
 # Environment variables override this file, and flags override both.
 member: ${quote(member.name)}
 genesis: ${GENESIS_FILE}
-key: key.pem
+key: ${KEY_FILE}
 data: data
 durability: ${durability}
 

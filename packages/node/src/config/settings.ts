@@ -19,7 +19,7 @@ export function isMemberName(name: string): boolean {
 export const SETTINGS: readonly Setting[] = [
   {
     key: "member",
-    help: "name of this replica in the genesis",
+    help: "name of this member",
     value: "NAME",
     schema: z.string({ error: "give a member's name" }),
     required: true,

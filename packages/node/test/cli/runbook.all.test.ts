@@ -161,7 +161,7 @@ it("a backup brings deleted keys back, and a cluster that is restored from it ac
   const cluster = await startProcessCluster();
   expect(await ask(cluster, 0, "MSET", "kept", "1", "deleted", "1")).toBe("OK");
   const backup = join(temporaryDirectory("runbook"), "now.backup");
-  const [backUp = "", restore = ""] = entryOf("A member's key is lost or stolen").commands;
+  const [backUp = "", restore = ""] = entryOf("A member's key is lost or stolen").commands.slice(-2);
   expect(await run(`${backUp} --url URL`, { "now.backup": backup, URL: cluster.httpUrl(0) })).toContain("commit");
   expect(await ask(cluster, 0, "DEL", "deleted")).toBe(":1");
   expect(await ask(cluster, 0, "INCR", "kept")).toBe(":2");

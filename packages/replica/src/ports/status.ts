@@ -48,6 +48,7 @@ export function statusOf({ committee, isStopped, silentMs, status }: Standing): 
     recovering: committee.members.filter((_, member) => members[member]!.recovers).map(({ name }) => name),
     members: members.map((member, index) => ({
       up: member.linked,
+      recovers: member.recovers,
       round: member.round,
       silentMs: Math.round(silentMs[index]!),
       rttMs: member.roundTripMs ?? null,

@@ -32,6 +32,7 @@ const NO_STATUS: ConsensusStatus = {
 };
 const NO_MEMBER: ConsensusStatus["members"][number] = {
   up: false,
+  recovers: false,
   round: 0,
   silentMs: 0,
   rttMs: null,

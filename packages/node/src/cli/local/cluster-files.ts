@@ -1,7 +1,7 @@
-// The files of a local cluster. An existing cluster is never changed: flags that ask for another committee are refused.
+// The files of a local cluster. Flags never change an existing cluster: those that ask for another committee are refused.
 // Ports and durability may differ at each start; replicas receive them as flags.
-import { existsSync } from "node:fs";
-import { readFile } from "node:fs/promises";
+import { existsSync, writeFileSync } from "node:fs";
+import { readdir, readFile } from "node:fs/promises";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { defaultCrash, type Genesis } from "@quorate/core";
@@ -11,20 +11,25 @@ import { readGenesis } from "../../config/genesis-file.ts";
 import { CONFIG_FILE, GENESIS_FILE, localServers, makeCluster, type NewMember } from "../../config/new-cluster.ts";
 import { ConfigProblems } from "../../config/problem.ts";
 import { SERVERS } from "../../services.ts";
+import { readProgress } from "../join/progress.ts";
 
 export const PEER_PORT = 9_000;
 
+/** In the folder of a replica that was removed from the cluster. */
+const REMOVED_FILE = "removed";
+
 export interface LocalMember extends Omit<NewMember, "stake"> {
-  /** Settings that the replica receives as flags, by key. */
-  readonly flags: ReadonlyMap<string, string>;
+  readonly folder: string;
   readonly config: string;
   readonly log: string;
 }
 
-export interface LocalClusterFiles {
-  readonly directory: string;
+export interface LocalClusterFiles extends LocalClusterRequest {
   readonly genesis: Genesis;
+  /** The replicas that have a folder and were not removed. */
   readonly members: readonly LocalMember[];
+  /** No folder `rN` with N from this number on exists. */
+  readonly freePlace: number;
   readonly isExisting: boolean;
 }
 
@@ -40,33 +45,73 @@ export interface LocalClusterRequest {
 
 /** Opens the cluster in the directory, or creates one if the directory is empty. */
 export async function openLocalCluster(request: LocalClusterRequest): Promise<LocalClusterFiles> {
-  const { directory, durability, portOffset = 0 } = request;
+  const { directory } = request;
   const path = join(directory, GENESIS_FILE);
   const isExisting = existsSync(path);
   const genesis = isExisting ? readGenesis(await readFile(path, "utf8"), path) : await createCluster(request);
-  if (isExisting) checkRequest(genesis, request);
-  const places = genesis.members.map(({ name }, index) => ({ name, ...portsOf(index, portOffset) }));
-  const listOf = (addressOf: (place: (typeof places)[number]) => Address): string =>
-    places.map((place) => `${place.name}=${printAddress(addressOf(place))}`).join(",");
-  const members = places.map((place): LocalMember => {
-    const folder = join(directory, place.name);
-    const flags = new Map([
-      ["peers.listen", printAddress(place.peer)],
-      ["peers.addresses", listOf(({ peer }) => peer)],
-    ]);
-    for (const { name, settings = [] } of SERVERS) {
-      flags.set(`${name}.listen`, printAddress(place.servers[name]!));
-      for (const { key, listsServers } of settings)
-        if (listsServers)
-          flags.set(
-            `${name}.${key}`,
-            listOf(({ servers }) => servers[name]!),
-          );
-    }
-    if (durability !== undefined) flags.set("durability", durability);
-    return { ...place, flags, config: join(folder, CONFIG_FILE), log: join(folder, "log.jsonl") };
-  });
-  return { directory, genesis, members, isExisting };
+  const first = genesis.members.map(({ name }, index) => localMember(request, name, index + 1));
+  const folders = (await readdir(directory)).filter((name) => placeOf(name) > first.length);
+  const joined = folders
+    .filter((name) => first.every((member) => member.name !== name) && readProgress(join(directory, name))?.isJoined)
+    .sort((a, b) => placeOf(a) - placeOf(b))
+    .map((name) => localMember(request, name, placeOf(name)));
+  const members = [...first, ...joined].filter(({ folder }) => !existsSync(join(folder, REMOVED_FILE)));
+  if (isExisting) checkRequest(genesis, members.length, request);
+  if (members.length === 0) {
+    const what = "all replicas in the directory were removed from the cluster; name another --dir";
+    throw new ConfigProblems([{ key: "", where: directory, what }]);
+  }
+  const freePlace = Math.max(first.length, ...folders.map(placeOf)) + 1;
+  return { ...request, genesis, members, freePlace, isExisting };
+}
+
+/** N for the name `rN`, and 0 for other names. */
+export function placeOf(name: string): number {
+  return Number(/^r([1-9]\d{0,2})$/.exec(name)?.[1] ?? 0);
+}
+
+export function localMember(
+  { directory, portOffset = 0 }: LocalClusterRequest,
+  name: string,
+  place: number,
+): LocalMember {
+  const folder = join(directory, name);
+  return {
+    name,
+    ...portsOf(place - 1, portOffset),
+    folder,
+    config: join(folder, CONFIG_FILE),
+    log: join(folder, "log.jsonl"),
+  };
+}
+
+/** Later starts of the cluster omit the replica. Its files stay. */
+export function markRemoved({ folder }: LocalMember): void {
+  writeFileSync(join(folder, REMOVED_FILE), "This replica was removed from the cluster.\n");
+}
+
+/** The settings that a replica receives as flags, by key. */
+export function flagsOf(
+  member: LocalMember,
+  { durability, members }: Pick<LocalClusterFiles, "durability" | "members">,
+): ReadonlyMap<string, string> {
+  const listOf = (addressOf: (each: LocalMember) => Address): string =>
+    members.map((each) => `${each.name}=${printAddress(addressOf(each))}`).join(",");
+  const flags = new Map([
+    ["peers.listen", printAddress(member.peer)],
+    ["peers.addresses", listOf(({ peer }) => peer)],
+  ]);
+  for (const { name, settings = [] } of SERVERS) {
+    flags.set(`${name}.listen`, printAddress(member.servers[name]!));
+    for (const { key, listsServers } of settings)
+      if (listsServers)
+        flags.set(
+          `${name}.${key}`,
+          listOf(({ servers }) => servers[name]!),
+        );
+  }
+  if (durability !== undefined) flags.set("durability", durability);
+  return flags;
 }
 
 function createCluster(request: LocalClusterRequest): Promise<Genesis> {
@@ -85,9 +130,14 @@ function portsOf(index: number, offset: number): Pick<NewMember, "peer" | "serve
   };
 }
 
-function checkRequest({ members, fault, limits }: Genesis, { directory, ...request }: LocalClusterRequest): void {
+/** The flags that created the cluster stay valid after its members have changed. */
+function checkRequest(
+  { members, fault, limits }: Genesis,
+  count: number,
+  { directory, ...request }: LocalClusterRequest,
+): void {
   const flags = [
-    ["replicas", request.replicas, members.length],
+    ["replicas", request.replicas, request.replicas === members.length ? members.length : count],
     ["byzantine", request.byzantine, fault.byzantine],
     ["crash", request.crash, fault.crash],
     ["value-mib", request.valueMib, limits.valueBytesMax / 2 ** 20],

@@ -3,14 +3,22 @@
 // No replica outlives this process: each one has an IPC channel to it and stops when the channel closes
 // (start/run-replica.ts). A replica that refuses to run (configuration, corruption, directory in use) is not restarted.
 import { type ChildProcess, spawn } from "node:child_process";
-import { closeSync, openSync, readFileSync, renameSync, statSync } from "node:fs";
+import { closeSync, mkdirSync, openSync, readFileSync, renameSync, statSync } from "node:fs";
+import type { FaultBounds } from "@quorate/core";
 import { NO_LINK_FAULTS, printDuration } from "@quorate/replica";
 import { flagOf } from "../../config/settings.ts";
 import { EXIT } from "../exit-code.ts";
 import { type Context, commandName } from "../io.ts";
 import type { ReplicaMessage } from "../start/run-replica.ts";
-import type { LocalClusterFiles, LocalMember } from "./cluster-files.ts";
-import type { ClusterMessage, FaultMessage } from "./faults.ts";
+import {
+  flagsOf,
+  type LocalClusterFiles,
+  type LocalMember,
+  localMember,
+  markRemoved,
+  placeOf,
+} from "./cluster-files.ts";
+import type { CancelMessage, ClusterMessage, FaultMessage, JoinMessage } from "./faults.ts";
 
 export interface StopRequests {
   /** Resolves when the cluster must stop. */
@@ -23,6 +31,14 @@ export interface SupervisorOptions {
   readonly context: Context;
   readonly stop: StopRequests;
   readonly restart: boolean;
+}
+
+/** The cluster when it is up. */
+export interface RunningCluster {
+  readonly members: readonly LocalMember[];
+  readonly fault: FaultBounds;
+  /** By member name; empty if all replicas run in this process. */
+  readonly pids: ReadonlyMap<string, number>;
 }
 
 const RESTART_MS = 3_000;
@@ -44,6 +60,7 @@ interface Refusal {
 /** Exits that a restart cannot repair. */
 const REFUSALS: ReadonlyMap<number, Refusal> = new Map<number, Refusal>([
   [EXIT.usage, { code: "failed", remedy: () => "this is an internal error" }],
+  [EXIT.notAllowed, { code: "not-allowed", remedy: () => "add another replica" }],
   [EXIT.configuration, { code: "configuration", remedy: ({ config }) => `correct ${config}` }],
   [
     EXIT.corruption,
@@ -61,16 +78,20 @@ const REFUSALS: ReadonlyMap<number, Refusal> = new Map<number, Refusal>([
 
 class Child {
   readonly member: LocalMember;
+  /** Set if the replica was added while this process ran. */
+  readonly token: string | undefined;
   process: ChildProcess | undefined;
   startedAt = 0;
   restartMs: number = RESTART_MS;
   timer: NodeJS.Timeout | undefined;
   isReady = false;
+  isRetired = false;
   isFrozen = false;
   links = NO_LINK_FAULTS;
 
-  constructor(member: LocalMember) {
+  constructor(member: LocalMember, token?: string) {
     this.member = member;
+    this.token = token;
   }
 }
 
@@ -89,22 +110,28 @@ export class Supervisor {
   readonly #context: Context;
   readonly #stopRequests: StopRequests;
   readonly #restart: boolean;
-  readonly #children: readonly Child[];
+  readonly #cluster: LocalClusterFiles;
+  #children: readonly Child[];
+  #fault: FaultBounds;
+  #freePlace: number;
   #isStopping = false;
   #isUp = false;
   #failure: ReplicaFailure | undefined;
   /** Wakes the loop that waits for a change of a child or for a request to stop. */
   #changed: () => void = () => undefined;
 
-  constructor({ members }: LocalClusterFiles, { context, stop, restart }: SupervisorOptions) {
+  constructor(cluster: LocalClusterFiles, { context, stop, restart }: SupervisorOptions) {
     this.#context = context;
     this.#stopRequests = stop;
     this.#restart = restart;
-    this.#children = members.map((member) => new Child(member));
+    this.#cluster = cluster;
+    this.#fault = cluster.genesis.fault;
+    this.#freePlace = cluster.freePlace;
+    this.#children = cluster.members.map((member) => new Child(member));
   }
 
   /** Starts all replicas, calls `show` when the cluster is up, and returns when all have stopped. */
-  async run(show: (pids: ReadonlyMap<string, number>) => void): Promise<void> {
+  async run(show: (running: RunningCluster) => void): Promise<void> {
     let isStopRequested = false;
     void this.#stopRequests.requested.then(() => {
       isStopRequested = true;
@@ -118,12 +145,12 @@ export class Supervisor {
     }, SLOW_START_MS);
     let isSlowReported = false;
     try {
-      while (!isStopRequested && this.#failure === undefined) {
+      while (!isStopRequested && this.#failure === undefined && this.#children.length > 0) {
         const starting = this.#children.filter(({ isReady }) => !isReady).map(({ member }) => member.name);
         const isUp = starting.length === 0 || (isSlow && starting.length * 2 < this.#children.length);
         if (isUp && !this.#isUp) {
           this.#isUp = true;
-          show(this.#pids());
+          show({ members: this.#members, fault: this.#fault, pids: this.#pids() });
         }
         if (isSlow && !isSlowReported && starting.length > 0) {
           isSlowReported = true;
@@ -145,12 +172,19 @@ export class Supervisor {
     });
   }
 
+  get #members(): readonly LocalMember[] {
+    return this.#children.map(({ member }) => member);
+  }
+
   #pids(): ReadonlyMap<string, number> {
     return new Map(this.#children.flatMap(({ member, process }) => (process?.pid ? [[member.name, process.pid]] : [])));
   }
 
   #start(child: Child): void {
-    const { config, flags, log } = child.member;
+    const { member, token } = child;
+    const { config, folder, log } = member;
+    const flags = flagsOf(member, { ...this.#cluster, members: this.#members });
+    const verb = token === undefined ? ["start", "--config", config] : ["join", token, "--dir", folder];
     const [program = "", ...words] = this.#context.host?.self ?? [];
     const settings = [...flags].flatMap(([key, value]) => [`--${flagOf(key)}`, value]);
     // Settings in this process's environment would apply to every replica.
@@ -158,7 +192,7 @@ export class Supervisor {
     // The log of the time before the last start stays as well.
     if ((statSync(log, { throwIfNoEntry: false })?.size ?? 0) > LOG_BYTES_MAX) renameSync(log, `${log}.old`);
     const output = openSync(log, "a", 0o600);
-    const started = spawn(program, [...words, "start", "--config", config, ...settings], {
+    const started = spawn(program, [...words, ...verb, ...settings], {
       stdio: ["ignore", output, output, "ipc"],
       env,
     });
@@ -166,15 +200,48 @@ export class Supervisor {
     child.process = started;
     child.startedAt = performance.now();
     child.isReady = false;
-    started.on("message", (message: ReplicaMessage | FaultMessage) => {
+    started.on("message", (message: ReplicaMessage | FaultMessage | JoinMessage | CancelMessage) => {
       if (message.kind === "fault") this.#cause(message);
+      if (message.kind === "join") this.#add(message);
+      if (message.kind === "cancel") this.#cancel(message);
+      if (message.kind === "epoch") this.#fault = message.fault;
+      if (message.kind === "retired") this.#retire(child);
       if (message.kind !== "ready") return;
       child.isReady = true;
       this.#tellConditions();
       this.#changed();
     });
     started.once("error", (error) => this.#ended(child, started, error.message));
-    started.once("exit", (code, signal) => this.#ended(child, started, code ?? signal ?? "unknown"));
+    // Unlike `exit`, `close` follows the last message.
+    started.once("close", (code, signal) => this.#ended(child, started, code ?? signal ?? "unknown"));
+  }
+
+  #add({ member: name, token }: JoinMessage): void {
+    const place = placeOf(name);
+    if (place < this.#freePlace || this.#isStopping) return;
+    this.#freePlace = place + 1;
+    const child = new Child(localMember(this.#cluster, name, place), token);
+    mkdirSync(child.member.folder, { recursive: true, mode: 0o700 });
+    this.#children = [...this.#children, child];
+    this.#start(child);
+    this.#report(`${name} joins (process ${child.process?.pid ?? "-"})`);
+    this.#tellConditions();
+  }
+
+  #cancel({ member }: CancelMessage): void {
+    const child = this.#children.find((each) => each.member.name === member);
+    if (child === undefined || child.isRetired) return;
+    this.#retire(child);
+    clearTimeout(child.timer);
+    if (child.process !== undefined) return void child.process.kill("SIGKILL");
+    this.#children = this.#children.filter((other) => other !== child);
+    this.#tellConditions();
+  }
+
+  #retire(child: Child): void {
+    child.isRetired = true;
+    markRemoved(child.member);
+    this.#report(`${child.member.name} was removed from the cluster`);
   }
 
   #ended(child: Child, ended: ChildProcess, cause: number | string): void {
@@ -182,7 +249,8 @@ export class Supervisor {
     child.process = undefined;
     child.isReady = false;
     child.isFrozen = false;
-    if (!this.#isStopping) this.#handleExit(child, ended.pid, cause);
+    if (child.isRetired) this.#children = this.#children.filter((other) => other !== child);
+    else if (!this.#isStopping) this.#handleExit(child, ended.pid, cause);
     this.#tellConditions();
     this.#changed();
   }
@@ -194,7 +262,10 @@ export class Supervisor {
     });
     // A process that has just ended takes no messages.
     for (const { links, process } of this.#children)
-      process?.send({ kind: "local-cluster", members, links } satisfies ClusterMessage, () => undefined);
+      process?.send(
+        { kind: "local-cluster", members, freePlace: this.#freePlace, links } satisfies ClusterMessage,
+        () => undefined,
+      );
   }
 
   #cause({ fault, member }: FaultMessage): void {

@@ -1,5 +1,6 @@
 // Runs a replica until a signal stops it. If the process that started this one ends, the replica stops too.
 import { dirname, join } from "node:path";
+import type { FaultBounds } from "@quorate/core";
 import { createLogger, type Logger, nextKeyFile, scheduleBackups } from "@quorate/replica";
 import { type Log, type RunningReplica, type ServerTls, validUntil } from "@quorate/server";
 import type { ReplicaConfig } from "../../config/load-config.ts";
@@ -21,9 +22,13 @@ export interface RunOptions extends ReplicaOptions {
 }
 
 /** Sent to the parent process. */
-export type ReplicaMessage = { readonly kind: "open" } | { readonly kind: "ready" };
+export type ReplicaMessage =
+  | { readonly kind: "open" | "ready" | "retired" }
+  /** Precedes `ready` if the members have changed since the genesis. */
+  | { readonly kind: "epoch"; readonly fault: FaultBounds };
 
 const READY_POLL_MS = 25;
+const PROGRESS_MS = 5_000;
 const INTERRUPTED = 130;
 
 /** Resolves when a signal has stopped the replica, or it has retired; rejects if the replica stopped for another reason. */
@@ -73,8 +78,11 @@ export async function runReplica({ reload, ...options }: RunOptions, io: Io): Pr
       if (!replica.ready().ready) return;
       clearInterval(poll);
       log.info({ commit: replica.appliedIndex }, "ready");
+      const { epoch, fault } = replica.epoch;
+      if (epoch > 0) io.host?.tell({ kind: "epoch", fault } satisfies ReplicaMessage);
       io.host?.tell({ kind: "ready" } satisfies ReplicaMessage);
     }, READY_POLL_MS);
+    logLearner(replica, log);
     const endBackups = config.backup && scheduleBackups(replica, config.backup, log);
     void stopRequested.then(async () => {
       await endBackups?.();
@@ -84,15 +92,34 @@ export async function runReplica({ reload, ...options }: RunOptions, io: Io): Pr
     clearInterval(poll);
     await endBackups?.();
     if (failure !== undefined) throw failure;
-    if (replica.role === "retired")
+    if (replica.role === "retired") {
+      io.host?.tell({ kind: "retired" } satisfies ReplicaMessage);
       log.info(
         { epoch: replica.epoch.epoch },
         "this replica was removed from the cluster; its data and its key can be deleted",
       );
+    }
     log.info({}, "stopped");
   } finally {
     for (const remove of listeners) remove?.();
   }
+}
+
+/** Logs how far a learner has come, and its promotion. */
+function logLearner(replica: RunningReplica, log: Log): void {
+  if (replica.role !== "learner") return;
+  const timer = setInterval(() => {
+    const { appliedIndex, members, mode } = replica.status();
+    const linked = members.filter(({ up }) => up).map(({ name }) => name);
+    log.info({ commit: appliedIndex, mode, linked }, "catching up");
+  }, PROGRESS_MS);
+  const remove = replica.onMembers(() => {
+    if (replica.role === "learner") return;
+    clearInterval(timer);
+    remove();
+    if (replica.role === "member") log.info({ epoch: replica.epoch.epoch }, "promoted to a member");
+  });
+  void replica.stopped.then(() => clearInterval(timer));
 }
 
 /** Opens a replica as its configuration says. */

@@ -346,7 +346,7 @@ const refused = (name: string, why: string): ServerCommand => ({
   run: () => error(`ERR ${name} is refused: ${why}`),
 });
 
-const NO_PRIMARY = "all replicas are equal; the genesis file defines the members";
+const NO_PRIMARY = "all replicas are equal; change the members with quorate member";
 const OTHER_PROTOCOL = "replicas use their own protocol";
 
 /** Redis commands that may be added later. If the machine has a command of this name, that one runs. */

@@ -1,0 +1,158 @@
+// The steps of `quorate join` before the replica runs. Each step can be repeated after a crash.
+import type { KeyObject } from "node:crypto";
+import { existsSync } from "node:fs";
+import { mkdir } from "node:fs/promises";
+import { join } from "node:path";
+import { setTimeout } from "node:timers/promises";
+import { equalBytes, genesisHash, toHex } from "@quorate/core";
+import { createLogger, createNodeCrypto, joinWords, publicKeyOf } from "@quorate/replica";
+import { describeCluster, InquiryError, type JoinOptions, requestJoin } from "@quorate/replica/open";
+import { type Address, type JoinToken, keyOfSeed, type Log, parseAddress, printAddress } from "@quorate/server";
+import { printGenesis, readGenesis } from "../../config/genesis-file.ts";
+import type { LoadedConfig, ReplicaConfig } from "../../config/load-config.ts";
+import { CONFIG_FILE, GENESIS_FILE, KEY_FILE, localServers } from "../../config/new-cluster.ts";
+import { ConfigProblems } from "../../config/problem.ts";
+import { readReplicaFiles } from "../../config/replica-files.ts";
+import { readOrMakeKey, writeWholeFile } from "../../config/whole-file.ts";
+import type { Io } from "../io.ts";
+import { PEER_PORT } from "../local/cluster-files.ts";
+import { RemoteError } from "../remote.ts";
+import { HeldPorts, listenFor, localHostFor } from "./addresses.ts";
+import { printJoinConfig } from "./config-file.ts";
+import { PROGRESS_FILE, type Progress, readProgress, writeProgress } from "./progress.ts";
+
+export interface JoinRequest {
+  readonly token: JoinToken;
+  readonly directory: string;
+  /** The flags of `quorate start`, by the key of their setting. */
+  readonly flags: ReadonlyMap<string, string>;
+  readonly address: string | undefined;
+  /** Reads the configuration in the directory. */
+  load(): Promise<LoadedConfig>;
+}
+
+interface Joiner extends JoinRequest {
+  readonly privateKey: KeyObject;
+  readonly ports: HeldPorts;
+  readonly log: Log;
+}
+
+const OWN_FILES = [CONFIG_FILE, GENESIS_FILE, KEY_FILE, PROGRESS_FILE];
+const ASK_FOR_MS = 20_000;
+const ASK_AGAIN_MS = 1_000;
+
+/** Resolves when the directory is that of a learner or member. */
+export async function joinCluster(request: JoinRequest, io: Io): Promise<void> {
+  const { directory, token } = request;
+  const progress = await claimDirectory(directory, toHex(publicKeyOf(keyOfSeed(token.seed))));
+  if (progress.isJoined) return;
+  const log = createLogger({ level: "info", member: token.name, write: io.stderr });
+  const joiner = {
+    ...request,
+    privateKey: await readOrMakeKey(join(directory, KEY_FILE)),
+    ports: new HeldPorts(),
+    log,
+  };
+  try {
+    const address = progress.address ?? (await writeFolder(joiner));
+    await writeProgress(directory, { ...progress, address });
+    await sendJoin(joiner, address);
+    await writeProgress(directory, { ...progress, address, isJoined: true });
+    log.info({ address, config: join(directory, CONFIG_FILE) }, "joined as a learner");
+  } finally {
+    await joiner.ports.release();
+  }
+}
+
+/** With the key of an earlier member of the same name, the replica would run as that member. */
+async function claimDirectory(directory: string, invitation: string): Promise<Progress> {
+  await mkdir(directory, { recursive: true, mode: 0o700 });
+  const found = readProgress(directory);
+  if (found?.invitation === invitation) return found;
+  const isUnused = found !== undefined && found.address === undefined;
+  const other = [...OWN_FILES, "data"].find((name) => existsSync(join(directory, name)));
+  if (other !== undefined && !isUnused) {
+    const what = `the directory contains ${other} of another replica or token; name a new one with --dir`;
+    throw new ConfigProblems([{ key: "", where: directory, what }]);
+  }
+  await writeProgress(directory, { invitation });
+  return { invitation };
+}
+
+/** Writes the genesis and the configuration, checks both, and returns the own address for peers. */
+async function writeFolder(joiner: Joiner): Promise<string> {
+  const { directory, flags, load, ports, token } = joiner;
+  const { addresses, genesis, host } = await askMembers(joiner, async (asked) => {
+    const { addresses, genesis: text } = await describeCluster(asked);
+    const genesis = readGenesis(text, printAddress(asked.address));
+    if (!equalBytes(genesisHash(genesis, createNodeCrypto({ publicKeys: [] })), token.genesisHash))
+      throw new InquiryError(`${printAddress(asked.address)} sent the genesis of another cluster`);
+    return { addresses, genesis, host: await localHostFor(asked.address) };
+  });
+  const given = parseAddress(joiner.address ?? "");
+  const place = await ports.holdPlace(host, [...addresses.values()]);
+  const settings = new Map([
+    ["member", token.name],
+    ["peers.listen", printAddress(listenFor(given ?? { host, port: PEER_PORT + place }))],
+    ["peers.addresses", [...addresses].map(([name, at]) => `${name}=${printAddress(at)}`).join(",")],
+    ...Object.entries(localServers(place)).map(([name, at]) => [`${name}.listen`, printAddress(at)] as const),
+    ...flags,
+  ]);
+  await writeWholeFile(join(directory, GENESIS_FILE), printGenesis(genesis));
+  await writeWholeFile(join(directory, CONFIG_FILE), printJoinConfig(settings, genesis.clusterId));
+  // A wrong flag must not use up the token.
+  const loaded = await load();
+  await readReplicaFiles(loaded);
+  const { peers, servers } = loaded.config;
+  const address = given ?? ownAddress(loaded.config, host);
+  await ports.hold([peers.listen, ...[...servers.values()].map(({ listen }) => listen)]);
+  return printAddress(address);
+}
+
+function ownAddress({ peers: { listen } }: ReplicaConfig, localHost: string): Address {
+  if (listen.port === 0)
+    throw new ConfigProblems([
+      { key: "peers.listen", where: "", what: "the other members need a fixed port; name one" },
+    ]);
+  return { host: listen.host === "0.0.0.0" || listen.host === "::" ? localHost : listen.host, port: listen.port };
+}
+
+async function sendJoin(joiner: Joiner, address: string): Promise<void> {
+  const { directory, privateKey, token } = joiner;
+  const words = joinWords({ ...token, address, privateKey, token: keyOfSeed(token.seed) });
+  const answer = await askMembers(joiner, async (asked) => {
+    const answer = await requestJoin(asked, words);
+    if ("error" in answer && !/^(ERR|NOPERM) /.test(answer.error)) throw new InquiryError(answer.error);
+    return answer;
+  });
+  if (!("error" in answer)) return;
+  throw new RemoteError(
+    "not-allowed",
+    `the cluster refused the token: ${answer.error.replace(/^\w+ /, "")}; see quorate member list, and delete ${directory} before you use a new token`,
+  );
+}
+
+/** Asks the members of the token in turn until one answers. */
+async function askMembers<Answer>(
+  { log, privateKey, token }: Joiner,
+  ask: (options: JoinOptions) => Promise<Answer>,
+): Promise<Answer> {
+  const end = performance.now() + ASK_FOR_MS;
+  for (let round = 0; ; round++) {
+    const problems: string[] = [];
+    for (const address of token.addresses) {
+      try {
+        return await ask({ address, genesisHash: token.genesisHash, privateKey });
+      } catch (error) {
+        if (!(error instanceof InquiryError)) throw error;
+        problems.push(error.message);
+      }
+    }
+    if (performance.now() > end) {
+      const todo = "check that the members run and that this machine reaches them, then repeat the command";
+      throw new RemoteError("unavailable", `cannot join: ${problems.join("; ")}; ${todo}`);
+    }
+    if (round === 0) log.warn({ problems }, "no member has answered; trying again");
+    await setTimeout(ASK_AGAIN_MS);
+  }
+}

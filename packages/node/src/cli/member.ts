@@ -1,0 +1,135 @@
+// `quorate member`: lists and changes the members through the HTTP API of a replica.
+import { type Command, InvalidArgumentError, Option } from "@commander-js/extra-typings";
+import type {
+  MemberChange,
+  MemberChanged,
+  MemberChangeRequest,
+  MemberPlan,
+  MembersReport,
+  Problem,
+} from "@quorate/client/api";
+import { STAKE_TOTAL_MAX } from "@quorate/core";
+import { parseAddress } from "@quorate/server";
+import { EXIT, UsageError } from "./exit-code.ts";
+import { type Context, commandName } from "./io.ts";
+import { printChanged, printMembers, printPlan } from "./member/print.ts";
+import { JSON_HELP, text, wholeNumber } from "./options.ts";
+import { problemError, Remote, RemoteError, type RemoteOptions, type RemoteResponse } from "./remote.ts";
+import { withRemoteOptions } from "./remote-commands.ts";
+
+const MINUTES_MAX = 30 * 24 * 60;
+const FORCE_HELP = "also if the cluster tolerates fewer failures afterwards, or has no quorum";
+const KINDS: readonly MemberChange["kind"][] = ["add", "replace", "remove", "set"];
+
+interface Options extends RemoteOptions {
+  readonly json?: true;
+  readonly force?: true;
+  readonly as?: string;
+  readonly stake?: number;
+  readonly address?: string;
+  readonly minutes?: number;
+}
+
+const stake = () => new Option("--stake <stake>", "weight of its votes").argParser(wholeNumber(1, STAKE_TOTAL_MAX));
+const successor = () => new Option("--as <name>", "name of the new member (default: the same name)").argParser(text);
+const address = () => new Option("--address <host:port>", "its address for the other members").argParser(hostAndPort);
+const minutes = () =>
+  new Option("--minutes <n>", "how long the token is valid (default: 60)").argParser(wholeNumber(1, MINUTES_MAX));
+
+export function hostAndPort(value: string): string {
+  if ((parseAddress(value)?.port ?? 0) > 0) return value;
+  throw new InvalidArgumentError("Give host:port, as in 10.0.0.4:9001.");
+}
+
+export function addMember(program: Command, context: Context): void {
+  const member = program
+    .command("member")
+    .description("list, add, replace and remove the members of a running cluster")
+    .addHelpText(
+      "after",
+      `
+Ask any replica that serves. add and replace print a token as their last line; quorate join uses it on the new machine.
+A change that lowers the number of members that may fail needs --force. See docs/members.md.
+
+Exit codes:
+  ${EXIT.ok} done; ${EXIT.failed} refused, and nothing changed; ${EXIT.notFound} no such member; ${EXIT.unavailable} no quorum, and nothing changed;
+  ${EXIT.indeterminate} the outcome is not known: see member list; ${EXIT.notAllowed} not allowed
+
+--json prints the response of /v1/members; /openapi.json describes it.
+
+Examples:
+  quorate member plan replace r3
+  quorate member replace r3 --url http://127.0.0.1:8001
+  quorate join "$(quorate member add r6 | tail -1)" --dir r6`,
+    );
+  const verb = (name: string, description: string) =>
+    withRemoteOptions(member.command(name).description(description)).option("--json", JSON_HELP);
+  const changing = (kind: MemberChange["kind"], description: string, ...own: readonly Option[]): void => {
+    const command = verb(kind, description).argument("<name>", "name of the member", text);
+    for (const option of own) command.addOption(option);
+    command
+      .option("--force", FORCE_HELP)
+      .action((name, options) => change(changeOf(kind, name, options), options, context));
+  };
+  verb("list", "show the members, and the replicas that join").action((options) => list(options, context));
+  verb("plan", "show what the cluster tolerates before, during and after a change; change nothing")
+    .argument("[change]", KINDS.join(", "))
+    .argument("[name]", "name of the member")
+    .addOption(successor())
+    .addOption(stake())
+    .addOption(address())
+    .action((kind, name, options) =>
+      kind === undefined ? list(options, context) : plan(kind, name, options, context),
+    );
+  changing("add", "invite a new member, and print its token", stake(), minutes());
+  changing("replace", "invite a new member that takes the place of this one", successor(), stake(), minutes());
+  changing("remove", "remove a member; its replica stops");
+  changing("set", "change the address or the stake of a member", address(), stake());
+  verb("cancel", "cancel the token of a new member, or remove it while it catches up")
+    .argument("<name>", "name of the new member", text)
+    .action(async (name, options) => {
+      bodyOf(await new Remote(options, context.env).delete(`/v1/members/joining/${encodeURIComponent(name)}`));
+      context.stdout(options.json ? "{}\n" : `${name} cannot become a member any more. If it runs, stop it.\n`);
+    });
+}
+
+function changeOf(kind: MemberChange["kind"], name: string, { address, as, stake }: Options): MemberChange {
+  if (kind === "set" && (address ?? stake) === undefined) throw new UsageError("give --address or --stake");
+  // JSON omits the fields without a value, and the replica refuses those that do not fit the change.
+  return { kind, name, successor: as, stake, address } as MemberChange;
+}
+
+async function list(options: Options, context: Context): Promise<void> {
+  const report = bodyOf<MembersReport>(await new Remote(options, context.env).get("/v1/members"));
+  context.stdout(options.json ? `${JSON.stringify(report)}\n` : printMembers(report));
+}
+
+async function plan(word: string, name: string | undefined, options: Options, context: Context): Promise<void> {
+  const kind = KINDS.find((known) => known === word);
+  if (kind === undefined || name === undefined)
+    throw new UsageError(`give a change (${KINDS.join(", ")}) and a name, as in: quorate member plan remove r3`);
+  const response = await new Remote(options, context.env).post("/v1/members/plan", changeOf(kind, name, options));
+  const planned = bodyOf<MemberPlan>(response);
+  const lines = [...printPlan(planned), ...planned.risks.map(({ text }) => `needs --force: ${text}`)];
+  context.stdout(`${options.json ? JSON.stringify(planned) : lines.join("\n").trimEnd()}\n`);
+}
+
+async function change(wanted: MemberChange, options: Options, context: Context): Promise<void> {
+  const lifetime = options.minutes === undefined ? {} : { ttlMs: options.minutes * 60_000 };
+  const request: MemberChangeRequest = { ...wanted, ...lifetime, force: options.force === true };
+  const changed = bodyOf<MemberChanged>(await new Remote(options, context.env).post("/v1/members", request));
+  context.stdout(
+    options.json ? `${JSON.stringify(changed)}\n` : printChanged(wanted, changed, commandName(context.env)),
+  );
+}
+
+/** Throws if the response is a problem, in the words of the command line. */
+export function bodyOf<Body>(response: RemoteResponse): Body {
+  if (response.status === 200) return response.body as Body;
+  const { code, message } = problemError(response);
+  const word = (response.body as Partial<Problem> | null)?.code;
+  if (word === "NEEDSFORCE")
+    throw new RemoteError("needs-force", `${message}. Nothing has changed. If it is intended, repeat it with --force`);
+  const translated = message.replace("MEMBER.CANCEL", "quorate member cancel").replace("with FORCE", "with --force");
+  throw new RemoteError(word === "NOTFOUND" ? "not-found" : code, translated);
+}

@@ -1,0 +1,82 @@
+// The output of `quorate member`. It names stakes only if they differ.
+import type {
+  JoiningReport,
+  MemberChange,
+  MemberChanged,
+  MemberPlan,
+  MembersReport,
+  PlanStage,
+} from "@quorate/client/api";
+import { columns, counted } from "../text.ts";
+
+export function printMembers({ epoch, joining, members, tolerance }: MembersReport): string {
+  const hasStakes = tolerance.quorum.unit === "stake";
+  const rows = [
+    ["member", "stake", "state", "peers", "http"],
+    ...members.map(({ address, name, stake, state, url }) => [name, String(stake), state, address ?? "-", url ?? "-"]),
+    ...joining.map((replica) => [replica.name, "", joiningText(replica), replica.address ?? "-", "-"]),
+  ];
+  const { failuresLeft, tolerates } = tolerance;
+  const left = failuresLeft < 0 ? "there is no quorum now" : `${failuresLeft} may fail now`;
+  return [
+    `epoch ${epoch}: ${counted(members.length, "member")}, quorum ${quorumText(tolerance)}; tolerates ${counted(tolerates, "failure")}, and ${left}`,
+    "",
+    ...columns(hasStakes ? rows : rows.map((row) => row.toSpliced(1, 1))),
+    "",
+  ].join("\n");
+}
+
+function joiningText({ expiresAt, replaces, up }: JoiningReport): string {
+  const state = expiresAt === null ? `learner, ${up ? "catches up" : "down"}` : `invited until ${timeText(expiresAt)}`;
+  return replaces === null ? state : `${state}, replaces ${replaces}`;
+}
+
+export function printPlan({ after, before, during, notes }: MemberPlan): readonly string[] {
+  const row = (title: string, stage: PlanStage): readonly string[] => [
+    title,
+    stage.members.map((name) => (stage.failed.includes(name) ? `${name} (failed)` : name)).join(", "),
+    quorumText(stage),
+    String(stage.tolerates),
+    stage.failuresLeft < 0 ? "no quorum" : String(stage.failuresLeft),
+  ];
+  return [
+    ...columns([
+      ["", "members", "quorum", "tolerates", "may still fail"],
+      row("before", before),
+      row("during", during),
+      row("after", after),
+    ]),
+    "",
+    ...notes.map(({ text }) => `note: ${text}`),
+  ];
+}
+
+/** A token is the last line. */
+export function printChanged(
+  { kind, name }: MemberChange,
+  { epoch, invitation, plan }: MemberChanged,
+  command: string,
+): string {
+  const lines = [...printPlan(plan), ...plan.risks.map(({ text }) => `forced: ${text}`)];
+  if (invitation === null) {
+    const done = kind === "remove" ? "is removed. Its replica stops by itself" : "is changed";
+    return [...lines, `Epoch ${epoch}: ${name} ${done}.`, ""].join("\n");
+  }
+  const leaves = kind === "replace" ? `, and the present ${name} leaves` : "";
+  return [
+    ...lines,
+    `${invitation.name} is invited. When it has caught up, it becomes a member${leaves}.`,
+    `On its machine, run: ${command} join TOKEN --dir ${invitation.name}`,
+    `The token gives access to all data. It works once, until ${timeText(invitation.expiresAt)}:`,
+    invitation.token,
+    "",
+  ].join("\n");
+}
+
+function quorumText({ quorum: { needed, of, unit } }: PlanStage): string {
+  return `${unit === "stake" ? "stake " : ""}${needed} of ${of}`;
+}
+
+function timeText(unixMs: number): string {
+  return `${new Date(unixMs).toISOString().slice(0, 16).replace("T", " ")} UTC`;
+}

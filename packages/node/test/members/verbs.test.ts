@@ -1,0 +1,142 @@
+// `quorate member`, `join` and `key rotate`, with replicas that run in this process and have real links.
+import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { MembersReport } from "@quorate/client/api";
+import { toHex } from "@quorate/core";
+import { publicKeyOf } from "@quorate/replica";
+import { atEnd, freeOffset, temporaryDirectory, waitUntil } from "@quorate/test-kit";
+import { describe, expect, it } from "vitest";
+import { readOrMakeKey } from "../../src/config/whole-file.ts";
+import { type Run, run, start } from "../cli/run.ts";
+
+function runReplica(...argv: readonly string[]): Run {
+  const replica = start(argv);
+  atEnd(() => stop(replica));
+  return replica;
+}
+
+async function stop(replica: Run): Promise<void> {
+  replica.signal("SIGTERM");
+  await replica.code;
+}
+
+/** A cluster of the member `a`. The ports after its own are free. */
+async function startOne(...flags: readonly string[]) {
+  const [directory, offset] = [temporaryDirectory("verbs"), await freeOffset(4)];
+  await run("init", "--members", `a=127.0.0.1:${9_001 + offset}`, "--dir", directory);
+  const config = join(directory, "a", "quorate.yaml");
+  const servers = ["--redis-listen", "off", "--http-listen", `127.0.0.1:${8_001 + offset}`];
+  const startA = () => runReplica("start", "--config", config, ...servers, ...flags);
+  const a = startA();
+  await a.sent("ready");
+  const urlOf = (place: number): string => `http://127.0.0.1:${8_000 + place + offset}`;
+  const member = (...words: readonly string[]) => run("member", ...words, "--url", urlOf(1));
+  return {
+    ...{ a, config, directory, member, offset, startA, urlOf },
+    list: async () => JSON.parse((await member("list", "--json")).stdout) as MembersReport,
+    invite: async (...words: readonly string[]) => (await member(...words)).stdout.trimEnd().split("\n").at(-1)!,
+  };
+}
+
+describe("quorate join", () => {
+  it("needs only a token and a folder, continues after each step, and leaves a folder for quorate start", async () => {
+    const { directory, invite, list, member, offset, urlOf } = await startOne();
+    await run("call", "--url", urlOf(1), "SET", "k", "v");
+    const token = await invite("add", "b");
+    expect((await member("list")).stdout).toMatch(/^ {2}b +invited until/m);
+    const [folder, progress] = [join(directory, "b"), join(directory, "b", "join.json")];
+
+    const taken = await run("join", token, "--dir", folder, "--http-listen", `127.0.0.1:${8_001 + offset}`);
+    expect(taken).toMatchObject({ code: 1, stderr: expect.stringContaining("EADDRINUSE") });
+    expect((await run("join", token, "--dir", folder, "--durability", "paper")).code).toBe(7);
+    expect((await list()).joining).toMatchObject([{ name: "b", role: "invited" }]);
+
+    const first = runReplica("join", token, "--dir", folder, "--backup-keep", "3");
+    await first.sent("ready");
+    await waitUntil(
+      () => first.output.stderr.includes("promoted to a member"),
+      () => first.output.stderr,
+    );
+    expect((await list()).members[1]).toMatchObject({
+      name: "b",
+      address: `127.0.0.1:${9_002 + offset}`,
+      url: urlOf(2),
+    });
+    await stop(first);
+
+    // As after a crash between the answer of the cluster and its record.
+    writeFileSync(progress, JSON.stringify({ ...JSON.parse(readFileSync(progress, "utf8")), isJoined: undefined }));
+    const again = runReplica("join", token, "--dir", folder);
+    await waitUntil(
+      () => again.output.stderr.includes('"ready"'),
+      () => again.output.stderr,
+    );
+    await stop(again);
+
+    const config = join(folder, "quorate.yaml");
+    await runReplica("start", "--config", config).sent("ready");
+    expect((await run("call", "--url", urlOf(2), "GET", "k")).stdout).toBe('"v"\n');
+    expect((await run("start", "--config", config, "--show-config")).stdout).toMatch(/backup\.keep +3 /);
+
+    const second = await run("join", token, "--dir", join(directory, "thief"));
+    expect(second).toMatchObject({ code: 6, stderr: expect.stringContaining("is used, cancelled or expired") });
+    expect(await member("remove", "b")).toMatchObject({ code: 0, stdout: expect.stringContaining("b is removed") });
+  });
+
+  it("replaces the only member by one of the same name, but not in the folder of that member", async () => {
+    const { a, config, directory, invite, urlOf } = await startOne();
+    const token = await invite("replace", "a");
+    const inPlace = await run("join", token, "--dir", join(directory, "a"));
+    expect(inPlace).toMatchObject({ code: 7, stderr: expect.stringContaining("of another replica") });
+    await runReplica("join", token, "--dir", join(directory, "new")).sent("ready");
+    expect(await a.code).toBe(0);
+    const stale = await run("key", "rotate", "--config", config, "--url", urlOf(2));
+    expect(stale).toMatchObject({ code: 7, stderr: expect.stringContaining("not the key of a present member") });
+  });
+});
+
+it("quorate member refuses a change with its reason, and changes nothing", async () => {
+  const { directory, invite, list, member } = await startOne();
+  const token = await invite("add", "b");
+  for (const [words, code, text] of [
+    ["add b", 1, "quorate member cancel"],
+    ["add a", 1, "a is a member already"],
+    ["add ../x", 1, "a name has 1 to 63"],
+    ["remove a --force", 1, "the last member"],
+    ["replace x", 3, "the members are a"],
+    ["cancel a", 3, "neither invited nor a learner"],
+    ["set a", 2, "--address or --stake"],
+    ["plan grow", 2, "add, replace, remove, set"],
+  ] as const)
+    expect(await member(...words.split(" ")), words).toMatchObject({ code, stderr: expect.stringContaining(text) });
+  expect((await member("plan", "add", "c")).stdout).not.toContain("stake");
+  expect((await member("plan", "add", "c", "--stake", "2")).stdout).toContain("stake 2 of 3");
+  expect((await run("join", token.slice(0, -2), "--dir", join(directory, "b"))).code).toBe(2);
+  expect((await member("cancel", "b")).code).toBe(0);
+  expect((await run("join", token, "--dir", join(directory, "b"))).code).toBe(6);
+  expect(await list()).toMatchObject({ epoch: 0, joining: [], members: [{ name: "a", state: "up" }] });
+});
+
+it("quorate key rotate continues with the key that an interrupted run has left", async () => {
+  const { a, config, directory, list, startA, urlOf } = await startOne();
+  const [key, next] = [join(directory, "a", "key.pem"), join(directory, "a", "key.pem.next")];
+  const rotate = async () =>
+    JSON.parse((await run("key", "rotate", "--config", config, "--url", urlOf(1), "--json")).stdout);
+  writeFileSync(`${next}.draft`, "half of a key");
+  const first = await rotate();
+  expect(first).toEqual({ member: "a", key: (await list()).members[0]!.key, isInUse: true });
+
+  cpSync(key, `${key}.old`);
+  const left = toHex(publicKeyOf(await readOrMakeKey(next)));
+  expect(await rotate()).toEqual({ member: "a", key: left, isInUse: true });
+  expect(existsSync(next)).toBe(false);
+
+  // As after a crash of the replica before it renamed the file.
+  await stop(a);
+  cpSync(key, next);
+  cpSync(`${key}.old`, key);
+  rmSync(`${key}.old`);
+  await startA().sent("ready");
+  expect(await rotate()).toMatchObject({ isInUse: true });
+  expect(toHex(publicKeyOf(await readOrMakeKey(key)))).toBe((await list()).members[0]!.key);
+});

@@ -1,0 +1,51 @@
+// The token with which a new replica joins: one word that holds the private key of an invitation, and where to use it.
+import { createHash, createPrivateKey, type KeyObject, randomBytes } from "node:crypto";
+import { type Address, parseAddress, printAddress } from "./address.ts";
+
+export interface JoinToken {
+  /** The seed of the invitation's Ed25519 key. */
+  readonly seed: Uint8Array;
+  readonly genesisHash: Uint8Array;
+  /** The name of the new member. */
+  readonly name: string;
+  /** Addresses for peers of some members. */
+  readonly addresses: readonly Address[];
+}
+
+/** Names the format, and keeps a token from looking like a flag. */
+const PREFIX = "qj1";
+const SEED_BYTES = 32;
+const HASH_BYTES = 32;
+const CHECK_BYTES = 3;
+/** What precedes the seed in PKCS#8 (RFC 8410). */
+const PKCS8_HEAD = Buffer.from("302e020100300506032b657004220420", "hex");
+
+export function newSeed(): Uint8Array {
+  return randomBytes(SEED_BYTES);
+}
+
+export function keyOfSeed(seed: Uint8Array): KeyObject {
+  return createPrivateKey({ key: Buffer.concat([PKCS8_HEAD, seed]), format: "der", type: "pkcs8" });
+}
+
+export function printJoinToken({ addresses, genesisHash, name, seed }: JoinToken): string {
+  const body = Buffer.concat([seed, genesisHash, Buffer.from([name, ...addresses.map(printAddress)].join(" "))]);
+  return PREFIX + Buffer.concat([checkOf(body), body]).toString("base64url");
+}
+
+/** Undefined if the text is not a complete token. */
+export function parseJoinToken(text: string): JoinToken | undefined {
+  const bytes = Buffer.from(text.slice(PREFIX.length), "base64url");
+  const body = bytes.subarray(CHECK_BYTES);
+  if (!text.startsWith(PREFIX) || !checkOf(body).equals(bytes.subarray(0, CHECK_BYTES))) return undefined;
+  const [name = "", ...words] = String(body.subarray(SEED_BYTES + HASH_BYTES)).split(" ");
+  const addresses = words.flatMap((word) => parseAddress(word) ?? []);
+  if (addresses.length === 0) return undefined;
+  const [seed, genesisHash] = [body.subarray(0, SEED_BYTES), body.subarray(SEED_BYTES, SEED_BYTES + HASH_BYTES)];
+  return { seed, genesisHash, name, addresses };
+}
+
+/** Finds mistakes of copying; it is no protection. */
+function checkOf(body: Uint8Array): Buffer {
+  return createHash("sha256").update(body).digest().subarray(0, CHECK_BYTES);
+}

@@ -1,0 +1,134 @@
+// `/v1/members`: lists the members, plans changes, and runs them as `MEMBER.*` commands with the user's permissions.
+import { createPublicKey } from "node:crypto";
+import type { MemberChange, MemberChanged, MemberChangeRequest, MembersReport } from "@quorate/client/api";
+import { toHex } from "@quorate/core";
+import { keyOfSeed, newSeed, printAddress, printJoinToken } from "@quorate/server";
+import type { Exchange, ServerContext } from "./exchange.ts";
+import { planChange, stageOf, usualStake } from "./member-plan.ts";
+import { memberChange, memberChangeRequest } from "./member-schemas.ts";
+import { badRequest, problem } from "./problem.ts";
+import { type Roster, readRoster } from "./roster.ts";
+import { commandWords, runCommand } from "./run-commands.ts";
+
+const TOKEN_MS = 3_600_000;
+/** More addresses would make a token longer than a line or two. */
+const TOKEN_ADDRESSES_MAX = 3;
+
+type Word = string | number;
+type Joining = Extract<MemberChangeRequest, { readonly kind: "add" | "replace" }>;
+
+export async function getMembers(exchange: Exchange): Promise<void> {
+  const { replica, urls } = exchange.server;
+  const roster = readRoster(replica);
+  const members = roster.members.map(async (member): Promise<MembersReport["members"][number]> => {
+    const { name, number, publicKey, stake } = member;
+    const address = replica.addressOf(member);
+    return {
+      name,
+      number,
+      stake,
+      self: number === replica.number,
+      state: !roster.up.has(number) ? "down" : roster.failed.has(number) ? "recovering" : "up",
+      key: toHex(publicKey),
+      address: address === undefined ? null : printAddress(address),
+      url: (await urls.of(member)) ?? null,
+    };
+  });
+  exchange.sendJson(200, {
+    cluster: replica.genesis.clusterId,
+    epoch: roster.epoch,
+    fault: roster.fault,
+    tolerance: stageOf(roster),
+    members: await Promise.all(members),
+    joining: roster.joining,
+    nextLocalName: nextLocalName(exchange.server, roster),
+  } satisfies MembersReport);
+}
+
+export async function postPlan(exchange: Exchange): Promise<void> {
+  const change = await exchange.json(memberChange);
+  exchange.sendJson(200, planChange(readRoster(exchange.server.replica), change));
+}
+
+export async function postChange(exchange: Exchange): Promise<void> {
+  const request = await exchange.json(memberChangeRequest);
+  const roster = readRoster(exchange.server.replica);
+  const plan = planChange(roster, request);
+  const [risk] = plan.risks;
+  // If members may be Byzantine or the quorum is lost, the command fails, and force would not help.
+  const isPossible = roster.fault.byzantine === 0 && plan.before.failuresLeft >= 0;
+  if (risk !== undefined && isPossible && request.force !== true) throw problem("NEEDSFORCE", risk.text);
+  const forced = request.force === true ? ["FORCE"] : [];
+  const result =
+    request.kind === "add" || request.kind === "replace"
+      ? { epoch: roster.epoch, invitation: await invite(exchange, roster, request, forced) }
+      : { epoch: await run(exchange, ...wordsOf(request), ...forced), invitation: null };
+  exchange.sendJson(200, { plan, ...result } satisfies MemberChanged);
+}
+
+export async function deleteJoining(exchange: Exchange): Promise<void> {
+  const name = exchange.paramText("name");
+  if ((await run(exchange, "MEMBER.CANCEL", name)) === 0)
+    throw problem("NOTFOUND", `${name} is neither invited nor a learner; if it has become a member, remove it`);
+  const { faults, replica } = exchange.server;
+  // The member that it would have replaced may have the same name.
+  const isMember = readRoster(replica).members.some((member) => member.name === name);
+  if (faults?.conditions !== undefined && !isMember) faults.cancel(name);
+  exchange.sendJson(200, {});
+}
+
+function wordsOf(change: Extract<MemberChange, { readonly kind: "remove" | "set" }>): readonly Word[] {
+  if (change.kind === "remove") return ["MEMBER.REMOVE", change.name];
+  const changes = [...option("STAKE", change.stake), ...option("ADDRESS", change.address)];
+  if (changes.length === 0) throw badRequest("give a stake or an address");
+  return ["MEMBER.SET", change.name, ...changes];
+}
+
+async function invite(
+  exchange: Exchange,
+  roster: Roster,
+  request: Joining,
+  forced: readonly Word[],
+): Promise<MemberChanged["invitation"]> {
+  const { faults, replica } = exchange.server;
+  const { start = false, ttlMs = TOKEN_MS } = request;
+  const replaced = request.kind === "replace" ? request.name : undefined;
+  const name = (request.kind === "replace" ? request.successor : undefined) ?? request.name;
+  if (start && name !== nextLocalName(exchange.server, roster))
+    throw badRequest("start works only in a cluster of quorate local, and with the nextLocalName of GET /v1/members");
+  const rank = ({ name, number }: Roster["members"][number]) =>
+    roster.failed.has(number) ? 2 : name === replaced ? 1 : 0;
+  const addresses = roster.members
+    .toSorted((a, b) => rank(a) - rank(b))
+    .flatMap((member) => replica.addressOf(member) ?? [])
+    .slice(0, TOKEN_ADDRESSES_MAX);
+  if (addresses.length === 0)
+    throw problem(
+      "ERR",
+      `no address of a member is known; set one: quorate member set ${replica.name} --address HOST:PORT`,
+    );
+  const seed = newSeed();
+  const key = Buffer.from(createPublicKey(keyOfSeed(seed)).export({ format: "jwk" }).x!, "base64url");
+  const stake = request.stake ?? (replaced === undefined ? usualStake(roster) : undefined);
+  const options = [...option("STAKE", stake), ...option("REPLACE", replaced), "TTL", ttlMs, ...forced];
+  const expiresAt = Math.floor(replica.unixTime()) + ttlMs;
+  await run(exchange, "MEMBER.INVITE", name, toHex(key), ...options);
+  const token = printJoinToken({ seed, genesisHash: replica.genesisHash, name, addresses });
+  if (start) faults?.join(name, token);
+  return { name, token, expiresAt };
+}
+
+/** `quorate local` derives the folder and the ports of a replica from its name. */
+function nextLocalName({ faults }: ServerContext, { joining, members }: Roster): string | null {
+  if (faults?.conditions === undefined) return null;
+  const taken = new Set([...members, ...joining].map(({ name }) => name));
+  for (let place = faults.freePlace; ; place++) if (!taken.has(`r${place}`)) return `r${place}`;
+}
+
+const option = (name: string, value: Word | undefined): readonly Word[] => (value === undefined ? [] : [name, value]);
+
+/** Resolves with the integer that the command returns. */
+async function run(exchange: Exchange, ...words: readonly Word[]): Promise<number> {
+  const { reply } = await runCommand(exchange, { words: commandWords(...words), options: {} });
+  return reply.kind === "integer" ? Number(reply.value) : 0;
+}

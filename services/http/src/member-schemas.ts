@@ -1,0 +1,93 @@
+// The JSON of `/v1/members`. See schemas.ts.
+import type { MemberChange, MemberChanged, MemberChangeRequest, MemberPlan, MembersReport } from "@quorate/client/api";
+import { z } from "zod";
+
+const whole = z.int().min(0);
+const names = z.array(z.string());
+const newName = z.string().regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/, {
+  error: "a name has 1 to 63 letters, digits, dots, hyphens or underscores, and begins with a letter or digit",
+});
+const name = z.string().min(1).max(255);
+const stake = z.exactOptional(whole.min(1));
+
+const add = { kind: z.literal("add"), name: newName, stake };
+const replace = { kind: z.literal("replace"), name, successor: z.exactOptional(newName), stake };
+const remove = { kind: z.literal("remove"), name };
+const set = { kind: z.literal("set"), name, stake, address: z.exactOptional(z.string()) };
+
+export const memberChange: z.ZodType<MemberChange> = z.discriminatedUnion("kind", [
+  z.strictObject(add),
+  z.strictObject(replace),
+  z.strictObject(remove),
+  z.strictObject(set),
+]);
+
+const force = { force: z.exactOptional(z.boolean()) };
+const invitation = { ...force, ttlMs: z.exactOptional(whole.min(1)), start: z.exactOptional(z.boolean()) };
+
+export const memberChangeRequest: z.ZodType<MemberChangeRequest> = z.discriminatedUnion("kind", [
+  z.strictObject({ ...add, ...invitation }),
+  z.strictObject({ ...replace, ...invitation }),
+  z.strictObject({ ...remove, ...force }),
+  z.strictObject({ ...set, ...force }),
+]);
+
+const stage = z.strictObject({
+  members: names,
+  failed: names,
+  quorum: z.strictObject({ unit: z.enum(["members", "stake"]), needed: whole, of: whole }),
+  tolerates: whole,
+  failuresLeft: z.int().min(-1),
+});
+
+const remarks = z.array(
+  z.strictObject({
+    kind: z.enum(["loses-quorum", "lowers-tolerance", "no-quorum", "needs-all", "two-members"]),
+    members: names,
+    text: z.string(),
+  }),
+);
+
+export const memberPlan: z.ZodType<MemberPlan> = z.strictObject({
+  before: stage,
+  during: stage,
+  after: stage,
+  risks: remarks,
+  notes: remarks,
+});
+
+export const memberChanged: z.ZodType<MemberChanged> = z.strictObject({
+  plan: memberPlan,
+  epoch: whole,
+  invitation: z.strictObject({ name: z.string(), token: z.string(), expiresAt: whole }).nullable(),
+});
+
+export const membersReport: z.ZodType<MembersReport> = z.strictObject({
+  cluster: z.string(),
+  epoch: whole,
+  fault: z.strictObject({ crash: whole, byzantine: whole }),
+  tolerance: stage,
+  members: z.array(
+    z.strictObject({
+      name: z.string(),
+      number: whole,
+      stake: whole,
+      self: z.boolean(),
+      state: z.enum(["up", "down", "recovering"]),
+      key: z.string(),
+      address: z.string().nullable(),
+      url: z.string().nullable(),
+    }),
+  ),
+  joining: z.array(
+    z.strictObject({
+      name: z.string(),
+      role: z.enum(["invited", "learner"]),
+      replaces: z.string().nullable(),
+      up: z.boolean(),
+      address: z.string().nullable(),
+      expiresAt: z.number().nullable(),
+    }),
+  ),
+  nextLocalName: z.string().nullable(),
+});

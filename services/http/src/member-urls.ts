@@ -1,0 +1,83 @@
+// The URLs of the HTTP servers of all members. A replica asks each other member once for each link.
+//
+// If members may be Byzantine, only configured addresses count: clients send their credentials to these URLs.
+import type { EpochMember, MemberNumber } from "@quorate/core";
+import { type Address, isLoopback, parseAddress, printAddress, type RunningReplica } from "@quorate/server";
+import { z } from "zod";
+
+const SERVICE = "http";
+const urlSchema = z.string().regex(/^https?:\/\/[\w.:[\]-]{1,300}$/);
+
+export interface MemberUrlsOptions {
+  readonly replica: RunningReplica;
+  readonly scheme: "http" | "https";
+  /** The first of `http.hosts`. */
+  readonly hostName: string | undefined;
+  readonly others: ReadonlyMap<string, Address>;
+}
+
+export class MemberUrls {
+  readonly #options: MemberUrlsOptions;
+  /** The last answer of each member. It is current while the link lasts. */
+  readonly #answers = new Map<MemberNumber, { readonly url: Promise<string | undefined>; isCurrent: boolean }>();
+  #listen: Address | undefined;
+  #close: (() => void) | undefined;
+
+  constructor(options: MemberUrlsOptions) {
+    this.#options = options;
+  }
+
+  open(listen: Address): void {
+    this.#listen = listen;
+    const { replica } = this.#options;
+    this.#close = replica.peers.serve(SERVICE, {
+      up: () => undefined,
+      down: (member) => {
+        const answer = this.#answers.get(member);
+        if (replica.epoch.members.every(({ number }) => number !== member)) this.#answers.delete(member);
+        else if (answer !== undefined) answer.isCurrent = false;
+      },
+      answer: () => this.#own(),
+    });
+  }
+
+  close(): void {
+    this.#close?.();
+  }
+
+  /** Undefined if the member has no HTTP server that is reachable from here, or has not told it. */
+  async of(member: EpochMember): Promise<string | undefined> {
+    const { others, replica, scheme } = this.#options;
+    const configured = others.get(member.name);
+    if (configured !== undefined) return `${scheme}://${printAddress(configured)}`;
+    if (member.number === replica.number) return this.#own();
+    const url = replica.epoch.fault.byzantine > 0 ? undefined : await this.#ask(member.number);
+    // A server on the loopback interface of another machine is not reachable from here.
+    const isRemote = !isLoopback(replica.addressOf(member)?.host ?? "localhost");
+    return isRemote && isLoopback(parseAddress(url?.split("//")[1] ?? "")?.host ?? "") ? undefined : url;
+  }
+
+  #own(): string | undefined {
+    const { hostName, replica, scheme } = this.#options;
+    if (this.#listen === undefined) return undefined;
+    const { host: bound, port } = this.#listen;
+    const self = replica.epoch.members.find(({ number }) => number === replica.number);
+    const address = bound === "0.0.0.0" || bound === "::" ? self && replica.addressOf(self)?.host : bound;
+    const host = isLoopback(bound) ? bound : (hostName ?? address);
+    return host && `${scheme}://${printAddress({ host, port })}`;
+  }
+
+  #ask(member: MemberNumber): Promise<string | undefined> | undefined {
+    const { peers } = this.#options.replica;
+    const known = this.#answers.get(member);
+    if (known?.isCurrent === true || !peers.linked.includes(member)) return known?.url;
+    const url = peers.request(SERVICE, member, null).then((body) => {
+      const { data } = urlSchema.safeParse(body);
+      if (data === undefined) answer.isCurrent = false;
+      return data;
+    });
+    const answer = { url, isCurrent: true };
+    this.#answers.set(member, answer);
+    return url;
+  }
+}

@@ -1,0 +1,64 @@
+// The members, learners and invitations as this replica knows them. It needs no quorum.
+import type { JoiningReport, StatusReport } from "@quorate/client/api";
+import { type EpochMember, fromHex } from "@quorate/core";
+import type { Reply } from "@quorate/machine";
+import type { RunningReplica } from "@quorate/server";
+import type { Situation } from "./member-plan.ts";
+import { commandWords } from "./run-commands.ts";
+
+export interface Roster extends Situation {
+  readonly epoch: number;
+  readonly joining: readonly JoiningReport[];
+  /** The numbers of the replicas that have a link, and the own one. */
+  readonly up: ReadonlySet<number>;
+}
+
+/** The reply of `MEMBER.LIST`. */
+interface Listed {
+  readonly epoch: number;
+  readonly crash: number;
+  readonly byzantine: number;
+  readonly members: readonly (Omit<EpochMember, "publicKey" | "directory"> & { readonly key: string })[];
+  readonly learners: readonly Pending[];
+  readonly invitations: readonly Pending[];
+}
+
+interface Pending extends Pick<EpochMember, "name" | "number"> {
+  readonly replaces: string | null;
+  readonly address?: string;
+  readonly expires?: number;
+}
+
+export function readRoster(replica: RunningReplica, status: StatusReport = replica.status()): Roster {
+  const up = new Set([...status.members, ...status.learners].filter((one) => one.self || one.up).map(numberOf));
+  const recovering = status.members.filter(({ recovers, self }) => recovers || (self && status.mode !== "normal"));
+  const { joining, ...epoch } = newest(replica, up);
+  const failed = [...epoch.members.filter(({ number }) => !up.has(number)), ...recovering];
+  return { ...epoch, joining, up, failed: new Set(failed.map(numberOf)) };
+}
+
+/** The state has a change a moment before the replica runs its epoch. The state of a replica that catches up is older. */
+function newest(replica: RunningReplica, up: Roster["up"]): Omit<Roster, "failed" | "up"> {
+  const outcome = replica.readStale(commandWords("MEMBER.LIST"));
+  const listed = outcome.kind === "reply" ? (plain(outcome.reply) as Listed | null) : null;
+  if (listed === null || listed.epoch < replica.epoch.epoch) return { ...replica.epoch, joining: [] };
+  const { byzantine, crash, epoch, invitations, learners } = listed;
+  const members =
+    epoch === replica.epoch.epoch
+      ? replica.epoch.members
+      : listed.members.map(({ key, ...member }) => ({ ...member, publicKey: fromHex(key), directory: "" }));
+  const joining = [...learners, ...invitations].map(({ address, expires, name, number, replaces }): JoiningReport => {
+    const role = expires === undefined ? "learner" : "invited";
+    return { name, role, replaces, up: up.has(number), address: address ?? null, expiresAt: expires ?? null };
+  });
+  return { epoch, fault: { crash, byzantine }, members, joining };
+}
+
+const numberOf = ({ number }: { readonly number: number }): number => number;
+
+function plain(reply: Reply): unknown {
+  if (reply.kind === "map") return Object.fromEntries(reply.entries.map((entry) => entry.map(plain)));
+  if (reply.kind === "array") return reply.items.map(plain);
+  if (reply.kind === "integer") return Number(reply.value);
+  return reply.kind === "bulk" ? reply.value : null;
+}
