@@ -5,6 +5,7 @@ import { QuorateError, RejectedError } from "./base/errors.ts";
 import type { Log } from "./base/log.ts";
 import { type Client, createClient } from "./client.ts";
 import { discoverFaults } from "./request/discover-faults.ts";
+import { followMembers } from "./request/follow-members.ts";
 import { Http } from "./request/http.ts";
 import { QuorumSender } from "./request/quorum-sender.ts";
 import { Replicas } from "./request/replicas.ts";
@@ -25,6 +26,12 @@ export interface ConnectOptions {
    * and needs the URLs of at least 2f + 1. `"auto"`, the default, reads f from the status of the replicas.
    */
   readonly byzantine?: number | "auto";
+  /**
+   * The client learns the URLs of all members and drops those of removed ones, unless replicas may be Byzantine. With
+   * `false`, it uses only the given URLs, for example that of a proxy. Default: true, except in browsers, where the
+   * policy of a page names the URLs that it may use.
+   */
+  readonly followMembers?: boolean;
   /** The session ends after this much log time without a write. Default: 10 min. */
   readonly sessionMs?: number;
   /** Sends the requests. Default: the global `fetch`. */
@@ -50,8 +57,10 @@ export function connect(urls: string | readonly string[], options: ConnectOption
     headers: authorization(credentials),
     attemptMs,
   });
+  const closed = new AbortController();
   const createSender = (faults: number): RequestSender => {
     assertEnoughUrls(targets.urls, faults);
+    if (faults === 0 && (options.followMembers ?? !("location" in globalThis))) followMembers(http, closed.signal);
     if (faults === 0) return new SingleReplicaSender(http, { sessionMs, log });
     return new QuorumSender(http, { byzantine: faults, sessionMs, user: signingUser(credentials), log });
   };
@@ -67,7 +76,7 @@ export function connect(urls: string | readonly string[], options: ConnectOption
   return createClient({
     http,
     sender: async (deadline) => sender ?? (await beforeDeadline((discovery ??= discover()), deadline)),
-    closed: new AbortController(),
+    closed,
     timeoutMs,
     log,
   });

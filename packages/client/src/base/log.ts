@@ -3,6 +3,8 @@
 export type ClientEvent =
   /** A request to a replica failed. The client tries others first until `retryInMs` has passed. */
   | { readonly kind: "replica-failed"; readonly url: string; readonly reason: string; readonly retryInMs: number }
+  /** The client follows the members of the cluster. */
+  | { readonly kind: "replica-added" | "replica-removed"; readonly url: string }
   | { readonly kind: "session-opened"; readonly session: string }
   /** The replica made a claim that f + 1 others contradict. */
   | { readonly kind: "contradicted"; readonly url: string; readonly claim: string }

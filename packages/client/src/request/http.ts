@@ -38,6 +38,8 @@ const CONNECTION_ERRORS = new Set([
 export class Http {
   readonly replicas: Replicas;
   readonly attemptMs: number;
+  /** Called with the epoch of each replica that responds. */
+  onEpoch: ((epoch: number) => void) | undefined;
   readonly #options: HttpOptions;
 
   constructor(replicas: Replicas, options: HttpOptions) {
@@ -81,6 +83,18 @@ export class Http {
     }
   }
 
+  /** The body of a GET request, or undefined. It does not affect which replica gets the next command. */
+  async probe(replica: Replica, path: string, deadline: Deadline): Promise<unknown> {
+    const stop = new AbortController();
+    const onAbort = (): void => stop.abort();
+    const timer = setTimeout(onAbort, deadline.isAborted ? 0 : deadline.remainingMs);
+    deadline.signal?.addEventListener("abort", onAbort);
+    const response = await this.#fetchJson(replica, { method: "GET", path }, stop.signal).catch(() => undefined);
+    clearTimeout(timer);
+    deadline.signal?.removeEventListener("abort", onAbort);
+    return response?.body;
+  }
+
   /** Returns the response as soon as its headers arrive. Throws what `fetch` throws. */
   open(
     replica: Replica,
@@ -107,6 +121,8 @@ export class Http {
     signal: AbortSignal,
   ): Promise<{ readonly status: number; readonly body: unknown }> {
     const response = await this.open(replica, request, signal);
+    const epoch = response.headers.get("quorate-epoch");
+    if (epoch !== null) this.onEpoch?.(Number(epoch));
     return { status: response.status, body: await readJson(response) };
   }
 }

@@ -21,15 +21,34 @@ function pauseMs(failures: number): number {
   return Math.min(AVOID_MS_MAX, AVOID_MS_MIN * 2 ** (failures - 1)) * (0.5 + Math.random() / 2);
 }
 
+export function newReplica(url: string): Replica {
+  return { url, failures: 0, failedAt: 0, avoidedUntil: 0, watches: 0 };
+}
+
 export class Replicas {
-  readonly all: readonly Replica[];
+  all: readonly Replica[];
+  /** Called when a replica fails that had answered before. */
+  onFirstFailure: (() => void) | undefined;
   readonly #log: Log;
   #preferred: Replica | undefined;
 
   constructor(urls: readonly string[], log: Log) {
     // The random order spreads clients that have the same list of URLs.
-    this.all = shuffled(urls).map((url) => ({ url, failures: 0, failedAt: 0, avoidedUntil: 0, watches: 0 }));
+    this.all = shuffled(urls).map(newReplica);
     this.#log = log;
+  }
+
+  add(url: string): void {
+    this.all = shuffled([...this.all, newReplica(url)]);
+    this.#log({ kind: "replica-added", url });
+  }
+
+  /** Returns false if it is the last replica, which stays. */
+  drop(url: string): boolean {
+    if (this.all.length === 1) return false;
+    this.all = this.all.filter((replica) => replica.url !== url);
+    this.#log({ kind: "replica-removed", url });
+    return true;
   }
 
   /**
@@ -80,7 +99,7 @@ export class Replicas {
   recordFailure(replica: Replica, reason: string, sentAt: number): void {
     // Concurrent requests that fail together count as one failure.
     if (sentAt < replica.failedAt) return;
-    replica.failures++;
+    if (replica.failures++ === 0) this.onFirstFailure?.();
     replica.failedAt = monotonic();
     const avoidMs = pauseMs(replica.failures);
     replica.avoidedUntil = replica.failedAt + avoidMs;
