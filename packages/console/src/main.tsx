@@ -7,6 +7,7 @@ import { SilentReplica } from "./cluster/silent-replica.tsx";
 import { CommandLine } from "./command-line/command-line.tsx";
 import { DataBrowser } from "./data/data-browser.tsx";
 import { loadedPage } from "./loaded-page.tsx";
+import { Members } from "./members/members.tsx";
 import { Navigation } from "./navigation.tsx";
 import { Administration } from "./operate/administration.tsx";
 import { Agreement } from "./operate/agreement.tsx";
@@ -16,12 +17,14 @@ import { page } from "./route.ts";
 import "./style/base.css";
 import "./style/cluster.css";
 import "./style/learn.css";
+import "./style/members.css";
 
 /** Pages about this cluster. They need the replica. */
 const CLUSTER: Readonly<Record<string, FunctionComponent>> = {
   "": Overview,
   data: DataBrowser,
   commands: CommandLine,
+  members: Members,
   administration: Administration,
   agreement: Agreement,
   break: BreakIt,

@@ -71,6 +71,19 @@ describe("a link to a run", () => {
     expect(JSON.parse(states[0]!)[2][0].reply).toBe("OK");
   });
 
+  it("adds and removes members while the clients write", () => {
+    const { actions, settings } = parseRun(
+      new URLSearchParams("stakes=1-1-1&do=500.add.3~501.remove.1~3000.remove.0~4500.remove.0~4600.crash.3"),
+    );
+    const run = new Run(settings, actions);
+    run.runUntil(4400);
+    expect(run.members.map(({ name, state }) => `${name} ${state}`)).toEqual(["B serving", "C serving", "D serving"]);
+    run.runUntil(6000);
+    expect(run.members.map(({ name, state }) => `${name} ${state}`)).toEqual(["B serving", "C serving", "D down"]);
+    expect(run.graph(5).at(-1)!.blocks).toHaveLength(3);
+    expect(run.results.some(({ isAcknowledged, sentAt }) => isAcknowledged && sentAt > 5500)).toBe(true);
+  });
+
   it("ignores what is invalid", () => {
     const { actions, settings } = parseRun(
       new URLSearchParams("stakes=0-x&crash=99&delay=-5&do=5.explode.1~x.crash.1~7.crash.9~8.crash.1"),

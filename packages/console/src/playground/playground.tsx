@@ -1,5 +1,6 @@
 // The playground: a whole cluster in the page. The URL holds the settings and all actions, so a link shows the same run.
-import { signal } from "@preact/signals";
+import { computed, signal } from "@preact/signals";
+import { createCommittee } from "@quorate/core";
 import { useEffect, useMemo } from "preact/hooks";
 import { BlockGraph, type ChosenSlot } from "../drawing/block-graph.tsx";
 import { ExplainSlot } from "../drawing/explain-slot.tsx";
@@ -38,8 +39,11 @@ export default function Playground() {
     return () => player.pause();
   }, [player]);
   const run = player.simulation.value;
-  const { members, thresholds } = run.cluster.world.committee;
-  const names = members.map(({ name }) => name);
+  // The page is drawn again when the epoch changes.
+  useMemo(() => computed(() => player.time.value && player.simulation.value.cluster.epoch.epoch), [player]).value;
+  const { epoch } = run.cluster;
+  const { thresholds } = createCommittee(epoch);
+  const names = epoch.members.map(({ number }) => memberName(number));
   const current = () => {
     player.time.value;
     return player.simulation.value;
@@ -101,6 +105,8 @@ export function nameOfAction(kind: Action["kind"]): string {
     erase: t("starts without its disk", "丢失磁盘后启动"),
     cut: t("changes sides", "换到另一侧"),
     slow: t("disk speed changes", "磁盘速度改变"),
+    add: t("joins", "加入"),
+    remove: t("is removed", "被移除"),
     write: t("writes", "写入"),
   }[kind];
 }

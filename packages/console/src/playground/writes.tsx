@@ -11,10 +11,12 @@ export function Writes({ conductor: { act, player } }: { readonly conductor: Con
   const text = useSignal("SET greeting hello");
   player.time.value;
   const run = player.simulation.value;
+  const { members } = run;
+  const chosen = (members.find(({ number }) => number === member.value) ?? members[0]!).number;
   const submit = (event: Event) => {
     event.preventDefault();
     if (text.value.trim() === "") return;
-    act("write", member.value, text.value);
+    act("write", chosen, text.value);
     player.play();
   };
   return (
@@ -22,12 +24,12 @@ export function Writes({ conductor: { act, player } }: { readonly conductor: Con
       <form class="send" onSubmit={submit}>
         <select
           aria-label={t("Member", "成员")}
-          value={member.value}
+          value={chosen}
           onChange={(event) => (member.value = Number(event.currentTarget.value))}
         >
-          {run.settings.stakes.map((_, at) => (
-            <option key={memberName(at)} value={at}>
-              {memberName(at)}
+          {members.map(({ name, number }) => (
+            <option key={name} value={number}>
+              {name}
             </option>
           ))}
         </select>

@@ -1,8 +1,8 @@
 // The simulated cluster of the playground. It uses the network, disks and clocks of the simulator. Only the user causes faults.
-import { createCommittee, encodeCommand, type FaultBounds } from "@quorate/core";
+import { createCommittee, type Epoch, encodeCommand, type FaultBounds } from "@quorate/core";
 import type { GraphRound } from "@quorate/engine";
 import { bytesOf, type Reply, utf8 } from "@quorate/machine";
-import { type AppliedCommit, World } from "@quorate/sim/world";
+import { type AppliedCommit, type Replica, World } from "@quorate/sim/world";
 
 export interface ClusterOptions {
   readonly seed: number;
@@ -10,9 +10,11 @@ export interface ClusterOptions {
   readonly fault: FaultBounds;
   /** Time of a message from one member to another. */
   readonly delayMs: number;
+  /** Replicas that can join later. Default: none. */
+  readonly spares?: number;
 }
 
-/** Names in the order of the committee: A, B, C, … */
+/** Names by the numbers of the members: A, B, C, … */
 export function memberName(member: number): string {
   return String.fromCharCode(65 + member);
 }
@@ -28,10 +30,11 @@ export class SimulatedCluster {
   /** The log, as far as any replica has applied it. */
   readonly commits: AppliedCommit[] = [];
 
-  constructor({ delayMs, fault, seed, stakes }: ClusterOptions) {
+  constructor({ delayMs, fault, seed, spares = 0, stakes }: ClusterOptions) {
     const members = stakes.map((stake, at) => ({ name: memberName(at), stake, publicKey: new Uint8Array() }));
     this.world = new World({
       seed,
+      spares,
       committee: createCommittee({ members, fault }),
       // Members that are down get their slots back sooner than in production, so that it can be seen.
       rules: { slotRegain: 16 },
@@ -69,8 +72,19 @@ export class SimulatedCluster {
 
   /** The recent rounds, as the running replica that knows most sees them. */
   graph(rounds: number): readonly GraphRound[] {
-    const runtimes = this.world.replicas.flatMap(({ runtime }) => runtime ?? []);
-    const [best] = runtimes.toSorted((a, b) => b.status().undecidedRound - a.status().undecidedRound);
+    const best = this.#bestInformed();
     return best?.graph(best.status().round - rounds) ?? [];
+  }
+
+  /** The epoch of `graph`. */
+  get epoch(): Epoch {
+    return this.#bestInformed()?.epoch ?? this.world.first;
+  }
+
+  #bestInformed(): Replica["runtime"] {
+    const runtimes = this.world.replicas.flatMap(({ runtime }) => (runtime?.role === "member" ? runtime : []));
+    return runtimes.toSorted(
+      (a, b) => b.epoch.epoch - a.epoch.epoch || b.status().undecidedRound - a.status().undecidedRound,
+    )[0];
   }
 }

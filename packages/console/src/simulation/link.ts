@@ -3,6 +3,8 @@ import { defaultCrash } from "@quorate/core";
 import { ACTIONS, type Action, type RunSettings } from "./run.ts";
 
 export const MEMBERS_SHOWN_MAX = 20;
+/** With the members, there is one for each letter. */
+const SPARES = 6;
 
 const STANDARD: RunSettings = {
   seed: 1,
@@ -48,11 +50,14 @@ export function parseRun(query: URLSearchParams): {
     fault: { byzantine: 0, crash: number("crash", most, 0, most) },
     delayMs: number("delay", STANDARD.delayMs, 1, 300),
     clients: number("clients", STANDARD.clients, 0, 20),
+    spares: SPARES,
   };
-  const actions = (query.get("do") ?? "").split("~").flatMap((part): Action[] => {
+  const parts = (query.get("do") ?? "").split("~");
+  const replicas = stakes.length + Math.min(SPARES, parts.filter((part) => part.includes(".add.")).length);
+  const actions = parts.flatMap((part): Action[] => {
     const [at = "", kind = "", member = "", ...text] = part.split(".");
     const known = ACTIONS.find((each) => each === kind);
-    if (known === undefined || !/^\d{1,7}$/.test(at) || !(Number(member) in stakes) || member === "") return [];
+    if (known === undefined || !/^\d{1,7}$/.test(at) || !/^\d+$/.test(member) || Number(member) >= replicas) return [];
     return [
       { at: Number(at), kind: known, member: Number(member), ...(known === "write" ? { text: text.join(".") } : {}) },
     ];

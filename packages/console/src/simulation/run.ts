@@ -1,6 +1,8 @@
 // A run of the playground: settings, and what the user did when. The same run always ends in the same state.
+import { createCommittee } from "@quorate/core";
 import { BLOCK_KIND, Block, type GraphRound } from "@quorate/engine";
 import { printReply } from "@quorate/machine";
+import { Operator } from "@quorate/sim/world";
 import { startClients } from "./clients.ts";
 import { type ClusterOptions, DISK, memberName, SimulatedCluster } from "./cluster.ts";
 import { MessageTrace, type SceneMember, type SceneMessage, type Simulation, type WriteResult } from "./scene.ts";
@@ -10,7 +12,7 @@ export interface RunSettings extends ClusterOptions {
   readonly clients: number;
 }
 
-export const ACTIONS = ["crash", "start", "erase", "cut", "slow", "write"] as const;
+export const ACTIONS = ["crash", "start", "erase", "cut", "slow", "write", "add", "remove"] as const;
 
 export interface Action {
   readonly kind: (typeof ACTIONS)[number];
@@ -24,6 +26,12 @@ export interface Action {
 export interface ManualWrite {
   readonly action: Action;
   readonly reply: string | undefined;
+}
+
+export interface RunMember extends SceneMember {
+  /** Identifies the member in actions. */
+  readonly number: number;
+  readonly isLearner: boolean;
 }
 
 const CLIENT_PAUSE_MS = 60;
@@ -40,25 +48,32 @@ export class Run implements Simulation {
   readonly results: readonly WriteResult[];
   readonly writes: ManualWrite[] = [];
   readonly #groups: number[];
+  readonly #operator: Operator;
   readonly #trace = new MessageTrace();
 
   constructor(settings: RunSettings, actions: readonly Action[]) {
     this.settings = settings;
     this.#actions = actions;
     this.cluster = new SimulatedCluster(settings);
-    this.#groups = settings.stakes.map(() => 0);
-    const { events, network, rng } = this.cluster.world;
+    const { events, network, replicas, rng } = this.cluster.world;
+    this.#groups = replicas.map(() => 0);
+    this.#operator = new Operator(this.cluster.world, () => true);
     network.sent = (from, to, frame, arrivesAt) => {
       if (frame[0] !== BLOCK_KIND) return;
-      const hasCommands = new Block(frame, settings.stakes.length).commands > 0;
+      const hasCommands = new Block(frame, replicas[from]!.runtime!.epoch.members.length).commands > 0;
       this.#trace.add({ from, to, sentAt: events.now, arrivesAt, hasCommands });
     };
     this.results = startClients(settings.clients, {
       events,
       rng: rng.fork("clients"),
-      members: settings.stakes.length,
+      members: replicas.length,
       pauseMs: CLIENT_PAUSE_MS,
-      write: (member, done) => this.cluster.write(member, ["INCR", COUNTER], (reply) => done(reply !== undefined)),
+      write: (place, done) => {
+        const { members } = this.#operator.roster;
+        this.cluster.write(members[place % members.length]!.number, ["INCR", COUNTER], (reply) =>
+          done(reply !== undefined),
+        );
+      },
     });
   }
 
@@ -67,30 +82,53 @@ export class Run implements Simulation {
   }
 
   get messages(): readonly SceneMessage[] {
-    return this.#trace.at(this.now);
+    const numbers = this.#numbers;
+    return this.#trace
+      .at(this.now)
+      .map((message) => ({ ...message, from: numbers.indexOf(message.from), to: numbers.indexOf(message.to) }))
+      .filter(({ from, to }) => from >= 0 && to >= 0);
   }
 
-  get members(): readonly SceneMember[] {
-    return this.cluster.world.replicas.map(({ runtime, self }) => ({
-      name: memberName(self),
-      state:
-        runtime === undefined
-          ? "down"
-          : runtime.availability === "ready" && this.#reachesQuorum(self)
-            ? "serving"
-            : "waiting",
-      group: this.#groups[self]!,
-      note: runtime === undefined ? "" : this.valueAt(self),
-    }));
+  /** The members, and then the learners. */
+  get members(): readonly RunMember[] {
+    const { learners } = this.#operator.roster;
+    return this.#numbers.map((number) => {
+      const { runtime } = this.cluster.world.replicas[number]!;
+      const isServing = runtime?.availability === "ready" && this.#reachesQuorum(number);
+      return {
+        number,
+        name: memberName(number),
+        isLearner: learners.some((learner) => learner.number === number),
+        state: runtime === undefined ? "down" : isServing ? "serving" : "waiting",
+        group: this.#groups[number]!,
+        note: runtime === undefined ? "" : this.valueAt(number),
+      };
+    });
+  }
+
+  get #numbers(): readonly number[] {
+    const { learners, members } = this.#operator.roster;
+    return [...members, ...learners].map(({ number }) => number);
   }
 
   /** A member notices only after a moment that it is cut off. */
   #reachesQuorum(member: number): boolean {
-    const { stakes, thresholds } = this.cluster.world.committee;
-    const reached = this.cluster.world.replicas.filter(
-      ({ isUp, self }) => isUp && this.#groups[self] === this.#groups[member],
+    const { roster } = this.#operator;
+    const reached = roster.members.filter(
+      ({ number }) => this.cluster.world.replicas[number]!.isUp && this.#groups[number] === this.#groups[member],
     );
-    return reached.reduce((sum, { self }) => sum + stakes[self]!, 0) >= thresholds.quorum;
+    return reached.reduce((sum, { stake }) => sum + stake, 0) >= createCommittee(roster).thresholds.quorum;
+  }
+
+  /** The number of the member that the action `add` would add now; undefined if no change is possible. */
+  get nextNumber(): number | undefined {
+    const { nextNumber } = this.#operator.roster;
+    return this.#operator.isBusy || nextNumber >= this.cluster.world.replicas.length ? undefined : nextNumber;
+  }
+
+  canRemove(member: number): boolean {
+    const { members } = this.#operator.roster;
+    return !this.#operator.isBusy && members.length > 1 && members.some(({ number }) => number === member);
   }
 
   isSlow(member: number): boolean {
@@ -133,7 +171,10 @@ export class Run implements Simulation {
   #perform(action: Action): void {
     const { kind, member, text = "" } = action;
     const replica = this.cluster.world.replicas[member]!;
-    if (kind === "crash" && replica.isUp) replica.crash();
+    if (kind === "add" ? member === this.nextNumber : kind === "remove" && this.canRemove(member))
+      this.#operator.request({ verb: "change", change: kind === "add" ? "add" : "remove", member });
+    else if (!this.#numbers.includes(member)) return;
+    else if (kind === "crash" && replica.isUp) replica.crash();
     else if ((kind === "start" || kind === "erase") && !replica.isUp) {
       if (kind === "erase") replica.disk.replace();
       replica.start();

@@ -150,6 +150,19 @@ describe.skipIf(chromium === undefined)("the console", () => {
     expect((await checkBackup(await file.path())).facts.index).toBeGreaterThan(0);
   });
 
+  it("adds and removes a replica with one click, and asks before it lowers the tolerance", async () => {
+    const { page } = await visit("#/members");
+    const row = (name: string) => page.getByRole("listitem", { name });
+    await page.getByRole("button", { name: "Add a replica" }).click();
+    await row("r6").getByText("runs").waitFor();
+    await row("r6").getByRole("button", { name: "Remove" }).click();
+    await row("r6").waitFor({ state: "detached" });
+    await row("r5").getByRole("button", { name: "Remove" }).click();
+    await page.getByText("may fail from 2 to 1").waitFor();
+    await page.getByRole("button", { name: "Back" }).click();
+    await page.getByText("Epoch 2. A quorum is 3 of 5.").waitFor();
+  });
+
   it("replays a run of the playground from its URL", async () => {
     const link =
       "#/playground?seed=4&stakes=1-1-1-1-1&crash=2&delay=20&clients=4&do=600.crash.1~800.write.2.SET%20a%20b~1500.start.1";

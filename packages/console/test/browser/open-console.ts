@@ -23,7 +23,7 @@ export class LocalCluster {
   }
 
   static async start(replicas: number, byzantine = 0): Promise<LocalCluster> {
-    const offset = await freeOffset(replicas);
+    const offset = await freeOffset(replicas + 1);
     const flags = ["--replicas", String(replicas), "--port-offset", String(offset), "--json"];
     if (byzantine > 0) flags.push("--byzantine", String(byzantine));
     const child = startProcess([...(await quorateCommand()), "local", ...flags], {

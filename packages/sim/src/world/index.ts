@@ -1,4 +1,5 @@
 // The simulated world alone, without workloads and checkers: for programs that show a cluster or measure it.
+export { Operator } from "../fault/operator.ts";
 export { createRng, type Rng } from "../rng.ts";
 export { WALL_EPOCH_MS } from "./clock.ts";
 export { type DelayModel, LAN } from "./delays.ts";
