@@ -177,5 +177,5 @@ it("a backup brings deleted keys back, and a cluster that is restored from it ac
   // The new cluster accepts no member with a key of the old one.
   await copy.stop(1);
   copyFileSync(join(cluster.directoryOf(1), "key.pem"), join(copy.directoryOf(1), "key.pem"));
-  await expect(copy.start(1)).rejects.toThrow("is the key of no member of this genesis");
+  await expect(copy.start(1)).rejects.toThrow("but the key of r2 is of none");
 });
