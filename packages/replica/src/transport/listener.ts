@@ -132,7 +132,9 @@ class PendingConnection {
 
   drop(): void {
     this.#finishHandshake();
-    this.#raw.destroy();
+    // Node.js crashes if the raw socket is destroyed while the TLS socket closes in order.
+    if (this.#wire === undefined) this.#raw.destroy();
+    this.#wire?.reset();
     this.#socket.destroy();
     this.onGone();
   }

@@ -191,10 +191,9 @@ export class Wire {
   }
 
   #destroy(): void {
-    // A reset fails while an orderly close is pending. Node.js then never closes the socket, and cannot exit.
-    if (this.#socket.writableEnded) this.#raw.destroy();
-    // First the raw socket: destroying the TLS socket would close it in order.
-    else if (!this.#raw.destroyed) this.#raw.resetAndDestroy();
+    // First the raw socket: destroying the TLS socket would close it in order. But a reset fails while an orderly close is
+    // pending. Node.js then never closes the socket, and cannot exit.
+    if (!this.#raw.destroyed && !this.#socket.writableEnded) this.#raw.resetAndDestroy();
     this.#socket.destroy();
   }
 }
