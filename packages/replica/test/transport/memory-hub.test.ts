@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import { waitUntil } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 import { hubOf } from "./rosters.ts";
 
@@ -13,7 +14,7 @@ async function setUp(members: number, noticeMs: number) {
       frame: (from, bytes) => reported[member]!.push(`${from} ${bytes[0]}`),
     });
   }
-  await sleep(5);
+  await waitUntil(() => reported.every((events) => events.length === members - 1));
   for (const events of reported) events.length = 0;
   return { hub, transports, reported };
 }
@@ -54,7 +55,7 @@ it("MemoryHub drops frames in flight when a link ends", async () => {
 it("MemoryHub.isolate cuts only the links of that member", async () => {
   const { reported, hub } = await setUp(4, 1);
   hub.isolate(2);
-  await sleep(30);
+  await waitUntil(() => reported.flat().length >= 6);
   expect(reported.map((events) => events.toSorted())).toEqual([
     ["down 2"],
     ["down 2"],
@@ -62,7 +63,7 @@ it("MemoryHub.isolate cuts only the links of that member", async () => {
     ["down 2"],
   ]);
   hub.rejoin(2);
-  await sleep(30);
+  await waitUntil(() => reported.flat().length >= 12);
   expect(reported[2]!.slice(3).toSorted()).toEqual(["up 0", "up 1", "up 3"]);
   expect(reported[0]).toEqual(["down 2", "up 2"]);
 });
