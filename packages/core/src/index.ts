@@ -15,11 +15,34 @@ export { Writer } from "./codec/writer.ts";
 export {
   availability,
   countMinimalQuorums,
+  countWithin,
   type MemberCount,
   minimalQuorums,
   type Tolerance,
   tolerance,
 } from "./committee/availability.ts";
+export {
+  decodeEnd,
+  type End,
+  type EndHeader,
+  encodeEnd,
+  endStatement,
+  isEndOf,
+  isSigned,
+  readSignatures,
+  type Signatures,
+  signedStake,
+  type Verify,
+  writeSignatures,
+} from "./committee/certificates.ts";
+export {
+  applyChange,
+  type Change,
+  type Composition,
+  lowersTolerance,
+  membersAfter,
+  toleranceOf,
+} from "./committee/change.ts";
 export {
   type Committee,
   type CommitteeOptions,
@@ -27,6 +50,19 @@ export {
   MEMBERS_MAX,
   type Member,
 } from "./committee/committee.ts";
+export {
+  type Epoch,
+  type EpochMember,
+  firstEpoch,
+  MEMBER_TEXT_BYTES_MAX,
+  type Membership,
+  memberStatement,
+  PUBLIC_KEY_BYTES,
+  readEpoch,
+  readMember,
+  writeEpoch,
+  writeMember,
+} from "./committee/epoch.ts";
 export {
   activeStakeMin,
   ConfigurationError,
@@ -46,6 +82,7 @@ export {
   type BlockRef,
   type CommitIndex,
   type Digest,
+  type MemberNumber,
   type Millis,
   type Round,
 } from "./ids.ts";

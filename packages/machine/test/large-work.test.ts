@@ -1,5 +1,5 @@
 // A commit runs one large command, and postpones further ones.
-import { Driver, encoded } from "@quorate/test-kit/driver";
+import { clusterOf, Driver, encoded } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 import { byteString, integer, OK, POSTPONED, printReply, type Reply } from "../src/index.ts";
 
@@ -90,11 +90,11 @@ describe("the limit of steps", () => {
   it("is lower in Byzantine mode, until an administrator sets it", () => {
     const limits = (driver: Driver): string => driver.cli("STEPS.GET").replace(/\D+\(integer\)|\n2/g, "");
     expect(limits(new Driver())).toBe("1 5000000 0");
-    const driver = new Driver({ isByzantine: true });
+    const driver = new Driver({ cluster: clusterOf(4, 1) });
     expect(limits(driver)).toBe("1 200000 0");
     driver.run("STEPS.SET", "300000");
     expect(driver.run(...work(250_000))).toEqual(integer(1));
-    expect(limits(new Driver({ isByzantine: true, store: driver.store }))).toBe("1 300000 300000");
+    expect(limits(new Driver({ cluster: clusterOf(4, 1), store: driver.store }))).toBe("1 300000 300000");
     expect(driver.cli("STEPS.SET 10")).toContain("from 20000 to 20000000");
   });
 

@@ -8,9 +8,11 @@ import {
   createTlsTransport,
   type ReplicaOptions as OpenOptions,
   openReplica,
+  peersByName,
   type TlsTransport,
 } from "@quorate/replica/open";
 import { type ClientServer, type Listen, type Log, type RunningReplica, type ServerTls, SILENT } from "@quorate/server";
+import { printGenesis } from "./config/genesis-file.ts";
 import { type AdditionalModules, allModules, EXTENSIONS } from "./services.ts";
 import { type ServersOptions, startServers } from "./start-servers.ts";
 
@@ -20,6 +22,7 @@ export interface ReplicaOptions
       OpenOptions,
       | "genesis"
       | "member"
+      | "nextKey"
       | "directory"
       | "initialState"
       | "durability"
@@ -32,7 +35,7 @@ export interface ReplicaOptions
   readonly privateKey: KeyObject;
   /** Address for connections from the other members. */
   readonly listen: Listen;
-  /** Addresses of the other members, by name. Read before each attempt, so entries may change. */
+  /** Addresses of other members, by name, besides those in the epoch. Read before each attempt, so entries may change. */
   readonly peers: ReadonlyMap<string, Listen>;
   /** Puts something between the replica and its links. Called for each transport, with the way to make it. */
   readonly wrapTransport?: ((create: () => Transport) => Transport) | undefined;
@@ -53,7 +56,7 @@ export async function createReplica(options: ReplicaOptions): Promise<DeployedRe
   const modules = allModules(options);
   const log = limitLines(options.log ?? SILENT);
   const { wrapTransport = (create) => create() } = options;
-  const metrics = createMetrics(genesis.members.map(({ name }) => name));
+  const metrics = createMetrics();
   let transport: TlsTransport | undefined;
   let opened: readonly ClientServer[] = [];
   const replica = await openReplica({
@@ -62,6 +65,7 @@ export async function createReplica(options: ReplicaOptions): Promise<DeployedRe
     member,
     privateKey,
     modules,
+    description: { genesis: printGenesis(genesis), addresses: peers },
     extensions: EXTENSIONS,
     log,
     observer: metrics.observer,
@@ -70,24 +74,21 @@ export async function createReplica(options: ReplicaOptions): Promise<DeployedRe
       return opened;
     },
     linkProblems: () => {
-      const peers = transport?.facts().peers ?? [];
-      const problems = peers.flatMap(({ peer, problem }) => {
-        return problem === undefined ? [] : [[genesis.members[peer]!.name, problem] as const];
-      });
-      return Object.fromEntries(problems);
+      const problems = [...peersByName(transport?.facts())].map(([name, { problem }]) => [name, problem] as const);
+      return Object.fromEntries(problems.filter((entry): entry is [string, string] => entry[1] !== undefined));
     },
     createTransport: (firstBoot) => {
       let boot = firstBoot;
       return wrapTransport(() => {
         transport = createTlsTransport({
-          self: genesis.members.findIndex(({ name }) => name === member),
-          genesis,
-          genesisHash: genesisHash(genesis, createNodeCrypto({ publicKeys: [] })),
+          cluster: {
+            clusterId: genesis.clusterId,
+            genesisHash: genesisHash(genesis, createNodeCrypto({ publicKeys: [] })),
+          },
           boot,
-          privateKey,
           // The transport may be created again; peers expect the same port.
           listen: { host: listen.host, port: transport?.port ?? listen.port },
-          addressOf: (peer) => peers.get(genesis.members[peer]!.name),
+          addresses: () => peers,
           log,
         });
         // Peers refuse an older link of the same boot.
@@ -138,7 +139,7 @@ export function openServers(
   replica: RunningReplica,
   { log = SILENT, ...servers }: ServersOptions & { readonly log?: Log },
 ): Promise<readonly ClientServer[]> {
-  const { instruments } = createMetrics(replica.genesis.members.map(({ name }) => name));
+  const { instruments } = createMetrics();
   return startServers(servers, { replica, log: limitLines(log), instruments });
 }
 

@@ -25,6 +25,7 @@ export {
   type Labels,
   type SetValue,
 } from "./instruments.ts";
+export { type JoinToken, keyOfSeed, newSeed, parseJoinToken, printJoinToken } from "./join-token.ts";
 export { type Log, SILENT } from "./log.ts";
 export { extended, Resubmissions } from "./resubmissions.ts";
 export {
@@ -36,6 +37,7 @@ export {
   type PeerServer,
   type Peers,
   type RefusalReason,
+  type Role,
   type RunningReplica,
   type SpacePressure,
   type Submission,
@@ -47,7 +49,7 @@ export {
   clientIds,
   type Listen,
   listenAt,
-  memberOfClient,
+  mayHaveClient,
   ServerError,
 } from "./server.ts";
 export type { ServerDefinition, ServerHost, Service } from "./service.ts";

@@ -1,8 +1,9 @@
 // Applies commits to a machine. Commands and replies can be written as in redis-cli.
-import { type Command, encodeCommand } from "@quorate/core";
+import { type Command, concatBytes, defaultCrash, encodeCommand, equalBytes, firstEpoch, PUBLIC_KEY_BYTES } from "@quorate/core";
 import {
   byteString,
   bytesOf,
+  type Cluster,
   type CommandFamily,
   createMachine,
   type Entry,
@@ -39,6 +40,20 @@ class ByteStore extends MemoryStore {
 export function encoded(words: readonly string[], fields: Partial<Command> = {}): Uint8Array {
   const plain = { notAfter: Number.MAX_SAFE_INTEGER, session: undefined, user: "", clientSignature: undefined };
   return encodeCommand({ ...plain, ...fields, words: words.map(bytesOf) });
+}
+
+/** A cluster of members `r1`, `r2`, … with stake 1. A signature is valid if its bytes are those of its key, twice. */
+export function clusterOf(size: number, byzantine = 0): Cluster {
+  const members = Array.from({ length: size }, (_, at) => ({
+    name: `r${at + 1}`,
+    stake: 1,
+    publicKey: new Uint8Array(PUBLIC_KEY_BYTES).fill(at + 1),
+  }));
+  return {
+    id: "c1",
+    first: firstEpoch({ members, fault: { byzantine, crash: defaultCrash(size, byzantine) } }),
+    verify: (key, _, signature) => equalBytes(signature, concatBytes([key, key])),
+  };
 }
 
 /** A module that consists of one family. */

@@ -10,9 +10,11 @@ import {
   type CommitIndex,
   checkCommand,
   DEFAULT_LIMITS,
+  type Epoch,
   encodeCommand,
   type FaultBounds,
   FORMAT_VERSION,
+  firstEpoch,
   type Genesis,
   type Millis,
   type Thresholds,
@@ -95,8 +97,11 @@ class Solo implements SoloReplica {
   readonly peers = new LinkedPeers();
   readonly changes = new ChangeReader(this);
   readonly name: string;
-  readonly index = 0;
+  readonly number = 0;
+  readonly role = "member";
+  readonly epoch: Epoch;
   readonly genesis: Genesis;
+  readonly genesisHash: Uint8Array = new Uint8Array(32);
   readonly machine: Machine;
   readonly machineConfig: MachineConfig;
   readonly commands: RunningReplica["commands"];
@@ -139,6 +144,7 @@ class Solo implements SoloReplica {
       fault,
       limits: DEFAULT_LIMITS,
     };
+    this.epoch = firstEpoch(this.genesis);
     this.#thresholds = thresholds(
       this.genesis.members.map(({ stake }) => stake),
       fault,
@@ -218,6 +224,14 @@ class Solo implements SoloReplica {
     return this.#witnesses;
   }
 
+  addressOf(): undefined {
+    return undefined;
+  }
+
+  onMembers(): () => void {
+    return () => undefined;
+  }
+
   onCommit(listener: CommitListener): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
@@ -252,11 +266,15 @@ class Solo implements SoloReplica {
       cluster: { id: clusterId, fault, stake: total, quorum },
       replica: {
         name: this.name,
-        index: 0,
+        number: 0,
         uptimeSeconds: Math.floor((Date.now() - this.#started) / 1000),
         incarnation: 1,
         durability: "memory",
       },
+      epoch: 0,
+      role: this.role,
+      learners: [],
+      leaving: [],
       mode: this.#closed ? "halted" : "normal",
       ready: reached && !this.#closed,
       quorum: { reachable: reached ? total : 1, needed: quorum, reached },
@@ -271,6 +289,7 @@ class Solo implements SoloReplica {
       members: members.map((member, at) => ({
         name: member.name,
         index: at,
+        number: at,
         stake: member.stake,
         self: at === 0,
         up: at === 0 || reached,
@@ -278,6 +297,7 @@ class Solo implements SoloReplica {
         silentMs: 0,
         rttMs: at === 0 ? null : 1,
         clockOffsetMs: 0,
+        recovers: false,
         ownsSlots: true,
         isIgnored: false,
         equivocations: 0,

@@ -16,7 +16,6 @@ import type {
   GraphReport,
   JsonReply,
   JsonWord,
-  MemberReport,
   Operation,
   Problem,
   SocketRequest,
@@ -24,6 +23,7 @@ import type {
   StatusReport,
 } from "@quorate/client/api";
 import { z } from "zod";
+import { memberChange, memberChanged, memberChangeRequest, memberPlan, membersReport } from "./member-schemas.ts";
 import { ballotList, ballotRequest, vote, voteChanged, voteList, voteRequest } from "./vote-schemas.ts";
 import { bytes, jsonWord, whole } from "./word-schemas.ts";
 
@@ -278,10 +278,12 @@ const MODES = ["normal", "recovering", "restoring", "suspicious", "halted"] as c
 const member = z.strictObject({
   name: z.string(),
   index: whole,
+  number: whole,
   stake: whole,
   self: z.boolean(),
   up: z.boolean(),
   round: whole,
+  recovers: z.boolean(),
   silentMs: z.number().min(0),
   rttMs: z.number().nullable(),
   clockOffsetMs: z.number().nullable(),
@@ -290,9 +292,7 @@ const member = z.strictObject({
   equivocations: whole,
 });
 
-export const membersReport: z.ZodType<{ readonly members: readonly MemberReport[] }> = z.strictObject({
-  members: z.array(member),
-});
+const peer = z.strictObject({ name: z.string(), number: whole, self: z.boolean(), up: z.boolean() });
 
 export const statusReport: z.ZodType<StatusReport> = z.strictObject({
   version: z.string(),
@@ -304,11 +304,13 @@ export const statusReport: z.ZodType<StatusReport> = z.strictObject({
   }),
   replica: z.strictObject({
     name: z.string(),
-    index: whole,
+    number: whole.nullable(),
     uptimeSeconds: z.number().min(0),
     incarnation: whole,
     durability: z.enum(["fsync", "os", "memory"]),
   }),
+  epoch: whole,
+  role: z.enum(["member", "learner", "leaving", "retired"]),
   mode: z.enum(MODES),
   ready: z.boolean(),
   quorum: z.strictObject({ reachable: whole, needed: whole, reached: z.boolean() }),
@@ -325,6 +327,8 @@ export const statusReport: z.ZodType<StatusReport> = z.strictObject({
   }),
   servers: z.array(z.strictObject({ name: z.string(), address: z.string(), connections: whole })),
   members: z.array(member),
+  learners: z.array(peer),
+  leaving: z.array(peer),
 });
 
 export const explainReport: z.ZodType<ExplainReport> = z.strictObject({
@@ -461,6 +465,10 @@ export type SchemaName =
   | "KvEntry"
   | "KvWrite"
   | "KvWritten"
+  | "MemberChange"
+  | "MemberChanged"
+  | "MemberChangeRequest"
+  | "MemberPlan"
   | "MembersReport"
   | "Operation"
   | "Problem"
@@ -502,6 +510,10 @@ export const SCHEMAS: Readonly<Record<SchemaName, z.ZodType>> = {
   KvEntry: kvEntry,
   KvWrite: kvWrite,
   KvWritten: kvWritten,
+  MemberChange: memberChange,
+  MemberChanged: memberChanged,
+  MemberChangeRequest: memberChangeRequest,
+  MemberPlan: memberPlan,
   MembersReport: membersReport,
   Operation: operation,
   Problem: problemSchema,

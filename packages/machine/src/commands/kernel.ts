@@ -6,6 +6,7 @@ import { changeCommands } from "./changes.ts";
 import { evictionCommands } from "./eviction.ts";
 import { leaseCommands } from "./leases.ts";
 import { limitCommands } from "./limits.ts";
+import { memberCommands } from "./members.ts";
 import { partCommands } from "./parts.ts";
 import { sessionCommands } from "./sessions.ts";
 import { stepLimitCommands } from "./step-limit.ts";
@@ -27,6 +28,7 @@ export const kernelModule: Module = {
     changeCommands,
     sessionCommands,
     userCommands,
+    memberCommands,
     partCommands,
   ],
 };

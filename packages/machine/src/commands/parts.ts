@@ -65,7 +65,7 @@ export const partCommands: CommandFamily = {
     {
       name: RESUME,
       arity: 1,
-      flags: ["write", "admin", "no-multi", "changes-no-keys"],
+      flags: ["write", "admin", "no-multi", "changes-no-keys", "overtakes"],
       keys: NO_KEYS,
       summary:
         "A commit runs one large command. It postpones a second one, and all later commands of the same replica. That replica writes `RESUME` to the log, and then the postponed commands in their order. Clients do not need it.",

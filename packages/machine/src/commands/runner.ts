@@ -21,7 +21,7 @@ import type { MachineConfig } from "../state/config.ts";
 import { databaseOf } from "../state/databases.ts";
 import { ReadCounts, useOrder } from "../state/key-uses.ts";
 import { DeadlinePassed, type Keyspace } from "../state/keyspace.ts";
-import { isPostponing, POSTPONED, postpone, RESUME } from "../state/postponed.ts";
+import { isPostponing, POSTPONED, postpone } from "../state/postponed.ts";
 import { isForeign } from "../state/sessions.ts";
 import type { Savepoint, State } from "../state/state.ts";
 import { permits } from "../state/users.ts";
@@ -100,8 +100,8 @@ export class Runner implements CommandContext {
   #random: Random | undefined;
   #categories: ReadonlySet<string> | undefined;
 
-  constructor(commands: CommandTable, state: State, verifyClient: VerifyClient | undefined, cluster: string) {
-    this.cluster = cluster;
+  constructor(commands: CommandTable, state: State, verifyClient: VerifyClient | undefined) {
+    this.cluster = state.members.cluster.id;
     this.commands = commands;
     this.#verifyClient = verifyClient;
     this.state = state;
@@ -156,8 +156,8 @@ export class Runner implements CommandContext {
     const { replyBytesMax, replyBytesPerCommit } = this.config;
     this.#replyBytesMax = Math.min(replyBytesMax, mayBeLarge ? replyBytesPerCommit : ordinaryBytes);
     const name = command.words[0] ?? "";
-    if (isPostponing(meta, author) && name !== RESUME) return POSTPONED;
     const found = databaseOf(name) === 0 ? this.find(name) : undefined;
+    if (isPostponing(meta, author) && found?.flags.includes("overtakes") !== true) return POSTPONED;
     if (found?.flags.includes("changes-no-keys") !== true) this.commandCount++;
     const reply = found?.unwrap === undefined ? this.#answer(command, found) : this.#unwrap(found, command);
     if (reply === POSTPONED) postpone(meta, author);

@@ -1,5 +1,6 @@
 // The keys of the records in the store. The first byte is the kind of record:
 //
+//   !                              digests of the state after the last commit (digest/digests.ts)
 //   m                              counters of the machine (meta.ts)
 //   k keyspace hash48 key          header of a key: type, revision, expiry, body
 //   n generation tree node         node of a collection's counted index
@@ -15,6 +16,7 @@
 //   a n name                       user
 //   a t hash                       user of a token
 //   a r                            number of changes of users
+//   c                              the committee, learners and invitations (members.ts)
 //   u module key                   record of a module
 //   e generation s sha1            script
 //   e generation l sha1            mark of a script that SCRIPT LOAD keeps
@@ -25,7 +27,6 @@
 //   f f name                       the library of a function
 //   q kind user                    number of the user's sessions, timers, panels or votes
 //   v ...                          panels and votes (polls/layout.ts)
-//   d                              digests of the state after the last commit (digest/digests.ts)
 import { afterPrefix, type ByteString } from "../bytes/byte-string.ts";
 import { readU48, sized, u48 } from "../bytes/packing.ts";
 

@@ -16,6 +16,7 @@ import { Headers } from "./headers.ts";
 import { Keyspace } from "./keyspace.ts";
 import { HEADER, META_KEY } from "./layout.ts";
 import { LimitedBatch } from "./limited-batch.ts";
+import { type Cluster, Members, SOLO_CLUSTER } from "./members.ts";
 import { copyMeta, type Meta, packMeta, unpackMeta } from "./meta.ts";
 import { Parts } from "./parts.ts";
 import { Quotas } from "./quotas.ts";
@@ -56,18 +57,19 @@ export class State {
   readonly quotas: Quotas;
   readonly sessions: Sessions;
   readonly users: Users;
+  readonly members: Members;
   readonly scripts: Scripts;
   readonly parts: Parts;
   readonly stepLimits: StepLimits;
   readonly config: MachineConfig;
-  readonly isByzantine: boolean;
+  /** The fault model of the epoch. A change counts from the next commit on. */
+  isByzantine: boolean;
   readonly #store: Store;
   readonly #records: RecordCache;
   readonly #largeHashes = new LargeHashes();
 
   /** `cacheBytes` limits the memory for records that the store also has. */
-  constructor(store: Store, digests: Digests, config: MachineConfig, cacheBytes: number, isByzantine = false) {
-    this.isByzantine = isByzantine;
+  constructor(store: Store, digests: Digests, config: MachineConfig, cacheBytes: number, cluster: Cluster = SOLO_CLUSTER) {
     this.config = config;
     this.#store = store;
     this.digests = digests;
@@ -90,6 +92,8 @@ export class State {
     this.quotas = new Quotas(this.batch);
     this.sessions = new Sessions(this);
     this.users = new Users(this.batch);
+    this.members = new Members(this.batch, cluster);
+    this.isByzantine = this.members.roster.fault.byzantine > 0;
     this.scripts = new Scripts(this);
     this.parts = new Parts(this);
     this.stepLimits = new StepLimits(this);
@@ -181,6 +185,12 @@ export class State {
   /** Ends a commit. */
   seal(index: CommitIndex): void {
     this.log.seal(index, this.meta.time);
+    this.isByzantine = this.members.roster.fault.byzantine > 0;
+  }
+
+  /** Whether the digester is not that of the fault model that the cluster has, or prepares. */
+  get isChangingDigester(): boolean {
+    return this.digests.isMoving || this.digests.digester !== this.members.roster.digester;
   }
 
   /** Whether the changes should go to the store now. */

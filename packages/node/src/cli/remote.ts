@@ -16,7 +16,14 @@ export const LOCAL_URLS: readonly string[] = Array.from(
 const TIMEOUT_MS = 15_000;
 const DOWNLOAD_MS = 24 * 60 * 60 * 1000;
 
-type RemoteErrorCode = "usage" | "not-found" | "unavailable" | "indeterminate" | "not-allowed" | "failed";
+type RemoteErrorCode =
+  | "usage"
+  | "unavailable"
+  | "indeterminate"
+  | "not-allowed"
+  | "not-found"
+  | "needs-force"
+  | "failed";
 
 export class RemoteError extends Error {
   override readonly name: string = "RemoteError";
@@ -78,6 +85,10 @@ export class Remote {
       body: JSON.stringify(body),
       headers: { "content-type": "application/json" },
     });
+  }
+
+  delete(path: string): Promise<RemoteResponse> {
+    return this.#request(path, { method: "DELETE" });
   }
 
   /** The body of a response, piece by piece. */

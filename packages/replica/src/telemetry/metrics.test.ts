@@ -25,6 +25,8 @@ function facts(): TransportFacts {
   const peers = [1, 2, 3, 4].map((peer) => ({
     ...newPeerCounters(),
     peer,
+    name: MEMBERS[peer]!,
+    role: "member" as const,
     up: true,
     bytesIn: 10 * peer,
     queuedBytes: { blocks: 5, bulk: 7 },
@@ -33,7 +35,7 @@ function facts(): TransportFacts {
 }
 
 function metrics() {
-  const made = createMetrics(MEMBERS);
+  const made = createMetrics();
   made.watch({
     status: () => STATUS,
     census: () => ({
@@ -112,7 +114,7 @@ describe("createMetrics", () => {
   });
 
   it("reads the status once per scrape", async () => {
-    const made = createMetrics(MEMBERS);
+    const made = createMetrics();
     let reads = 0;
     let status = STATUS;
     made.watch({
@@ -173,4 +175,17 @@ describe("createMetrics", () => {
     expect(value(text, 'quorate_commands_total{cmd="c0"}')).toBe(9);
     expect(text.match(/^quorate_requests_refused_total\{/gm)).toHaveLength(65);
   });
+});
+
+it("a member and its successor of the same name have one series, that of the present member", async () => {
+  const made = createMetrics();
+  const [first, second] = facts().peers;
+  const peers = [
+    { ...first!, role: "leaving" as const },
+    { ...second!, name: "b" },
+  ];
+  made.watch({ status: () => STATUS, census: () => undefined, transport: () => ({ ...facts(), peers }) });
+  made.stop();
+  const series = samples(await scrape(made)).filter((line) => /peer_bytes_total.*"in"/.test(line));
+  expect(series).toEqual([expect.stringMatching(/peer="b".* 20$/)]);
 });

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { MemberReport, StatusReport } from "@quorate/client/api";
 import type { Census } from "@quorate/machine";
 import type { Instruments, SetValue } from "@quorate/server";
-import type { PeerFacts, TransportFacts } from "../transport/facts.ts";
+import { type PeerFacts, peersByName, type TransportFacts } from "../transport/facts.ts";
 import { eventLoopLag } from "./event-loop-lag.ts";
 
 /** Replicas in the same process report the same values. */
@@ -83,6 +83,7 @@ function storeBytes(directory: string): number {
 }
 
 const MODES: readonly StatusReport["mode"][] = ["normal", "recovering", "restoring", "suspicious", "halted"];
+const ROLES: readonly StatusReport["role"][] = ["member", "learner", "leaving", "retired"];
 const PRESSURES: readonly StatusReport["storage"]["pressure"][] = ["none", "soft", "hard"];
 
 export function addStatusMetrics({ counterOf, gauge }: Instruments, status: () => StatusReport): void {
@@ -122,6 +123,17 @@ export function addStatusMetrics({ counterOf, gauge }: Instruments, status: () =
     },
     ["state"],
   );
+  gauge("epoch", "Number of changes of the members that the replica knows.", (set) => set(status().epoch));
+  gauge(
+    "role",
+    "1 for the current role of the replica.",
+    (set) => {
+      const { role } = status();
+      for (const each of ROLES) set(Number(each === role), { role: each });
+    },
+    ["role"],
+  );
+  gauge("learners", "Replicas that catch up to become members.", (set) => set(status().learners.length));
   gauge("quorum_size", "Stake of a quorum.", (set) => set(status().quorum.needed));
   gauge("reachable_weight", "Stake that this replica can reach, including its own.", (set) =>
     set(status().quorum.reachable),
@@ -189,17 +201,11 @@ export function addStatusMetrics({ counterOf, gauge }: Instruments, status: () =
   );
 }
 
-/** `members` are names by author index. `facts` returns undefined while no transport is open. */
-export function addTransportMetrics(
-  { gauge, counterOf }: Instruments,
-  members: readonly string[],
-  facts: () => TransportFacts | undefined,
-): void {
+/** `facts` returns undefined while no transport is open. */
+export function addTransportMetrics({ gauge, counterOf }: Instruments, facts: () => TransportFacts | undefined): void {
   const forPeers = (read: (peer: PeerFacts, set: SetValue) => void) => (set: SetValue) => {
-    for (const peer of facts()?.peers ?? []) {
-      const name = members[peer.peer] ?? "other";
+    for (const [name, peer] of peersByName(facts()))
       read(peer, (value, labels) => set(value, { peer: name, ...labels }));
-    }
   };
   counterOf(
     "peer_frames_total",
