@@ -12,6 +12,17 @@ import type { Crypto } from "./ports.ts";
 /** One version for the formats of blocks, messages, cursors, commands and the block log. */
 export const FORMAT_VERSION = 6;
 
+/** The keys whose vote changes the members in Byzantine mode. */
+export interface Operators {
+  /** Ed25519 public keys, as hex. */
+  readonly keys: readonly string[];
+  /** The number of keys that must approve. */
+  readonly threshold: number;
+}
+
+/** The name of their panel. */
+export const OPERATORS_PANEL = "system:operators";
+
 export interface Genesis {
   /** Random, chosen when the cluster is created. 16 bytes as hex. */
   readonly clusterId: string;
@@ -20,6 +31,8 @@ export interface Genesis {
   readonly machineVersion: number;
   readonly members: readonly Member[];
   readonly fault: FaultBounds;
+  /** Without them, the members of a Byzantine-tolerant cluster never change. */
+  readonly operators?: Operators | undefined;
   readonly limits: Limits;
   /** Hash of the backup whose content the cluster starts with, as hex. */
   readonly initialState?: string | undefined;
@@ -53,6 +66,10 @@ export function encodeGenesis(genesis: Genesis): Uint8Array {
   }
   writer.varint(genesis.fault.crash);
   writer.varint(genesis.fault.byzantine);
+  const { keys = [], threshold = 0 } = genesis.operators ?? {};
+  writer.varint(threshold);
+  writer.varint(keys.length);
+  for (const key of keys) writer.hex(key);
   for (const limit of LIMITS) writer.varint(genesis.limits[limit]);
   if (genesis.initialState !== undefined) writer.hex(genesis.initialState);
   return writer.finish();

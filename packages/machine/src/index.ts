@@ -1,5 +1,3 @@
-export { checkJoin } from "./commands/members.ts";
-export type { Cluster, Invitation, Learner, Roster } from "./state/members.ts";
 export { ByteMap, ByteSet } from "./bytes/byte-map.ts";
 export {
   afterPrefix,
@@ -69,6 +67,7 @@ export {
 } from "./commands/errors.ts";
 export { globOf, PATTERN_BYTES_MAX } from "./commands/glob.ts";
 export { kernelModule } from "./commands/kernel.ts";
+export { checkJoin } from "./commands/members.ts";
 export { PART } from "./commands/parts.ts";
 export { choiceCount, distinctRanks, repeatedChoices } from "./commands/random.ts";
 export { commandReference } from "./commands/reference.ts";
@@ -129,6 +128,7 @@ export { EVICTION_POLICIES, recentUses, useOrder } from "./state/key-uses.ts";
 export { type Collection, EXPIRE_AT_MAX, Keyspace, keyBytes } from "./state/keyspace.ts";
 export { cursorOf, memberKey, memberOf } from "./state/layout.ts";
 export { isLease } from "./state/leases.ts";
+export type { Cluster, Invitation, Learner, Roster } from "./state/members.ts";
 export { PARTS_MAX } from "./state/parts.ts";
 export { POSTPONED, RESUME } from "./state/postponed.ts";
 export { State } from "./state/state.ts";

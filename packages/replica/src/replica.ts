@@ -201,7 +201,12 @@ class OpenReplica implements OpenedReplica {
     this.genesisHash = genesisHash(genesis, createNodeCrypto({ publicKeys: [] }));
     this.#place = firstPlace(genesis, publicKeyOf(privateKey));
     checkName(member, this.#place);
-    this.#cluster = { id: toHex(this.genesisHash), first: this.#place.epoch, verify: verifySignature };
+    this.#cluster = {
+      id: toHex(this.genesisHash),
+      first: this.#place.epoch,
+      operators: genesis.operators,
+      verify: verifySignature,
+    };
     this.#keys = new KeyRing({ genesisHash: this.genesisHash, privateKey, nextKey, log });
     checkHeap(genesis.limits);
     this.genesis = genesis;

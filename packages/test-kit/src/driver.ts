@@ -1,5 +1,13 @@
 // Applies commits to a machine. Commands and replies can be written as in redis-cli.
-import { type Command, concatBytes, defaultCrash, encodeCommand, equalBytes, firstEpoch, PUBLIC_KEY_BYTES } from "@quorate/core";
+import {
+  type Command,
+  concatBytes,
+  defaultCrash,
+  encodeCommand,
+  equalBytes,
+  firstEpoch,
+  PUBLIC_KEY_BYTES,
+} from "@quorate/core";
 import {
   byteString,
   bytesOf,

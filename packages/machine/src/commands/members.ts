@@ -10,8 +10,9 @@ import {
   lowersTolerance,
   MEMBERS_MAX,
   type Millis,
-  membersAfter,
   memberStatement,
+  membersAfter,
+  OPERATORS_PANEL,
   PUBLIC_KEY_BYTES,
   SIGNATURE_BYTES,
   STAKE_TOTAL_MAX,
@@ -19,7 +20,11 @@ import {
   toleranceOf,
 } from "@quorate/core";
 import { type ByteString, utf8 } from "../bytes/byte-string.ts";
-import { array, bulk, bulkOrNull, integer, OK, type Reply } from "../reply/reply.ts";
+import { isApprovedBy } from "../polls/authority.ts";
+import { dismissOperators, foundOperators } from "../polls/operators.ts";
+import { readPanel } from "../polls/panels.ts";
+import { thresholdArgument } from "../polls/threshold.ts";
+import { array, bulk, bulkOrNull, integer, OK, type Reply, simple } from "../reply/reply.ts";
 import type { Cluster, Invitation, Learner, Roster } from "../state/members.ts";
 import { rangedInteger, word } from "./arguments.ts";
 import { type Arguments, type CommandContext, type CommandFamily, NO_KEYS } from "./command.ts";
@@ -27,30 +32,36 @@ import { type DeclaredErrors, declareErrors } from "./command-error.ts";
 import { shown, syntaxError } from "./errors.ts";
 
 const WORDS = {
-  name: "ERR the name of a member has 1 to 63 letters, digits, dots, hyphens or underscores",
-  address: "ERR the address of a member is host:port, with at most 255 characters",
-  hex: "ERR give the {0} as {1} bytes in lower-case hex",
-  unknown: "ERR there is no member '{0}'; the members are {1}",
-  taken: "ERR '{0}' is a member already; choose another name, or replace that member",
-  pending: "ERR a change of '{0}' is under way; wait for it, or end it with MEMBER.CANCEL",
-  tooManyPending: "ERR at most {0} replicas can join at the same time; wait for one, or end it with MEMBER.CANCEL",
-  tooMany: "ERR a cluster has at most {0} members; remove one first",
-  last: "ERR the last member cannot be removed; add another one first",
-  stakeTotal: "ERR the stakes may add up to at most {0}; divide them by a common factor",
-  bounds:
+  memberName: "ERR the name of a member has 1 to 63 letters, digits, dots, hyphens or underscores",
+  memberAddress: "ERR the address of a member is host:port, with at most 255 characters",
+  memberHex: "ERR give the {0} as {1} bytes in lower-case hex",
+  memberUnknown: "ERR there is no member '{0}'; the members are {1}",
+  memberTaken: "ERR '{0}' is a member already; choose another name, or replace that member",
+  memberPending: "ERR a change of '{0}' is under way; wait for it, or end it with MEMBER.CANCEL",
+  memberTooManyPending:
+    "ERR at most {0} replicas can join at the same time; wait for one, or end it with MEMBER.CANCEL",
+  memberTooMany: "ERR a cluster has at most {0} members; remove one first",
+  memberLast: "ERR the last member cannot be removed; add another one first",
+  memberStakeTotal: "ERR the stakes may add up to at most {0}; divide them by a common factor",
+  memberBounds:
     "ERR a crash bound of {0} and a Byzantine bound of {1} need a total stake of {2}, but the members would have {3}; add a member first, or lower the bounds",
-  lowers:
+  memberLowers:
     "ERR the change lowers the tolerance from {0} stopped and {1} Byzantine members to {2} and {3}; repeat it with FORCE if that is intended",
-  faultModel: "ERR a cluster cannot change between crash mode and Byzantine mode; restore a backup into a new cluster",
-  needsVote: "NOPERM in Byzantine mode, only a vote of the operators can change the members",
-  notInvited: "ERR the token for '{0}' is used, cancelled or expired; ask for a new one",
-  noLearner: "ERR there is no learner '{0}'",
-  signature: "NOPERM the signature of the {0} is not valid",
-  keyInUse: "ERR the key belongs to '{0}' already; make a new key",
-  noAuthor: "ERR only a member can report its directory",
+  memberOperatorsMissing: "ERR Byzantine mode needs operators; add OPERATORS with a threshold and their keys",
+  memberOperatorsNotNow:
+    "ERR only the command that enters Byzantine mode names operators; later, their own vote runs PANEL.SET",
+  memberFixed:
+    "NOPERM the genesis names no operators, so the members cannot change; restore a backup into a cluster with operators",
+  memberNeedsVote:
+    "NOPERM in Byzantine mode, only a vote of the operators can change the members; attach the command to a vote of the panel '{0}'",
+  memberNotInvited: "ERR the token for '{0}' is used, cancelled or expired; ask for a new one",
+  memberNoLearner: "ERR there is no learner '{0}'",
+  memberSignature: "NOPERM the signature of the {0} is not valid",
+  memberKeyInUse: "ERR the key belongs to '{0}' already; make a new key",
+  memberNoAuthor: "ERR only a member can report its directory",
 } as const;
 
-const errors: DeclaredErrors<typeof WORDS> = declareErrors("member", WORDS);
+const errors: DeclaredErrors<typeof WORDS> = declareErrors("kernel", WORDS);
 
 /** Learners and invitations together. */
 const PENDING_MAX = 16;
@@ -60,18 +71,18 @@ const DIRECTORY_BYTES = 16;
 const SIGNATURE_STEPS = 300;
 
 function memberName(arg: ByteString): string {
-  if (!/^[A-Za-z0-9._-]{1,63}$/.test(arg)) throw errors.name();
+  if (!/^[A-Za-z0-9._-]{1,63}$/.test(arg)) throw errors.memberName();
   return arg;
 }
 
 function memberAddress(arg: ByteString): string {
   const port = arg.length > 255 ? undefined : /^(?:[A-Za-z0-9._-]+|\[[0-9A-Fa-f:.]+\]):([0-9]{1,5})$/.exec(arg)?.[1];
-  if (!(Number(port) >= 1 && Number(port) <= 65_535)) throw errors.address();
+  if (!(Number(port) >= 1 && Number(port) <= 65_535)) throw errors.memberAddress();
   return arg;
 }
 
 function hexBytes(arg: ByteString, what: string, bytes: number): Uint8Array {
-  if (arg.length !== 2 * bytes || !/^[0-9a-f]+$/.test(arg)) throw errors.hex(what, bytes);
+  if (arg.length !== 2 * bytes || !/^[0-9a-f]+$/.test(arg)) throw errors.memberHex(what, bytes);
   return fromHex(arg);
 }
 
@@ -90,34 +101,41 @@ function optionsOf(args: Arguments, arities: Readonly<Record<string, number>>): 
 
 function memberNamed({ members }: Roster, name: ByteString): EpochMember {
   const member = members.find((other) => utf8(other.name) === name);
-  if (member === undefined) throw errors.unknown(shown(name), shown(utf8(members.map(({ name }) => name).join(", "))));
+  if (member === undefined)
+    throw errors.memberUnknown(shown(name), shown(utf8(members.map(({ name }) => name).join(", "))));
   return member;
 }
 
-function checkSignature(cluster: Cluster, signer: string, key: Uint8Array, words: Arguments, signature: ByteString): void {
+function checkSignature(
+  cluster: Cluster,
+  signer: string,
+  key: Uint8Array,
+  words: Arguments,
+  signature: ByteString,
+): void {
   const bytes = hexBytes(signature, "signature", SIGNATURE_BYTES);
-  if (!cluster.verify(key, memberStatement(cluster.id, words), bytes)) throw errors.signature(signer);
+  if (!cluster.verify(key, memberStatement(cluster.id, words), bytes)) throw errors.memberSignature(signer);
 }
 
 function checkNewKey({ learners, members }: Roster, key: Uint8Array): void {
   const owner = [...members, ...learners].find(({ publicKey }) => equalBytes(publicKey, key));
-  if (owner !== undefined) throw errors.keyInUse(utf8(owner.name));
+  if (owner !== undefined) throw errors.memberKeyInUse(utf8(owner.name));
 }
 
 /** One Byzantine member can write any command as any user, so permissions prove nothing in Byzantine mode. */
-function authorize({ state }: CommandContext): Roster {
-  const { roster } = state.members;
-  if (roster.fault.byzantine > 0) throw errors.needsVote();
-  return roster;
+function authorize(context: CommandContext): Roster {
+  const { state } = context;
+  if (state.isByzantine && !isApprovedBy(context, OPERATORS_PANEL))
+    throw readPanel(state, OPERATORS_PANEL) ? errors.memberNeedsVote(OPERATORS_PANEL) : errors.memberFixed();
+  return state.members.roster;
 }
 
 /** The committee after a change. Throws if it cannot work, or tolerates less without force. */
 function changed(before: Composition, change: Change, isForced: boolean): Composition {
   const after = possible(before, change);
-  if (after.fault.byzantine > 0 !== before.fault.byzantine > 0) throw errors.faultModel();
   if (isForced || !lowersTolerance(before, after)) return after;
   const [was, is] = [toleranceOf(before), toleranceOf(after)];
-  throw errors.lowers(was.stopped.any, was.byzantine.any, is.stopped.any, is.byzantine.any);
+  throw errors.memberLowers(was.stopped.any, was.byzantine.any, is.stopped.any, is.byzantine.any);
 }
 
 /** The words of a `ConfigurationError` must not enter the digests, so this finds the cause again. */
@@ -129,11 +147,11 @@ function possible(before: Composition, change: Change): Composition {
   }
   const members = membersAfter(before.members, change);
   const total = members.reduce((sum, { stake }) => sum + stake, 0);
-  if (members.length === 0) throw errors.last();
-  if (members.length > MEMBERS_MAX) throw errors.tooMany(MEMBERS_MAX);
-  if (total > STAKE_TOTAL_MAX) throw errors.stakeTotal(STAKE_TOTAL_MAX);
+  if (members.length === 0) throw errors.memberLast();
+  if (members.length > MEMBERS_MAX) throw errors.memberTooMany(MEMBERS_MAX);
+  if (total > STAKE_TOTAL_MAX) throw errors.memberStakeTotal(STAKE_TOTAL_MAX);
   const { byzantine, crash } = change.kind === "fault" ? change.fault : { ...before.fault, crash: 0 };
-  throw errors.bounds(crash, byzantine, 3 * byzantine + 2 * crash + 1, total);
+  throw errors.memberBounds(crash, byzantine, 3 * byzantine + 2 * crash + 1, total);
 }
 
 /** Returns the number of the new epoch. */
@@ -166,9 +184,9 @@ function invite(context: CommandContext, [name, token, ...rest]: Arguments): Rep
   const invitations = openInvitations(roster, context.time);
   const pending = [...roster.learners, ...invitations];
   const rival = pending.find((other) => other.name === name || (replaced && other.replaces === replaced.number));
-  if (rival !== undefined) throw errors.pending(rival.name);
-  if (roster.members.some((member) => member.name === name && member !== replaced)) throw errors.taken(name!);
-  if (pending.length >= PENDING_MAX) throw errors.tooManyPending(PENDING_MAX);
+  if (rival !== undefined) throw errors.memberPending(rival.name);
+  if (roster.members.some((member) => member.name === name && member !== replaced)) throw errors.memberTaken(name!);
+  if (pending.length >= PENDING_MAX) throw errors.memberTooManyPending(PENDING_MAX);
   checkNewKey(roster, invitation.publicKey);
   changed(roster, promotionOf(invitation), invitation.isForced);
   context.state.members.update({ invitations: [...invitations, invitation], nextNumber: roster.nextNumber + 1 });
@@ -188,7 +206,7 @@ export function checkJoin(cluster: Cluster, roster: Roster, time: Millis, args: 
   if (known?.name === name) return known;
   checkNewKey(roster, publicKey);
   const invitation = openInvitations(roster, time).find((other) => other.name === name);
-  if (invitation === undefined) throw errors.notInvited(name);
+  if (invitation === undefined) throw errors.memberNotInvited(name);
   checkSignature(cluster, "token", invitation.publicKey, statement, tokenSignature);
   const { expiresAt: _, ...learner } = invitation;
   return { ...learner, publicKey, address };
@@ -209,7 +227,7 @@ function promote(context: CommandContext, [name, directory, signature]: Argument
   budget.step(SIGNATURE_STEPS);
   const { learners } = members.roster;
   const learner = learners.find((other) => other.name === name);
-  if (learner === undefined) throw errors.noLearner(shown(name!));
+  if (learner === undefined) throw errors.memberNoLearner(shown(name!));
   hexBytes(directory!, "directory", DIRECTORY_BYTES);
   checkSignature(members.cluster, "learner", learner.publicKey, ["ready", name!, directory!], signature!);
   members.update({ learners: learners.filter((other) => other !== learner) });
@@ -232,6 +250,34 @@ function set(context: CommandContext, [name, ...rest]: Arguments): Reply {
     member = { ...member, publicKey };
   }
   return beginEpoch(context, { kind: "put", member }, options.has("force"));
+}
+
+/** A member could forge a snapshot for the fast digest, so Byzantine mode begins only when the digest is cryptographic. */
+function setFaults(context: CommandContext, [crash, byzantine, ...rest]: Arguments): Reply {
+  const { state } = context;
+  const roster = authorize(context);
+  const bound = (arg: ByteString): number => rangedInteger(arg, 0, STAKE_TOTAL_MAX);
+  const change = { kind: "fault", fault: { crash: bound(crash!), byzantine: bound(byzantine!) } } as const;
+  const isForced = word(rest[0]) === "force";
+  const [keyword, threshold, ...keys] = rest.slice(isForced ? 1 : 0);
+  if (keyword !== undefined && (word(keyword) !== "operators" || keys.length === 0)) throw syntaxError();
+  const isByzantine = change.fault.byzantine > 0;
+  const isEntering = isByzantine && roster.fault.byzantine === 0;
+  if (isEntering && keyword === undefined) throw errors.memberOperatorsMissing();
+  if (!isEntering && keyword !== undefined) throw errors.memberOperatorsNotNow();
+  changed(roster, change, isForced);
+  const digester = isByzantine === state.members.cluster.first.fault.byzantine > 0 ? 0 : 1;
+  const isPrepared = !isEntering || (state.digests.digester === digester && !state.digests.isMoving);
+  const found = (): void => foundOperators(state, keys, thresholdArgument(threshold!));
+  state.members.update({ digester });
+  if (!isPrepared) {
+    // Invalid operators are refused before the work begins.
+    context.rehearse(found);
+    return simple("PREPARING");
+  }
+  if (isEntering) found();
+  else if (!isByzantine) dismissOperators(state);
+  return beginEpoch(context, change, isForced);
 }
 
 const mapOf = (fields: Readonly<Record<string, Reply>>): Reply => ({
@@ -272,6 +318,7 @@ function list({ state, time, aheadMs }: CommandContext): Reply {
 const KEY = "3b6a27bcceb6a42d62a3a8d02a6f0d73653215771de243a63ac048a18b59da29";
 const DIRECTORY = "9f86d081884c7d659a2feaa0c55ad015";
 const FLAGS = ["write", "admin", "no-script", "changes-no-keys"] as const;
+const CATEGORIES = ["admin", "member"];
 
 export const memberCommands: CommandFamily = {
   name: "member",
@@ -281,6 +328,7 @@ export const memberCommands: CommandFamily = {
       name: "MEMBER.CANCEL",
       arity: 2,
       flags: FLAGS,
+      categories: CATEGORIES,
       keys: NO_KEYS,
       summary: "Removes the invitation or the learner with this name. Returns 0 if there is none.",
       syntax: "MEMBER.CANCEL name",
@@ -310,7 +358,7 @@ export const memberCommands: CommandFamily = {
       run({ author, state }, [directory]) {
         hexBytes(directory!, "directory", DIRECTORY_BYTES);
         const { members } = state.members.roster;
-        if (members.every(({ number }) => number !== author)) throw errors.noAuthor();
+        if (members.every(({ number }) => number !== author)) throw errors.memberNoAuthor();
         state.members.update({
           members: members.map((member) => (member.number === author ? { ...member, directory: directory! } : member)),
         });
@@ -321,35 +369,32 @@ export const memberCommands: CommandFamily = {
       name: "MEMBER.FAULTS",
       arity: -3,
       flags: FLAGS,
+      categories: CATEGORIES,
       keys: NO_KEYS,
       summary:
-        "Sets the stake that may crash, and the stake that may be Byzantine besides. Returns the number of the new epoch. Each later change of the total stake sets the largest crash bound that fits.",
-      syntax: "MEMBER.FAULTS crash byzantine [FORCE]",
+        "Sets the stake that may crash, and the stake that may be Byzantine besides. Returns the number of the new epoch. Each later change of the total stake sets the largest crash bound that fits. To enter Byzantine mode, name the public keys of the operators. The reply is `PREPARING` while the replicas hash the state again; repeat the command until it returns a number.",
+      syntax: "MEMBER.FAULTS crash byzantine [FORCE] [OPERATORS threshold key ...]",
       examples: [
         { run: "MEMBER.SET r1 STAKE 3", reply: "(integer) 1" },
         { run: "MEMBER.FAULTS 0 0", reply: "(integer) 2" },
         {
           run: "MEMBER.FAULTS 2 0",
-          reply: `(error) ${errors.bounds.reply(2, 0, 5, 3).text}`,
+          reply: `(error) ${errors.memberBounds.reply(2, 0, 5, 3).text}`,
         },
       ],
-      run(context, [crash, byzantine, ...rest]) {
-        authorize(context);
-        const bound = (arg: ByteString): number => rangedInteger(arg, 0, STAKE_TOTAL_MAX);
-        const fault = { crash: bound(crash!), byzantine: bound(byzantine!) };
-        return beginEpoch(context, { kind: "fault", fault }, optionsOf(rest, { force: 0 }).has("force"));
-      },
+      run: setFaults,
     },
     {
       name: "MEMBER.INVITE",
       arity: -3,
       flags: FLAGS,
+      categories: CATEGORIES,
       keys: NO_KEYS,
       summary:
         "Allows one replica to join. `key` is the public key of its token, which is valid for `TTL` milliseconds (default: one hour). With `REPLACE`, that member leaves when the new one is promoted. Returns the number of the future member. `quorate member add` makes the token and runs this command.",
       syntax: "MEMBER.INVITE name key [STAKE stake] [REPLACE member] [TTL milliseconds] [FORCE]",
       examples: [
-        { run: `MEMBER.INVITE r1 ${KEY}`, reply: `(error) ${errors.taken.reply("r1").text}` },
+        { run: `MEMBER.INVITE r1 ${KEY}`, reply: `(error) ${errors.memberTaken.reply("r1").text}` },
         { run: `MEMBER.INVITE r1 ${KEY} REPLACE r1 TTL 60000`, reply: "(integer) 1" },
       ],
       run: invite,
@@ -365,7 +410,7 @@ export const memberCommands: CommandFamily = {
       examples: [
         {
           run: `MEMBER.JOIN r2 ${KEY} 10.0.0.2:9001 00 00`,
-          reply: `(error) ${errors.hex.reply("signature", SIGNATURE_BYTES).text}`,
+          reply: `(error) ${errors.memberHex.reply("signature", SIGNATURE_BYTES).text}`,
         },
       ],
       run: join,
@@ -374,6 +419,7 @@ export const memberCommands: CommandFamily = {
       name: "MEMBER.LIST",
       arity: 1,
       flags: ["readonly", "admin", "when-diverged"],
+      categories: CATEGORIES,
       keys: NO_KEYS,
       summary: "Returns the epoch, the fault bounds, the members, the learners and the open invitations.",
       syntax: "MEMBER.LIST",
@@ -398,17 +444,20 @@ export const memberCommands: CommandFamily = {
       summary:
         "Promotes a learner. The learner signs the command when it has caught up, and a member writes it. Returns the number of the new epoch.",
       syntax: "MEMBER.READY name directory signature",
-      examples: [{ run: `MEMBER.READY r2 ${DIRECTORY} 00`, reply: `(error) ${errors.noLearner.reply("r2").text}` }],
+      examples: [
+        { run: `MEMBER.READY r2 ${DIRECTORY} 00`, reply: `(error) ${errors.memberNoLearner.reply("r2").text}` },
+      ],
       run: promote,
     },
     {
       name: "MEMBER.REMOVE",
       arity: -2,
       flags: FLAGS,
+      categories: CATEGORIES,
       keys: NO_KEYS,
       summary: "Removes a member. Returns the number of the new epoch.",
       syntax: "MEMBER.REMOVE name [FORCE]",
-      examples: [{ run: "MEMBER.REMOVE r1 FORCE", reply: `(error) ${WORDS.last}` }],
+      examples: [{ run: "MEMBER.REMOVE r1 FORCE", reply: `(error) ${WORDS.memberLast}` }],
       run(context, [name, ...rest]) {
         const { number } = memberNamed(authorize(context), name!);
         return beginEpoch(context, { kind: "remove", number }, optionsOf(rest, { force: 0 }).has("force"));
@@ -418,6 +467,7 @@ export const memberCommands: CommandFamily = {
       name: "MEMBER.SET",
       arity: -4,
       flags: FLAGS,
+      categories: CATEGORIES,
       keys: NO_KEYS,
       summary:
         "Changes the stake, the address or the key of a member. The new key signs its change; `quorate key rotate` does that. Returns the number of the new epoch.",

@@ -9,6 +9,7 @@ const WORDS = {
   foreignPanel: "NOPERM the panel belongs to another user; use another name, or ask an administrator",
   panelNeedsOwnVote:
     "NOPERM the panel '{0}' changes only by its own vote; attach this command to a vote with a threshold of at least {1}",
+  systemPanelVoters: "ERR the voters of a panel of the cluster must be keys",
   systemPanelDropped: "NOPERM a panel of the cluster cannot be removed",
   panelRevision: "CHANGED the panel has revision {0} now; check its voters with PANEL.VOTERS, then use that revision",
   tooManyPanels: "ERR a user may have {0} panels; remove one first",

@@ -51,6 +51,8 @@ function setPanel(context: CommandContext, [name = "", ...args]: Arguments): num
   const before = readPanel(state, name);
   if (before === undefined) checkNewPanel(context, name);
   else checkMayChange(context, before);
+  // A Byzantine member can vote as any user.
+  if (isSystemPanel(name) && !voters.every((voter) => voter.startsWith("key:"))) throw pollErrors.systemPanelVoters();
   return writePanel(state, {
     name,
     owner: before?.owner ?? user,

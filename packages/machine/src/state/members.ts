@@ -12,6 +12,7 @@ import {
   type MemberNumber,
   type Membership,
   type Millis,
+  type Operators,
   Reader,
   readEpoch,
   readMember,
@@ -29,6 +30,7 @@ export interface Cluster {
   /** The hash of the genesis, in hex. */
   readonly id: string;
   readonly first: Epoch;
+  readonly operators?: Operators | undefined;
   /** Checks an Ed25519 signature. All replicas must get the same result. */
   verify(publicKey: Uint8Array, message: Uint8Array, signature: Uint8Array): boolean;
 }

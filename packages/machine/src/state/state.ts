@@ -69,7 +69,13 @@ export class State {
   readonly #largeHashes = new LargeHashes();
 
   /** `cacheBytes` limits the memory for records that the store also has. */
-  constructor(store: Store, digests: Digests, config: MachineConfig, cacheBytes: number, cluster: Cluster = SOLO_CLUSTER) {
+  constructor(
+    store: Store,
+    digests: Digests,
+    config: MachineConfig,
+    cacheBytes: number,
+    cluster: Cluster = SOLO_CLUSTER,
+  ) {
     this.config = config;
     this.#store = store;
     this.digests = digests;

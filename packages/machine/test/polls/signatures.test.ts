@@ -1,6 +1,7 @@
 // A Byzantine member logs any command as any user. Here it has no user, and so all permissions.
 import { createHash } from "node:crypto";
 import { Point } from "@noble/ed25519";
+import { clusterOf } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 import { fastDigester } from "../../src/digest/digester.ts";
 import { restoreAsNew } from "../../src/machine-snapshot.ts";
@@ -14,7 +15,7 @@ const OPEN = "VOTE.OPEN p ship 1000 THRESHOLD 2 THEN 2 INCR a ELSE 2 INCR b";
 const MISMATCH = "NOPERM the signature does not match";
 
 function after(lines: readonly string[], cluster = "aa"): VoteDriver {
-  const driver = new VoteDriver({ cluster });
+  const driver = new VoteDriver({ cluster: { ...clusterOf(1), id: cluster } });
   for (const line of lines) expect(driver.cli(line)).not.toContain("(error)");
   return driver;
 }
@@ -71,7 +72,7 @@ describe("the ballot of a key", () => {
     old.cli(ann.ballot(old, 1, "yes"));
     const store = new MemoryStore();
     restoreAsNew(store, fastDigester, old.snapshot().pieces);
-    const restored = new VoteDriver({ store, cluster: "bb" });
+    const restored = new VoteDriver({ store, cluster: { ...clusterOf(1), id: "bb" } });
     expect(restored.cli(bob.ballot(old, 1, "yes"))).toContain(MISMATCH);
     expect(restored.cli(bob.ballot(restored, 1, "yes"))).toBe("approved");
   });

@@ -17,7 +17,7 @@ import { isMemberName } from "../config/settings.ts";
 import { SERVERS } from "../services.ts";
 import { UsageError } from "./exit-code.ts";
 import type { Context } from "./io.ts";
-import { JSON_HELP, list, text, VALUE_MIB_HELP, valueMib, wholeNumber } from "./options.ts";
+import { JSON_HELP, list, operatorKey, operatorsOf, text, VALUE_MIB_HELP, valueMib, wholeNumber } from "./options.ts";
 import { columns } from "./text.ts";
 
 const SERVER_NAMES = SERVERS.map(({ name }) => name);
@@ -80,6 +80,8 @@ function withClusterOptions<Args extends unknown[]>(command: Command<Args>) {
     .requiredOption("--dir <dir>", "where to write; must be new or empty", text)
     .option("--crash <stake>", "stake that may crash (default: the most that --byzantine allows)", wholeStake)
     .option("--byzantine <stake>", "stake that may be Byzantine", wholeStake, 0)
+    .option("--operators <key,...>", "with --byzantine: the keys whose vote changes the members", list(operatorKey))
+    .option("--operator-threshold <keys>", "how many of them must approve (default: a majority)", wholeNumber(1, 100))
     .option("--stakes <3,1,1>", "stake of each member (default: 1 each)", list(wholeNumber(1, STAKE_TOTAL_MAX)))
     .addOption(
       new Option("--durability <level>", "how far a write reaches before it is acknowledged")
@@ -105,6 +107,7 @@ async function createCluster(
     directory,
     members,
     fault,
+    operators: operatorsOf(options),
     durability,
     valueMib: options.valueMib,
     backup,

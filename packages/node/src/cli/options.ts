@@ -1,6 +1,6 @@
 // Parsers of option values, shared by the verbs.
 import { InvalidArgumentError } from "@commander-js/extra-typings";
-import { DEFAULT_LIMITS, VALUE_BYTES_MAX } from "@quorate/core";
+import { DEFAULT_LIMITS, type Operators, VALUE_BYTES_MAX } from "@quorate/core";
 
 export const JSON_HELP = "print JSON to standard output";
 
@@ -25,4 +25,21 @@ export const valueMib: (value: string) => number = wholeNumber(VALUE_MIB_MIN, VA
 /** Values between commas. */
 export function list<Item>(parse: (value: string) => Item): (value: string) => readonly Item[] {
   return (value) => value.split(",").map((item) => parse(item.trim()));
+}
+
+/** A public key in hex, with or without the prefix that `quorate vote key` prints. */
+export function operatorKey(value: string): string {
+  const key = /^(?:key:)?([0-9a-f]{64})$/.exec(value)?.[1];
+  if (key === undefined) throw new InvalidArgumentError("Give keys as quorate vote key FILE prints them.");
+  return key;
+}
+
+export function operatorsOf({
+  operators: keys,
+  operatorThreshold,
+}: {
+  readonly operators?: readonly string[] | undefined;
+  readonly operatorThreshold?: number | undefined;
+}): Operators | undefined {
+  return keys && { keys, threshold: operatorThreshold ?? Math.floor(keys.length / 2) + 1 };
 }

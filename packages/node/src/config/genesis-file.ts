@@ -2,7 +2,7 @@
 // unknown fields, or of another version, is refused.
 import { randomBytes } from "node:crypto";
 import {
-  type CommitteeOptions,
+  ConfigurationError,
   checkLimits,
   createCommittee,
   DEFAULT_LIMITS,
@@ -23,11 +23,13 @@ export function newGenesis(
   {
     members,
     fault,
+    operators,
     limits: chosen,
-  }: Pick<CommitteeOptions, "members" | "fault"> & { readonly limits?: Partial<Limits> | undefined },
+  }: Pick<Genesis, "members" | "fault" | "operators"> & { readonly limits?: Partial<Limits> | undefined },
   initialState?: string,
 ): Genesis {
   createCommittee({ members, fault });
+  checkOperators({ fault, operators });
   const limits = { ...DEFAULT_LIMITS, ...chosen };
   checkLimits(limits);
   return {
@@ -36,9 +38,26 @@ export function newGenesis(
     machineVersion: MACHINE_VERSION,
     members,
     fault,
+    ...(operators === undefined ? {} : { operators }),
     limits,
     ...(initialState === undefined ? {} : { initialState }),
   };
+}
+
+const OPERATORS_MAX = 100;
+
+/** The first commit could not be applied with invalid operators. */
+function checkOperators({ fault, operators }: Pick<Genesis, "fault" | "operators">): void {
+  if (operators === undefined) return;
+  const { keys, threshold } = operators;
+  if (fault.byzantine === 0)
+    throw new ConfigurationError("only a Byzantine-tolerant cluster has operators", ["leave them out"]);
+  if (keys.length > OPERATORS_MAX || new Set(keys).size < keys.length || !keys.every((key) => /^[0-9a-f]{64}$/.test(key)))
+    throw new ConfigurationError("the keys of the operators are invalid", [
+      `name up to ${OPERATORS_MAX} different keys, as quorate vote key prints them`,
+    ]);
+  if (!Number.isInteger(threshold) || threshold < 1 || threshold > keys.length)
+    throw new ConfigurationError(`the threshold of the operators is ${threshold}`, [`give 1 to ${keys.length}`]);
 }
 
 export function printGenesis({ members, ...genesis }: Genesis): string {
@@ -58,6 +77,7 @@ const SCHEMA = z.strictObject({
   formatVersion: WHOLE,
   machineVersion: WHOLE,
   fault: z.strictObject({ crash: WHOLE, byzantine: WHOLE }),
+  operators: z.strictObject({ keys: z.array(z.string()), threshold: WHOLE }).optional(),
   limits: LIMITS,
   initialState: z
     .string()
@@ -102,6 +122,7 @@ export function readGenesis(text: string, name: string): Genesis {
     members: members.map((member) => ({ ...member, publicKey: fromHex(member.publicKey) })),
   };
   createCommittee(genesis);
+  checkOperators(genesis);
   try {
     checkLimits(genesis.limits);
   } catch (error) {

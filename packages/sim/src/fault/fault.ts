@@ -2,7 +2,7 @@
 import type { AuthorIndex, Millis } from "@quorate/core";
 import type { Mark } from "@quorate/engine";
 
-export const CHANGES = ["add", "add", "replace", "replace", "remove", "stake", "rotate"] as const;
+export const CHANGES = ["add", "add", "replace", "replace", "remove", "stake", "rotate", "model"] as const;
 
 export type Fault =
   /** Members of different groups cannot reach each other. Members in no group reach all others. */
@@ -49,7 +49,7 @@ export type Fault =
       readonly syncMs: Millis;
       readonly forMs: Millis;
     }
-  /** The operator changes the members, if the new committee tolerates the lost disks. Another member stands in for one that has left. */
+  /** The operator changes the members, or the fault model, if the new committee tolerates the lost disks. Another member stands in for one that has left. */
   | { readonly verb: "change"; readonly change: (typeof CHANGES)[number]; readonly member: AuthorIndex }
   /**
    * The next so many times that an honest replica reaches the mark, these faults follow. Their times count from that moment, and their

@@ -1,19 +1,25 @@
 // Changes the members of the simulated cluster as an operator does: one change at a time, repeated until it has happened.
+import { getPublicKey, sign } from "@noble/ed25519";
 import {
   applyChange,
   type Change,
   type Composition,
   ConfigurationError,
+  defaultCrash,
   type EpochMember,
   encodeCommand,
   equalBytes,
   type MemberNumber,
   memberStatement,
+  OPERATORS_PANEL,
+  type Operators,
   toHex,
+  totalStake,
 } from "@quorate/core";
-import type { Roster } from "@quorate/machine";
+import { ballotMessage, type Reply, type Roster } from "@quorate/machine";
 import { type Words, wordsOf } from "../machine/words.ts";
 import type { Rng } from "../rng.ts";
+import type { Replica } from "../world/replica.ts";
 import { CLUSTER, toyKey, toyKeys } from "../world/toy-crypto.ts";
 import type { World } from "../world/world.ts";
 import type { Fault } from "./fault.ts";
@@ -29,8 +35,17 @@ interface Task {
 
 const POLL_MS = 10;
 /** A command without an answer is sent again after this time. */
-const REPEAT_MS = 500;
+const REPEAT_MS = 3_000;
 const TOKEN = toyKey(255, 0);
+
+const SECRET_KEY = new Uint8Array(32).fill(0x0b);
+let operators: Operators | undefined;
+
+/** The operator is the only voter. */
+export function operatorsOfSimulator(): Operators {
+  operators ??= { keys: [toHex(getPublicKey(SECRET_KEY))], threshold: 1 };
+  return operators;
+}
 
 export class Operator {
   readonly #world: World;
@@ -99,15 +114,32 @@ export class Operator {
     if (this.#isPolling) this.#world.events.after(POLL_MS, () => this.#poll());
   }
 
-  #submit(words: Words, { members }: Roster): void {
-    const { honest, now } = this.#world;
-    const replica = this.#rng.pick(honest.filter(({ self }) => members.some(({ number }) => number === self)));
-    // A late repetition must not undo a later change.
-    const notAfter = (replica.runtime?.time ?? 0) + 3_600_000;
-    const command = { words: wordsOf(words), notAfter, session: undefined, user: "", clientSignature: undefined };
-    this.#repeatAt = now + REPEAT_MS;
-    replica.submit(encodeCommand(command), () => {
+  #submit(words: Words, { fault, members }: Roster): void {
+    const replica = this.#rng.pick(this.#world.honest.filter(({ self }) => members.some(({ number }) => number === self)));
+    const task = this.#task;
+    if (fault.byzantine === 0 || words[0] === "MEMBER.JOIN") this.#send(replica, words, () => undefined);
+    else
+      this.#send(replica, ["VOTE.OPEN", OPERATORS_PANEL, "change", 2 ** 31, "THEN", words.length, ...words], (id) => {
+        if (id.kind === "integer" && task === this.#task) this.#approve(replica, Number(id.value));
+      });
+  }
+
+  #approve(replica: Replica, id: number): void {
+    const answer = replica.machine.query(wordsOf(["VOTE.GET", id]), 0);
+    const fields = "reply" in answer && answer.reply.kind === "map" ? answer.reply.entries : [];
+    const digest = fields.find(([name]) => name.kind === "bulk" && name.value === "digest")?.[1];
+    if (digest?.kind !== "bulk") return;
+    const voter = `key:${operatorsOfSimulator().keys[0]}`;
+    const signature = toHex(sign(ballotMessage(CLUSTER, digest.value, voter, "yes"), SECRET_KEY));
+    this.#send(replica, ["VOTE.CAST", id, voter, "yes", "SIGNATURE", signature], () => undefined);
+  }
+
+  #send(replica: Replica, words: Words, then: (reply: Reply) => void): void {
+    const command = { notAfter: Number.MAX_SAFE_INTEGER, session: undefined, user: "", clientSignature: undefined };
+    this.#repeatAt = this.#world.now + REPEAT_MS;
+    replica.submit(encodeCommand({ ...command, words: wordsOf(words) }), (answer) => {
       this.#repeatAt = 0;
+      if (answer.kind === "reply") then(answer.reply);
     });
   }
 
@@ -147,6 +179,17 @@ export class Operator {
         if (member.stake >= stake) return undefined;
         const made = { kind: "put", member: { ...member, stake } } as const;
         return direct(made, ["MEMBER.SET", name, "STAKE", stake], (now) => find(now)?.stake === stake);
+      }
+      case "model": {
+        if (this.#world.coalition.members.length > 0) return undefined;
+        const byzantine = roster.fault.byzantine > 0 ? 0 : 1;
+        const crash = defaultCrash(totalStake(roster.members.map(({ stake }) => stake)), byzantine);
+        const named = byzantine === 0 ? [] : ["OPERATORS", 1, ...operatorsOfSimulator().keys];
+        return {
+          after: applyChange(roster, { kind: "fault", fault: { crash, byzantine } }),
+          isDone: ({ fault }) => fault.byzantine === byzantine,
+          next: () => ["MEMBER.FAULTS", crash, byzantine, "FORCE", ...named],
+        };
       }
       case "rotate": {
         if (member.publicKey[1] !== 0) return undefined;

@@ -7,6 +7,7 @@ import {
   decodeUtf8,
   isRejection as isUndecodable,
   type Millis,
+  OPERATORS_PANEL,
 } from "@quorate/core";
 import { packReply, type Reply } from "@quorate/machine";
 import type { CommandName } from "../checkers/types.ts";
@@ -84,7 +85,7 @@ export class CommandLog {
     }
     const name = commandName(command);
     // Replicas and the operator repeat these commands until they see the result.
-    if (name.startsWith("MEMBER.")) return { command: name, fresh: false };
+    if (name.startsWith("MEMBER.") || name.startsWith(`VOTE.OPEN ${OPERATORS_PANEL}`)) return { command: name, fresh: false };
     const isLate = command.notAfter < time;
     const packed = packReply(reply);
     const before = this.#replies.get(name);

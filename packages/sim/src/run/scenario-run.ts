@@ -6,6 +6,7 @@ import { type AuthorIndex, type Command, encodeCommand, type Millis, type Round 
 import type { Reply } from "@quorate/machine";
 import type { CommandResult } from "../checkers/types.ts";
 import { Nemesis } from "../fault/nemesis.ts";
+import { operatorsOfSimulator } from "../fault/operator.ts";
 import { HistoryRecorder } from "../history/recorder.ts";
 import { BASIC_WORKLOAD, type MachineClients } from "../machine/machine-workload.ts";
 import { type Words, wordsOf } from "../machine/words.ts";
@@ -66,6 +67,7 @@ export class ScenarioRun implements WorkloadHost {
       seed: `${scenario.name} ${seed}`,
       committee: committeeOf(scenario),
       spares: scenario.spares,
+      operators: scenario.spares > 0 && scenario.fault.byzantine > 0 ? operatorsOfSimulator() : undefined,
       rules,
       tuning,
       delays,

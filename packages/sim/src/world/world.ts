@@ -1,5 +1,5 @@
 // The simulated world: virtual time, a network, and one replica for each member. Everything follows from the options and the seed.
-import { type AuthorIndex, type Committee, type Epoch, firstEpoch, type Millis } from "@quorate/core";
+import { type AuthorIndex, type Committee, type Epoch, firstEpoch, type Millis, type Operators } from "@quorate/core";
 import { DEFAULT_RULES, DEFAULT_TUNING, type Rules, type Tuning } from "@quorate/engine";
 import { type Cluster, createMachine, type Machine, MemoryStore } from "@quorate/machine";
 import { redisModule } from "@quorate/redis/module";
@@ -26,6 +26,8 @@ export interface WorldOptions {
   readonly committee: Committee;
   /** Further replicas, which are down until they join. */
   readonly spares?: number;
+  /** For a Byzantine-tolerant committee whose members change. */
+  readonly operators?: Operators | undefined;
   readonly rules?: Partial<Rules>;
   readonly tuning?: Partial<Tuning>;
   readonly delays?: DelayModel;
@@ -116,14 +118,14 @@ export class World {
 
   #createReplica(
     self: AuthorIndex,
-    { createMachine = newMachine, disk = FAST_DISK, rules, tuning }: WorldOptions,
+    { createMachine = newMachine, disk = FAST_DISK, operators, rules, tuning }: WorldOptions,
     observer: Partial<ReplicaObserver>,
     wire: Wire,
   ): Replica {
     const { events, first, trace } = this;
     return new Replica({
       self,
-      cluster: { id: CLUSTER, first, verify: toyKeys([]).verify },
+      cluster: { id: CLUSTER, first, operators, verify: toyKeys([]).verify },
       rules: { ...DEFAULT_RULES, ...rules },
       tuning: { ...DEFAULT_TUNING, ...tuning },
       clock: new Clock(() => events.now),

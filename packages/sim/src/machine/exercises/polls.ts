@@ -5,6 +5,7 @@
 import { getPublicKey, sign } from "@noble/ed25519";
 import { type CommitIndex, type Millis, toHex } from "@quorate/core";
 import { ballotMessage } from "@quorate/machine";
+import { CLUSTER } from "../../world/toy-crypto.ts";
 import type { CommandLog, LoggedCommand } from "../command-log.ts";
 import type { Exercise, ExerciseContext, ExerciseEnd } from "../exercise.ts";
 import type { MachineClient, Result, Step } from "../machine-client.ts";
@@ -130,7 +131,7 @@ export function polls(context: ExerciseContext): Exercise {
       const vote = yield* client.read(["VOTE.GET", id]);
       if (vote.kind !== "reply") return;
       const digest = String(listOf(vote.reply).at(-1));
-      words.push("SIGNATURE", toHex(sign(ballotMessage("", digest, voter, value), SECRET_KEY)));
+      words.push("SIGNATURE", toHex(sign(ballotMessage(CLUSTER, digest, voter, value), SECRET_KEY)));
       count("signed ballots");
     }
     note(id, yield* client.command(words, { expects: ["VOTED", "CLOSED"] }));

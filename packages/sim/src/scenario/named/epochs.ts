@@ -274,6 +274,7 @@ const changeByByzantineMember = defineScenario({
   name: "change-by-byzantine-member",
   about: "a Byzantine member writes commands that change the members, with all permissions: the machine refuses them",
   ...BYZANTINE,
+  spares: 1,
   adversaries: { members: [A], behaviours: ["delay"] },
   script(run) {
     const commands = [
@@ -282,16 +283,28 @@ const changeByByzantineMember = defineScenario({
       ["MEMBER.FAULTS", 1, 0, "FORCE"],
       ["MEMBER.INVITE", "m9", "ab".repeat(32), "FORCE"],
       ["TXN", "THEN", 3, "MEMBER.REMOVE", "m2", "FORCE"],
+      ["PANEL.SET", "system:operators", "VOTERS", `key:${"ab".repeat(32)}`],
+      ["VOTE.OPEN", "system:operators", "mine", 100, "ELSE", 3, "MEMBER.REMOVE", "m3", "FORCE"],
     ];
     for (const words of commands) run.after(200, () => run.submit(A, words, () => run.note(words.join(" "), 1)));
   },
   check({ nemesis, notes }) {
     const { epoch, invitations } = nemesis.operator.roster;
     return [
-      ...expectThat(notes.size === 5, "no-progress", "a command has no reply"),
+      ...expectThat(notes.size === 7, "no-progress", "a command has no reply"),
       ...expectThat(epoch === 0 && invitations.length === 0, "safety", "a Byzantine member has changed the members"),
     ];
   },
+});
+
+const faultModels = defineScenario({
+  name: "fault-models",
+  about: "a cluster enters Byzantine mode, replaces a member by a vote of its operators, and returns to crash mode",
+  stakes: equalStakes(4),
+  spares: 1,
+  faults: [change(100, "model"), change(100, "replace", B), change(100, "rotate", C), change(100, "model")],
+  chaosMs: [3_500, 3_500],
+  check: (run) => [...expectMembers(run, [A, C, D, E]), ...expectMarks(run, "epoch-started", 16, 16)],
 });
 
 /** The k-th action after the promotion of a learner is a crash: of an old member, the learner, or all of them. */
@@ -330,5 +343,6 @@ export const EPOCHS: readonly Scenario[] = [
   forgedEnd,
   falseStateForFollower,
   changeByByzantineMember,
+  faultModels,
   crashDuringHandover(5, [A, B, C, D]),
 ];

@@ -1,0 +1,228 @@
+import { createHash } from "node:crypto";
+import { toHex } from "@quorate/core";
+import { SEED } from "@quorate/test-kit";
+import { clusterOf, type DriveOptions, Driver } from "@quorate/test-kit/driver";
+import fc from "fast-check";
+import { describe, expect, it } from "vitest";
+import { cryptographicDigester } from "../src/digest/cryptographic-digester.ts";
+import { fastDigester } from "../src/digest/digester.ts";
+import { restoreAsNew } from "../src/machine-snapshot.ts";
+import { MemoryStore } from "../src/store/memory-store.ts";
+import { Key, VoteDriver } from "./polls/fixtures.ts";
+
+const HASH = "scrypt$15$8$1$c2FsdHNhbHRzYWx0$aGFzaGhhc2hoYXNo";
+const DIRECTORY = "d1".repeat(16);
+const key = (byte: number): string => byte.toString(16).padStart(2, "0").repeat(32);
+const signature = (byte: number): string => key(byte).repeat(2);
+const TOKEN = 200;
+
+const invite = (name: string, rest = ""): string => `MEMBER.INVITE ${name} ${key(TOKEN)} ${rest}`;
+const join = (name: string, byte: number, token = TOKEN): string =>
+  `MEMBER.JOIN ${name} ${key(byte)} host:9000 ${signature(token)} ${signature(byte)}`;
+const ready = (name: string, byte: number): string => `MEMBER.READY ${name} ${DIRECTORY} ${signature(byte)}`;
+
+const three = (options: DriveOptions = {}): Driver => new Driver({ cluster: clusterOf(3), ...options });
+
+function describeEpoch({ machine: { membership } }: Driver): string {
+  const { epoch, fault, members } = membership;
+  return `${epoch}: ${members.map(({ name, number }) => `${name}#${number}`).join(" ")}; ${fault.crash} ${fault.byzantine}`;
+}
+
+function add(driver: Driver, name: string, byte: number, rest = ""): string {
+  for (const line of [invite(name, rest), join(name, byte)]) driver.cli(line);
+  return driver.cli(ready(name, byte));
+}
+
+describe("a new member", () => {
+  it("counts only after its promotion, and raises the crash bound", () => {
+    const driver = three();
+    for (const line of [invite("r4"), join("r4", 4)]) expect(driver.cli(line)).toBe("(integer) 3");
+    expect(describeEpoch(driver)).toBe("0: r1#0 r2#1 r3#2; 1 0");
+    expect(driver.cli(ready("r4", 4))).toBe("(integer) 1");
+    expect(driver.machine.membership.start).toBe(driver.machine.index);
+    add(driver, "r5", 5);
+    expect(describeEpoch(driver)).toBe("2: r1#0 r2#1 r3#2 r4#3 r5#4; 2 0");
+  });
+
+  it("takes the name and the stake of the member that it replaces, but not its number", () => {
+    const driver = three();
+    driver.cli("MEMBER.SET r2 STAKE 2 FORCE");
+    add(driver, "r2", 9, "REPLACE r2");
+    expect(describeEpoch(driver)).toBe("2: r1#0 r3#2 r2#3; 1 0");
+    expect(driver.machine.membership.members[2]).toMatchObject({ stake: 2, directory: DIRECTORY });
+  });
+
+  it("needs a token that is genuine, unused and not expired, and may repeat its own command", () => {
+    const driver = three();
+    driver.cli(invite("r4", "TTL 1000"));
+    expect(driver.cli(join("r4", 4, 99))).toMatch(/NOPERM the signature of the token/);
+    expect(driver.cli(join("r4", 1))).toMatch(/belongs to 'r1'/);
+    expect([driver.cli(join("r4", 4)), driver.cli(join("r4", 4))]).toEqual(["(integer) 3", "(integer) 3"]);
+    expect(driver.cli(join("r4", 5))).toMatch(/used, cancelled or expired/);
+    expect(driver.cli(ready("r4", 5))).toMatch(/NOPERM the signature of the learner/);
+    driver.cli(invite("r5", "TTL 1000"));
+    driver.time += 1000;
+    expect(driver.cli(join("r5", 5))).toMatch(/used, cancelled or expired/);
+    expect(driver.machine.membership.learners).toHaveLength(1);
+  });
+});
+
+describe("a change of the members", () => {
+  it.each([
+    ["MEMBER.REMOVE r1", /lowers the tolerance from 1 stopped and 0 Byzantine members to 0 and 0/],
+    ["MEMBER.SET r1 STAKE 5", /lowers the tolerance/],
+    ["MEMBER.REMOVE r9", /no member 'r9'; the members are r1, r2, r3/],
+    ["MEMBER.FAULTS 2 0", /need a total stake of 5, but the members would have 3/],
+    ["MEMBER.SET r1 STAKE 2147483647 FORCE", /stakes may add up/],
+    ["MEMBER.SET r1 ADDRESS host", /host:port/],
+    [`MEMBER.SET r1 KEY ${key(2)} ${signature(2)}`, /belongs to 'r2'/],
+    [`MEMBER.SET r1 KEY ${key(7)} ${signature(1)}`, /NOPERM the signature of the key/],
+    [invite("r1"), /is a member already/],
+    [invite("r4", "STAKE 1 STAKE 1"), /syntax/],
+  ])("%s is refused and changes nothing", (line, error) => {
+    const driver = three();
+    const before = driver.machine.membership;
+    expect(driver.cli(line)).toMatch(error);
+    expect(driver.machine.membership).toBe(before);
+  });
+
+  it("makes one epoch with the other changes of its commit", () => {
+    const driver = new Driver({ cluster: clusterOf(5) });
+    driver.commit(["r1", "r2"].map((name) => ["MEMBER.REMOVE", name, "FORCE"]));
+    expect(describeEpoch(driver)).toBe("1: r3#2 r4#3 r5#4; 1 0");
+  });
+
+  it("is undone with its transaction", () => {
+    const driver = three();
+    driver.cli("TXN THEN 3 MEMBER.REMOVE r1 FORCE 3 MEMBER.REMOVE r9 FORCE");
+    expect(describeEpoch(driver)).toBe("0: r1#0 r2#1 r3#2; 1 0");
+  });
+
+  it("needs the category admin or member, and no script can make it", () => {
+    const driver = three();
+    driver.cli(`USER.SET root HASH ${HASH} ALLOW all`);
+    driver.cli("USER.SET ann ALLOW read ALLOW write");
+    driver.cli("USER.SET bob ALLOW member");
+    expect(driver.cli(`EVAL "return redis.call('MEMBER.REMOVE', 'r1', 'FORCE')" 0`)).toMatch(/not allowed from script/);
+    driver.user = "ann";
+    expect(driver.cli("MEMBER.REMOVE r1 FORCE")).toMatch(/NOPERM/);
+    driver.user = "bob";
+    expect(driver.cli("MEMBER.REMOVE r1 FORCE")).toBe("(integer) 1");
+  });
+
+  it("survives FLUSHALL, and is no part of a backup", () => {
+    const driver = three();
+    driver.cli("MEMBER.REMOVE r1 FORCE");
+    driver.cli("FLUSHALL");
+    expect(describeEpoch(driver)).toBe("1: r2#1 r3#2; 0 0");
+    const store = new MemoryStore();
+    restoreAsNew(store, fastDigester, driver.snapshot().pieces);
+    expect(describeEpoch(three({ store }))).toBe("0: r1#0 r2#1 r3#2; 1 0");
+  });
+});
+
+it("a member records only its own directory, also while its commands are postponed", () => {
+  const driver = three({ config: { stepsPerCommand: 30_000, stepsPerCommit: 2_000 } });
+  driver.author = 1;
+  const large = ["EVAL", "for i = 1, 300 do redis.call('SET', i, i) end", "0"];
+  driver.commit([large, large, large]);
+  expect(driver.cli("SET a 1")).toMatch(/^\(error\)/);
+  expect(driver.cli(`MEMBER.DIRECTORY ${DIRECTORY}`)).toBe("OK");
+  expect(driver.machine.membership.members.map(({ directory }) => directory)).toEqual(["", DIRECTORY, ""]);
+  expect(driver.machine.membership.epoch).toBe(0);
+});
+
+describe("a change of the fault model", () => {
+  const cryptographic = cryptographicDigester((bytes) => createHash("sha256").update(bytes).digest());
+  const four = (store?: MemoryStore): Driver =>
+    new Driver({ cluster: clusterOf(4), otherDigester: cryptographic, ...(store && { store }) });
+  const ENTER = `MEMBER.FAULTS 0 1 OPERATORS ALL ${toHex(new Uint8Array(32).fill(9))}`;
+
+  it("begins its epoch only when all records have cryptographic hashes", () => {
+    const driver = four();
+    driver.commit(Array.from({ length: 3_000 }, (_, at) => ["SET", `k${at}`, "v"]));
+    let attempts = 1;
+    while (driver.cli(ENTER) === "PREPARING") attempts += 1;
+    expect(attempts).toBeGreaterThan(3);
+    expect(describeEpoch(driver)).toBe("1: r1#0 r2#1 r3#2 r4#3; 0 1");
+    expect(driver.machine.digest).toHaveLength(64);
+    expect(driver.cli("MEMBER.FAULTS 1 0 FORCE")).toMatch(/only a vote of the operators/);
+  });
+
+  it("gives equal digests with writes, restarts and snapshots at any step", () => {
+    const step = fc.record({
+      writes: fc.array(fc.tuple(fc.constantFrom("SET", "DEL", "RPUSH"), fc.nat(2_500)), { maxLength: 20 }),
+      then: fc.constantFrom("nothing", "restart", "snapshot"),
+    });
+    const property = fc.property(fc.array(step, { minLength: 7, maxLength: 7 }), (steps) => {
+      const steady = four();
+      let disturbed = four();
+      const apply = (commands: readonly (readonly string[])[]): void => {
+        for (const driver of [steady, disturbed]) driver.commit(commands);
+      };
+      apply(Array.from({ length: 2_500 }, (_, at) => ["SET", `k${at}`, "v"]));
+      apply([ENTER.split(" ")]);
+      for (const { then, writes } of steps) {
+        apply(writes.map(([name, at]) => (name === "DEL" ? [name, `k${at}`] : [name, `k${at}`, "w".repeat(3 * at)])));
+        if (then === "restart") disturbed = four(disturbed.store as MemoryStore);
+        if (then === "snapshot") {
+          const { pieces, ...expected } = disturbed.snapshot();
+          disturbed = four();
+          disturbed.machine.restore(pieces, expected);
+        }
+        expect(disturbed.machine.digest).toBe(steady.machine.digest);
+      }
+      expect(steady.machine.digest).toHaveLength(64);
+      expect([steady.machine.scrub(), disturbed.machine.scrub()]).toEqual([true, true]);
+    });
+    fc.assert(property, { numRuns: 2, seed: SEED });
+  });
+});
+
+describe("in Byzantine mode", () => {
+  const [ann, bob, eve] = [new Key(1), new Key(2), new Key(3)] as const;
+  const clusterWith = (...keys: readonly Key[]) => ({
+    ...clusterOf(5, 1),
+    ...(keys.length > 0 && { operators: { keys: keys.map(({ voter }) => voter.slice(4)), threshold: keys.length } }),
+  });
+
+  /** Returns the state of the vote after the last ballot. */
+  function vote(driver: VoteDriver, panel: string, line: string, ...keys: readonly Key[]): string {
+    const opened = driver.cli(`VOTE.OPEN ${panel} change 60000 THEN ${line.split(" ").length} ${line}`);
+    const id = Number(opened.replace("(integer) ", ""));
+    return keys.map((voter) => driver.cli(voter.ballot(driver, id, "yes"))).at(-1)!;
+  }
+
+  it("only the threshold of the operators changes the members", () => {
+    const driver = new VoteDriver({ cluster: clusterWith(ann, bob) });
+    const line = "MEMBER.REMOVE r5";
+    expect(driver.cli(line)).toMatch(/only a vote of the operators/);
+    expect(vote(driver, "system:operators", line, ann)).toBe("open");
+    driver.cli(`PANEL.SET mine VOTERS ${eve.voter}`);
+    driver.cli("PANEL.GRANT mine 2 THRESHOLD ALL OPENER * ALLOW all");
+    expect(vote(driver, "mine", line, eve)).toBe("failed");
+    expect(driver.machine.membership.epoch).toBe(0);
+    expect(vote(driver, "system:operators", line, ann, bob)).toBe("approved");
+    expect(describeEpoch(driver)).toBe("1: r1#0 r2#1 r3#2 r4#3; 0 1");
+  });
+
+  it("the operators choose their successors, who must be keys", () => {
+    const driver = new VoteDriver({ cluster: clusterWith(ann) });
+    const line = (voter: string): string => `PANEL.SET system:operators VOTERS ${voter}`;
+    expect(driver.cli(line(eve.voter))).toMatch(/only by its own vote/);
+    expect(vote(driver, "system:operators", line("root"), ann)).toBe("failed");
+    expect(vote(driver, "system:operators", line(bob.voter), ann)).toBe("approved");
+    expect(vote(driver, "system:operators", "MEMBER.FAULTS 2 0 FORCE", bob)).toBe("approved");
+    expect(driver.cli("PANEL.GET system:operators")).toBe("(nil)");
+    expect(driver.cli("MEMBER.REMOVE r5 FORCE")).toBe("(integer) 2");
+  });
+
+  it("the operators of a backup have no power over the restored cluster", () => {
+    const before = new VoteDriver({ cluster: clusterWith(ann) });
+    before.cli("SET a 1");
+    const store = new MemoryStore();
+    restoreAsNew(store, fastDigester, before.snapshot().pieces);
+    const driver = new VoteDriver({ cluster: clusterWith(), store });
+    expect(driver.cli("MEMBER.REMOVE r5")).toMatch(/names no operators/);
+  });
+});
