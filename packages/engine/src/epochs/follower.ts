@@ -182,6 +182,7 @@ export class Follower<T extends Ticket> {
       index: history.index,
       until: Number.isFinite(until) ? until : 0,
       takesState,
+      waits: this.#isNewest,
     });
   }
 
@@ -203,7 +204,15 @@ export class Follower<T extends Ticket> {
     else if (transfer.bytes > offer.claim.bytes) return false;
     else transfer.pieces.push(bytes);
     if (!isLast) {
-      this.#ports.send(source, { kind: FOLLOW, id, piece: transfer.piece, index: 0, until: 0, takesState: false });
+      this.#ports.send(source, {
+        kind: FOLLOW,
+        id,
+        piece: transfer.piece,
+        index: 0,
+        until: 0,
+        takesState: false,
+        waits: false,
+      });
       return true;
     }
     transfer.restore = undefined;

@@ -58,6 +58,8 @@ export type Frame =
       readonly index: CommitIndex;
       readonly until: CommitIndex;
       readonly takesState: boolean;
+      /** The follower knows that it has caught up, so the source may wait for a new commit. */
+      readonly waits: boolean;
     }
   /** Piece 0 follows without a request. `isNewest`: the source had no later commit. */
   | {
@@ -106,6 +108,7 @@ export function encodeFrame(frame: Frame): Uint8Array {
     case FOLLOW:
       for (const value of [frame.id, frame.piece, frame.index, frame.until]) writer.varint(value);
       writer.flag(frame.takesState);
+      writer.flag(frame.waits);
       break;
     case OFFER:
       writer.varint(frame.id);
@@ -157,7 +160,15 @@ function readFrame(reader: Reader): Frame | undefined {
     case END_SIGNATURE:
       return { kind, epoch: number(), signature: signature() };
     case FOLLOW:
-      return { kind, id: number(), piece: number(), index: number(), until: number(), takesState: reader.flag() };
+      return {
+        kind,
+        id: number(),
+        piece: number(),
+        index: number(),
+        until: number(),
+        takesState: reader.flag(),
+        waits: reader.flag(),
+      };
     case OFFER:
       return {
         kind,

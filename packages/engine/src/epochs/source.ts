@@ -169,12 +169,12 @@ export class Source<T extends Ticket> {
 
   #choose(follower: MemberNumber, transfer: Transfer, now: Millis, isNoted: boolean): void {
     const { at, history, isRunning } = this.#ports;
-    const { index, takesState, until } = transfer.request;
+    const { index, takesState, until, waits } = transfer.request;
     const allowed = this.#allowed.get(follower) ?? { offerAt: now, stateAt: now };
     this.#allowed.set(follower, allowed);
     if (!this.#isDue(allowed.offerAt, now)) return;
     if (index >= history.index) {
-      if (!isRunning() || this.#isDue(transfer.since + HOLD_MS, now)) this.#refuse(follower, transfer, false);
+      if (!waits || !isRunning() || this.#isDue(transfer.since + HOLD_MS, now)) this.#refuse(follower, transfer, false);
       else this.isWaiting = true;
       return;
     }
@@ -187,7 +187,10 @@ export class Source<T extends Ticket> {
     } else if (!takesState) this.#refuse(follower, transfer, true);
     else if (this.#isDue(allowed.stateAt, now) && !history.partial && this.#isAttestable(now, isNoted)) {
       allowed.stateAt = now + STATE_EVERY_MS;
-      this.#openState(follower, transfer, history.stateClaim(this.#isAtEnd ? undefined : at()), now);
+      const claim = this.#isAtEnd
+        ? history.stateClaim(undefined)
+        : history.claim({ first: 0, last: history.index }, at())!;
+      this.#openState(follower, transfer, claim, now);
     } else {
       this.isWaiting = true;
       return;
