@@ -10,7 +10,7 @@
 // docs/protocol.md, "Epochs", gives the reasons.
 import type { CommitIndex, Epoch, EpochMember, MemberNumber, Millis, Round } from "@quorate/core";
 import type { GraphRound } from "./dag/graph.ts";
-import { Attester, attestingEpochs, statementOf } from "./epochs/attestations.ts";
+import { Attester, statementOf } from "./epochs/attestations.ts";
 import { Ends } from "./epochs/ends.ts";
 import { commitOf, cryptoOf, linksOf, logOf, loopOf, machineOf, recordsAfter, recordsOf } from "./epochs/epoch-ports.ts";
 import { Follower } from "./epochs/follower.ts";
@@ -358,12 +358,9 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   }
 
   #attest(claim: Claim | undefined): Uint8Array | undefined {
-    if (claim === undefined || !this.#maySpeak) return undefined;
     const { keys } = this.#ports;
-    const seat = attestingEpochs(this.#ends, claim)
-      .flatMap(({ members }) => members)
-      .find(({ publicKey }) => keys.owns(publicKey));
-    return seat && keys.sign(seat.publicKey, statementOf(keys, claim));
+    const { self } = this.#ends;
+    return claim && self && this.#maySpeak ? keys.sign(self.publicKey, statementOf(keys, claim)) : undefined;
   }
 
   /** Whether the state includes the last commit of the newest epoch, and no later one. */

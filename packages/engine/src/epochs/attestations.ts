@@ -1,8 +1,10 @@
 // Attestations prove commits or a state to a follower. A claim is proven if an honest member has signed it. In crash mode, the
 // signature of the source suffices. Members sign only on request, so a cluster without followers signs nothing.
+//
+// Only members of the newest epoch attest, also for older commits. An earlier committee may have had a lower Byzantine bound, and
+// the key of a removed member may be stolen.
 import {
   concatBytes,
-  type Epoch,
   encodeUtf8,
   isSigned,
   type MemberNumber,
@@ -29,14 +31,6 @@ export function statementOf(keys: Keys, claim: Claim): Uint8Array {
   return concatBytes([DOMAIN, keys.hash(writer.finish())]);
 }
 
-/**
- * The epochs whose members may attest a subject. Removed members count only for their own epoch, and only until the next change:
- * their keys may be stolen later.
- */
-export function attestingEpochs({ epoch, previous }: Ends, { last }: Subject): readonly Epoch[] {
-  return previous !== undefined && last <= epoch.start ? [epoch, previous] : [epoch];
-}
-
 /** Whether the End of the last epoch proves the claim. */
 export function isEndState({ last: end }: Ends, { digest, first, last, point }: Claim): boolean {
   return first === 0 && point.length === 0 && end?.next.start === last && end.digest === digest;
@@ -44,15 +38,13 @@ export function isEndState({ last: end }: Ends, { digest, first, last, point }: 
 
 /** Whether these signatures prove the claim, if they are valid. */
 export function suffices(ends: Ends, claim: Claim, signatures: Signatures): boolean {
-  const hasHonest = (epoch: Epoch): boolean => signedStake(epoch, signatures) > epoch.fault.byzantine;
-  return isEndState(ends, claim) || attestingEpochs(ends, claim).some(hasHonest);
+  return isEndState(ends, claim) || signedStake(ends.epoch, signatures) > ends.epoch.fault.byzantine;
 }
 
 export function isProven(ends: Ends, keys: Keys, claim: Claim, signatures: Signatures): boolean {
+  const { epoch } = ends;
   const statement = statementOf(keys, claim);
-  const hasHonest = (epoch: Epoch): boolean =>
-    isSigned(epoch, epoch.fault.byzantine + 1, statement, signatures, keys.verify);
-  return isEndState(ends, claim) || attestingEpochs(ends, claim).some(hasHonest);
+  return isEndState(ends, claim) || isSigned(epoch, epoch.fault.byzantine + 1, statement, signatures, keys.verify);
 }
 
 interface Requests {

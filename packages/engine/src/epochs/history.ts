@@ -14,8 +14,8 @@ import {
 } from "@quorate/core";
 import { readPoint, writePoint } from "../messages.ts";
 import type { CommitPoint } from "../order/commit.ts";
-import type { Commit, CommittedBlock, Progress, StateRestore, Ticket } from "../ports.ts";
-import type { Keys, SupervisedMachine } from "../supervisor-interface.ts";
+import type { Commit, CommittedBlock, Loop, Progress, StateRestore, Ticket } from "../ports.ts";
+import type { Keys, SupervisedMachine, SupervisorPorts } from "../supervisor-interface.ts";
 import type { Claim, Subject } from "./frames.ts";
 
 /** A commit whose authors are member numbers. */
@@ -45,11 +45,14 @@ const RECENT_WEIGHT_MAX = 1024 * BLOCK_WEIGHT;
 /** One claim covers at most so much weight besides its first commit. */
 const CLAIM_WEIGHT_MAX = 2 * 1024 * 1024;
 const STATES_KEPT = 8;
+/** A member attests its present state only after this time without a commit. Otherwise a peer could cause a digest at each commit. */
+export const STILL_MS: Millis = 125;
 const NO_BYTES = new Uint8Array(0);
 
 export class History<T extends Ticket> {
   readonly #machine: SupervisedMachine<T>;
   readonly #keys: Keys;
+  readonly #loop: Loop;
   readonly #followedWeightMax: number;
   readonly #advanced: (isMembershipNew: boolean) => void;
   /** Consecutive commits from `#first` on. The last one may be partly applied. */
@@ -62,6 +65,8 @@ export class History<T extends Ticket> {
   readonly #states = new Map<CommitIndex, Claim>();
   /** Log time after the last commit. */
   time: Millis;
+  /** When the state last changed, by the monotonic clock. */
+  appliedAt: Millis = Number.NEGATIVE_INFINITY;
   /** The weight of all commits so far. */
   totalWeight = 0;
   /** A peer may follow, so the history keeps more. */
@@ -69,12 +74,13 @@ export class History<T extends Ticket> {
 
   /** `advanced` is called after each change of the state. */
   constructor(
-    { keys, machine }: { readonly keys: Keys; readonly machine: SupervisedMachine<T> },
+    { keys, loop, machine }: Pick<SupervisorPorts<T>, "keys" | "loop" | "machine">,
     followedWeightMax: number,
     advanced: (isMembershipNew: boolean) => void,
   ) {
     this.#machine = machine;
     this.#keys = keys;
+    this.#loop = loop;
     this.#followedWeightMax = followedWeightMax;
     this.#advanced = advanced;
     this.#index = machine.index;
@@ -138,8 +144,10 @@ export class History<T extends Ticket> {
 
   /** Undefined if the history lacks the subject, or if the subject is too large. `at` is the position of the present state. */
   claim({ first, last }: Subject, at: EpochPoint | undefined): Claim | undefined {
-    if (first === 0)
-      return this.#states.get(last) ?? (last === this.index && !this.partial ? this.stateClaim(at) : undefined);
+    if (first === 0) {
+      const isStill = last === this.index && !this.partial && this.#loop.now() >= this.appliedAt + STILL_MS;
+      return this.#states.get(last) ?? (isStill ? this.stateClaim(at) : undefined);
+    }
     if (last < first || this.lastOfClaim(first, last) !== last) return undefined;
     const encoded = this.#range(first, last).map((entry) => {
       if (entry.encoded !== undefined) return entry.encoded;
@@ -201,6 +209,7 @@ export class History<T extends Ticket> {
     this.#index = machine.index;
     this.#membership = machine.membership;
     this.time = machine.time;
+    this.appliedAt = this.#loop.now();
     for (const block of this.#entries.at(-1)?.commit.blocks ?? []) block.tickets = undefined;
     this.#advanced(this.#membership !== before);
   }

@@ -7,7 +7,7 @@ import type { MarkListener } from "../marks.ts";
 import type { StateSnapshot, Ticket } from "../ports.ts";
 import type { Keys, SupervisedMachine } from "../supervisor-interface.ts";
 import { replayMs } from "../sync/state-transfer.ts";
-import { ATTEST_MS_MAX, attestingEpochs, statementOf, suffices } from "./attestations.ts";
+import { ATTEST_MS_MAX, statementOf, suffices } from "./attestations.ts";
 import type { Ends } from "./ends.ts";
 import {
   ATTEST,
@@ -20,7 +20,7 @@ import {
   OFFER,
   PIECE,
 } from "./frames.ts";
-import type { EpochPoint, History } from "./history.ts";
+import { type EpochPoint, type History, STILL_MS } from "./history.ts";
 
 /** A member that runs its epoch holds a request for so long, until it has a new commit. */
 const HOLD_MS = 1000;
@@ -29,8 +29,8 @@ const OFFER_EVERY_MS = 10;
 const STATE_EVERY_MS = 500;
 const PIECE_EVERY_MS = 5;
 const PIECE_BYTES = 512 * 1024;
-/** After this time without a commit, the other members have the same state and can attest it. */
-const STILL_MS = 250;
+/** After a larger offer, the follower waits longer for the next one. */
+const OFFERED_BYTES_PER_MS = 128 * 1024;
 /** A transfer ends if the follower asks for no piece in this time. */
 const IDLE_MS = 30_000;
 const NO_BYTES = new Uint8Array(0);
@@ -94,7 +94,6 @@ export class Source<T extends Ticket> {
   /** By follower: the earliest times of its next offer and its next snapshot. */
   readonly #allowed = new Map<MemberNumber, { offerAt: Millis; stateAt: Millis }>();
   readonly #pins = new Map<MemberNumber, Pin>();
-  #seen = { index: -1, at: 0 };
   wakeAt: Millis = Number.POSITIVE_INFINITY;
   /** A transfer waits for a commit. */
   isWaiting = false;
@@ -129,9 +128,7 @@ export class Source<T extends Ticket> {
       const { claim } = stage.content;
       if (claim.first !== first || claim.last !== last) continue;
       stage.answered.add(from);
-      const signer = attestingEpochs(ends, claim)
-        .flatMap(({ members }) => members)
-        .find(({ number }) => number === from);
+      const signer = ends.epoch.members.find(({ number }) => number === from);
       if (signer !== undefined && keys.verify(signer.publicKey, stage.statement, signature))
         stage.signatures.set(from, signature);
     }
@@ -150,8 +147,6 @@ export class Source<T extends Ticket> {
 
   /** `isNoted`: all members have kept a claim about the present state. */
   run(now: Millis, isNoted = false): void {
-    const { index } = this.#ports.history;
-    if (index !== this.#seen.index) this.#seen = { index, at: now };
     this.wakeAt = Number.POSITIVE_INFINITY;
     this.isWaiting = false;
     for (const [follower, transfer] of this.#transfers) {
@@ -178,24 +173,21 @@ export class Source<T extends Ticket> {
       else this.isWaiting = true;
       return;
     }
-    // The first state of a cluster may be a backup that the follower lacks.
-    const last = index === 0 ? undefined : history.lastOfClaim(index + 1, until === 0 ? history.index : until);
+    // The first state of a cluster may be a backup that the follower lacks. The new members may be too few to attest the last commits.
+    const needsState = index === 0 || (takesState && this.#isAtEnd);
+    const last = needsState ? undefined : history.lastOfClaim(index + 1, until === 0 ? history.index : until);
     if (last !== undefined) {
       const claim = history.claim({ first: index + 1, last }, undefined)!;
       const pieces = piecesOf(history.encode(claim));
+      allowed.offerAt = now + OFFER_EVERY_MS + claim.bytes / OFFERED_BYTES_PER_MS;
       this.#attest(transfer, { claim, isNewest: last === history.index, pieces, close: () => undefined }, now);
     } else if (!takesState) this.#refuse(follower, transfer, true);
     else if (this.#isDue(allowed.stateAt, now) && !history.partial && this.#isAttestable(now, isNoted)) {
       allowed.stateAt = now + STATE_EVERY_MS;
-      const claim = this.#isAtEnd
-        ? history.stateClaim(undefined)
-        : history.claim({ first: 0, last: history.index }, at())!;
+      const noted = isNoted && !this.#isAtEnd ? history.claim({ first: 0, last: history.index }, undefined) : undefined;
+      const claim = noted ?? history.stateClaim(this.#isAtEnd ? undefined : at());
       this.#openState(follower, transfer, claim, now);
-    } else {
-      this.isWaiting = true;
-      return;
-    }
-    allowed.offerAt = now + OFFER_EVERY_MS;
+    } else this.isWaiting = true;
   }
 
   get #isAtEnd(): boolean {
@@ -206,8 +198,8 @@ export class Source<T extends Ticket> {
   /** Whether the present state needs no other signature, or the other members can give theirs. */
   #isAttestable(now: Millis, isNoted: boolean): boolean {
     const { epoch, self } = this.#ports.ends;
-    const isHonestAlone = (self?.stake ?? 1) > epoch.fault.byzantine;
-    return isHonestAlone || isNoted || this.#isAtEnd || this.#isDue(this.#seen.at + STILL_MS, now);
+    const isHonestAlone = (self?.stake ?? 0) > epoch.fault.byzantine;
+    return isHonestAlone || isNoted || this.#isAtEnd || this.#isDue(this.#ports.history.appliedAt + 2 * STILL_MS, now);
   }
 
   #openState(follower: MemberNumber, transfer: Transfer, claim: Claim, now: Millis): void {
@@ -234,8 +226,7 @@ export class Source<T extends Ticket> {
     };
     transfer.since = now;
     if (suffices(ends, claim, signatures)) return;
-    const members = attestingEpochs(ends, claim).flatMap((epoch) => epoch.members.map(({ number }) => number));
-    for (const member of new Set(members)) send(member, { kind: ATTEST, first: claim.first, last: claim.last });
+    for (const { number } of ends.epoch.members) send(number, { kind: ATTEST, first: claim.first, last: claim.last });
   }
 
   #offer(follower: MemberNumber, transfer: Transfer, { content, signatures }: Attesting, now: Millis): void {

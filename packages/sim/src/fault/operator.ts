@@ -115,7 +115,9 @@ export class Operator {
   }
 
   #submit(words: Words, { fault, members }: Roster): void {
-    const replica = this.#rng.pick(this.#world.honest.filter(({ self }) => members.some(({ number }) => number === self)));
+    const replica = this.#rng.pick(
+      this.#world.honest.filter(({ self }) => members.some(({ number }) => number === self)),
+    );
     const task = this.#task;
     if (fault.byzantine === 0 || words[0] === "MEMBER.JOIN") this.#send(replica, words, () => undefined);
     else

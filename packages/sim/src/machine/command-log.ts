@@ -85,7 +85,8 @@ export class CommandLog {
     }
     const name = commandName(command);
     // Replicas and the operator repeat these commands until they see the result.
-    if (name.startsWith("MEMBER.") || name.startsWith(`VOTE.OPEN ${OPERATORS_PANEL}`)) return { command: name, fresh: false };
+    if (name.startsWith("MEMBER.") || name.startsWith(`VOTE.OPEN ${OPERATORS_PANEL}`))
+      return { command: name, fresh: false };
     const isLate = command.notAfter < time;
     const packed = packReply(reply);
     const before = this.#replies.get(name);

@@ -270,6 +270,23 @@ const falseStateForFollower = defineScenario({
   check: (run) => expectMarks(run, "follower-snapshot-restored", 1),
 });
 
+const falseStateOfOldEpoch = defineScenario({
+  ...falseStateForFollower,
+  name: "false-state-of-old-epoch",
+  about: "the same after a change to Byzantine mode: one signature sufficed in the epoch before, and must not count",
+  fault: { crash: 2, byzantine: 0 },
+  rules: {},
+  script(run) {
+    const enter = (): void =>
+      run.submit(
+        B,
+        ["MEMBER.FAULTS", 1, 1, "OPERATORS", 1, "ab".repeat(32)],
+        ({ kind }) => kind === "simple" && enter(),
+      );
+    run.after(100, enter);
+  },
+});
+
 const changeByByzantineMember = defineScenario({
   name: "change-by-byzantine-member",
   about: "a Byzantine member writes commands that change the members, with all permissions: the machine refuses them",
@@ -342,6 +359,7 @@ export const EPOCHS: readonly Scenario[] = [
   workersAcrossEpochs,
   forgedEnd,
   falseStateForFollower,
+  falseStateOfOldEpoch,
   changeByByzantineMember,
   faultModels,
   crashDuringHandover(5, [A, B, C, D]),
