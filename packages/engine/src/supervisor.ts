@@ -12,7 +12,16 @@ import type { CommitIndex, Epoch, EpochMember, MemberNumber, Millis, Round } fro
 import type { GraphRound } from "./dag/graph.ts";
 import { Attester, statementOf } from "./epochs/attestations.ts";
 import { Ends } from "./epochs/ends.ts";
-import { commitOf, cryptoOf, linksOf, logOf, loopOf, machineOf, recordsAfter, recordsOf } from "./epochs/epoch-ports.ts";
+import {
+  commitOf,
+  cryptoOf,
+  linksOf,
+  logOf,
+  loopOf,
+  machineOf,
+  recordsAfter,
+  recordsOf,
+} from "./epochs/epoch-ports.ts";
 import { Follower } from "./epochs/follower.ts";
 import {
   ATTEST,

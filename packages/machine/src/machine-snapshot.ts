@@ -77,7 +77,8 @@ export class Restoration {
   write(piece: Uint8Array): void {
     const entries = this.#reader.read(piece);
     for (const [key, value] of entries) {
-      if (key < DIGESTS_KEY) throw new SnapshotError("snapshot-malformed", "a key of the snapshot precedes its digests");
+      if (key < DIGESTS_KEY)
+        throw new SnapshotError("snapshot-malformed", "a key of the snapshot precedes its digests");
       if (key === DIGESTS_KEY) {
         this.#digests = value;
         this.#content = parseOrThrow(() => contentOf(this.#digesters, readDigests(value, this.#digesters)));
@@ -121,7 +122,9 @@ export function restoreAsNew(store: Store, digester: Digester, from: Iterable<Ui
       replacement.add(kept);
     }
     reader.end();
-    replacement.add([[DIGESTS_KEY, packDigests({ ...readDigests(undefined, [digester, digester]), content: content.value() })]]);
+    replacement.add([
+      [DIGESTS_KEY, packDigests({ ...readDigests(undefined, [digester, digester]), content: content.value() })],
+    ]);
     replacement.finish(0);
   } catch (error) {
     replacement.abort();

@@ -75,7 +75,13 @@ export class Members {
   constructor(batch: Batch, cluster: Cluster) {
     this.cluster = cluster;
     this.#batch = batch;
-    this.#first = { ...cluster.first, learners: [], invitations: [], digester: 0, nextNumber: cluster.first.members.length };
+    this.#first = {
+      ...cluster.first,
+      learners: [],
+      invitations: [],
+      digester: 0,
+      nextNumber: cluster.first.members.length,
+    };
   }
 
   /** Costs no steps, because the record has a small limit. */

@@ -52,7 +52,11 @@ function checkOperators({ fault, operators }: Pick<Genesis, "fault" | "operators
   const { keys, threshold } = operators;
   if (fault.byzantine === 0)
     throw new ConfigurationError("only a Byzantine-tolerant cluster has operators", ["leave them out"]);
-  if (keys.length > OPERATORS_MAX || new Set(keys).size < keys.length || !keys.every((key) => /^[0-9a-f]{64}$/.test(key)))
+  if (
+    keys.length > OPERATORS_MAX ||
+    new Set(keys).size < keys.length ||
+    !keys.every((key) => /^[0-9a-f]{64}$/.test(key))
+  )
     throw new ConfigurationError("the keys of the operators are invalid", [
       `name up to ${OPERATORS_MAX} different keys, as quorate vote key prints them`,
     ]);
