@@ -152,7 +152,7 @@ describe("a change of the fault model", () => {
   it("gives equal digests with writes, restarts and snapshots at any step", () => {
     const step = fc.record({
       writes: fc.array(fc.tuple(fc.constantFrom("SET", "DEL", "RPUSH"), fc.nat(2_500)), { maxLength: 20 }),
-      then: fc.constantFrom("nothing", "restart", "snapshot"),
+      next: fc.constantFrom("nothing", "restart", "snapshot"),
     });
     const property = fc.property(fc.array(step, { minLength: 7, maxLength: 7 }), (steps) => {
       const steady = four();
@@ -162,10 +162,10 @@ describe("a change of the fault model", () => {
       };
       apply(Array.from({ length: 2_500 }, (_, at) => ["SET", `k${at}`, "v"]));
       apply([ENTER.split(" ")]);
-      for (const { then, writes } of steps) {
+      for (const { next, writes } of steps) {
         apply(writes.map(([name, at]) => (name === "DEL" ? [name, `k${at}`] : [name, `k${at}`, "w".repeat(3 * at)])));
-        if (then === "restart") disturbed = four(disturbed.store as MemoryStore);
-        if (then === "snapshot") {
+        if (next === "restart") disturbed = four(disturbed.store as MemoryStore);
+        if (next === "snapshot") {
           const { pieces, ...expected } = disturbed.snapshot();
           disturbed = four();
           disturbed.machine.restore(pieces, expected);

@@ -66,7 +66,7 @@ export class Sentinels {
     if (!this.#replica.ready().ready) return undefined;
     const own = this.#renew(host);
     // If several replicas named themselves at the same time, the first member stays.
-    if (other !== undefined && (own === undefined || other.member < this.#replica.number)) {
+    if (other !== undefined && (own === undefined || other.member < this.#replica.number!)) {
       this.#hosts.delete(host);
       return { address: other.asMaster!, isOwn: false };
     }
