@@ -23,6 +23,11 @@ export interface Operators {
 /** The name of their panel. */
 export const OPERATORS_PANEL = "system:operators";
 
+/** The command that asks the operators to approve a command within a day. */
+export function operatorsVote<Word>(subject: string, words: readonly Word[]): readonly (Word | string)[] {
+  return ["VOTE.OPEN", OPERATORS_PANEL, subject, String(24 * 3_600_000), "THEN", String(words.length), ...words];
+}
+
 export interface Genesis {
   /** Random, chosen when the cluster is created. 16 bytes as hex. */
   readonly clusterId: string;

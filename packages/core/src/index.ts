@@ -75,7 +75,14 @@ export {
   totalStake,
 } from "./committee/quorum.ts";
 export { isRegion, oneWayDelayMs, REGIONS, type RegionName } from "./committee/regions.ts";
-export { FORMAT_VERSION, type Genesis, genesisHash, OPERATORS_PANEL, type Operators } from "./genesis.ts";
+export {
+  FORMAT_VERSION,
+  type Genesis,
+  genesisHash,
+  OPERATORS_PANEL,
+  type Operators,
+  operatorsVote,
+} from "./genesis.ts";
 export {
   type AuthorIndex,
   authorName,

@@ -42,5 +42,7 @@ it("a source that sends pieces for ever does not prevent the recovery of a lost 
   lost!.start();
   world.events.runUntil(1_000_000, () => lost!.runtime!.availability === "ready");
   expect(pieces).toBeGreaterThan(100);
+  // The recovered member is the first to apply the commit with the id of its new log.
+  world.events.runUntil(world.now + 1_000);
   expect(lost!.index).toBe(present!.index);
 });

@@ -7,6 +7,8 @@ import { describe, expect, it } from "vitest";
 import { cryptographicDigester } from "../src/digest/cryptographic-digester.ts";
 import { fastDigester } from "../src/digest/digester.ts";
 import { restoreAsNew } from "../src/machine-snapshot.ts";
+import { OK } from "../src/reply/reply.ts";
+import { POSTPONED } from "../src/state/postponed.ts";
 import { MemoryStore } from "../src/store/memory-store.ts";
 import { Key, VoteDriver } from "./polls/fixtures.ts";
 
@@ -122,12 +124,17 @@ describe("a change of the members", () => {
 });
 
 it("a member records only its own directory, also while its commands are postponed", () => {
-  const driver = three({ config: { stepsPerCommand: 30_000, stepsPerCommit: 2_000 } });
+  const before = three({ config: { stepsPerCommand: 30_000, stepsPerCommit: 2_000 } });
+  before.author = 1;
+  const large = ["EVAL", "for i = 1, 50000 do end", "0"];
+  before.commit([large, large, large]);
+  const driver = three({ store: before.store });
   driver.author = 1;
-  const large = ["EVAL", "for i = 1, 300 do redis.call('SET', i, i) end", "0"];
-  driver.commit([large, large, large]);
-  expect(driver.cli("SET a 1")).toMatch(/^\(error\)/);
-  expect(driver.cli(`MEMBER.DIRECTORY ${DIRECTORY}`)).toBe("OK");
+  const replies = driver.commit([
+    ["SET", "a", "1"],
+    ["MEMBER.DIRECTORY", DIRECTORY],
+  ]);
+  expect(replies).toEqual([POSTPONED, OK]);
   expect(driver.machine.membership.members.map(({ directory }) => directory)).toEqual(["", DIRECTORY, ""]);
   expect(driver.machine.membership.epoch).toBe(0);
 });

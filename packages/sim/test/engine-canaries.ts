@@ -3,6 +3,7 @@ import type { Thresholds } from "@quorate/core";
 import {
   decodeMessage,
   EpochCore,
+  EpochSupervisor,
   encodeMessage,
   FRONTIER,
   Signer,
@@ -135,7 +136,7 @@ export const ENGINE_CANARIES: readonly Canary[] = [
     name: "forgotten-loss",
     about: "a member that lost its disk starts like a new one",
     scenario: () => findScenario("lost-disk-of-three", 1)!,
-    sabotage: () => replace(Disk.prototype, "isLost", false),
+    sabotage: () => replace(EpochSupervisor.prototype, "hasLostLog", () => false),
     report: /the logs differ/,
   },
   {

@@ -1,7 +1,7 @@
 // `/v1/members`: lists the members, plans changes, and runs them as `MEMBER.*` commands with the user's permissions.
 import { createPublicKey } from "node:crypto";
 import type { MemberChange, MemberChanged, MemberChangeRequest, MembersReport } from "@quorate/client/api";
-import { toHex } from "@quorate/core";
+import { OPERATORS_PANEL, operatorsVote, toHex } from "@quorate/core";
 import { keyOfSeed, newSeed, printAddress, printJoinToken } from "@quorate/server";
 import type { Exchange, ServerContext } from "./exchange.ts";
 import { planChange, stageOf, usualStake } from "./member-plan.ts";
@@ -55,26 +55,50 @@ export async function postChange(exchange: Exchange): Promise<void> {
   const roster = readRoster(exchange.server.replica);
   const plan = planChange(roster, request);
   const [risk] = plan.risks;
-  // If members may be Byzantine or the quorum is lost, the command fails, and force would not help.
-  const isPossible = roster.fault.byzantine === 0 && plan.before.failuresLeft >= 0;
+  // Without operators or without a quorum, the command fails, and force would not help.
+  const isPossible = (roster.fault.byzantine === 0 || hasOperators(exchange)) && plan.before.failuresLeft >= 0;
   if (risk !== undefined && isPossible && request.force !== true) throw problem("NEEDSFORCE", risk.text);
   const forced = request.force === true ? ["FORCE"] : [];
-  const result =
-    request.kind === "add" || request.kind === "replace"
-      ? { epoch: roster.epoch, invitation: await invite(exchange, roster, request, forced) }
-      : { epoch: await run(exchange, ...wordsOf(request), ...forced), invitation: null };
-  exchange.sendJson(200, { plan, ...result } satisfies MemberChanged);
+  const isJoining = request.kind === "add" || request.kind === "replace";
+  const { invitation, words } = isJoining
+    ? invite(exchange, roster, request)
+    : { invitation: null, words: wordsOf(request) };
+  const { result, vote } = await change(exchange, roster, `${request.kind} ${request.name}`, [...words, ...forced]);
+  if (invitation !== null && isJoining && request.start === true)
+    exchange.server.faults?.join(invitation.name, invitation.token);
+  const epoch = isJoining || vote !== null ? roster.epoch : result;
+  exchange.sendJson(200, { plan, epoch, vote, invitation } satisfies MemberChanged);
+}
+
+/** Runs a command, or in Byzantine mode opens the vote on it. */
+async function change(
+  exchange: Exchange,
+  { fault }: Roster,
+  subject: string,
+  words: readonly Word[],
+): Promise<{ readonly result: number; readonly vote: number | null }> {
+  const isVoted = fault.byzantine > 0 && hasOperators(exchange);
+  const result = await run(exchange, ...(isVoted ? operatorsVote(subject, words) : words));
+  return { result, vote: isVoted ? result : null };
+}
+
+function hasOperators({ server: { replica } }: Exchange): boolean {
+  // The first commit creates the panel of the genesis.
+  if (replica.appliedIndex === 0) return replica.genesis.operators !== undefined;
+  const outcome = replica.readStale(commandWords("PANEL.GET", OPERATORS_PANEL));
+  return outcome.kind === "reply" && outcome.reply.kind === "map";
 }
 
 export async function deleteJoining(exchange: Exchange): Promise<void> {
   const name = exchange.paramText("name");
-  if ((await run(exchange, "MEMBER.CANCEL", name)) === 0)
-    throw problem("NOTFOUND", `${name} is neither invited nor a learner; if it has become a member, remove it`);
   const { faults, replica } = exchange.server;
+  const { result, vote } = await change(exchange, readRoster(replica), `cancel ${name}`, ["MEMBER.CANCEL", name]);
+  if (result === 0)
+    throw problem("NOTFOUND", `${name} is neither invited nor a learner; if it has become a member, remove it`);
   // The member that it would have replaced may have the same name.
   const isMember = readRoster(replica).members.some((member) => member.name === name);
-  if (faults?.conditions !== undefined && !isMember) faults.cancel(name);
-  exchange.sendJson(200, {});
+  if (faults?.conditions !== undefined && !isMember && vote === null) faults.cancel(name);
+  exchange.sendJson(200, vote === null ? {} : { vote });
 }
 
 function wordsOf(change: Extract<MemberChange, { readonly kind: "remove" | "set" }>): readonly Word[] {
@@ -84,13 +108,12 @@ function wordsOf(change: Extract<MemberChange, { readonly kind: "remove" | "set"
   return ["MEMBER.SET", change.name, ...changes];
 }
 
-async function invite(
+function invite(
   exchange: Exchange,
   roster: Roster,
   request: Joining,
-  forced: readonly Word[],
-): Promise<MemberChanged["invitation"]> {
-  const { faults, replica } = exchange.server;
+): { readonly invitation: MemberChanged["invitation"]; readonly words: readonly Word[] } {
+  const { replica } = exchange.server;
   const { start = false, ttlMs = TOKEN_MS } = request;
   const replaced = request.kind === "replace" ? request.name : undefined;
   const name = (request.kind === "replace" ? request.successor : undefined) ?? request.name;
@@ -110,12 +133,10 @@ async function invite(
   const seed = newSeed();
   const key = Buffer.from(createPublicKey(keyOfSeed(seed)).export({ format: "jwk" }).x!, "base64url");
   const stake = request.stake ?? (replaced === undefined ? usualStake(roster) : undefined);
-  const options = [...option("STAKE", stake), ...option("REPLACE", replaced), "TTL", ttlMs, ...forced];
+  const options = [...option("STAKE", stake), ...option("REPLACE", replaced), "TTL", ttlMs];
   const expiresAt = Math.floor(replica.unixTime()) + ttlMs;
-  await run(exchange, "MEMBER.INVITE", name, toHex(key), ...options);
   const token = printJoinToken({ seed, genesisHash: replica.genesisHash, name, addresses });
-  if (start) faults?.join(name, token);
-  return { name, token, expiresAt };
+  return { invitation: { name, token, expiresAt }, words: ["MEMBER.INVITE", name, toHex(key), ...options] };
 }
 
 /** `quorate local` derives the folder and the ports of a replica from its name. */

@@ -59,6 +59,7 @@ export const memberPlan: z.ZodType<MemberPlan> = z.strictObject({
 export const memberChanged: z.ZodType<MemberChanged> = z.strictObject({
   plan: memberPlan,
   epoch: whole,
+  vote: whole.nullable(),
   invitation: z.strictObject({ name: z.string(), token: z.string(), expiresAt: whole }).nullable(),
 });
 

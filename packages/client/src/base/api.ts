@@ -318,6 +318,8 @@ export interface MemberChanged {
   readonly plan: MemberPlan;
   /** An invitation begins no epoch; the promotion does. */
   readonly epoch: number;
+  /** In Byzantine mode: the vote of the operators. The change happens when they approve it. */
+  readonly vote: number | null;
   /** For `add` and `replace`. `token` is the secret for `quorate join`; `expiresAt` is in Unix milliseconds. */
   readonly invitation: { readonly name: string; readonly token: string; readonly expiresAt: number } | null;
 }

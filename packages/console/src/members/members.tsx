@@ -32,8 +32,8 @@ export function Members() {
       {fault.byzantine > 0 && (
         <p class="banner">
           {t(
-            "The members of a Byzantine-tolerant cluster cannot be changed yet.",
-            "拜占庭容错集群的成员暂时无法更改。",
+            "In a Byzantine-tolerant cluster, the operators must approve each change. Use quorate member.",
+            "在拜占庭容错集群中，每次更改都须经运维人员表决批准。请使用 quorate member。",
           )}
         </p>
       )}

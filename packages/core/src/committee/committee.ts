@@ -51,12 +51,13 @@ function checkMembers(members: readonly Member[]): void {
       `name at most ${MEMBERS_MAX} and give more stake to some`,
     ]);
   }
-  const names = new Set<string>();
+  // Clients choose the names, so they stay out of hash tables.
+  const names: string[] = [];
   const keys = new Set<string>();
   for (const { name, publicKey } of members) {
     if (name === "") throw new ConfigurationError("a member has no name", ["name it"]);
-    if (names.has(name)) throw new ConfigurationError(`two members are called ${name}`, ["rename one"]);
-    names.add(name);
+    if (names.includes(name)) throw new ConfigurationError(`two members are called ${name}`, ["rename one"]);
+    names.push(name);
     // With one key for two members, one replica could vote twice.
     const key = publicKey.join(" ");
     if (key !== "" && keys.has(key)) {

@@ -19,6 +19,7 @@ import {
   toHex,
   toleranceOf,
 } from "@quorate/core";
+import { ByteMap } from "../bytes/byte-map.ts";
 import { type ByteString, utf8 } from "../bytes/byte-string.ts";
 import { isApprovedBy } from "../polls/authority.ts";
 import { dismissOperators, foundOperators } from "../polls/operators.ts";
@@ -89,8 +90,8 @@ function hexBytes(arg: ByteString, what: string, bytes: number): Uint8Array {
 const stakeOf = (arg: ByteString): number => rangedInteger(arg, 1, STAKE_TOTAL_MAX);
 
 /** The values of options by their names in lower case. `arities` has the number of values of each option. */
-function optionsOf(args: Arguments, arities: Readonly<Record<string, number>>): ReadonlyMap<string, Arguments> {
-  const options = new Map<string, Arguments>();
+function optionsOf(args: Arguments, arities: Readonly<Record<string, number>>): ByteMap<Arguments> {
+  const options = new ByteMap<Arguments>();
   for (let at = 0; at < args.length; ) {
     const name = word(args[at++]);
     if (!Object.hasOwn(arities, name) || options.has(name) || at + arities[name]! > args.length) throw syntaxError();

@@ -5,7 +5,7 @@ import { existsSync } from "node:fs";
 import { setTimeout } from "node:timers/promises";
 import type { Command } from "@commander-js/extra-typings";
 import type { MembersReport } from "@quorate/client/api";
-import { genesisHash, toHex } from "@quorate/core";
+import { genesisHash, operatorsVote, toHex } from "@quorate/core";
 import { createNodeCrypto, nextKeyPath, publicKeyOf, readPrivateKey, rotationWords } from "@quorate/replica";
 import { printAddress } from "@quorate/server";
 import { loadConfig, type ReplicaConfig } from "../config/load-config.ts";
@@ -14,7 +14,8 @@ import { ConfigProblems } from "../config/problem.ts";
 import { readReplicaFiles } from "../config/replica-files.ts";
 import { readOrMakeKey } from "../config/whole-file.ts";
 import { UsageError } from "./exit-code.ts";
-import type { Context } from "./io.ts";
+import { type Context, commandName } from "./io.ts";
+import { printVote } from "./member/print.ts";
 import { bodyOf } from "./member.ts";
 import { JSON_HELP, text } from "./options.ts";
 import { Remote, RemoteError } from "./remote.ts";
@@ -41,7 +42,7 @@ Run it as the user that runs the replica. If it is interrupted, run it again: it
 If the old key was stolen, use quorate member replace instead: a thief can rotate the key too.
 
 --json prints one object:
-  { member, key, isInUse }
+  { member, key, isInUse }, in Byzantine mode also { vote }
 
 Examples:
   quorate key rotate --config cluster/a/${CONFIG_FILE}`,
@@ -53,14 +54,21 @@ Examples:
       const { config } = loaded;
       const remote = new Remote({ ...options, url: options.url ?? (env["QUORATE_URL"] || ownUrl(config)) }, env);
       const { genesis } = await readReplicaFiles(loaded);
-      const member = await checkedMember(remote, config, genesis.clusterId);
+      const { isByzantine, member } = await checkedMember(remote, config, genesis.clusterId);
       const path = nextKeyPath(config.key);
       const privateKey = await readOrMakeKey(path);
       const key = hexOf(privateKey);
       if (member.key !== key) {
         const hash = genesisHash(genesis, createNodeCrypto({ publicKeys: [] }));
         const words = ["MEMBER.SET", ...rotationWords({ genesisHash: hash, name: member.name, privateKey })];
-        bodyOf(await remote.post("/v1/commands", { words }));
+        const request = { words: isByzantine ? operatorsVote(`rotate the key of ${member.name}`, words) : words };
+        const { reply } = bodyOf<{ readonly reply: number }>(await remote.post("/v1/commands", request));
+        if (isByzantine) {
+          const result = { member: member.name, key, isInUse: false, vote: reply };
+          const lines = `${printVote(reply, commandName(env))}\nKeep ${path}: the replica takes it after the vote.`;
+          context.stdout(`${options.json ? JSON.stringify(result) : lines}\n`);
+          return;
+        }
       }
       const isInUse = member.state !== "down" && (await isAdopted(path));
       const result = isInUse
@@ -86,9 +94,9 @@ async function checkedMember(
   remote: Remote,
   config: ReplicaConfig,
   clusterId: string,
-): Promise<MembersReport["members"][number]> {
+): Promise<{ readonly member: MembersReport["members"][number]; readonly isByzantine: boolean }> {
   const response = await remote.get("/v1/members");
-  const { cluster, members } = bodyOf<MembersReport>(response);
+  const { cluster, fault, members } = bodyOf<MembersReport>(response);
   if (cluster !== clusterId)
     throw new RemoteError(
       "failed",
@@ -98,7 +106,7 @@ async function checkedMember(
   const next = await readPrivateKey(nextKeyPath(config.key)).catch(() => undefined);
   const keys = [await readPrivateKey(config.key), ...(next === undefined ? [] : [next])].map(hexOf);
   const member = members.find(({ key, name }) => name === config.member && keys.includes(key));
-  if (member !== undefined) return member;
+  if (member !== undefined) return { member, isByzantine: fault.byzantine > 0 };
   const what = `${config.key} is not the key of a present member ${config.member}; see quorate member list`;
   throw new ConfigProblems([{ key: "key", where: "", what }]);
 }

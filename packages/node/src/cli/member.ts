@@ -12,7 +12,7 @@ import { STAKE_TOTAL_MAX } from "@quorate/core";
 import { parseAddress } from "@quorate/server";
 import { EXIT, UsageError } from "./exit-code.ts";
 import { type Context, commandName } from "./io.ts";
-import { printChanged, printMembers, printPlan } from "./member/print.ts";
+import { printChanged, printMembers, printPlan, printVote } from "./member/print.ts";
 import { JSON_HELP, text, wholeNumber } from "./options.ts";
 import { problemError, Remote, RemoteError, type RemoteOptions, type RemoteResponse } from "./remote.ts";
 import { withRemoteOptions } from "./remote-commands.ts";
@@ -88,8 +88,11 @@ Examples:
   verb("cancel", "cancel the token of a new member, or remove it while it catches up")
     .argument("<name>", "name of the new member", text)
     .action(async (name, options) => {
-      bodyOf(await new Remote(options, context.env).delete(`/v1/members/joining/${encodeURIComponent(name)}`));
-      context.stdout(options.json ? "{}\n" : `${name} cannot become a member any more. If it runs, stop it.\n`);
+      const response = await new Remote(options, context.env).delete(`/v1/members/joining/${encodeURIComponent(name)}`);
+      const body = bodyOf<{ readonly vote?: number }>(response);
+      const done = `${name} cannot become a member any more. If it runs, stop it.`;
+      const line = body.vote === undefined ? done : printVote(body.vote, commandName(context.env));
+      context.stdout(`${options.json ? JSON.stringify(body) : line}\n`);
     });
 }
 

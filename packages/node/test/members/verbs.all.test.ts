@@ -84,6 +84,44 @@ it("a dead member of three is replaced with one command on a survivor and one on
   expect((await run("call", "--url", urlOf(4), "APPEND", "k", "w")).stdout).toBe("(integer) 2\n");
 });
 
+it("a cluster enters Byzantine mode, replaces a member by a vote of its operators, and returns to crash mode", async () => {
+  const offset = await freeOffset(5);
+  const url = `http://127.0.0.1:${8_001 + offset}`;
+  const call = async (...words: readonly string[]) => (await run("call", "--url", url, ...words)).stdout.trim();
+  await startLocal("--replicas", "4", "--port-offset", String(offset));
+  const urls = [1, 2, 3].map((place) => `http://127.0.0.1:${8_000 + place + offset}`).join(",");
+  const keyFile = join(temporaryDirectory("operator"), "key.pem");
+  const key = /key:(\w+)/.exec((await run("vote", "key", keyFile)).stdout)![1]!;
+  const approve = async (vote: string) =>
+    (await run("vote", "cast", vote, "yes", "--key", keyFile, "--url", urls)).stdout;
+  await call("EVAL", "for i = 1, 5000 do redis.call('SET', i, i) end", "0");
+  const enter = async () => (await call("MEMBER.FAULTS", "0", "1", "OPERATORS", "MAJORITY", key)) === "(integer) 1";
+  await waitUntil(enter, "Byzantine mode", WAIT_MS);
+  expect(await call("MEMBER.REMOVE", "r4", "FORCE")).toContain("only a vote of the operators");
+
+  const { stdout } = await run("member", "replace", "r4", "--as", "r5", "--url", url);
+  expect(await approve(/vote cast (\d+) yes/.exec(stdout)![1]!)).toContain("approved");
+  const command = [...(await quorateCommand()), "join", lastLine(stdout), "--dir", temporaryDirectory("join")];
+  await launch(command).prints(READY);
+  await hasMembers(url, "r1 up, r2 up, r3 up, r5 up");
+
+  const back = await call(
+    "VOTE.OPEN",
+    "system:operators",
+    "back",
+    "60000",
+    "THEN",
+    "4",
+    "MEMBER.FAULTS",
+    "1",
+    "0",
+    "FORCE",
+  );
+  expect(await approve(back.replace("(integer) ", ""))).toContain("approved");
+  expect(await call("MEMBER.REMOVE", "r3")).toBe("(integer) 4");
+  expect([await call("INCR", "5000"), await call("DBSIZE")]).toEqual(["(integer) 5001", "(integer) 5000"]);
+});
+
 it("quorate local starts added replicas, forgets removed ones, and continues with them after a restart", async () => {
   const offset = await freeOffset(5);
   const url = `http://127.0.0.1:${8_002 + offset}`;

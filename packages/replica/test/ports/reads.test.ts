@@ -6,6 +6,7 @@ import { Reads, type ReadsOptions } from "../../src/ports/reads.ts";
 it("a stale read is answered when the log has passed an expiry in a commit that is not applied yet", () => {
   const driver = new Driver({ time: 1000 });
   driver.run("SET", "a", "1", "PX", "100");
-  const reads = new Reads({ machine: driver.machine, runtime: { logTime: 2000 } } as ReadsOptions);
+  const reports = { check: () => undefined };
+  const reads = new Reads({ machine: driver.machine, reports, runtime: { logTime: 2000 } } as unknown as ReadsOptions);
   expect(reads.stale(["GET", "a"].map(bytesOf), "")).toMatchObject({ reply: { value: "1" } });
 });

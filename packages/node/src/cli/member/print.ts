@@ -54,10 +54,16 @@ export function printPlan({ after, before, during, notes }: MemberPlan): readonl
 /** A token is the last line. */
 export function printChanged(
   { kind, name }: MemberChange,
-  { epoch, invitation, plan }: MemberChanged,
+  { epoch, invitation, plan, vote }: MemberChanged,
   command: string,
 ): string {
   const lines = [...printPlan(plan), ...plan.risks.map(({ text }) => `forced: ${text}`)];
+  if (vote !== null) {
+    const joining = `Afterwards, run on the machine of ${invitation?.name}: ${command} join TOKEN --dir ${invitation?.name}`;
+    const token =
+      invitation === null ? [] : [joining, "The token gives access to all data. It works once:", invitation.token];
+    return [...lines, printVote(vote, command), ...token, ""].join("\n");
+  }
   if (invitation === null) {
     const done = kind === "remove" ? "is removed. Its replica stops by itself" : "is changed";
     return [...lines, `Epoch ${epoch}: ${name} ${done}.`, ""].join("\n");
@@ -71,6 +77,10 @@ export function printChanged(
     invitation.token,
     "",
   ].join("\n");
+}
+
+export function printVote(vote: number, command: string): string {
+  return `Nothing has changed yet. The operators must approve within a day: ${command} vote cast ${vote} yes --key FILE`;
 }
 
 function quorumText({ quorum: { needed, of, unit } }: PlanStage): string {
