@@ -50,6 +50,8 @@ export interface MachineOptions {
   readonly verifyClient?: VerifyClient;
   /** Members may be Byzantine. The default limit for a command is then lower. */
   readonly isByzantine?: boolean;
+  /** By member. In Byzantine mode, each member may use its share of `stepsPerSecond`. Default: no such limit. */
+  readonly stakes?: readonly number[];
   /** Memory for the keys in use, roughly. */
   readonly cacheBytes?: number;
   /** All replicas of a cluster need the same modules, in the same order. Default: none. */
@@ -119,9 +121,9 @@ export class Machine {
   }
 
   #open(): { index: CommitIndex; state: State; runner: Runner; reader: Runner } {
-    const { cacheBytes = CACHE_BYTES, isByzantine, verifyClient } = this.#options;
+    const { cacheBytes = CACHE_BYTES, isByzantine, stakes, verifyClient } = this.#options;
     const digests = new Digests(this.#store, this.#digester);
-    const state = new State(this.#store, digests, this.config, cacheBytes, isByzantine);
+    const state = new State(this.#store, digests, this.config, cacheBytes, isByzantine, stakes);
     state.budget.onLong = () => this.onLongCommand?.();
     const runner = new Runner(this.commands, state, verifyClient);
     const reader = new Runner(this.commands, state, verifyClient);

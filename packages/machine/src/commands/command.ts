@@ -106,6 +106,8 @@ export interface CommandDefinition {
   onlyRemoves?(args: Arguments): boolean;
   /** The commands of its script are checked when they run, so the command itself may run although the state is full. */
   readonly runsScript?: boolean;
+  /** For a write that bounds its own work: its limit of steps instead of the cluster's, unless it runs inside another command. */
+  readonly stepsMax?: number;
   /** In lower case. */
   readonly subcommands?: readonly string[];
   /** Overrides the categories that follow from flags and family. */

@@ -139,16 +139,18 @@ export class Runner implements CommandContext {
     this.now = this.start;
     // A Byzantine author can state any value. Unix times must not become negative.
     this.aheadMs = Math.min(aheadMs, this.time);
-    const { budget, meta } = this.state;
-    const { mayBeLarge } = budget;
+    const { allowances, budget, meta } = this.state;
+    const { mayBeLarge, stepsUsed } = budget;
     const ordinaryBytes = Math.max(this.#replyBytesLeft, SHORT_REPLY_BYTES);
     const { replyBytesMax, replyBytesPerCommit } = this.config;
     this.#replyBytesMax = Math.min(replyBytesMax, mayBeLarge ? replyBytesPerCommit : ordinaryBytes);
     const name = command.words[0] ?? "";
+    if (allowances.readyAt(author) > this.time && name !== RESUME) postpone(meta, author);
     if (isPostponing(meta, author) && name !== RESUME) return POSTPONED;
     const found = databaseOf(name) === 0 ? this.find(name) : undefined;
     if (found?.flags.includes("changes-no-keys") !== true) this.commandCount++;
     const reply = found?.unwrap === undefined ? this.#answer(command, found) : this.#unwrap(found, command);
+    allowances.spend(author, budget.stepsUsed - stepsUsed);
     if (reply === POSTPONED) postpone(meta, author);
     const bytes = replyBytes(reply, this.#replyBytesMax);
     // Only a reply that a session has kept can be so large. The client can request it again.
@@ -213,7 +215,7 @@ export class Runner implements CommandContext {
     return budget.apart(() => {
       this.#isHookCalling = false;
       this.innerReplyBytes = 0;
-      budget.beginCommand(words, this.state.stepLimits.ofCommand(this.user));
+      budget.beginCommand(words, this.state.stepLimits.ofCommand(this.user, found?.stepsMax));
       try {
         return this.call(words, found);
       } catch (error) {
@@ -360,7 +362,9 @@ export class Runner implements CommandContext {
     const database = databaseOf(located[0]);
     const words = database === 0 ? located : located.slice(1);
     const { budget, stepLimits } = this.state;
-    budget.beginCommand(words, this.#query ? stepLimits.ofQuery(this.user) : stepLimits.ofCommand(this.user));
+    found ??= this.find(words[0] ?? "");
+    const limit = this.#query ? stepLimits.ofQuery(this.user) : stepLimits.ofCommand(this.user, found?.stepsMax);
+    budget.beginCommand(words, limit);
     const before = this.#beginCommand();
     const messages = this.messages.length;
     if (database !== 0) this.state.select(database);

@@ -68,6 +68,8 @@ export interface StepLimit {
 export class Budget {
   /** Called once in a command that takes long. It must not use the machine. */
   onLong: (() => void) | undefined;
+  /** The steps of all commands and queries that this process has ended. Only a difference is the same on all replicas. */
+  stepsUsed = 0;
   readonly #config: MachineConfig;
   /** Of the current commit or query. */
   #shared: Allowance;
@@ -229,6 +231,7 @@ export class Budget {
     }
     shared.readBytes -= this.#readBytesGranted - this.#readBytes;
     this.#writtenBytes += bytes;
+    this.stepsUsed += steps;
     this.#freeLoads = Number.POSITIVE_INFINITY;
     this.#loaded = undefined;
     this.#readBytes = Number.POSITIVE_INFINITY;

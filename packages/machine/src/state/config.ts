@@ -29,6 +29,8 @@ export interface MachineConfig {
   readonly stepsPerQuery: number;
   /** Work of the commands of one commit, besides its large command. Later commits have to wait for it. */
   readonly stepsPerCommit: number;
+  /** In Byzantine mode: work of the commands of all members in a second of log time. Each member has its stake's share. */
+  readonly stepsPerSecond: number;
   /** Memory of the records that one command writes, and of the small ones that it reads. */
   readonly recordBytesPerCommand: number;
   /** The same for the commands of one commit, besides its large command. */
@@ -77,6 +79,7 @@ export const DEFAULT_CONFIG: MachineConfig = {
   stepsPerByzantineCommand: 200_000,
   stepsPerQuery: 5_000_000,
   stepsPerCommit: 1_000_000,
+  stepsPerSecond: 2_000_000,
   recordBytesPerCommand: 160 * 1024 * 1024,
   writtenBytesPerCommit: 16 * 1024 * 1024,
   readBytesPerCommit: 64 * 1024 * 1024,

@@ -24,11 +24,13 @@
 //   p id number                    part of a large command
 //   f f name                       the library of a function
 //   q kind user                    number of the user's sessions or timers
+//   w                              the work that members have used of their allowances
 //   d                              digests of the state after the last commit (digest/digests.ts)
 import { afterPrefix, type ByteString } from "../bytes/byte-string.ts";
 import { readU48, sized, u48 } from "../bytes/packing.ts";
 
 export const META_KEY = "m";
+export const ALLOWANCES_KEY = "w";
 /** The first byte of the records of headers. */
 export const HEADER = "k";
 

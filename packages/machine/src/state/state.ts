@@ -5,6 +5,7 @@ import type { Digests } from "../digest/digests.ts";
 import type { Batch, BatchSavepoint } from "../store/batch.ts";
 import { RecordCache } from "../store/record-cache.ts";
 import type { Store, Write } from "../store/store.ts";
+import { Allowances } from "./allowances.ts";
 import { Budget } from "./budget.ts";
 import { ChangeLog } from "./change-log.ts";
 import type { MachineConfig } from "./config.ts";
@@ -58,13 +59,21 @@ export class State {
   readonly scripts: Scripts;
   readonly parts: Parts;
   readonly stepLimits: StepLimits;
+  readonly allowances: Allowances;
   readonly config: MachineConfig;
   readonly isByzantine: boolean;
   readonly #store: Store;
   readonly #records: RecordCache;
 
   /** `cacheBytes` limits the memory for records that the store also has. */
-  constructor(store: Store, digests: Digests, config: MachineConfig, cacheBytes: number, isByzantine = false) {
+  constructor(
+    store: Store,
+    digests: Digests,
+    config: MachineConfig,
+    cacheBytes: number,
+    isByzantine = false,
+    stakes?: readonly number[],
+  ) {
     this.isByzantine = isByzantine;
     this.config = config;
     this.#store = store;
@@ -91,6 +100,7 @@ export class State {
     this.scripts = new Scripts(this);
     this.parts = new Parts(this);
     this.stepLimits = new StepLimits(this);
+    this.allowances = new Allowances(this, isByzantine ? stakes : undefined);
   }
 
   /** Makes all changes so far permanent and returns a savepoint. */
@@ -179,6 +189,7 @@ export class State {
   /** Ends a commit. */
   seal(index: CommitIndex): void {
     this.log.seal(index, this.meta.time);
+    this.allowances.seal();
   }
 
   /** Whether the changes should go to the store now. */

@@ -31,9 +31,9 @@ export class StepLimits {
     return isByzantine ? Math.min(config.stepsPerCommand, config.stepsPerByzantineCommand) : config.stepsPerCommand;
   }
 
-  /** For a command in the log, of a timer, or of a hook. */
-  ofCommand(user: string): StepLimit {
-    return this.#lowest(this.#state.meta.stepsMax || this.standard, user);
+  /** For a command in the log, of a timer, or of a hook. `own` is the limit of its definition. */
+  ofCommand(user: string, own?: number): StepLimit {
+    return this.#lowest(own ?? (this.#state.meta.stepsMax || this.standard), user);
   }
 
   ofQuery(user: string): StepLimit {

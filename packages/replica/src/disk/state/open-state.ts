@@ -69,6 +69,7 @@ export async function openState(
         store,
         config: configOf(genesis.limits),
         isByzantine: genesis.fault.byzantine > 0,
+        stakes: genesis.members.map(({ stake }) => stake),
         digester,
         modules,
         verifyClient,
