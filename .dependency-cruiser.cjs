@@ -34,6 +34,7 @@ module.exports = {
       from: { path: inside("engine/src/"), pathNot: "\\.test\\.ts$" },
       to: { pathNot: [inside("engine/src/"), inside("core/src/index\\.ts")] },
     },
+    only("evm-knows-no-other-package", "^packages/evm/src/", [inside("evm/")]),
     only("the-kernel-knows-no-service", "^packages/machine/src/", [inside("(core|machine)/")]),
     only("server-knows-no-service", "^packages/server/src/", [inside("(core|machine|server)/"), API_TYPES]),
     only("replica-knows-no-service", "^packages/replica/src/", [
@@ -44,12 +45,12 @@ module.exports = {
     // `$1` is the service of the importing file.
     only("a-service-knows-no-other-service", "^services/([^/]+)/src/", [
       "^services/$1/",
-      inside("(core|lua|machine|server)/"),
+      inside("(core|evm|lua|machine|server)/"),
       API_TYPES,
     ]),
     only("a-module-is-deterministic", "^services/([^/]+)/src/module/", [
       "^services/$1/src/module/",
-      inside("(core|lua|machine)/"),
+      inside("(core|evm|lua|machine)/"),
     ]),
     {
       name: "client-imports-no-other-package",

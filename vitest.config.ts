@@ -4,7 +4,7 @@ import { TestTimes } from "./packages/test-kit/src/test-times.ts";
 
 /** Code without I/O. */
 const PURE = [
-  "packages/{core,engine,lua,machine,sim}/{src,test}/**/*.test.ts",
+  "packages/{core,engine,evm,lua,machine,sim}/{src,test}/**/*.test.ts",
   "services/*/{src,test}/module/**/*.test.ts",
 ];
 /**

@@ -7,6 +7,7 @@
 //   npm run bench -- longest           the commits that take longest, in memory
 //   npm run bench -- keys              commands on LMDB, up to ten million keys
 //   npm run bench -- storage           the block log
+//   npm run bench -- evm               transactions beside EthereumJS, and the time of a step in the slowest contracts
 //   npm run bench -- compare           writes and reads beside etcd, three runs (`compare 1`: one run)
 //   npm run bench -- jobs              jobs of BullMQ beside a Redis server, three runs
 //   npm run bench -- large             commands on 1,600 MiB in values of 8 MiB, beside Redis (`large 32`: 32 MiB)
@@ -55,6 +56,10 @@ const sections: Readonly<Record<string, (argument: string | undefined) => Promis
     return table(await benchKeySpace([1000, 10_000, 100_000, MILLION, 10 * MILLION].filter((size) => size <= most)));
   },
   storage: async () => table(await benchStorage()),
+  evm: async () => {
+    const { benchExecution, benchSteps } = await import("../packages/evm/test/programs/bench.ts");
+    return [await benchExecution(), benchSteps()].map(table).join("\n\n");
+  },
   compare: (runs) => benchCompare(runs === undefined ? COMPARE_RUNS : Number(runs)),
   jobs: async (runs) => table(await benchJobs(runs === undefined ? COMPARE_RUNS : Number(runs))),
   large: async (mib) => table(await benchLargeValues(Number(mib ?? VALUE_MIB))),

@@ -31,6 +31,7 @@ const tasks = {
   "test:long": () => [node(join(root, "scripts/campaigns/run.ts"), ...rest)],
   "test:redis": () => [node(join(root, "scripts/redis-tests/run.ts"), ...rest)],
   "test:bullmq": () => [node(join(root, "scripts/bullmq-tests.ts"), ...rest)],
+  "test:ethereum": () => [node(join(root, "packages/evm/test/state-tests.ts"), ...rest)],
   build: () => [node(join(root, "scripts/build.ts"))],
   screenshots: () => [node(join(root, "scripts/screenshots.ts"))],
   docs: () => [node(join(root, "scripts/command-reference.ts"))],
@@ -57,6 +58,11 @@ const tasks = {
   fix: () => [tool("@biomejs/biome/bin/biome", "check", "--write")],
 };
 
+const PROGRAMS_OF_BENCHMARKS = new Map([
+  ["evm", "packages/evm/test/programs"],
+  ["ledger", "services/ledger/test/programs"],
+]);
+
 const needs = {
   "test:all": lockedFolders,
   "test:long": lockedFolders,
@@ -65,7 +71,7 @@ const needs = {
   fix: () => [TOOLS],
   build: () => [TOOLS],
   screenshots: () => ["packages/console/test/browser"],
-  bench: () => ["bench"],
+  bench: () => ["bench", ...rest.flatMap((name) => PROGRAMS_OF_BENCHMARKS.get(name) ?? [])],
 };
 
 /** All folders below `parent` that have their own lock file. */

@@ -1,0 +1,49 @@
+// Bytecode, with tables that are filled on first use. A host may share one `Code` between transactions.
+import { type Address, NO_BYTES, padded, toBigInt, toHex } from "./bytes.ts";
+
+export const CODE_BYTES_MAX = 24_576;
+export const INIT_CODE_BYTES_MAX: number = 2 * CODE_BYTES_MAX;
+/** Followed by an address (EIP-7702). */
+export const DELEGATION_PREFIX = "0xef0100";
+
+const JUMPDEST = 0x5b;
+const PUSH0 = 0x5f;
+const PUSH32 = 0x7f;
+
+export class Code {
+  readonly bytes: Uint8Array;
+  /** The account whose code runs instead of this one. */
+  readonly delegate: Address | undefined;
+  #targets: Uint8Array | undefined;
+  #operands: (bigint | undefined)[] | undefined;
+
+  constructor(bytes: Uint8Array) {
+    this.bytes = bytes;
+    const isDelegation = bytes.length === 23 && toHex(bytes.subarray(0, 3)) === DELEGATION_PREFIX;
+    this.delegate = isDelegation ? toHex(bytes.subarray(3)) : undefined;
+  }
+
+  /** 1 at each position to which the code may jump. */
+  get targets(): Uint8Array {
+    if (this.#targets !== undefined) return this.#targets;
+    const { bytes } = this;
+    const targets = new Uint8Array(bytes.length);
+    for (let at = 0; at < bytes.length; at++) {
+      const opcode = bytes[at]!;
+      if (opcode === JUMPDEST) targets[at] = 1;
+      else if (opcode > PUSH0 && opcode <= PUSH32) at += opcode - PUSH0;
+    }
+    return (this.#targets = targets);
+  }
+
+  /** The values that `decodeOperand` has returned, by position. */
+  get operands(): (bigint | undefined)[] {
+    return (this.#operands ??= new Array(this.bytes.length + 1));
+  }
+
+  decodeOperand(at: number, length: number): bigint {
+    return (this.operands[at] = toBigInt(padded(this.bytes, at, length)));
+  }
+}
+
+export const NO_CODE: Code = new Code(NO_BYTES);

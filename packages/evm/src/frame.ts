@@ -1,0 +1,123 @@
+// One call of a contract: its stack, memory and gas.
+import { NO_BYTES, viewOf, wordsIn } from "./bytes.ts";
+import type { Code } from "./code.ts";
+import type { Block, Status, WorldState } from "./host.ts";
+import type { Journal, OpenAccount } from "./journal.ts";
+import { Halted, type Meter } from "./meter.ts";
+import type { RecoverKey } from "./signature.ts";
+
+/** What all frames of a transaction share. */
+export interface Environment {
+  readonly block: Block;
+  readonly state: WorldState;
+  readonly journal: Journal;
+  readonly meter: Meter;
+  readonly origin: OpenAccount;
+  readonly gasPrice: bigint;
+  readonly recover: RecoverKey;
+  readonly usesCancun: boolean;
+}
+
+export interface Message {
+  readonly kind: "call" | "create";
+  readonly caller: OpenAccount;
+  /** The owner of the storage. */
+  readonly self: OpenAccount;
+  /** The account that was called. It differs from `self` in DELEGATECALL and CALLCODE. */
+  readonly target: OpenAccount;
+  readonly code: Code;
+  /** May be a part of the caller's memory, which does not change during the call. */
+  readonly input: Uint8Array;
+  readonly value: bigint;
+  readonly movesValue: boolean;
+  readonly isStatic: boolean;
+  readonly depth: number;
+  readonly gas: number;
+}
+
+const NO_VIEW = viewOf(NO_BYTES);
+const MEMORY_BYTES_MIN = 1024;
+/** Allocating and clearing. */
+const MEMORY_BYTES_PER_STEP = 256;
+
+const memoryGas = (words: number): number => 3 * words + Math.floor((words * words) / 512);
+
+export class Frame {
+  readonly environment: Environment;
+  readonly message: Message;
+  readonly savepoint: number;
+  readonly stack: bigint[] = [];
+  height = 0;
+  pc = 0;
+  gas: number;
+  memory: Uint8Array = NO_BYTES;
+  view: DataView = NO_VIEW;
+  /** Bytes of `memory` that are paid for. */
+  size = 0;
+  /** The output of the last call that this frame made. */
+  returnData: Uint8Array = NO_BYTES;
+  /** The part of the memory that receives the output of the current call. */
+  returnArea: Uint8Array = NO_BYTES;
+  /** Undefined while the frame runs. */
+  status: Status | undefined = undefined;
+  output: Uint8Array = NO_BYTES;
+
+  constructor(environment: Environment, message: Message) {
+    this.environment = environment;
+    this.message = message;
+    this.savepoint = environment.journal.savepoint;
+    this.gas = message.gas;
+  }
+
+  pop(): bigint {
+    return this.stack[--this.height]!;
+  }
+
+  /** Inexact above 2⁵³, where no gas pays for an offset or a length. */
+  popNumber(): number {
+    return Number(this.pop());
+  }
+
+  push(value: bigint): undefined {
+    this.stack[this.height++] = value;
+  }
+
+  charge(gas: number): void {
+    if (!(gas <= this.gas)) throw new Halted("out-of-gas");
+    this.gas -= gas;
+  }
+
+  expand(offset: number, length: number): void {
+    if (length === 0 || offset + length <= this.size) return;
+    const words = wordsIn(offset + length);
+    this.charge(memoryGas(words) - memoryGas(this.size / 32));
+    this.size = words * 32;
+    if (this.size <= this.memory.length) return;
+    const capacity = Math.max(MEMORY_BYTES_MIN, this.size, 2 * this.memory.length);
+    this.environment.meter.spend(capacity / MEMORY_BYTES_PER_STEP);
+    const memory = new Uint8Array(capacity);
+    memory.set(this.memory);
+    this.memory = memory;
+    this.view = viewOf(memory);
+  }
+
+  /** A part of the memory. It is valid until the memory expands again. */
+  area(offset: number, length: number): Uint8Array {
+    this.expand(offset, length);
+    return length === 0 ? NO_BYTES : this.memory.subarray(offset, offset + length);
+  }
+
+  popArea(): Uint8Array {
+    return this.area(this.popNumber(), this.popNumber());
+  }
+
+  checkWritable(): void {
+    if (this.message.isStatic) throw new Halted("write-protection");
+  }
+
+  end(status: Status, output: Uint8Array = NO_BYTES): undefined {
+    this.status = status;
+    this.output = output;
+    if (status !== "success" && status !== "revert") this.gas = 0;
+  }
+}

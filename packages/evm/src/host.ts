@@ -1,0 +1,110 @@
+// What the caller of `execute` supplies, and what it gets back.
+import type { Address, Hex } from "./bytes.ts";
+import type { Code } from "./code.ts";
+import type { RecoverKey } from "./signature.ts";
+
+export interface Account {
+  readonly nonce: bigint;
+  readonly balance: bigint;
+  /** Undefined: no code. */
+  readonly codeHash: Hex | undefined;
+}
+
+/** The state before the transaction. Exceptions of these functions pass through `execute`. */
+export interface WorldState {
+  account(address: Address): Account | undefined;
+  code(hash: Hex): Code;
+  slot(address: Address, key: bigint): bigint;
+  /** Only called for the last 256 blocks. */
+  blockHash(number: number): bigint;
+  /** Only needed if an account without a nonce and code can have storage (EIP-7610). */
+  hasStorage?(address: Address): boolean;
+}
+
+export interface Block {
+  readonly chainId: bigint;
+  readonly number: number;
+  /** Seconds. */
+  readonly timestamp: bigint;
+  readonly coinbase: Address;
+  readonly gasLimit: bigint;
+  readonly baseFee: bigint;
+  readonly prevRandao: bigint;
+}
+
+export interface ExecuteOptions {
+  /** Default: `recoverKey`. */
+  readonly recover?: RecoverKey;
+  /** A transaction that needs more steps fails, and uses all its gas. Default: no limit. */
+  readonly stepsMax?: number;
+  /** Gets the steps in portions, before long work. It may throw to abandon the transaction. */
+  readonly onSteps?: (steps: number) => void;
+  /** For `eth_call`: the nonce is not checked, and the sender may be a contract. */
+  readonly isSimulation?: boolean;
+  /** For tests only: most of the official state tests have no results for Osaka. */
+  readonly usesCancun?: boolean;
+}
+
+export interface Log {
+  readonly address: Address;
+  readonly topics: readonly bigint[];
+  readonly data: Uint8Array;
+}
+
+/** The writes of a transaction. Each differs from the state before. */
+export interface Changes {
+  /** Undefined: the account is removed. */
+  readonly accounts: readonly (readonly [Address, Account | undefined])[];
+  readonly slots: readonly (readonly [Address, key: bigint, value: bigint])[];
+  readonly codes: readonly (readonly [hash: Hex, Code])[];
+}
+
+/** Why a call ended and used all its gas. */
+export type Halt =
+  | "out-of-gas"
+  | "out-of-steps"
+  | "invalid-opcode"
+  | "invalid-jump"
+  | "stack-underflow"
+  | "stack-overflow"
+  | "write-protection"
+  | "return-data-bounds"
+  | "code-too-large"
+  | "invalid-code"
+  | "address-collision"
+  | "precompile-failed";
+
+export type Status = "success" | "revert" | Halt;
+
+export interface Executed {
+  readonly kind: "executed";
+  readonly status: Status;
+  readonly gasUsed: number;
+  readonly gasPrice: bigint;
+  readonly output: Uint8Array;
+  readonly logs: readonly Log[];
+  readonly changes: Changes;
+  readonly steps: number;
+}
+
+export type InvalidReason =
+  | "wrong-chain"
+  | "nonce-too-low"
+  | "nonce-too-high"
+  | "nonce-max"
+  | "gas-too-high"
+  | "intrinsic-gas"
+  | "floor-gas"
+  | "init-code-too-large"
+  | "tip-above-fee-cap"
+  | "fee-cap-too-low"
+  | "insufficient-funds"
+  | "sender-has-code";
+
+/** The transaction cannot be part of the block. `have` is the offending value, and `want` its bound. */
+export interface Invalid {
+  readonly kind: "invalid";
+  readonly reason: InvalidReason;
+  readonly have: bigint;
+  readonly want: bigint;
+}

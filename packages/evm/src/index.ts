@@ -1,0 +1,19 @@
+export { type Address, fromBigInt, fromHex, type Hex, keccak, toBigInt, toHex } from "./bytes.ts";
+export { createdAddress } from "./calls.ts";
+export { Code } from "./code.ts";
+export { execute, TRANSACTION_GAS_MAX, validate } from "./execute.ts";
+export type {
+  Account,
+  Block,
+  Changes,
+  Executed,
+  ExecuteOptions,
+  Invalid,
+  InvalidReason,
+  Log,
+  Status,
+  WorldState,
+} from "./host.ts";
+export { type RecoverKey, recoverKey, unlessRefused } from "./signature.ts";
+export { decodeTransaction, type SignedTransaction, senderOf, type Transaction, typed } from "./transaction.ts";
+export { listRoot, trieRoot } from "./trie.ts";

@@ -1,0 +1,49 @@
+// Recovers the address that made a secp256k1 signature.
+import { secp256k1 } from "@noble/curves/secp256k1.js";
+import { concatBytes } from "@noble/hashes/utils.js";
+import { type Address, fromBigInt, keccak, toHex } from "./bytes.ts";
+
+/**
+ * Returns the uncompressed public key (65 bytes), or undefined if there is none. `signature` is r and s; both are above 0 and
+ * below the order of the curve. `parity` is 0 or 1. All implementations must give the same results.
+ */
+export type RecoverKey = (hash: Uint8Array, signature: Uint8Array, parity: number) => Uint8Array | undefined;
+
+export interface Signature {
+  readonly parity: number;
+  readonly r: bigint;
+  readonly s: bigint;
+}
+
+const ORDER = secp256k1.Point.Fn.ORDER;
+
+/** In JavaScript. A native library is about 30 times as fast. */
+export const recoverKey: RecoverKey = (hash, signature, parity) =>
+  unlessRefused(() =>
+    secp256k1.Signature.fromBytes(signature).addRecoveryBit(parity).recoverPublicKey(hash).toBytes(false),
+  );
+
+/** For libraries that throw on invalid input. A stack overflow depends on the process, so it must not become a result. */
+export function unlessRefused<T>(run: () => T): T | undefined {
+  try {
+    return run();
+  } catch (error) {
+    if (error instanceof RangeError && error.message.startsWith("Maximum call stack")) throw error;
+    return undefined;
+  }
+}
+
+export function recoverAddress(
+  hash: Uint8Array,
+  { parity, r, s }: Signature,
+  recover: RecoverKey,
+): Address | undefined {
+  if ((parity !== 0 && parity !== 1) || r === 0n || r >= ORDER || s === 0n || s >= ORDER) return undefined;
+  const key = recover(hash, concatBytes(fromBigInt(r), fromBigInt(s)), parity);
+  return key === undefined ? undefined : toHex(keccak(key.subarray(1)).subarray(12));
+}
+
+/** As `recoverAddress`, but s must be low (EIP-2). Otherwise a third party could change the hash of a transaction. */
+export function recoverSigner(hash: Uint8Array, signature: Signature, recover: RecoverKey): Address | undefined {
+  return signature.s > ORDER / 2n ? undefined : recoverAddress(hash, signature, recover);
+}
