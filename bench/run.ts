@@ -12,6 +12,7 @@
 //   npm run bench -- jobs              jobs of BullMQ beside a Redis server, three runs
 //   npm run bench -- large             commands on 1,600 MiB in values of 8 MiB, beside Redis (`large 32`: 32 MiB)
 //   npm run bench -- byzantine         writes with and without Byzantine tolerance, three runs
+//   npm run bench -- ledger            ERC-20 transfers through JSON-RPC beside SET, also with a killed replica
 //   npm run bench -- five              writes of five replicas beside three, three runs
 //   npm run bench -- killed            writes of three replicas before and after one is killed, three runs
 //   npm run bench -- failover          pauses of a real cluster during faults, five runs (`failover 1`: one run)
@@ -64,6 +65,7 @@ const sections: Readonly<Record<string, (argument: string | undefined) => Promis
   jobs: async (runs) => table(await benchJobs(runs === undefined ? COMPARE_RUNS : Number(runs))),
   large: async (mib) => table(await benchLargeValues(Number(mib ?? VALUE_MIB))),
   byzantine: async (runs) => table(await benchByzantine(Number(runs ?? COMPARE_RUNS))),
+  ledger: async () => table(await (await import("./compare/ledger.ts")).benchLedger()),
   five: async (runs) => table(await benchFive(Number(runs ?? COMPARE_RUNS))),
   killed: async (runs) => table(await benchKilled(Number(runs ?? COMPARE_RUNS))),
   failover: (runs) => benchFailover(runs === undefined ? FAILOVER_RUNS : Number(runs)),

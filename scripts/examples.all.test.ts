@@ -31,6 +31,10 @@ describe("examples", () => {
     expect(runExample("presence")).toMatch(/the valve is lost once[\s\S]*seed 3: held/);
   });
 
+  it("double-spend: one of two payments with the same nonce runs, also after a replica was killed", () => {
+    expect(runExample("double-spend")).toMatch(/r4 is killed[\s\S]*nonce 9: \w+ is paid[\s\S]*all replicas agree/);
+  });
+
   it("tell how to run each of them", () => {
     const folders = readdirSync(join(root, "examples"), { withFileTypes: true }).filter((entry) => entry.isDirectory());
     for (const { name } of folders)

@@ -4,7 +4,7 @@ import type { ChildProcess } from "node:child_process";
 import { closeSync, cpSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { defaultCrash } from "@quorate/core";
+import { defaultCrash, type Genesis } from "@quorate/core";
 import { endProcess, startProcess } from "@quorate/test-kit";
 import { CONFIG_FILE, makeCluster } from "../../packages/node/src/config/new-cluster.ts";
 import type { Bundle } from "./bundle.ts";
@@ -141,6 +141,7 @@ export async function startReplicas(
   bundle: Bundle,
   byzantine = 0,
   valueMib?: number,
+  services?: Genesis["services"],
 ): Promise<Members> {
   const replicas = new Members(network, {
     name: "quorate",
@@ -162,6 +163,7 @@ export async function startReplicas(
       fault: { byzantine, crash: defaultCrash(network.members.length, byzantine) },
       durability: "fsync",
       valueMib,
+      services,
     });
   } catch (error) {
     await replicas.close();

@@ -154,7 +154,7 @@ async function runLoad(options: LoadOptions): Promise<LoadResult> {
 }
 
 /** CPU time of all members, from the kernel's counters with a hundred ticks a second. */
-function cpuMicros(members: Members, count: number): number {
+export function cpuMicros(members: Members, count: number): number {
   let ticks = 0;
   for (let index = 0; index < count; index++) {
     const fields = readFileSync(`/proc/${members.pidOf(index)}/stat`, "latin1")

@@ -12,6 +12,9 @@ import type { Crypto } from "./ports.ts";
 /** One version for the formats of blocks, messages, cursors, commands and the block log. */
 export const FORMAT_VERSION = 5;
 
+/** Size of `Genesis.services` as JSON. */
+export const SERVICES_BYTES_MAX: number = 8 * 1024 * 1024;
+
 export interface Genesis {
   /** Random, chosen when the cluster is created. 16 bytes as hex. */
   readonly clusterId: string;
@@ -23,6 +26,8 @@ export interface Genesis {
   readonly limits: Limits;
   /** Hash of the backup whose content the cluster starts with, as hex. */
   readonly initialState?: string | undefined;
+  /** The data that services start with, as JSON values by the name of the service. */
+  readonly services?: Readonly<Record<string, unknown>> | undefined;
 }
 
 /** Separates this hash from those of other inputs. */
@@ -55,6 +60,7 @@ export function encodeGenesis(genesis: Genesis): Uint8Array {
   writer.varint(genesis.fault.byzantine);
   for (const limit of LIMITS) writer.varint(genesis.limits[limit]);
   if (genesis.initialState !== undefined) writer.hex(genesis.initialState);
+  if (genesis.services !== undefined) writer.sized(encodeUtf8(JSON.stringify(genesis.services)));
   return writer.finish();
 }
 

@@ -39,7 +39,7 @@ export {
   totalStake,
 } from "./committee/quorum.ts";
 export { isRegion, oneWayDelayMs, REGIONS, type RegionName } from "./committee/regions.ts";
-export { FORMAT_VERSION, type Genesis, genesisHash } from "./genesis.ts";
+export { FORMAT_VERSION, type Genesis, genesisHash, SERVICES_BYTES_MAX } from "./genesis.ts";
 export {
   type AuthorIndex,
   authorName,

@@ -50,7 +50,7 @@ export interface DeployedReplica extends RunningReplica {
 
 export async function createReplica(options: ReplicaOptions): Promise<DeployedReplica> {
   const { servers = {}, genesis, listen, member, peers, privateKey, ...rest } = options;
-  const modules = allModules(options);
+  const modules = await allModules(genesis, options);
   const log = limitLines(options.log ?? SILENT);
   const { wrapTransport = (create) => create() } = options;
   const metrics = createMetrics(genesis.members.map(({ name }) => name));

@@ -46,6 +46,8 @@ export interface LocalClusterOptions
   readonly directory?: string;
   /** Overrides of the default limits. */
   readonly limits?: Partial<Limits>;
+  /** The data that services start with, such as `{ ledger: { chainId: 1337 } }`. */
+  readonly services?: Genesis["services"];
   /** Opens the servers of each replica. */
   readonly openServers?: (replica: RunningReplica) => ReturnType<NonNullable<ReplicaOptions["openServers"]>>;
   /** Wraps the transport of each replica, for example to record messages. */
@@ -85,7 +87,12 @@ export async function createLocalCluster(options: LocalClusterOptions = {}): Pro
   const crash = options.crash ?? defaultCrash(count, byzantine);
   const keys = Array.from({ length: count }, makeKeyPair);
   const members = keys.map(({ publicKey }, index) => ({ name: `r${index + 1}`, stake: 1, publicKey }));
-  const genesis = newGenesis({ members, fault: { crash, byzantine }, limits: options.limits });
+  const genesis = newGenesis({
+    members,
+    fault: { crash, byzantine },
+    limits: options.limits,
+    services: options.services,
+  });
   const isTemporary = options.directory === undefined;
   const directory = options.directory ?? (await mkdtemp(join(tmpdir(), "quorate-")));
   const cluster = new InProcessCluster({ genesis, keys, directory, isTemporary, options });
@@ -172,12 +179,12 @@ class InProcessCluster implements LocalCluster {
       throw new ConfigurationError(`replica ${index} ${key === undefined ? "does not exist" : "is running"}`, []);
     }
     const { byzantine: _byzantine, crash: _crash, directory: _directory, limits: _limits, ...most } = options;
-    const { replicas: _replicas, wrapTransport = (transport) => transport, ...rest } = most;
+    const { replicas: _replicas, services: _services, wrapTransport = (transport) => transport, ...rest } = most;
     const files = killableFiles(options.files ?? nodeFiles);
     const replica = await openReplica({
       ...rest,
       ...startOptions,
-      modules: allModules(options),
+      modules: await allModules(genesis, options),
       extensions: EXTENSIONS,
       genesis,
       member: genesis.members[index]!.name,

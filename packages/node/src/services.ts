@@ -1,12 +1,14 @@
 // The services of a replica. Every replica loads all their modules; the configuration only turns servers on or off.
+import { ConfigurationError, type Genesis, SERVICES_BYTES_MAX } from "@quorate/core";
 import { httpService } from "@quorate/http";
+import { ledgerService } from "@quorate/ledger";
 import { guardModules, type Module } from "@quorate/machine";
 import { redisService } from "@quorate/redis";
 import type { ConnectionExtension, ServerDefinition, Service } from "@quorate/server";
 import { CONSOLE_DIRECTORY } from "./config/console-directory.ts";
 
 /** Modules run their hooks in this order, and servers start in it. */
-export const SERVICES: readonly Service[] = [redisService, httpService(CONSOLE_DIRECTORY)];
+export const SERVICES: readonly Service[] = [redisService, httpService(CONSOLE_DIRECTORY), ledgerService];
 
 export const EXTENSIONS: readonly ConnectionExtension[] = SERVICES.flatMap(({ extension }) => extension ?? []);
 
@@ -27,10 +29,34 @@ export interface AdditionalModules {
   readonly guard?: boolean;
 }
 
-/** The modules of the services, and the additional ones. */
-export function allModules({
-  modules = [],
-  guard = process.env["NODE_ENV"] !== "production",
-}: AdditionalModules = {}): readonly Module[] {
-  return [...SERVICES.flatMap(({ module }) => module ?? []), ...(guard ? guardModules(modules) : modules)];
+/** The genesis data with which the examples of all commands run. */
+export const EXAMPLE_GENESIS: Pick<Genesis, "services"> = {
+  services: Object.fromEntries(SERVICES.flatMap(({ name, genesis }) => (genesis ? [[name, genesis.example]] : []))),
+};
+
+/** Throws a `ConfigurationError` if the data of a service are invalid. */
+export function checkServices({ services = {} }: Pick<Genesis, "services">): void {
+  if (Buffer.byteLength(JSON.stringify(services)) > SERVICES_BYTES_MAX)
+    throw new ConfigurationError(`the data of the services exceed ${SERVICES_BYTES_MAX} bytes`, ["start with less"]);
+  for (const [name, data] of Object.entries(services)) {
+    const section = SERVICES.find((service) => service.name === name)?.genesis;
+    if (section === undefined)
+      throw new ConfigurationError(`the genesis has data for the unknown service ${name}`, [
+        "use the version of Quorate that created the cluster",
+      ]);
+    section.check(data);
+  }
+}
+
+/** The modules of the services for this genesis, and the additional ones. */
+export async function allModules(
+  { services = {} }: Pick<Genesis, "services">,
+  { modules = [], guard = process.env["NODE_ENV"] !== "production" }: AdditionalModules = {},
+): Promise<readonly Module[]> {
+  const builtIn = await Promise.all(
+    SERVICES.map(({ name, genesis, module }) =>
+      services[name] === undefined ? module : genesis?.loadModule(services[name]),
+    ),
+  );
+  return [...builtIn.flatMap((module) => module ?? []), ...(guard ? guardModules(modules) : modules)];
 }

@@ -35,14 +35,17 @@ export async function startServers(
   { services = [], signInRequired = false, ...wanted }: ServersOptions,
   { replica, log, instruments }: Pick<ServerHost, "replica" | "log" | "instruments">,
 ): Promise<readonly ClientServer[]> {
-  const known = serversOf([...SERVICES, ...services]);
+  const all = [...SERVICES, ...services];
+  const known = serversOf(all);
   checkNames(
     Object.keys(wanted),
     known.map(({ name }) => name),
   );
   const servers: ClientServer[] = [];
   const access = createAccess(replica, { required: signInRequired });
-  const shared = { replica, access, log, instruments, servers, nextClientId: clientIds(replica) };
+  const host = { replica, access, log, instruments };
+  const openRoutes = async () => (await Promise.all(all.map((service) => service.routes?.(host) ?? []))).flat();
+  const shared = { ...host, servers, openRoutes, nextClientId: clientIds(replica) };
   try {
     for (const server of known) {
       const options = wanted[server.name] as ServerOptions | undefined;

@@ -5,12 +5,13 @@ import { redisModule } from "@quorate/redis/module";
 import { Driver } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 import { commandPages } from "../../../scripts/command-pages.ts";
-import { allModules } from "../src/services.ts";
+import { allModules, EXAMPLE_GENESIS } from "../src/services.ts";
 
-const FAMILIES = [...allModules(), kernelModule].flatMap(({ families }) => families);
+const MODULES = await allModules(EXAMPLE_GENESIS);
+const FAMILIES = [...MODULES, kernelModule].flatMap(({ families }) => families);
 const commands = FAMILIES.flatMap((family) => family.commands);
 /** The driver loads the module of Redis by itself. */
-const modules = allModules().filter((module) => module !== redisModule);
+const modules = MODULES.filter((module) => module !== redisModule);
 
 describe("the command reference", () => {
   it.each([...commandPages().keys()])("equals docs/%s (run `npm run docs` to write it again)", (path) => {

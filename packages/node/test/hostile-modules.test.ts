@@ -17,8 +17,9 @@ import { Driver, moduleOf } from "@quorate/test-kit/driver";
 import { expect, it } from "vitest";
 import { Chance } from "../../../services/redis/test/module/compare/chance.ts";
 import { HostileCommands } from "../../../services/redis/test/module/hostile-commands.ts";
-import { allModules } from "../src/services.ts";
+import { allModules, EXAMPLE_GENESIS } from "../src/services.ts";
 
+const MODULES = await allModules(EXAMPLE_GENESIS);
 const COMMITS = 60;
 /** Small limits, so that commands reach them. */
 const config = { stepsPerCommand: 400, stepsPerCommit: 1500, replyBytesMax: 2000 };
@@ -66,11 +67,11 @@ const SEEDS = Array.from({ length: scaled({ small: 2, all: 20, long: 500 }) }, (
 it.each(SEEDS)("a guarded replica with queries and restarts has the state of a plain one, with seed %d", (seed) => {
   const chance = new Chance(seed);
   // The driver loads the module of Redis by itself.
-  const services = allModules().filter((module) => module !== redisModule);
+  const services = MODULES.filter((module) => module !== redisModule);
   // A module with few commands gets as many series as one with many.
   const sources = [
     [...commandTable([]).values()],
-    ...allModules().map(({ families }) => families.flatMap(({ commands }) => commands)),
+    ...MODULES.map(({ families }) => families.flatMap(({ commands }) => commands)),
   ].map((commands) => new HostileCommands(chance, commands));
   const plain = new Driver({ config, modules: [...services, caller, relay] });
   const options = { config, modules: [...services, ...guardModules([caller, relay])], store: new MemoryStore() };

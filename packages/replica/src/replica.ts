@@ -320,7 +320,7 @@ class OpenReplica implements OpenedReplica {
     const isEmpty = machine.index === 0 && this.genesis.initialState === undefined;
     // Scheduled backups of such a state would displace the good ones.
     const snapshot = isEmpty || !this.#knowsUsers || mode !== "normal" ? undefined : consensus.snapshot();
-    return snapshot && openBackup(snapshot, this.genesis.clusterId);
+    return snapshot && openBackup(snapshot, this.genesis);
   }
 
   census(): Census | undefined {

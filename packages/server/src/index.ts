@@ -27,6 +27,7 @@ export {
 } from "./instruments.ts";
 export { type Log, SILENT } from "./log.ts";
 export { extended, Resubmissions } from "./resubmissions.ts";
+export type { Route, RouteSession, RouteSocket } from "./route.ts";
 export {
   type CommitListener,
   type OpenBackup,
@@ -50,6 +51,6 @@ export {
   memberOfClient,
   ServerError,
 } from "./server.ts";
-export type { ServerDefinition, ServerHost, Service } from "./service.ts";
+export type { GenesisSection, RouteHost, ServerDefinition, ServerHost, Service } from "./service.ts";
 export { addressSchema, commaList, listenSchema, MEMBER_ADDRESSES, type Setting } from "./settings.ts";
 export { onInput } from "./socket-input.ts";

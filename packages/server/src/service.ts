@@ -5,6 +5,7 @@ import type { ServerTls } from "./certificates.ts";
 import type { ConnectionExtension } from "./connection/extension.ts";
 import type { Instruments } from "./instruments.ts";
 import type { Log } from "./log.ts";
+import type { Route } from "./route.ts";
 import type { RunningReplica } from "./running-replica.ts";
 import type { ClientServer, Listen } from "./server.ts";
 import type { Setting } from "./settings.ts";
@@ -17,7 +18,22 @@ export interface Service<Name extends string = string, Settings extends object =
   /** For commands that need state in a connection. The connections of all servers have it, also if this server is off. */
   readonly extension?: ConnectionExtension;
   readonly server?: ServerDefinition<Settings>;
+  readonly genesis?: GenesisSection;
+  /** Paths on the port of the HTTP server. Called once, if that server is on. */
+  routes?(host: RouteHost): Promise<readonly Route[]>;
 }
+
+/** For a service that a cluster turns on with data in `services.NAME` of its genesis. */
+export interface GenesisSection {
+  /** The data with which the examples of the commands run. */
+  readonly example: unknown;
+  /** Throws a `ConfigurationError` if the data are invalid. */
+  check(data: unknown): void;
+  /** Returns the module that replaces `Service.module` in such a cluster. It has the same name and commands. */
+  loadModule(data: unknown): Promise<Module>;
+}
+
+export type RouteHost = Pick<ServerHost, "replica" | "access" | "log" | "instruments">;
 
 export interface ServerDefinition<Settings extends object = object> {
   /** For help texts: `Redis`. */
@@ -47,6 +63,8 @@ export interface ServerHost<Settings extends object = object> {
   readonly instruments: Instruments;
   /** The open servers of the replica. The list grows while the replica starts. */
   readonly servers: readonly ClientServer[];
+  /** Opens the routes of all services, for the HTTP server. */
+  readonly openRoutes: () => Promise<readonly Route[]>;
   /** Returns an id that no other client of any server in the cluster has. */
   readonly nextClientId: () => number;
 }

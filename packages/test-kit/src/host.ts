@@ -14,6 +14,7 @@ export function testHost(replica: RunningReplica, fields: Partial<ServerHost> = 
     log: SILENT,
     instruments: fields.instruments ?? createMetrics([]).instruments,
     servers: [],
+    openRoutes: () => Promise.resolve([]),
     nextClientId: clientIds(replica),
     ...fields,
   };

@@ -2,7 +2,7 @@
 // its ports and its disk.
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { closeSync, openSync, readFileSync } from "node:fs";
+import { closeSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { SERVICES } from "quorate";
@@ -24,6 +24,8 @@ export interface ProcessClusterOptions {
   readonly durability?: "fsync" | "os" | "memory";
   /** Start with the content of this backup. */
   readonly backup?: string;
+  /** The settings of a ledger, as for `quorate init --ledger`. */
+  readonly ledger?: object;
   /** The Redis port of the first replica. Default: a free one. */
   readonly firstRedisPort?: number;
   /** Flags of `quorate start`, for every replica. */
@@ -52,6 +54,7 @@ export async function startProcessCluster({
   durability = "fsync",
   firstRedisPort,
   flags = [],
+  ledger,
   nodeFlags = [],
   readyMs = 60_000,
 }: ProcessClusterOptions = {}): Promise<ProcessCluster> {
@@ -61,6 +64,8 @@ export async function startProcessCluster({
   const ports = firstRedisPort === undefined ? free : free.with(1 + SERVERS.indexOf("redis"), firstRedisPort);
   const directory = join(temporaryDirectory("cluster"), "cluster");
   const members = Array.from({ length: replicas }, (_, index) => `r${index + 1}=127.0.0.1:${ports[PORTS * index]}`);
+  const ledgerFile = join(directory, "../ledger.json");
+  if (ledger !== undefined) writeFileSync(ledgerFile, JSON.stringify(ledger));
   const init = startProcess(
     [
       ...[
@@ -72,6 +77,7 @@ export async function startProcessCluster({
         directory,
       ],
       ...["--byzantine", String(byzantine), "--durability", durability],
+      ...(ledger === undefined ? [] : ["--ledger", ledgerFile]),
     ],
     { stdio: ["ignore", "ignore", "inherit"] },
   );

@@ -239,7 +239,7 @@ class Solo implements SoloReplica {
   }
 
   backup(): ReturnType<RunningReplica["backup"]> {
-    return openBackup(this.machine.snapshot(), this.genesis.clusterId);
+    return openBackup(this.machine.snapshot(), this.genesis);
   }
 
   status(): StatusReport {

@@ -13,6 +13,7 @@ import {
   type Listen,
   type Log,
   listenAt,
+  type Route,
   type ServerHost,
   type ServerTls,
   showCertificate,
@@ -23,7 +24,8 @@ import { ClientGone, Exchange, type FaultControls, hasBody, type ServerContext }
 import { authenticate, Guard } from "./guard.ts";
 import { Admission, ClientMemory, Connections, DEFAULT_HTTP_LIMITS, type HttpLimits } from "./limits.ts";
 import { badRequest, HttpProblem, noSuchPath, problem, RefusalLog } from "./problem.ts";
-import { matchRoute, openApiDocument } from "./routes.ts";
+import { matchRoute, openApiDocument, type RouteMatch } from "./routes.ts";
+import { postToRoute, RouteClient } from "./service-routes.ts";
 import { ClientSocket } from "./socket.ts";
 
 export interface HttpSettings {
@@ -44,7 +46,7 @@ export interface HttpServerOptions extends Omit<ServerHost, "settings">, HttpSet
 
 /** Resolves when the server listens. Rejects with a `ServerError` if it cannot. */
 export async function startHttpServer(options: HttpServerOptions): Promise<ClientServer> {
-  const server = new HttpServer(options);
+  const server = new HttpServer(options, await options.openRoutes());
   await server.open(options.listen);
   return server;
 }
@@ -64,25 +66,31 @@ class HttpServer implements ClientServer {
   readonly #server: Server;
   readonly #connections: Connections;
   readonly #upgrades: WebSocketServer;
-  readonly #sockets = new Set<ClientSocket>();
+  /** The routes of other services, by path. */
+  readonly #routes: ReadonlyMap<string, Route>;
+  readonly #sockets = new Set<ClientSocket | RouteClient>();
   #pinging: NodeJS.Timeout | undefined;
   #closing: Promise<void> | undefined;
 
-  constructor({
-    replica,
-    access,
-    listen,
-    tls,
-    hosts = [],
-    origins = [],
-    others = new Map(),
-    servers,
-    consoleDirectory,
-    faults,
-    limits,
-    instruments,
-    log,
-  }: HttpServerOptions) {
+  constructor(
+    {
+      replica,
+      access,
+      listen,
+      tls,
+      hosts = [],
+      origins = [],
+      others = new Map(),
+      servers,
+      consoleDirectory,
+      faults,
+      limits,
+      instruments,
+      log,
+    }: HttpServerOptions,
+    routes: readonly Route[],
+  ) {
+    this.#routes = new Map(routes.map((route) => [route.path, route]));
     this.#limits = { ...DEFAULT_HTTP_LIMITS, ...limits };
     this.#guard = new Guard({ host: listen.host, hosts, origins });
     this.#connections = new Connections(this.#limits.connectionsMax);
@@ -231,7 +239,7 @@ class HttpServer implements ClientServer {
     const refused = this.#guard.refusal(request);
     if (refused !== undefined) throw this.#logRefusal(refused, request);
     this.#allowOrigin(exchange);
-    const match = exchange.path.startsWith("/") ? matchRoute(request.method ?? "", exchange.path) : undefined;
+    const match = this.#match(request.method ?? "", exchange.path);
     if (match === undefined) throw noSuchPath();
     const { route, params } = match;
     const allow = match.allow.join(", ");
@@ -255,6 +263,13 @@ class HttpServer implements ClientServer {
     const isLoading = route.isPublicWhileLoading === true && exchange.server.replica.usersRevision === undefined;
     if (route.isPublic !== true && !isLoading) exchange.user = await this.#authenticate(exchange);
     await route.handle(exchange);
+  }
+
+  #match(method: string, path: string): RouteMatch | undefined {
+    const served = this.#routes.get(path);
+    if (served === undefined) return path.startsWith("/") ? matchRoute(method, path) : undefined;
+    const handle = (exchange: Exchange): Promise<void> => postToRoute(served, exchange);
+    return { route: method === "POST" ? { path, handle } : undefined, params: {}, allow: ["POST", "OPTIONS"] };
   }
 
   async #authenticate(exchange: Exchange): Promise<string | undefined> {
@@ -290,7 +305,8 @@ class HttpServer implements ClientServer {
     socket.on("error", () => socket.destroy());
     // Clients may offer other protocols, such as h2c. Answer those in HTTP/1.1.
     const exchange = new Exchange(this.#context, request, responseOn(request, socket));
-    if (!isForSockets(request) || exchange.path !== SOCKET_PATH) {
+    const served = this.#routes.get(exchange.path);
+    if (!isForSockets(request) || (exchange.path !== SOCKET_PATH && served === undefined)) {
       // Node does not parse the body of an upgrade request.
       if (hasBody(request)) exchange.sendProblem(badRequest("send requests with a body without an Upgrade header"));
       else await this.#handle(request, exchange.response);
@@ -304,16 +320,20 @@ class HttpServer implements ClientServer {
           problem("OVERLOADED", "this replica accepts no more WebSockets; use another one"),
           request,
         );
-      // Browsers cannot send this header with a WebSocket; they sign in by a message.
-      const user = request.headers.authorization === undefined ? undefined : await this.#authenticate(exchange);
+      // Browsers cannot send this header with a WebSocket; at `/v1/ws`, they sign in by a message.
+      const signsInLater = served === undefined && request.headers.authorization === undefined;
+      const user = signsInLater ? undefined : await this.#authenticate(exchange);
       this.#connections.begin(socket);
       exchange.response.detachSocket(socket);
       socket.setTimeout(0);
       this.#upgrades.handleUpgrade(request, socket, head, (webSocket) => {
-        const client = new ClientSocket(webSocket, request.socket.remoteAddress, this.#context, user);
+        const client =
+          served !== undefined
+            ? new RouteClient(served, webSocket, this.#context, user)
+            : new ClientSocket(webSocket, request.socket.remoteAddress, this.#context, user);
         this.#sockets.add(client);
         webSocket.once("close", () => this.#sockets.delete(client));
-        this.#requests.inc({ route: SOCKET_PATH, code: "101" });
+        this.#requests.inc({ route: exchange.path, code: "101" });
         if (this.#closing !== undefined) client.end();
       });
     } catch (error) {

@@ -398,9 +398,9 @@ const PATTERNS: readonly Pattern[] = [...new Set(ROUTES.map(({ path }) => path))
   routes: ROUTES.filter((route) => route.path === path),
 }));
 
-interface RouteMatch {
+export interface RouteMatch {
   /** Undefined if the path does not support the method. */
-  readonly route: Route | undefined;
+  readonly route: Pick<Route, "path" | "handle" | "isPublic" | "isPublicWhileLoading" | "isProbe"> | undefined;
   readonly params: Readonly<Record<string, string>>;
   /** The methods of the path. */
   readonly allow: readonly string[];

@@ -17,6 +17,7 @@ import { isMemberName } from "../config/settings.ts";
 import { SERVERS } from "../services.ts";
 import { UsageError } from "./exit-code.ts";
 import type { Context } from "./io.ts";
+import { servicesWithLedger } from "./ledger-option.ts";
 import { JSON_HELP, list, text, VALUE_MIB_HELP, valueMib, wholeNumber } from "./options.ts";
 import { columns } from "./text.ts";
 
@@ -27,6 +28,7 @@ export function addInit(program: Command, context: Context): void {
     .command("init")
     .description("create the keys, the genesis and the configuration of a new cluster");
   withClusterOptions(command)
+    .option("--ledger <file>", "add a ledger with the chain id and the allocations of this JSON file", text)
     .addHelpText(
       "after",
       `
@@ -48,7 +50,9 @@ Examples:
   quorate init --members a=10.0.0.1:9001,b=10.0.0.2:9001,c=10.0.0.3:9001 --dir cluster
   quorate start --config cluster/a/${CONFIG_FILE}`,
     )
-    .action((options) => createCluster(options, context));
+    .action(async ({ ledger, ...options }) =>
+      createCluster(options, context, { services: await servicesWithLedger(ledger) }),
+    );
 }
 
 export function addRestore(program: Command, context: Context): void {
@@ -60,7 +64,7 @@ export function addRestore(program: Command, context: Context): void {
     .addHelpText(
       "after",
       `
-The new cluster has the keys, users, locks and sessions of the backup, and new members and keys of members. Its folder of
+The new cluster has the keys, users, locks, sessions and ledger of the backup, and new members and keys of members. Its folder of
 each member also contains the backup, which the member reads at its first start.
 See quorate init --help for the options and the files.
 
@@ -70,7 +74,7 @@ Example:
     .action(async (path, options) => {
       const { bytes, facts, hash } = await checkBackup(path);
       context.stderr(`${path}: ${(bytes / 2 ** 20).toFixed(1)} MiB of ${facts.time}\n`);
-      await createCluster(options, context, { path, hash });
+      await createCluster(options, context, { backup: { path, hash }, services: facts.services });
     });
 }
 
@@ -95,7 +99,7 @@ type ClusterOptions = ReturnType<ReturnType<typeof withClusterOptions>["opts"]>;
 async function createCluster(
   { members: words, stakes, byzantine, durability, dir, json, ...options }: ClusterOptions,
   context: Context,
-  backup?: NewClusterOptions["backup"],
+  content: Pick<NewClusterOptions, "backup" | "services">,
 ): Promise<void> {
   const directory = resolve(dir);
   const members = readMembers(words, stakes);
@@ -107,7 +111,7 @@ async function createCluster(
     fault,
     durability,
     valueMib: options.valueMib,
-    backup,
+    ...content,
   });
   const written = members.map(({ name, stake, peer, servers }) => ({
     name,

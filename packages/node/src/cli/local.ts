@@ -11,6 +11,7 @@ import { printServers } from "../config/new-cluster.ts";
 import { readReplicaFiles } from "../config/replica-files.ts";
 import { SERVERS } from "../services.ts";
 import { type Context, commandName, type Io } from "./io.ts";
+import { describeLedger, servicesWithLedger } from "./ledger-option.ts";
 import { checkPorts, type LocalClusterFiles, openLocalCluster, PEER_PORT } from "./local/cluster-files.ts";
 import { type StopRequests, Supervisor } from "./local/supervisor.ts";
 import { JSON_HELP, text, VALUE_MIB_HELP, valueMib, wholeNumber } from "./options.ts";
@@ -43,6 +44,11 @@ export function addLocal(program: Command, context: Context): void {
         "memory",
       ] as const),
     )
+    .option(
+      "--ledger [file]",
+      "add a ledger for Ethereum's tools; the defaults become 4 replicas, 1 Byzantine (default file: ten funded test accounts)",
+      text,
+    )
     .option("--value-mib <MiB>", VALUE_MIB_HELP, valueMib)
     .option("--port-offset <n>", "add this to every port, for a second cluster", wholeNumber(0, PORT_OFFSET_MAX))
     .addOption(new Option("--no-restart", "do not restart a replica whose process ended").conflicts("inProcess"))
@@ -69,12 +75,12 @@ Examples:
   quorate local
   quorate local --replicas 4 --byzantine 1 --dir cluster`,
     )
-    .action(async ({ dir, json, inProcess, restart, for: seconds, ...options }) => {
+    .action(async ({ dir, json, inProcess, restart, ledger, for: seconds, ...options }) => {
       const isTemporary = dir === undefined;
       const directory = isTemporary ? await mkdtemp(join(tmpdir(), "quorate-")) : resolve(dir);
       const stop = listenForStop(context, seconds);
       try {
-        const cluster = await openLocalCluster({ ...options, directory });
+        const cluster = await openLocalCluster({ ...options, directory, services: await servicesWithLedger(ledger) });
         await checkPorts(cluster.members);
         const show = (pids: ReadonlyMap<string, number>) =>
           context.stdout(
@@ -123,6 +129,10 @@ function printCluster(cluster: LocalClusterFiles, { pids, isTemporary, command }
       ]),
     ]),
     "",
+    ...describeLedger(
+      genesis,
+      members.map(({ servers }) => `http://${printAddress(servers["http"]!)}`),
+    ),
     "  Try:",
     ...columns([
       [`  redis-cli -p ${redis.port} SET a 1`, `then: redis-cli -p ${lastRedis.port} GET a`],

@@ -13,6 +13,7 @@ import {
   toHex,
 } from "@quorate/core";
 import { z } from "zod";
+import { checkServices } from "../services.ts";
 import { type ConfigProblem, ConfigProblems } from "./problem.ts";
 
 /** Version of the semantics of commands. Replicas with different versions must not share a log. */
@@ -24,12 +25,15 @@ export function newGenesis(
     members,
     fault,
     limits: chosen,
-  }: Pick<CommitteeOptions, "members" | "fault"> & { readonly limits?: Partial<Limits> | undefined },
+    services,
+  }: Pick<CommitteeOptions, "members" | "fault"> &
+    Pick<Genesis, "services"> & { readonly limits?: Partial<Limits> | undefined },
   initialState?: string,
 ): Genesis {
   createCommittee({ members, fault });
   const limits = { ...DEFAULT_LIMITS, ...chosen };
   checkLimits(limits);
+  checkServices({ services });
   return {
     clusterId: toHex(randomBytes(16)),
     formatVersion: FORMAT_VERSION,
@@ -38,6 +42,7 @@ export function newGenesis(
     fault,
     limits,
     ...(initialState === undefined ? {} : { initialState }),
+    ...(services === undefined ? {} : { services }),
   };
 }
 
@@ -63,6 +68,7 @@ const SCHEMA = z.strictObject({
     .string()
     .regex(/^[0-9a-f]{64}$/, { error: "give 32 bytes as hex" })
     .optional(),
+  services: z.record(z.string(), z.unknown()).optional(),
   members: z.array(
     z.strictObject({
       name: z.string(),
@@ -102,6 +108,7 @@ export function readGenesis(text: string, name: string): Genesis {
     members: members.map((member) => ({ ...member, publicKey: fromHex(member.publicKey) })),
   };
   createCommittee(genesis);
+  checkServices(genesis);
   try {
     checkLimits(genesis.limits);
   } catch (error) {

@@ -45,6 +45,7 @@ export interface NewClusterOptions {
   readonly durability: Durability;
   /** Size of the largest value; default: 8 MiB. */
   readonly valueMib?: number | undefined;
+  readonly services?: Genesis["services"];
   /** The content to start with. */
   readonly backup?: { readonly path: string; readonly hash: string } | undefined;
 }
@@ -66,7 +67,7 @@ export async function makeCluster(options: NewClusterOptions): Promise<Genesis> 
     throw new ConfigProblems([{ key: "", where: directory, what }]);
   }
   const limits = valueMib === undefined ? {} : { valueBytesMax: valueMib * 2 ** 20 };
-  const genesis = newGenesis({ ...committee, limits }, options.backup?.hash);
+  const genesis = newGenesis({ ...committee, limits, services: options.services }, options.backup?.hash);
   for (const member of keyed) await writeMember(member, genesis, options);
   await writeFile(join(directory, GENESIS_FILE), printGenesis(genesis), { flag: "wx" });
   return genesis;

@@ -9,7 +9,7 @@ import { describe, expect, it } from "vitest";
 import { parseDocument } from "yaml";
 import { statusReport } from "../../../replica/test/status-report.ts";
 import { EXIT_MEANINGS } from "../cli/exit-code.ts";
-import { SERVERS } from "../services.ts";
+import { EXAMPLE_GENESIS, SERVERS, SERVICES } from "../services.ts";
 import { CONFIG_SCHEMA, flagOf, SETTINGS, variableOf } from "./settings.ts";
 
 const page = (name: string) => readFileSync(new URL(`../../../../docs/${name}.md`, import.meta.url), "utf8");
@@ -61,6 +61,8 @@ describe("docs/operations.md", () => {
     const { instruments } = made;
     const replica = createSoloReplica();
     for (const { start } of SERVERS) await (await start(testHost(replica, { instruments }))).close();
+    Object.assign(replica, { genesis: { ...replica.genesis, ...EXAMPLE_GENESIS } });
+    for (const service of SERVICES) await service.routes?.(testHost(replica, { instruments }));
     const peers = [{ ...newPeerCounters(), peer: 1, up: true, queuedBytes: { blocks: 0, bulk: 0 } }];
     const transport = () => ({ peers, refused: newRefusalCounters(), handshakes: 0 });
     made.watch({

@@ -34,7 +34,7 @@ async function createCluster(command: readonly string[], rolls: readonly number[
       directory: loaded.config.data,
       initialState: join(directory, NAMES[index]!, INITIAL_STATE_FILE),
       createTransport: () => hub.transport(index),
-      modules: allModules({ modules: [dice], guard: false }),
+      modules: await allModules({}, { modules: [dice], guard: false }),
       rebuild,
       observer: metrics.observer,
     });

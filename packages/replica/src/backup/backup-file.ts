@@ -3,14 +3,14 @@
 import { createHash, type Hash } from "node:crypto";
 import { closeSync, openSync, readSync } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
-import type { CommitIndex, MachineSnapshot } from "@quorate/core";
+import { type CommitIndex, type Genesis, type MachineSnapshot, SERVICES_BYTES_MAX } from "@quorate/core";
 import type { OpenBackup } from "@quorate/server";
 import { StorageError } from "../disk/log/storage-error.ts";
 
 const FORMAT = "quorate-backup-2";
 const LENGTH_BYTES = 4;
 const HASH_BYTES = 32;
-const HEAD_BYTES_MAX = 4096;
+const HEAD_BYTES_MAX = 4096 + SERVICES_BYTES_MAX;
 
 export interface BackupFacts {
   readonly cluster: string;
@@ -18,12 +18,17 @@ export interface BackupFacts {
   readonly index: CommitIndex;
   /** ISO 8601. */
   readonly time: string;
+  /** From the genesis. The state is valid only with these data. */
+  readonly services?: Genesis["services"];
 }
 
 /** Closing the backup closes the snapshot. */
-export function openBackup(snapshot: MachineSnapshot, cluster: string): OpenBackup {
+export function openBackup(
+  snapshot: MachineSnapshot,
+  { clusterId: cluster, services }: Pick<Genesis, "clusterId" | "services">,
+): OpenBackup {
   const { index } = snapshot;
-  const bytes = backupBytes(snapshot, { cluster, index, time: new Date().toISOString() });
+  const bytes = backupBytes(snapshot, { cluster, index, time: new Date().toISOString(), services });
   return { index, bytes, close: () => snapshot.close() };
 }
 

@@ -9,7 +9,7 @@ import type { Durability } from "@quorate/replica";
 import { type Address, printAddress } from "@quorate/server";
 import { readGenesis } from "../../config/genesis-file.ts";
 import { CONFIG_FILE, GENESIS_FILE, localServers, makeCluster, type NewMember } from "../../config/new-cluster.ts";
-import { ConfigProblems } from "../../config/problem.ts";
+import { type ConfigProblem, ConfigProblems } from "../../config/problem.ts";
 import { SERVERS } from "../../services.ts";
 
 export const PEER_PORT = 9_000;
@@ -35,6 +35,7 @@ export interface LocalClusterRequest {
   readonly crash?: number | undefined;
   readonly durability?: Durability | undefined;
   readonly valueMib?: number | undefined;
+  readonly services?: Genesis["services"];
   readonly portOffset?: number | undefined;
 }
 
@@ -70,12 +71,15 @@ export async function openLocalCluster(request: LocalClusterRequest): Promise<Lo
 }
 
 function createCluster(request: LocalClusterRequest): Promise<Genesis> {
-  const { directory, durability = "fsync", portOffset = 0, replicas = 5, byzantine = 0, valueMib } = request;
+  const { directory, durability = "fsync", portOffset = 0, valueMib, services } = request;
+  // The members of a ledger usually do not trust each other.
+  const hasLedger = services?.["ledger"] !== undefined;
+  const { replicas = hasLedger ? 4 : 5, byzantine = hasLedger && replicas >= 4 && !request.crash ? 1 : 0 } = request;
   const members = Array.from({ length: replicas }, (_, index) => {
     return { name: `r${index + 1}`, stake: 1, ...portsOf(index, portOffset) };
   });
   const fault = { byzantine, crash: request.crash ?? defaultCrash(replicas, byzantine) };
-  return makeCluster({ directory, members, fault, durability, valueMib });
+  return makeCluster({ directory, members, fault, durability, valueMib, services });
 }
 
 function portsOf(index: number, offset: number): Pick<NewMember, "peer" | "servers"> {
@@ -85,18 +89,25 @@ function portsOf(index: number, offset: number): Pick<NewMember, "peer" | "serve
   };
 }
 
-function checkRequest({ members, fault, limits }: Genesis, { directory, ...request }: LocalClusterRequest): void {
+function checkRequest(
+  { members, fault, limits, services }: Genesis,
+  { directory, ...request }: LocalClusterRequest,
+): void {
   const flags = [
     ["replicas", request.replicas, members.length],
     ["byzantine", request.byzantine, fault.byzantine],
     ["crash", request.crash, fault.crash],
     ["value-mib", request.valueMib, limits.valueBytesMax / 2 ** 20],
   ] as const;
-  const problems = flags.flatMap(([key, requested, existing]) => {
+  const problems = flags.flatMap(([key, requested, existing]): ConfigProblem[] => {
     if (requested === undefined || requested === existing) return [];
     const what = `${requested}, but the cluster in ${directory} has ${existing}; omit the flag to continue that cluster, or name another --dir`;
     return [{ key, where: `--${key}`, what }];
   });
+  for (const [key, data] of Object.entries(request.services ?? {})) {
+    const what = `the cluster in ${directory} has ${services?.[key] === undefined ? "no" : "another"} ${key}; omit the flag to continue that cluster, or name another --dir`;
+    if (JSON.stringify(data) !== JSON.stringify(services?.[key])) problems.push({ key, where: `--${key}`, what });
+  }
   if (problems.length > 0) throw new ConfigProblems(problems);
 }
 

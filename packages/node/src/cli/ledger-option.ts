@@ -1,0 +1,33 @@
+// The option `--ledger` of the verbs that create a cluster.
+import { readFile } from "node:fs/promises";
+import type { Genesis } from "@quorate/core";
+import { DEVELOPMENT_LEDGER, DEVELOPMENT_MNEMONIC, type LedgerGenesis } from "@quorate/ledger";
+import { UsageError } from "./exit-code.ts";
+
+/** The genesis data for `--ledger FILE`. Without a file, the accounts of the public test mnemonic are funded. */
+export async function servicesWithLedger(file: string | true | undefined): Promise<Genesis["services"]> {
+  if (file === undefined) return undefined;
+  if (file === true) return { ledger: DEVELOPMENT_LEDGER };
+  try {
+    return { ledger: JSON.parse(await readFile(file, "utf8")) };
+  } catch (error) {
+    throw new UsageError(`--ledger takes a JSON file, as in docs/ledger.md: ${(error as Error).message}`);
+  }
+}
+
+/** Lines for the start-up text of a local cluster. `urls` are those of the HTTP servers. */
+export function describeLedger({ services }: Genesis, urls: readonly string[]): readonly string[] {
+  const ledger = services?.["ledger"] as LedgerGenesis | undefined;
+  if (ledger === undefined) return [];
+  const isDevelopment = JSON.stringify(ledger) === JSON.stringify(DEVELOPMENT_LEDGER);
+  const accounts = [
+    `  Accounts with 10,000 ether each, of the public mnemonic "${DEVELOPMENT_MNEMONIC}":`,
+    ...Object.keys(DEVELOPMENT_LEDGER.allocations).map((address) => `    ${address}`),
+  ];
+  return [
+    `  Ledger with the chain id ${ledger.chainId}. JSON-RPC, also with ws://:`,
+    `    ${urls.map((url) => `${url}/eth`).join("  ")}`,
+    ...(isDevelopment ? accounts : []),
+    "",
+  ];
+}

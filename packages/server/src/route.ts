@@ -1,0 +1,21 @@
+// A path on the HTTP port that another service answers. Messages are JSON text: the body of a POST, or a message of a WebSocket.
+// The HTTP server checks the origin, the credentials and its limits before a route sees a message.
+
+export interface Route {
+  readonly path: string;
+  /** Called for each POST, and for each WebSocket. `user` is undefined if the cluster has no users. */
+  open(user: string | undefined, socket: RouteSocket | undefined): RouteSession;
+}
+
+export interface RouteSocket {
+  /** The server disconnects a client that does not read its messages. */
+  send(message: string): void;
+  close(reason: string): void;
+}
+
+export interface RouteSession {
+  /** Undefined: the message has no answer. A WebSocket does not wait for an answer before it passes the next message. */
+  answer(message: string): Promise<string | undefined>;
+  /** The client has its answer, or is gone. */
+  close(): void;
+}

@@ -1,0 +1,133 @@
+// Serves the routes of other services, within the limits of this server.
+import type { Route, RouteSession } from "@quorate/server";
+import type { RawData, WebSocket } from "ws";
+import type { Exchange, ServerContext } from "./exchange.ts";
+import type { MemoryUser } from "./limits.ts";
+import { problem } from "./problem.ts";
+
+/** Unanswered messages of one WebSocket, and their bytes. Beyond it, the server stops reading. */
+const PENDING_MAX = 256;
+const PENDING_BYTES_MAX = 2 * 1024 * 1024;
+
+/** Close codes of RFC 6455. */
+const GOING_AWAY = 1001;
+const INTERNAL_ERROR = 1011;
+const REASON_LENGTH_MAX = 120;
+
+export async function postToRoute(route: Route, exchange: Exchange): Promise<void> {
+  // HTML forms of any site can send other types.
+  if (exchange.contentType !== "application/json")
+    throw problem("MEDIATYPE", "send the body as JSON, with Content-Type: application/json");
+  const body = await exchange.body();
+  const session = route.open(exchange.user, undefined);
+  exchange.response.once("close", () => session.close());
+  const answer = await session.answer(body.toString("utf8"));
+  exchange.send(answer === undefined ? 204 : 200, "application/json", answer ?? "");
+}
+
+export class RouteClient implements MemoryUser {
+  readonly #socket: WebSocket;
+  readonly #server: ServerContext;
+  readonly #session: RouteSession;
+  /** Messages that were received before the server stopped reading. */
+  readonly #received: Buffer[] = [];
+  #pending = 0;
+  #pendingBytes = 0;
+  #isAlive = true;
+  #isEnding = false;
+
+  constructor(route: Route, socket: WebSocket, server: ServerContext, user: string | undefined) {
+    this.#socket = socket;
+    this.#server = server;
+    this.#session = route.open(user, { send: (message) => this.#send(message), close: (reason) => this.#fail(reason) });
+    socket.on("message", (data) => this.#receive(data));
+    socket.on("pong", () => {
+      this.#isAlive = true;
+    });
+    socket.on("error", () => socket.terminate());
+    socket.once("close", () => {
+      this.#isEnding = true;
+      this.#session.close();
+      server.memory.reserve(this, 0);
+    });
+  }
+
+  /** Called periodically. Closes the socket if the client has neither answered the last ping nor read an answer. */
+  ping(): void {
+    if (this.#isAlive) this.#socket.ping();
+    else this.terminate();
+    this.#isAlive = false;
+  }
+
+  /** Reads no more messages, and closes the socket when the pending ones are answered. */
+  end(): void {
+    this.#isEnding = true;
+    this.#process();
+  }
+
+  terminate(): void {
+    this.#socket.terminate();
+  }
+
+  disconnect(): void {
+    this.#server.refusals.add("memory", {});
+    this.terminate();
+  }
+
+  #receive(data: RawData): void {
+    this.#isAlive = true;
+    if (!this.#isEnding) this.#received.push(Buffer.isBuffer(data) ? data : Buffer.concat(data as Buffer[]));
+    this.#process();
+  }
+
+  #process(): void {
+    const socket = this.#socket;
+    if (socket.readyState !== socket.OPEN) return;
+    while (this.#received.length > 0 && this.#hasCapacity() && !this.#isEnding)
+      void this.#answer(this.#received.shift()!);
+    if (this.#hasCapacity()) socket.resume();
+    else socket.pause();
+    if (this.#isEnding && this.#pending === 0) socket.close(GOING_AWAY, "this replica is stopping");
+    this.#server.memory.reserve(this, socket.bufferedAmount + this.#pendingBytes);
+  }
+
+  #hasCapacity(): boolean {
+    const isReading = this.#socket.bufferedAmount < this.#server.limits.sendBufferBytesMax;
+    return isReading && this.#pending < PENDING_MAX && this.#pendingBytes < PENDING_BYTES_MAX;
+  }
+
+  async #answer(message: Buffer): Promise<void> {
+    this.#pending++;
+    this.#pendingBytes += message.length;
+    try {
+      const answer = await this.#session.answer(message.toString("utf8"));
+      if (answer !== undefined) this.#send(answer);
+    } catch (error) {
+      this.#server.log.error(
+        { server: "http", error: String(error), stack: (error as Error)?.stack },
+        "a request failed",
+      );
+      this.#fail("the replica failed to handle a message; see its log");
+    }
+    this.#pending--;
+    this.#pendingBytes -= message.length;
+    this.#process();
+  }
+
+  #send(message: string): void {
+    const socket = this.#socket;
+    if (socket.readyState !== socket.OPEN) return;
+    socket.send(message, () => {
+      // A paused socket does not see the answers to pings.
+      this.#isAlive ||= socket.isPaused;
+      this.#process();
+    });
+    if (socket.bufferedAmount > this.#server.limits.responseBytesMax) this.disconnect();
+    else this.#server.memory.reserve(this, socket.bufferedAmount + this.#pendingBytes);
+  }
+
+  #fail(reason: string): void {
+    this.#socket.resume();
+    this.#socket.close(INTERNAL_ERROR, reason.replace(/[^ -~]/g, "?").slice(0, REASON_LENGTH_MAX));
+  }
+}

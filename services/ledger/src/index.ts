@@ -1,0 +1,27 @@
+// The ledger service. A replica loads the EVM only if the genesis has a ledger.
+import type { Service } from "@quorate/server";
+import { DEVELOPMENT_LEDGER, readSettings } from "./genesis.ts";
+import { absentLedger } from "./module/commands.ts";
+
+export { DEVELOPMENT_LEDGER, DEVELOPMENT_MNEMONIC, type LedgerGenesis } from "./genesis.ts";
+
+export const ledgerService: Service<"ledger"> = {
+  name: "ledger",
+  module: absentLedger,
+  genesis: {
+    example: DEVELOPMENT_LEDGER,
+    check: readSettings,
+    async loadModule(data) {
+      const [{ createLedgerModule }, { nativeRecover }] = await Promise.all([
+        import("./module/index.ts"),
+        import("./recover.ts"),
+      ]);
+      return createLedgerModule(readSettings(data), nativeRecover());
+    },
+  },
+  async routes(host) {
+    if (host.replica.genesis.services?.["ledger"] === undefined) return [];
+    const { createRpcRoute } = await import("./rpc/route.ts");
+    return [createRpcRoute(host)];
+  },
+};

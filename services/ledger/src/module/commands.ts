@@ -1,0 +1,117 @@
+// The definitions of the commands. This file loads no code of the EVM, because every replica imports it.
+import {
+  type Arguments,
+  type CommandContext,
+  type CommandDefinition,
+  type Module,
+  NO_KEYS,
+  type Reply,
+} from "@quorate/machine";
+import { errors } from "./errors.ts";
+
+export const MODULE: Pick<Module, "name"> = { name: "ledger" };
+
+/** A transaction that needs more steps fails as out of gas. */
+export const EXECUTION_STEPS_MAX = 1_500_000;
+
+export type Verb = "send" | "call" | "balance" | "query" | "follow" | "unfollow" | "follows";
+
+const FIRST = "0xf39fd6e51aad88f6f4ce6ab8827279cfffb92266";
+const SECOND = "0x70997970c51812dc3a010c7d01b50e0d17dc79c8";
+/** FIRST pays 5 wei to SECOND, with the nonce 0 on the chain 1337. */
+const PAYMENT =
+  "0xf86180808252089470997970c51812dc3a010c7d01b50e0d17dc79c80580820a96a0d0708801f82104f084c0b1a0fc4ce8c4f58e3bc76b8a27446829c21911f336c9a045f025e3e710235cdddde2367bde6eb80f2b85abdb13c4940302deb97e30d543";
+const PAYMENT_HASH = "0x552c09b6da639f810d613d3ab2d61f0edbd19e9d866143f7ec4967b51959eea9";
+const FOLLOW = { run: `ETH.FOLLOW ${SECOND} * events`, reply: "OK" };
+
+const DEFINITIONS: Readonly<Record<Verb, Omit<CommandDefinition, "run">>> = {
+  send: {
+    name: "ETH.SEND",
+    arity: -2,
+    // Without `grows`: any member can set `maxmemory`, and no member may stop the ledger.
+    flags: ["write", "changes-no-keys"],
+    keys: NO_KEYS,
+    // Besides the execution, for the records.
+    stepsMax: EXECUTION_STEPS_MAX + 500_000,
+    summary:
+      "Runs a signed transaction, given as bytes or in hexadecimal. Returns its hash, its status (`success` or `failed`), sender, recipient and value. A transaction that has run before is an error. With `PARK`, its status is `known` instead, and a transaction with a later nonce waits with the status `parked`.",
+    syntax: "ETH.SEND transaction [PARK]",
+    examples: [
+      {
+        run: `ETH.SEND ${PAYMENT}`,
+        reply: `1) "${PAYMENT_HASH}"\n2) "success"\n3) "${FIRST}"\n4) "${SECOND}"\n5) "5"`,
+      },
+      { run: `ETH.SEND ${PAYMENT}`, reply: "(error) ETH already known" },
+    ],
+  },
+  call: {
+    name: "ETH.CALL",
+    arity: -3,
+    flags: ["readonly"],
+    keys: NO_KEYS,
+    summary: "Calls a contract without changing the state. Returns the output in hexadecimal.",
+    syntax: "ETH.CALL address data [FROM address]",
+    examples: [{ run: "ETH.CALL 0x0000000000000000000000000000000000000004 0xc0ffee", reply: '"0xc0ffee"' }],
+  },
+  balance: {
+    name: "ETH.BALANCE",
+    arity: 2,
+    flags: ["readonly", "fast"],
+    keys: NO_KEYS,
+    summary: "Returns the balance of an account in wei, in decimal digits.",
+    syntax: "ETH.BALANCE address",
+    examples: [{ run: `ETH.BALANCE ${FIRST}`, reply: '"10000000000000000000000"' }],
+  },
+  query: {
+    name: "ETH.QUERY",
+    arity: -2,
+    flags: ["readonly"],
+    keys: NO_KEYS,
+    summary: "Runs a reading method of JSON-RPC on the finished blocks. The parameters and the result are JSON.",
+    syntax: "ETH.QUERY method [parameters]",
+    examples: [{ run: "ETH.QUERY eth_chainId []", reply: '"\\"0x539\\""' }],
+  },
+  follow: {
+    name: "ETH.FOLLOW",
+    arity: -4,
+    flags: ["write", "grows", "changes-no-keys"],
+    keys: { first: 3, last: 3, step: 1 },
+    summary:
+      "Appends the events of a contract to a stream in database 0, in the commit of their block. `topic` is the first topic, or `*` for all events. The stream keeps about `count` entries (default: 100,000).",
+    syntax: "ETH.FOLLOW address topic stream [MAXLEN count]",
+    examples: [FOLLOW],
+  },
+  unfollow: {
+    name: "ETH.UNFOLLOW",
+    arity: 4,
+    flags: ["write", "changes-no-keys"],
+    keys: { first: 3, last: 3, step: 1 },
+    summary: "Ends an `ETH.FOLLOW`. Returns 1 if it existed, otherwise 0.",
+    syntax: "ETH.UNFOLLOW address topic stream",
+    examples: [FOLLOW, { run: `ETH.UNFOLLOW ${SECOND} * events`, reply: "(integer) 1" }],
+  },
+  follows: {
+    name: "ETH.FOLLOWS",
+    arity: 1,
+    flags: ["readonly"],
+    keys: NO_KEYS,
+    summary: "Returns the address, topic, stream and last sequence number of each `ETH.FOLLOW`.",
+    syntax: "ETH.FOLLOWS",
+    examples: [
+      FOLLOW,
+      { run: "ETH.FOLLOWS", reply: `1) 1) "${SECOND}"\n   2) "*"\n   3) "events"\n   4) (integer) 0` },
+    ],
+  },
+};
+
+export function moduleWith(run: (verb: Verb, context: CommandContext, args: Arguments) => Reply): Module {
+  const commands = Object.entries(DEFINITIONS).map(([verb, definition]): CommandDefinition => {
+    return { ...definition, run: (context, args) => run(verb as Verb, context, args) };
+  });
+  return { ...MODULE, families: [{ name: "eth", title: "Ledger", commands }] };
+}
+
+/** For clusters without a ledger. */
+export const absentLedger: Module = moduleWith(() => {
+  throw errors.noLedger();
+});

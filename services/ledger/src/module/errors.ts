@@ -1,0 +1,40 @@
+// The errors of the ledger. Ethereum's tools recognize the words of geth.
+import { type DeclaredErrors, declareErrors } from "@quorate/machine";
+
+const WORDS = {
+  noLedger: "ETH this cluster has no ledger; create a cluster with --ledger",
+  invalidArgument: "ETHARGUMENT invalid argument: {0}",
+  unknownMethod: "ETHMETHOD the method {0} does not exist/is not available",
+  tooManyLogs: "ETHLIMIT query returned more than {0} results or read too much; use a smaller block range",
+  tooManyFollows: "ETHLIMIT at most {0} follows are allowed, and {1} for one address; remove one with ETH.UNFOLLOW",
+  reverted: "REVERTED execution reverted with the data {0}",
+  halted: "ETH execution failed: {0}",
+  estimateFailed: "ETH gas required exceeds allowance ({0})",
+  unknownBlock: "ETH header not found",
+  statePruned: "ETH historical state is not available; the oldest state is that of block {0}",
+  tooManyChanges: "ETH historical state is not available: more than {0} values have changed since; use a later block",
+  historyPruned: "ETH pruned history unavailable; the oldest block is {0}",
+  oversized: "ETH oversized data: transaction size {0}, limit {1}",
+  malformed: "ETH invalid transaction encoding; send a signed transaction of type 0, 1, 2 or 4",
+  unsupportedType: "ETH transaction type not supported",
+  invalidSender: "ETH invalid sender: invalid transaction v, r, s values",
+  alreadyKnown: "ETH already known",
+  senderNotAllowed: "ETH sender {0} is not authorized to send transactions",
+  deployerNotAllowed: "ETH sender {0} is not authorized to deploy contracts",
+  underpriced: "ETH transaction underpriced: gas tip cap {0}, minimum needed {1}",
+  parkingFull: "ETH txpool is full; send the missing nonces, or use another replica",
+  wrongChain: "ETH invalid sender: invalid chain id for signer: have {0} want {1}",
+  nonceTooLow: "ETH nonce too low: next nonce {1}, tx nonce {0}",
+  nonceTooHigh: "ETH nonce too high: next nonce {1}, tx nonce {0}",
+  nonceMax: "ETH nonce has max value: have {0}, limit {1}",
+  gasTooHigh: "ETH transaction gas limit too high (cap: {1}, tx: {0})",
+  intrinsicGas: "ETH intrinsic gas too low: gas {0}, minimum needed {1}",
+  floorGas: "ETH insufficient gas for floor data gas cost: gas {0}, minimum needed {1}",
+  initCodeTooLarge: "ETH max initcode size exceeded: code size {0}, limit {1}",
+  tipAboveFeeCap: "ETH max priority fee per gas higher than max fee per gas: tip {0}, fee cap {1}",
+  feeCapTooLow: "ETH max fee per gas less than block base fee: fee cap {0}, base fee {1}",
+  insufficientFunds: "ETH insufficient funds for gas * price + value: have {0} want {1}",
+  senderHasCode: "ETH sender not an eoa: code size {0}, limit {1}",
+} as const;
+
+export const errors: DeclaredErrors<typeof WORDS> = declareErrors("ledger", WORDS);

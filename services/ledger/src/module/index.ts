@@ -1,0 +1,69 @@
+// The module of the ledger. One commit with transactions is one block. Only signed transactions change accounts: no command of
+// another module, and no member, can.
+import { type RecoverKey, recoverKey } from "@quorate/evm";
+import {
+  type Arguments,
+  bulk,
+  type CommandContext,
+  type Module,
+  type Reply,
+  syntaxError,
+  word,
+} from "@quorate/machine";
+import { Accounts } from "./accounts.ts";
+import { readHead } from "./blocks.ts";
+import { CodeCache } from "./code-cache.ts";
+import { MODULE, moduleWith, type Verb } from "./commands.ts";
+import { follow, listFollows, unfollow } from "./follows.ts";
+import { initialRecords } from "./genesis.ts";
+import { blockAfter } from "./header.ts";
+import { type Definition, Ledger } from "./ledger.ts";
+import { addressParameter } from "./parameters.ts";
+import { READY, runParked, unpark } from "./parking.ts";
+import { query } from "./queries.ts";
+import { EMPTY_BLOCK, openEmptyBlock, seal } from "./seal.ts";
+import { send } from "./send.ts";
+import type { LedgerSettings } from "./settings.ts";
+import { Simulation } from "./simulate.ts";
+
+export type { LedgerSettings };
+
+/** ETH.CALL and ETH.BALANCE see the earlier transactions of their own commit. */
+const COMMANDS: Readonly<Record<Verb, (ledger: Ledger, args: Arguments) => Reply>> = {
+  send,
+  call(ledger, [to, data, ...options]) {
+    if (options.length > 0 && (options.length !== 2 || word(options[0]) !== "from")) throw syntaxError();
+    ledger.charge(0, 2 * data!.length);
+    const block = blockAfter(readHead(ledger), ledger.context.now, ledger.definition.settings);
+    return bulk(
+      new Simulation(ledger, { accounts: new Accounts(ledger), block }, { to, data, from: options[1] }).call(),
+    );
+  },
+  balance: (ledger, [address]) =>
+    bulk(String(new Accounts(ledger).account(addressParameter(address, "address"))?.balance ?? 0)),
+  query,
+  follow,
+  unfollow,
+  follows: listFollows,
+};
+
+export function createLedgerModule(settings: LedgerSettings, recover: RecoverKey = recoverKey): Module {
+  const definition: Definition = {
+    settings,
+    senders: settings.senders && new Set(settings.senders),
+    deployers: settings.deployers && new Set(settings.deployers),
+    initial: initialRecords(settings),
+    recover,
+    codes: new CodeCache(),
+  };
+  const open = (context: CommandContext): Ledger => new Ledger(context, context.records(MODULE), definition);
+  return {
+    ...moduleWith((verb, context, args) => COMMANDS[verb](open(context), args)),
+    onDeadline(context, id) {
+      if (id === EMPTY_BLOCK) openEmptyBlock(open(context));
+      else if (id.startsWith(READY)) runParked(open(context), id);
+      else unpark(open(context), id);
+    },
+    endCommit: (context) => seal(open(context)),
+  };
+}

@@ -1,0 +1,120 @@
+// Blocks, transactions, receipts and logs as JSON-RPC shows them.
+import { RLP } from "@ethereumjs/rlp";
+import { createdAddress, decodeTransaction, type SignedTransaction, toBigInt, toHex } from "@quorate/evm";
+import { type ByteString, bytesOf } from "@quorate/machine";
+import { readTransactions, type StoredBlock, type StoredTransaction } from "./blocks.ts";
+import { hexOf, packWord, quantity } from "./encoding.ts";
+import { Blooms, HEADER_FIELDS } from "./header.ts";
+import type { Ledger } from "./ledger.ts";
+
+const QUANTITIES = /^(difficulty|number|timestamp|gas.*|.*Gas(Used)?)$/;
+const OBJECT_STEPS = 40;
+
+/** An executed transaction and its place. */
+export interface Included {
+  readonly block: StoredBlock;
+  readonly index: number;
+  readonly stored: StoredTransaction;
+}
+
+export function includedIn(ledger: Ledger, block: StoredBlock): readonly Included[] {
+  return readTransactions(ledger, block).map((stored, index) => ({ block, index, stored }));
+}
+
+function decode(ledger: Ledger, raw: ByteString): SignedTransaction {
+  ledger.charge(OBJECT_STEPS, 4 * raw.length);
+  return decodeTransaction(bytesOf(raw)) as SignedTransaction;
+}
+
+export function headerJson({ header, hash }: StoredBlock): Readonly<Record<string, string>> {
+  const values = RLP.decode(bytesOf(header)) as Uint8Array[];
+  const fields = HEADER_FIELDS.map((name, at) => [
+    name,
+    QUANTITIES.test(name) ? quantity(toBigInt(values[at]!)) : toHex(values[at]!),
+  ]);
+  return { hash: hexOf(hash), ...Object.fromEntries(fields) };
+}
+
+export function blockJson(ledger: Ledger, block: StoredBlock, isFull: boolean): object {
+  const transactions = includedIn(ledger, block).map((each) =>
+    isFull ? transactionJson(ledger, each) : hexOf(each.stored.hash),
+  );
+  return { ...headerJson(block), size: quantity(block.size), uncles: [], withdrawals: [], transactions };
+}
+
+function placeJson({ block, index }: Included): object {
+  return { blockHash: hexOf(block.hash), blockNumber: quantity(block.number), transactionIndex: quantity(index) };
+}
+
+export function transactionJson(ledger: Ledger, included: Included): object {
+  return { ...pendingJson(ledger, included.stored), ...placeJson(included) };
+}
+
+export function pendingJson(
+  ledger: Ledger,
+  { hash, from, raw }: Pick<StoredTransaction, "hash" | "from" | "raw">,
+): object {
+  const transaction = decode(ledger, raw);
+  const { type, chainId, signature, maxFeePerGas, maxPriorityFeePerGas } = transaction;
+  const offset = type > 0 ? 0n : chainId === undefined ? 27n : 35n + 2n * chainId;
+  const accessList = transaction.accessList.map(({ address, slots }) => {
+    return { address, storageKeys: slots.map((slot) => hexOf(packWord(slot))) };
+  });
+  const authorizationList = transaction.authorizations.map(({ address, parity, ...numbers }) => {
+    return { address, ...quantities({ ...numbers, yParity: parity }) };
+  });
+  const { nonce, gas, value } = transaction;
+  return {
+    blockHash: null,
+    blockNumber: null,
+    transactionIndex: null,
+    hash: hexOf(hash),
+    from: hexOf(from),
+    to: transaction.to ?? null,
+    input: toHex(transaction.data),
+    ...quantities({ type, nonce, gas, value, gasPrice: maxPriorityFeePerGas }),
+    ...quantities({ v: offset + BigInt(signature.parity), r: signature.r, s: signature.s }),
+    ...(chainId !== undefined && quantities({ chainId })),
+    ...(type >= 1 && { accessList, yParity: quantity(signature.parity) }),
+    ...(type >= 2 && quantities({ maxFeePerGas, maxPriorityFeePerGas })),
+    ...(type === 4 && { authorizationList }),
+  };
+}
+
+export function receiptJson(ledger: Ledger, included: Included): object {
+  const { hash, raw, status, gasUsed, cumulativeGas, logs, failure, revertData } = included.stored;
+  const { type, to, nonce, maxPriorityFeePerGas } = decode(ledger, raw);
+  const from = hexOf(included.stored.from);
+  return {
+    transactionHash: hexOf(hash),
+    ...placeJson(included),
+    from,
+    to: to ?? null,
+    contractAddress: to === undefined ? createdAddress(from, nonce) : null,
+    ...quantities({ type, status, gasUsed, cumulativeGasUsed: cumulativeGas, effectiveGasPrice: maxPriorityFeePerGas }),
+    logs: logs.map((_, at) => logJson(ledger, included, at)),
+    logsBloom: toHex(new Blooms().of(logs)),
+    ...(failure !== "" && { failure }),
+    ...(failure === "revert" && { revertReason: hexOf(revertData) }),
+  };
+}
+
+export function logJson(ledger: Ledger, included: Included, at: number): object {
+  const { hash, firstLog, logs } = included.stored;
+  const { address, topics, data } = logs[at]!;
+  ledger.charge(OBJECT_STEPS, data.length);
+  return {
+    address: hexOf(address),
+    topics: topics.map(hexOf),
+    data: hexOf(data),
+    ...placeJson(included),
+    blockTimestamp: quantity(included.block.timestamp),
+    transactionHash: hexOf(hash),
+    logIndex: quantity(firstLog + at),
+    removed: false,
+  };
+}
+
+function quantities(numbers: Readonly<Record<string, bigint | number>>): object {
+  return Object.fromEntries(Object.entries(numbers).map(([name, value]) => [name, quantity(value)]));
+}

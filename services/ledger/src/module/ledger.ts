@@ -1,0 +1,73 @@
+// What the parts of the ledger share, and the keys of its records.
+import type { Address, RecoverKey } from "@quorate/evm";
+import { type ByteString, type CommandContext, type Records, u48 } from "@quorate/machine";
+import type { CodeCache } from "./code-cache.ts";
+import { packHex, packNumber } from "./encoding.ts";
+import type { LedgerSettings } from "./settings.ts";
+
+/** The parts that do not change. */
+export interface Definition {
+  readonly settings: LedgerSettings;
+  readonly senders: ReadonlySet<Address> | undefined;
+  readonly deployers: ReadonlySet<Address> | undefined;
+  /** The records of the genesis. They apply while the state has no record with their key. */
+  readonly initial: ReadonlyMap<ByteString, ByteString>;
+  readonly recover: RecoverKey;
+  readonly codes: CodeCache;
+}
+
+/** The ledger during one command or hook. */
+export class Ledger {
+  readonly context: CommandContext;
+  readonly records: Records;
+  readonly definition: Definition;
+
+  constructor(context: CommandContext, records: Records, definition: Definition) {
+    this.context = context;
+    this.records = records;
+    this.definition = definition;
+  }
+
+  /** Empty if there is no such record. */
+  get(key: ByteString): ByteString {
+    return this.records.get(key) ?? this.definition.initial.get(key) ?? "";
+  }
+
+  /** An empty value removes the record. */
+  set(key: ByteString, value: ByteString): void {
+    if (value === "" && !this.definition.initial.has(key)) this.records.delete(key);
+    else this.records.put(key, value);
+  }
+
+  /** Charges the command for steps, and for hashing or printing so many bytes. */
+  charge(steps: number, bytes = 0): void {
+    this.context.state.budget.step(steps + Math.ceil(bytes / BYTES_PER_STEP));
+  }
+}
+
+/** Keccak and hexadecimal text. */
+const BYTES_PER_STEP = 16;
+
+export const HEAD = "H";
+/** The block of the current commit. */
+export const OPEN_BLOCK = "O";
+export const FOLLOW_COUNT = "F";
+export const FOLLOWS = "f";
+/** Contracts can read so many hashes, also of blocks that are no longer kept. */
+const RECENT_HASHES = 256;
+
+export const accountKey = (address: Address): ByteString => `a${packHex(address)}`;
+export const slotKey = (address: Address, slot: bigint): ByteString => `s${packHex(address)}${packNumber(slot)}`;
+export const codeKey = (hash: string): ByteString => `c${packHex(hash)}`;
+export const blockKey = (number: number): ByteString => `b${u48(number)}`;
+export const blockNumberKey = (hash: ByteString): ByteString => `n${hash}`;
+export const recentHashKey = (number: number): ByteString => `r${u48(number % RECENT_HASHES)}`;
+export const transactionKey = (block: number, index: number): ByteString => `t${u48(block)}${u48(index)}`;
+/** The value is the key of the executed or parked transaction. */
+export const locationKey = (hash: ByteString): ByteString => `h${hash}`;
+/** The values that a transaction has replaced. */
+export const undoKey = (block: number, index: number): ByteString => `u${u48(block)}${u48(index)}`;
+/** Exists if the block has a log of this address. */
+export const logIndexKey = (address: ByteString, block: number): ByteString => `l${address}${u48(block)}`;
+export const parkedKey = (sender: Address, nonce: bigint): ByteString => `p${packHex(sender)}${packNumber(nonce)}`;
+export const parkedBytesKey = (author: number): ByteString => `m${author}`;

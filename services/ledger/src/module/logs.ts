@@ -1,0 +1,65 @@
+// eth_getLogs. With addresses it reads the index of their blocks, otherwise every block of the range.
+import { ByteSet, type ByteString, readU48 } from "@quorate/machine";
+import { readBlock, type StoredLog } from "./blocks.ts";
+import { packHex } from "./encoding.ts";
+import { errors } from "./errors.ts";
+import { includedIn, logJson } from "./json.ts";
+import { type Ledger, logIndexKey } from "./ledger.ts";
+import { addressParameter, hashParameter, isAbsent, listParameter } from "./parameters.ts";
+
+const LOGS_MAX = 10_000;
+const BLOCKS_MAX = 20_000;
+const STEPS_MAX = 800_000;
+const CHOICES_MAX = 1000;
+
+/** An empty set matches everything. */
+function choices(value: unknown, name: string, read: (value: unknown, name: string) => ByteString): ByteSet {
+  const list = isAbsent(value) ? [] : Array.isArray(value) ? listParameter(value, name, CHOICES_MAX) : [value];
+  return new ByteSet(list.some(isAbsent) ? [] : list.map((item) => read(item, name)));
+}
+
+export function findLogs(
+  ledger: Ledger,
+  filter: Readonly<Record<string, unknown>>,
+  from: number,
+  to: number,
+): readonly object[] {
+  const addresses = choices(filter["address"], "address", (value, name) => packHex(addressParameter(value, name)));
+  const topics = listParameter(filter["topics"] ?? [], "topics", 4).map((topic) =>
+    choices(topic, "topics", hashParameter),
+  );
+  const matches = (log: StoredLog): boolean =>
+    (addresses.size === 0 || addresses.has(log.address)) &&
+    topics.length <= log.topics.length &&
+    topics.every((wanted, at) => wanted.size === 0 || wanted.has(log.topics[at]!));
+  const { budget } = ledger.context.state;
+  const stepsAtStart = budget.steps;
+  const found: object[] = [];
+  for (const number of blocksToRead(ledger, addresses, from, to)) {
+    // One block is always returned, because no smaller range would help.
+    if (from < to && (found.length > LOGS_MAX || stepsAtStart - budget.steps > STEPS_MAX))
+      throw errors.tooManyLogs(LOGS_MAX);
+    for (const included of includedIn(ledger, readBlock(ledger, number)!))
+      for (const [at, log] of included.stored.logs.entries())
+        if (matches(log)) found.push(logJson(ledger, included, at));
+  }
+  return found;
+}
+
+function blocksToRead(ledger: Ledger, addresses: ByteSet, from: number, to: number): readonly number[] {
+  if (from > to) return [];
+  if (addresses.size === 0 && to - from >= BLOCKS_MAX) throw errors.tooManyLogs(LOGS_MAX);
+  if (addresses.size === 0) return Array.from({ length: to - from + 1 }, (_, at) => from + at);
+  const numbers: number[] = [];
+  for (const address of addresses) {
+    const limit = BLOCKS_MAX + 1 - numbers.length;
+    for (const [key] of ledger.records.range({
+      from: logIndexKey(address, from),
+      to: logIndexKey(address, to + 1),
+      limit,
+    }))
+      numbers.push(readU48(key, key.length - 6));
+    if (numbers.length > BLOCKS_MAX) throw errors.tooManyLogs(LOGS_MAX);
+  }
+  return [...new Set(numbers)].sort((left, right) => left - right);
+}

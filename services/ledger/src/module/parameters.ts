@@ -1,0 +1,42 @@
+// Reads the parameters of JSON-RPC. `name` is for the error.
+import type { Address, Hex } from "@quorate/evm";
+import type { ByteString } from "@quorate/machine";
+import { packHex } from "./encoding.ts";
+import { errors } from "./errors.ts";
+
+function hexParameter(value: unknown, name: string, pattern: RegExp, expected: string): Hex {
+  if (typeof value !== "string" || !pattern.test(value)) throw errors.invalidArgument(`${name} must be ${expected}`);
+  return value.toLowerCase() as Hex;
+}
+
+export function addressParameter(value: unknown, name: string): Address {
+  return hexParameter(value, name, /^0x[\da-f]{40}$/i, "20 bytes in hexadecimal, with 0x");
+}
+
+export function hashParameter(value: unknown, name: string): ByteString {
+  return packHex(hexParameter(value, name, /^0x[\da-f]{64}$/i, "32 bytes in hexadecimal, with 0x"));
+}
+
+export function quantityParameter(value: unknown, name: string): bigint {
+  if (Number.isSafeInteger(value) && (value as number) >= 0) return BigInt(value as number);
+  return BigInt(hexParameter(value, name, /^0x[\da-f]{1,64}$/i, "a number in hexadecimal, with 0x"));
+}
+
+export function dataParameter(value: unknown, name: string): Hex {
+  const isEven = typeof value === "string" && value.length % 2 === 0;
+  return hexParameter(isEven ? value : undefined, name, /^0x[\da-f]*$/i, "bytes in hexadecimal, with 0x");
+}
+
+export function listParameter(value: unknown, name: string, lengthMax: number): readonly unknown[] {
+  if (!Array.isArray(value) || value.length > lengthMax)
+    throw errors.invalidArgument(`${name} must be an array of at most ${lengthMax} items`);
+  return value;
+}
+
+export function objectParameter(value: unknown, name: string): Readonly<Record<string, unknown>> {
+  if (typeof value !== "object" || value === null || Array.isArray(value))
+    throw errors.invalidArgument(`${name} must be an object`);
+  return value as Record<string, unknown>;
+}
+
+export const isAbsent = (value: unknown): value is null | undefined => value === undefined || value === null;

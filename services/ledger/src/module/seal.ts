@@ -1,0 +1,107 @@
+// Finishes the block of a commit, and removes old history. The transactions have paid the steps for both.
+import { ByteSet, type ByteString, u48 } from "@quorate/machine";
+import {
+  emptyBlock,
+  type Head,
+  packBlock,
+  packHead,
+  packOpenBlock,
+  readBlock,
+  readHead,
+  readOpenBlock,
+  readTransactions,
+  type StoredTransaction,
+} from "./blocks.ts";
+import { copyEvents } from "./follows.ts";
+import { blockAfter, makeBlock } from "./header.ts";
+import {
+  blockKey,
+  blockNumberKey,
+  HEAD,
+  type Ledger,
+  locationKey,
+  logIndexKey,
+  OPEN_BLOCK,
+  recentHashKey,
+  transactionKey,
+  undoKey,
+} from "./ledger.ts";
+
+/** The id of the deadline of the next empty block. */
+export const EMPTY_BLOCK = "e";
+/** For so long, the state after a block can be read. */
+const STATE_SECONDS = 300;
+/** Keys and fixed fields of the records of a block, a transaction or a log. */
+const OVERHEAD_BYTES = 200;
+/** A commit removes twice as many old transactions as it adds, and so many more. It removes whole blocks. */
+const REMOVED_MIN = 16;
+
+export function openEmptyBlock(ledger: Ledger): void {
+  if (readOpenBlock(ledger) === undefined) ledger.set(OPEN_BLOCK, packOpenBlock(emptyBlock(readHead(ledger))));
+}
+
+export function seal(ledger: Ledger): void {
+  const open = readOpenBlock(ledger);
+  if (open === undefined) return;
+  const { settings } = ledger.definition;
+  const parent = readHead(ledger);
+  const transactions = readTransactions(ledger, { number: parent.number + 1, count: open.count });
+  const block = makeBlock(blockAfter(parent, ledger.context.time, settings), parent.hash, open.stateRoot, transactions);
+  const { number, timestamp, hash } = block;
+  const storedBytes = transactions.reduce((bytes, each) => bytes + receiptBytes(each), block.size + OVERHEAD_BYTES);
+  ledger.set(OPEN_BLOCK, "");
+  ledger.set(blockKey(number), packBlock({ ...block, storedBytes }));
+  ledger.set(blockNumberKey(hash), u48(number));
+  ledger.set(recentHashKey(number), hash);
+  for (const address of loggingAddresses(transactions)) ledger.set(logIndexKey(address, number), "1");
+  const historyBytes = parent.historyBytes + storedBytes;
+  const head = { ...parent, number, timestamp, hash, stateRoot: open.stateRoot, historyBytes };
+  const limit = REMOVED_MIN + 2 * open.count;
+  ledger.set(HEAD, packHead(removeBlocks(ledger, removeStates(ledger, head, limit), limit)));
+  if (settings.emptyBlockSeconds !== undefined) {
+    ledger.records.clearDeadline(EMPTY_BLOCK, 1000 * (parent.timestamp + settings.emptyBlockSeconds));
+    ledger.records.setDeadline(EMPTY_BLOCK, 1000 * (timestamp + settings.emptyBlockSeconds));
+  }
+  copyEvents(ledger, number, transactions);
+}
+
+function receiptBytes({ logs, revertData }: StoredTransaction): number {
+  return logs.reduce((bytes, { data }) => bytes + OVERHEAD_BYTES + data.length, OVERHEAD_BYTES + revertData.length);
+}
+
+function loggingAddresses(transactions: readonly StoredTransaction[]): Iterable<ByteString> {
+  return new ByteSet(transactions.flatMap(({ logs }) => logs.map(({ address }) => address)));
+}
+
+/** Without the undo records of a block, the state before that block cannot be read. */
+function removeStates(ledger: Ledger, head: Head, limit: number): Head {
+  const isHistoryFull = head.historyBytes > ledger.definition.settings.historyBytes;
+  let { firstState } = head;
+  for (let left = limit; left > 0 && firstState < head.number; firstState++) {
+    const { number, timestamp, count } = readBlock(ledger, firstState + 1)!;
+    const isInTheWay = isHistoryFull && firstState < head.firstBlock + limit;
+    if (timestamp > head.timestamp - STATE_SECONDS && !isInTheWay) break;
+    for (let index = 0; index < count; index++) ledger.set(undoKey(number, index), "");
+    left -= 1 + count;
+  }
+  return { ...head, firstState };
+}
+
+function removeBlocks(ledger: Ledger, head: Head, limit: number): Head {
+  let { firstBlock, historyBytes } = head;
+  const bytesMax = ledger.definition.settings.historyBytes;
+  for (let left = limit; left > 0 && historyBytes > bytesMax && firstBlock < head.firstState; firstBlock++) {
+    const block = readBlock(ledger, firstBlock)!;
+    const transactions = readTransactions(ledger, block);
+    for (const [index, { hash }] of transactions.entries()) {
+      ledger.set(transactionKey(firstBlock, index), "");
+      ledger.set(locationKey(hash), "");
+    }
+    for (const address of loggingAddresses(transactions)) ledger.set(logIndexKey(address, firstBlock), "");
+    ledger.set(blockKey(firstBlock), "");
+    ledger.set(blockNumberKey(block.hash), "");
+    historyBytes -= block.storedBytes;
+    left -= 1 + block.count;
+  }
+  return { ...head, firstBlock, historyBytes };
+}

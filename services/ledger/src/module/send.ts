@@ -1,0 +1,167 @@
+// ETH.SEND: the only way to change accounts. Every replica checks the signature itself, so no member can act for an account.
+import {
+  type Address,
+  type Block,
+  decodeTransaction,
+  type Executed,
+  type ExecuteOptions,
+  execute,
+  type Invalid,
+  type InvalidReason,
+  type SignedTransaction,
+  senderOf,
+  type Transaction,
+  validate,
+} from "@quorate/evm";
+import {
+  type Arguments,
+  array,
+  type ByteString,
+  bulk,
+  bulkOrNull,
+  byteString,
+  bytesOf,
+  type DeclaredError,
+  type Reply,
+  syntaxError,
+  word,
+} from "@quorate/machine";
+import { Accounts, applyChanges } from "./accounts.ts";
+import { emptyBlock, type Head, packOpenBlock, packTransaction, readHead, readOpenBlock } from "./blocks.ts";
+import { EXECUTION_STEPS_MAX } from "./commands.ts";
+import { hashOf, hexOf, packHex, packWord } from "./encoding.ts";
+import { errors } from "./errors.ts";
+import { blockAfter } from "./header.ts";
+import { type Ledger, locationKey, OPEN_BLOCK, parkedKey, transactionKey, undoKey } from "./ledger.ts";
+import { dataParameter } from "./parameters.ts";
+import { NONCES_AHEAD_MAX, park, unpark, wake } from "./parking.ts";
+
+const TRANSACTION_BYTES_MAX = 128 * 1024;
+/** Recovers the sender, and later makes the roots of the block. */
+const TRANSACTION_STEPS = 300;
+const LOOK_UP_STEPS = 20;
+/** The bytes of a transaction are decoded, and hashed for its id, its signature and its block. */
+const PASSES = 8;
+const REVERT_BYTES_MAX = 1024;
+
+const INVALID: Readonly<Record<InvalidReason, (have: bigint, want: bigint) => DeclaredError>> = {
+  "wrong-chain": errors.wrongChain,
+  "nonce-too-low": errors.nonceTooLow,
+  "nonce-too-high": errors.nonceTooHigh,
+  "nonce-max": errors.nonceMax,
+  "gas-too-high": errors.gasTooHigh,
+  "intrinsic-gas": errors.intrinsicGas,
+  "floor-gas": errors.floorGas,
+  "init-code-too-large": errors.initCodeTooLarge,
+  "tip-above-fee-cap": errors.tipAboveFeeCap,
+  "fee-cap-too-low": errors.feeCapTooLow,
+  "insufficient-funds": errors.insufficientFunds,
+  "sender-has-code": errors.senderHasCode,
+};
+
+export const errorOf = ({ reason, have, want }: Invalid): DeclaredError => INVALID[reason](have, want);
+
+export function executeOptions(ledger: Ledger): ExecuteOptions {
+  return {
+    recover: ledger.definition.recover,
+    stepsMax: EXECUTION_STEPS_MAX,
+    onSteps: (steps) => ledger.charge(steps),
+  };
+}
+
+interface Checked {
+  readonly raw: ByteString;
+  readonly hash: ByteString;
+  readonly from: Address;
+  readonly transaction: SignedTransaction;
+}
+
+export function send(ledger: Ledger, [given = "", ...options]: Arguments): Reply {
+  if (options.length > 1 || (options.length === 1 && word(options[0]) !== "park")) throw syntaxError();
+  const parks = options.length === 1;
+  const isHex = given.startsWith("0x");
+  const size = isHex ? (given.length >> 1) - 1 : given.length;
+  if (size > TRANSACTION_BYTES_MAX) throw errors.oversized(size, TRANSACTION_BYTES_MAX);
+  ledger.charge(LOOK_UP_STEPS, PASSES * size);
+  const raw = isHex ? packHex(dataParameter(given, "transaction")) : given;
+  const hash = hashOf(raw);
+  const location = ledger.get(locationKey(hash));
+  if (location !== "" && parks) return array([bulk(hexOf(hash)), bulk("known")]);
+  if (location.startsWith("t")) throw errors.alreadyKnown();
+
+  const head = readHead(ledger);
+  const block = blockAfter(head, ledger.context.time, ledger.definition.settings);
+  const checked = check(ledger, raw, hash, block);
+  const { from, transaction } = checked;
+  const result = execute(transaction, from, block, new Accounts(ledger), executeOptions(ledger));
+  if (result.kind === "executed") record(ledger, head, checked, result);
+  else if (parks && result.reason === "nonce-too-high" && result.have - result.want <= NONCES_AHEAD_MAX) {
+    checkFunds(ledger, checked);
+    park(ledger, parkedKey(from, transaction.nonce), hash, raw);
+  } else throw errorOf(result);
+  const status = result.kind === "invalid" ? "parked" : result.status === "success" ? "success" : "failed";
+  return array([hexOf(hash), status, from, transaction.to, String(transaction.value)].map(bulkOrNull));
+}
+
+/** The checks that do not depend on the state. */
+function check(ledger: Ledger, raw: ByteString, hash: ByteString, block: Block): Checked {
+  const { recover, senders, deployers, settings } = ledger.definition;
+  ledger.charge(TRANSACTION_STEPS);
+  const transaction = decodeTransaction(bytesOf(raw));
+  if (transaction === "malformed") throw errors.malformed();
+  if (transaction === "unsupported-type") throw errors.unsupportedType();
+  const invalid = validate(transaction, block);
+  if (invalid !== undefined) throw errorOf(invalid);
+  const tip = transaction.maxPriorityFeePerGas;
+  if (tip < settings.minGasPrice) throw errors.underpriced(tip, settings.minGasPrice);
+  const from = senderOf(transaction, recover);
+  if (from === undefined) throw errors.invalidSender();
+  if (senders?.has(from) === false) throw errors.senderNotAllowed(from);
+  if (transaction.to === undefined && deployers?.has(from) === false) throw errors.deployerNotAllowed(from);
+  return { raw, hash, from, transaction };
+}
+
+const costOf = ({ gas, maxFeePerGas, value }: Transaction): bigint => BigInt(gas) * maxFeePerGas + value;
+
+function checkFunds(ledger: Ledger, { from, transaction }: Checked): void {
+  const balance = new Accounts(ledger).account(from)?.balance ?? 0n;
+  if (balance < costOf(transaction)) throw errors.insufficientFunds(balance, costOf(transaction));
+}
+
+/** Adds an executed transaction to the open block. */
+function record(ledger: Ledger, head: Head, { raw, hash, from, transaction }: Checked, result: Executed): void {
+  const open = readOpenBlock(ledger) ?? emptyBlock(head);
+  const { gasUsed, changes, status } = result;
+  const { undo, redo } = applyChanges(ledger, changes);
+  ledger.charge(0, redo.length);
+  unpark(ledger, parkedKey(from, transaction.nonce));
+  const key = transactionKey(head.number + 1, open.count);
+  const stored = packTransaction({
+    status: status === "success" ? 1 : 0,
+    gasUsed,
+    cumulativeGas: open.gasUsed + gasUsed,
+    firstLog: open.logCount,
+    hash,
+    from: packHex(from),
+    raw,
+    failure: status === "success" ? "" : status,
+    revertData: status === "revert" ? byteString(result.output.subarray(0, REVERT_BYTES_MAX)) : "",
+    logs: result.logs.map(({ address, topics, data }) => {
+      return { address: packHex(address), topics: topics.map(packWord), data: byteString(data) };
+    }),
+  });
+  ledger.set(key, stored);
+  ledger.set(locationKey(hash), key);
+  ledger.set(undoKey(head.number + 1, open.count), undo);
+  const next = {
+    count: open.count + 1,
+    gasUsed: open.gasUsed + gasUsed,
+    logCount: open.logCount + result.logs.length,
+    stateRoot: hashOf(open.stateRoot + redo),
+  };
+  ledger.set(OPEN_BLOCK, packOpenBlock(next));
+  // An authorization uses a nonce of another account.
+  for (const [address, account] of changes.accounts)
+    if (account !== undefined && (address === from || transaction.authorizations.length > 0))
+      wake(ledger, address, account.nonce);
+}

@@ -1,0 +1,69 @@
+// The position of a filter or a subscription in the chain. Blocks are final, so a cursor only moves forward.
+import type { Caller } from "./caller.ts";
+import { LIMIT_EXCEEDED, RpcError } from "./rpc-error.ts";
+
+/** Of one call of `advance`. */
+const HEADERS_MAX = 1024;
+
+export type Interest =
+  | { readonly kind: "headers" }
+  | { readonly kind: "logs"; readonly filter: Readonly<Record<string, unknown>> };
+
+const quantity = (number: number): string => `0x${number.toString(16)}`;
+
+export class Cursor {
+  readonly interest: Interest;
+  /** The last block that the client has seen. */
+  position: number;
+
+  constructor(interest: Interest, position: number) {
+    this.interest = interest;
+    this.position = position;
+  }
+
+  /** Starts after the newest block. Throws if the filter is invalid. */
+  static async open(caller: Caller, interest: Interest): Promise<Cursor> {
+    const head = Number(JSON.parse(await caller.query("eth_blockNumber", [])));
+    const cursor = new Cursor(interest, head);
+    if (interest.kind === "logs") await cursor.#logs(caller, interest.filter, head + 1, head + 1);
+    return cursor;
+  }
+
+  /** Returns the headers or logs of the next blocks, up to `head`. If they are many, it stops earlier. */
+  async advance(caller: Caller, head: number): Promise<readonly unknown[]> {
+    const { interest, position } = this;
+    if (position >= head) return [];
+    if (interest.kind === "headers") return await this.#headers(caller, Math.min(head, position + HEADERS_MAX));
+    const { fromBlock, toBlock } = interest.filter;
+    const from = Math.max(position + 1, Number(fromBlock) || 0);
+    for (let to = head; ; to = Math.floor((from + to) / 2)) {
+      const last = Math.min(to, Number(toBlock) || to);
+      try {
+        const logs = from > last ? [] : await this.#logs(caller, interest.filter, from, last);
+        this.position = to;
+        return logs;
+      } catch (error) {
+        if (!(error instanceof RpcError) || error.code !== LIMIT_EXCEEDED || to <= from) throw error;
+      }
+    }
+  }
+
+  async #headers(caller: Caller, to: number): Promise<readonly unknown[]> {
+    const headers = [];
+    for (let number = this.position + 1; number <= to; number++)
+      headers.push(JSON.parse(await caller.queryLocally("eth_getHeaderByNumber", [quantity(number)])));
+    this.position = to;
+    // A block that is no longer kept is null.
+    return headers.filter((header) => header !== null);
+  }
+
+  async #logs(
+    caller: Caller,
+    { address, topics }: Readonly<Record<string, unknown>>,
+    from: number,
+    to: number,
+  ): Promise<unknown[]> {
+    const filter = { address, topics, fromBlock: quantity(from), toBlock: quantity(to) };
+    return JSON.parse(await caller.queryLocally("eth_getLogs", [filter]));
+  }
+}

@@ -1,0 +1,124 @@
+// The methods of JSON-RPC that the server implements. `ETH.QUERY` answers all others. Each method returns JSON text.
+import type { RouteHost } from "@quorate/server";
+import type { Caller } from "./caller.ts";
+import { Cursor, type Interest } from "./cursor.ts";
+import type { Filters } from "./filters.ts";
+import type { NewBlocks } from "./new-blocks.ts";
+import { INVALID_PARAMETERS, METHOD_NOT_FOUND, RECEIPT_TIMEOUT, RpcError, SERVER_ERROR } from "./rpc-error.ts";
+import type { Subscriptions } from "./subscriptions.ts";
+
+const RECEIPT_WAIT_MS = 20_000;
+/** A filter stays in memory. */
+const FILTER_BYTES_MAX = 16 * 1024;
+
+export interface MethodContext {
+  readonly host: RouteHost;
+  readonly caller: Caller;
+  readonly blocks: NewBlocks;
+  readonly filters: Filters;
+  /** Undefined over HTTP. */
+  readonly subscriptions: Subscriptions | undefined;
+  /** Counts a transaction by the status of ETH.SEND, or as `rejected`. */
+  count(status: string): void;
+}
+
+type Method = (context: MethodContext, parameters: readonly unknown[]) => Promise<string> | string;
+
+/** Runs a read after the earlier reads of the client, and counts the size of its result. */
+export type InTurn = (read: () => Promise<string> | string) => Promise<string>;
+
+type Send = (context: MethodContext, parameters: readonly unknown[], inTurn: InTurn) => Promise<string>;
+
+const json = JSON.stringify;
+
+/** They run at the same time as the other requests of a client. */
+export const SENDS: ReadonlyMap<string, Send> = new Map<string, Send>([
+  ["eth_sendRawTransaction", async (context, [raw]) => json(await send(context, raw))],
+  ["eth_sendRawTransactionSync", sendAndWait],
+]);
+
+export const OTHERS: ReadonlyMap<string, Method> = new Map(
+  Object.entries<Method>({
+    web3_clientVersion: ({ host }) => json(`Quorate/v${host.replica.status().version}`),
+    net_listening: () => "true",
+    eth_syncing: () => "false",
+    eth_accounts: () => "[]",
+    eth_newFilter: async ({ caller, filters }, [filter]) =>
+      json(filters.add(await Cursor.open(caller, logsOf(filter)))),
+    eth_newBlockFilter: async ({ caller, filters }) =>
+      json(filters.add(await Cursor.open(caller, { kind: "headers" }))),
+    eth_uninstallFilter: ({ filters }, [id]) => json(filters.remove(id)),
+    async eth_getFilterChanges({ caller, filters }, [id]) {
+      const cursor = filters.use(id);
+      const changes = await cursor.advance(caller, Number(JSON.parse(await caller.query("eth_blockNumber", []))));
+      return json(
+        cursor.interest.kind === "logs" ? changes : changes.map((header) => (header as { hash: string }).hash),
+      );
+    },
+    eth_getFilterLogs({ caller, filters }, [id]) {
+      const { interest } = filters.use(id);
+      if (interest.kind !== "logs") throw new RpcError(SERVER_ERROR, "filter not found");
+      return caller.query("eth_getLogs", [interest.filter]);
+    },
+    async eth_subscribe({ caller, subscriptions }, [kind, filter]) {
+      if (subscriptions === undefined)
+        throw new RpcError(METHOD_NOT_FOUND, "notifications not supported; use a WebSocket");
+      if (kind !== "newHeads" && kind !== "logs")
+        throw new RpcError(INVALID_PARAMETERS, "subscribe to newHeads or logs");
+      return json(
+        subscriptions.add(await Cursor.open(caller, kind === "logs" ? logsOf(filter ?? {}) : { kind: "headers" })),
+      );
+    },
+    eth_unsubscribe: ({ subscriptions }, [id]) => json(subscriptions?.remove(id) ?? false),
+  }),
+);
+
+function logsOf(filter: unknown): Interest {
+  if (typeof filter !== "object" || filter === null || json(filter).length > FILTER_BYTES_MAX)
+    throw new RpcError(
+      INVALID_PARAMETERS,
+      `invalid argument: the filter must be an object of at most ${FILTER_BYTES_MAX} bytes`,
+    );
+  return { kind: "logs", filter: filter as Record<string, unknown> };
+}
+
+async function send({ caller, count, host }: MethodContext, raw: unknown): Promise<string> {
+  if (typeof raw !== "string" || raw.length % 2 !== 0 || !/^0x[\da-f]*$/i.test(raw))
+    throw new RpcError(INVALID_PARAMETERS, "invalid argument: the transaction must be bytes in hexadecimal, with 0x");
+  if (host.replica.pressure !== "none")
+    throw new RpcError(SERVER_ERROR, "the disk of this replica is nearly full; use another replica");
+  try {
+    const { hash, status } = await caller.send(Buffer.from(raw.slice(2), "hex"));
+    count(status);
+    return hash;
+  } catch (error) {
+    count("rejected");
+    throw error;
+  }
+}
+
+async function sendAndWait(
+  context: MethodContext,
+  [raw, timeout]: readonly unknown[],
+  inTurn: InTurn,
+): Promise<string> {
+  const waitMs = Math.min(Number(timeout) || RECEIPT_WAIT_MS, RECEIPT_WAIT_MS);
+  const endsAt = performance.now() + waitMs;
+  const hash = await send(context, raw);
+  const { blocks, caller } = context;
+  for (let seen: number | undefined; ; ) {
+    const receipt = await inTurn(() => caller.queryLocally("eth_getTransactionReceipt", [hash]));
+    if (receipt !== "null") return receipt;
+    const leftMs = endsAt - performance.now();
+    if (leftMs <= 0)
+      throw new RpcError(
+        RECEIPT_TIMEOUT,
+        `the transaction has not run within ${waitMs} ms; send the earlier nonces`,
+        hash,
+      );
+    // A block may have arrived during the query.
+    const { number } = blocks;
+    if (number === seen) await blocks.next(leftMs);
+    seen = number;
+  }
+}

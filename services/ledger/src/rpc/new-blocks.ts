@@ -1,0 +1,55 @@
+// Tells waiting clients that this replica has a new block. It reads the ledger only while a client waits.
+import type { RunningReplica } from "@quorate/server";
+
+const BLOCK_NUMBER = ["ETH.QUERY", "eth_blockNumber"].map((word) => Buffer.from(word));
+
+export class NewBlocks {
+  readonly #replica: RunningReplica;
+  readonly #listeners = new Set<() => void>();
+  #last: number | undefined;
+  #isChecking = false;
+
+  constructor(replica: RunningReplica) {
+    this.#replica = replica;
+    replica.onCommit(() => {
+      if (this.#listeners.size === 0 || this.#isChecking) return;
+      this.#isChecking = true;
+      setImmediate(() => this.#check());
+    });
+  }
+
+  /** The last block of this replica; undefined while it has no state. */
+  get number(): number | undefined {
+    const outcome = this.#replica.readStale(BLOCK_NUMBER);
+    return outcome.kind === "reply" && outcome.reply.kind === "bulk"
+      ? Number(JSON.parse(outcome.reply.value))
+      : undefined;
+  }
+
+  /** Returns a function that removes the listener. */
+  listen(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  /** Resolves at the next block, or after the time. */
+  next(timeoutMs: number): Promise<void> {
+    return new Promise((resolve) => {
+      const end = (): void => {
+        clearTimeout(timer);
+        remove();
+        resolve();
+      };
+      const timer = setTimeout(end, timeoutMs).unref();
+      const remove = this.listen(end);
+    });
+  }
+
+  #check(): void {
+    this.#isChecking = false;
+    const { number } = this;
+    if (number === this.#last) return;
+    this.#last = number;
+    for (const listener of [...this.#listeners]) listener();
+  }
+}

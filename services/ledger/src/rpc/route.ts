@@ -1,0 +1,148 @@
+// JSON-RPC 2.0 at `/eth`: single requests and batches, over HTTP and WebSocket.
+import type { Route, RouteHost, RouteSession } from "@quorate/server";
+import { Caller } from "./caller.ts";
+import { Filters } from "./filters.ts";
+import { type InTurn, type MethodContext, OTHERS, SENDS } from "./methods.ts";
+import { NewBlocks } from "./new-blocks.ts";
+import {
+  INTERNAL_ERROR,
+  INVALID_PARAMETERS,
+  INVALID_REQUEST,
+  LIMIT_EXCEEDED,
+  PARSE_ERROR,
+  RESPONSE_TOO_LARGE,
+  RpcError,
+} from "./rpc-error.ts";
+import { Subscriptions } from "./subscriptions.ts";
+
+const BATCH_MAX = 1000;
+/** If the results of a batch exceed it, the remaining reads fail. */
+const BATCH_BYTES_MAX = 25 * 1024 * 1024;
+/** The same for the unfinished batches of all clients. The HTTP server counts only finished answers. */
+const TOTAL_BYTES_MAX = 128 * 1024 * 1024;
+/** Of objects and arrays in the parameters. `JSON.stringify` is recursive. */
+const DEPTH_MAX = 8;
+
+export function createRpcRoute(host: RouteHost): Route {
+  const { instruments, replica } = host;
+  const blocks = new NewBlocks(replica);
+  const filters = new Filters();
+  const total = { bytes: 0 };
+  const sent = instruments.counter(
+    "ledger_transactions_total",
+    "Transactions that this replica got by JSON-RPC, by status.",
+    ["status"],
+  );
+  instruments.gauge("ledger_block_number", "The last block of the ledger.", (set) => set(blocks.number ?? 0));
+  const count = (status: string): void => sent.inc({ status });
+  return {
+    path: "/eth",
+    open(user, socket) {
+      const caller = new Caller(host, user);
+      const subscriptions = socket && new Subscriptions(socket, caller, blocks);
+      return new RpcSession({ host, caller, blocks, filters, subscriptions, count }, total);
+    },
+  };
+}
+
+/** The size of the results of one message, or of all unfinished ones. */
+interface Results {
+  bytes: number;
+}
+
+class RpcSession implements RouteSession {
+  readonly #context: MethodContext;
+  readonly #total: Results;
+  /** Reads run one after the other, so that one client cannot keep the replica busy with many slow calls at once. */
+  #reads: Promise<unknown> = Promise.resolve();
+  #isClosed = false;
+
+  constructor(context: MethodContext, total: Results) {
+    this.#total = total;
+    this.#context = context;
+  }
+
+  async answer(text: string): Promise<string | undefined> {
+    let message: unknown;
+    try {
+      message = JSON.parse(text);
+    } catch {
+      return failure(null, new RpcError(PARSE_ERROR, "parse error"));
+    }
+    const results = { bytes: 0 };
+    try {
+      return await this.#answerAll(message, results);
+    } finally {
+      this.#total.bytes -= results.bytes;
+    }
+  }
+
+  async #answerAll(message: unknown, results: Results): Promise<string | undefined> {
+    if (!Array.isArray(message)) return await this.#answerOne(message, results);
+    if (message.length === 0 || message.length > BATCH_MAX)
+      return failure(null, new RpcError(INVALID_REQUEST, `a batch has 1 to ${BATCH_MAX} requests`));
+    const answers = (await Promise.all(message.map((each) => this.#answerOne(each, results)))).filter(Boolean);
+    return answers.length === 0 ? undefined : `[${answers.join(",")}]`;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#context.subscriptions?.close();
+  }
+
+  /** A request without an id gets no answer. */
+  async #answerOne(request: unknown, results: Results): Promise<string | undefined> {
+    const { id, method, params } = (request ?? {}) as Readonly<Record<string, unknown>>;
+    if (typeof method !== "string" || (typeof id === "object" && id !== null))
+      return failure(null, new RpcError(INVALID_REQUEST, "invalid request"));
+    let answer: string;
+    try {
+      answer = `{"jsonrpc":"2.0","id":${JSON.stringify(id)},"result":${await this.#run(method, params ?? [], results)}}`;
+    } catch (error) {
+      if (!(error instanceof RpcError))
+        this.#context.host.log.error(
+          { route: "/eth", error: String(error), stack: (error as Error).stack },
+          "a request failed",
+        );
+      answer = failure(
+        id,
+        error instanceof RpcError ? error : new RpcError(INTERNAL_ERROR, "internal error; see the replica's log"),
+      );
+    }
+    return id === undefined ? undefined : answer;
+  }
+
+  #run(method: string, parameters: unknown, results: Results): Promise<string> | string {
+    if (!Array.isArray(parameters) || !isShallow(parameters, DEPTH_MAX))
+      throw new RpcError(INVALID_PARAMETERS, `params must be an array, with at most ${DEPTH_MAX} levels`);
+    const context = this.#context;
+    const inTurn: InTurn = (read) => this.#read(read, results);
+    const send = SENDS.get(method);
+    if (send !== undefined) return send(context, parameters, inTurn);
+    return inTurn(() => OTHERS.get(method)?.(context, parameters) ?? context.caller.query(method, parameters));
+  }
+
+  #read(read: () => Promise<string> | string, results: Results): Promise<string> {
+    const done = this.#reads.then(async () => {
+      if (this.#isClosed || results.bytes > BATCH_BYTES_MAX)
+        throw new RpcError(RESPONSE_TOO_LARGE, "response too large");
+      const result = await read();
+      if (results.bytes > 0 && this.#total.bytes > TOTAL_BYTES_MAX)
+        throw new RpcError(LIMIT_EXCEEDED, "too many large batches at once; try again in a moment");
+      results.bytes += result.length;
+      this.#total.bytes += result.length;
+      return result;
+    });
+    this.#reads = done.catch(() => undefined);
+    return done;
+  }
+}
+
+function isShallow(value: unknown, depth: number): boolean {
+  if (typeof value !== "object" || value === null) return true;
+  return depth > 0 && Object.values(value).every((item) => isShallow(item, depth - 1));
+}
+
+function failure(id: unknown, { code, message, data }: RpcError): string {
+  return JSON.stringify({ jsonrpc: "2.0", id, error: { code, message, data } });
+}

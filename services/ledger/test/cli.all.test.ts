@@ -1,0 +1,70 @@
+// The ledger through the command line, with real processes.
+import { execFile } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { freeOffset, startProcess, temporaryDirectory, waitUntil } from "@quorate/test-kit";
+import { quorateCommand, startProcessCluster } from "@quorate/test-kit/process-cluster";
+import { expect, it } from "vitest";
+import { DEVELOPMENT_LEDGER } from "../src/genesis.ts";
+import { rpc } from "./rpc.ts";
+import { COUNTER, FUNDS, ledgerOf, Wallet, word } from "./wallet.ts";
+
+const ACCOUNTS = Object.keys(DEVELOPMENT_LEDGER.allocations);
+
+async function quorate(...args: readonly string[]) {
+  const [node = "", command = ""] = await quorateCommand();
+  return await promisify(execFile)(node, [command, ...args]);
+}
+
+it("local --ledger starts four Byzantine-tolerant replicas, and shows their URLs and the funded accounts", async () => {
+  const offset = await freeOffset(4);
+  const flags = ["--ledger", "--in-process", "--dir", temporaryDirectory("ledger"), "--port-offset", String(offset)];
+  const child = startProcess([...(await quorateCommand()), "local", ...flags], {
+    stdio: ["ignore", "pipe", "inherit"],
+  });
+  let text = "";
+  child.stdout!.on("data", (more) => (text += more));
+  await waitUntil(
+    () => text.includes("Ctrl-C"),
+    () => text,
+    120_000,
+  );
+  const url = `http://127.0.0.1:${8004 + offset}`;
+  for (const words of ["4 replicas; 1 may be Byzantine", "chain id 1337", `${url}/eth`, ...ACCOUNTS])
+    expect(text).toContain(words);
+  await waitUntil(() => rpc(url, "eth_chainId").then(Boolean, () => false), "the server");
+  expect(BigInt(await rpc(url, "eth_getBalance", ACCOUNTS[9]))).toBe(10n ** 22n);
+});
+
+it("init refuses invalid settings of a ledger, and names the field", async () => {
+  const folder = temporaryDirectory("ledger");
+  writeFileSync(join(folder, "ledger.json"), JSON.stringify({ chainId: 1, senders: ["alice"] }));
+  const init = quorate(
+    "init",
+    "--members",
+    "a=127.0.0.1:1",
+    "--dir",
+    join(folder, "new"),
+    "--ledger",
+    join(folder, "ledger.json"),
+  );
+  await expect(init).rejects.toThrow("ledger.senders.0: give an address");
+});
+
+it("a restored cluster continues the chain of its backup, and funds no test account", async () => {
+  const alice = new Wallet(1);
+  // The settings are larger than the first line of other backups.
+  const senders = Array.from({ length: 200 }, () => alice.address);
+  const before = await startProcessCluster({ replicas: 1, ledger: ledgerOf([alice], { senders }) });
+  const first = await rpc(before.httpUrl(0), "eth_sendRawTransactionSync", alice.sign({ to: COUNTER, value: 5 }).raw);
+  const backup = join(temporaryDirectory("backup"), "ledger.backup");
+  await quorate("backup", backup, "--url", before.httpUrl(0));
+  const url = (await startProcessCluster({ replicas: 1, backup })).httpUrl(0);
+  expect(await rpc(url, "eth_getTransactionReceipt", first.transactionHash)).toEqual(first);
+  const second = await rpc(url, "eth_sendRawTransactionSync", alice.sign({ to: COUNTER }).raw);
+  expect(second.logs[0].data).toBe(word(2));
+  expect((await rpc(url, "eth_getBlockByHash", second.blockHash)).parentHash).toBe(first.blockHash);
+  expect(BigInt(await rpc(url, "eth_getBalance", alice.address))).toBe(FUNDS - 5n);
+  expect(await rpc(url, "eth_getBalance", ACCOUNTS[0])).toBe("0x0");
+});

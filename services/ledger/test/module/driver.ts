@@ -1,0 +1,55 @@
+// A machine with a ledger, and two funded wallets.
+import { type Module, printReply } from "@quorate/machine";
+import { type DriveOptions, Driver } from "@quorate/test-kit/driver";
+import { readSettings } from "../../src/genesis.ts";
+import { createLedgerModule } from "../../src/module/index.ts";
+import { nativeRecover } from "../../src/recover.ts";
+import { ledgerOf, type Signed, Wallet } from "../wallet.ts";
+
+export function moduleFor(wallets: readonly Wallet[], settings: object = {}): Module {
+  return createLedgerModule(readSettings(ledgerOf(wallets, settings)), nativeRecover());
+}
+
+export class LedgerDriver extends Driver {
+  readonly alice = new Wallet(1);
+  readonly bob = new Wallet(2);
+
+  constructor(settings: object = {}, options: DriveOptions = {}) {
+    super({ ...options, modules: [moduleFor([new Wallet(1), new Wallet(2)], settings)] });
+  }
+
+  /** Sends the transactions in one commit, as JSON-RPC does. Returns the status or the error of each. */
+  send(...transactions: readonly Pick<Signed, "raw">[]): readonly string[] {
+    return this.commit(transactions.map(({ raw }) => ["ETH.SEND", raw, "PARK"])).map((reply) =>
+      reply.kind === "array" ? JSON.parse(printReply(reply.items[1]!)) : printReply(reply),
+    );
+  }
+
+  /** Applies empty commits while deadlines are due. */
+  idle(ms = 0): void {
+    this.time += ms;
+    do this.commit([]);
+    while (this.nextDeadline === this.time + 1);
+  }
+
+  /** Throws the text of an error. */
+  // biome-ignore lint/suspicious/noExplicitAny: JSON
+  rpc(method: string, ...parameters: readonly unknown[]): any {
+    const reply = this.query(["ETH.QUERY", method, JSON.stringify(parameters)]);
+    if ("kind" in reply && reply.kind === "bulk") return JSON.parse(reply.value);
+    throw new Error("kind" in reply ? printReply(reply) : "a deadline has passed");
+  }
+
+  balance(address: string, block: unknown = "latest"): bigint {
+    return BigInt(this.rpc("eth_getBalance", address, block));
+  }
+
+  get height(): number {
+    return Number(this.rpc("eth_blockNumber"));
+  }
+
+  /** The keys of the ledger's records, without their prefix. */
+  get keys(): readonly string[] {
+    return this.entries().flatMap(([key]) => (key.startsWith("u\x06ledger") ? key.slice(8) : []));
+  }
+}

@@ -1,0 +1,41 @@
+// The simulator compares the digests of the replicas, which cover the records of the blocks. This test also compares their hashes.
+import type { Machine } from "@quorate/machine";
+import { machineWorkload, randomScenario, runScenario } from "@quorate/sim";
+import { scaled } from "@quorate/test-kit";
+import { expect, it } from "vitest";
+import { moduleFor } from "./driver.ts";
+import { payments, wallets } from "./exercise.ts";
+
+const SEEDS = scaled({ small: 2, all: 2, long: 500 });
+const query = (machine: Machine, ...words: string[]) =>
+  machine.query(
+    ["ETH.QUERY", ...words].map((word) => Buffer.from(word)),
+    0,
+  );
+
+it(`replicas with faults have equal blocks, and balances add up, in ${SEEDS} seeds`, { timeout: 7_200_000 }, () => {
+  let blocks = 0;
+  for (let seed = 1; seed <= SEEDS; seed++) {
+    const machines: Machine[] = [];
+    const prepare = (machine: Machine): void => void machines.push(machine);
+    const uses = machineWorkload({
+      modules: [moduleFor(wallets())],
+      exercises: [{ of: payments, weight: 1 }],
+      prepare,
+    });
+    const { reasons, verdict } = runScenario({ ...randomScenario(seed), uses }, { seed });
+    expect(verdict, `seed ${seed}: ${reasons.join("; ")}`).toBe("held");
+    // Each hash covers all earlier blocks. The machines include those that a crash has ended.
+    const heads = machines.map((machine) => headerOf(machine, "latest"));
+    const highest = Math.max(...heads.map(({ number }) => Number(number)));
+    const longest = machines[heads.findIndex(({ number }) => Number(number) === highest)]!;
+    for (const { number, hash } of heads) expect(headerOf(longest, number).hash, `seed ${seed}`).toBe(hash);
+    blocks += highest;
+  }
+  expect(blocks).toBeGreaterThan(5 * SEEDS);
+});
+
+function headerOf(machine: Machine, block: string): { readonly number: string; readonly hash: string } {
+  const answer = query(machine, "eth_getHeaderByNumber", `["${block}"]`);
+  return JSON.parse("reply" in answer && answer.reply.kind === "bulk" ? answer.reply.value : "");
+}

@@ -1,0 +1,147 @@
+// JSON-RPC against real replicas in this process.
+import { once } from "node:events";
+import { setTimeout as pause } from "node:timers/promises";
+import { atEnd, SEED, scaled, waitUntil } from "@quorate/test-kit";
+import { type Cluster, startCluster } from "@quorate/test-kit/cluster";
+import { call } from "quorate";
+import { expect, it } from "vitest";
+import { WebSocket } from "ws";
+import { Chance } from "../../../packages/evm/test/chance.ts";
+import { post, request, rpc } from "./rpc.ts";
+import { CLOCK, COUNTER, ledgerOf, REVERTER, Wallet, word } from "./wallet.ts";
+
+async function start(replicas = 1): Promise<{ cluster: Cluster; alice: Wallet; url: string }> {
+  const alice = new Wallet(1);
+  const services = { ledger: ledgerOf([alice]) };
+  const cluster = await startCluster({
+    replicas,
+    byzantine: replicas > 1 ? 1 : 0,
+    durability: "memory",
+    http: {},
+    services,
+  });
+  return { cluster, alice, url: cluster.httpUrl(0) };
+}
+
+async function openSocket(url: string) {
+  const socket = new WebSocket(`${url.replace("http", "ws")}/eth`);
+  atEnd(() => socket.terminate());
+  // biome-ignore lint/suspicious/noExplicitAny: JSON
+  const messages: any[] = [];
+  socket.on("message", (data) => messages.push(JSON.parse(String(data))));
+  await once(socket, "open");
+  return { socket, messages };
+}
+
+it("shuffled transactions of one sender, each sent to all four replicas, run once", async () => {
+  const { cluster, alice } = await start(4);
+  const chance = new Chance(`${SEED}`);
+  const sent = Array.from({ length: scaled({ small: 100, all: 1000 }) }, () => alice.sign({ to: COUNTER }));
+  const urls = [0, 1, 2, 3].map((index) => cluster.httpUrl(index));
+  await Promise.all(
+    urls.map(async (url) => {
+      for (const waiting = [...sent]; waiting.length > 0; ) {
+        const batch = Array.from({ length: 20 }, () => waiting.splice(chance.below(waiting.length), 1)[0]!);
+        const answers = await (
+          await post(
+            url,
+            batch.map(({ raw }) => request("eth_sendRawTransaction", [raw])),
+          )
+        ).json();
+        expect(answers).toMatchObject(batch.map(({ hash }) => ({ result: hash })));
+      }
+    }),
+  );
+  await rpc(urls[0]!, "eth_sendRawTransactionSync", sent.at(-1)!.raw);
+  for (const url of urls) {
+    const logs: { transactionHash: string }[] = await rpc(url, "eth_getLogs", { fromBlock: "0x0" });
+    expect(logs.map((log) => log.transactionHash)).toEqual(sent.map(({ hash }) => hash));
+  }
+  // Log time must not lag after an idle period, or a timelock would open for the estimate but not for the transaction.
+  await pause(2100);
+  const estimated = BigInt((await rpc(urls[1]!, "eth_call", { to: CLOCK })).slice(0, 66));
+  await rpc(urls[1]!, "eth_sendRawTransaction", alice.sign({ to: COUNTER }).raw);
+  expect(BigInt((await rpc(urls[2]!, "eth_getBlockByNumber", "latest")).timestamp)).toBeGreaterThanOrEqual(estimated);
+});
+
+it("errors have the codes and words of geth", async () => {
+  const { alice, url } = await start();
+  const reason = `0x08c379a0${word(32).slice(2)}${word(2).slice(2)}${"6e6f".padEnd(64, "0")}`;
+  const early = alice.sign({ nonce: 3, to: COUNTER });
+  const cases: readonly (readonly [unknown, object])[] = [
+    ["{", { code: -32700 }],
+    [[], { code: -32600 }],
+    [null, { code: -32600 }],
+    [new Array(1001).fill(1), { code: -32600 }],
+    [request("eth_getProof"), { code: -32601, message: "the method eth_getProof does not exist/is not available" }],
+    [request("eth_subscribe", ["newHeads"]), { code: -32601 }],
+    [request("eth_getBalance", ["0x1"]), { code: -32602 }],
+    [`{"id":1,"method":"eth_call","params":${"[".repeat(50_000)}${"]".repeat(50_000)}}`, { code: -32602 }],
+    [request("eth_sendRawTransaction", ["0xzz"]), { code: -32602 }],
+    [request("eth_sendRawTransaction", ["0x"]), { code: -32000 }],
+    [
+      request("eth_sendRawTransaction", [alice.sign({ gas: 1 }).raw]),
+      { code: -32000, message: expect.stringMatching(/^intrinsic gas too low/) },
+    ],
+    [request("eth_sendRawTransactionSync", [early.raw, 10]), { code: 4, data: early.hash }],
+    [
+      request("eth_estimateGas", [{ to: REVERTER, data: reason }]),
+      { code: 3, message: "execution reverted: no", data: reason },
+    ],
+    [request("eth_getFilterChanges", ["0x1"]), { code: -32000, message: "filter not found" }],
+  ];
+  for (const [body, error] of cases) expect(await (await post(url, body)).json()).toMatchObject({ error });
+  const mixed = [request("eth_chainId", [], "a"), { method: "eth_chainId" }, 5];
+  expect(await (await post(url, mixed)).json()).toMatchObject([
+    { id: "a", result: "0x539" },
+    { id: null, error: { code: -32600 } },
+  ]);
+});
+
+it("subscriptions and filters get each block and each matching log once", async () => {
+  const { alice, url } = await start();
+  const { socket, messages } = await openSocket(url);
+  const filter = { address: COUNTER, topics: [word(1)] };
+  for (const params of [["newHeads"], ["logs", filter]]) socket.send(JSON.stringify(request("eth_subscribe", params)));
+  await waitUntil(() => messages.length === 2, "the subscriptions");
+  const [heads, logs] = messages.map(({ result }) => result);
+  const [blockFilter, logFilter] = [await rpc(url, "eth_newBlockFilter"), await rpc(url, "eth_newFilter", filter)];
+  const hashes = [];
+  for (let at = 0; at < 6; at++)
+    hashes.push(
+      (await rpc(url, "eth_sendRawTransactionSync", alice.sign({ to: COUNTER, data: word(at % 2) }).raw)).blockHash,
+    );
+  await waitUntil(() => messages.length === 11, "the notifications");
+  const resultsOf = (id: string) =>
+    messages.filter(({ params }) => params?.subscription === id).map(({ params }) => params.result);
+  expect(resultsOf(heads).map(({ hash }) => hash)).toEqual(hashes);
+  expect(resultsOf(logs).map(({ data }) => Number(data))).toEqual([2, 4, 6]);
+  expect(await rpc(url, "eth_getFilterChanges", blockFilter)).toEqual(hashes);
+  expect(await rpc(url, "eth_getFilterChanges", logFilter)).toEqual(resultsOf(logs));
+  expect(await rpc(url, "eth_getFilterChanges", logFilter)).toEqual([]);
+  expect(await rpc(url, "eth_uninstallFilter", logFilter)).toBe(true);
+  for (let id = 0; id < 1000; id++) socket.send(JSON.stringify(request("eth_blockNumber", [], id)));
+  await waitUntil(() => messages.length === 1011, "the answers to more requests than the server reads at once");
+});
+
+it("the guard and the permissions of users apply", async () => {
+  const { cluster, alice, url } = await start();
+  const read = request("eth_chainId");
+  expect((await post(url, read, { origin: "https://other.example" })).status).toBe(403);
+  expect((await post(url, read, { "content-type": "text/plain" })).status).toBe(415);
+  await call(cluster.replica(0), "USER.SET", "root", "PASSWORD", "a long secret", "ALLOW", "all");
+  await call(cluster.replica(0), "USER.SET", "reader", "PASSWORD", "a long secret", "ALLOW", "read");
+  expect((await post(url, read)).status).toBe(401);
+  await expect(openSocket(url)).rejects.toThrow("401");
+  const authorization = `Basic ${btoa("reader:a long secret")}`;
+  const batch = [read, request("eth_sendRawTransaction", [alice.sign({ to: COUNTER }).raw])];
+  expect(await (await post(url, batch, { authorization })).json()).toMatchObject([
+    { result: "0x539" },
+    { error: { message: expect.stringContaining("NOPERM") } },
+  ]);
+});
+
+it("a cluster without a ledger has no such path", async () => {
+  const cluster = await startCluster({ replicas: 1, durability: "memory", http: {} });
+  expect((await post(cluster.httpUrl(0), request("eth_chainId"))).status).toBe(404);
+});

@@ -1,0 +1,84 @@
+// Signs transactions, and has small contracts in bytecode.
+import { createRequire } from "node:module";
+import { RLP } from "@ethereumjs/rlp";
+import { type Address, fromBigInt, type Hex, keccak, toBigInt, toHex, typed } from "@quorate/evm";
+
+/** Signing in JavaScript would take most of the time of the tests. */
+const secp256k1: {
+  publicKeyCreate(key: Uint8Array, isCompressed: boolean): Uint8Array;
+  ecdsaSign(hash: Uint8Array, key: Uint8Array): { signature: Uint8Array; recid: number };
+} = createRequire(import.meta.url)("secp256k1");
+
+export const CHAIN_ID = 1337;
+
+export interface Fields {
+  /** Default: the next one. */
+  readonly nonce?: number;
+  readonly to?: string;
+  readonly value?: bigint | number;
+  readonly data?: string;
+  readonly gas?: number;
+  readonly price?: number;
+  readonly chainId?: number;
+}
+
+export interface Signed {
+  readonly raw: Hex;
+  readonly hash: Hex;
+}
+
+export class Wallet {
+  readonly address: Address;
+  nonce = 0;
+  readonly #key: Uint8Array;
+
+  constructor(secret: number) {
+    this.#key = fromBigInt(BigInt(secret));
+    this.address = toHex(keccak(secp256k1.publicKeyCreate(this.#key, false).subarray(1)).subarray(12));
+  }
+
+  sign({
+    nonce = this.nonce++,
+    to = "0x",
+    value = 0,
+    data = "0x",
+    gas = 200_000,
+    price = 0,
+    chainId = CHAIN_ID,
+  }: Fields): Signed {
+    const fields = [chainId, nonce, price, price, gas, to, value, data, []];
+    const { signature, recid } = secp256k1.ecdsaSign(keccak(typed(2, RLP.encode(fields))), this.#key);
+    const raw = typed(
+      2,
+      RLP.encode([...fields, recid, toBigInt(signature.subarray(0, 32)), toBigInt(signature.subarray(32))]),
+    );
+    return { raw: toHex(raw), hash: toHex(keccak(raw)) };
+  }
+}
+
+export const word = (value: bigint | number | string): Hex => toHex(fromBigInt(BigInt(value)));
+const addressOf = (byte: string): Address => `0x${byte.repeat(20)}`;
+
+/** Adds 1 to slot 0, logs the sum with the first word of the input as its topic, and returns the sum. */
+export const COUNTER = addressOf("c1");
+/** Reverts with its input. */
+export const REVERTER = addressOf("c2");
+/** Multiplies points of a curve until its steps are used. */
+export const SLOWEST = addressOf("c3");
+/** Returns the time and the number of the block. */
+export const CLOCK = addressOf("c4");
+
+const CONTRACTS = {
+  [COUNTER]: { code: "0x5f54600101805f555f525f3560205fa160205ff3" },
+  [REVERTER]: { code: "0x365f5f37365ffd" },
+  [SLOWEST]: { code: "0x60015f5260026020525f196040525b5f5f60605f60075afa50600e56" },
+  [CLOCK]: { code: "0x425f524360205260405ff3" },
+};
+
+export const FUNDS = 10n ** 18n;
+
+/** The genesis data of a ledger with the contracts above, in which each wallet has `FUNDS`. */
+export function ledgerOf(wallets: readonly Wallet[], settings: object = {}): object {
+  const funded = Object.fromEntries(wallets.map(({ address }) => [address, { balance: `${FUNDS}` }]));
+  return { chainId: CHAIN_ID, allocations: { ...funded, ...CONTRACTS }, ...settings };
+}
