@@ -22,6 +22,7 @@ const CLUSTER: Readonly<Record<string, FunctionComponent>> = {
   "": Overview,
   data: DataBrowser,
   commands: CommandLine,
+  ledger: loadedPage(() => import("./ledger/explorer.tsx")),
   administration: Administration,
   agreement: Agreement,
   break: BreakIt,

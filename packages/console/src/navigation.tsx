@@ -26,6 +26,7 @@ export function Navigation() {
             <Item path="" text={t("Overview", "概览")} />
             <Item path="data" text={t("Data", "数据")} />
             <Item path="commands" text={t("Command line", "命令行")} />
+            <Item path="ledger" text={t("Ledger", "账本")} />
             <Item path="administration" text={t("Administration", "管理")} />
             <Item path="agreement" text={t("Agreement", "达成一致")} />
             {conditions.value !== null && <Item path="break" text={t("Break it", "破坏测试")} />}
