@@ -7,11 +7,13 @@
 //   npm run bench -- longest           the commits that take longest, in memory
 //   npm run bench -- keys              commands on LMDB, up to ten million keys
 //   npm run bench -- storage           the block log
+//   npm run bench -- evm               transactions beside EthereumJS, and the time of a step in the slowest contracts
 //   npm run bench -- compare           writes and reads beside etcd, three runs (`compare 1`: one run)
 //   npm run bench -- jobs              jobs of BullMQ beside a Redis server, three runs
 //   npm run bench -- large             writes of 100 KiB; commands on 1,600 MiB in values of 8 MiB, beside Redis (`large 32`: 32 MiB)
 //   npm run bench -- medium            only the writes of 100 KiB (`medium PATH/bin.mjs`: beside another version)
 //   npm run bench -- byzantine         writes with and without Byzantine tolerance, three runs
+//   npm run bench -- ledger            ERC-20 transfers through JSON-RPC beside SET, also with a killed replica
 //   npm run bench -- five              writes of five replicas beside three, three runs
 //   npm run bench -- killed            writes of three replicas before and after one is killed, three runs
 //   npm run bench -- votes             CPU time of a ballot beside that of a SET, three runs
@@ -61,12 +63,17 @@ const sections: Readonly<Record<string, (argument: string | undefined) => Promis
     return table(await benchKeySpace([1000, 10_000, 100_000, MILLION, 10 * MILLION].filter((size) => size <= most)));
   },
   storage: async () => table(await benchStorage()),
+  evm: async () => {
+    const { benchExecution, benchSteps } = await import("../packages/evm/test/programs/bench.ts");
+    return [await benchExecution(), benchSteps()].map(table).join("\n\n");
+  },
   compare: (runs) => benchCompare(runs === undefined ? COMPARE_RUNS : Number(runs)),
   jobs: async (runs) => table(await benchJobs(runs === undefined ? COMPARE_RUNS : Number(runs))),
   large: async (mib) =>
     [await benchMediumValues(), await benchLargeValues(Number(mib ?? VALUE_MIB))].map(table).join("\n\n"),
   medium: async (otherEntry) => table(await benchMediumValues(otherEntry)),
   byzantine: async (runs) => table(await benchByzantine(Number(runs ?? COMPARE_RUNS))),
+  ledger: async () => table(await (await import("./compare/ledger.ts")).benchLedger()),
   five: async (runs) => table(await benchFive(Number(runs ?? COMPARE_RUNS))),
   killed: async (runs) => table(await benchKilled(Number(runs ?? COMPARE_RUNS))),
   votes: async (runs) => table(await benchVotes(Number(runs ?? COMPARE_RUNS))),

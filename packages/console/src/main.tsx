@@ -28,6 +28,7 @@ const CLUSTER: Readonly<Record<string, FunctionComponent>> = {
   commands: CommandLine,
   votes: Votes,
   members: Members,
+  ledger: loadedPage(() => import("./ledger/explorer.tsx")),
   administration: Administration,
   agreement: Agreement,
   break: BreakIt,

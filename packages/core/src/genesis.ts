@@ -28,6 +28,9 @@ export function operatorsVote<Word>(subject: string, words: readonly Word[]): re
   return ["VOTE.OPEN", OPERATORS_PANEL, subject, String(24 * 3_600_000), "THEN", String(words.length), ...words];
 }
 
+/** Size of `Genesis.services` as JSON. */
+export const SERVICES_BYTES_MAX: number = 8 * 1024 * 1024;
+
 export interface Genesis {
   /** Random, chosen when the cluster is created. 16 bytes as hex. */
   readonly clusterId: string;
@@ -41,6 +44,8 @@ export interface Genesis {
   readonly limits: Limits;
   /** Hash of the backup whose content the cluster starts with, as hex. */
   readonly initialState?: string | undefined;
+  /** The data that services start with, as JSON values by the name of the service. */
+  readonly services?: Readonly<Record<string, unknown>> | undefined;
 }
 
 /** Separates this hash from those of other inputs. */
@@ -77,6 +82,7 @@ export function encodeGenesis(genesis: Genesis): Uint8Array {
   for (const key of keys) writer.hex(key);
   for (const limit of LIMITS) writer.varint(genesis.limits[limit]);
   if (genesis.initialState !== undefined) writer.hex(genesis.initialState);
+  if (genesis.services !== undefined) writer.sized(encodeUtf8(JSON.stringify(genesis.services)));
   return writer.finish();
 }
 

@@ -82,6 +82,7 @@ export {
   OPERATORS_PANEL,
   type Operators,
   operatorsVote,
+  SERVICES_BYTES_MAX,
 } from "./genesis.ts";
 export {
   type AuthorIndex,

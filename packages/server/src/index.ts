@@ -28,6 +28,7 @@ export {
 export { type JoinToken, keyOfSeed, newSeed, parseJoinToken, printJoinToken } from "./join-token.ts";
 export { type Log, SILENT } from "./log.ts";
 export { extended, Resubmissions } from "./resubmissions.ts";
+export type { Route, RouteSession, RouteSocket } from "./route.ts";
 export {
   type CommitListener,
   type OpenBackup,
@@ -52,6 +53,6 @@ export {
   mayHaveClient,
   ServerError,
 } from "./server.ts";
-export type { ServerDefinition, ServerHost, Service } from "./service.ts";
+export type { GenesisSection, RouteHost, ServerDefinition, ServerHost, Service } from "./service.ts";
 export { addressSchema, commaList, listenSchema, MEMBER_ADDRESSES, type Setting } from "./settings.ts";
 export { onInput } from "./socket-input.ts";

@@ -37,6 +37,8 @@ export interface ProcessClusterOptions {
   readonly durability?: "fsync" | "os" | "memory";
   /** Start with the content of this backup. */
   readonly backup?: string;
+  /** The settings of a ledger, as for `quorate init --ledger`. */
+  readonly ledger?: object;
   /** The Redis port of the first replica. Default: a free one. */
   readonly firstRedisPort?: number;
   /** Flags of `quorate start`, for every replica. */
@@ -65,6 +67,7 @@ export async function startProcessCluster({
   durability = "fsync",
   firstRedisPort,
   flags = [],
+  ledger,
   nodeFlags = [],
   readyMs = 60_000,
 }: ProcessClusterOptions = {}): Promise<ProcessCluster> {
@@ -74,6 +77,8 @@ export async function startProcessCluster({
   const ports = firstRedisPort === undefined ? free : free.with(1 + SERVERS.indexOf("redis"), firstRedisPort);
   const directory = join(temporaryDirectory("cluster"), "cluster");
   const members = Array.from({ length: replicas }, (_, index) => `r${index + 1}=127.0.0.1:${ports[PORTS * index]}`);
+  const ledgerFile = join(directory, "../ledger.json");
+  if (ledger !== undefined) writeFileSync(ledgerFile, JSON.stringify(ledger));
   const init = startProcess(
     [
       ...[
@@ -85,6 +90,7 @@ export async function startProcessCluster({
         directory,
       ],
       ...["--byzantine", String(byzantine), "--durability", durability],
+      ...(ledger === undefined ? [] : ["--ledger", ledgerFile]),
     ],
     { stdio: ["ignore", "ignore", "inherit"] },
   );

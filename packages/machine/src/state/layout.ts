@@ -27,10 +27,12 @@
 //   f f name                       the library of a function
 //   q kind user                    number of the user's sessions, timers, panels or votes
 //   v ...                          panels and votes (polls/layout.ts)
+//   w                              the work that members have used of their allowances
 import { afterPrefix, type ByteString } from "../bytes/byte-string.ts";
 import { readU48, sized, u48 } from "../bytes/packing.ts";
 
 export const META_KEY = "m";
+export const ALLOWANCES_KEY = "w";
 /** The first byte of the records of headers. */
 export const HEADER = "k";
 

@@ -6,6 +6,7 @@ import { LargeHashes } from "../digest/large-hashes.ts";
 import type { Batch, BatchSavepoint } from "../store/batch.ts";
 import { RecordCache } from "../store/record-cache.ts";
 import type { Store, Write } from "../store/store.ts";
+import { Allowances } from "./allowances.ts";
 import { Budget } from "./budget.ts";
 import { ChangeLog } from "./change-log.ts";
 import type { MachineConfig } from "./config.ts";
@@ -61,6 +62,7 @@ export class State {
   readonly scripts: Scripts;
   readonly parts: Parts;
   readonly stepLimits: StepLimits;
+  readonly allowances: Allowances;
   readonly config: MachineConfig;
   /** The fault model of the epoch. A change counts from the next commit on. */
   isByzantine: boolean;
@@ -103,6 +105,7 @@ export class State {
     this.scripts = new Scripts(this);
     this.parts = new Parts(this);
     this.stepLimits = new StepLimits(this);
+    this.allowances = new Allowances(this, isByzantine ? stakes : undefined);
   }
 
   /** Makes all changes so far permanent and returns a savepoint. */
@@ -191,6 +194,7 @@ export class State {
   /** Ends a commit. */
   seal(index: CommitIndex): void {
     this.log.seal(index, this.meta.time);
+    this.allowances.seal();
     this.isByzantine = this.members.roster.fault.byzantine > 0;
   }
 

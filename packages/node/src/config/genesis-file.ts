@@ -13,6 +13,7 @@ import {
   toHex,
 } from "@quorate/core";
 import { z } from "zod";
+import { checkServices } from "../services.ts";
 import { type ConfigProblem, ConfigProblems } from "./problem.ts";
 
 /** Version of the semantics of commands. Replicas with different versions must not share a log. */
@@ -25,13 +26,15 @@ export function newGenesis(
     fault,
     operators,
     limits: chosen,
-  }: Pick<Genesis, "members" | "fault" | "operators"> & { readonly limits?: Partial<Limits> | undefined },
+    services,
+  }: Pick<Genesis, "members" | "fault" | "operators" | "services"> & { readonly limits?: Partial<Limits> | undefined },
   initialState?: string,
 ): Genesis {
   createCommittee({ members, fault });
   checkOperators({ fault, operators });
   const limits = { ...DEFAULT_LIMITS, ...chosen };
   checkLimits(limits);
+  checkServices({ services });
   return {
     clusterId: toHex(randomBytes(16)),
     formatVersion: FORMAT_VERSION,
@@ -41,6 +44,7 @@ export function newGenesis(
     ...(operators === undefined ? {} : { operators }),
     limits,
     ...(initialState === undefined ? {} : { initialState }),
+    ...(services === undefined ? {} : { services }),
   };
 }
 
@@ -87,6 +91,7 @@ const SCHEMA = z.strictObject({
     .string()
     .regex(/^[0-9a-f]{64}$/, { error: "give 32 bytes as hex" })
     .optional(),
+  services: z.record(z.string(), z.unknown()).optional(),
   members: z.array(
     z.strictObject({
       name: z.string(),
@@ -127,6 +132,7 @@ export function readGenesis(text: string, name: string): Genesis {
   };
   createCommittee(genesis);
   checkOperators(genesis);
+  checkServices(genesis);
   try {
     checkLimits(genesis.limits);
   } catch (error) {
