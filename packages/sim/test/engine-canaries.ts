@@ -58,13 +58,15 @@ const returnToForger: Canary["scenario"] = () => ({
 });
 
 /** Changes a threshold of all members. */
-function change(name: "link" | "skip", by: number): Partial<Scenario> {
-  return {
-    script({ world }) {
-      const thresholds = world.committee.thresholds as { -readonly [Name in keyof Thresholds]: Thresholds[Name] };
-      thresholds[name] += by;
-    },
-  };
+function change(name: "link" | "skip", by: number): void {
+  const { turn } = EpochCore.prototype;
+  const changed = new WeakSet<Thresholds>();
+  replace(EpochCore.prototype, "turn", function (this: EpochCore, ...args) {
+    const thresholds = this.committee.thresholds as { -readonly [Name in keyof Thresholds]: Thresholds[Name] };
+    if (!changed.has(thresholds)) thresholds[name] += by;
+    changed.add(thresholds);
+    turn.apply(this, args);
+  });
 }
 
 export const ENGINE_CANARIES: readonly Canary[] = [
@@ -79,14 +81,14 @@ export const ENGINE_CANARIES: readonly Canary[] = [
     name: "skip-threshold",
     about: "one member less skips a slot",
     scenario: ofFive,
-    broken: change("skip", -1),
+    sabotage: () => change("skip", -1),
     report: /the logs differ/,
   },
   {
     name: "link-threshold",
     about: "an anchor must show one vote more",
     scenario: ofFive,
-    broken: change("link", 1),
+    sabotage: () => change("link", 1),
     report: /the logs differ/,
   },
   {
