@@ -110,6 +110,8 @@ export interface CommandDefinition {
   readonly examples: readonly CommandExample[];
   /** For commands with the flag `grows`: whether they only remove something with these arguments. */
   onlyRemoves?(args: Arguments): boolean;
+  /** For commands with the flag `grows`: whether they run at `maxmemory` with these arguments. */
+  ignoresMemoryLimit?(args: Arguments): boolean;
   /** The commands of its script are checked when they run, so the command itself may run although the state is full. */
   readonly runsScript?: boolean;
   /** In lower case. */

@@ -447,7 +447,8 @@ export class Runner implements CommandContext {
       command.flags.includes("grows") &&
       command.runsScript !== true &&
       !this.mayExceedMemory &&
-      command.onlyRemoves?.(words.slice(1)) !== true
+      command.onlyRemoves?.(words.slice(1)) !== true &&
+      command.ignoresMemoryLimit?.(words.slice(1)) !== true
     )
       throw errors.outOfMemory();
     if (command.runsScript === true) this.#enterScript();

@@ -203,6 +203,7 @@ export const panelCommands: CommandFamily = {
         { run: "VOTE.OPEN ops grow 60000 THEN 5 PANEL.SET ops VOTERS ann bob", reply: "(integer) 1" },
         { run: "VOTE.CAST 1 ann yes", reply: "approved" },
       ],
+      ignoresMemoryLimit: ([panel]) => isSystemPanel(panel!),
       run: (context, args) => integer(setPanel(context, args)),
     },
     {

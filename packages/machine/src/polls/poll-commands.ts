@@ -177,6 +177,8 @@ export const pollCommands: CommandFamily = {
         { run: "VOTE.CAST 1 c 21,60", reply: "approved" },
         { run: "VOTE.RESULT 1", reply: '1) "approved"\n2) "21,60"' },
       ],
+      // A Byzantine member can set the limit.
+      ignoresMemoryLimit: ([panel]) => isSystemPanel(panel!),
       within: (args) => attachedCommands(args).whenFalse,
       delegates: (args) => attachedCommands(args).whenTrue,
       run: (context, args) => integer(openPoll(context, args)),
