@@ -9,6 +9,7 @@
 //   v o id              mark of an open vote
 //   v d id b voter      ballot
 //   v d id a value      weight of the ballots with a value
+//   v d id q            the account that pays for a vote of a panel of the cluster
 //   v d id r            result and failure
 import type { ByteString } from "../bytes/byte-string.ts";
 import { Unpacker, u48, varint } from "../bytes/packing.ts";
@@ -25,6 +26,7 @@ export const motionKey = (id: number): ByteString => `vm${u48(id)}`;
 export const detailsPrefix = (id: number): ByteString => `vd${u48(id)}`;
 export const ballotsPrefix = (id: number): ByteString => `${detailsPrefix(id)}b`;
 export const agreementKey = (id: number, value: ByteString): ByteString => `${detailsPrefix(id)}a${value}`;
+export const accountKey = (id: number): ByteString => `${detailsPrefix(id)}q`;
 export const outcomeKey = (id: number): ByteString => `${detailsPrefix(id)}r`;
 export const counterKey = (name: string): ByteString => `vc${name}`;
 

@@ -10,6 +10,7 @@ import { authorityOf } from "./authority.ts";
 import { pollErrors } from "./errors.ts";
 import { NUMBERS_MAX } from "./median.ts";
 import { ANY_OPENER, existingPanel, type Panel, requiredWeight } from "./panels.ts";
+import { countOpened } from "./poll-quotas.ts";
 import { addPoll, type Motion, nextPollId, type Poll, type Rule } from "./polls.ts";
 import { digestOf } from "./signature.ts";
 import { type Threshold, thresholdArgument, weightOf } from "./threshold.ts";
@@ -86,7 +87,6 @@ export function openPoll(context: CommandContext, args: Arguments): number {
   const panel = existingPanel(state, name);
   const threshold = thresholdOf(panel, options);
   checkGrant(panel, user, threshold);
-  checkQuotas(context);
   const poll: Poll = {
     id: nextPollId(state),
     state: "open",
@@ -104,6 +104,7 @@ export function openPoll(context: CommandContext, args: Arguments): number {
     panel: name,
     opener: utf8(user),
   };
+  countOpened(context, poll);
   // They are checked again when they run. This check lets the opener see the error.
   state.budget.step(whenTrue.length + whenFalse.length);
   for (const words of whenTrue) context.check(words, authorityOf(poll, panel));
@@ -140,10 +141,4 @@ function checkGrant({ grant, name, total }: Panel, user: string, threshold: numb
     throw pollErrors.notAnOpener(name);
   const least = weightOf(grant.threshold, total);
   if (threshold < least) throw pollErrors.thresholdTooLow(name, least);
-}
-
-function checkQuotas({ config, state: { quotas }, user }: CommandContext): void {
-  const { openVotesPerUserMax, votesPerUserMax } = config;
-  if (quotas.count("open vote", user) >= openVotesPerUserMax) throw pollErrors.tooManyOpenVotes(openVotesPerUserMax);
-  if (quotas.count("vote", user) >= votesPerUserMax) throw pollErrors.tooManyVotes(votesPerUserMax);
 }

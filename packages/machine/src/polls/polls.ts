@@ -21,6 +21,7 @@ import {
   POLLS,
 } from "./layout.ts";
 import { holdRoster, releaseRoster, VOTERS_MAX } from "./panels.ts";
+import { countClosed, countRemoved } from "./poll-quotas.ts";
 
 // The index of a rule or a state is its code in records.
 const RULES = ["approve", "agree", "median"] as const;
@@ -92,8 +93,6 @@ export function addPoll(state: State, poll: Poll, motion: Motion, digest: ByteSt
   state.batch.put(OPEN_POLLS + u48(id), "");
   setPollDeadline(state, id, deadline);
   holdRoster(state, roster);
-  state.quotas.add("open vote", openerOf(poll), 1);
-  state.quotas.add("vote", openerOf(poll), 1);
   addTo(state, counterKey("open"), 1);
   state.log.record("vote_opened", changeName(id), "changed");
 }
@@ -105,7 +104,7 @@ export function closePoll(state: State, poll: Poll, ending: Ending, start: Milli
   state.batch.delete(OPEN_POLLS + u48(id));
   state.deadlines.remove({ at: deadline, kind: "v", ident: u48(id) });
   setPollDeadline(state, id, start + keepMs);
-  state.quotas.add("open vote", openerOf(poll), -1);
+  countClosed(state, poll, openerOf(poll));
   addTo(state, counterKey("open"), -1);
   addTo(state, counterKey(ending), 1);
   state.log.record(`vote_${ending}`, changeName(id), "changed");
@@ -117,7 +116,7 @@ export function removePoll(state: State, poll: Poll): void {
   state.batch.delete(motionKey(poll.id));
   state.garbage.add({ kind: "prefix", prefix: detailsPrefix(poll.id) });
   releaseRoster(state, poll.roster);
-  state.quotas.add("vote", openerOf(poll), -1);
+  countRemoved(state, poll, openerOf(poll));
 }
 
 function setPollDeadline(state: State, id: number, at: Millis): void {

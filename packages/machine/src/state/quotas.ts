@@ -4,7 +4,7 @@ import { Unpacker, varint } from "../bytes/packing.ts";
 import type { Batch } from "../store/batch.ts";
 
 /** The first letter is the code in records. */
-export type Counted = "session" | "timer" | "panel" | "vote" | "open vote";
+export type Counted = "session" | "timer" | "panel" | "vote" | "open vote" | "cluster vote";
 
 export class Quotas {
   readonly #batch: Batch;

@@ -18,3 +18,16 @@ it("the operators vote at maxmemory, and other panels do not", () => {
   expect(driver.as("root", `${OPEN} ${REMOVE} ${change}`)).toBe("(integer) 1");
   expect(driver.cli(operator.ballot(driver, 1, "yes"))).toBe("approved");
 });
+
+it("a member that fills the quotas of a user does not stop that user's votes through other members", () => {
+  const driver = withUsers({ cluster, config: { openVotesPerUserMax: 1, votesPerUserMax: 1 } });
+  driver.author = 4;
+  for (const line of ["PANEL.SET p VOTERS ann", "VOTE.OPEN p s 60000 KEEP 1", `${OPEN} KEEP 1`])
+    expect(driver.as("root", line)).toContain("(integer)");
+  expect(driver.as("root", OPEN)).toContain("may have 1 open and kept votes");
+  driver.author = 0;
+  expect(driver.as("root", `${OPEN} KEEP 1 ${REMOVE}`)).toBe("(integer) 3");
+  expect(driver.cli(operator.ballot(driver, 3, "yes"))).toBe("approved");
+  for (const ms of [60_000, 1, 1]) driver.pass(ms);
+  expect(driver.entries().filter(([key]) => /^(vd|q[^p])/.test(key))).toEqual([]);
+});
