@@ -1,6 +1,7 @@
 // The commands of votes as values, for pipelines and transactions.
 import type { JsonReply } from "../base/api.ts";
 import { type Command, read, type Word, write } from "../base/command.ts";
+import { ReplyError } from "../base/errors.ts";
 import { anything, integer, list, nothing, orNull, record, text, tuple } from "../base/reply.ts";
 import { option, when } from "../commands/family.ts";
 import type { Ballot, BallotValue, Bytes, OpenOptions, Vote, VoteState, VoteSummary } from "./types.ts";
@@ -13,8 +14,10 @@ export function ballotWord(value: BallotValue): Word {
 
 const summary = (reply: JsonReply): VoteSummary => record(anything)(reply) as unknown as VoteSummary;
 
-function vote(reply: JsonReply): Vote {
+/** A key signs the vote that this returns, so a replica must not answer with another one. */
+function vote(id: number, reply: JsonReply): Vote {
   const fields = summary(reply) as Vote;
+  if (fields.id !== Number(id)) throw new ReplyError(`the reply is not vote ${id}; ask another replica`, reply);
   const { rule, result } = fields;
   return { ...fields, median: rule === "median" && typeof result === "string" ? result.split(",").map(Number) : null };
 }
@@ -68,7 +71,12 @@ export const voteCmd: VoteCommands = {
     return write((reply) => text(reply) as VoteState, ...words);
   },
   cancel: (id) => write(nothing, "VOTE.CANCEL", id),
-  get: (id) => read(orNull(vote), "VOTE.GET", id),
+  get: (id) =>
+    read(
+      orNull((reply) => vote(id, reply)),
+      "VOTE.GET",
+      id,
+    ),
   ballots: (id) => read(list(ballot), "VOTE.BALLOTS", id),
   list: ({ open, before } = {}) => read(list(summary), "VOTE.LIST", ...when("OPEN", open), ...option("BEFORE", before)),
 };
