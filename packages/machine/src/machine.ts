@@ -42,6 +42,7 @@ import { applyReads, evict, isEvicting } from "./state/eviction.ts";
 import { DeadlinePassed } from "./state/keyspace.ts";
 import { processLeaseDeadline } from "./state/leases.ts";
 import type { Cluster, Roster } from "./state/members.ts";
+import { POSTPONED } from "./state/postponed.ts";
 import { State } from "./state/state.ts";
 import { processTimerDeadline } from "./state/timers.ts";
 import { runSteps } from "./steps.ts";
@@ -227,7 +228,10 @@ export class Machine {
     const { garbageNext } = state.meta;
     const commandCount = groups.reduce((count, { payload }) => count + payload.length, 0);
     const upkeepCount = Math.min(commandCount, UPKEEP_COMMANDS_MAX);
-    yield* processDeadlines(state, deadlinesPerCommit + deadlinesPerCommand * upkeepCount, runner, this.#modules);
+    const deadlines = deadlinesPerCommit + deadlinesPerCommand * upkeepCount;
+    const areTimersLast = state.meta.timersLast !== 0;
+    yield* processDeadlines(state, deadlines, runner, this.#modules, !areTimersLast);
+    const isSpentByTimers = state.budget.isSpent;
     const replies: Reply[][] = [];
     for (const group of groups) {
       const answers: Reply[] = [];
@@ -242,6 +246,12 @@ export class Machine {
         yield;
       }
     }
+    // Large timers and large commands take turns. Otherwise a timer that sets itself again would stop a replica's writes for good.
+    if (areTimersLast) {
+      const hadRoom = !state.budget.isSpent;
+      yield* processDeadlines(state, deadlines, runner, this.#modules, true);
+      state.meta.timersLast = hadRoom && state.budget.isSpent ? 1 : 0;
+    } else if (isSpentByTimers && replies.some((answers) => answers.includes(POSTPONED))) state.meta.timersLast = 1;
     for (const module of this.#modules) {
       if (module.endCommit === undefined || !runner.recordsInUse.has(module.name)) continue;
       runner.runHook((hookContext) => module.endCommit?.(hookContext));
@@ -382,12 +392,13 @@ function* processDeadlines(
   budget: number,
   runner: Runner,
   modules: readonly Module[],
+  runsCommands: boolean,
 ): Generator<undefined, void> {
   state.mark();
   let fieldWork = 0;
   for (const { kind, ident, at } of state.deadlines.due(state.meta.time, budget)) {
     // Timers, hooks and votes run commands.
-    if ((kind === "t" || kind === "u" || kind === "v") && state.budget.isSpent) continue;
+    if ((kind === "t" || kind === "u" || kind === "v") && (!runsCommands || state.budget.isSpent)) continue;
     if (kind === "k" || kind === "l") state.selectKeyspace(readU48(ident, 0));
     const fieldWorkMax = fieldWork < 2 * budget ? Math.max(1, budget - fieldWork) : 0;
     if (kind === "k") fieldWork += state.keys.expireDue(ident, at, fieldWorkMax);

@@ -63,6 +63,22 @@ describe("a commit", () => {
     expect(driver.run(...last)).toEqual(integer(2));
   });
 
+  it("lets large commands and a large timer that sets itself again take turns", () => {
+    const driver = new Driver({ config });
+    const script =
+      "for i = 1, 50000 do end redis.call('INCR', 'ticks') redis.call('TIMER.SET', 't', 1, 'EVAL', ARGV[1], 0, ARGV[1])";
+    driver.run("EVAL", script, "0", script);
+    const attempt = (): string => {
+      driver.time += 1;
+      // A replica submits the command again some commits after its postponement.
+      driver.commit([]);
+      driver.time += 1;
+      return driver.run(...LARGE) === POSTPONED ? "postponed" : "ran";
+    };
+    expect(Array.from({ length: 4 }, attempt)).toEqual(["postponed", "ran", "postponed", "ran"]);
+    expect(driver.cli("GET ticks")).toBe('"8"');
+  });
+
   it("runs one large timer, and leaves the others to later commits", () => {
     const driver = new Driver({ config });
     for (const name of ["a", "b", "c"]) driver.run("TIMER.SET", name, "10", ...LARGE);

@@ -8,7 +8,7 @@ import { decide } from "./decide.ts";
 import { pollErrors } from "./errors.ts";
 import { addTo, agreementKey } from "./layout.ts";
 import { checkVector } from "./median.ts";
-import { isSystemPanel, weightIn } from "./panels.ts";
+import { weightIn } from "./panels.ts";
 import { type Poll, readBallot, writeBallot, writePoll } from "./polls.ts";
 import { authenticate, hashOf } from "./signature.ts";
 
@@ -19,21 +19,6 @@ const HASH_DIGITS = 64;
 
 /** Returns the state of the vote after the ballot. */
 export function castBallot(
-  context: CommandContext,
-  poll: Poll,
-  voter: ByteString,
-  value: ByteString,
-  signature: ByteString,
-): Poll["state"] {
-  const { budget } = context.state;
-  const count = (): Poll["state"] => countBallot(context, poll, voter, value, signature);
-  // A Byzantine member can spend every commit with timers, and must not postpone the vote that removes it.
-  const needsReserve = budget.isSpent && poll.rule === "approve" && isSystemPanel(poll.panel);
-  if (!needsReserve || !budget.takeReserve(context.author)) return count();
-  return budget.aside({ steps: context.config.stepsPerVote, exceeded: pollErrors.voteSteps.reply }, count);
-}
-
-function countBallot(
   context: CommandContext,
   poll: Poll,
   voter: ByteString,

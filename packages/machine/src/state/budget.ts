@@ -56,8 +56,6 @@ interface Allowance {
   /** The sizes of the large records that were read, by key. */
   records?: Map<ByteString, number>;
   scripts?: ByteSet;
-  /** The authors that have taken their reserve. */
-  reserves?: Set<number>;
 }
 
 /** The steps that one command may use. */
@@ -143,14 +141,6 @@ export class Budget {
   /** The last command was the large one of this commit. */
   countAsLarge(): void {
     this.#shared.mayBeLarge = false;
-  }
-
-  /** Whether the author may run work `aside` although the commit is spent. True once in each commit. */
-  takeReserve(author: number): boolean {
-    const reserves = (this.#shared.reserves ??= new Set());
-    if (reserves.has(author)) return false;
-    reserves.add(author);
-    return true;
   }
 
   /** Counts a record that the machine has read for a command, but outside of it. */

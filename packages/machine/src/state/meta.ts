@@ -24,6 +24,7 @@ const FIELDS = [
   "evictionPolicy",
   "evictedCount",
   "isFull",
+  "timersLast",
   "stepsMax",
   ...DATABASE_FIELDS,
 ] as const;
@@ -64,6 +65,8 @@ export interface Meta extends Database {
   evictedCount: number;
   /** 1: the data exceeds the limit, and no key may be removed. Commands that add data are refused. */
   isFull: number;
+  /** 1: timers have left no room for a command, so they run after the commands of the next commit. */
+  timersLast: number;
   /** The steps that one command may use; 0: the default. */
   stepsMax: number;
   /** The members whose commands are postponed. */
@@ -94,6 +97,7 @@ function newMeta(): Meta {
     evictionPolicy: 0,
     evictedCount: 0,
     isFull: 0,
+    timersLast: 0,
     stepsMax: 0,
     postponedAuthors: [],
   };
@@ -129,6 +133,7 @@ export function copyMeta(meta: Meta): Meta {
     evictionPolicy: meta.evictionPolicy,
     evictedCount: meta.evictedCount,
     isFull: meta.isFull,
+    timersLast: meta.timersLast,
     stepsMax: meta.stepsMax,
     postponedAuthors: meta.postponedAuthors,
   };
