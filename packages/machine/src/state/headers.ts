@@ -154,6 +154,15 @@ export class Headers {
     this.undo.rollback(savepoint, this.#replace);
   }
 
+  /** As `rollback`, after `use`. A key can then have several headers, and only its record is up to date. Call `use` afterwards. */
+  rollbackRenewed(savepoint: number): void {
+    runSteps(this.record());
+    this.undo.rollback(savepoint, ({ keyspace, key }, entry) => {
+      this.#replace(this.#load(keyspace, key), entry);
+      runSteps(this.record());
+    });
+  }
+
   changesSince(savepoint: number): readonly (readonly [ByteString, KeyEntry | undefined])[] {
     return this.undo.keysSince(savepoint).map(({ key, entry }) => [key, entry]);
   }
@@ -216,7 +225,7 @@ export class Headers {
     const name = this.#scope + key;
     let header = this.#young.get(name);
     if (header === undefined) {
-      header = this.#old.get(name) ?? this.#load(key);
+      header = this.#old.get(name) ?? this.#load(this.#keyspace, key);
       this.#young.set(name, header);
       this.#youngBytes += key.length + contentBytes(header.entry) + OVERHEAD_BYTES;
     }
@@ -224,10 +233,10 @@ export class Headers {
     return header;
   }
 
-  #load(key: ByteString): Header {
-    const record = this.#batch.peek(headerKey(this.#keyspace, key));
+  #load(keyspace: number, key: ByteString): Header {
+    const record = this.#batch.peek(headerKey(keyspace, key));
     const entry = record === undefined ? undefined : unpackHeader(record);
-    return { keyspace: this.#keyspace, key, entry, recorded: entry, hash: undefined, isChanged: false };
+    return { keyspace, key, entry, recorded: entry, hash: undefined, isChanged: false };
   }
 
   readonly #replace = (header: Header, entry: KeyEntry | undefined): void => {

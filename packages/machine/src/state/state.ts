@@ -128,12 +128,14 @@ export class State {
   rollback({ batch, headers, log, meta, renewals }: Savepoint): void {
     if (this.batch.undo.length > batch) this.deadlines.rollback();
     this.batch.rollback(batch);
-    this.headers.rollback(headers);
+    const isRenewed = this.headers.renewals !== renewals;
+    if (isRenewed) this.headers.rollbackRenewed(headers);
+    else this.headers.rollback(headers);
     this.log.rollback(log);
     const { database } = this.meta;
     Object.assign(this.meta, meta);
     if (database !== meta.database) this.headers.select(meta.database, meta.keyspace);
-    if (this.headers.renewals !== renewals) this.headers.use(meta.keyspace);
+    if (isRenewed) this.headers.use(meta.keyspace);
   }
 
   /** The savepoint is no longer needed. */

@@ -36,6 +36,13 @@ describe("databases", () => {
     }
   });
 
+  it.each(["3 SWAPDB 1 2", "3 SWAPDB 0 0"])("undo the writes of a key before and after %s", (swap) => {
+    const driver = new Driver();
+    driver.cli("SET a 0");
+    expect(driver.cli(`TXN THEN 3 SET a 1 ${swap} 3 SET a 2 2 KEYS * 2 LPOP a`)).toContain("ABORTED");
+    expect([driver.cli("GET a"), driver.machine.scrub()]).toEqual(['"0"', true]);
+  });
+
   it("have the same digest however often the state is written", () => {
     const drivers = [new Driver(), new Driver({ cacheBytes: 1 })];
     const chance = new Chance(1);
@@ -43,7 +50,9 @@ describe("databases", () => {
     for (let step = 0; step < 500; step++) {
       const database = chance.below(4);
       const index = String(chance.below(4));
+      const undone = `TXN THEN 3 SET a 3 1 FLUSHDB 3 SET b 3 3 SWAPDB 0 ${index} 3 SET b 4 2 KEYS * 2 LPOP b`;
       const words = chance.pick([
+        undone.split(" "),
         ["SET", key(), "1", "PX", String(1 + chance.below(50))],
         ["RPUSH", key(), "x"],
         ["MOVE", key(), index],
