@@ -70,6 +70,25 @@ describe("a commit", () => {
     expect([1, 2, 3, 4].map(() => driver.cli("GET runs"))).toEqual(['"1"', '"2"', '"3"', '"3"']);
   });
 
+  it("fails a timer that reads too much, so that later timers run", () => {
+    const driver = new Driver({ config: { readBytesPerCommit: 200_000 } });
+    for (const key of ["a", "b", "c"]) driver.run("SET", key, "x".repeat(100_000));
+    driver.cli("TIMER.SET first 1 MGET a b c");
+    driver.cli("TIMER.SET second 2 INCR runs");
+    driver.time += 2;
+    driver.commit([]);
+    expect(driver.cli("GET runs")).toBe('"1"');
+  });
+
+  it("does not postpone a command in parts for the replies that it acknowledges", () => {
+    const driver = new Driver({ config: { readBytesPerCommit: 200_000 } });
+    for (const key of ["a", "b"]) driver.run("SET", key, "x".repeat(100_000));
+    const id = JSON.parse(driver.cli("SESSION.OPEN"));
+    driver.apply([encoded(["PING"], { session: { id, sequence: 1, acknowledgedUpTo: 0 } })]);
+    const whole = encoded(["MGET", "a", "b"], { session: { id, sequence: 2, acknowledgedUpTo: 1 } });
+    expect(driver.run("PART", "x", "0", "1", byteString(whole)).kind).toBe("array");
+  });
+
   it("postpones retries of a session after it has read enough kept replies", () => {
     const driver = new Driver({ config: { readBytesPerCommit: 25_000 } });
     const id = JSON.parse(driver.cli("SESSION.OPEN"));

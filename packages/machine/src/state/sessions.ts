@@ -146,12 +146,18 @@ export class Sessions {
       budget.readOutside(known.length);
       return known.length > replyBytesMax ? errors.replyDeferred.reply() : unpackReply(known.slice(1));
     }
-    const { sessionReplyBytesMax } = this.#state.config;
     const acknowledged = this.#acknowledge(id, session, Math.min(acknowledgedUpTo, sequence - 1));
-    const beyond = this.windowError(acknowledged, sequence);
+    const reply = this.#runNew(id, acknowledged, sequence, start, isLate, run);
+    // Afterwards: a command in parts needs the whole allowance, because it must not be postponed.
+    budget.readOutside(session.replyBytes - acknowledged.replyBytes);
+    return reply;
+  }
+
+  #runNew(id: ByteString, session: Session, sequence: number, start: Millis, isLate: boolean, run: () => Reply): Reply {
+    const beyond = this.windowError(session, sequence);
     if (beyond !== undefined) return beyond;
-    if (acknowledged.replyBytes > sessionReplyBytesMax)
-      return errors.unacknowledgedReplies.reply(acknowledged.replyBytes);
+    if (session.replyBytes > this.#state.config.sessionReplyBytesMax)
+      return errors.unacknowledgedReplies.reply(session.replyBytes);
     const reply = isLate ? errors.commandExpired.reply() : run();
     if (reply === POSTPONED) return reply;
     // The command may have closed this session or resolved another of its numbers.
@@ -168,14 +174,13 @@ export class Sessions {
 
   #acknowledge(id: ByteString, session: Session, upTo: number): Session {
     if (upTo <= session.acknowledged) return session;
-    const { batch, budget, config } = this.#state;
+    const { batch, config } = this.#state;
     let { replyBytes } = session;
     const from = outcomeKey(id, session.acknowledged + 1);
     // Only numbers inside the window have records.
     const limit = config.sessionWindow + 1;
     for (const [key, record] of batch.range({ from, to: outcomeKey(id, upTo + 1), limit })) {
       batch.delete(key);
-      budget.readOutside(record.length);
       replyBytes -= record.length;
     }
     const acknowledged = { ...session, acknowledged: upTo, replyBytes };

@@ -70,8 +70,9 @@ export function processTimerDeadline(state: State, run: RunTimer, name: ByteStri
   state.batch.delete(`i${name}`);
   state.quotas.add("timer", timer.user, -1);
   const words = [...timer.words];
-  state.budget.readOutside(payloadBytes(words));
   const reply = run(words, timer.user);
+  // Afterwards: a command that never gets the whole allowance would be postponed for good.
+  state.budget.readOutside(payloadBytes(words));
   if (reply === POSTPONED) {
     setTimer(state, name, timer);
     // Later timers must not overtake this one.
