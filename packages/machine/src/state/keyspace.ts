@@ -190,6 +190,11 @@ export class Keyspace {
     return this.#collection(type, ++this.#meta.generation, 0, undefined);
   }
 
+  /** Deletes the nodes of a new collection that gets no key. */
+  discard({ generation }: Collection): void {
+    this.#garbage.add({ kind: "prefix", prefix: generationPrefix(generation) });
+  }
+
   /** The hash with a tree for the expiries of its fields. The hash keeps that tree, so that no number of a node is used twice. */
   withExpiries(hash: Collection): Collection & { readonly expiries: FieldExpiries } {
     return {

@@ -231,4 +231,15 @@ describe("fields with an expiry", () => {
     driver.run("RESTORE", "copy", "0", dump, "REPLACE");
     expect(driver.cli("DBSIZE")).toBe("(integer) 0");
   });
+
+  it("leave no records if RESTORE finds them or their key expired", () => {
+    const driver = new Driver();
+    fill(driver, "h", 500, 100);
+    const [dump = ""] = flat(driver.run("DUMP", "h"));
+    driver.run("RESTORE", "copy", "1", dump, "ABSTTL");
+    drain(driver);
+    driver.run("RESTORE", "copy", "0", dump);
+    drain(driver);
+    expect(driver.entries().filter(([key]) => key.startsWith("n"))).toHaveLength(0);
+  });
 });

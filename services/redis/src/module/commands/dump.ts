@@ -54,6 +54,7 @@ function restore(context: CommandContext, [key, ttl, dump, ...options]: Argument
   const expireAt = ttl === "0" ? 0 : expireTime(context, "RESTORE", form, ttl!);
   const hasNoFields = typeof value !== "string" && fieldCount(context, value) === 0;
   if (hasNoFields || (expireAt !== 0 && hasPassed(context, form, expireAt))) {
+    if (typeof value !== "string") keys.discard(value);
     if (before !== undefined) keys.remove(key!, "del");
   } else if (typeof value === "string") keys.writeString(key!, value, "restore", expireAt);
   else keys.saveCollection(key!, { ...value, expireAt }, "restore");
