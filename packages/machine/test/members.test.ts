@@ -3,9 +3,10 @@ import { toHex } from "@quorate/core";
 import { SEED } from "@quorate/test-kit";
 import { clusterOf, type DriveOptions, Driver } from "@quorate/test-kit/driver";
 import fc from "fast-check";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { cryptographicDigester } from "../src/digest/cryptographic-digester.ts";
 import { fastDigester } from "../src/digest/digester.ts";
+import { LargeHashes } from "../src/digest/large-hashes.ts";
 import { restoreAsNew } from "../src/machine-snapshot.ts";
 import { MemoryStore } from "../src/store/memory-store.ts";
 import { Key, VoteDriver } from "./polls/fixtures.ts";
@@ -147,6 +148,16 @@ describe("a change of the fault model", () => {
     expect(describeEpoch(driver)).toBe("1: r1#0 r2#1 r3#2 r4#3; 0 1");
     expect(driver.machine.digest).toHaveLength(64);
     expect(driver.cli("MEMBER.FAULTS 1 0 FORCE")).toMatch(/only a vote of the operators/);
+  });
+
+  it("remembers no hashes of large values, because until its end they are the values themselves", () => {
+    const driver = four();
+    driver.commit(Array.from({ length: 2_000 }, (_, at) => ["SET", `k${at}`, "v"]));
+    driver.cli(ENTER);
+    const keep = vi.spyOn(LargeHashes.prototype, "keep");
+    onTestFinished(() => keep.mockRestore());
+    driver.run("SET", "large", "x".repeat(100_000));
+    expect(keep.mock.calls.length).toBe(0);
   });
 
   it("gives equal digests with writes, restarts and snapshots at any step", () => {

@@ -232,7 +232,8 @@ export class State {
         if (known === undefined && before === record) continue;
         const hash = this.digests.hash(key, record);
         this.digests.replace(known ?? this.digests.hash(key, before), hash);
-        this.#largeHashes.keep(key, record, hash);
+        // While the digester changes, a record stands for its hash, and would stay in memory.
+        if (!this.digests.isMoving) this.#largeHashes.keep(key, record, hash);
         this.#records.add(key, record);
         bytes += (before?.length ?? 0) + (record?.length ?? 0);
       }
