@@ -2,10 +2,13 @@ import { scaled } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 import { crashDuringHandover, randomMemberScenario, runScenario } from "./in-one-piece.ts";
 
+const everyUpTo = (step: number, last: number): number[] =>
+  Array.from({ length: last / step }, (_, at) => step * at + 1);
+
 const HELD = { verdict: "held", reasons: [], undecided: [] };
 /** A member has sent its first block of the next epoch after about 30 actions. */
-const ACTIONS = scaled({ small: [4], all: Array.from({ length: 40 }, (_, at) => at + 1) });
-const SEEDS = scaled({ small: 2, all: 30, long: 200 });
+const ACTIONS = scaled({ small: [4], all: everyUpTo(2, 40), long: everyUpTo(1, 40) });
+const SEEDS = scaled({ small: 2, all: 20, long: 200 });
 
 describe("a hand-over", () => {
   it.each([

@@ -3,7 +3,7 @@ import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { promisify } from "node:util";
 import { describe, expect, it } from "vitest";
-import { consoleExamples, outputPattern } from "../../../packages/node/test/console-examples.ts";
+import { consoleExamples, outputPattern } from "../../../packages/node/test/cli/console-examples.ts";
 import { DEFAULT_HTTP_LIMITS } from "../src/limits.ts";
 import { problem } from "../src/problem.ts";
 import { ROUTES } from "../src/routes.ts";

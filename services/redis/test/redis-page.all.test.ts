@@ -17,7 +17,7 @@ import { atEnd, waitUntil } from "@quorate/test-kit";
 import { testHost } from "@quorate/test-kit/host";
 import { createLocalCluster } from "quorate";
 import { describe, expect, it } from "vitest";
-import { consoleExamples, outputPattern } from "../../../packages/node/test/console-examples.ts";
+import { consoleExamples, outputPattern } from "../../../packages/node/test/cli/console-examples.ts";
 import { SCRIPT_MEMORY_BYTES } from "../src/module/scripts/run-script.ts";
 import { UNSUPPORTED_COMMANDS } from "../src/server/commands/server.ts";
 import { DEFAULT_REDIS_LIMITS } from "../src/server/limits.ts";

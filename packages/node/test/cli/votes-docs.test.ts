@@ -10,7 +10,7 @@ import { splitLine } from "@quorate/test-kit/driver";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { openServers } from "../../src/create-replica.ts";
 import { createLocalCluster } from "../../src/local-cluster.ts";
-import { consoleExamples, outputPattern } from "../console-examples.ts";
+import { consoleExamples, outputPattern } from "./console-examples.ts";
 import { start } from "./run.ts";
 
 const hasRedisCli = spawnSync("redis-cli", ["--version"]).status === 0;

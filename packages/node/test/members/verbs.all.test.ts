@@ -52,7 +52,14 @@ function hasMembers(url: string, wanted: string): Promise<void> {
   let found = "";
   const check = async (): Promise<boolean> => {
     await pause(100);
-    const { joining, members } = (await (await fetch(`${url}/v1/members`)).json()) as MembersReport;
+    const response = await fetch(`${url}/v1/members`);
+    const text = await response.text();
+    // On a busy machine, quorate local reports its start when most replicas serve.
+    if (response.status === 503) {
+      found = text;
+      return false;
+    }
+    const { joining, members } = JSON.parse(text) as MembersReport;
     found = [...members.map(({ name, state }) => `${name} ${state}`), ...joining.map(({ name }) => name)].join(", ");
     return found === wanted;
   };

@@ -70,7 +70,7 @@ it("a bit flipped in a file of a stopped member is detected or harmless, and nev
     const files = readdirSync(data, { recursive: true, encoding: "utf8" })
       .map((name) => join(data, name))
       // A corrupt LMDB file can crash the process that reads it: see corrupt-state.all.test.ts.
-      .filter((path) => statSync(path).isFile() && !path.endsWith("data.mdb"));
+      .filter((path) => statSync(path).isFile() && statSync(path).size > 0 && !path.endsWith("data.mdb"));
     expect(files.length).toBeGreaterThan(3);
     // The first segment is in use.
     flipIn(rng.chance(0.4) ? join(data, "log-1", "0000000001.log") : rng.pick(files), rng);

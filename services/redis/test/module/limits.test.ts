@@ -106,8 +106,9 @@ describe("the limits of a commit", () => {
   it("allow commands with very many arguments, and commands that read what these wrote", () => {
     const driver = new Driver({ config: FEW_STEPS });
     const chance = new Chance(SEED);
-    const commands = [...driver.machine.commands.values()].filter(({ examples, name }) =>
-      atScale("all") ? examples.length > 0 : ["BITFIELD", "XADD"].includes(name),
+    const commands = [...driver.machine.commands.values()].filter(
+      ({ examples, name }, at) =>
+        ["BITFIELD", "XADD"].includes(name) || (atScale(at % 2 === 0 ? "all" : "long") && examples.length > 0),
     );
     for (const { examples } of commands) {
       const example = chance.pick(examples).run.split(" ");

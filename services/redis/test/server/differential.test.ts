@@ -2,11 +2,11 @@
 import { atEnd, atScale, encode, RespClient, SEED, type Wire } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 import { Chance } from "../module/compare/chance.ts";
-import { hasReference, RedisServer, redisVersion } from "../module/compare/redis-server.ts";
+import { hasReference, RedisServer } from "../module/compare/redis-server.ts";
 import { openTestServer } from "./open-server.ts";
 
-const isRedisInstalled = redisVersion() !== undefined;
-if (atScale("all") && !isRedisInstalled) console.warn("redis-server is not installed; its comparison is skipped");
+const isRedisInstalled = hasReference();
+if (atScale("all") && !isRedisInstalled) console.warn("redis-server 7.4 is not installed; its comparison is skipped");
 
 /** The types of a reply and its items, and the keys of maps. */
 function shape(wire: Wire): unknown {

@@ -20,7 +20,9 @@ function optionsOf({ server }: CommandCall, words: readonly ByteString[]): Track
       if (redirect !== 0) throw new CommandError("ERR A client can only redirect to a single other client");
       redirect = wholeNumber(value) ?? -1;
       if (redirect < 0) throw new CommandError("ERR value is not an integer or out of range");
-      if (redirect > 0 && !mayHaveClient(server.replica.number, redirect))
+      const { epoch, number } = server.replica;
+      const isOfMember = epoch.members.some((member) => mayHaveClient(member.number, redirect));
+      if (redirect > 0 && isOfMember && !mayHaveClient(number, redirect))
         throw new CommandError(
           "ERR The client ID you want redirect to does not exist on this replica; connect both clients to one replica, or use RESP3",
         );
