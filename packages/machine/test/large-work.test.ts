@@ -63,11 +63,46 @@ describe("a commit", () => {
     expect(driver.run(...last)).toEqual(integer(2));
   });
 
+  it("lets large commands and a large timer that sets itself again take turns", () => {
+    const driver = new Driver({ config });
+    const script =
+      "for i = 1, 50000 do end redis.call('INCR', 'ticks') redis.call('TIMER.SET', 't', 1, 'EVAL', ARGV[1], 0, ARGV[1])";
+    driver.run("EVAL", script, "0", script);
+    const attempt = (): string => {
+      driver.time += 1;
+      // A replica submits the command again some commits after its postponement.
+      driver.commit([]);
+      driver.time += 1;
+      return driver.run(...LARGE) === POSTPONED ? "postponed" : "ran";
+    };
+    expect(Array.from({ length: 4 }, attempt)).toEqual(["postponed", "ran", "postponed", "ran"]);
+    expect(driver.cli("GET ticks")).toBe('"8"');
+  });
+
   it("runs one large timer, and leaves the others to later commits", () => {
     const driver = new Driver({ config });
     for (const name of ["a", "b", "c"]) driver.run("TIMER.SET", name, "10", ...LARGE);
     driver.time += 10;
     expect([1, 2, 3, 4].map(() => driver.cli("GET runs"))).toEqual(['"1"', '"2"', '"3"', '"3"']);
+  });
+
+  it("fails a timer that reads too much, so that later timers run", () => {
+    const driver = new Driver({ config: { readBytesPerCommit: 200_000 } });
+    for (const key of ["a", "b", "c"]) driver.run("SET", key, "x".repeat(100_000));
+    driver.cli("TIMER.SET first 1 MGET a b c");
+    driver.cli("TIMER.SET second 2 INCR runs");
+    driver.time += 2;
+    driver.commit([]);
+    expect(driver.cli("GET runs")).toBe('"1"');
+  });
+
+  it("does not postpone a command in parts for the replies that it acknowledges", () => {
+    const driver = new Driver({ config: { readBytesPerCommit: 200_000 } });
+    for (const key of ["a", "b"]) driver.run("SET", key, "x".repeat(100_000));
+    const id = JSON.parse(driver.cli("SESSION.OPEN"));
+    driver.apply([encoded(["PING"], { session: { id, sequence: 1, acknowledgedUpTo: 0 } })]);
+    const whole = encoded(["MGET", "a", "b"], { session: { id, sequence: 2, acknowledgedUpTo: 1 } });
+    expect(driver.run("PART", "x", "0", "1", byteString(whole)).kind).toBe("array");
   });
 
   it("postpones retries of a session after it has read enough kept replies", () => {

@@ -131,12 +131,14 @@ export class State {
   rollback({ batch, headers, log, meta, renewals }: Savepoint): void {
     if (this.batch.undo.length > batch) this.deadlines.rollback();
     this.batch.rollback(batch);
-    this.headers.rollback(headers);
+    const isRenewed = this.headers.renewals !== renewals;
+    if (isRenewed) this.headers.rollbackRenewed(headers);
+    else this.headers.rollback(headers);
     this.log.rollback(log);
     const { database } = this.meta;
     Object.assign(this.meta, meta);
     if (database !== meta.database) this.headers.select(meta.database, meta.keyspace);
-    if (this.headers.renewals !== renewals) this.headers.use(meta.keyspace);
+    if (isRenewed) this.headers.use(meta.keyspace);
   }
 
   /** The savepoint is no longer needed. */
@@ -234,7 +236,8 @@ export class State {
         if (known === undefined && before === record) continue;
         const hash = this.digests.hash(key, record);
         this.digests.replace(known ?? this.digests.hash(key, before), hash);
-        this.#largeHashes.keep(key, record, hash);
+        // While the digester changes, a record stands for its hash, and would stay in memory.
+        if (!this.digests.isMoving) this.#largeHashes.keep(key, record, hash);
         this.#records.add(key, record);
         bytes += (before?.length ?? 0) + (record?.length ?? 0);
       }

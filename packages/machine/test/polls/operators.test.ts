@@ -1,0 +1,33 @@
+// A Byzantine member, which can log any command as any user, must not stop the vote that removes it.
+import { OPERATORS_PANEL } from "@quorate/core";
+import { clusterOf } from "@quorate/test-kit/driver";
+import { expect, it } from "vitest";
+import { Key, withUsers } from "./fixtures.ts";
+
+const [operator, successor] = [new Key(1), new Key(2)] as const;
+const cluster = { ...clusterOf(5, 1), operators: { keys: [operator.voter.slice(4)], threshold: 1 } };
+const OPEN = `VOTE.OPEN ${OPERATORS_PANEL} s 60000`;
+const REMOVE = "THEN 2 MEMBER.REMOVE r5";
+
+it("the operators vote at maxmemory, and other panels do not", () => {
+  const driver = withUsers({ cluster });
+  driver.cli("PANEL.SET p VOTERS ann");
+  driver.cli("EVICTION.SET 1 noeviction");
+  for (const line of ["VOTE.OPEN p s 60000", "PANEL.SET p VOTERS bob"]) expect(driver.cli(line)).toContain("OOM");
+  const change = `4 PANEL.SET ${OPERATORS_PANEL} VOTERS ${successor.voter}`;
+  expect(driver.as("root", `${OPEN} ${REMOVE} ${change}`)).toBe("(integer) 1");
+  expect(driver.cli(operator.ballot(driver, 1, "yes"))).toBe("approved");
+});
+
+it("a member that fills the quotas of a user does not stop that user's votes through other members", () => {
+  const driver = withUsers({ cluster, config: { openVotesPerUserMax: 1, votesPerUserMax: 1 } });
+  driver.author = 4;
+  for (const line of ["PANEL.SET p VOTERS ann", "VOTE.OPEN p s 60000 KEEP 1", `${OPEN} KEEP 1`])
+    expect(driver.as("root", line)).toContain("(integer)");
+  expect(driver.as("root", OPEN)).toContain("may have 1 open and kept votes");
+  driver.author = 0;
+  expect(driver.as("root", `${OPEN} KEEP 1 ${REMOVE}`)).toBe("(integer) 3");
+  expect(driver.cli(operator.ballot(driver, 3, "yes"))).toBe("approved");
+  for (const ms of [60_000, 1, 1]) driver.pass(ms);
+  expect(driver.entries().filter(([key]) => /^(vd|q[^p])/.test(key))).toEqual([]);
+});
