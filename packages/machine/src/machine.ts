@@ -37,6 +37,7 @@ import { processPollDeadline } from "./polls/decide.ts";
 import { foundFirstOperators } from "./polls/operators.ts";
 import { type PollCensus, pollCensus } from "./polls/polls.ts";
 import type { Reply } from "./reply/reply.ts";
+import { NO_MEMBER } from "./state/allowances.ts";
 import { checkConfig, DEFAULT_CONFIG, type MachineConfig } from "./state/config.ts";
 import { applyReads, evict, isEvicting } from "./state/eviction.ts";
 import { DeadlinePassed } from "./state/keyspace.ts";
@@ -399,6 +400,10 @@ function* processDeadlines(
   for (const { kind, ident, at } of state.deadlines.due(state.meta.time, budget)) {
     // Timers, hooks and votes run commands.
     if ((kind === "t" || kind === "u" || kind === "v") && (!runsCommands || state.budget.isSpent)) continue;
+    // A hook knows which member has caused its work.
+    const isOfNoMember = kind === "t" || kind === "v";
+    if (isOfNoMember && state.allowances.readyAt(NO_MEMBER) > state.meta.time) continue;
+    const { stepsUsed } = state.budget;
     if (kind === "k" || kind === "l") state.selectKeyspace(readU48(ident, 0));
     const fieldWorkMax = fieldWork < 2 * budget ? Math.max(1, budget - fieldWork) : 0;
     if (kind === "k") fieldWork += state.keys.expireDue(ident, at, fieldWorkMax);
@@ -412,6 +417,7 @@ function* processDeadlines(
       const [module, id] = ownerOfDeadline(modules, ident);
       runner.runHook((context) => module.onDeadline?.(context, id));
     }
+    if (isOfNoMember) state.allowances.spend(NO_MEMBER, state.budget.stepsUsed - stepsUsed);
     state.select(0);
     yield;
   }

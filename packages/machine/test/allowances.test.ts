@@ -1,6 +1,7 @@
-import { Driver, moduleOf } from "@quorate/test-kit/driver";
+import { clusterOf, Driver, moduleOf } from "@quorate/test-kit/driver";
 import { expect, it } from "vitest";
 import { type CommandDefinition, MemoryStore, NO_KEYS, OK, POSTPONED } from "../src/index.ts";
+import { Key, VoteDriver } from "./polls/fixtures.ts";
 
 const work: CommandDefinition = {
   name: "WORK",
@@ -16,7 +17,17 @@ const work: CommandDefinition = {
   },
 };
 const modules = [moduleOf({ name: "work", title: "", commands: [work] })];
-const BYZANTINE = { modules, isByzantine: true, stakes: [1, 1, 1, 2] };
+const operator = new Key(1);
+const four = clusterOf(4, 1);
+const members = four.first.members.map((member, at) => ({ ...member, stake: at === 3 ? 2 : 1 }));
+const operators = { keys: [operator.voter.slice(4)], threshold: 1 };
+const BYZANTINE = { modules, cluster: { ...four, first: { ...four.first, members }, operators } };
+
+/** Runs a command by a vote of the operators. */
+function approve(driver: VoteDriver, line: string): void {
+  const opened = driver.cli(`VOTE.OPEN system:operators change 60000 THEN ${line.split(" ").length} ${line}`);
+  expect(driver.cli(operator.ballot(driver, Number(opened.replace("(integer) ", "")), "yes"))).toBe("approved");
+}
 
 /** Sends the command every 10 ms for ten seconds. Returns how often it ran. */
 function flood(driver: Driver, author: number, steps: number): number {
@@ -32,7 +43,7 @@ it("a member gets its stake's share of the steps, and those of one saved second"
 });
 
 it("commands that fail at their limit count too", () => {
-  expect(flood(new Driver(BYZANTINE), 0, 1e9)).toBeLessThanOrEqual(23);
+  expect(flood(new Driver(BYZANTINE), 0, 1e9)).toBe(3);
 });
 
 it("a member without steps does not delay the others, also after a restart", () => {
@@ -49,10 +60,41 @@ it("a member without steps does not delay the others, also after a restart", () 
   expect(after.run("SET", "a", "1")).toEqual(OK);
 });
 
+it("the shares follow the members by their numbers, also after a restart", () => {
+  const driver = new VoteDriver(BYZANTINE);
+  approve(driver, "MEMBER.SET r3 STAKE 5 FORCE");
+  approve(driver, "MEMBER.REMOVE r1 FORCE");
+  const restarted = new Driver({ ...BYZANTINE, store: driver.store, time: driver.time });
+  // The stakes are 1, 5 and 2. The removed member has the quarter of no member.
+  expect([1, 2, 3, 0].map((author) => flood(restarted, author, 100_000))).toEqual([28, 138, 56, 56]);
+});
+
+it("allowances end with Byzantine mode, and begin with it", () => {
+  const driver = new VoteDriver(BYZANTINE);
+  expect(flood(driver, 0, 1_000_000)).toBe(5);
+  driver.author = 1;
+  approve(driver, "MEMBER.FAULTS 2 0 FORCE");
+  driver.author = 0;
+  driver.run("RESUME");
+  expect(flood(driver, 0, 1_000_000)).toBe(1000);
+  while (driver.cli(`MEMBER.FAULTS 0 1 FORCE OPERATORS 1 ${operators.keys[0]}`) === "PREPARING") driver.time++;
+  expect(flood(driver, 0, 1_000_000)).toBe(5);
+});
+
+it("timers share one allowance, keep their order, and use none of a member", () => {
+  const driver = new Driver(BYZANTINE);
+  for (let at = 1; at <= 100; at++) driver.run("TIMER.SET", `t${at}`, String(at), "WORK", "100000");
+  driver.time += 100;
+  expect(flood(driver, 0, 100_000)).toBe(45);
+  const isSet = (name: string): boolean => driver.cli(`TIMER.GET ${name}`) !== "(nil)";
+  driver.author = 1;
+  expect(["t55", "t58"].map(isSet)).toEqual([false, true]);
+});
+
 it("plain commands use no allowance, and crash mode has none", () => {
   const driver = new Driver({ ...BYZANTINE, config: { stepsPerSecond: 1 } });
   expect(driver.commit(Array.from({ length: 100 }, (_, at) => ["SET", `key${at}`, "v".repeat(256)]))).not.toContain(
     POSTPONED,
   );
-  expect(flood(new Driver({ modules, stakes: [1, 1, 1] }), 0, 100_000)).toBe(1000);
+  expect(flood(new Driver({ modules, cluster: clusterOf(3) }), 0, 100_000)).toBe(1000);
 });

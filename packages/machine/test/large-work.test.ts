@@ -122,14 +122,17 @@ describe("a commit", () => {
 });
 
 describe("the limit of steps", () => {
-  it("is lower in Byzantine mode, until an administrator sets it", () => {
+  it("is what an allowance pays in four seconds in Byzantine mode, until an administrator sets it", () => {
     const limits = (driver: Driver): string => driver.cli("STEPS.GET").replace(/\D+\(integer\)|\n2/g, "");
     expect(limits(new Driver())).toBe("1 5000000 0");
-    const driver = new Driver({ cluster: clusterOf(4, 1) });
+    expect(limits(new Driver({ cluster: clusterOf(4, 1) }))).toBe("1 2000000 0");
+    const driver = new Driver({ cluster: clusterOf(50, 1) });
     expect(limits(driver)).toBe("1 200000 0");
     driver.run("STEPS.SET", "300000");
     expect(driver.run(...work(250_000))).toEqual(integer(1));
-    expect(limits(new Driver({ cluster: clusterOf(4, 1), store: driver.store }))).toBe("1 300000 300000");
+    driver.time += 10_000;
+    const restarted = new Driver({ cluster: clusterOf(50, 1), store: driver.store, time: driver.time });
+    expect(limits(restarted)).toBe("1 300000 300000");
     expect(driver.cli("STEPS.SET 10")).toContain("from 20000 to 20000000");
   });
 

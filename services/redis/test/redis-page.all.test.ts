@@ -117,7 +117,7 @@ describe("docs/redis.md", () => {
       `| a value | ${mebi(DEFAULT_CONFIG.valueBytesMax)}, or [up to ${mebi(VALUE_BYTES_MAX)}](#larger-values) |`,
       `| different large values that one command reads | ${mebi(DEFAULT_CONFIG.readBytesPerCommit)} |`,
       `| one command, transactions whole | ${mebi(DEFAULT_CONFIG.commandBytesMax)}, ${count(DEFAULT_CONFIG.argumentsMax)} words |`,
-      `script or transaction | ${count(DEFAULT_CONFIG.stepsPerCommand)} steps; in Byzantine mode ${count(DEFAULT_CONFIG.stepsPerByzantineCommand)} |`,
+      `script or transaction | ${count(DEFAULT_CONFIG.stepsPerCommand)} steps; in Byzantine mode at least ${count(DEFAULT_CONFIG.stepsPerByzantineCommand)} |`,
       `| records that one command writes, and small ones that it reads | ${mebi(DEFAULT_CONFIG.recordBytesPerCommand)} |`,
       `| strings and tables that a script creates | ${mebi(SCRIPT_MEMORY_BYTES)} |`,
       `| a reply | ${mebi(DEFAULT_CONFIG.replyBytesMax)}; in a write or behind one ${mebi(DEFAULT_CONFIG.replyBytesPerCommit)} |`,

@@ -1,13 +1,19 @@
 // In Byzantine mode, each member may use its stake's share of `stepsPerSecond`. Otherwise one member could keep all replicas busy
 // with legal commands. A command starts only while its author has steps left, and is postponed otherwise. Its steps are counted
 // afterwards, so the allowance can become negative.
-import type { AuthorIndex, Millis } from "@quorate/core";
+//
+// Work of no present member shares one more allowance: timers, the deadlines of votes, and what a removed member has left behind.
+import type { Composition, MemberNumber, Millis } from "@quorate/core";
 import { Unpacker, varint } from "../bytes/packing.ts";
 import type { Batch } from "../store/batch.ts";
 import type { MachineConfig } from "./config.ts";
 import { ALLOWANCES_KEY } from "./layout.ts";
+import type { Members } from "./members.ts";
 import type { Meta } from "./meta.ts";
 
+/** The author of work that no block contains. */
+export const NO_MEMBER: MemberNumber = -1;
+const SHARE_OF_NO_MEMBER = 1 / 4;
 /** A member can save the steps of so much log time. */
 const SAVED_MS = 1000;
 /** Not counted of each command. To postpone a plain command takes about as long as to run it. */
@@ -16,51 +22,69 @@ const FREE_STEPS = 100;
 interface AllowanceParts {
   readonly batch: Batch;
   readonly config: MachineConfig;
+  readonly members: Members;
   readonly meta: Meta;
 }
 
 export class Allowances {
+  /** The steps a second of the member with the least stake. */
+  lowestRate = 0;
   readonly #state: AllowanceParts;
-  readonly #stakes: readonly number[];
-  readonly #totalStake: number;
+  /** The members at the start of the commit. */
+  #committee: Composition | undefined;
+  /** Steps a second, by member. Empty in crash mode. */
+  readonly #rates = new Map<MemberNumber, number>();
   /** By member: the log time, in microseconds, at which its allowance is full again. No undo changes it. */
-  readonly #fullAt = new Map<AuthorIndex, number>();
+  readonly #fullAt = new Map<MemberNumber, number>();
   #hasChanged = false;
 
-  /** Without `stakes`, no member has a limit. */
-  constructor(state: AllowanceParts, stakes: readonly number[] = []) {
+  constructor(state: AllowanceParts) {
     this.#state = state;
-    this.#stakes = stakes;
-    this.#totalStake = stakes.reduce((sum, stake) => sum + stake, 0);
     for (const from = new Unpacker(state.batch.peek(ALLOWANCES_KEY) ?? ""); !from.done; )
-      this.#fullAt.set(from.varint(), from.varint());
+      this.#fullAt.set(from.varint() - 1, from.varint());
+    this.#readRates();
   }
 
   /** The log time from which the member has steps again. */
-  readyAt(author: AuthorIndex): Millis {
-    return this.#fullAt.size === 0 ? 0 : Math.ceil((this.#fullAt.get(author) ?? 0) / 1000) - SAVED_MS;
+  readyAt(author: MemberNumber): Millis {
+    if (this.#rates.size === 0) return 0;
+    return Math.ceil((this.#fullAt.get(this.#payerFor(author)) ?? 0) / 1000) - SAVED_MS;
   }
 
   /** Counts the steps of one command. */
-  spend(author: AuthorIndex, steps: number): void {
-    if (steps <= FREE_STEPS) return;
-    const stepsPerSecond = this.#state.config.stepsPerSecond * this.#shareOf(author);
-    if (stepsPerSecond === 0) return;
-    const from = Math.max(this.#fullAt.get(author) ?? 0, 1000 * this.#state.meta.time);
-    this.#fullAt.set(author, from + Math.ceil((1e6 * (steps - FREE_STEPS)) / stepsPerSecond));
+  spend(author: MemberNumber, steps: number): void {
+    if (steps <= FREE_STEPS || this.#rates.size === 0) return;
+    const payer = this.#payerFor(author);
+    const from = Math.max(this.#fullAt.get(payer) ?? 0, 1000 * this.#state.meta.time);
+    this.#fullAt.set(payer, from + Math.ceil((1e6 * (steps - FREE_STEPS)) / this.#rates.get(payer)!));
     this.#hasChanged = true;
   }
 
-  /** Ends a commit. */
+  /** Ends a commit. A change of the members counts from the next one on. */
   seal(): void {
+    this.#readRates();
     if (!this.#hasChanged) return;
     this.#hasChanged = false;
-    const entries = [...this.#fullAt].map(([author, fullAt]) => varint(author) + varint(fullAt));
-    this.#state.batch.set(ALLOWANCES_KEY, entries.join(""));
+    const { batch, meta } = this.#state;
+    for (const [member, fullAt] of this.#fullAt) if (fullAt <= 1000 * meta.time) this.#fullAt.delete(member);
+    const entries = [...this.#fullAt].map(([member, fullAt]) => varint(member + 1) + varint(fullAt));
+    batch.set(ALLOWANCES_KEY, entries.join(""));
   }
 
-  /** The only place that reads stakes. 0: no limit. */
-  #shareOf(author: AuthorIndex): number {
-    return author in this.#stakes ? this.#stakes[author]! / this.#totalStake : 0;
+  #payerFor(author: MemberNumber): MemberNumber {
+    return this.#rates.has(author) ? author : NO_MEMBER;
+  }
+
+  #readRates(): void {
+    const { config, members } = this.#state;
+    const { roster } = members;
+    if (roster === this.#committee) return;
+    this.#committee = roster;
+    this.#rates.clear();
+    if (roster.fault.byzantine === 0) return;
+    const total = roster.members.reduce((sum, { stake }) => sum + stake, 0);
+    for (const { number, stake } of roster.members) this.#rates.set(number, (config.stepsPerSecond * stake) / total);
+    this.lowestRate = Math.min(...this.#rates.values());
+    this.#rates.set(NO_MEMBER, config.stepsPerSecond * SHARE_OF_NO_MEMBER);
   }
 }

@@ -105,7 +105,7 @@ export class State {
     this.scripts = new Scripts(this);
     this.parts = new Parts(this);
     this.stepLimits = new StepLimits(this);
-    this.allowances = new Allowances(this, isByzantine ? stakes : undefined);
+    this.allowances = new Allowances(this);
   }
 
   /** Makes all changes so far permanent and returns a savepoint. */

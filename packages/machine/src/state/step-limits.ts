@@ -1,5 +1,6 @@
 // The steps that one command may use: the limit of the cluster, or a lower one of the command's user.
 import { errors } from "../commands/errors.ts";
+import type { Allowances } from "./allowances.ts";
 import type { StepLimit } from "./budget.ts";
 import type { MachineConfig } from "./config.ts";
 import type { Meta } from "./meta.ts";
@@ -10,7 +11,11 @@ export const STEP_LIMIT_MIN = 20_000;
 /** The highest setting. Such a command takes about ten seconds. */
 export const STEP_LIMIT_MAX = 20_000_000;
 
+/** The allowance of a member pays for one command in this time. Its other clients wait meanwhile, and must not time out. */
+const REPAYMENT_SECONDS = 4;
+
 interface StepLimitParts {
+  readonly allowances: Allowances;
   readonly config: MachineConfig;
   readonly isByzantine: boolean;
   readonly meta: Meta;
@@ -25,10 +30,12 @@ export class StepLimits {
     this.#state = state;
   }
 
-  /** The limit without a setting. A Byzantine member could send one large command after the other. */
+  /** The limit without a setting. */
   get standard(): number {
-    const { config, isByzantine } = this.#state;
-    return isByzantine ? Math.min(config.stepsPerCommand, config.stepsPerByzantineCommand) : config.stepsPerCommand;
+    const { allowances, config, isByzantine } = this.#state;
+    if (!isByzantine) return config.stepsPerCommand;
+    const affordable = Math.floor(REPAYMENT_SECONDS * allowances.lowestRate);
+    return Math.min(config.stepsPerCommand, Math.max(config.stepsPerByzantineCommand, affordable));
   }
 
   /** For a command in the log, of a timer, or of a hook. `own` is the limit of its definition. */

@@ -110,7 +110,7 @@ interface ClusterText extends RunningCluster {
   readonly command: string;
 }
 
-function printCluster({ directory, isExisting }: LocalClusterFiles, text: ClusterText): string {
+function printCluster({ directory, genesis, isExisting }: LocalClusterFiles, text: ClusterText): string {
   const { command, fault, isTemporary, members, pids } = text;
   const { crash, byzantine } = fault;
   const first = members[0]!;

@@ -68,7 +68,10 @@ export async function makeCluster(options: NewClusterOptions): Promise<Genesis> 
     throw new ConfigProblems([{ key: "", where: directory, what }]);
   }
   const limits = valueMib === undefined ? {} : { valueBytesMax: valueMib * 2 ** 20 };
-  const genesis = newGenesis({ ...committee, operators: options.operators, limits, services: options.services }, options.backup?.hash);
+  const genesis = newGenesis(
+    { ...committee, operators: options.operators, limits, services: options.services },
+    options.backup?.hash,
+  );
   for (const member of keyed) await writeMember(member, genesis, options);
   await writeFile(join(directory, GENESIS_FILE), printGenesis(genesis), { flag: "wx" });
   return genesis;

@@ -2,7 +2,7 @@
 import type { Address, RecoverKey } from "@quorate/evm";
 import { type ByteString, type CommandContext, type Records, u48 } from "@quorate/machine";
 import type { CodeCache } from "./code-cache.ts";
-import { packHex, packNumber } from "./encoding.ts";
+import { hexOf, packHex, packNumber } from "./encoding.ts";
 import type { LedgerSettings } from "./settings.ts";
 
 /** The parts that do not change. */
@@ -70,4 +70,5 @@ export const undoKey = (block: number, index: number): ByteString => `u${u48(blo
 /** Exists if the block has a log of this address. */
 export const logIndexKey = (address: ByteString, block: number): ByteString => `l${address}${u48(block)}`;
 export const parkedKey = (sender: Address, nonce: bigint): ByteString => `p${packHex(sender)}${packNumber(nonce)}`;
+export const senderOfParked = (key: ByteString): Address => hexOf(key.slice(1, 21));
 export const parkedBytesKey = (author: number): ByteString => `m${author}`;

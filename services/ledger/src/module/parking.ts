@@ -4,7 +4,7 @@ import { type ByteString, sized, Unpacker, varint } from "@quorate/machine";
 import { Accounts } from "./accounts.ts";
 import { hexOf, packHex } from "./encoding.ts";
 import { errors } from "./errors.ts";
-import { type Ledger, locationKey, parkedBytesKey, parkedKey } from "./ledger.ts";
+import { type Ledger, locationKey, parkedBytesKey, parkedKey, senderOfParked } from "./ledger.ts";
 
 /** How far the nonce of a parked transaction may be ahead. */
 export const NONCES_AHEAD_MAX = 1024n;
@@ -52,6 +52,12 @@ function addBytes(ledger: Ledger, author: number, bytes: number): number {
   const sum = Number(ledger.get(parkedBytesKey(author))) + bytes;
   ledger.set(parkedBytesKey(author), sum === 0 ? "" : String(sum));
   return sum;
+}
+
+/** Whether the parked transaction with this key has the next nonce of its sender. */
+export function isNext(ledger: Ledger, key: ByteString): boolean {
+  const sender = senderOfParked(key);
+  return key === parkedKey(sender, new Accounts(ledger).nonce(sender));
 }
 
 /** If a transaction with this nonce is parked, the next commit runs it. */

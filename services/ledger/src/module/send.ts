@@ -34,7 +34,7 @@ import { errors } from "./errors.ts";
 import { blockAfter } from "./header.ts";
 import { type Ledger, locationKey, OPEN_BLOCK, parkedKey, transactionKey, undoKey } from "./ledger.ts";
 import { dataParameter } from "./parameters.ts";
-import { NONCES_AHEAD_MAX, park, unpark, wake } from "./parking.ts";
+import { isNext, NONCES_AHEAD_MAX, park, unpark, wake } from "./parking.ts";
 
 const TRANSACTION_BYTES_MAX = 128 * 1024;
 /** Recovers the sender, and later makes the roots of the block. */
@@ -86,8 +86,11 @@ export function send(ledger: Ledger, [given = "", ...options]: Arguments): Reply
   const raw = isHex ? packHex(dataParameter(given, "transaction")) : given;
   const hash = hashOf(raw);
   const location = ledger.get(locationKey(hash));
-  if (location !== "" && parks) return array([bulk(hexOf(hash)), bulk("known")]);
-  if (location.startsWith("t")) throw errors.alreadyKnown();
+  const hasRun = location.startsWith("t");
+  // Otherwise a parked transaction would depend on the allowance of the member that has parked it.
+  const isWaiting = location !== "" && !hasRun && !isNext(ledger, location);
+  if (parks && (hasRun || isWaiting)) return array([bulk(hexOf(hash)), bulk("known")]);
+  if (hasRun) throw errors.alreadyKnown();
 
   const head = readHead(ledger);
   const block = blockAfter(head, ledger.context.time, ledger.definition.settings);

@@ -1,8 +1,8 @@
 import { createdAddress, recoverKey } from "@quorate/evm";
 import { MemoryStore, printReply } from "@quorate/machine";
 import { replyValue } from "@quorate/sim";
-import { SEED, scaled } from "@quorate/test-kit";
-import { Driver } from "@quorate/test-kit/driver";
+import { atScale, SEED, scaled } from "@quorate/test-kit";
+import { clusterOf, Driver } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 import { Chance } from "../../../../packages/evm/test/chance.ts";
 import { readSettings } from "../../src/genesis.ts";
@@ -65,7 +65,7 @@ describe("blocks", () => {
     expect(() => ledger.balance(COUNTER, 6)).toThrow("header not found");
   });
 
-  it("historyBytes bounds the records, and an old transaction still does not run again", () => {
+  it.runIf(atScale("all"))("historyBytes bounds the records, and an old transaction still does not run again", () => {
     const ledger = new LedgerDriver({ historyBytes: 5000 });
     const sent = Array.from({ length: 330 }, () => ledger.alice.sign({ to: COUNTER }));
     const counts = [sent.slice(0, 270), sent.slice(270)].map((part) => {
@@ -155,7 +155,7 @@ describe("transactions", () => {
     expect(ledger.rpc("eth_getStorageAt", to, "0x0")).toBe(word(1));
   });
 
-  it("the slowest transaction fails at the limit of steps, and uses its nonce", () => {
+  it.runIf(atScale("all"))("the slowest transaction fails at the limit of steps, and uses its nonce", () => {
     const ledger = new LedgerDriver();
     const sent = ledger.alice.sign({ to: SLOWEST, gas: 2 ** 24 });
     expect(ledger.send(sent)).toEqual(["failed"]);
@@ -176,10 +176,10 @@ describe("transactions", () => {
 });
 
 describe("parked transactions", () => {
-  it("1,000 shuffled and repeated transactions of one sender run once each, in the order of their nonces", () => {
+  it("shuffled and repeated transactions of one sender run once each, in the order of their nonces", () => {
     const ledger = new LedgerDriver();
     const chance = new Chance(`${SEED}`);
-    const sent = Array.from({ length: 1000 }, () => ledger.alice.sign({ to: COUNTER }));
+    const sent = Array.from({ length: scaled({ small: 100, all: 1000 }) }, () => ledger.alice.sign({ to: COUNTER }));
     const waiting = [...sent, ...sent];
     while (waiting.length > 0) {
       ledger.author = chance.below(4);
@@ -217,10 +217,7 @@ describe("parked transactions", () => {
   });
 
   it("the member that has parked slow transactions pays for them, and other members go on", () => {
-    const ledger = new LedgerDriver(
-      {},
-      { isByzantine: true, stakes: [1, 1, 1, 1], config: { stepsPerSecond: 40_000 } },
-    );
+    const ledger = new LedgerDriver({}, { cluster: clusterOf(4, 1), config: { stepsPerSecond: 40_000 } });
     ledger.send(...[1, 2, 3].map((nonce) => ledger.alice.sign({ nonce, to: SLOWEST, gas: 50_000 })));
     ledger.author = 1;
     ledger.send(ledger.alice.sign({ nonce: 0, to: CAROL }));
@@ -232,7 +229,16 @@ describe("parked transactions", () => {
     expect(nonces).toEqual([2, 2, 3]);
   });
 
-  it("each member can park 4 MiB for a minute", () => {
+  it("a member without steps cannot hold back a transaction by parking it", () => {
+    const ledger = new LedgerDriver({}, { cluster: clusterOf(4, 1), config: { stepsPerSecond: 40_000 } });
+    const [first, second] = [0, 1].map(() => ledger.alice.sign({ to: CAROL }));
+    ledger.send(second!, ledger.bob.sign({ to: SLOWEST, gas: 100_000 }));
+    ledger.author = 1;
+    expect(ledger.send(second!, first!)).toEqual(["known", "success"]);
+    expect(ledger.send(second!, second!)).toEqual(["success", "known"]);
+  });
+
+  it.runIf(atScale("all"))("each member can park 4 MiB for a minute", () => {
     const ledger = new LedgerDriver();
     const data = `0x${"00".repeat(120_000)}`;
     const park = (nonce: number) => ledger.send(ledger.alice.sign({ nonce, to: CAROL, data, gas: 2 ** 24 }))[0];
