@@ -9,7 +9,7 @@ import {
   type Millis,
   OPERATORS_PANEL,
 } from "@quorate/core";
-import { packReply, type Reply } from "@quorate/machine";
+import { POSTPONED, packReply, RESUME, type Reply } from "@quorate/machine";
 import type { CommandName } from "../checkers/types.ts";
 import { type CommandEffect, commandName } from "../workload/workload.ts";
 import type { AppliedCommit } from "../world/state.ts";
@@ -41,6 +41,7 @@ export class CommandLog {
   repetitions = 0;
   /** Number of commands after their `notAfter` time. */
   late = 0;
+  postponed = 0;
 
   /** `waits`: whether a command may wait for a key. */
   constructor(fail: (text: string) => void, waits: (words: readonly Uint8Array[]) => boolean) {
@@ -84,6 +85,8 @@ export class CommandLog {
       return { command: `undecodable in commit ${index}`, fresh: false };
     }
     const name = commandName(command);
+    if (reply === POSTPONED) this.postponed += 1;
+    if (reply === POSTPONED || name === RESUME) return { command: name, fresh: false };
     // Replicas and the operator repeat these commands until they see the result.
     if (name.startsWith("MEMBER.") || name.startsWith(`VOTE.OPEN ${OPERATORS_PANEL}`))
       return { command: name, fresh: false };

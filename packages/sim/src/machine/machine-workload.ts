@@ -185,6 +185,7 @@ export class MachineClients implements ExerciseContext {
       ...this.#counts,
       ["repetitions recognised", this.#log.repetitions],
       ["late", this.#log.late],
+      ...(this.#log.postponed > 0 ? [["postponed", this.#log.postponed] as const] : []),
     ]);
     for (const exercise of this.#exercises) {
       for (const [name, count] of Object.entries(exercise.counts ?? {}))

@@ -1,4 +1,4 @@
-// The server of a simulated replica: it repeats the commands that wait for a key, by the rules of the real servers.
+// The server of a simulated replica: it repeats postponed commands and those that wait for a key, by the rules of the real servers.
 
 import { type CommitIndex, decodeCommand, isRejection, type Millis } from "@quorate/core";
 import {
@@ -11,6 +11,7 @@ import {
   waitingTime,
 } from "@quorate/machine";
 import type { Answer } from "./replica.ts";
+import { withResubmissions } from "./resubmissions.ts";
 import type { CommandTicket } from "./state.ts";
 
 type Words = readonly Uint8Array[];
@@ -40,7 +41,7 @@ export class Server implements ObservedState {
   readonly #waiters = new KeyWaiters(this, new ChangeReader(this));
 
   constructor(options: ServerOptions) {
-    this.#options = options;
+    this.#options = { ...options, submit: withResubmissions(options.submit) };
   }
 
   /** Submits an encoded command that does not wait. */

@@ -1,12 +1,24 @@
 // The simulator compares the digests of the replicas, which cover the records of the blocks. This test also compares their hashes.
 import type { Machine } from "@quorate/machine";
-import { machineWorkload, randomScenario, runScenario } from "@quorate/sim";
+import { machineWorkload, randomMemberScenario, randomScenario, runScenario } from "@quorate/sim";
 import { scaled } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 import { moduleFor } from "./driver.ts";
 import { payments, wallets } from "./exercise.ts";
 
-const SEEDS = scaled({ small: 2, all: 2, long: 500 });
+const SEEDS = scaled({ small: 6, all: 6, long: 500 });
+const ROUNDS = 50;
+/** With the second rate, members use up their allowances. */
+const STEPS_PER_SECOND = [2_000_000, 20_000];
+
+/** The members change in every third seed. One large cluster would take as long as fifty small ones. */
+const scenarioOf = (seed: number) =>
+  (seed % 3 === 0 ? randomMemberScenario : randomScenario)(seed, {
+    rounds: ROUNDS,
+    replicas: seed % 5 === 0 ? 7 : 4,
+    ...(seed % 4 === 1 && { byzantine: 1 }),
+  });
+
 const query = (machine: Machine, ...words: string[]) =>
   machine.query(
     ["ETH.QUERY", ...words].map((word) => Buffer.from(word)),
@@ -14,16 +26,17 @@ const query = (machine: Machine, ...words: string[]) =>
   );
 
 it(`replicas with faults have equal blocks, and balances add up, in ${SEEDS} seeds`, { timeout: 7_200_000 }, () => {
-  let blocks = 0;
+  let [blocks, postponed] = [0, 0];
   for (let seed = 1; seed <= SEEDS; seed++) {
     const machines: Machine[] = [];
     const prepare = (machine: Machine): void => void machines.push(machine);
     const uses = machineWorkload({
       modules: [moduleFor(wallets())],
       exercises: [{ of: payments, weight: 1 }],
+      config: { stepsPerSecond: STEPS_PER_SECOND[seed % 2]! },
       prepare,
     });
-    const { reasons, verdict } = runScenario({ ...randomScenario(seed), uses }, { seed });
+    const { reasons, stats, verdict } = runScenario({ ...scenarioOf(seed), uses }, { seed });
     expect(verdict, `seed ${seed}: ${reasons.join("; ")}`).toBe("held");
     // Each hash covers all earlier blocks. The machines include those that a crash has ended.
     const heads = machines.map((machine) => headerOf(machine, "latest"));
@@ -31,8 +44,10 @@ it(`replicas with faults have equal blocks, and balances add up, in ${SEEDS} see
     const longest = machines[heads.findIndex(({ number }) => Number(number) === highest)]!;
     for (const { number, hash } of heads) expect(headerOf(longest, number).hash, `seed ${seed}`).toBe(hash);
     blocks += highest;
+    postponed += stats.counts["postponed"] ?? 0;
   }
   expect(blocks).toBeGreaterThan(5 * SEEDS);
+  expect(postponed).toBeGreaterThan(0);
 });
 
 function headerOf(machine: Machine, block: string): { readonly number: string; readonly hash: string } {
