@@ -52,15 +52,16 @@ it("init refuses invalid settings of a ledger, and names the field", async () =>
   await expect(init).rejects.toThrow("ledger.senders.0: give an address");
 });
 
-it("a restored cluster continues the chain of its backup, and funds no test account", async () => {
+it("a restored cluster and its new member continue the chain of the backup, and fund no test account", async () => {
   const alice = new Wallet(1);
-  // The settings are larger than the first line of other backups.
-  const senders = Array.from({ length: 200 }, () => alice.address);
+  // The settings are larger than the first line of other backups, and than one answer to a joining replica.
+  const senders = Array.from({ length: 8000 }, () => alice.address);
   const before = await startProcessCluster({ replicas: 1, ledger: ledgerOf([alice], { senders }) });
   const first = await rpc(before.httpUrl(0), "eth_sendRawTransactionSync", alice.sign({ to: COUNTER, value: 5 }).raw);
   const backup = join(temporaryDirectory("backup"), "ledger.backup");
   await quorate("backup", backup, "--url", before.httpUrl(0));
-  const url = (await startProcessCluster({ replicas: 1, backup })).httpUrl(0);
+  const restored = await startProcessCluster({ replicas: 1, backup });
+  const url = restored.httpUrl(await restored.add());
   expect(await rpc(url, "eth_getTransactionReceipt", first.transactionHash)).toEqual(first);
   const second = await rpc(url, "eth_sendRawTransactionSync", alice.sign({ to: COUNTER }).raw);
   expect(second.logs[0].data).toBe(word(2));

@@ -21,26 +21,30 @@ export interface AdmitOptions {
 }
 
 const request = z.union([
-  z.object({ kind: z.literal("describe") }),
+  z.object({ kind: z.literal("describe"), from: z.int().nonnegative() }),
   z.object({ kind: z.literal("join"), words: z.array(z.string().max(256)).length(5) }),
 ]);
 
 const JOIN_WITHIN_MS = 4_000;
+/** Characters of the genesis in one answer. With the data of services, it can be much larger than an answer. */
+const PIECE_LENGTH = 100_000;
 
 /** Resolves with undefined if the request is invalid. */
 export async function admit(options: AdmitOptions, inquiry: unknown): Promise<unknown> {
   const { data } = request.safeParse(inquiry);
   if (data === undefined) return undefined;
-  return data.kind === "describe" ? describe(options) : await join(options, data.words);
+  return data.kind === "describe" ? describe(options, data.from) : await join(options, data.words);
 }
 
-function describe({ description, replica }: AdmitOptions): unknown {
+function describe({ description, replica }: AdmitOptions, from: number): unknown {
   if (description === undefined) return undefined;
   const addresses = replica.epoch.members.flatMap(({ address, name }) => {
     const configured = description.addresses.get(name);
     return address !== "" ? [[name, address]] : configured === undefined ? [] : [[name, printAddress(configured)]];
   });
-  return { genesis: description.genesis, member: replica.name, addresses };
+  const { genesis } = description;
+  const piece = genesis.slice(from, from + PIECE_LENGTH);
+  return { piece, pieces: Math.ceil(genesis.length / PIECE_LENGTH), member: replica.name, addresses };
 }
 
 /** Only a request with an open invitation reaches the log, so that strangers cannot fill it. */

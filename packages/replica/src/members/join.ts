@@ -1,5 +1,6 @@
 // What a new replica asks a member before it starts. `address` is the member's port for peers.
 import type { KeyObject } from "node:crypto";
+import { setTimeout } from "node:timers/promises";
 import { type Address, parseAddress } from "@quorate/server";
 import { z } from "zod";
 import { InquiryError, inquire } from "../transport/inquiry.ts";
@@ -24,9 +25,14 @@ export interface ClusterDescription {
 export type JoinAnswer = { readonly reply: string } | { readonly error: string };
 
 const WITHIN_MS = 10_000;
+/** Between two pieces of the genesis. A member answers only 20 inquiries a second from one address. */
+const PIECE_PAUSE_MS = 100;
+/** Enough for the largest data of services, with the indentation of the file. */
+const PIECES_MAX = 400;
 
 const description = z.object({
-  genesis: z.string(),
+  piece: z.string(),
+  pieces: z.int().max(PIECES_MAX),
   member: z.string(),
   addresses: z.array(z.tuple([z.string(), z.string()])),
 });
@@ -34,13 +40,18 @@ const joinAnswer = z.union([z.object({ reply: z.string() }), z.object({ error: z
 
 /** Rejects with an `InquiryError`. */
 export async function describeCluster(options: JoinOptions): Promise<ClusterDescription> {
-  const answer = await ask(options, { kind: "describe" }, description);
+  const answer = await ask(options, { kind: "describe", from: 0 }, description);
+  let genesis = answer.piece;
+  for (let piece = 1; piece < answer.pieces; piece++) {
+    await setTimeout(PIECE_PAUSE_MS);
+    genesis += (await ask(options, { kind: "describe", from: genesis.length }, description)).piece;
+  }
   const addresses = new Map<string, Address>();
   for (const [name, text] of answer.addresses) {
     const address = parseAddress(text);
     if (address !== undefined) addresses.set(name, address);
   }
-  return { genesis: answer.genesis, addresses: addresses.set(answer.member, options.address) };
+  return { genesis, addresses: addresses.set(answer.member, options.address) };
 }
 
 /**
