@@ -13,7 +13,7 @@
 //   npm run bench -- large             writes of 100 KiB; commands on 1,600 MiB in values of 8 MiB, beside Redis (`large 32`: 32 MiB)
 //   npm run bench -- medium            only the writes of 100 KiB (`medium PATH/bin.mjs`: beside another version)
 //   npm run bench -- byzantine         writes with and without Byzantine tolerance, three runs
-//   npm run bench -- ledger            ERC-20 transfers through JSON-RPC beside SET, also with a killed replica
+//   npm run bench -- ledger            ERC-20 transfers through JSON-RPC beside SET and CometBFT, also with a killed replica
 //   npm run bench -- five              writes of five replicas beside three, three runs
 //   npm run bench -- killed            writes of three replicas before and after one is killed, three runs
 //   npm run bench -- votes             CPU time of a ballot beside that of a SET, three runs

@@ -1,0 +1,77 @@
+// Validators of CometBFT with its example key-value store, for comparison. They are tuned for latency.
+import { execFileSync, spawnSync } from "node:child_process";
+import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { type Address, printAddress } from "@quorate/server";
+import { ROOT } from "./bundle.ts";
+import { Members } from "./members.ts";
+import type { Network } from "./network.ts";
+
+export const COMETBFT_VERSION = "v0.38.21";
+const PROGRAM = join(ROOT, ".campaign", `cometbft-${COMETBFT_VERSION}`, "cometbft");
+
+/** Values of config.toml. */
+const TUNING = {
+  log_level: '"main:info,*:error"',
+  timeout_commit: '"0s"',
+  skip_timeout_commit: "true",
+  // With the defaults, each turn of a killed validator costs four seconds.
+  timeout_propose: '"300ms"',
+  timeout_prevote: '"100ms"',
+  timeout_precommit: '"100ms"',
+  create_empty_blocks: "false",
+  flush_throttle_timeout: '"1ms"',
+  peer_gossip_sleep_duration: '"5ms"',
+  recheck: "false",
+  indexer: '"null"',
+  pex: "false",
+  timeout_broadcast_tx_commit: '"60s"',
+};
+
+/** Builds CometBFT on first use. Returns false if Go is not installed. */
+export function buildCometBft(): boolean {
+  if (existsSync(PROGRAM)) return true;
+  if (spawnSync("go", ["version"]).status !== 0) return false;
+  console.error(`bench: building CometBFT ${COMETBFT_VERSION}, which takes a few minutes`);
+  execFileSync("go", ["install", `github.com/cometbft/cometbft/cmd/cometbft@${COMETBFT_VERSION}`], {
+    env: { ...process.env, GOBIN: dirname(PROGRAM) },
+    stdio: ["ignore", 2, 2],
+  });
+  return true;
+}
+
+/** Resolves when all validators serve. Clients use the `http` address for JSON-RPC. */
+export async function startCometBft(network: Network): Promise<Members> {
+  const members = new Members(network, {
+    name: "cometbft",
+    command: (_, folder) => [PROGRAM, "node", "--home", folder, "--proxy_app", "persistent_kvstore"],
+    ready: /Started node/,
+  });
+  const run = (...args: readonly string[]): string =>
+    execFileSync(PROGRAM, args, { encoding: "utf8", env: { HOME: members.directory } }).trim();
+  const cluster = dirname(members.folderOf(0));
+  run("testnet", "--v", String(network.members.length), "--o", cluster);
+  const peers = network.members.map(({ peer }, index) => {
+    renameSync(join(cluster, `node${index}`), members.folderOf(index));
+    return `${run("show-node-id", "--home", members.folderOf(index))}@${printAddress(peer)}`;
+  });
+  for (const [index, { http, peer }] of network.members.entries()) {
+    const persistent_peers = JSON.stringify(peers.toSpliced(index, 1).join(","));
+    configure(members.folderOf(index), { ...TUNING, persistent_peers }, [http, peer]);
+  }
+  await members.startAll();
+  return members;
+}
+
+/** `addresses` are those of the sections `rpc` and `p2p`. */
+function configure(folder: string, values: Readonly<Record<string, string>>, addresses: Address[]): void {
+  const path = join(folder, "config/config.toml");
+  let text = readFileSync(path, "utf8");
+  text = text.replace(/^laddr = .*$/gm, () => `laddr = "tcp://${printAddress(addresses.shift()!)}"`);
+  for (const [key, value] of Object.entries(values)) {
+    const line = new RegExp(`^${key} = .*$`, "m");
+    if (!line.test(text)) throw new Error(`${path} has no setting ${key}`);
+    text = text.replace(line, `${key} = ${value}`);
+  }
+  writeFileSync(path, text);
+}
