@@ -5,7 +5,7 @@
 // imports them; `needs` lists these folders for each task.
 import { spawn, spawnSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { workspacesOf } from "./workspaces.mjs";
 
@@ -64,10 +64,10 @@ const PROGRAMS_OF_BENCHMARKS = new Map([
 ]);
 
 const needs = {
-  "test:all": lockedFolders,
+  "test:all": usualFolders,
   "test:long": lockedFolders,
   // The type check reads the types of all packages that tests import.
-  check: lockedFolders,
+  check: usualFolders,
   fix: () => [TOOLS],
   build: () => [TOOLS],
   screenshots: () => ["packages/console/test/browser"],
@@ -81,6 +81,11 @@ function lockedFolders(parent = "") {
     .filter((entry) => entry.isDirectory() && !/^(\.|node_modules$)/.test(entry.name))
     .map(({ name }) => join(parent, name))
     .flatMap((folder) => [...(existsSync(join(root, folder, LOCK)) ? [folder] : []), ...lockedFolders(folder)]);
+}
+
+/** A folder with the name `long` has large programs, which only `test:long` runs and no file imports. */
+function usualFolders() {
+  return lockedFolders().filter((folder) => basename(folder) !== "long");
 }
 
 /** The command of a package, bundled for a quick start. */

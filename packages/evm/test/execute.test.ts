@@ -1,6 +1,6 @@
 // What the official state tests do not cover: steps, hostile encodings, and independence from the process.
 import { RLP } from "@ethereumjs/rlp";
-import { SEED } from "@quorate/test-kit";
+import { SEED, scaled } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 import { toAddress } from "../src/bytes.ts";
 import {
@@ -105,7 +105,7 @@ describe("decoding", () => {
       value: 5n,
       accessList: [{ address: USER, slots: [0n] }],
     });
-    for (let round = 0; round < 3000; round++) {
+    for (let round = 0; round < scaled({ small: 500, all: 3000 }); round++) {
       const bytes = [...valid];
       bytes.splice(chance.below(bytes.length + 1), chance.below(2), ...chance.bytes(chance.below(2)));
       const decoded = decodeTransaction(Uint8Array.from(bytes));

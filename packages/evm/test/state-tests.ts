@@ -2,10 +2,12 @@
 //
 //   npm run test:ethereum -- DIR       all JSON files below the folder
 //   npm run test:ethereum -- ARCHIVE   the same for an archive that `tar` unpacks
-import { execFileSync } from "node:child_process";
+import { execFileSync, fork } from "node:child_process";
+import { once } from "node:events";
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { availableParallelism, tmpdir } from "node:os";
 import { join, resolve } from "node:path";
+import { fileURLToPath } from "node:url";
 import { RLP } from "@ethereumjs/rlp";
 import {
   type Address,
@@ -43,6 +45,8 @@ const KZG: Address = `0x${"a".padStart(40, "0")}`;
 const BLOB_TYPE = "0x03";
 /** Recovery in JavaScript takes longer than most tests, so only some of them check the sender. */
 const RECOVER_EVERY = 16;
+/** The argument of a process that runs files for its parent. */
+const WORKER = "--worker";
 
 class WatchedState extends MemoryState {
   hasReadKzg = false;
@@ -101,41 +105,75 @@ function runCase(test: StateTest, expected: Expectation, usesCancun: boolean, re
     : { kind: "failed", why: `other state or logs after ${outcome}` };
 }
 
-function runFolder(folder: string): boolean {
-  const counts = { passed: 0, failed: 0, skipped: 0 };
-  const skipped = new Map<string, number>();
-  const files = readdirSync(folder, { recursive: true, encoding: "utf8" }).filter((name) => name.endsWith(".json"));
-  for (const file of files.sort()) {
-    const tests: Record<string, StateTest> = JSON.parse(readFileSync(join(folder, file), "utf8"));
-    for (const [name, test] of Object.entries(tests))
-      for (const fork of ["Cancun", "Osaka"])
-        for (const [index, expected] of (test.post?.[fork] ?? []).entries()) {
-          const verdict: Verdict = SLOW.test(file)
-            ? { kind: "skipped", why: "slow group" }
-            : runCase(test, expected, fork === "Cancun", counts.passed % RECOVER_EVERY === 0);
-          counts[verdict.kind]++;
-          if (verdict.kind === "failed") console.log(`failed: ${file} ${name} ${fork} ${index}: ${verdict.why}`);
-          if (verdict.kind === "skipped") skipped.set(verdict.why, (skipped.get(verdict.why) ?? 0) + 1);
-        }
-  }
-  for (const [why, count] of skipped) console.log(`skipped: ${why}: ${count}`);
-  console.log(`${counts.passed} passed, ${counts.failed} failed, ${counts.skipped} skipped`);
-  return counts.failed === 0 && counts.passed > 0;
+interface Results {
+  passed: number;
+  readonly failed: string[];
+  /** The reason of each case. */
+  readonly skipped: string[];
 }
 
-function runArchive(archive: string): boolean {
+let cases = 0;
+
+function runFile(path: string): Results {
+  const results: Results = { passed: 0, failed: [], skipped: [] };
+  const tests: Record<string, StateTest> = JSON.parse(readFileSync(path, "utf8"));
+  for (const [name, test] of Object.entries(tests))
+    for (const fork of ["Cancun", "Osaka"])
+      for (const [index, expected] of (test.post?.[fork] ?? []).entries()) {
+        const verdict: Verdict = SLOW.test(path)
+          ? { kind: "skipped", why: "slow group" }
+          : runCase(test, expected, fork === "Cancun", cases++ % RECOVER_EVERY === 0);
+        if (verdict.kind === "passed") results.passed++;
+        else if (verdict.kind === "skipped") results.skipped.push(verdict.why);
+        else results.failed.push(`${path} ${name} ${fork} ${index}: ${verdict.why}`);
+      }
+  return results;
+}
+
+/** Passes one file after the other to a process of its own, until none is left. */
+async function runInProcess(paths: string[]): Promise<readonly Results[]> {
+  const child = fork(fileURLToPath(import.meta.url), [WORKER]);
+  const ended = once(child, "exit").then(([code]) => [
+    { passed: 0, failed: [`a process ended with ${code}`], skipped: [] },
+  ]);
+  const results: Results[] = [];
+  for (let path = paths.pop(); path !== undefined && child.connected; path = paths.pop()) {
+    child.send(path);
+    results.push((await Promise.race([once(child, "message"), ended]))[0]);
+  }
+  child.kill();
+  return results;
+}
+
+async function runFolder(folder: string): Promise<boolean> {
+  const files = readdirSync(folder, { recursive: true, encoding: "utf8" }).filter((name) => name.endsWith(".json"));
+  const paths = files.map((name) => join(folder, name));
+  const all = (await Promise.all(Array.from({ length: availableParallelism() }, () => runInProcess(paths)))).flat();
+  const passed = all.reduce((sum, results) => sum + results.passed, 0);
+  const [failed, skipped] = [all.flatMap((results) => results.failed), all.flatMap((results) => results.skipped)];
+  for (const failure of failed.sort()) console.log(`failed: ${failure}`);
+  for (const why of new Set(skipped.sort()))
+    console.log(`skipped: ${why}: ${skipped.filter((other) => other === why).length}`);
+  console.log(`${passed} passed, ${failed.length} failed, ${skipped.length} skipped`);
+  return failed.length === 0 && passed > 0;
+}
+
+async function runArchive(archive: string): Promise<boolean> {
   const folder = mkdtempSync(join(tmpdir(), "quorate-ethereum-"));
   try {
     execFileSync("tar", ["-xf", archive, "-C", folder]);
-    return runFolder(folder);
+    return await runFolder(folder);
   } finally {
     rmSync(folder, { recursive: true });
   }
 }
 
-const path = process.argv[2] === undefined ? "" : resolve(process.env["INIT_CWD"] ?? ".", process.argv[2]);
-if (!existsSync(path)) {
+const [argument] = process.argv.slice(2);
+const path = argument === undefined ? "" : resolve(process.env["INIT_CWD"] ?? ".", argument);
+if (argument === WORKER) process.on("message", (file: string) => process.send!(runFile(file)));
+else if (existsSync(path))
+  process.exitCode = (await (statSync(path).isDirectory() ? runFolder : runArchive)(path)) ? 0 : 1;
+else {
   console.error("test:ethereum: give a folder or an archive of state tests: npm run test:ethereum -- DIR");
-  process.exit(2);
+  process.exitCode = 2;
 }
-process.exitCode = (statSync(path).isDirectory() ? runFolder(path) : runArchive(path)) ? 0 : 1;

@@ -4,7 +4,7 @@ import { appendFileSync, chmodSync, mkdirSync, readFileSync, symlinkSync, writeF
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { atEnd, SEED, scaled, temporaryDirectory, waitUntil } from "@quorate/test-kit";
+import { atEnd, atScale, SEED, scaled, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { type Contract, ContractFactory, JsonRpcProvider, NonceManager, Wallet, WebSocketProvider } from "ethers";
 import { createWalletClient, http, keccak256, publicActions, serializeTransaction, toRlp } from "viem";
@@ -16,6 +16,8 @@ import { rpc } from "../rpc.ts";
 import { COUNTER, ledgerOf, word } from "../wallet.ts";
 
 const MODULES = fileURLToPath(new URL("node_modules", import.meta.url));
+/** Foundry and Hardhat. Only `test:long` installs them. */
+const LONG_MODULES = fileURLToPath(new URL("long/node_modules", import.meta.url));
 const PAGE = readFileSync(new URL("../../../../docs/ledger.md", import.meta.url), "utf8");
 const BLOCKS = [...PAGE.matchAll(/```\w+\n([\s\S]*?)```/g)].map(([, block = ""]) => block);
 const PAGE_URL = "http://127.0.0.1:8001/eth";
@@ -43,12 +45,13 @@ contract Deploy {
 
 /** A folder with the files of the page. */
 class Project {
-  readonly folder = temporaryDirectory("ledger-tools");
+  readonly folder = join(temporaryDirectory("ledger-tools"), "project");
   url = "";
 
   constructor() {
-    symlinkSync(MODULES, join(this.folder, "node_modules"));
     this.write("package.json", "{}");
+    symlinkSync(MODULES, join(this.folder, "node_modules"));
+    symlinkSync(LONG_MODULES, join(this.folder, "../node_modules"));
     this.write("solc.cjs", SOLC);
     chmodSync(join(this.folder, "solc.cjs"), 0o755);
     this.write("script/Deploy.s.sol", FORGE_SCRIPT);
@@ -81,7 +84,8 @@ class Project {
     const script = BLOCKS.find((block) => block.includes(words))!
       .replace(/^npm install.*$/m, "")
       .replaceAll(PAGE_URL, this.url);
-    const env = { ...process.env, HOME: this.folder, NO_COLOR: "1", PATH: `${MODULES}/.bin:${process.env["PATH"]}` };
+    const PATH = `${MODULES}/.bin:${LONG_MODULES}/.bin:${process.env["PATH"]}`;
+    const env = { ...process.env, HOME: this.folder, NO_COLOR: "1", PATH };
     const { stdout } = await promisify(execFile)("sh", ["-ec", script + more], {
       cwd: this.folder,
       env,
@@ -116,6 +120,7 @@ async function useEthers(project: Project): Promise<void> {
 async function useAll(project: Project): Promise<void> {
   expect(await project.runBlock("node deploy.mjs")).toBe("5n");
   await useEthers(project);
+  if (!atScale("long")) return;
   expect(await project.runBlock("npx hardhat run")).toBe("5n");
   const script =
     "test $(cast call $TOKEN 'balanceOf(address)(uint256)' $FRIEND) = 5\nforge script script/Deploy.s.sol --rpc-url $ETH_RPC_URL --private-key $KEY --broadcast";
@@ -124,7 +129,7 @@ async function useAll(project: Project): Promise<void> {
   expect(receipts.map(({ status }: { status: string }) => status)).toEqual(new Array(6).fill("0x1"));
 }
 
-it("viem, ethers, Hardhat and Foundry deploy and use a token, also after a replica is killed", {
+it(`viem and ethers${atScale("long") ? ", Hardhat and Foundry" : ""} deploy and use a token, also after a replica is killed`, {
   timeout: 900_000,
 }, async () => {
   const cluster = await startProcessCluster({ replicas: 4, byzantine: 1, ledger: DEVELOPMENT_LEDGER });
