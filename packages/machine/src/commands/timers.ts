@@ -22,7 +22,12 @@ function startTimer(context: CommandContext, name: ByteString, at: Millis, words
   const { config, state, user } = context;
   if (ownerOf(context, name) !== user && state.quotas.count("timer", user) >= config.timersPerUserMax)
     throw errors.tooManyTimers(config.timersPerUserMax);
-  setTimer(state, name, { at, user, words: locatedWords(state.meta.database, words) });
+  setTimer(state, name, {
+    at,
+    user,
+    usersRevision: state.users.revision,
+    words: locatedWords(state.meta.database, words),
+  });
   return OK;
 }
 

@@ -2,7 +2,7 @@
 import type { ByteString } from "../bytes/byte-string.ts";
 import { array, bulk, bulkOrNull, integer, NULL, OK } from "../reply/reply.ts";
 import type { State } from "../state/state.ts";
-import { permits, USER_NAME, type User } from "../state/users.ts";
+import { permits, type StoredUser, USER_NAME } from "../state/users.ts";
 import { word } from "./arguments.ts";
 import { type Arguments, type CommandFamily, NO_KEYS } from "./command.ts";
 import { errors } from "./errors.ts";
@@ -66,7 +66,7 @@ function checkUserName(name: ByteString): void {
 }
 
 /** Applies changes in order. `categories` are the valid categories. */
-function changeUser(before: User, changes: readonly UserChange[], categories: ReadonlySet<string>): User {
+function changeUser(before: StoredUser, changes: readonly UserChange[], categories: ReadonlySet<string>): StoredUser {
   let user = before;
   for (const change of changes) {
     switch (change.kind) {
@@ -75,7 +75,7 @@ function changeUser(before: User, changes: readonly UserChange[], categories: Re
         user = { ...user, enabled: change.kind === "on" };
         break;
       case "reset":
-        user = newUser(user.name);
+        user = newUser(user.name, user.created);
         break;
       case "nopasswords":
         user = { ...user, passwords: [] };
@@ -114,15 +114,20 @@ function changeUser(before: User, changes: readonly UserChange[], categories: Re
 }
 
 /** A new user cannot sign in, and may only run connection commands. */
-function newUser(name: ByteString): User {
-  return { name, enabled: true, passwords: [], tokens: [], allow: ["connection"], deny: [], stepsMax: 0 };
+function newUser(name: ByteString, created: number): StoredUser {
+  return { name, enabled: true, passwords: [], tokens: [], allow: ["connection"], deny: [], stepsMax: 0, created };
 }
 
 function checkTokenHash(hash: ByteString): void {
   if (!/^[0-9a-f]{64}$/.test(hash)) throw errors.tokenHash();
 }
 
-function withCategory(user: User, kind: "allow" | "deny", category: string, categories: ReadonlySet<string>): User {
+function withCategory(
+  user: StoredUser,
+  kind: "allow" | "deny",
+  category: string,
+  categories: ReadonlySet<string>,
+): StoredUser {
   if (!categories.has(category)) throw errors.unknownCategory([...categories].join(", "));
   const other = kind === "allow" ? "deny" : "allow";
   return { ...user, [kind]: withOne(user[kind], category), [other]: without(user[other], category) };
@@ -268,7 +273,7 @@ export const userCommands: CommandFamily = {
         const before = state.users.read(name);
         if (before === undefined && state.users.list(config.usersMax).length >= config.usersMax)
           throw errors.tooManyUsers(config.usersMax);
-        const user = changeUser(before ?? newUser(name), changes, categories);
+        const user = changeUser(before ?? newUser(name, state.users.revision), changes, categories);
         for (const hash of user.tokens) {
           if ((state.users.ownerOf(hash) ?? name) !== name) throw errors.foreignToken();
         }

@@ -65,7 +65,8 @@ function runCommands(context: CommandContext, poll: Poll, motion: Motion, verdic
   if (commands.length === 0) return undefined;
   const panel = readPanel(context.state, poll.panel);
   const authority = verdict === "approved" ? authorityOf(poll, panel) : USER_AUTHORITY;
-  const [user, start] = [openerOf(poll), startOf(context, poll)];
+  const user = context.state.users.nameSince(openerOf(poll), motion.usersRevision);
+  const start = startOf(context, poll);
   const limit = limitOf(context.state, user, authority);
   const failure = context.runStored({ commands, database: motion.database, user, authority, start, limit });
   if (verdict !== "approved") return failure;

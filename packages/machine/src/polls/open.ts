@@ -82,7 +82,13 @@ export function openPoll(context: CommandContext, args: Arguments): number {
   const deadline = context.start + duration(durationMs);
   const options = readOptions(args, noOptions());
   const { rule, tolerated, keepMs, whenTrue, whenFalse } = options;
-  const motion = { subject, database: state.meta.database, onApproval: whenTrue, onRejection: whenFalse };
+  const motion = {
+    subject,
+    database: state.meta.database,
+    usersRevision: state.users.revision,
+    onApproval: whenTrue,
+    onRejection: whenFalse,
+  };
   checkSize(motion);
   const panel = existingPanel(state, name);
   const threshold = thresholdOf(panel, options);

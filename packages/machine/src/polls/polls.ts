@@ -59,6 +59,8 @@ export interface Poll {
 export interface Motion {
   readonly subject: ByteString;
   readonly database: number;
+  /** Of the users, when the vote was opened. */
+  readonly usersRevision: number;
   readonly onApproval: readonly Arguments[];
   /** Also for expiry. */
   readonly onRejection: readonly Arguments[];
@@ -89,7 +91,8 @@ export function addPoll(state: State, poll: Poll, motion: Motion, digest: ByteSt
   const { id, deadline, roster } = poll;
   const commands = [motion.onApproval, motion.onRejection].map(packCommands).join("");
   writePoll(state, poll);
-  state.batch.put(motionKey(id), sized(digest) + sized(motion.subject) + varint(motion.database) + commands);
+  const place = varint(motion.database) + varint(motion.usersRevision);
+  state.batch.put(motionKey(id), sized(digest) + sized(motion.subject) + place + commands);
   state.batch.put(OPEN_POLLS + u48(id), "");
   setPollDeadline(state, id, deadline);
   holdRoster(state, roster);
@@ -185,7 +188,13 @@ export function readMotion(state: State, id: number): Motion {
       return words;
     });
   from.skipSized();
-  return { subject: from.sized(), database: from.varint(), onApproval: commands(), onRejection: commands() };
+  return {
+    subject: from.sized(),
+    database: from.varint(),
+    usersRevision: from.varint(),
+    onApproval: commands(),
+    onRejection: commands(),
+  };
 }
 
 const packCommands = (commands: readonly Arguments[]): ByteString =>

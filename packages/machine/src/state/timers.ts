@@ -12,6 +12,8 @@ interface Timer {
   readonly at: Millis;
   /** The user that set the timer. The command runs with that user's name. */
   readonly user: string;
+  /** Of the users, when the timer was set. */
+  readonly usersRevision: number;
   /** Unpacked only while they are read, because a command can have very many. */
   readonly words: Iterable<ByteString>;
 }
@@ -35,9 +37,9 @@ export function listTimers(
 
 function unpackTimer(record: ByteString): Timer {
   const from = new Unpacker(record);
-  const [at, user] = [from.varint(), textOf(from.sized()) ?? ""];
+  const [at, user, usersRevision] = [from.varint(), textOf(from.sized()) ?? "", from.varint()];
   const packed = from.rest();
-  return { at, user, words: { [Symbol.iterator]: () => unpackWords(packed) } };
+  return { at, user, usersRevision, words: { [Symbol.iterator]: () => unpackWords(packed) } };
 }
 
 function* unpackWords(packed: ByteString): Generator<ByteString> {
@@ -45,9 +47,10 @@ function* unpackWords(packed: ByteString): Generator<ByteString> {
 }
 
 /** Sets a timer, or replaces the timer with this name. */
-export function setTimer(state: State, name: ByteString, { at, user, words }: Timer): void {
+export function setTimer(state: State, name: ByteString, { at, user, usersRevision, words }: Timer): void {
   cancelTimer(state, name);
-  state.batch.put(`i${name}`, varint(at) + sized(utf8(user)) + Array.from(words, sized).join(""));
+  const head = varint(at) + sized(utf8(user)) + varint(usersRevision);
+  state.batch.put(`i${name}`, head + Array.from(words, sized).join(""));
   state.deadlines.add({ at, kind: "t", ident: name });
   state.quotas.add("timer", user, 1);
 }
@@ -70,7 +73,7 @@ export function processTimerDeadline(state: State, run: RunTimer, name: ByteStri
   state.batch.delete(`i${name}`);
   state.quotas.add("timer", timer.user, -1);
   const words = [...timer.words];
-  const reply = run(words, timer.user);
+  const reply = run(words, state.users.nameSince(timer.user, timer.usersRevision));
   // Afterwards: a command that never gets the whole allowance would be postponed for good.
   state.budget.readOutside(payloadBytes(words));
   if (reply === POSTPONED) {

@@ -24,7 +24,15 @@ export interface User {
   readonly stepsMax: number;
 }
 
+export interface StoredUser extends User {
+  /** The revision of the users just before this one was created. */
+  readonly created: number;
+}
+
 export const USER_NAME: RegExp = /^[A-Za-z0-9._@-]{1,64}$/;
+
+/** No user can have this name. */
+const DROPPED = "(dropped)";
 
 /** Stands for every category. */
 export const ALL_CATEGORIES = "all";
@@ -47,7 +55,11 @@ function covers(rules: readonly string[], categories: readonly string[]): boolea
 export class Users {
   readonly #batch: Batch;
   /** For `allows`, by name. An entry is valid while its record is the current one. */
-  readonly #decoded = new ByteMap<{ readonly key: ByteString; readonly record: ByteString; readonly user: User }>();
+  readonly #decoded = new ByteMap<{
+    readonly key: ByteString;
+    readonly record: ByteString;
+    readonly user: StoredUser;
+  }>();
   /** The last result of `stepsMax`. */
   readonly #last: { name: string | undefined; stepsMax: number } = { name: undefined, stepsMax: 0 };
 
@@ -57,11 +69,11 @@ export class Users {
 
   /** The number of changes of users so far. */
   get revision(): number {
-    const record = this.#batch.get(REVISION);
+    const record = this.#batch.peek(REVISION);
     return record === undefined ? 0 : new Unpacker(record).varint();
   }
 
-  read(name: ByteString): User | undefined {
+  read(name: ByteString): StoredUser | undefined {
     const record = this.#batch.get(NAMES + name);
     return record === undefined ? undefined : unpackUser(name, record);
   }
@@ -76,6 +88,14 @@ export class Users {
     return user.enabled && permits(user, categories);
   }
 
+  /**
+   * The name under which a command runs that this user has stored at that revision. A later user of the same name lends the
+   * command no permission.
+   */
+  nameSince(name: string, revision: number): string {
+    return (this.#peek(name)?.created ?? -1) >= revision ? DROPPED : name;
+  }
+
   /** Only between commands: undoing a change does not reset the remembered result. */
   stepsMax(name: string): number {
     const last = this.#last;
@@ -86,7 +106,7 @@ export class Users {
     return last.stepsMax;
   }
 
-  #peek(name: string): User | undefined {
+  #peek(name: string): StoredUser | undefined {
     let known = this.#decoded.get(name);
     const key = known?.key ?? NAMES + utf8(name);
     const record = this.#batch.peek(key);
@@ -96,7 +116,7 @@ export class Users {
   }
 
   /** Up to `limit` users, in order of name. */
-  list(limit: number): readonly User[] {
+  list(limit: number): readonly StoredUser[] {
     const page = this.#batch.range({ from: NAMES, to: NAMES_END, limit });
     return page.map(([key, record]) => unpackUser(key.slice(NAMES.length), record));
   }
@@ -106,7 +126,7 @@ export class Users {
     return this.#batch.get(TOKENS + tokenHash);
   }
 
-  write(user: User): void {
+  write(user: StoredUser): void {
     this.#forgetTokens(user.name);
     for (const hash of user.tokens) this.#batch.put(TOKENS + hash, user.name);
     this.#batch.put(NAMES + user.name, packUser(user));
@@ -130,11 +150,12 @@ export class Users {
   }
 }
 
-function packUser({ enabled, passwords, tokens, allow, deny, stepsMax }: User): ByteString {
-  return varint(enabled ? 1 : 0) + [passwords, tokens, allow, deny].map(packList).join("") + varint(stepsMax);
+function packUser({ enabled, passwords, tokens, allow, deny, stepsMax, created }: StoredUser): ByteString {
+  const lists = [passwords, tokens, allow, deny].map(packList).join("");
+  return varint(enabled ? 1 : 0) + lists + varint(stepsMax) + varint(created);
 }
 
-function unpackUser(name: ByteString, record: ByteString): User {
+function unpackUser(name: ByteString, record: ByteString): StoredUser {
   const from = new Unpacker(record);
   const enabled = from.varint() === 1;
   return {
@@ -145,5 +166,6 @@ function unpackUser(name: ByteString, record: ByteString): User {
     allow: from.list(),
     deny: from.list(),
     stepsMax: from.varint(),
+    created: from.varint(),
   };
 }

@@ -235,3 +235,21 @@ describe("a panel of the cluster", () => {
     expect(driver.cli(`PANEL.VOTERS ${NAME}`)).toBe(`1) 1) "${new Key(3).voter}"\n   2) (integer) 1`);
   });
 });
+
+describe("a stored command", () => {
+  it.each([
+    ["a vote", `PANEL.SET own VOTERS eve`, `VOTE.OPEN own s 1000 ELSE 3 EVAL "return redis.call('FLUSHALL')" 0`],
+    ["a timer", "PING", `TIMER.SET t 1000 EVAL "return redis.call('FLUSHALL')" 0`],
+  ])("of %s gets no permission from a later user with the name of its own", (_, ...lines) => {
+    const survives = (change: string): boolean => {
+      const driver = withUsers();
+      for (const line of lines) driver.as("eve", line);
+      driver.as("root", change);
+      driver.as("root", "USER.SET eve ALLOW all ALLOW dangerous");
+      driver.pass(1000);
+      driver.user = "root";
+      return isIntact(driver);
+    };
+    expect(["USER.DROP eve", "USER.SET eve RESET"].map(survives)).toEqual([true, false]);
+  });
+});

@@ -135,7 +135,7 @@ interface Current {
 type Table = Database<unknown, string>;
 type Contents = Readonly<Record<Current["content"], Content>>;
 
-const FORMAT_VERSION = 10;
+const FORMAT_VERSION = 11;
 const PAGE_BYTES = 4096;
 /** A restart reads the log from the last flush on. More frequent flushes write the same pages again and delay the log. */
 const FLUSH_EVERY_MS = 5000;
