@@ -10,7 +10,8 @@
 //   npm run bench -- compare           writes and reads beside etcd, three runs (`compare 1`: one run)
 //   npm run bench -- jobs              jobs of BullMQ beside a Redis server, three runs
 //   npm run bench -- large             writes of 100 KiB; commands on 1,600 MiB in values of 8 MiB, beside Redis (`large 32`: 32 MiB)
-//   npm run bench -- medium            only the writes of 100 KiB (`medium PATH/bin.mjs`: beside another version)
+//   npm run bench -- medium            only the writes of 100 KiB
+//   npm run bench -- version PATH      small and large commands beside another version; PATH is its bundled command
 //   npm run bench -- byzantine         writes with and without Byzantine tolerance, three runs
 //   npm run bench -- five              writes of five replicas beside three, three runs
 //   npm run bench -- killed            writes of three replicas before and after one is killed, three runs
@@ -33,6 +34,7 @@ import { benchCompare } from "./compare/compare.ts";
 import { benchJobs } from "./compare/jobs.ts";
 import { benchLargeValues } from "./compare/large-values.ts";
 import { benchMediumValues } from "./compare/medium-values.ts";
+import { benchVersions } from "./compare/versions.ts";
 import { benchLatency } from "./latency.ts";
 import { benchKeySpace } from "./micro/key-space.ts";
 import { benchCollections, benchKeys, benchLongest, benchMap } from "./micro/machine.ts";
@@ -65,7 +67,8 @@ const sections: Readonly<Record<string, (argument: string | undefined) => Promis
   jobs: async (runs) => table(await benchJobs(runs === undefined ? COMPARE_RUNS : Number(runs))),
   large: async (mib) =>
     [await benchMediumValues(), await benchLargeValues(Number(mib ?? VALUE_MIB))].map(table).join("\n\n"),
-  medium: async (otherEntry) => table(await benchMediumValues(otherEntry)),
+  medium: async () => table(await benchMediumValues()),
+  version: async (otherEntry) => table(await benchVersions(otherEntry)),
   byzantine: async (runs) => table(await benchByzantine(Number(runs ?? COMPARE_RUNS))),
   five: async (runs) => table(await benchFive(Number(runs ?? COMPARE_RUNS))),
   killed: async (runs) => table(await benchKilled(Number(runs ?? COMPARE_RUNS))),
@@ -92,7 +95,7 @@ function table(rows: readonly object[]): string {
 }
 
 const words = process.argv.slice(2);
-const wanted = words.filter((word) => !/^\d+$/.test(word));
+const wanted = words.filter((word) => !/^\d+$|\.mjs$/.test(word));
 for (const name of wanted.length === 0 ? SHORT : wanted) {
   const section = sections[name];
   if (section === undefined) {

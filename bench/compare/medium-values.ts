@@ -14,17 +14,12 @@ const CONNECTIONS = 16;
 const KEYS = 2000;
 const RUNS = 3;
 
-/** `otherEntry` is the bundled command of another version, which then gets a row too. */
-export async function benchMediumValues(otherEntry?: string): Promise<object[]> {
+export async function benchMediumValues(): Promise<object[]> {
   const bundle = await copyBundle();
   process.once("exit", bundle.remove);
-  const start = async (name: string, entry: string): Promise<System> => {
-    const network = await onLoopback(3);
-    return { name, network, members: await startReplicas(network, { ...bundle, entry }) };
-  };
-  const systems = [await start("Quorate", bundle.entry)];
+  const network = await onLoopback(3);
+  const systems: System[] = [{ name: "Quorate", network, members: await startReplicas(network, bundle) }];
   try {
-    if (otherEntry !== undefined) systems.push(await start("the other version", otherEntry));
     if (spawnSync("redis-server", ["--version"]).status === 0) systems.push(await startRedis());
     // The measured writes replace values.
     for (const system of systems) await writeAll(system);

@@ -1,0 +1,85 @@
+// This version beside another one: the CPU time of a command, as the median of seven alternating pairs.
+import { execFileSync } from "node:child_process";
+import { join } from "node:path";
+import { printAddress } from "@quorate/server";
+import { copyBundle } from "../cluster/bundle.ts";
+import { Members } from "../cluster/members.ts";
+import { onLoopback } from "../cluster/network.ts";
+import { measure, medianOf, type System, warmUp } from "./compare.ts";
+import { writeAll } from "./medium-values.ts";
+
+const PAIRS = 7;
+const MEASURED_MS = 3_000;
+
+type Run = (system: System, pair: number) => Promise<{ readonly cpu: number; readonly perSecond: number }>;
+
+const small =
+  (operation: "read" | "write", connections: number): Run =>
+  (system, pair) =>
+    measure(system, { connections, pipeline: 1, operation }, MEASURED_MS, pair);
+
+const LOADS: Readonly<Record<string, Run>> = {
+  "writes, 1 connection": small("write", 1),
+  "writes, 64 connections": small("write", 64),
+  "reads, 64 connections": small("read", 64),
+  "writes of 100 KiB": writeAll,
+};
+
+/** `otherEntry` is the bundled command of the other version. */
+export async function benchVersions(otherEntry: string | undefined): Promise<object[]> {
+  if (otherEntry === undefined) throw new Error("name the other version: CHECKOUT/packages/node/.run/bundle/bin.mjs");
+  const bundle = await copyBundle();
+  process.once("exit", bundle.remove);
+  const systems: System[] = [];
+  try {
+    for (const entry of [bundle.entry, otherEntry]) {
+      systems.push(await start(entry));
+      await warmUp(systems.at(-1)!);
+    }
+    const rows: object[] = [];
+    for (const [load, run] of Object.entries(LOADS)) {
+      rows.push({ load, ...(await compare(systems, run)) });
+      console.error(rows.at(-1));
+    }
+    return rows;
+  } finally {
+    await Promise.all(systems.map(({ members }) => members.close()));
+  }
+}
+
+/** Each version makes its own files, because their formats may differ. */
+async function start(entry: string): Promise<System> {
+  const network = await onLoopback(3);
+  const listening = (index: number): readonly string[] =>
+    (["redis", "http"] as const).flatMap((name) => [`--${name}-listen`, printAddress(network.members[index]![name])]);
+  const members = new Members(network, {
+    name: "quorate",
+    command: (index, folder) => [
+      process.execPath,
+      entry,
+      "start",
+      "--config",
+      join(folder, "quorate.yaml"),
+      ...listening(index),
+    ],
+    ready: "message",
+  });
+  const peers = network.members.map(({ peer }, index) => `r${index + 1}=${printAddress(peer)}`).join(",");
+  const init = ["init", "--members", peers, "--dir", join(members.directory, "cluster")];
+  execFileSync(process.execPath, [entry, ...init], { stdio: "ignore" });
+  await members.startAll();
+  return { name: "redis", network, members };
+}
+
+async function compare([own, other]: readonly System[], run: Run): Promise<object> {
+  const pairs = [];
+  for (let pair = 0; pair <= PAIRS; pair++) pairs.push([await run(own!, pair), await run(other!, pair)] as const);
+  // The first pair warms up.
+  const counted = pairs.slice(1);
+  return {
+    "CPU µs/command": Math.round(medianOf(counted.map(([a]) => a.cpu))),
+    "of the other version": Math.round(medianOf(counted.map(([, b]) => b.cpu))),
+    "ratio of CPU": medianOf(counted.map(([a, b]) => a.cpu / b.cpu)).toFixed(2),
+    "ratio of rates": medianOf(counted.map(([a, b]) => a.perSecond / b.perSecond)).toFixed(2),
+  };
+}
