@@ -173,7 +173,12 @@ class Outages {
       return false;
     }
     if (this.#problems.length > 0 || !(await this.#areReady(running))) return false;
-    this.#problems.push(...(await this.#load.check(running)));
+    // Members whose disks forgot their signatures can be ready and still never agree.
+    let found: readonly string[] | undefined;
+    const checked = this.#load.check(running).then((problems) => void (found = problems));
+    const limitMs = this.#options.ignoreSyncs === true ? 10_000 : LOAD_MS_MAX;
+    await Promise.race([checked, within(limitMs, () => found !== undefined)]);
+    this.#problems.push(...(found ?? ["the replicas are ready, but do not answer"]));
     return true;
   }
 
