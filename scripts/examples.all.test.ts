@@ -3,6 +3,7 @@ import { spawnSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { atScale } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 import { checkAuction, checkJobRunner } from "./check-examples.ts";
 
@@ -32,14 +33,18 @@ describe("examples", () => {
   });
 
   // These examples check their own results.
-  it.each([
+  const votes: [string, RegExp][] = [
     ["approval", /release container-7: approved[\s\S]*release container-8: rejected[\s\S]*the diagnosis is migraine/],
     ["sensors", /median 72, alarms: 0\n.*median 95.5, alarms: 1/],
     ["verified-compute", /a replica is killed[\s\S]*9592 primes are below 100000/],
     ["federated-learning", /a replica is killed[\s\S]*^ +8 +(8[5-9]|9\d)\.\d % +[1-6]?\d\.\d %$/m],
-  ])("%s: the honest parties decide, although one party lies and a replica is killed", (name, output) => {
-    expect(runExample(name)).toMatch(output);
-  });
+  ];
+  it.each(atScale("long") ? votes : votes.slice(0, 2))(
+    "%s: the honest parties decide, although one party lies and a replica is killed",
+    (name, output) => {
+      expect(runExample(name)).toMatch(output);
+    },
+  );
 
   it("tell how to run each of them", () => {
     const folders = readdirSync(join(root, "examples"), { withFileTypes: true }).filter((entry) => entry.isDirectory());

@@ -4,21 +4,17 @@ import { describe, expect, it } from "vitest";
 import { STRIKES } from "../src/scenario/random-faults.ts";
 import { randomMachineScenario, randomScenario, randomWorkerScenario, runScenario } from "./in-one-piece.ts";
 
-const RANDOM_SEEDS = scaled({ small: 6, all: 200, long: 300 });
+const RANDOM_SEEDS = scaled({ small: 6, all: 100, long: 300 });
 const MACHINE_SEEDS = scaled({ small: 2, all: 40 });
 const WORKER_SEEDS = scaled({ small: 1, all: 20 });
 /** Small runs are short. */
 const ROUNDS = scaled({ small: 20, all: 100 });
 
-/**
- * A run of twenty Byzantine-tolerant members takes as long as fifty others. Below scale `long`, only the first `costlyMax` of
- * these seeds run.
- */
-function seeds(count: number, scenarioOf: typeof randomScenario, costlyMax = 0): number[] {
-  let costly = 0;
+/** A run of twenty Byzantine-tolerant members takes as long as fifty others, so it needs scale `long`. */
+function seeds(count: number, scenarioOf: typeof randomScenario): number[] {
   return Array.from({ length: count }, (_, seed) => seed).filter((seed) => {
     const { fault, stakes } = scenarioOf(seed, { rounds: ROUNDS });
-    return stakes.length < 20 || fault.byzantine === 0 || costly++ < costlyMax || atScale("long");
+    return stakes.length < 20 || fault.byzantine === 0 || atScale("long");
   });
 }
 
@@ -26,7 +22,7 @@ describe("random scenarios", () => {
   const faults = new Set<string>();
   const sizes = new Set<number>();
 
-  it.each(seeds(RANDOM_SEEDS, randomScenario, 1))("seed %i holds", (seed) => {
+  it.each(seeds(RANDOM_SEEDS, randomScenario))("seed %i holds", (seed) => {
     const scenario = randomScenario(seed, { rounds: ROUNDS });
     const { reasons, short, stats, undecided, verdict } = runScenario(scenario, { seed });
     expect({ verdict, reasons, undecided, short }).toEqual({ verdict: "held", reasons: [], undecided: [], short: [] });

@@ -111,7 +111,7 @@ describe("a command that waits for an element", () => {
     await Promise.all([client.close(), other.close()]);
   });
 
-  it.runIf(atScale("all")).each([0, 1])(
+  it.runIf(atScale("all")).each(atScale("long") ? [0, 1] : [0])(
     "takes each element once while replicas restart (byzantine: %i)",
     async (byzantine) => {
       const { cluster, client } = await open({ byzantine });

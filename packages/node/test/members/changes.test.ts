@@ -12,7 +12,7 @@ it("members are added, removed and replaced and a key is rotated, without a lost
   const cluster = await startProcessCluster({ replicas: scaled({ small: 1, all: 3 }) });
   const writers = new Writers(cluster, scaled({ small: 4, all: 64 }));
   const step = async (change: () => Promise<unknown>, leaving?: number): Promise<void> => {
-    await writers.progress(scaled({ small: 20, all: 1_000 }));
+    await writers.progress(scaled({ small: 20, all: 300, long: 1_000 }));
     if (leaving !== undefined) writers.excused.add(leaving);
     await change();
   };

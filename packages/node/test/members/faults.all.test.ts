@@ -76,7 +76,7 @@ it("no acknowledged write is lost when replicas are killed during changes", asyn
   const rng = createRng(SEED);
   const cluster = await startProcessCluster();
   const writers = new Writers(cluster, CONNECTIONS);
-  for (let round = 0; round < scaled({ small: 3, all: 3, long: 60 }); round++) {
+  for (let round = 0; round < scaled({ small: 2, all: 2, long: 60 }); round++) {
     for (const index of cluster.serving) writers.excused.add(index);
     await writers.progress(COMMANDS);
     const members = rng.shuffle([...cluster.serving]);

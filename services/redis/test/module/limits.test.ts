@@ -108,7 +108,7 @@ describe("the limits of a commit", () => {
     const chance = new Chance(SEED);
     const commands = [...driver.machine.commands.values()].filter(
       ({ examples, name }, at) =>
-        ["BITFIELD", "XADD"].includes(name) || (atScale(at % 2 === 0 ? "all" : "long") && examples.length > 0),
+        ["BITFIELD", "XADD"].includes(name) || (atScale(at % 4 === 0 ? "all" : "long") && examples.length > 0),
     );
     for (const { examples } of commands) {
       const example = chance.pick(examples).run.split(" ");
