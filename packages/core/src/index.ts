@@ -54,6 +54,7 @@ export {
   type Epoch,
   type EpochMember,
   firstEpoch,
+  type LearnerMember,
   MEMBER_TEXT_BYTES_MAX,
   type Membership,
   memberStatement,

@@ -43,6 +43,7 @@ export {
   POSITION,
 } from "./epochs/frames.ts";
 export { Handover } from "./epochs/handover.ts";
+export { Health } from "./epochs/health.ts";
 export {
   ALL,
   DIGEST,

@@ -26,6 +26,7 @@ export type Mark =
   | "epoch-ended"
   | "epoch-started"
   | "member-retired"
+  | "member-became-spare"
   | "follower-snapshot-served"
   | "follower-snapshot-restored"
   | "follower-refused"
@@ -68,6 +69,7 @@ export const MARKS: Readonly<Record<Mark, MarkLine>> = {
   "epoch-ended": info("a quorum has signed the end of the epoch"),
   "epoch-started": info("taking part in an epoch"),
   "member-retired": info("the new members run without this replica"),
+  "member-became-spare": info("a spare has taken the seat of this replica: following the log as a spare"),
   "follower-snapshot-served": info("sending a snapshot to a replica that follows the log"),
   "follower-snapshot-restored": info("a snapshot has replaced the state: following the commits since the snapshot"),
   "follower-refused": warn("the commits or the snapshot of a member lack a valid proof: trying the next member"),

@@ -61,7 +61,7 @@ export interface SupervisorStart {
 
 /**
  * - `member`: the newest known epoch names a key of this replica.
- * - `learner`: no known epoch has named it. The replica follows the log.
+ * - `learner`: no known epoch has named it, or it has lost its seat to a spare. The replica follows the log.
  * - `leaving`: an epoch has removed it. The new members may still need its state.
  * - `retired`: the new members run without it. The process can end.
  */

@@ -1,6 +1,6 @@
 // Runs one epoch after the other. The machine, the log and the links outlive the runtime of an epoch.
 //
-//   following ──► running ──► sealed ──► signed ──► End ──► following, or leaving ──► retired
+//   following ──► running ──► sealed ──► signed ──► End ──► following, or leaving ──► retired, or following as a spare
 //
 // - following: a learner, or a member whose durable state lacks the last commit of the epoch before.
 // - sealed: the state includes the last commit of the epoch. The runtime still votes and answers, but applies nothing.
@@ -39,6 +39,7 @@ import {
   type Subject,
 } from "./epochs/frames.ts";
 import { Handover } from "./epochs/handover.ts";
+import { Health } from "./epochs/health.ts";
 import { type EpochPoint, History } from "./epochs/history.ts";
 import { FIRST_POSITION, Link, Peers } from "./epochs/peers.ts";
 import { Reports } from "./epochs/reports.ts";
@@ -87,6 +88,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   readonly #source: Source<ReplyTicket<Reply>>;
   readonly #attester: Attester;
   readonly #reports: Reports<Reply>;
+  readonly #health = new Health();
   readonly counters: Counters = newCounters();
   role: Role = "learner";
   self: EpochMember | undefined;
@@ -102,6 +104,8 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   #isUnrecorded = false;
   /** The members that have run the newest epoch. */
   readonly #started = new Set<MemberNumber>();
+  /** The last epoch whose members are known to run without this replica. */
+  #succeededEpoch = -1;
   /** The last runtime's time minus the wall clock, and its lead over the wall clocks. */
   #clock = { offset: 0, aheadMs: 0 };
   #timeAsked: Millis = 0;
@@ -123,7 +127,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     const history = (this.#history = new History(ports, tuning.followedBytesMax, (isNew) => this.#advanced(isNew)));
     const handover = (this.#handover = new Handover(first.members.length, rules, tuning));
     const common = { ends, history, keys, mark, send };
-    this.#follower = new Follower({ ...common, handover, loop, sources: () => peers.sources });
+    this.#follower = new Follower({ ...common, handover, loop, sources: () => peers.sourcesAfter(history.index) });
     this.#source = new Source({
       ...common,
       machine,
@@ -341,14 +345,23 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
         else this.#peers.send(from, { kind: NO_OFFER, id: frame.id, isGone: true });
         break;
       case ATTEST:
-        if (role === "member" || role === "leaving") this.#attester.requested(from, frame, now);
+        if (this.#peers.hadSeat(from)) this.#attester.requested(from, frame, now);
         break;
       case ATTESTATION:
         this.#source.attested(from, frame);
         break;
       case READY: {
         const learner = this.#history.membership.learners.find(({ number }) => number === from);
-        if (learner !== undefined) this.#reports.promote(learner, frame, now);
+        if (learner === undefined) break;
+        if (learner.spareAfterMs === 0) this.#reports.promote(learner, frame, now);
+        else
+          this.#reports.reportDead(
+            learner,
+            frame.directory,
+            this.#health.deadSince(now - learner.spareAfterMs),
+            now,
+            this.time,
+          );
         break;
       }
       default:
@@ -392,14 +405,22 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     this.self = lastSeat?.member ?? inState();
     if (self !== undefined) this.role = "member";
     else if (lastSeat === undefined) this.role = "learner";
-    else if (this.role !== "retired") this.role = epoch.epoch > lastSeat.epoch + 1 ? "retired" : "leaving";
+    else if (epoch.epoch === lastSeat.epoch + 1 && this.#succeededEpoch < epoch.epoch) this.role = "leaving";
+    else this.role = epoch.spares.includes(lastSeat.member.number) ? "learner" : "retired";
     const recorded = (membership.epoch < epoch.epoch ? epoch : membership).members.find(
       ({ number }) => number === self?.number,
     );
     this.#isUnrecorded = recorded !== undefined && recorded.directory !== this.#options.directory;
     this.#peers.update(membership, this.self);
     this.#history.isFollowed = this.#peers.hasFollower;
+    this.#updateHealth();
     if (this.#state === "started") this.#ports.changed?.();
+  }
+
+  #updateHealth(): void {
+    const { committee, epoch, self } = this.#ends;
+    const isReached = (member: MemberNumber): boolean => member === self?.number || this.#peers.linked.has(member);
+    this.#health.update(epoch, committee, isReached, this.#ports.loop.now());
   }
 
   /** Tells the peer what it lacks, and tells the runtime whether the peer takes part in its epoch. */
@@ -417,6 +438,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   }
 
   #linksChanged(): void {
+    this.#updateHealth();
     this.#history.isFollowed = this.#peers.hasFollower;
     if (this.#running === undefined || this.epoch.epoch > 0 || this.#isSealed) this.#plan();
   }
@@ -509,6 +531,8 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     const hasMore = follower.apply(until);
     if (hasMore) this.#plan();
     if (hasMore || history.partial !== undefined) return;
+    // A former member would get its answers only after it has caught up.
+    if (this.role === "learner") this.#handover.abandon();
     if (history.index >= until) {
       follower.stop();
       this.#handover.passed();
@@ -518,12 +542,16 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
       this.#handover.abandon();
     } else if (this.#isLogUsed()) {
       follower.run(now, until);
-      const isLearner = history.membership.learners.some(({ number }) => number === this.self?.number);
-      if (isLearner && follower.isCaughtUp) {
-        const members = this.#peers.sources.filter((member) => this.#peers.roleOf(member) === "member");
-        this.#reports.askForPromotion(this.self!, members, now);
-      }
+      if (follower.isCaughtUp) this.#askForSeat(now);
     }
+  }
+
+  #askForSeat(now: Millis): void {
+    const learner = this.#history.membership.learners.find(({ number }) => number === this.self?.number);
+    if (learner === undefined) return;
+    const members = this.#peers.sourcesAfter(this.epoch.start);
+    if (learner.spareAfterMs === 0) this.#reports.askForPromotion(learner, members, now);
+    else if (members.length < this.epoch.members.length) this.#reports.offerSpare(learner, members, now);
   }
 
   #isLogUsed(): boolean {
@@ -617,9 +645,11 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
 
   #retire(): void {
     if (this.role !== "leaving" || !this.isSucceeded) return;
-    this.role = "retired";
-    this.#mark("member-retired", { epoch: this.epoch.epoch });
-    this.#ports.changed?.();
+    const { epoch, spares } = this.epoch;
+    this.#succeededEpoch = epoch;
+    this.#mark(spares.includes(this.self!.number) ? "member-became-spare" : "member-retired", { epoch });
+    this.#findPlace();
+    this.#plan();
   }
 
   #wakeRuntimeAt(time: Millis, run: () => void): void {

@@ -70,6 +70,51 @@ describe("a new member", () => {
   });
 });
 
+describe("a spare", () => {
+  function withSpare(size = 3): Driver {
+    const driver = new Driver({ cluster: clusterOf(size) });
+    for (const line of [invite("s", "SPARE 1000"), join("s", 9)]) driver.cli(line);
+    return driver;
+  }
+
+  function report(driver: Driver, author: number, dead: string, spare = `s ${DIRECTORY}`): string {
+    driver.author = author;
+    return driver.cli(`MEMBER.DEAD ${spare} ${dead}`);
+  }
+
+  it("changes places with a member that a quorum reports, and the stakes and bounds stay", () => {
+    const driver = withSpare(5);
+    driver.cli("MEMBER.SET r5 STAKE 2 FORCE");
+    expect([0, 0, 1, 2].map((author) => report(driver, author, author === 1 ? "3 4" : "4"))).not.toContain(
+      "(integer) 2",
+    );
+    expect(report(driver, 3, "4")).toBe("(integer) 2");
+    expect(describeEpoch(driver)).toBe("2: r1#0 r2#1 r3#2 r4#3 s#5; 2 0");
+    expect(driver.machine.membership).toMatchObject({ spares: [4], learners: [{ name: "r5", spareAfterMs: 1000 }] });
+    expect(driver.machine.membership.members[4]).toMatchObject({ stake: 2, directory: DIRECTORY });
+  });
+
+  it.each<[string, (driver: Driver) => unknown]>([
+    ["the first report is old", (driver) => (driver.time += 5000)],
+    ["the first report is withdrawn by a later one", (driver) => report(driver, 0, "1")],
+    ["the first report names another disk", (driver) => report(driver, 0, "2", `s ${"e2".repeat(16)}`)],
+    ["an operator has invited a successor", (driver) => driver.cli(invite("r3", "REPLACE r3"))],
+    ["it is cancelled", (driver) => driver.cli("MEMBER.CANCEL s")],
+  ])("gets no seat if %s", (_, between) => {
+    const driver = withSpare();
+    report(driver, 0, "2");
+    between(driver);
+    report(driver, 1, "2");
+    expect(describeEpoch(driver)).toBe("0: r1#0 r2#1 r3#2; 1 0");
+  });
+
+  it("cannot promote itself, and its own report does not count", () => {
+    const driver = withSpare();
+    expect(driver.cli(ready("s", 9))).toMatch(/no learner 's'/);
+    expect(report(driver, 3, "2")).toMatch(/only a member/);
+  });
+});
+
 describe("a change of the members", () => {
   it.each([
     ["MEMBER.REMOVE r1", /lowers the tolerance from 1 stopped and 0 Byzantine members to 0 and 0/],

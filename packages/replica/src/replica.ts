@@ -600,7 +600,7 @@ class OpenReplica implements OpenedReplica {
     else if (now >= this.#advisedAt + ADVICE_EVERY_MS) {
       this.#advisedAt = now;
       const [finding] = this.#explain(true).findings;
-      this.#log.warn({ why: finding?.what, todo: finding?.todo }, "not ready");
+      if (finding?.severity !== "note") this.#log.warn({ why: finding?.what, todo: finding?.todo }, "not ready");
     }
   }
 

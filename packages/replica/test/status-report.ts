@@ -37,6 +37,7 @@ export function statusReport({ members = [], count = 5, ...rest }: Changes = {})
     epoch: 0,
     role: "member",
     learners: [],
+    spares: [],
     leaving: [],
     mode: "normal",
     ready: reached,

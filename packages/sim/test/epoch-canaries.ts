@@ -1,6 +1,6 @@
 // Broken rules of the hand-over between epochs. Each has a named scenario.
 import { endStatement, isSigned } from "@quorate/core";
-import { Ends, EngineRuntime, EpochSupervisor, Follower, Handover } from "@quorate/engine/internals";
+import { Ends, EngineRuntime, EpochSupervisor, Follower, Handover, Health } from "@quorate/engine/internals";
 import { findScenario } from "../src/scenario/registry.ts";
 import { CLUSTER, toyKeys } from "../src/world/toy-crypto.ts";
 import { type Canary, replace } from "./canary.ts";
@@ -91,6 +91,13 @@ export const EPOCH_CANARIES: readonly Canary[] = [
         isSigned(end.next, 1, endStatement(CLUSTER, end), end.signatures, toyKeys([]).verify),
       ),
     report: /has two committees/,
+  },
+  {
+    name: "minority-reports-dead",
+    about: "a member without a quorum reports the other members as dead",
+    scenario: named("spare-with-minority"),
+    sabotage: () => replace(Health.prototype, "hasQuorum", () => true),
+    report: /a member has lost its seat/,
   },
   {
     name: "follower-without-proof",

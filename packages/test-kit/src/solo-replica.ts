@@ -274,6 +274,7 @@ class Solo implements SoloReplica {
       epoch: 0,
       role: this.role,
       learners: [],
+      spares: [],
       leaving: [],
       mode: this.#closed ? "halted" : "normal",
       ready: reached && !this.#closed,

@@ -166,7 +166,12 @@ export class ChangeFeed {
   /** Ends all watches, and refuses new ones. */
   close(message: string): void {
     this.#ended ??= unavailable(message);
-    for (const watcher of this.#watchers) this.#end(watcher, this.#ended);
+    this.dismiss(message);
+  }
+
+  /** Ends the present watches. */
+  dismiss(message: string): void {
+    for (const watcher of this.#watchers) this.#end(watcher, unavailable(message));
   }
 
   /** Follows commits while there is at least one watch. */

@@ -27,6 +27,8 @@ import { badRequest, HttpProblem, noSuchPath, problem, RefusalLog } from "./prob
 import { matchRoute, openApiDocument } from "./routes.ts";
 import { ClientSocket } from "./socket.ts";
 
+const STOPPING = "this replica is stopping; resume on another replica";
+
 export interface HttpSettings {
   /** Accepted names in the Host header, besides loopback names and the address of `listen`. */
   readonly hosts?: readonly string[] | undefined;
@@ -181,7 +183,7 @@ class HttpServer implements ClientServer {
 
   /** Returns the timer that ends the remaining connections. */
   dismiss(): NodeJS.Timeout {
-    this.#context.feed.close("this replica is stopping; resume on another replica");
+    this.#context.feed.dismiss(STOPPING);
     for (const socket of this.#sockets) socket.end();
     return setTimeout(() => {
       for (const socket of this.#sockets) socket.terminate();
@@ -197,6 +199,7 @@ class HttpServer implements ClientServer {
     this.#server.closeIdleConnections();
     clearInterval(this.#pinging);
     this.#context.urls.close();
+    this.#context.feed.close(STOPPING);
     const cut = this.dismiss();
     // Node does not close connections that become idle after their last response.
     const sweep = setInterval(() => this.#server.closeIdleConnections(), 20);

@@ -49,6 +49,10 @@ export function stageOf({ failed, ...composition }: Situation): PlanStage {
 function committeeAfter(now: Composition, change: MemberChange): Composition {
   if (change.kind === "remove" && now.members.length === 1 && memberNamed(now, change.name))
     throw problem("ERR", "the last member cannot be removed; add another one first");
+  if (change.kind === "add" && change.spareAfterMs !== undefined) {
+    if (change.stake !== undefined) throw problem("ERR", "a spare takes the stake of the dead member; give no stake");
+    return now;
+  }
   try {
     return applyChange(now, changeOf(now, change));
   } catch (error) {

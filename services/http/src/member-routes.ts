@@ -94,7 +94,10 @@ export async function deleteJoining(exchange: Exchange): Promise<void> {
   const { faults, replica } = exchange.server;
   const { result, vote } = await change(exchange, readRoster(replica), `cancel ${name}`, ["MEMBER.CANCEL", name]);
   if (result === 0)
-    throw problem("NOTFOUND", `${name} is neither invited nor a learner; if it has become a member, remove it`);
+    throw problem(
+      "NOTFOUND",
+      `${name} is neither invited, a learner nor a spare; if it has become a member, remove it`,
+    );
   // The member that it would have replaced may have the same name.
   const isMember = readRoster(replica).members.some((member) => member.name === name);
   if (faults?.conditions !== undefined && !isMember && vote === null) faults.cancel(name);
@@ -132,8 +135,15 @@ function invite(
     );
   const seed = newSeed();
   const key = Buffer.from(createPublicKey(keyOfSeed(seed)).export({ format: "jwk" }).x!, "base64url");
-  const stake = request.stake ?? (replaced === undefined ? usualStake(roster) : undefined);
-  const options = [...option("STAKE", stake), ...option("REPLACE", replaced), "TTL", ttlMs];
+  const spareAfterMs = request.kind === "add" ? request.spareAfterMs : undefined;
+  const stake = request.stake ?? ((replaced ?? spareAfterMs) === undefined ? usualStake(roster) : undefined);
+  const options = [
+    ...option("STAKE", stake),
+    ...option("REPLACE", replaced),
+    ...option("SPARE", spareAfterMs),
+    "TTL",
+    ttlMs,
+  ];
   const expiresAt = Math.floor(replica.unixTime()) + ttlMs;
   const token = printJoinToken({ seed, genesisHash: replica.genesisHash, name, addresses });
   return { invitation: { name, token, expiresAt }, words: ["MEMBER.INVITE", name, toHex(key), ...options] };

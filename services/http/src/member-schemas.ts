@@ -10,7 +10,7 @@ const newName = z.string().regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/, {
 const name = z.string().min(1).max(255);
 const stake = z.exactOptional(whole.min(1));
 
-const add = { kind: z.literal("add"), name: newName, stake };
+const add = { kind: z.literal("add"), name: newName, stake, spareAfterMs: z.exactOptional(whole.min(1)) };
 const replace = { kind: z.literal("replace"), name, successor: z.exactOptional(newName), stake };
 const remove = { kind: z.literal("remove"), name };
 const set = { kind: z.literal("set"), name, stake, address: z.exactOptional(z.string()) };
@@ -85,6 +85,7 @@ export const membersReport: z.ZodType<MembersReport> = z.strictObject({
       name: z.string(),
       role: z.enum(["invited", "learner"]),
       replaces: z.string().nullable(),
+      spareAfterMs: whole.nullable(),
       up: z.boolean(),
       address: z.string().nullable(),
       expiresAt: z.number().nullable(),

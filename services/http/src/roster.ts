@@ -25,12 +25,15 @@ interface Listed {
 
 interface Pending extends Pick<EpochMember, "name" | "number"> {
   readonly replaces: string | null;
+  readonly spare: number;
   readonly address?: string;
   readonly expires?: number;
 }
 
 export function readRoster(replica: RunningReplica, status: StatusReport = replica.status()): Roster {
-  const up = new Set([...status.members, ...status.learners].filter((one) => one.self || one.up).map(numberOf));
+  const up = new Set(
+    [...status.members, ...status.learners, ...status.spares].filter((one) => one.self || one.up).map(numberOf),
+  );
   const recovering = status.members.filter(({ recovers, self }) => recovers || (self && status.mode !== "normal"));
   const { joining, ...epoch } = newest(replica, up);
   const failed = [...epoch.members.filter(({ number }) => !up.has(number)), ...recovering];
@@ -47,10 +50,20 @@ function newest(replica: RunningReplica, up: Roster["up"]): Omit<Roster, "failed
     epoch === replica.epoch.epoch
       ? replica.epoch.members
       : listed.members.map(({ key, ...member }) => ({ ...member, publicKey: fromHex(key), directory: "" }));
-  const joining = [...learners, ...invitations].map(({ address, expires, name, number, replaces }): JoiningReport => {
-    const role = expires === undefined ? "learner" : "invited";
-    return { name, role, replaces, up: up.has(number), address: address ?? null, expiresAt: expires ?? null };
-  });
+  const joining = [...learners, ...invitations].map(
+    ({ address, expires, name, number, replaces, spare }): JoiningReport => {
+      const role = expires === undefined ? "learner" : "invited";
+      return {
+        name,
+        role,
+        replaces,
+        spareAfterMs: spare || null,
+        up: up.has(number),
+        address: address ?? null,
+        expiresAt: expires ?? null,
+      };
+    },
+  );
   return { epoch, fault: { crash, byzantine }, members, joining };
 }
 

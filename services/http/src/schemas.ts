@@ -310,7 +310,7 @@ export const statusReport: z.ZodType<StatusReport> = z.strictObject({
     durability: z.enum(["fsync", "os", "memory"]),
   }),
   epoch: whole,
-  role: z.enum(["member", "learner", "leaving", "retired"]),
+  role: z.enum(["member", "learner", "spare", "leaving", "retired"]),
   mode: z.enum(MODES),
   ready: z.boolean(),
   quorum: z.strictObject({ reachable: whole, needed: whole, reached: z.boolean() }),
@@ -328,6 +328,7 @@ export const statusReport: z.ZodType<StatusReport> = z.strictObject({
   servers: z.array(z.strictObject({ name: z.string(), address: z.string(), connections: whole })),
   members: z.array(member),
   learners: z.array(peer),
+  spares: z.array(peer),
   leaving: z.array(peer),
 });
 

@@ -181,7 +181,7 @@ export interface MemberReport {
   readonly equivocations: number;
 }
 
-/** A replica that is not a member: a learner, or a member that was removed. */
+/** A replica that is not a member: a learner, a spare, or a member that was removed. */
 export type PeerReport = Pick<MemberReport, "name" | "number" | "self" | "up">;
 
 /** The response of `GET /v1/status`, and the output of `quorate status --json`. */
@@ -205,8 +205,8 @@ export interface StatusReport {
   };
   /** Number of changes of the members that the replica knows. */
   readonly epoch: number;
-  /** `learner`: it catches up to become a member. `leaving`: it was removed. `retired`: it is not needed any more, and stops. */
-  readonly role: "member" | "learner" | "leaving" | "retired";
+  /** `learner`: it catches up to become a member. `spare`: it waits for the seat of a dead member. `leaving`: it was removed. `retired`: it is not needed any more, and stops. */
+  readonly role: "member" | "learner" | "spare" | "leaving" | "retired";
   /**
    * `recovering`: it lost its disk. `restoring`: it fetches a snapshot. `suspicious`: its state differs from that of other
    * members. `halted`: it stopped.
@@ -230,16 +230,19 @@ export interface StatusReport {
   readonly servers: readonly { readonly name: string; readonly address: string; readonly connections: number }[];
   readonly members: readonly MemberReport[];
   readonly learners: readonly PeerReport[];
+  readonly spares: readonly PeerReport[];
   /** The members that the last change removed, while they have a link. */
   readonly leaving: readonly PeerReport[];
 }
 
-/** A replica that is invited, or catches up to become a member. */
+/** A replica that is invited, catches up to become a member, or waits as a spare. */
 export interface JoiningReport {
   readonly name: string;
   readonly role: "invited" | "learner";
   /** The member that leaves when this replica is promoted. */
   readonly replaces: string | null;
+  /** For a spare: it takes the seat of a member that has been dead for so long. */
+  readonly spareAfterMs: number | null;
   readonly up: boolean;
   readonly address: string | null;
   /** When the token expires, in Unix milliseconds; null for a learner. */
@@ -269,7 +272,8 @@ export interface MembersReport {
 
 /** The body of `POST /v1/members/plan`. Default of `stake`: that of the member, or the smallest one for `add`. */
 export type MemberChange =
-  | { readonly kind: "add"; readonly name: string; readonly stake?: number }
+  /** With `spareAfterMs`, the replica waits until a member has been dead for so long, and takes its seat and its stake. */
+  | { readonly kind: "add"; readonly name: string; readonly stake?: number; readonly spareAfterMs?: number }
   /** The new member has the same name, unless `successor` gives another one. */
   | { readonly kind: "replace"; readonly name: string; readonly successor?: string; readonly stake?: number }
   | { readonly kind: "remove"; readonly name: string }

@@ -44,7 +44,9 @@ export function Members() {
         {joining.map((replica) => (
           <li key={`joining ${replica.name}`}>
             <b>{replica.name}</b>
-            <span class="dot warn">{joiningText(replica)}</span>
+            <span class={`dot ${replica.spareAfterMs !== null && replica.up ? "good" : "warn"}`}>
+              {joiningText(replica)}
+            </span>
             <span class="soft">{replica.address}</span>
             <div>
               <button type="button" disabled={isLocked} onClick={() => cancel(replica.name)}>
@@ -126,7 +128,12 @@ function summaryOf({ epoch, tolerance }: MembersReport): string {
   return `${quorum} ${t(`Any ${left} may fail now.`, `当前可容忍任意 ${left} 个成员故障。`)}`;
 }
 
-function joiningText({ expiresAt, replaces, up }: JoiningReport): string {
+function joiningText({ expiresAt, replaces, spareAfterMs, up }: JoiningReport): string {
+  if (spareAfterMs !== null && expiresAt === null) {
+    const seconds = spareAfterMs / 1000;
+    if (!up) return t("spare, not connected", "备用副本，未连接");
+    return t(`spare, steps in after ${seconds} s`, `备用副本，${seconds} 秒后接替`);
+  }
   const learner = up ? t("catches up", "追赶中") : t("learner, not connected", "学习者，未连接");
   const state =
     expiresAt === null ? learner : t(`invited until ${timeOfDay(expiresAt)}`, `已邀请，${timeOfDay(expiresAt)} 前有效`);

@@ -2,7 +2,7 @@
 import { decodeUtf8, encodeUtf8 } from "../bytes.ts";
 import type { Reader } from "../codec/reader.ts";
 import type { Writer } from "../codec/writer.ts";
-import type { CommitIndex, MemberNumber } from "../ids.ts";
+import type { CommitIndex, MemberNumber, Millis } from "../ids.ts";
 import { MEMBERS_MAX, type Member } from "./committee.ts";
 import type { FaultBounds } from "./quorum.ts";
 
@@ -26,12 +26,19 @@ export interface Epoch {
   readonly fault: FaultBounds;
   /** In the order of their numbers. The position is the author index. */
   readonly members: readonly EpochMember[];
+  /** The spares when the epoch began. A former member that is among them does not stop. */
+  readonly spares: readonly MemberNumber[];
+}
+
+export interface LearnerMember extends EpochMember {
+  /** For a spare: it takes the seat of a member that has been dead for so long. Otherwise 0. */
+  readonly spareAfterMs: Millis;
 }
 
 /** The newest epoch in a state. The directories of its members may have changed since the epoch began. */
 export interface Membership extends Epoch {
-  /** Replicas that follow the log, and become members when they have caught up. */
-  readonly learners: readonly EpochMember[];
+  /** Replicas that follow the log, and become members when they have caught up. A spare also waits for a dead member. */
+  readonly learners: readonly LearnerMember[];
 }
 
 /** The epoch of the genesis. */
@@ -54,13 +61,15 @@ export function firstEpoch({
       address: "",
       directory: "",
     })),
+    spares: [],
   };
 }
 
 /** The canonical encoding. */
-export function writeEpoch(writer: Writer, { epoch, fault, members, start }: Epoch): void {
+export function writeEpoch(writer: Writer, { epoch, fault, members, spares, start }: Epoch): void {
   for (const value of [epoch, start, fault.crash, fault.byzantine, members.length]) writer.varint(value);
   for (const member of members) writeMember(writer, member);
+  for (const value of [spares.length, ...spares]) writer.varint(value);
 }
 
 export function readEpoch(reader: Reader): Epoch {
@@ -69,6 +78,7 @@ export function readEpoch(reader: Reader): Epoch {
     start: reader.varint(),
     fault: { crash: reader.varint(), byzantine: reader.varint() },
     members: Array.from({ length: reader.count(MEMBERS_MAX, 1) }, () => readMember(reader)),
+    spares: Array.from({ length: reader.count(MEMBERS_MAX, 1) }, () => reader.varint()),
   };
 }
 

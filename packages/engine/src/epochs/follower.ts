@@ -104,6 +104,7 @@ export class Follower<T extends Ticket> {
   }
 
   linkDown(member: MemberNumber, now: Millis): void {
+    if (this.#source === member) this.#isNewest = false;
     if (this.#transfer?.source === member) this.#failed(now);
   }
 

@@ -80,7 +80,7 @@ export type Frame =
     }
   | ({ readonly kind: typeof ATTEST } & Subject)
   | ({ readonly kind: typeof ATTESTATION; readonly signature: Uint8Array } & Subject)
-  /** A learner has caught up. The receiver writes MEMBER.READY. */
+  /** A learner has caught up. The receiver writes MEMBER.READY, or for a spare MEMBER.DEAD. */
   | { readonly kind: typeof READY; readonly directory: string; readonly signature: Uint8Array };
 
 export type FrameOf<Kind> = Extract<Frame, { readonly kind: Kind }>;

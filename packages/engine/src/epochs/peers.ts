@@ -2,7 +2,7 @@
 //
 // Frames of a runtime carry no epoch. So each side states its position on both channels before it sends any, and a frame counts
 // only if the last position on its channel is the epoch that runs here. A new link begins at the position "epoch 0 runs".
-import type { EpochMember, MemberNumber, Membership } from "@quorate/core";
+import type { CommitIndex, EpochMember, MemberNumber, Membership } from "@quorate/core";
 import type { Channel, Links } from "../ports.ts";
 import type { Peer } from "../supervisor-interface.ts";
 import type { Ends } from "./ends.ts";
@@ -67,6 +67,8 @@ export class Peers {
     for (const member of [...membership.members, ...membership.learners])
       if (!numbers.has(member.number)) known.set(member.number, { ...member, role: "learner" });
     for (const member of previous?.members ?? []) known.set(member.number, { ...member, role: "leaving" });
+    for (const member of [...membership.members, ...membership.learners])
+      if (epoch.spares.includes(member.number)) known.set(member.number, { ...member, role: "learner" });
     for (const member of epoch.members) known.set(member.number, { ...member, role: "member" });
     if (self !== undefined) known.delete(self.number);
     this.known = known;
@@ -85,10 +87,20 @@ export class Peers {
     return false;
   }
 
-  /** The linked members and leaving members that know the newest epoch, in ascending order. */
-  get sources(): readonly MemberNumber[] {
+  /** Whether the peer is a member of the newest epoch or of the one before. */
+  hadSeat(member: MemberNumber): boolean {
+    return (
+      this.roleOf(member) === "member" || this.#ends.previous?.members.some(({ number }) => number === member) === true
+    );
+  }
+
+  /** The linked peers that know the newest epoch and can supply the commits after `index`, in ascending order. */
+  sourcesAfter(index: CommitIndex): readonly MemberNumber[] {
+    const { epoch, start } = this.#ends.epoch;
     const isSource = ([member, { isIgnored, position }]: readonly [MemberNumber, Link]): boolean =>
-      (this.roleOf(member) ?? "learner") !== "learner" && !isIgnored && position.epoch === this.#ends.epoch.epoch;
+      (index < start ? this.hadSeat(member) : this.roleOf(member) === "member") &&
+      !isIgnored &&
+      position.epoch === epoch;
     return [...this.linked]
       .filter(isSource)
       .map(([member]) => member)

@@ -1,8 +1,9 @@
-// The two commands that replicas write about themselves: a learner has caught up, and a member has a new block log.
+// The commands that replicas write by themselves: a learner has caught up, a member is dead, and a member has a new block log.
 import {
   type EpochMember,
   encodeCommand,
   encodeUtf8,
+  type LearnerMember,
   type MemberNumber,
   type Millis,
   memberStatement,
@@ -17,6 +18,9 @@ const REPEAT_MS_MIN = 250;
 const REPEAT_MS_MAX = 60_000;
 /** The runtime refuses the command until its recovery has ended. */
 const DIRECTORY_POLL_MS = 20;
+const SPARE_REPEAT_MS = 1000;
+/** A report that a partition has held back must not count when the member is alive again. */
+const DEATH_REPORT_MS = 2000;
 
 interface ReportsPorts<Reply> {
   readonly keys: Keys;
@@ -39,16 +43,35 @@ export class Reports<Reply> {
   }
 
   /** A learner that has caught up asks each of these members in turn for its promotion. */
-  askForPromotion({ name, publicKey }: EpochMember, members: readonly MemberNumber[], now: Millis): void {
-    const { cluster, directory } = this.#options;
+  askForPromotion(self: EpochMember, members: readonly MemberNumber[], now: Millis): void {
     if (members.length === 0) return;
     if (now >= this.#repeatAt) {
-      const signature = this.#ports.keys.sign(publicKey, memberStatement(cluster, ["ready", name, directory]));
-      this.#ports.send(members[this.#attempts % members.length]!, { kind: READY, directory, signature });
+      this.#sendReady(self, [members[this.#attempts % members.length]!]);
       const laps = Math.floor(this.#attempts++ / (4 * members.length));
       this.#repeatAt = now + Math.min(REPEAT_MS_MAX, REPEAT_MS_MIN * 2 ** laps);
     }
     this.wakeAt = this.#repeatAt;
+  }
+
+  /** A spare that has caught up, and misses a member, tells all other members. */
+  offerSpare(self: LearnerMember, members: readonly MemberNumber[], now: Millis): void {
+    if (now >= this.#repeatAt) {
+      this.#sendReady(self, members);
+      this.#repeatAt = now + Math.min(SPARE_REPEAT_MS, Math.max(REPEAT_MS_MIN, self.spareAfterMs));
+    }
+    this.wakeAt = this.#repeatAt;
+  }
+
+  #sendReady({ name, publicKey }: EpochMember, members: readonly MemberNumber[]): void {
+    const { cluster, directory } = this.#options;
+    const signature = this.#ports.keys.sign(publicKey, memberStatement(cluster, ["ready", name, directory]));
+    for (const member of members) this.#ports.send(member, { kind: READY, directory, signature });
+  }
+
+  /** `time` is the cluster's. */
+  reportDead(spare: EpochMember, directory: string, dead: readonly EpochMember[], now: Millis, time: Millis): void {
+    const words = ["MEMBER.DEAD", spare.name, directory, ...dead.map(({ number }) => String(number))];
+    if (dead.length > 0) this.#write(spare.number, words, now, time + DEATH_REPORT_MS);
   }
 
   /** The machine checks the signature. */
@@ -62,12 +85,12 @@ export class Reports<Reply> {
     this.wakeAt = now + DIRECTORY_POLL_MS;
   }
 
-  #write(about: MemberNumber, words: readonly string[], now: Millis): void {
+  #write(about: MemberNumber, words: readonly string[], now: Millis, notAfter = Number.MAX_SAFE_INTEGER): void {
     if (now < (this.#heldUntil.get(about) ?? now)) return;
     this.#heldUntil.set(about, Number.POSITIVE_INFINITY);
     const reply = (): void => void this.#heldUntil.set(about, now + REPEAT_MS_MIN);
     const fail = (): void => void this.#heldUntil.delete(about);
-    const command = { notAfter: Number.MAX_SAFE_INTEGER, session: undefined, user: "", clientSignature: undefined };
+    const command = { notAfter, session: undefined, user: "", clientSignature: undefined };
     this.#ports.submit(encodeCommand({ ...command, words: words.map(encodeUtf8) }), { reply, fail });
   }
 }

@@ -4,6 +4,7 @@ import {
   type Change,
   type Composition,
   ConfigurationError,
+  createCommittee,
   type EpochMember,
   equalBytes,
   fromHex,
@@ -26,7 +27,7 @@ import { dismissOperators, foundOperators } from "../polls/operators.ts";
 import { readPanel } from "../polls/panels.ts";
 import { thresholdArgument } from "../polls/threshold.ts";
 import { array, bulk, bulkOrNull, integer, OK, type Reply, simple } from "../reply/reply.ts";
-import type { Cluster, Invitation, Learner, Roster } from "../state/members.ts";
+import type { Cluster, DeathReport, Invitation, Learner, Roster } from "../state/members.ts";
 import { rangedInteger, word } from "./arguments.ts";
 import { type Arguments, type CommandContext, type CommandFamily, NO_KEYS } from "./command.ts";
 import { type DeclaredErrors, declareErrors } from "./command-error.ts";
@@ -59,7 +60,8 @@ const WORDS = {
   memberNoLearner: "ERR there is no learner '{0}'",
   memberSignature: "NOPERM the signature of the {0} is not valid",
   memberKeyInUse: "ERR the key belongs to '{0}' already; make a new key",
-  memberNoAuthor: "ERR only a member can report its directory",
+  memberNoSpare: "ERR there is no spare '{0}'",
+  memberNoAuthor: "ERR only a member can write this report",
 } as const;
 
 const errors: DeclaredErrors<typeof WORDS> = declareErrors("kernel", WORDS);
@@ -70,6 +72,8 @@ const INVITATION_MS = 3_600_000;
 const INVITATION_MS_MAX = 30 * 24 * 3_600_000;
 const DIRECTORY_BYTES = 16;
 const SIGNATURE_STEPS = 300;
+/** A report of dead members counts for so long. Members repeat it each second. */
+const REPORT_MS = 5000;
 
 function memberName(arg: ByteString): string {
   if (!/^[A-Za-z0-9._-]{1,63}$/.test(arg)) throw errors.memberName();
@@ -161,15 +165,16 @@ function beginEpoch({ index, state }: CommandContext, change: Change, isForced: 
   return integer(state.members.roster.epoch);
 }
 
-const promotionOf = ({ isForced: _, replaces, ...member }: Learner): Change => ({ kind: "put", member, replaces });
+const promotionOf = (member: Learner): Change => ({ kind: "put", member, replaces: member.replaces });
 
 const openInvitations = ({ invitations }: Roster, time: Millis): readonly Invitation[] =>
   invitations.filter(({ expiresAt }) => expiresAt > time);
 
 function invite(context: CommandContext, [name, token, ...rest]: Arguments): Reply {
   const roster = authorize(context);
-  const options = optionsOf(rest, { stake: 1, replace: 1, ttl: 1, force: 0 });
-  const [stake, replace, ttl] = ["stake", "replace", "ttl"].map((option) => options.get(option)?.[0]);
+  const options = optionsOf(rest, { stake: 1, replace: 1, spare: 1, ttl: 1, force: 0 });
+  const [stake, replace, spare, ttl] = ["stake", "replace", "spare", "ttl"].map((option) => options.get(option)?.[0]);
+  if (spare !== undefined && (stake ?? replace) !== undefined) throw syntaxError();
   const replaced = replace === undefined ? undefined : memberNamed(roster, replace);
   const invitation: Invitation = {
     number: roster.nextNumber,
@@ -180,6 +185,8 @@ function invite(context: CommandContext, [name, token, ...rest]: Arguments): Rep
     directory: "",
     replaces: replaced?.number,
     isForced: options.has("force"),
+    spareAfterMs: spare === undefined ? 0 : rangedInteger(spare, 1, INVITATION_MS_MAX),
+    reports: [],
     expiresAt: context.start + (ttl === undefined ? INVITATION_MS : rangedInteger(ttl, 1, INVITATION_MS_MAX)),
   };
   const invitations = openInvitations(roster, context.time);
@@ -189,7 +196,7 @@ function invite(context: CommandContext, [name, token, ...rest]: Arguments): Rep
   if (roster.members.some((member) => member.name === name && member !== replaced)) throw errors.memberTaken(name!);
   if (pending.length >= PENDING_MAX) throw errors.memberTooManyPending(PENDING_MAX);
   checkNewKey(roster, invitation.publicKey);
-  changed(roster, promotionOf(invitation), invitation.isForced);
+  if (spare === undefined) changed(roster, promotionOf(invitation), invitation.isForced);
   context.state.members.update({ invitations: [...invitations, invitation], nextNumber: roster.nextNumber + 1 });
   return integer(invitation.number);
 }
@@ -227,12 +234,49 @@ function promote(context: CommandContext, [name, directory, signature]: Argument
   const { budget, members } = context.state;
   budget.step(SIGNATURE_STEPS);
   const { learners } = members.roster;
-  const learner = learners.find((other) => other.name === name);
+  const learner = learners.find((other) => other.name === name && other.spareAfterMs === 0);
   if (learner === undefined) throw errors.memberNoLearner(shown(name!));
   hexBytes(directory!, "directory", DIRECTORY_BYTES);
   checkSignature(members.cluster, "learner", learner.publicKey, ["ready", name!, directory!], signature!);
   members.update({ learners: learners.filter((other) => other !== learner) });
   return beginEpoch(context, promotionOf({ ...learner, directory: directory! }), learner.isForced);
+}
+
+function reportDead(context: CommandContext, [name, directory = "", ...numbers]: Arguments): Reply {
+  const { author, state, time } = context;
+  const { roster } = state.members;
+  const spare = roster.learners.find((other) => other.name === name && other.spareAfterMs > 0);
+  if (spare === undefined) throw errors.memberNoSpare(shown(name!));
+  if (roster.members.every(({ number }) => number !== author)) throw errors.memberNoAuthor();
+  if (numbers.length > MEMBERS_MAX) throw syntaxError();
+  // The first block log of a member of the genesis has no id.
+  if (directory !== "") hexBytes(directory, "directory", DIRECTORY_BYTES);
+  const dead = numbers.map((number) => rangedInteger(number, 0, roster.nextNumber));
+  const recent = spare.reports.filter((report) => report.author !== author && time < report.at + REPORT_MS);
+  const reports = [...recent, { author: author!, at: time, directory, dead }];
+  state.budget.step(reports.length * roster.members.length);
+  const member = deadMember(
+    roster,
+    time,
+    reports.filter((report) => report.directory === directory),
+  );
+  // The two replicas change places, so the stakes and the bounds stay.
+  const waiting = member === undefined ? { ...spare, reports } : { ...spare, ...member, reports: [] };
+  state.members.update({ learners: roster.learners.map((other) => (other === spare ? waiting : other)) });
+  if (member === undefined) return integer(0);
+  return beginEpoch(context, promotionOf({ ...spare, stake: member.stake, directory, replaces: member.number }), false);
+}
+
+/** The first member that a quorum reports as dead, and for which an operator has not invited a successor. */
+function deadMember(roster: Roster, time: Millis, reports: readonly DeathReport[]): EpochMember | undefined {
+  const { members } = roster;
+  const pending = [...roster.learners, ...openInvitations(roster, time)];
+  const { quorum } = createCommittee(roster).thresholds;
+  const stakes = reports.map(({ author }) => members.find(({ number }) => number === author)?.stake ?? 0);
+  return members.find(({ number }) => {
+    const reported = reports.reduce((sum, { dead }, at) => sum + (dead.includes(number) ? stakes[at]! : 0), 0);
+    return reported >= quorum && pending.every(({ replaces }) => replaces !== number);
+  });
 }
 
 function set(context: CommandContext, [name, ...rest]: Arguments): Reply {
@@ -298,9 +342,9 @@ function list({ state, time, aheadMs }: CommandContext): Reply {
     key: bulk(toHex(member.publicKey)),
     address: bulk(member.address),
   });
-  const replaced = ({ replaces }: Learner) => {
+  const replaced = ({ replaces, spareAfterMs }: Learner) => {
     const member = roster.members.find(({ number }) => number === replaces);
-    return { replaces: bulkOrNull(member && utf8(member.name)) };
+    return { replaces: bulkOrNull(member && utf8(member.name)), spare: integer(spareAfterMs) };
   };
   return mapOf({
     epoch: integer(roster.epoch),
@@ -331,7 +375,7 @@ export const memberCommands: CommandFamily = {
       flags: FLAGS,
       categories: CATEGORIES,
       keys: NO_KEYS,
-      summary: "Removes the invitation or the learner with this name. Returns 0 if there is none.",
+      summary: "Removes the invitation, the learner or the spare with this name. Returns 0 if there is none.",
       syntax: "MEMBER.CANCEL name",
       examples: [
         { run: `MEMBER.INVITE r2 ${KEY}`, reply: "(integer) 1" },
@@ -346,6 +390,17 @@ export const memberCommands: CommandFamily = {
         context.state.members.update({ learners: roster.learners.filter(isOther), invitations: open.filter(isOther) });
         return integer(1);
       },
+    },
+    {
+      name: "MEMBER.DEAD",
+      arity: -4,
+      flags: [...FLAGS, "no-multi", "overtakes"],
+      keys: NO_KEYS,
+      summary:
+        "Reports that the spare has caught up, and that the members with these numbers have had no link for its time. Members write it by themselves. If a quorum reports a member within five seconds, that member and the spare change places. Returns the number of the new epoch, or 0.",
+      syntax: "MEMBER.DEAD spare directory number [number ...]",
+      examples: [{ run: `MEMBER.DEAD r4 ${DIRECTORY} 2`, reply: `(error) ${errors.memberNoSpare.reply("r4").text}` }],
+      run: reportDead,
     },
     {
       name: "MEMBER.DIRECTORY",
@@ -392,8 +447,8 @@ export const memberCommands: CommandFamily = {
       categories: CATEGORIES,
       keys: NO_KEYS,
       summary:
-        "Allows one replica to join. `key` is the public key of its token, which is valid for `TTL` milliseconds (default: one hour). With `REPLACE`, that member leaves when the new one is promoted. Returns the number of the future member. `quorate member add` makes the token and runs this command.",
-      syntax: "MEMBER.INVITE name key [STAKE stake] [REPLACE member] [TTL milliseconds] [FORCE]",
+        "Allows one replica to join. `key` is the public key of its token, which is valid for `TTL` milliseconds (default: one hour). With `REPLACE`, that member leaves when the new one is promoted. With `SPARE`, the replica waits until a member has been dead for so many milliseconds, and takes its seat. Returns the number of the future member. `quorate member add` makes the token and runs this command.",
+      syntax: "MEMBER.INVITE name key [STAKE stake] [REPLACE member] [SPARE milliseconds] [TTL milliseconds] [FORCE]",
       examples: [
         { run: `MEMBER.INVITE r1 ${KEY}`, reply: `(error) ${errors.memberTaken.reply("r1").text}` },
         { run: `MEMBER.INVITE r1 ${KEY} REPLACE r1 TTL 60000`, reply: "(integer) 1" },

@@ -1,14 +1,16 @@
 // The committee of the newest epoch, and the replicas that are about to join it. No key command reaches this record.
 //
 //   invitation ──MEMBER.JOIN──► learner ──MEMBER.READY──► member ──MEMBER.REMOVE, or a successor──► removed
+//   invitation ──MEMBER.JOIN──► spare ◄──MEMBER.DEAD of a quorum──► member
 //
 // A change of the committee ends the epoch with the present commit. All changes of one commit form one new epoch.
 import {
   type CommitIndex,
   type Composition,
   type Epoch,
-  type EpochMember,
   firstEpoch,
+  type LearnerMember,
+  MEMBER_TEXT_BYTES_MAX,
   type MemberNumber,
   type Membership,
   type Millis,
@@ -44,11 +46,23 @@ export const SOLO_CLUSTER: Cluster = {
   verify: () => false,
 };
 
-export interface Learner extends EpochMember {
+/** A member has had no link to these members for the time of a spare, and that spare has caught up. */
+export interface DeathReport {
+  readonly author: MemberNumber;
+  /** Log time. */
+  readonly at: Millis;
+  /** The id of the spare's block log. */
+  readonly directory: string;
+  readonly dead: readonly MemberNumber[];
+}
+
+export interface Learner extends LearnerMember {
   /** The member that leaves when this one is promoted. */
   readonly replaces: MemberNumber | undefined;
   /** The promotion may lower the tolerance. */
   readonly isForced: boolean;
+  /** For a spare: the last report of each member. */
+  readonly reports: readonly DeathReport[];
 }
 
 /** A future learner. Its `publicKey` is that of the token. */
@@ -101,7 +115,8 @@ export class Members {
   beginEpoch(index: CommitIndex, { fault, members }: Composition): void {
     const { roster } = this;
     const epoch = roster.start === index ? roster.epoch : roster.epoch + 1;
-    this.#batch.put(MEMBERS_KEY, packRoster({ ...roster, epoch, start: index, fault, members }));
+    const spares = roster.learners.filter(({ spareAfterMs }) => spareAfterMs > 0).map(({ number }) => number);
+    this.#batch.put(MEMBERS_KEY, packRoster({ ...roster, epoch, start: index, fault, members, spares }));
   }
 }
 
@@ -111,6 +126,12 @@ function packRoster(roster: Roster): ByteString {
     writeMember(writer, learner);
     writer.varint((learner.replaces ?? -1) + 1);
     writer.flag(learner.isForced);
+    writer.varint(learner.spareAfterMs);
+    writer.varint(learner.reports.length);
+    for (const { at, author, dead, directory } of learner.reports) {
+      writer.sizedHex(directory);
+      for (const value of [author, at, dead.length, ...dead]) writer.varint(value);
+    }
   };
   writeEpoch(writer, roster);
   writer.varint(roster.nextNumber);
@@ -127,15 +148,28 @@ function packRoster(roster: Roster): ByteString {
 
 function unpackRoster(record: ByteString): Roster {
   const reader = new Reader(bytesOf(record));
+  const list = <Item>(read: () => Item): Item[] => Array.from({ length: reader.varint() }, read);
+  const readReport = (): DeathReport => ({
+    directory: reader.sizedHex(MEMBER_TEXT_BYTES_MAX),
+    author: reader.varint(),
+    at: reader.varint(),
+    dead: list(() => reader.varint()),
+  });
   const readLearner = (): Learner => {
     const [member, replaces] = [readMember(reader), reader.varint() - 1];
-    return { ...member, replaces: replaces < 0 ? undefined : replaces, isForced: reader.flag() };
+    return {
+      ...member,
+      replaces: replaces < 0 ? undefined : replaces,
+      isForced: reader.flag(),
+      spareAfterMs: reader.varint(),
+      reports: list(readReport),
+    };
   };
   return {
     ...readEpoch(reader),
     nextNumber: reader.varint(),
     digester: reader.flag() ? 1 : 0,
-    learners: Array.from({ length: reader.varint() }, readLearner),
-    invitations: Array.from({ length: reader.varint() }, () => ({ ...readLearner(), expiresAt: reader.varint() })),
+    learners: list(readLearner),
+    invitations: list(() => ({ ...readLearner(), expiresAt: reader.varint() })),
   };
 }

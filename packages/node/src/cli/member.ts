@@ -28,11 +28,16 @@ interface Options extends RemoteOptions {
   readonly stake?: number;
   readonly address?: string;
   readonly minutes?: number;
+  readonly spare?: number;
 }
 
 const stake = () => new Option("--stake <stake>", "weight of its votes").argParser(wholeNumber(1, STAKE_TOTAL_MAX));
 const successor = () => new Option("--as <name>", "name of the new member (default: the same name)").argParser(text);
 const address = () => new Option("--address <host:port>", "its address for the other members").argParser(hostAndPort);
+const spare = () =>
+  new Option("--spare <seconds>", "it waits, and replaces a member that has been dead for so long")
+    .argParser(wholeNumber(1, 60 * MINUTES_MAX))
+    .conflicts("stake");
 const minutes = () =>
   new Option("--minutes <n>", "how long the token is valid (default: 60)").argParser(wholeNumber(1, MINUTES_MAX));
 
@@ -81,11 +86,11 @@ Examples:
     .action((kind, name, options) =>
       kind === undefined ? list(options, context) : plan(kind, name, options, context),
     );
-  changing("add", "invite a new member, and print its token", stake(), minutes());
+  changing("add", "invite a new member, and print its token", stake(), spare(), minutes());
   changing("replace", "invite a new member that takes the place of this one", successor(), stake(), minutes());
   changing("remove", "remove a member; its replica stops");
   changing("set", "change the address or the stake of a member", address(), stake());
-  verb("cancel", "cancel the token of a new member, or remove it while it catches up")
+  verb("cancel", "cancel the token of a new member, or remove a learner or a spare")
     .argument("<name>", "name of the new member", text)
     .action(async (name, options) => {
       const response = await new Remote(options, context.env).delete(`/v1/members/joining/${encodeURIComponent(name)}`);
@@ -96,10 +101,10 @@ Examples:
     });
 }
 
-function changeOf(kind: MemberChange["kind"], name: string, { address, as, stake }: Options): MemberChange {
+function changeOf(kind: MemberChange["kind"], name: string, { address, as, spare, stake }: Options): MemberChange {
   if (kind === "set" && (address ?? stake) === undefined) throw new UsageError("give --address or --stake");
   // JSON omits the fields without a value, and the replica refuses those that do not fit the change.
-  return { kind, name, successor: as, stake, address } as MemberChange;
+  return { kind, name, successor: as, stake, address, spareAfterMs: spare && 1000 * spare } as MemberChange;
 }
 
 async function list(options: Options, context: Context): Promise<void> {

@@ -3,6 +3,8 @@ import type { Finding } from "@quorate/client/api";
 import type { ExplainInput } from "./explain.ts";
 import { downMembers } from "./explain-members.ts";
 
+type Wait = Pick<Finding, "rule" | "todo" | "what">;
+
 /** Undefined if the replica takes part in the newest epoch that it knows. */
 export function findOutsideEpoch(input: ExplainInput): Finding | undefined {
   const found = waitOf(input);
@@ -11,10 +13,17 @@ export function findOutsideEpoch(input: ExplainInput): Finding | undefined {
   return found && { severity: "critical", members, ...(forMs === undefined ? {} : { forMs }), ...found };
 }
 
-function waitOf(input: ExplainInput): Pick<Finding, "rule" | "todo" | "what"> | undefined {
+function waitOf(input: ExplainInput): (Wait & Partial<Pick<Finding, "severity">>) | undefined {
   const { epochStart = 0, status } = input;
   const { appliedIndex, epoch, quorum, replica, role } = status;
   if (role === "learner") return waitOfLearner(input);
+  if (role === "spare")
+    return {
+      severity: status.members.some(({ up }) => up) ? "note" : "critical",
+      what: `${replica.name} is a spare, and follows the log, at commit ${appliedIndex}${describeMissing(input)}`,
+      rule: "a spare serves no clients until it takes the seat of a dead member",
+      todo: "send clients to the members; if the spare has no link, check the network, and that member list names it",
+    };
   if (role === "retired")
     return { what: `${replica.name} was removed from the cluster, and stops`, todo: "delete its data and its key" };
   if (role === "leaving")
@@ -30,7 +39,7 @@ function waitOf(input: ExplainInput): Pick<Finding, "rule" | "todo" | "what"> | 
   };
 }
 
-function waitOfLearner(input: ExplainInput): Pick<Finding, "rule" | "todo" | "what"> {
+function waitOfLearner(input: ExplainInput): Wait {
   const { appliedIndex, members, mode, replica } = input.status;
   if (members.every(({ up }) => !up))
     return {
@@ -61,4 +70,15 @@ export function findInLearners({ linkProblems = {}, status }: ExplainInput): rea
       : `the learner ${name} has no link to ${status.replica.name}${linkProblems[name] === undefined ? "" : ` (${linkProblems[name]})`}`,
     todo: up ? "nothing; it becomes a member by itself" : `start ${name}, or end its change with MEMBER.CANCEL`,
   }));
+}
+
+export function findInSpares({ status }: ExplainInput): readonly Finding[] {
+  return status.spares
+    .filter(({ up }) => !up)
+    .map(({ name }) => ({
+      severity: "warning",
+      members: [name],
+      what: `the spare ${name} has no link to ${status.replica.name}, so it cannot replace a dead member`,
+      todo: `start ${name}, or remove it with quorate member cancel`,
+    }));
 }

@@ -3,7 +3,7 @@
 // Guarantees: a replica that is not ready has a finding with the reason, every member without a link is named, the most severe
 // finding comes first, and each finding says what to do.
 import type { ExplainReport, Finding, StatusReport } from "@quorate/client/api";
-import { findInLearners, findOutsideEpoch } from "./explain-change.ts";
+import { findInLearners, findInSpares, findOutsideEpoch } from "./explain-change.ts";
 import { findInMembers } from "./explain-members.ts";
 import { explainSpace, findInReplica } from "./explain-replica.ts";
 
@@ -43,7 +43,9 @@ export function explainReport(input: ExplainInput): ExplainReport {
   // The mode and the links mean nothing before the data are read.
   const found = input.isOpening === true ? [] : find(input);
   const { status } = input;
-  if (!status.ready && !found.some(({ severity }) => severity === "critical")) found.push(explainUnready(input));
+  const shouldServe = status.role !== "spare";
+  if (shouldServe && !status.ready && !found.some(({ severity }) => severity === "critical"))
+    found.push(explainUnready(input));
   const findings = found.toSorted((left, right) => ORDER[left.severity] - ORDER[right.severity]);
   const healthy = findings.every(({ severity }) => severity === "note");
   return { healthy, summary: summarize(status, findings), findings, waiting: input.waiting ?? [] };
@@ -52,7 +54,7 @@ export function explainReport(input: ExplainInput): ExplainReport {
 function find(input: ExplainInput): Finding[] {
   const outside = findOutsideEpoch(input);
   if (outside !== undefined) return [outside, ...explainSpace(input)];
-  return [...findInReplica(input), ...findInMembers(input), ...findInLearners(input)];
+  return [...findInReplica(input), ...findInMembers(input), ...findInLearners(input), ...findInSpares(input)];
 }
 
 function explainUnready({ status, notReadyBecause, since }: ExplainInput): Finding {

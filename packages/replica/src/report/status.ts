@@ -48,6 +48,7 @@ export function statusReport(options: StatusOptions): StatusReport {
   const status = instance?.consensus.status() ?? NO_STATUS;
   const { reachableStake } = status;
   const { thresholds } = createCommittee(epoch);
+  const learners = peerReports(options, "learner");
   return {
     version: readVersion(),
     cluster: {
@@ -64,7 +65,7 @@ export function statusReport(options: StatusOptions): StatusReport {
       durability,
     },
     epoch: epoch.epoch,
-    role,
+    role: role === "learner" && isSpare(options, self?.number) ? "spare" : role,
     mode: status.mode,
     ready: isReady,
     quorum: {
@@ -92,10 +93,17 @@ export function statusReport(options: StatusOptions): StatusReport {
       self: number === self?.number,
       ...(status.members[index] ?? NO_MEMBER),
     })),
-    learners: peerReports(options, "learner"),
+    learners: learners.filter(({ number }) => !isSpare(options, number)),
+    spares: learners.filter(({ number }) => isSpare(options, number)),
     // No replica knows whether a removed member without a link still runs.
     leaving: peerReports(options, "leaving").filter(({ up }) => up),
   };
+}
+
+/** The certificate tells a former member that it is a spare, before its state does. */
+function isSpare({ instance, place }: StatusOptions, replica: number | undefined): boolean {
+  const learner = instance?.machine.membership.learners.find(({ number }) => number === replica);
+  return learner === undefined ? place.epoch.spares.includes(replica ?? -1) : learner.spareAfterMs > 0;
 }
 
 function peerReports({ instance, place }: StatusOptions, role: "learner" | "leaving"): readonly PeerReport[] {

@@ -83,7 +83,7 @@ function storeBytes(directory: string): number {
 }
 
 const MODES: readonly StatusReport["mode"][] = ["normal", "recovering", "restoring", "suspicious", "halted"];
-const ROLES: readonly StatusReport["role"][] = ["member", "learner", "leaving", "retired"];
+const ROLES: readonly StatusReport["role"][] = ["member", "learner", "spare", "leaving", "retired"];
 const PRESSURES: readonly StatusReport["storage"]["pressure"][] = ["none", "soft", "hard"];
 
 export function addStatusMetrics({ counterOf, gauge }: Instruments, status: () => StatusReport): void {
@@ -134,6 +134,7 @@ export function addStatusMetrics({ counterOf, gauge }: Instruments, status: () =
     ["role"],
   );
   gauge("learners", "Replicas that catch up to become members.", (set) => set(status().learners.length));
+  gauge("spares_up", "Spares that have a link.", (set) => set(status().spares.filter(({ up }) => up).length));
   gauge("quorum_size", "Stake of a quorum.", (set) => set(status().quorum.needed));
   gauge("reachable_weight", "Stake that this replica can reach, including its own.", (set) =>
     set(status().quorum.reachable),

@@ -63,6 +63,7 @@ function forged(frame: Frame, { coalition, epoch, keys }: Attacker): Frame {
         start: epoch.start + 1,
         fault: { crash: 0, byzantine: 0 },
         members: [own],
+        spares: [],
       };
       const header = { next, time: 0, digest: "00" };
       const signatures = new Map([[own.number, keys.sign(own.publicKey, endStatement(CLUSTER, header))]]);

@@ -50,7 +50,7 @@ export type Fault =
       readonly forMs: Millis;
     }
   /** The operator changes the members, or the fault model, if the new committee tolerates the lost disks. Another member stands in for one that has left. */
-  | { readonly verb: "change"; readonly change: (typeof CHANGES)[number]; readonly member: AuthorIndex }
+  | { readonly verb: "change"; readonly change: (typeof CHANGES)[number] | "spare"; readonly member: AuthorIndex }
   /**
    * The next so many times that an honest replica reaches the mark, these faults follow. Their times count from that moment, and their
    * members from that replica: member 0 is the replica itself.

@@ -36,6 +36,8 @@ interface Task {
 const POLL_MS = 10;
 /** A command without an answer is sent again after this time. */
 const REPEAT_MS = 3_000;
+/** A spare replaces a member that has been dead for so long. */
+export const SPARE_AFTER_MS = 200;
 const TOKEN = toyKey(255, 0);
 
 const SECRET_KEY = new Uint8Array(32).fill(0x0b);
@@ -88,7 +90,11 @@ export class Operator {
       return runtime?.epoch.epoch === roster.epoch && runtime.status().round > 0;
     };
     if (!this.isBusy && roster.members.every(runs)) this.#open = [roster];
-    return this.#open;
+    const spares = [...roster.learners, ...roster.invitations].filter(({ spareAfterMs }) => spareAfterMs > 0);
+    if (spares.length === 0) return this.#open;
+    // Each of these replicas can get any seat at any time.
+    const stake = Math.max(...roster.members.map((member) => member.stake));
+    return [...this.#open, { ...roster, members: [...roster.members, ...spares].map((one) => ({ ...one, stake })) }];
   }
 
   request(request: Request): void {
@@ -171,6 +177,8 @@ export class Operator {
     switch (change) {
       case "add":
         return this.#joining(roster, undefined);
+      case "spare":
+        return this.#joining(roster, undefined, true);
       case "replace":
         return this.#joining(roster, member);
       case "remove":
@@ -205,7 +213,7 @@ export class Operator {
     }
   }
 
-  #joining(roster: Roster, replaced: EpochMember | undefined): Task | undefined {
+  #joining(roster: Roster, replaced: EpochMember | undefined, isSpare = false): Task | undefined {
     const number: MemberNumber = roster.nextNumber;
     const replica = this.#world.replicas[number];
     if (replica === undefined) return undefined;
@@ -215,13 +223,15 @@ export class Operator {
     const has = (list: readonly EpochMember[]): boolean => list.some((other) => other.number === number);
     let isStarted = false;
     return {
-      after: applyChange(roster, { kind: "put", member, replaces: replaced?.number }),
-      isDone: ({ members }) => has(members),
+      after: isSpare ? roster : applyChange(roster, { kind: "put", member, replaces: replaced?.number }),
+      isDone: ({ members }) => has(members) || (isSpare && isStarted),
       next: ({ invitations, learners }) => {
         if (has(invitations))
           return ["MEMBER.JOIN", ...statement.slice(1), signed(TOKEN, statement), signed(publicKey, statement)];
         const replaces = replaced === undefined ? [] : ["REPLACE", replaced.name];
-        if (!has(learners)) return ["MEMBER.INVITE", name, toHex(TOKEN), ...replaces, "TTL", 2 ** 31, "FORCE"];
+        const spare = isSpare ? ["SPARE", SPARE_AFTER_MS] : [];
+        if (!has(learners))
+          return ["MEMBER.INVITE", name, toHex(TOKEN), ...replaces, ...spare, "TTL", 2 ** 31, "FORCE"];
         if (!isStarted) replica.start();
         isStarted = true;
         return undefined;

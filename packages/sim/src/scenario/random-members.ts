@@ -22,6 +22,14 @@ export function randomMemberScenario(seed: number | string, options: RandomOptio
     const faults = [{ at: rng.pick([0, 0, 1, 10]), fault: blow(replicas, chaosMs[0] / 4, rng) }];
     return { at: 0, fault: { verb: "aim", mark: rng.pick(MARKS), times: 1 + rng.integer(4), faults } };
   });
+  // The operator changes nothing after it has added spares, because it could not foresee the committee.
+  const sparesAt = rng.fork("spares").chance(0.3) ? chaosMs[0] * 0.2 : Number.POSITIVE_INFINITY;
+  const planned = changes.map(
+    ({ at, fault }): TimedFault =>
+      at < sparesAt
+        ? { at, fault }
+        : { at: Math.ceil(sparesAt), fault: { verb: "change", change: "spare", member: 0 } },
+  );
   // Later faults also hit the new members.
   const moved = cluster.faults.map(({ at, fault }) => {
     const isMoved = "restartMs" in fault && "member" in fault && rng.chance(0.3);
@@ -36,7 +44,7 @@ export function randomMemberScenario(seed: number | string, options: RandomOptio
     delays: delays.kind === "places" ? { ...delays, places: placesOf(delays.places, replicas) } : delays,
     rules: { ...cluster.rules, ...epochRounds },
     tuning: { ...cluster.tuning, followedBytesMax: rng.pick([20_000, 1024 ** 3]) },
-    faults: inOrder([...aims, ...moved, ...changes]),
+    faults: inOrder([...aims, ...moved, ...planned]),
   };
 }
 

@@ -26,7 +26,8 @@ export function printMembers({ epoch, joining, members, tolerance }: MembersRepo
   ].join("\n");
 }
 
-function joiningText({ expiresAt, replaces, up }: JoiningReport): string {
+function joiningText({ expiresAt, replaces, spareAfterMs, up }: JoiningReport): string {
+  if (spareAfterMs !== null && expiresAt === null) return `spare after ${spareAfterMs / 1000} s, ${up ? "up" : "down"}`;
   const state = expiresAt === null ? `learner, ${up ? "catches up" : "down"}` : `invited until ${timeText(expiresAt)}`;
   return replaces === null ? state : `${state}, replaces ${replaces}`;
 }
@@ -53,10 +54,11 @@ export function printPlan({ after, before, during, notes }: MemberPlan): readonl
 
 /** A token is the last line. */
 export function printChanged(
-  { kind, name }: MemberChange,
+  change: MemberChange,
   { epoch, invitation, plan, vote }: MemberChanged,
   command: string,
 ): string {
+  const { kind, name } = change;
   const lines = [...printPlan(plan), ...plan.risks.map(({ text }) => `forced: ${text}`)];
   if (vote !== null) {
     const joining = `Afterwards, run on the machine of ${invitation?.name}: ${command} join TOKEN --dir ${invitation?.name}`;
@@ -69,9 +71,11 @@ export function printChanged(
     return [...lines, `Epoch ${epoch}: ${name} ${done}.`, ""].join("\n");
   }
   const leaves = kind === "replace" ? `, and the present ${name} leaves` : "";
+  const spareAfterMs = change.kind === "add" ? change.spareAfterMs : undefined;
+  const when = spareAfterMs === undefined ? "it has caught up" : `a member has been dead for ${spareAfterMs / 1000} s`;
   return [
     ...lines,
-    `${invitation.name} is invited. When it has caught up, it becomes a member${leaves}.`,
+    `${invitation.name} is invited. When ${when}, it becomes a member${leaves}.`,
     `On its machine, run: ${command} join TOKEN --dir ${invitation.name}`,
     `The token gives access to all data. It works once, until ${timeText(invitation.expiresAt)}:`,
     invitation.token,

@@ -109,7 +109,12 @@ export async function runReplica({ reload, ...options }: RunOptions, io: Io): Pr
 function logLearner(replica: RunningReplica, log: Log): void {
   if (replica.role !== "learner") return;
   const timer = setInterval(() => {
-    const { appliedIndex, members, mode } = replica.status();
+    const { appliedIndex, members, mode, role } = replica.status();
+    if (role === "spare") {
+      clearInterval(timer);
+      log.info({ commit: appliedIndex }, "following the log as a spare");
+      return;
+    }
     const linked = members.filter(({ up }) => up).map(({ name }) => name);
     log.info({ commit: appliedIndex, mode, linked }, "catching up");
   }, PROGRESS_MS);

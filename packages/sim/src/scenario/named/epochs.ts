@@ -324,6 +324,48 @@ const faultModels = defineScenario({
   check: (run) => [...expectMembers(run, [A, C, D, E]), ...expectMarks(run, "epoch-started", 16, 16)],
 });
 
+const spareStepsIn = defineScenario({
+  name: "spare-steps-in",
+  about: "a spare replaces a dead member, which returns as a spare and replaces the next dead member",
+  spares: 1,
+  faults: [change(0, "spare"), crash(500, C), { at: 2_000, fault: { verb: "restart", member: C } }, crash(3_000, A)],
+  staysDown: [A],
+  chaosMs: [5_000, 5_000],
+  check: (run) => [...expectMembers(run, [B, C, D]), ...expectMarks(run, "member-retired", 0, 0)],
+});
+
+const spareWithMinority = defineScenario({
+  name: "spare-with-minority",
+  about: "a spare reaches all parts of a partition without a quorum, and no member loses its seat afterwards",
+  spares: 1,
+  faults: [
+    change(0, "spare"),
+    { at: 500, fault: { verb: "partition", groups: [[A], [B], [C]] } },
+    { at: 500, fault: { verb: "partition", groups: [[C], [D]] } },
+    { at: 1_500, fault: { verb: "heal" } },
+  ],
+  chaosMs: [3_000, 3_000],
+  check: (run) => expectThat(run.nemesis.operator.roster.epoch === 0, "safety", "a member has lost its seat"),
+});
+
+const falseDeath = defineScenario({
+  name: "false-death",
+  about: "a Byzantine member reports an honest one as dead in vain; a quorum then replaces a member that is dead",
+  ...BYZANTINE,
+  spares: 1,
+  adversaries: { members: [A], behaviours: ["delay"] },
+  faults: [change(0, "spare"), crash(2_000, D)],
+  staysDown: [D],
+  chaosMs: [5_000, 5_000],
+  script(run) {
+    const report = (): void => {
+      if (run.now < run.clientsAt + 2_000) run.submit(A, ["MEMBER.DEAD", "m4", "", B], () => run.after(100, report));
+    };
+    report();
+  },
+  check: (run) => expectMembers(run, [A, B, C, E]),
+});
+
 /** The k-th action after the promotion of a learner is a crash: of an old member, the learner, or all of them. */
 export function crashDuringHandover(action: number, members: readonly MemberNumber[]): Scenario {
   return defineScenario({
@@ -362,5 +404,8 @@ export const EPOCHS: readonly Scenario[] = [
   falseStateOfOldEpoch,
   changeByByzantineMember,
   faultModels,
+  spareStepsIn,
+  spareWithMinority,
+  falseDeath,
   crashDuringHandover(5, [A, B, C, D]),
 ];
