@@ -3,30 +3,28 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { joinWords, makeKeyPair } from "@quorate/replica";
 import { requestJoin } from "@quorate/replica/open";
-import { atScale, RespClient, scaled } from "@quorate/test-kit";
+import { atScale, RespClient } from "@quorate/test-kit";
 import { startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { Writers } from "@quorate/test-kit/writers";
 import { expect, it } from "vitest";
 
 it("members are added, removed and replaced and a key is rotated, without a lost write or an error of a member that stays", async () => {
-  const cluster = await startProcessCluster({ replicas: scaled({ small: 1, all: 3 }) });
-  const writers = new Writers(cluster, scaled({ small: 4, all: 64 }));
+  const cluster = await startProcessCluster();
+  const writers = new Writers(cluster, 64);
   const step = async (change: () => Promise<unknown>, leaving?: number): Promise<void> => {
-    await writers.progress(scaled({ small: 20, all: 300, long: 1_000 }));
+    await writers.progress(atScale("long") ? 1_000 : 300);
     if (leaving !== undefined) writers.excused.add(leaving);
     await change();
   };
   await step(() => cluster.add());
-  if (atScale("all")) {
-    await step(() => cluster.add());
-    for (const index of [3, 4]) await step(() => cluster.remove(index, "FORCE"), index);
-    for (const index of [1, 2]) await step(() => cluster.replace(index), index);
-  }
+  await step(() => cluster.add());
+  for (const index of [3, 4]) await step(() => cluster.remove(index, "FORCE"), index);
+  for (const index of [1, 2]) await step(() => cluster.replace(index), index);
   await step(() => cluster.rotateKey(0));
   await step(() => cluster.replace(0), 0);
   await step(async () => undefined);
   expect(await writers.finish()).toEqual([]);
-  expect(cluster.serving.toSorted()).toEqual(scaled({ small: [1, 2], all: [5, 6, 7] }));
+  expect(cluster.serving.toSorted()).toEqual([5, 6, 7]);
   expect(readFileSync(join(cluster.directoryOf(0), "log.jsonl"), "utf8")).toContain("was removed from the cluster");
 
   // A stranger's request does not reach the log.
