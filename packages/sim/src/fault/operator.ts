@@ -178,15 +178,18 @@ export class Operator {
       case "add":
         return this.#joining(roster, undefined);
       case "spare":
+        // A Byzantine member could return in a heavier seat, and exceed the bound.
+        if (this.#world.coalition.members.length > 0 && roster.members.some(({ stake }) => stake !== member.stake))
+          return undefined;
         return this.#joining(roster, undefined, true);
       case "replace":
         return this.#joining(roster, member);
       case "remove":
         return direct({ kind: "remove", number }, ["MEMBER.REMOVE", name], (now) => find(now) === undefined);
       case "stake": {
-        // Each member gains stake once, so a repeated command changes nothing.
+        // Each member gains stake once, so a repeated command changes nothing. Byzantine stake must stay within its bound.
         const stake = (this.#world.first.members[number]?.stake ?? 1) + 1;
-        if (member.stake >= stake) return undefined;
+        if (member.stake >= stake || this.#world.coalition.members.includes(number)) return undefined;
         const made = { kind: "put", member: { ...member, stake } } as const;
         return direct(made, ["MEMBER.SET", name, "STAKE", stake], (now) => find(now)?.stake === stake);
       }
