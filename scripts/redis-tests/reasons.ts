@@ -15,12 +15,6 @@ const REASONS: readonly (readonly [titles: RegExp, reason: string])[] = [
     /LIMIT/,
     "The test sets `stream-node-max-entries`. Quorate ignores this parameter: with `~`, a command removes blocks of 100 entries.",
   ],
-  [
-    /XADD mass insertion/,
-    "The test adds 10,000 entries in one transaction. A transaction may use 200,000 steps, which suffices for fewer.",
-  ],
-  [/XRANGE|XREVRANGE|XREAD with non empty/, "The test reads the entries that `XADD mass insertion` did not add."],
-  [/cmsgpack pack/, "The script of the test needs more than the 200,000 steps that a command may use."],
   [/last access time/, "The time of the last use is kept only under an `lru` policy."],
   [/PFDEBUG|HyperLogLog self test|sparse to dense|cache invalidation/, "It examines the internal form of the value."],
   [/trim on SET with big value/, "It runs only with the allocator jemalloc."],
