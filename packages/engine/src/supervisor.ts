@@ -354,10 +354,10 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
         const learner = this.#history.membership.learners.find(({ number }) => number === from);
         if (learner === undefined) break;
         if (learner.spareAfterMs === 0) this.#reports.promote(learner, frame, now);
-        else
+        else if (this.#ends.self !== undefined)
           this.#reports.reportDead(
-            learner,
-            frame.directory,
+            this.#ends.self,
+            { ...learner, directory: frame.directory },
             this.#health.deadSince(now - learner.spareAfterMs),
             now,
             this.time,
@@ -459,7 +459,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     this.#reports.wakeAt = Number.POSITIVE_INFINITY;
     this.#signEnd();
     if (this.#running === undefined) this.#follow(now);
-    if (this.#isUnrecorded && this.#running !== undefined) this.#reports.recordDirectory(this.self!, now);
+    if (this.#isUnrecorded && this.#running !== undefined) this.#recordDirectory(this.self!, now);
     if (now >= (this.#handover.until ?? Number.POSITIVE_INFINITY)) this.#handover.refuse();
     for (const [member, link] of this.#peers.linked) this.#connect(member, link);
     this.#retire();
@@ -467,6 +467,11 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     this.#attester.run(now);
     this.#ports.links.flush();
     this.#setTimer();
+  }
+
+  #recordDirectory(self: EpochMember, now: Millis): void {
+    const recorded = this.#history.membership.members.find(({ number }) => number === self.number) ?? self;
+    this.#reports.recordDirectory(self, recorded.directory, now);
   }
 
   /** Whether the state is durable up to this commit. If it is not, it soon will be. */

@@ -79,7 +79,7 @@ describe("a spare", () => {
 
   function report(driver: Driver, author: number, dead: string, spare = `s ${DIRECTORY}`): string {
     driver.author = author;
-    return driver.cli(`MEMBER.DEAD ${spare} ${dead}`);
+    return driver.cli(`MEMBER.DEAD ${signature(author + 1)} ${spare} ${driver.time + 2000} ${dead}`);
   }
 
   it("changes places with a member that a quorum reports, and the stakes and bounds stay", () => {
@@ -106,6 +106,15 @@ describe("a spare", () => {
     between(driver);
     report(driver, 1, "2");
     expect(describeEpoch(driver)).toBe("0: r1#0 r2#1 r3#2; 1 0");
+  });
+
+  it("gets no seat by a report that another member has signed, or that is late", () => {
+    const driver = withSpare();
+    report(driver, 0, "2");
+    driver.author = 1;
+    expect(driver.cli(`MEMBER.DEAD ${signature(1)} s ${DIRECTORY} ${driver.time + 2000} 2`)).toMatch(/NOPERM/);
+    expect(driver.cli(`MEMBER.DEAD ${signature(2)} s ${DIRECTORY} ${driver.time - 1} 2`)).toBe("(integer) 0");
+    expect(report(driver, 1, "2")).toBe("(integer) 1");
   });
 
   it("cannot promote itself, and its own report does not count", () => {
@@ -178,7 +187,7 @@ it("a member records only its own directory, also while its commands are postpon
   driver.author = 1;
   const replies = driver.commit([
     ["SET", "a", "1"],
-    ["MEMBER.DIRECTORY", DIRECTORY],
+    ["MEMBER.DIRECTORY", DIRECTORY, signature(2)],
   ]);
   expect(replies).toEqual([POSTPONED, OK]);
   expect(driver.machine.membership.members.map(({ directory }) => directory)).toEqual(["", DIRECTORY, ""]);

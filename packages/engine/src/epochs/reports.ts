@@ -69,9 +69,17 @@ export class Reports<Reply> {
   }
 
   /** `time` is the cluster's. */
-  reportDead(spare: EpochMember, directory: string, dead: readonly EpochMember[], now: Millis, time: Millis): void {
-    const words = ["MEMBER.DEAD", spare.name, directory, ...dead.map(({ number }) => String(number))];
-    if (dead.length > 0) this.#write(spare.number, words, now, time + DEATH_REPORT_MS);
+  reportDead(
+    self: EpochMember,
+    spare: Pick<EpochMember, "directory" | "name" | "number">,
+    dead: readonly EpochMember[],
+    now: Millis,
+    time: Millis,
+  ): void {
+    if (dead.length === 0 || this.#isHeld(spare.number, now)) return;
+    const numbers = [Math.floor(time) + DEATH_REPORT_MS, ...dead.map(({ number }) => number)];
+    const report = [spare.name, spare.directory, ...numbers.map(String)];
+    this.#write(spare.number, ["MEMBER.DEAD", this.#signed(self, ["dead", ...report]), ...report], now);
   }
 
   /** The machine checks the signature. */
@@ -79,18 +87,28 @@ export class Reports<Reply> {
     this.#write(number, ["MEMBER.READY", name, directory, toHex(signature)], now);
   }
 
-  /** Call it until the state has the id of the own block log. */
-  recordDirectory({ number }: EpochMember, now: Millis): void {
-    this.#write(number, ["MEMBER.DIRECTORY", this.#options.directory], now);
+  /** Call it until the state has the id of the own block log. `recorded` is the id that the state has now. */
+  recordDirectory(self: EpochMember, recorded: string, now: Millis): void {
+    const { directory } = this.#options;
     this.wakeAt = now + DIRECTORY_POLL_MS;
+    if (this.#isHeld(self.number, now)) return;
+    this.#write(self.number, ["MEMBER.DIRECTORY", directory, this.#signed(self, ["directory", recorded, directory])], now);
   }
 
-  #write(about: MemberNumber, words: readonly string[], now: Millis, notAfter = Number.MAX_SAFE_INTEGER): void {
-    if (now < (this.#heldUntil.get(about) ?? now)) return;
+  #signed({ publicKey }: EpochMember, words: readonly string[]): string {
+    return toHex(this.#ports.keys.sign(publicKey, memberStatement(this.#options.cluster, words)));
+  }
+
+  #isHeld(about: MemberNumber, now: Millis): boolean {
+    return now < (this.#heldUntil.get(about) ?? now);
+  }
+
+  #write(about: MemberNumber, words: readonly string[], now: Millis): void {
+    if (this.#isHeld(about, now)) return;
     this.#heldUntil.set(about, Number.POSITIVE_INFINITY);
     const reply = (): void => void this.#heldUntil.set(about, now + REPEAT_MS_MIN);
-    const fail = (): void => void this.#heldUntil.delete(about);
-    const command = { notAfter, session: undefined, user: "", clientSignature: undefined };
+    const fail = (): void => void this.#heldUntil.set(about, now + DIRECTORY_POLL_MS);
+    const command = { notAfter: Number.MAX_SAFE_INTEGER, session: undefined, user: "", clientSignature: undefined };
     this.#ports.submit(encodeCommand({ ...command, words: words.map(encodeUtf8) }), { reply, fail });
   }
 }

@@ -242,12 +242,39 @@ function promote(context: CommandContext, [name, directory, signature]: Argument
   return beginEpoch(context, promotionOf({ ...learner, directory: directory! }), learner.isForced);
 }
 
-function reportDead(context: CommandContext, [name, directory = "", ...numbers]: Arguments): Reply {
+/**
+ * The member that has written and signed a report. The block alone proves nothing: it also contains the commands of the member's
+ * clients, and a Byzantine member can be such a client.
+ */
+function reporter(
+  { author, state: { budget, members } }: CommandContext,
+  statement: (member: EpochMember) => Arguments,
+  signature: ByteString,
+): EpochMember {
+  const member = members.roster.members.find(({ number }) => number === author);
+  if (member === undefined) throw errors.memberNoAuthor();
+  budget.step(SIGNATURE_STEPS);
+  checkSignature(members.cluster, "member", member.publicKey, statement(member), signature);
+  return member;
+}
+
+/** The signature covers the id before, so an earlier report cannot be repeated. */
+function recordDirectory(context: CommandContext, [directory = "", signature]: Arguments): Reply {
+  const { members } = context.state;
+  hexBytes(directory, "directory", DIRECTORY_BYTES);
+  const own = reporter(context, (before) => ["directory", before.directory, directory], signature!);
+  members.update({ members: members.roster.members.map((member) => (member === own ? { ...own, directory } : member)) });
+  return OK;
+}
+
+function reportDead(context: CommandContext, [signature, ...report]: Arguments): Reply {
   const { author, state, time } = context;
+  const [name, directory = "", until, ...numbers] = report;
   const { roster } = state.members;
   const spare = roster.learners.find((other) => other.name === name && other.spareAfterMs > 0);
   if (spare === undefined) throw errors.memberNoSpare(shown(name!));
-  if (roster.members.every(({ number }) => number !== author)) throw errors.memberNoAuthor();
+  reporter(context, () => ["dead", ...report], signature!);
+  if (rangedInteger(until!, 0, Number.MAX_SAFE_INTEGER) < time) return integer(0);
   if (numbers.length > MEMBERS_MAX) throw syntaxError();
   // The first block log of a member of the genesis has no id.
   if (directory !== "") hexBytes(directory, "directory", DIRECTORY_BYTES);
@@ -393,33 +420,30 @@ export const memberCommands: CommandFamily = {
     },
     {
       name: "MEMBER.DEAD",
-      arity: -4,
+      arity: -6,
       flags: [...FLAGS, "no-multi", "overtakes"],
       keys: NO_KEYS,
       summary:
-        "Reports that the spare has caught up, and that the members with these numbers have had no link for its time. Members write it by themselves. If a quorum reports a member within five seconds, that member and the spare change places. Returns the number of the new epoch, or 0.",
-      syntax: "MEMBER.DEAD spare directory number [number ...]",
-      examples: [{ run: `MEMBER.DEAD r4 ${DIRECTORY} 2`, reply: `(error) ${errors.memberNoSpare.reply("r4").text}` }],
+        "Reports that the spare has caught up, and that the members with these numbers have had no link for its time. Members write and sign it by themselves. It counts only up to the log time `until`. If a quorum reports a member within five seconds, that member and the spare change places. Returns the number of the new epoch, or 0.",
+      syntax: "MEMBER.DEAD signature spare directory until number [number ...]",
+      examples: [{ run: `MEMBER.DEAD 00 r4 ${DIRECTORY} 0 2`, reply: `(error) ${errors.memberNoSpare.reply("r4").text}` }],
       run: reportDead,
     },
     {
       name: "MEMBER.DIRECTORY",
-      arity: 2,
+      arity: 3,
       flags: [...FLAGS, "no-multi", "overtakes"],
       keys: NO_KEYS,
       summary:
-        "Records the id of the block log of the member that writes the command. A member writes it by itself after it has lost its disk.",
-      syntax: "MEMBER.DIRECTORY id",
-      examples: [{ run: `MEMBER.DIRECTORY ${DIRECTORY}`, reply: "OK" }],
-      run({ author, state }, [directory]) {
-        hexBytes(directory!, "directory", DIRECTORY_BYTES);
-        const { members } = state.members.roster;
-        if (members.every(({ number }) => number !== author)) throw errors.memberNoAuthor();
-        state.members.update({
-          members: members.map((member) => (member.number === author ? { ...member, directory: directory! } : member)),
-        });
-        return OK;
-      },
+        "Records the id of the block log of the member that writes the command. A member writes and signs it by itself after it has lost its disk.",
+      syntax: "MEMBER.DIRECTORY id signature",
+      examples: [
+        {
+          run: `MEMBER.DIRECTORY ${DIRECTORY} 00`,
+          reply: `(error) ${errors.memberHex.reply("signature", SIGNATURE_BYTES).text}`,
+        },
+      ],
+      run: recordDirectory,
     },
     {
       name: "MEMBER.FAULTS",

@@ -243,6 +243,6 @@ export class Operator {
   }
 }
 
-function signed(publicKey: Uint8Array, words: readonly string[]): string {
+export function signed(publicKey: Uint8Array, words: readonly string[]): string {
   return toHex(toyKeys([publicKey]).sign(publicKey, memberStatement(CLUSTER, words)));
 }

@@ -2,11 +2,13 @@
 import type { MemberNumber } from "@quorate/core";
 import { BLOCK_KIND, isSupervisorFrame } from "@quorate/engine/internals";
 import type { Fault, TimedFault } from "../../fault/fault.ts";
+import { signed } from "../../fault/operator.ts";
 import { WORKER_EXERCISES } from "../../machine/exercises/workers.ts";
 import { machineWorkload } from "../../machine/machine-workload.ts";
 import { replyValue, wordsOf } from "../../machine/words.ts";
 import type { ScenarioRun } from "../../run/scenario-run.ts";
 import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
+import { toyKey } from "../../world/toy-crypto.ts";
 import { defineScenario, equalStakes, type Scenario, type Violation } from "../scenario.ts";
 import { expectNote, expectThat, noteWrite, when } from "./expect.ts";
 
@@ -350,7 +352,7 @@ const spareWithMinority = defineScenario({
 
 const falseDeath = defineScenario({
   name: "false-death",
-  about: "a Byzantine member reports an honest one as dead in vain; a quorum then replaces a member that is dead",
+  about: "a Byzantine member reports a live one as dead in vain, also as a client of others; a dead one is replaced",
   ...BYZANTINE,
   spares: 1,
   adversaries: { members: [A], behaviours: ["delay"] },
@@ -359,11 +361,30 @@ const falseDeath = defineScenario({
   chaosMs: [5_000, 5_000],
   script(run) {
     const report = (): void => {
-      if (run.now < run.clientsAt + 2_000) run.submit(A, ["MEMBER.DEAD", "m4", "", B], () => run.after(100, report));
+      if (run.now >= run.clientsAt + 2_000) return;
+      const words = ["m4", run.world.replicas[E]!.disk.directory, String(2 ** 47), String(B)];
+      const command = ["MEMBER.DEAD", signed(toyKey(A, 0), ["dead", ...words]), ...words];
+      for (const member of [A, C, D]) run.submit(member, command);
+      run.after(100, report);
     };
     report();
   },
   check: (run) => expectMembers(run, [A, B, C, E]),
+});
+
+const falseDirectories = defineScenario({
+  name: "false-directories",
+  about: "a client of each member reports another block log for it, and the epoch ends: no member begins a recovery",
+  chaosMs: [500, 500],
+  script(run) {
+    const directory = "ab".repeat(16);
+    const report = ["MEMBER.DIRECTORY", directory, signed(toyKey(E, 0), ["directory", "", directory])];
+    run.after(100, () => {
+      for (const member of [A, B, C]) run.submit(member, report);
+      run.submit(A, NEW_ADDRESS);
+    });
+  },
+  check: (run) => [...expectMarks(run, "epoch-started", 3), ...expectMarks(run, "recovery-started", 0, 0)],
 });
 
 /** The k-th action after the promotion of a learner is a crash: of an old member, the learner, or all of them. */
@@ -407,5 +428,6 @@ export const EPOCHS: readonly Scenario[] = [
   spareStepsIn,
   spareWithMinority,
   falseDeath,
+  falseDirectories,
   crashDuringHandover(5, [A, B, C, D]),
 ];
