@@ -127,7 +127,10 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     const history = (this.#history = new History(ports, tuning.followedBytesMax, (isNew) => this.#advanced(isNew)));
     const handover = (this.#handover = new Handover(first.members.length, rules, tuning));
     const common = { ends, history, keys, mark, send };
-    this.#follower = new Follower({ ...common, handover, loop, sources: () => peers.sourcesAfter(history.index) });
+    const isBarred = (peer: MemberNumber): boolean =>
+      peers.roleOf(peer) !== "member" && (this.role === "learner" || peers.hasHonestRunner);
+    const sources = () => peers.sourcesAfter(history.index).filter((peer) => !isBarred(peer));
+    this.#follower = new Follower({ ...common, handover, loop, sources, isBarred });
     this.#source = new Source({
       ...common,
       machine,
@@ -341,7 +344,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
         this.#ends.signed(from, frame.signature);
         break;
       case FOLLOW:
-        if ((role === "member" || role === "learner") && this.#maySpeak) this.#source.requested(from, frame, now);
+        if (this.#peers.mayFollow(from) && this.#maySpeak) this.#source.requested(from, frame, now);
         else this.#peers.send(from, { kind: NO_OFFER, id: frame.id, isGone: true });
         break;
       case ATTEST:
@@ -412,6 +415,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     );
     this.#isUnrecorded = recorded !== undefined && recorded.directory !== this.#options.directory;
     this.#peers.update(membership, this.self);
+    for (const peer of this.#peers.linked.keys()) if (!this.#peers.mayFollow(peer)) this.#source.end(peer);
     this.#history.isFollowed = this.#peers.hasFollower;
     this.#updateHealth();
     if (this.#state === "started") this.#ports.changed?.();

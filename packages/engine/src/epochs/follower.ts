@@ -51,6 +51,8 @@ interface FollowerPorts<T extends Ticket> {
   readonly mark: MarkListener;
   /** The peers that can be sources now, in ascending order. */
   sources(): readonly MemberNumber[];
+  /** The key of a removed member may be stolen. So that member is a source only while the epoch cannot begin without it. */
+  isBarred(source: MemberNumber): boolean;
   send(to: MemberNumber, frame: Frame): void;
 }
 
@@ -129,7 +131,8 @@ export class Follower<T extends Ticket> {
   /** Asks for the commits up to `until`, unless a transfer is under way or commits are queued. */
   run(now: Millis, until: CommitIndex): void {
     const transfer = this.#transfer;
-    if (transfer !== undefined && now >= this.#deadlineOf(transfer)) {
+    if (transfer !== undefined && this.#ports.isBarred(transfer.source)) this.#failed(now);
+    else if (transfer !== undefined && now >= this.#deadlineOf(transfer)) {
       if (transfer.restore !== undefined && now < transfer.heardAt + SILENCE_MS) this.#stateMsMax *= 2;
       this.#failed(now);
     }

@@ -87,6 +87,18 @@ export class Peers {
     return false;
   }
 
+  mayFollow(member: MemberNumber): boolean {
+    const role = this.roleOf(member);
+    return role === "member" || role === "learner";
+  }
+
+  /** Whether an honest member is linked and runs the newest epoch, and so has the last state of the epoch before. */
+  get hasHonestRunner(): boolean {
+    const { epoch, fault, members } = this.#ends.epoch;
+    const running = members.filter(({ number }) => this.linked.get(number)?.runs(epoch));
+    return running.reduce((sum, { stake }) => sum + stake, 0) > fault.byzantine;
+  }
+
   /** Whether the peer is a member of the newest epoch or of the one before. */
   hadSeat(member: MemberNumber): boolean {
     return (

@@ -1,0 +1,97 @@
+// A thief has the key of a member that was removed in the last change. The other replicas still accept its links.
+import { decodeEnd, type MemberNumber } from "@quorate/core";
+import {
+  decodeFrame,
+  END_CERTIFICATE,
+  encodeFrame,
+  FOLLOW,
+  type Frame,
+  isSupervisorFrame,
+  OFFER,
+  PIECE,
+  POSITION,
+} from "@quorate/engine/internals";
+import type { TimedFault } from "../../fault/fault.ts";
+import type { ScenarioRun } from "../../run/scenario-run.ts";
+import { defineScenario, equalStakes, type Scenario } from "../scenario.ts";
+import { expectThat, when } from "./expect.ts";
+
+const [THIEF, B, C, D, E] = [0, 1, 2, 3, 4];
+const REMOVAL: TimedFault = { at: 100, fault: { verb: "change", change: "remove", member: THIEF } };
+
+/** From its removal on, only the script speaks for the thief. Returns the function that sends its frames. */
+function steal(run: ScenarioRun, received: (from: MemberNumber, frame: Frame) => void) {
+  const { network } = run.world;
+  const own = new WeakSet<Uint8Array>();
+  network.tamper = (bytes, from, to) => {
+    if ((from !== THIEF && to !== THIEF) || own.has(bytes) || run.nemesis.operator.roster.epoch === 0) return bytes;
+    if (to === THIEF && isSupervisorFrame(bytes)) received(from, decodeFrame(bytes)!);
+    return undefined;
+  };
+  return (to: MemberNumber, frame: Frame): void => {
+    const bytes = encodeFrame(frame);
+    own.add(bytes);
+    network.send(THIEF, to, "blocks", bytes);
+  };
+}
+
+/** The replica reaches only the thief at first, and asks it for the state. */
+function endlessState(name: string, victim: MemberNumber, start: TimedFault["fault"]): Scenario {
+  return defineScenario({
+    name,
+    about: "a removed member sends a state that never ends: its receiver changes to a present member",
+    stakes: equalStakes(4),
+    spares: 1,
+    faults: [
+      REMOVAL,
+      { at: 400, fault: { verb: "partition", groups: [[victim], [B, C, D].filter((other) => other !== victim)] } },
+      { at: 400, fault: start },
+    ],
+    chaosMs: [1_000, 1_000],
+    calmMs: 500,
+    script(run) {
+      const { ends } = run.world.replicas[B]!.disk;
+      const send = steal(run, (from, frame) => {
+        if (frame.kind !== FOLLOW) return;
+        const { id, piece } = frame;
+        const { digest, next } = decodeEnd(ends[0]!)!;
+        const claim = { first: 0, last: next.start, digest, bytes: 0, point: new Uint8Array(0) };
+        if (piece === 0) send(from, { kind: OFFER, id, claim, signatures: new Map(), isNewest: false });
+        run.after(1_000, () => send(from, { kind: PIECE, id, piece, isLast: false, bytes: Uint8Array.of(0) }));
+      });
+      run.after(700, () => {
+        send(victim, { kind: END_CERTIFICATE, end: ends[0]! });
+        send(victim, { kind: POSITION, epoch: 1, isRunning: false });
+      });
+    },
+  });
+}
+
+const commitsAfterRemoval = defineScenario({
+  name: "commits-after-removal",
+  about: "a member asks for the commits after its own removal in advance, and gets none",
+  stakes: equalStakes(4),
+  chaosMs: [600, 600],
+  script(run) {
+    const send = steal(run, (_, frame) => {
+      if (frame.kind === OFFER) run.note("offered", frame.claim.last);
+    });
+    const source = run.world.replicas[B]!;
+    const ask = (): void => {
+      const index = source.index + 30;
+      send(B, { kind: FOLLOW, id: 1, piece: 0, index, until: 0, takesState: false, waits: true });
+      run.submit(B, ["MEMBER.REMOVE", "m0"]);
+    };
+    when(run, () => source.index > 10, ask);
+  },
+  check: ({ nemesis, notes }) => [
+    ...expectThat(nemesis.operator.roster.epoch === 1, "no-progress", "the member is not removed"),
+    ...expectThat(!notes.has("offered"), "safety", `a removed member got commit ${notes.get("offered")}`),
+  ],
+});
+
+export const REMOVED_KEYS: readonly Scenario[] = [
+  endlessState("endless-state-for-learner", E, { verb: "change", change: "add", member: 0 }),
+  endlessState("endless-state-for-member", D, { verb: "wipe", member: D, restartMs: 10 }),
+  commitsAfterRemoval,
+];
