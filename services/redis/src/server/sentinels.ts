@@ -89,7 +89,7 @@ export class Sentinels {
   }
 
   get #trustsMembers(): boolean {
-    return this.#replica.genesis.fault.byzantine === 0;
+    return this.#replica.epoch.fault.byzantine === 0;
   }
 
   #renew(host: string): Address | undefined {

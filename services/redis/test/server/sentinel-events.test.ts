@@ -1,4 +1,4 @@
-import { RespClient, waitUntil } from "@quorate/test-kit";
+import { atScale, RespClient, waitUntil } from "@quorate/test-kit";
 import { startCluster } from "@quorate/test-kit/cluster";
 import { expect, it } from "vitest";
 
@@ -69,4 +69,28 @@ it("a sentinel names the advertised address", async () => {
   const client = await RespClient.connect(cluster.redisPort(0));
   expect(await client.run("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "quorate")).toBe('["a.example" "6379"]');
   expect(await client.run("SENTINEL", "SENTINELS", "quorate")).toContain('"ip" "a.example" "port" "6379"');
+});
+
+it.runIf(atScale("all"))("sentinels follow a replaced master, and trust no member in Byzantine mode", async () => {
+  const cluster = await startCluster({ replicas: 4, durability: "memory", redis: {} });
+  const connect = (index: number) => RespClient.connect(cluster.redisPort(index));
+  const [worker, subscriber, client] = [await connect(0), await connect(1), await connect(1)];
+  const master = (asked = client) => asked.run("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "quorate");
+  const address = (index: number) => `["127.0.0.1" "${cluster.redisPort(index)}"]`;
+  const listed = async () =>
+    Array.from((await client.run("SENTINEL", "SENTINELS", "quorate")).matchAll(/"name" "(\w+)"/g), ([, name]) => name);
+  await expect.poll(listed).toEqual(["r1", "r3", "r4"]);
+  expect([await master(worker), await master()]).toEqual([0, 0].map(address));
+  await subscriber.run("SUBSCRIBE", "+switch-master");
+
+  const added = await cluster.replace(0);
+  expect(await worker.end()).toBe("");
+  expect(await subscriber.reply()).toContain(`127.0.0.1 ${cluster.redisPort(1)}`);
+  await expect.poll(listed).toEqual(["r3", "r4", "r5"]);
+  expect([await master(await connect(added)), await master()]).toEqual([added, added].map(address));
+
+  const enter = () => client.run("MEMBER.FAULTS", "0", "1", "OPERATORS", "1", "ab".repeat(32));
+  await waitUntil(async () => (await enter()) !== "PREPARING");
+  await waitUntil(async () => (await client.run("SET", "a", "1")) === "OK");
+  expect([await listed(), await master()]).toEqual([[], address(1)]);
 });
