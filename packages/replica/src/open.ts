@@ -1,5 +1,6 @@
 // Opens a replica. These modules and their libraries load slowly, so the verbs that run no replica do not import them.
 
+export { fetchEnds, keepEnds } from "./members/first-ends.ts";
 export {
   type ClusterDescription,
   describeCluster,

@@ -407,6 +407,10 @@ class OpenReplica implements OpenedReplica {
     return this.#instance?.machine.census;
   }
 
+  endsFrom(epoch: number): readonly Uint8Array[] {
+    return this.#instance?.consensus.endsFrom(epoch) ?? [];
+  }
+
   graph(): readonly GraphRound[] {
     return this.#instance?.consensus.graph() ?? [];
   }

@@ -4,6 +4,8 @@ import { keyOfSeed, parseJoinToken, printJoinToken } from "./join-token.ts";
 const token = {
   seed: Buffer.alloc(32, 7),
   genesisHash: Buffer.alloc(32, 9),
+  epoch: 12,
+  endsHash: Buffer.alloc(32, 5),
   name: "db-4",
   addresses: [
     { host: "10.0.0.1", port: 9001 },
@@ -13,7 +15,7 @@ const token = {
 
 it("a token is one word that keeps all its fields", () => {
   const text = printJoinToken(token);
-  expect(text).toMatch(/^\w[\w-]{80,140}$/);
+  expect(text).toMatch(/^\w[\w-]{120,185}$/);
   expect(parseJoinToken(text)).toEqual(token);
   expect(keyOfSeed(token.seed).asymmetricKeyType).toBe("ed25519");
 });

@@ -1,11 +1,15 @@
 // The token with which a new replica joins: one word that holds the private key of an invitation, and where to use it.
 import { createHash, createPrivateKey, type KeyObject, randomBytes } from "node:crypto";
+import { decodeEnd, endStatement } from "@quorate/core";
 import { type Address, parseAddress, printAddress } from "./address.ts";
 
 export interface JoinToken {
   /** The seed of the invitation's Ed25519 key. */
   readonly seed: Uint8Array;
   readonly genesisHash: Uint8Array;
+  /** The epoch in which the token was made, and `hashOfEnds` of the certificates that lead to it. */
+  readonly epoch: number;
+  readonly endsHash: Uint8Array;
   /** The name of the new member. */
   readonly name: string;
   /** Addresses for peers of some members. */
@@ -28,8 +32,14 @@ export function keyOfSeed(seed: Uint8Array): KeyObject {
   return createPrivateKey({ key: Buffer.concat([PKCS8_HEAD, seed]), format: "der", type: "pkcs8" });
 }
 
-export function printJoinToken({ addresses, genesisHash, name, seed }: JoinToken): string {
-  const body = Buffer.concat([seed, genesisHash, Buffer.from([name, ...addresses.map(printAddress)].join(" "))]);
+/** Covers no signatures, because each member may have those of another quorum. */
+export function hashOfEnds(ends: readonly Uint8Array[]): Uint8Array {
+  return ends.reduce((hash, end) => hash.update(endStatement("", decodeEnd(end)!)), createHash("sha256")).digest();
+}
+
+export function printJoinToken({ addresses, endsHash, epoch, genesisHash, name, seed }: JoinToken): string {
+  const text = [epoch, name, ...addresses.map(printAddress)].join(" ");
+  const body = Buffer.concat([seed, genesisHash, endsHash, Buffer.from(text)]);
   return PREFIX + Buffer.concat([checkOf(body), body]).toString("base64url");
 }
 
@@ -38,11 +48,12 @@ export function parseJoinToken(text: string): JoinToken | undefined {
   const bytes = Buffer.from(text.slice(PREFIX.length), "base64url");
   const body = bytes.subarray(CHECK_BYTES);
   if (!text.startsWith(PREFIX) || !checkOf(body).equals(bytes.subarray(0, CHECK_BYTES))) return undefined;
-  const [name = "", ...words] = String(body.subarray(SEED_BYTES + HASH_BYTES)).split(" ");
+  const [epoch, name = "", ...words] = String(body.subarray(SEED_BYTES + 2 * HASH_BYTES)).split(" ");
   const addresses = words.flatMap((word) => parseAddress(word) ?? []);
   if (addresses.length === 0) return undefined;
-  const [seed, genesisHash] = [body.subarray(0, SEED_BYTES), body.subarray(SEED_BYTES, SEED_BYTES + HASH_BYTES)];
-  return { seed, genesisHash, name, addresses };
+  const hashAt = (at: number): Uint8Array => body.subarray(SEED_BYTES + at, SEED_BYTES + at + HASH_BYTES);
+  const [seed, genesisHash, endsHash] = [body.subarray(0, SEED_BYTES), hashAt(0), hashAt(HASH_BYTES)];
+  return { seed, genesisHash, epoch: Number(epoch), endsHash, name, addresses };
 }
 
 /** Finds mistakes of copying; it is no protection. */

@@ -154,6 +154,9 @@ export interface RunningReplica {
   /** Sizes of the state; undefined while there is none. */
   census(): Census | undefined;
 
+  /** The End certificates of this epoch and later ones. They prove themselves, so any client may get them. */
+  endsFrom(epoch: number): readonly Uint8Array[];
+
   /** The last rounds of the block graph. */
   graph(): readonly GraphRound[];
   /** A consistent copy of the state; undefined while the state is empty, recovers or differs from others. Close it. */

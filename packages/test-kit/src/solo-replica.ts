@@ -248,6 +248,10 @@ class Solo implements SoloReplica {
     return () => this.machine.observeScripts(() => undefined);
   }
 
+  endsFrom(): readonly Uint8Array[] {
+    return [];
+  }
+
   graph(): ReturnType<RunningReplica["graph"]> {
     return [];
   }

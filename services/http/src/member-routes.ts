@@ -2,7 +2,7 @@
 import { createPublicKey } from "node:crypto";
 import type { MemberChange, MemberChanged, MemberChangeRequest, MembersReport } from "@quorate/client/api";
 import { OPERATORS_PANEL, operatorsVote, toHex } from "@quorate/core";
-import { keyOfSeed, newSeed, printAddress, printJoinToken } from "@quorate/server";
+import { hashOfEnds, keyOfSeed, newSeed, printAddress, printJoinToken } from "@quorate/server";
 import type { Exchange, ServerContext } from "./exchange.ts";
 import { planChange, stageOf, usualStake } from "./member-plan.ts";
 import { memberChange, memberChangeRequest } from "./member-schemas.ts";
@@ -145,7 +145,9 @@ function invite(
     ttlMs,
   ];
   const expiresAt = Math.floor(replica.unixTime()) + ttlMs;
-  const token = printJoinToken({ seed, genesisHash: replica.genesisHash, name, addresses });
+  const ends = replica.endsFrom(0);
+  const chain = { genesisHash: replica.genesisHash, epoch: ends.length, endsHash: hashOfEnds(ends) };
+  const token = printJoinToken({ seed, ...chain, name, addresses });
   return { invitation: { name, token, expiresAt }, words: ["MEMBER.INVITE", name, toHex(key), ...options] };
 }
 

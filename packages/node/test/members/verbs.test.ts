@@ -1,11 +1,16 @@
 // `quorate member`, `join` and `key rotate`, with replicas that run in this process and have real links.
+import { sign } from "node:crypto";
 import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { MembersReport } from "@quorate/client/api";
-import { toHex } from "@quorate/core";
+import { encodeEnd, endStatement, firstEpoch, toHex } from "@quorate/core";
 import { publicKeyOf } from "@quorate/replica";
+import { createTlsTransport } from "@quorate/replica/open";
+import { parseJoinToken, printJoinToken } from "@quorate/server";
 import { atEnd, freeOffset, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
+import { inquire } from "../../../replica/src/transport/inquiry.ts";
+import { TlsIdentity } from "../../../replica/src/transport/tls-identity.ts";
 import { readOrMakeKey } from "../../src/config/whole-file.ts";
 import { type Run, run, start } from "../cli/run.ts";
 
@@ -81,6 +86,53 @@ describe("quorate join", () => {
     const second = await run("join", token, "--dir", join(directory, "thief"));
     expect(second).toMatchObject({ code: 6, stderr: expect.stringContaining("is used, cancelled or expired") });
     expect(await member("remove", "b")).toMatchObject({ code: 0, stdout: expect.stringContaining("b is removed") });
+  });
+
+  it("takes no certificate that the thief of an old key has signed", async () => {
+    const { a, config, directory, invite, startA, urlOf } = await startOne();
+    const privateKey = await readOrMakeKey(join(directory, "a", "key.pem"));
+    await run("key", "rotate", "--config", config, "--url", urlOf(1));
+    const token = parseJoinToken(await invite("add", "b"))!;
+    const { addresses, genesisHash } = token;
+    const members = [{ name: "a", stake: 1, publicKey: publicKeyOf(privateKey) }];
+    const next = { ...firstEpoch({ members, fault: { crash: 0, byzantine: 0 } }), epoch: 1, start: 1 };
+    const header = { next, time: 0, digest: "00" };
+    const signatures = new Map([[0, sign(null, endStatement(toHex(genesisHash), header), privateKey)]]);
+    const ends = [Buffer.from(encodeEnd({ ...header, signatures })).toString("base64")];
+
+    // The thief is at the first address of the token. It passes on other inquiries, and stops the member before the joiner runs.
+    let step: "joining" | "joined" | "deceived" = "joining";
+    const member = { address: addresses[0]!, genesisHash, identity: new TlsIdentity(privateKey), withinMs: 30_000 };
+    const inquiry = async (request: unknown): Promise<unknown> => {
+      const { kind } = request as { readonly kind: string };
+      if (kind === "ends" && step === "joined") step = "deceived";
+      if (kind === "ends") return { kind, epoch: 1, ends };
+      const answer = await inquire(member, request);
+      if (kind === "join") {
+        await stop(a);
+        step = "joined";
+      }
+      return answer;
+    };
+    const [host, ignore] = ["127.0.0.1", () => undefined];
+    const { clusterId } = JSON.parse(readFileSync(join(directory, "a", "genesis.json"), "utf8"));
+    const cluster = { clusterId, genesisHash };
+    const thief = createTlsTransport({ cluster, boot: 1, listen: { host, port: 0 }, addresses: () => new Map() });
+    atEnd(() => thief.close());
+    thief.setPeers({ name: "a", number: 0, role: "member", privateKey, peers: [] });
+    await thief.open({ up: ignore, down: ignore, frame: ignore, inquiry });
+
+    const text = printJoinToken({ ...token, addresses: [{ host, port: thief.port }, ...addresses] });
+    const b = runReplica("join", text, "--dir", join(directory, "b"));
+    await waitUntil(
+      () => step === "deceived",
+      () => b.output.stderr,
+    );
+    startA();
+    await waitUntil(
+      () => b.output.stderr.includes("promoted to a member"),
+      () => b.output.stderr,
+    );
   });
 
   it("replaces the only member by one of the same name, but not in the folder of that member", async () => {

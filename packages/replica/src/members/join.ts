@@ -62,7 +62,7 @@ export function requestJoin(options: JoinOptions, words: readonly string[]): Pro
   return ask(options, { kind: "join", words }, joinAnswer);
 }
 
-async function ask<Answer>(
+export async function ask<Answer>(
   { privateKey, ...options }: JoinOptions,
   request: object,
   schema: z.ZodType<Answer>,

@@ -351,6 +351,10 @@ export class Consensus {
     return this.#supervisor.witnesses(index, round);
   }
 
+  endsFrom(epoch: number): readonly Uint8Array[] {
+    return this.#supervisor.endsFrom(epoch);
+  }
+
   /** The last rounds of the block graph. */
   graph(): readonly GraphRound[] {
     return this.#supervisor.graph(this.#supervisor.status().round - GRAPH_ROUNDS);

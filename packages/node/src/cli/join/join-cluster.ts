@@ -6,7 +6,14 @@ import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { equalBytes, genesisHash, toHex } from "@quorate/core";
 import { createLogger, createNodeCrypto, joinWords, publicKeyOf } from "@quorate/replica";
-import { describeCluster, InquiryError, type JoinOptions, requestJoin } from "@quorate/replica/open";
+import {
+  describeCluster,
+  fetchEnds,
+  InquiryError,
+  type JoinOptions,
+  keepEnds,
+  requestJoin,
+} from "@quorate/replica/open";
 import { type Address, type JoinToken, keyOfSeed, type Log, parseAddress, printAddress } from "@quorate/server";
 import { printGenesis, readGenesis } from "../../config/genesis-file.ts";
 import type { LoadedConfig, ReplicaConfig } from "../../config/load-config.ts";
@@ -56,6 +63,7 @@ export async function joinCluster(request: JoinRequest, io: Io): Promise<void> {
   try {
     const address = progress.address ?? (await writeFolder(joiner));
     await writeProgress(directory, { ...progress, address });
+    await writeEnds(joiner);
     await sendJoin(joiner, address);
     await writeProgress(directory, { ...progress, address, isJoined: true });
     log.info({ address, config: join(directory, CONFIG_FILE) }, "joined as a learner");
@@ -115,6 +123,14 @@ function ownAddress({ peers: { listen } }: ReplicaConfig, localHost: string): Ad
       { key: "peers.listen", where: "", what: "the other members need a fixed port; name one" },
     ]);
   return { host: listen.host === "0.0.0.0" || listen.host === "::" ? localHost : listen.host, port: listen.port };
+}
+
+async function writeEnds(joiner: Joiner): Promise<void> {
+  const { load, token } = joiner;
+  const loaded = await load();
+  const { genesis } = await readReplicaFiles(loaded);
+  const ends = await askMembers(joiner, (asked) => fetchEnds(asked, genesis, token));
+  await keepEnds(loaded.config.data, token.genesisHash, ends);
 }
 
 async function sendJoin(joiner: Joiner, address: string): Promise<void> {

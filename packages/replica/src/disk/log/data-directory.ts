@@ -210,7 +210,7 @@ async function open(
 }
 
 /** Creates a folder and makes its name and those of new parents durable. */
-async function makeDurably(files: Files, directory: string): Promise<void> {
+export async function makeDurably(files: Files, directory: string): Promise<void> {
   const uppermost = await files.makeDirectory(directory);
   if (uppermost === undefined) return;
   const last = dirname(resolve(uppermost));
@@ -266,7 +266,7 @@ async function checkNoData(files: Files, directory: string): Promise<void> {
 }
 
 /** Ignores locks, temporary files and lost+found. */
-function isData(name: string): boolean {
+export function isData(name: string): boolean {
   return name === "meta.json" || FOLDER_NAME.test(name);
 }
 
