@@ -4,6 +4,7 @@ import { BYZANTINE } from "./named/byzantine.ts";
 import { DURABILITY } from "./named/durability.ts";
 import { EPOCHS } from "./named/epochs.ts";
 import { EXPIRY } from "./named/expiry.ts";
+import { hastyChanges } from "./named/hasty-changes.ts";
 import { IDLE } from "./named/idle.ts";
 import { LINKS_AND_CLOCKS } from "./named/links-and-clocks.ts";
 import { MACHINE } from "./named/machine.ts";
@@ -27,6 +28,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...TRANSITIONS,
   ...EPOCHS,
   ...REMOVED_KEYS,
+  hastyChanges,
   ...BYZANTINE,
   ...ATTACKS,
   ...MACHINE,
