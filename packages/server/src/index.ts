@@ -25,7 +25,15 @@ export {
   type Labels,
   type SetValue,
 } from "./instruments.ts";
-export { hashOfEnds, type JoinToken, keyOfSeed, newSeed, parseJoinToken, printJoinToken } from "./join-token.ts";
+export {
+  hashOfEnds,
+  type JoinToken,
+  keyOfSeed,
+  newSeed,
+  parseJoinToken,
+  printJoinToken,
+  tokenKeyOf,
+} from "./join-token.ts";
 export { type Log, SILENT } from "./log.ts";
 export { extended, Resubmissions } from "./resubmissions.ts";
 export type { Route, RouteSession, RouteSocket } from "./route.ts";

@@ -1,5 +1,5 @@
 // The token with which a new replica joins: one word that holds the private key of an invitation, and where to use it.
-import { createHash, createPrivateKey, type KeyObject, randomBytes } from "node:crypto";
+import { createHash, createPrivateKey, createPublicKey, type KeyObject, randomBytes } from "node:crypto";
 import { decodeEnd, endStatement } from "@quorate/core";
 import { type Address, parseAddress, printAddress } from "./address.ts";
 
@@ -30,6 +30,11 @@ export function newSeed(): Uint8Array {
 
 export function keyOfSeed(seed: Uint8Array): KeyObject {
   return createPrivateKey({ key: Buffer.concat([PKCS8_HEAD, seed]), format: "der", type: "pkcs8" });
+}
+
+/** The public key of the invitation, in hex. */
+export function tokenKeyOf(seed: Uint8Array): string {
+  return Buffer.from(createPublicKey(keyOfSeed(seed)).export({ format: "jwk" }).x!, "base64url").toString("hex");
 }
 
 /** Covers no signatures, because each member may have those of another quorum. */

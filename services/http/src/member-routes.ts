@@ -1,8 +1,7 @@
 // `/v1/members`: lists the members, plans changes, and runs them as `MEMBER.*` commands with the user's permissions.
-import { createPublicKey } from "node:crypto";
 import type { MemberChange, MemberChanged, MemberChangeRequest, MembersReport } from "@quorate/client/api";
 import { OPERATORS_PANEL, operatorsVote, toHex } from "@quorate/core";
-import { hashOfEnds, keyOfSeed, newSeed, printAddress, printJoinToken } from "@quorate/server";
+import { hashOfEnds, newSeed, printAddress, printJoinToken, tokenKeyOf } from "@quorate/server";
 import type { Exchange, ServerContext } from "./exchange.ts";
 import { planChange, stageOf, usualStake } from "./member-plan.ts";
 import { memberChange, memberChangeRequest } from "./member-schemas.ts";
@@ -122,6 +121,7 @@ function invite(
   const name = (request.kind === "replace" ? request.successor : undefined) ?? request.name;
   if (start && name !== nextLocalName(exchange.server, roster))
     throw badRequest("start works only in a cluster of quorate local, and with the nextLocalName of GET /v1/members");
+  if (start && request.tokenKey !== undefined) throw badRequest("start needs the whole token; give no tokenKey");
   const rank = ({ name, number }: Roster["members"][number]) =>
     roster.failed.has(number) ? 2 : name === replaced ? 1 : 0;
   const addresses = roster.members
@@ -134,7 +134,7 @@ function invite(
       `no address of a member is known; set one: quorate member set ${replica.name} --address HOST:PORT`,
     );
   const seed = newSeed();
-  const key = Buffer.from(createPublicKey(keyOfSeed(seed)).export({ format: "jwk" }).x!, "base64url");
+  const { tokenKey = tokenKeyOf(seed) } = request;
   const spareAfterMs = request.kind === "add" ? request.spareAfterMs : undefined;
   const stake = request.stake ?? ((replaced ?? spareAfterMs) === undefined ? usualStake(roster) : undefined);
   const options = [
@@ -148,7 +148,7 @@ function invite(
   const ends = replica.endsFrom(0);
   const chain = { genesisHash: replica.genesisHash, epoch: ends.length, endsHash: hashOfEnds(ends) };
   const token = printJoinToken({ seed, ...chain, name, addresses });
-  return { invitation: { name, token, expiresAt }, words: ["MEMBER.INVITE", name, toHex(key), ...options] };
+  return { invitation: { name, token, expiresAt }, words: ["MEMBER.INVITE", name, tokenKey, ...options] };
 }
 
 /** `quorate local` derives the folder and the ports of a replica from its name. */

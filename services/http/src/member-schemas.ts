@@ -23,7 +23,12 @@ export const memberChange: z.ZodType<MemberChange> = z.discriminatedUnion("kind"
 ]);
 
 const force = { force: z.exactOptional(z.boolean()) };
-const invitation = { ...force, ttlMs: z.exactOptional(whole.min(1)), start: z.exactOptional(z.boolean()) };
+const invitation = {
+  ...force,
+  ttlMs: z.exactOptional(whole.min(1)),
+  start: z.exactOptional(z.boolean()),
+  tokenKey: z.exactOptional(z.string().regex(/^[0-9a-f]{64}$/)),
+};
 
 export const memberChangeRequest: z.ZodType<MemberChangeRequest> = z.discriminatedUnion("kind", [
   z.strictObject({ ...add, ...invitation }),

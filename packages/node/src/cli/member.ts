@@ -9,7 +9,7 @@ import type {
   Problem,
 } from "@quorate/client/api";
 import { STAKE_TOTAL_MAX } from "@quorate/core";
-import { parseAddress } from "@quorate/server";
+import { newSeed, parseAddress, parseJoinToken, printJoinToken, tokenKeyOf } from "@quorate/server";
 import { EXIT, UsageError } from "./exit-code.ts";
 import { type Context, commandName } from "./io.ts";
 import { printChanged, printMembers, printPlan, printVote } from "./member/print.ts";
@@ -60,7 +60,7 @@ Exit codes:
   ${EXIT.ok} done; ${EXIT.failed} refused, and nothing changed; ${EXIT.notFound} no such member; ${EXIT.unavailable} no quorum, and nothing changed;
   ${EXIT.indeterminate} the outcome is not known: see member list; ${EXIT.notAllowed} not allowed
 
---json prints the response of /v1/members; /openapi.json describes it.
+--json prints the response of /v1/members; /openapi.json describes it. add and replace also print tokenKey.
 
 Examples:
   quorate member plan replace r3
@@ -124,11 +124,21 @@ async function plan(word: string, name: string | undefined, options: Options, co
 
 async function change(wanted: MemberChange, options: Options, context: Context): Promise<void> {
   const lifetime = options.minutes === undefined ? {} : { ttlMs: options.minutes * 60_000 };
-  const request: MemberChangeRequest = { ...wanted, ...lifetime, force: options.force === true };
-  const changed = bodyOf<MemberChanged>(await new Remote(options, context.env).post("/v1/members", request));
+  // A Byzantine replica that made the token could join with it, and would have two seats.
+  const seed = newSeed();
+  const own = wanted.kind === "add" || wanted.kind === "replace" ? { tokenKey: tokenKeyOf(seed) } : {};
+  const request: MemberChangeRequest = { ...wanted, ...lifetime, ...own, force: options.force === true };
+  const answer = bodyOf<MemberChanged>(await new Remote(options, context.env).post("/v1/members", request));
+  const changed = { ...answer, ...own, invitation: answer.invitation && withSeed(answer.invitation, seed) };
   context.stdout(
-    options.json ? `${JSON.stringify(changed)}\n` : printChanged(wanted, changed, commandName(context.env)),
+    options.json ? `${JSON.stringify(changed)}\n` : printChanged(request, changed, commandName(context.env)),
   );
+}
+
+function withSeed(invitation: NonNullable<MemberChanged["invitation"]>, seed: Uint8Array): MemberChanged["invitation"] {
+  const token = parseJoinToken(invitation.token);
+  if (token === undefined) throw new RemoteError("failed", "the replica sent an invalid token; ask another one");
+  return { ...invitation, token: printJoinToken({ ...token, seed }) };
 }
 
 /** Throws if the response is a problem, in the words of the command line. */

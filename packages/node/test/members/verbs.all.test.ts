@@ -101,13 +101,17 @@ it("a cluster enters Byzantine mode, replaces a member by a vote of its operator
   const key = /key:(\w+)/.exec((await run("vote", "key", keyFile)).stdout)![1]!;
   const approve = async (vote: string) =>
     (await run("vote", "cast", vote, "yes", "--key", keyFile, "--url", urls)).stdout;
-  await call("EVAL", "for i = 1, 5000 do redis.call('SET', i, i) end", "0");
+  // On a busy machine, this replica may not serve yet.
+  const fill = async () => (await call("EVAL", "for i = 1, 5000 do redis.call('SET', i, i) end", "0")) === "(nil)";
+  await waitUntil(fill, "the first write", WAIT_MS);
   const enter = async () => (await call("MEMBER.FAULTS", "0", "1", "OPERATORS", "MAJORITY", key)) === "(integer) 1";
   await waitUntil(enter, "Byzantine mode", WAIT_MS);
   expect(await call("MEMBER.REMOVE", "r4", "FORCE")).toContain("only a vote of the operators");
 
   const { stdout } = await run("member", "replace", "r4", "--as", "r5", "--url", url);
-  expect(await approve(/vote cast (\d+) yes/.exec(stdout)![1]!)).toContain("approved");
+  const vote = /vote cast (\d+) yes/.exec(stdout)![1]!;
+  expect((await run("vote", "show", vote, "--url", urls)).stdout).toContain(/names the key (\w+)/.exec(stdout)![1]);
+  expect(await approve(vote)).toContain("approved");
   const command = [...(await quorateCommand()), "join", lastLine(stdout), "--dir", temporaryDirectory("join")];
   await launch(command).prints(READY);
   await hasMembers(url, "r1 up, r2 up, r3 up, r5 up");

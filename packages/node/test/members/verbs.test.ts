@@ -1,13 +1,17 @@
 // `quorate member`, `join` and `key rotate`, with replicas that run in this process and have real links.
 import { sign } from "node:crypto";
+import { once } from "node:events";
 import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import { join } from "node:path";
-import type { MembersReport } from "@quorate/client/api";
+import { text } from "node:stream/consumers";
+import type { MemberChanged, MembersReport } from "@quorate/client/api";
 import { encodeEnd, endStatement, firstEpoch, toHex } from "@quorate/core";
 import { publicKeyOf } from "@quorate/replica";
 import { createTlsTransport } from "@quorate/replica/open";
 import { parseJoinToken, printJoinToken } from "@quorate/server";
-import { atEnd, freeOffset, temporaryDirectory, waitUntil } from "@quorate/test-kit";
+import { atEnd, atScale, freeOffset, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 import { inquire } from "../../../replica/src/transport/inquiry.ts";
 import { TlsIdentity } from "../../../replica/src/transport/tls-identity.ts";
@@ -88,7 +92,7 @@ describe("quorate join", () => {
     expect(await member("remove", "b")).toMatchObject({ code: 0, stdout: expect.stringContaining("b is removed") });
   });
 
-  it("takes no certificate that the thief of an old key has signed", async () => {
+  it.runIf(atScale("all"))("takes no certificate that the thief of an old key has signed", async () => {
     const { a, config, directory, invite, startA, urlOf } = await startOne();
     const privateKey = await readOrMakeKey(join(directory, "a", "key.pem"));
     await run("key", "rotate", "--config", config, "--url", urlOf(1));
@@ -122,8 +126,8 @@ describe("quorate join", () => {
     thief.setPeers({ name: "a", number: 0, role: "member", privateKey, peers: [] });
     await thief.open({ up: ignore, down: ignore, frame: ignore, inquiry });
 
-    const text = printJoinToken({ ...token, addresses: [{ host, port: thief.port }, ...addresses] });
-    const b = runReplica("join", text, "--dir", join(directory, "b"));
+    const word = printJoinToken({ ...token, addresses: [{ host, port: thief.port }, ...addresses] });
+    const b = runReplica("join", word, "--dir", join(directory, "b"));
     await waitUntil(
       () => step === "deceived",
       () => b.output.stderr,
@@ -147,6 +151,24 @@ describe("quorate join", () => {
   });
 });
 
+it.runIf(atScale("all"))("the replica that quorate member asks for a token cannot use that token", async () => {
+  const { directory, urlOf } = await startOne();
+  let known = "";
+  const listener = createServer(async (request, response) => {
+    const headers = { "content-type": "application/json" };
+    const answer = await fetch(`${urlOf(1)}/v1/members`, { method: "POST", headers, body: await text(request) });
+    const changed = (await answer.json()) as MemberChanged;
+    known = changed.invitation!.token;
+    response.writeHead(200, { ...headers, connection: "close" }).end(JSON.stringify(changed));
+  }).listen(0, "127.0.0.1");
+  atEnd(() => void listener.close());
+  await once(listener, "listening");
+  const url = `http://127.0.0.1:${(listener.address() as AddressInfo).port}`;
+  expect((await run("member", "add", "b", "--url", url)).stdout).not.toContain(known);
+  const stolen = await run("join", known, "--dir", join(directory, "b"));
+  expect(stolen).toMatchObject({ code: 6, stderr: expect.stringContaining("signature of the token is not valid") });
+});
+
 it("quorate member refuses a change with its reason, and changes nothing", async () => {
   const { directory, invite, list, member } = await startOne();
   const token = await invite("add", "b");
@@ -156,7 +178,7 @@ it("quorate member refuses a change with its reason, and changes nothing", async
     ["add ../x", 1, "a name has 1 to 63"],
     ["remove a --force", 1, "the last member"],
     ["replace x", 3, "the members are a"],
-    ["cancel a", 3, "neither invited nor a learner"],
+    ["cancel a", 3, "neither invited, a learner nor a spare"],
     ["set a", 2, "--address or --stake"],
     ["plan grow", 2, "add, replace, remove, set"],
   ] as const)

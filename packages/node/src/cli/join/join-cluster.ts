@@ -4,8 +4,8 @@ import { existsSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
-import { equalBytes, genesisHash, toHex } from "@quorate/core";
-import { createLogger, createNodeCrypto, joinWords, publicKeyOf } from "@quorate/replica";
+import { equalBytes, genesisHash } from "@quorate/core";
+import { createLogger, createNodeCrypto, joinWords } from "@quorate/replica";
 import {
   describeCluster,
   fetchEnds,
@@ -14,7 +14,15 @@ import {
   keepEnds,
   requestJoin,
 } from "@quorate/replica/open";
-import { type Address, type JoinToken, keyOfSeed, type Log, parseAddress, printAddress } from "@quorate/server";
+import {
+  type Address,
+  type JoinToken,
+  keyOfSeed,
+  type Log,
+  parseAddress,
+  printAddress,
+  tokenKeyOf,
+} from "@quorate/server";
 import { printGenesis, readGenesis } from "../../config/genesis-file.ts";
 import type { LoadedConfig, ReplicaConfig } from "../../config/load-config.ts";
 import { CONFIG_FILE, GENESIS_FILE, KEY_FILE, localServers } from "../../config/new-cluster.ts";
@@ -51,7 +59,7 @@ const ASK_AGAIN_MS = 1_000;
 /** Resolves when the directory is that of a learner or member. */
 export async function joinCluster(request: JoinRequest, io: Io): Promise<void> {
   const { directory, token } = request;
-  const progress = await claimDirectory(directory, toHex(publicKeyOf(keyOfSeed(token.seed))));
+  const progress = await claimDirectory(directory, tokenKeyOf(token.seed));
   if (progress.isJoined) return;
   const log = createLogger({ level: "info", member: token.name, write: io.stderr });
   const joiner = {

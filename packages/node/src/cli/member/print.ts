@@ -1,8 +1,8 @@
 // The output of `quorate member`. It names stakes only if they differ.
 import type {
   JoiningReport,
-  MemberChange,
   MemberChanged,
+  MemberChangeRequest,
   MemberPlan,
   MembersReport,
   PlanStage,
@@ -54,7 +54,7 @@ export function printPlan({ after, before, during, notes }: MemberPlan): readonl
 
 /** A token is the last line. */
 export function printChanged(
-  change: MemberChange,
+  change: MemberChangeRequest,
   { epoch, invitation, plan, vote }: MemberChanged,
   command: string,
 ): string {
@@ -62,8 +62,11 @@ export function printChanged(
   const lines = [...printPlan(plan), ...plan.risks.map(({ text }) => `forced: ${text}`)];
   if (vote !== null) {
     const joining = `Afterwards, run on the machine of ${invitation?.name}: ${command} join TOKEN --dir ${invitation?.name}`;
+    const check = `They must check that the vote names the key ${change.tokenKey}.`;
     const token =
-      invitation === null ? [] : [joining, "The token gives access to all data. It works once:", invitation.token];
+      invitation === null
+        ? []
+        : [check, joining, "The token gives access to all data. It works once:", invitation.token];
     return [...lines, printVote(vote, command), ...token, ""].join("\n");
   }
   if (invitation === null) {
