@@ -248,6 +248,18 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     return { commits, commands: [...inBlocks, ...this.#submissions.drain()], reads: this.#reads.takeAll() };
   }
 
+  /**
+   * For a cluster that will decide nothing more: commits with the blocks that no quorum has ordered. There are none if the state may
+   * include such blocks, or if their commands belong to the next epoch.
+   */
+  orderUndecided(): readonly EngineCommit[] {
+    const { log } = this.#core;
+    const { index, isSealed } = this.#ports.machine;
+    const commits: EngineCommit[] = [];
+    if (isSealed !== true && !log.isRestoring && log.point.index === index) log.orderOpen(commits);
+    return commits;
+  }
+
   #takeCommands(blocks: Iterable<Block>): readonly OwnCommands<T>[] {
     const commands: OwnCommands<T>[] = [];
     for (const block of blocks) {

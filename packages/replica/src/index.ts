@@ -1,5 +1,5 @@
 // The files of a replica: keys, data directories, backups, logs. To run a replica, import `@quorate/replica/open`.
-export { type Backup, backupBytes, checkBackup } from "./backup/backup-file.ts";
+export { type Backup, backupBytes, checkBackup, openBackup } from "./backup/backup-file.ts";
 export { type BackupScheduleOptions, scheduleBackups } from "./backup/backup-schedule.ts";
 export {
   KeyError,
@@ -15,6 +15,7 @@ export { createDataDirectory, type Durability, statePaths } from "./disk/log/dat
 export { type KillableFiles, killableFiles } from "./disk/log/killable-files.ts";
 export { nodeFiles } from "./disk/log/node-files.ts";
 export { StorageError, type StorageErrorCode } from "./disk/log/storage-error.ts";
+export { SUPERSEDED_FILE, successorOf } from "./disk/log/superseded.ts";
 export { bestState, openStopped, type StoppedState, verifyStates } from "./disk/state/stopped-states.ts";
 export type { NextKey } from "./members/key-ring.ts";
 export { nextKeyFile, nextKeyPath } from "./members/next-key-file.ts";

@@ -1,4 +1,3 @@
-export { openBackup } from "./backup/backup-file.ts";
 export { SYSTEM_CLOCK } from "./clock.ts";
 export { certificateKey, makeCertificate } from "./crypto/certificate.ts";
 export { openDataDirectory } from "./disk/log/data-directory.ts";

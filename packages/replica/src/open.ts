@@ -1,8 +1,10 @@
 // Opens a replica. These modules and their libraries load slowly, so the verbs that run no replica do not import them.
 
+export { openSurvivor, type Survivor } from "./disk/survivor.ts";
 export {
   type ClusterDescription,
   describeCluster,
+  isAnswering,
   type JoinAnswer,
   type JoinOptions,
   requestJoin,

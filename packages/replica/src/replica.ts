@@ -18,7 +18,6 @@ import {
   type Limits,
   type MemberNumber,
   type Millis,
-  toHex,
 } from "@quorate/core";
 import {
   type ByteString,
@@ -53,10 +52,10 @@ import { openBackup } from "./backup/backup-file.ts";
 import { type Clock, SYSTEM_CLOCK } from "./clock.ts";
 import { createNodeCrypto } from "./crypto/index.ts";
 import { publicKeyOf } from "./crypto/keys.ts";
-import { verifySignature } from "./crypto/node-crypto.ts";
 import type { Durability } from "./disk/log/data-directory.ts";
 import type { Files } from "./disk/log/files.ts";
 import { StorageError } from "./disk/log/storage-error.ts";
+import { clusterOf } from "./disk/state/open-state.ts";
 import { type Instance, openInstance } from "./instance.ts";
 import type { InstanceOptions } from "./instance-options.ts";
 import { isLarge, submitInParts } from "./large-commands.ts";
@@ -201,12 +200,7 @@ class OpenReplica implements OpenedReplica {
     this.genesisHash = genesisHash(genesis, createNodeCrypto({ publicKeys: [] }));
     this.#place = firstPlace(genesis, publicKeyOf(privateKey));
     checkName(member, this.#place);
-    this.#cluster = {
-      id: toHex(this.genesisHash),
-      first: this.#place.epoch,
-      operators: genesis.operators,
-      verify: verifySignature,
-    };
+    this.#cluster = clusterOf({ genesis, genesisHash: this.genesisHash });
     this.#keys = new KeyRing({ genesisHash: this.genesisHash, privateKey, nextKey, log });
     checkHeap(genesis.limits);
     this.genesis = genesis;

@@ -34,7 +34,8 @@ import {
 } from "@quorate/machine";
 import { redisExtension } from "@quorate/redis";
 import { redisModule } from "@quorate/redis/module";
-import { LinkedPeers, openBackup } from "@quorate/replica/internals";
+import { openBackup } from "@quorate/replica";
+import { LinkedPeers } from "@quorate/replica/internals";
 import {
   type CommitListener,
   type Outcome,

@@ -85,6 +85,16 @@ export class CommitLog {
     }
   }
 
+  /** Makes a commit of each open block, in the order of the slots. Other members may order them differently. */
+  orderOpen(commits: EngineCommit[]): void {
+    const { members } = this.#dag;
+    // Members without a slot come last.
+    const rankOf = ({ author, round }: Block): number =>
+      (this.slots.of(round).indexOf(author) + members + 1) % (members + 1);
+    const blocks = this.open.splice(0).sort((a, b) => a.round - b.round || rankOf(a) - rankOf(b));
+    for (const block of blocks) this.#append(block, [block], commits);
+  }
+
   /** Continues after the commit `point`, as soon as its covering anchors are accepted. The DAG must be empty. */
   restore(point: CommitPoint): void {
     this.point = point;

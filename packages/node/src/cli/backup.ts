@@ -45,7 +45,7 @@ The copy is of one moment, and the cluster works on meanwhile. It contains every
 make one. quorate restore creates a cluster from it.
 
 With --config, the command verifies each state in the data directory, and copies the one with the highest commit.
-Writes of the last seconds before the replica stopped can be missing.
+Writes of the last seconds before the replica stopped can be missing; quorate recover also reads the block log.
 
 Examples:
   quorate backup monday.backup

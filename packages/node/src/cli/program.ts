@@ -11,6 +11,7 @@ import { addKey } from "./key.ts";
 import { addLocal } from "./local.ts";
 import { addMember } from "./member.ts";
 import { addPlan } from "./plan.ts";
+import { addRecover } from "./recover.ts";
 import { addCall, addExplain, addStatus } from "./remote-commands.ts";
 import { addStart } from "./start.ts";
 import { columns } from "./text.ts";
@@ -64,6 +65,7 @@ export function createProgram(context: Context): Command {
     addKey,
     addBackup,
     addRestore,
+    addRecover,
     addImport,
     addPlan,
   ])

@@ -65,6 +65,8 @@ export interface EffectiveSetting {
 export interface LoadedConfig {
   readonly config: ReplicaConfig;
   readonly settings: readonly EffectiveSetting[];
+  /** The absolute paths of the settings that name a file or a folder, by key. */
+  readonly paths: ReadonlyMap<string, string | undefined>;
 }
 
 interface SourcedValue {
@@ -121,7 +123,8 @@ export async function loadConfig(sources: ConfigSources): Promise<LoadedConfig> 
     value: sourced.get(setting.key)?.value ?? setting.default,
     origin: sourced.get(setting.key)?.origin ?? "default",
   }));
-  return { config, settings };
+  const named = SETTINGS.filter(({ path }) => path === true);
+  return { config, settings, paths: new Map(named.map((one) => [one.key, pathOf(one, sourced.get(one.key), base)])) };
 }
 
 async function readText(path: string, name: string): Promise<string> {

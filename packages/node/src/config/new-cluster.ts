@@ -94,8 +94,12 @@ async function writeMember(
   await writePrivateKey(join(folder, KEY_FILE), member.key.privateKey);
   await writeFile(join(folder, GENESIS_FILE), printGenesis(genesis), { flag: "wx" });
   await writeFile(join(folder, CONFIG_FILE), printConfigFile(member, { members, durability, genesis }), { flag: "wx" });
-  await createDataDirectory({
-    directory: join(folder, "data"),
+  await makeDataDirectory(join(folder, "data"), genesis);
+}
+
+export function makeDataDirectory(directory: string, genesis: Genesis): Promise<void> {
+  return createDataDirectory({
+    directory,
     clusterId: genesis.clusterId,
     genesisHash: genesisHash(genesis, createNodeCrypto({ publicKeys: [] })),
   });

@@ -25,7 +25,8 @@ export async function readOrMakeKey(path: string): Promise<KeyObject> {
   return privateKey;
 }
 
-async function viaDraft(path: string, write: (draft: string) => Promise<void>): Promise<void> {
+/** `write` must sync the draft. */
+export async function viaDraft(path: string, write: (draft: string) => Promise<void>): Promise<void> {
   const draft = `${path}.draft`;
   await rm(draft, { force: true });
   await write(draft);

@@ -49,6 +49,15 @@ async function startAgain(cluster: ProcessCluster, replica: number, { commands }
   await cluster.start(replica, command.slice(START.length).split(" ").filter(Boolean));
 }
 
+/** Runs the commands on the first member, and starts the new cluster with that member's ports. */
+async function recover(cluster: ProcessCluster, [plan = "", apply = ""]: Entry["commands"]): Promise<void> {
+  const recovered = temporaryDirectory("runbook");
+  const names = { "quorate.yaml": join(cluster.directoryOf(0), "quorate.yaml"), recovered };
+  expect(await run(plan, names)).toContain("newest survivor: r1");
+  expect(await run(apply, names)).toContain("the only member of the new cluster");
+  await cluster.start(0, ["--config", join(recovered, "quorate.yaml")]);
+}
+
 async function ask(cluster: ProcessCluster, replica: number, ...words: readonly string[]): Promise<string> {
   const client = await RespClient.connect(cluster.redisPort(replica));
   try {
@@ -112,12 +121,8 @@ it("a cluster that lost a quorum of disks continues as a new one", async () => {
   await shows(cluster, 1, symptoms[0]!);
 
   for (const member of [0, 1, 2]) await cluster.stop(member);
-  const backup = join(temporaryDirectory("runbook"), "last.backup");
-  const names = { "quorate.yaml": join(cluster.directoryOf(0), "quorate.yaml"), "last.backup": backup };
-  expect(await run(commands[0]!, names)).toContain("commit");
-  expect(commands[1]).toBe("quorate restore");
-  const restored = await startProcessCluster({ backup });
-  expect(await ask(restored, 1, "GET", "a")).toBe('"1"');
+  await recover(cluster, commands);
+  expect(await ask(cluster, 0, "GET", "a")).toBe('"1"');
 });
 
 it("a cluster with durability os continues as a new one with all keys after a power cut", async () => {
@@ -147,14 +152,15 @@ it("a cluster with durability os continues as a new one with all keys after a po
   for (const member of [0, 1, 2]) void cluster.start(member).catch(() => undefined);
   const log = join(cluster.directoryOf(0), "log.jsonl");
   await waitUntil(() => readFileSync(log, "utf8").includes(symptoms[0]!), "the advice in the log");
-  expect(await explain(cluster, 0)).toMatch(new RegExp(`${symptoms[0]}.*quorate backup --config`, "s"));
+  expect(await explain(cluster, 0)).toMatch(new RegExp(`${symptoms[0]}.*quorate recover plan`, "s"));
 
   for (const member of [0, 1, 2]) await cluster.stop(member);
-  const backup = join(directory, "last.backup");
-  const names = { "quorate.yaml": join(cluster.directoryOf(0), "quorate.yaml"), "last.backup": backup };
-  expect(await run(commands[0]!, names)).toMatch(/state-1: commit \d+, 200 keys\n.*state-2: empty/);
-  expect(commands[1]).toBe("quorate restore");
-  expect(await ask(await startProcessCluster({ backup, replicas: 1 }), 0, "DBSIZE")).toBe(":200");
+  const names = { "quorate.yaml": join(cluster.directoryOf(0), "quorate.yaml"), FILE: join(directory, "last.backup") };
+  expect(await run("quorate backup --config quorate.yaml FILE", names)).toMatch(
+    /state-1: commit \d+, 200 keys\n.*state-2: empty/,
+  );
+  await recover(cluster, commands);
+  expect(await ask(cluster, 0, "DBSIZE")).toBe(":200");
 });
 
 it("a backup brings deleted keys back, and a cluster that is restored from it accepts no stolen key", async () => {

@@ -54,6 +54,18 @@ export async function describeCluster(options: JoinOptions): Promise<ClusterDesc
   return { genesis, addresses: addresses.set(answer.member, options.address) };
 }
 
+/** Whether a replica of this cluster runs at the address. */
+export function isAnswering(options: JoinOptions): Promise<boolean> {
+  return ask(
+    options,
+    { kind: "describe", from: 0 },
+    z.unknown().transform(() => true),
+  ).catch((error: unknown) => {
+    if (error instanceof InquiryError) return false;
+    throw error;
+  });
+}
+
 /**
  * Asks the member to submit `MEMBER.JOIN` with these arguments: name, public key, address, signature of the token, signature of the
  * key. Rejects with an `InquiryError`; the command may have been applied then.

@@ -97,6 +97,7 @@ export class Consensus {
   readonly #supervisor: Supervisor<CommandTicket>;
   readonly #hooks: ReplicaHooks;
   readonly #machine: MachineAdapter<Reply>;
+  readonly #diskLog: DiskLog | undefined;
   readonly #loop: NodeLoop;
   readonly #reads: Reads;
   readonly #pauses: Pauses;
@@ -147,9 +148,10 @@ export class Consensus {
       flush: () => void store.flush().then(() => this.flushed(store.flushedIndex), failed),
     });
     this.#machine = new MachineAdapter(machine, this.#hooks);
+    this.#diskLog = blockLog && new DiskLog({ blockLog, guard: this.#guard, failed, synced });
     this.#supervisor = createSupervisor(engine, {
       loop: this.#loop,
-      log: blockLog === undefined ? new MemoryLog() : new DiskLog({ blockLog, guard: this.#guard, failed, synced }),
+      log: this.#diskLog ?? new MemoryLog(),
       links: transport,
       keys,
       keepEnd: (end) => ends.append(end),
@@ -202,6 +204,8 @@ export class Consensus {
         this.#loop.loopbackPeers.delete(peer);
         this.#linked.delete(peer);
         this.#guard(() => supervisor.linkDown(peer));
+        // This replica may now have the last copy of the newest blocks.
+        this.#loop.defer(() => this.#diskLog?.keepAll());
       },
       frame: (from, bytes, channel) => {
         this.#heardAt.set(from, clock.monotonic());

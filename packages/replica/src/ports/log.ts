@@ -46,6 +46,11 @@ export class DiskLog implements Log {
     }
   }
 
+  /** Writes the records that wait for the next own block. */
+  keepAll(): void {
+    if (this.#unwrittenBytes > 0) this.#syncLater(() => undefined);
+  }
+
   find(above: number): number | undefined {
     return this.#log.find(above);
   }

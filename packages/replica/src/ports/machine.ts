@@ -28,7 +28,10 @@ export interface MachineOptions {
   readonly flush: () => void;
 }
 
-const SKIPPED: Reply = { kind: "error", text: "ERR an operator skipped this command, because it stopped replicas" };
+export const SKIPPED: Reply = {
+  kind: "error",
+  text: "ERR an operator skipped this command, because it stopped replicas",
+};
 /** Each piece costs a round trip. To take a larger one over would block the event loop for more than some 50 ms. */
 const PIECE_BYTES = 256 * 1024;
 /** Above this size of the changes that are not in the file, later commits wait. */

@@ -1,13 +1,14 @@
 // Reads the log, and connects the ports of `@quorate/engine` with the log, the state and the links of the replica.
 import { randomInt } from "node:crypto";
 import { join } from "node:path";
-import { ConfigurationError, decodeEnd } from "@quorate/core";
+import { ConfigurationError, decodeEnd, type Genesis } from "@quorate/core";
 import {
   DEFAULT_RULES,
   DEFAULT_TUNING,
   divergenceIn,
   firstCheckpoint,
   type LogRecord,
+  type Rules,
   type SupervisorStart,
 } from "@quorate/engine";
 import { type DataDirectory, DEFAULT_LOG_TUNING } from "../disk/log/data-directory.ts";
@@ -39,7 +40,6 @@ export async function prepareConsensus(
   const isNew = records.length === 0 && machine.index === 0;
   if (first > machine.index && !isNew)
     throw new StateLost(`the state in ${data.statePath} is of commit ${machine.index}, and the log does not follow it`);
-  const { checkpointCommits, gcDepth, payloadBytesMax, weakDepth } = genesis.limits;
   const consensusOptions: ConsensusOptions = {
     ...options,
     marker: join(directory, "applying"),
@@ -52,13 +52,17 @@ export async function prepareConsensus(
       cluster: cluster.id,
       first: cluster.first,
       directory: data.id,
-      rules: { ...DEFAULT_RULES, checkpointCommits, gcDepth, payloadBytesMax, weakDepth },
+      rules: rulesOf(genesis),
       tuning: DEFAULT_TUNING,
     },
     // Servers refuse commands that add data below the same limit.
     room: () => files.freeBytes(directory) - DEFAULT_LOG_TUNING.softFreeBytes,
   };
   return { consensusOptions, start: { records, ends } };
+}
+
+export function rulesOf({ limits: { checkpointCommits, gcDepth, payloadBytesMax, weakDepth } }: Genesis): Rules {
+  return { ...DEFAULT_RULES, checkpointCommits, gcDepth, payloadBytesMax, weakDepth };
 }
 
 /** Without this check, a member of a new cluster with a wrong key would wait as a learner for ever. */

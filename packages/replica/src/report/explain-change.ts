@@ -1,5 +1,6 @@
 // Findings about changes of the members: what a learner, a late member or a removed one waits for.
 import type { Finding } from "@quorate/client/api";
+import { RECOVERED, RECOVERED_TODO } from "../transport/facts.ts";
 import type { ExplainInput } from "./explain.ts";
 import { downMembers } from "./explain-members.ts";
 
@@ -59,6 +60,19 @@ function describeMissing({ linkProblems = {}, status }: ExplainInput): string {
     linkProblems[name] === undefined ? name : `${name} (${linkProblems[name]})`,
   );
   return down.length === 0 ? "" : `; it has no link to ${down.join(", ")}`;
+}
+
+/** The other findings would advise to start the old members, and so a second history. */
+export function findSuccessor({ linkProblems = {}, status }: ExplainInput): Finding | undefined {
+  const name = Object.keys(linkProblems).find((member) => linkProblems[member]!.endsWith(RECOVERED));
+  if (name === undefined) return undefined;
+  return {
+    severity: "critical",
+    members: [name],
+    what: `${name} has continued as a new cluster after quorate recover, and ${status.replica.name} belongs to the old one`,
+    rule: "members of two clusters never exchange data",
+    todo: RECOVERED_TODO,
+  };
 }
 
 export function findInLearners({ linkProblems = {}, status }: ExplainInput): readonly Finding[] {

@@ -39,7 +39,7 @@ function explainLostLogs({ status, recovering = [] }: ExplainInput): readonly Fi
       members: recovering,
       what: `too many members have lost their logs (${recovering.join(", ")}): a recovery needs replies of stake ${needed}, and the other members have stake ${intact}`,
       rule: RECOVERY_RULE,
-      todo: `if this lasts, keep the data directories and stop all members; run quorate backup --config on each, then quorate restore with the backup of the highest commit; ${NEW_CLUSTER_TODO}`,
+      todo: `if this lasts, keep the data directories and stop all members; run quorate recover plan on each, then quorate recover apply on the newest survivor; ${NEW_CLUSTER_TODO}`,
     },
   ];
 }

@@ -180,7 +180,9 @@ describe("explainReport", () => {
   it("names backup and restore when too many members have lost their logs", () => {
     const recovering = ["a", "b", "c"];
     for (const mode of ["recovering", "normal"] as const)
-      expect(first({ status: status({ mode, ready: false }), recovering })?.todo).toMatch(/backup --config.*restore/);
+      expect(first({ status: status({ mode, ready: false }), recovering })?.todo).toMatch(
+        /recover plan.*recover apply/,
+      );
     const recoverable = first({ status: status({ mode: "recovering", ready: false }), recovering: ["a", "b"] });
     expect(recoverable?.todo).toBe("wait until it has recovered");
   });

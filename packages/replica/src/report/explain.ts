@@ -3,7 +3,7 @@
 // Guarantees: a replica that is not ready has a finding with the reason, every member without a link is named, the most severe
 // finding comes first, and each finding says what to do.
 import type { ExplainReport, Finding, StatusReport } from "@quorate/client/api";
-import { findInLearners, findInSpares, findOutsideEpoch } from "./explain-change.ts";
+import { findInLearners, findInSpares, findOutsideEpoch, findSuccessor } from "./explain-change.ts";
 import { findInMembers } from "./explain-members.ts";
 import { explainSpace, findInReplica } from "./explain-replica.ts";
 
@@ -52,7 +52,7 @@ export function explainReport(input: ExplainInput): ExplainReport {
 }
 
 function find(input: ExplainInput): Finding[] {
-  const outside = findOutsideEpoch(input);
+  const outside = findSuccessor(input) ?? findOutsideEpoch(input);
   if (outside !== undefined) return [outside, ...explainSpace(input)];
   return [...findInReplica(input), ...findInMembers(input), ...findInLearners(input), ...findInSpares(input)];
 }

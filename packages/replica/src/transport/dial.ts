@@ -3,7 +3,7 @@
 import { connect, type Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import type { Address } from "@quorate/server";
-import type { Refusal } from "./facts.ts";
+import { RECOVERED, type Refusal } from "./facts.ts";
 import { type ClusterInfo, decodeAnswer, encodeHello, encodeRefusal, HELLO_BYTES_MAX, type Hello } from "./hello.ts";
 import { keyOfPeer, type TlsIdentity } from "./tls-identity.ts";
 import { Wire } from "./wire.ts";
@@ -88,7 +88,8 @@ export function dial(options: DialOptions): () => void {
     if (typeof answer === "string") {
       fail(answer, "the answer is invalid");
     } else if ("refused" in answer) {
-      fail(undefined, `the peer refused the connection: ${answer.refused}`, answer.refused === "unknown-key");
+      const meaning = answer.refused === "wrong-cluster" ? `; ${RECOVERED}` : "";
+      fail(undefined, `the peer refused the connection: ${answer.refused}${meaning}`, answer.refused === "unknown-key");
     } else if ("isInquiry" in answer || !isAnswerTo(hello, answer)) {
       fail("malformed", "the answer belongs to another connection");
     } else {

@@ -5,7 +5,7 @@ import type { Channel } from "@quorate/engine";
 import { type Address, type Log, parseAddress, printAddress } from "@quorate/server";
 import { dial } from "./dial.ts";
 import { Dialer } from "./dialer.ts";
-import { type LinkEnd, newPeerCounters, type PeerFacts, type Refusal } from "./facts.ts";
+import { type LinkEnd, newPeerCounters, type PeerFacts, RECOVERED, RECOVERED_TODO, type Refusal } from "./facts.ts";
 import type { ClusterInfo, Hello } from "./hello.ts";
 import { Link } from "./link.ts";
 import type { RefusalLog } from "./refusal-log.ts";
@@ -225,7 +225,10 @@ export class TlsPeer {
       this.#host.lost();
     }
     if (this.newest !== link) return;
-    if (!wasUp && counters.problem !== problem) this.#host.log.info(facts, "connection failed");
+    if (!wasUp && counters.problem !== problem) {
+      if (detail.endsWith(RECOVERED)) this.#host.log.error({ ...facts, todo: RECOVERED_TODO }, "cluster superseded");
+      else this.#host.log.info(facts, "connection failed");
+    }
     if (!wasUp && link.isOutgoing) counters.failedDials += 1;
     this.newest = undefined;
     counters.problem = problem;

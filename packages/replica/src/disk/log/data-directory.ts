@@ -23,6 +23,7 @@ import { type ClusterIdentity, type Meta, readMeta, writeMeta } from "./meta.ts"
 import { nodeFiles } from "./node-files.ts";
 import { type LogScan, scanLog } from "./scan.ts";
 import { deviceError, StorageError } from "./storage-error.ts";
+import { checkNotSuperseded } from "./superseded.ts";
 
 /** How far a write reaches before it is acknowledged: device, operating system or process. */
 export type Durability = "fsync" | "os" | "memory";
@@ -115,6 +116,7 @@ export async function createDataDirectory(
 /** Throws if another process uses the directory. */
 export async function openDataDirectory(options: DataDirectoryOptions): Promise<DataDirectory> {
   const { directory, files = nodeFiles } = options;
+  await checkNotSuperseded(files, directory);
   await makeDurably(files, directory);
   const unlock = await files.lock(directory);
   try {

@@ -6,8 +6,9 @@
 import { existsSync } from "node:fs";
 import { setImmediate } from "node:timers/promises";
 import { getHeapStatistics } from "node:v8";
-import type { Genesis } from "@quorate/core";
+import { firstEpoch, type Genesis, toHex } from "@quorate/core";
 import {
+  type Cluster,
   configOf,
   createMachine,
   cryptographicDigester,
@@ -17,7 +18,7 @@ import {
   restoreAsNew,
 } from "@quorate/machine";
 import { backupPieces, checkBackup } from "../../backup/backup-file.ts";
-import { createNodeCrypto, keyStream } from "../../crypto/node-crypto.ts";
+import { createNodeCrypto, keyStream, verifySignature } from "../../crypto/node-crypto.ts";
 import { verifyClient } from "../../crypto/verify-client.ts";
 import type { InstanceOptions } from "../../instance-options.ts";
 import type { DataDirectory } from "../log/data-directory.ts";
@@ -78,6 +79,10 @@ export async function openState(
     await store?.close();
     throw error;
   }
+}
+
+export function clusterOf({ genesis, genesisHash }: Pick<InstanceOptions, "genesis" | "genesisHash">): Cluster {
+  return { id: toHex(genesisHash), first: firstEpoch(genesis), operators: genesis.operators, verify: verifySignature };
 }
 
 export function digestersOf({ fault }: Genesis): { readonly digester: Digester; readonly otherDigester: Digester } {

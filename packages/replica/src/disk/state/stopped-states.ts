@@ -2,15 +2,18 @@
 // an earlier one is the last copy of the data.
 import { rm } from "node:fs/promises";
 import type { CommitIndex, Genesis } from "@quorate/core";
-import { createMachine } from "@quorate/machine";
+import { configOf, createMachine, type Machine, type Module, type Store } from "@quorate/machine";
+import { verifyClient } from "../../crypto/verify-client.ts";
 import { StorageError } from "../log/storage-error.ts";
 import { LmdbStore } from "./lmdb-store.ts";
-import { digestersOf, type OpenedState, StateLost, verifyState } from "./open-state.ts";
+import { clusterOf, digestersOf, type OpenedState, StateLost, verifyState } from "./open-state.ts";
 import { examineState } from "./state-trial.ts";
 
 export interface Cluster {
   readonly genesis: Genesis;
   readonly genesisHash: Uint8Array;
+  /** Needed to apply commits. */
+  readonly modules?: readonly Module[];
 }
 
 export type StoppedState = { readonly path: string } & (
@@ -53,14 +56,20 @@ export function bestState(states: readonly StoppedState[]): StoppedState | undef
 }
 
 /** Opens a state that was verified. Close its store. */
-export async function openStopped(path: string, { genesis, genesisHash }: Cluster): Promise<OpenedState> {
-  const store = LmdbStore.open({ path, genesisHash });
+export async function openStopped(path: string, cluster: Cluster): Promise<OpenedState> {
+  const store = LmdbStore.open({ path, genesisHash: cluster.genesisHash });
   try {
-    return { store, machine: createMachine({ store, ...digestersOf(genesis) }) };
+    return { store, machine: machineOf(store, cluster) };
   } catch (error) {
     await store.close();
     throw error;
   }
+}
+
+export function machineOf(store: Store, cluster: Cluster): Machine {
+  const { genesis, modules = [] } = cluster;
+  const config = configOf(genesis.limits);
+  return createMachine({ store, config, cluster: clusterOf(cluster), ...digestersOf(genesis), modules, verifyClient });
 }
 
 /** Frees the disk after repeated recoveries. Keeps the best state, and each unusable one: it may hold newer data. */

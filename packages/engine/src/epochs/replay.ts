@@ -1,0 +1,93 @@
+// Applies the log of a stopped replica to its state, without other members. It writes no record and sends no frame.
+//
+// A replica syncs its log for its own blocks, but not for the votes that decide them. So after a crash, the last blocks can be
+// undecided in the log although their commands were acknowledged. The replay applies them too.
+import { type CommitIndex, createCommittee, decodeEnd, type End, type Epoch, invariant } from "@quorate/core";
+import { DEFAULT_TUNING, type Rules } from "../options.ts";
+import type { EngineCommit } from "../order/commit.ts";
+import type { Crypto, Links, Log, LogRecord, Loop, StateMachine } from "../ports.ts";
+import { EngineRuntime } from "../runtime.ts";
+import type { SupervisedMachine, SupervisorStart } from "../supervisor-interface.ts";
+import { commitOf, recordsAfter, recordsOf } from "./epoch-ports.ts";
+
+export interface ReplayOptions extends SupervisorStart {
+  readonly first: Epoch;
+  readonly rules: Rules;
+  readonly hash: Crypto["hash"];
+  /** It must never be `waiting`. */
+  readonly machine: SupervisedMachine;
+}
+
+export interface Replayed {
+  /** The last commit that a quorum has decided. */
+  readonly decided: CommitIndex;
+  /** Number of the commands that were applied after it. */
+  readonly undecided: number;
+  /** The log has records of epochs that the certificates or the state do not reach. */
+  readonly hasUnread: boolean;
+}
+
+const nothing = (): void => undefined;
+const unused = (): never => {
+  throw new TypeError("a replay has no other members");
+};
+const NO_LOOP: Loop = { now: () => 0, wall: () => 0, defer: nothing, wakeAt: nothing };
+const NO_LOG: Log = { append: () => 0, sync: (done) => done(), find: unused, read: unused, forget: nothing };
+const NO_LINKS: Links = { send: nothing, flush: nothing };
+
+export function replayLog(options: ReplayOptions): Replayed {
+  const { first, machine } = options;
+  const records = [...options.records];
+  const ends = options.ends.map((end) => decodeEnd(end)!);
+  let [epoch, undecided]: [Epoch, readonly EngineCommit[]] = [machine.membership, []];
+  for (const end of [undefined, ...ends]) {
+    const next = end?.next ?? first;
+    if (next.epoch === machine.membership.epoch) [epoch, undecided] = [next, replayEpoch(options, records, next, end)];
+  }
+  const decided = machine.index;
+  for (const commit of undecided) applyWhole(machine, epoch, commit);
+  return {
+    decided,
+    undecided: undecided.flatMap(({ blocks }) => blocks).reduce((sum, { commands }) => sum + commands, 0),
+    hasUnread: recordsAfter(epoch, records).length > 0,
+  };
+}
+
+/** Applies the decided commits of the epoch, and returns the others. */
+function replayEpoch(
+  { hash, machine, rules }: ReplayOptions,
+  records: readonly LogRecord[],
+  epoch: Epoch,
+  before: End | undefined,
+): readonly EngineCommit[] {
+  const port: StateMachine = {
+    get index() {
+      return machine.index;
+    },
+    get isSealed() {
+      return machine.membership.epoch > epoch.epoch;
+    },
+    nextDeadline: Number.POSITIVE_INFINITY,
+    apply: (commit) => applyWhole(machine, epoch, commit as EngineCommit),
+    digest: () => machine.digest(),
+    snapshot: () => machine.snapshot(),
+    restore: unused,
+  };
+  const origin = before && { index: epoch.start, time: before.time, digest: before.digest };
+  // The commits do not depend on the member that derives them.
+  const runtime = new EngineRuntime(
+    { committee: createCommittee(epoch), self: 0, rules, tuning: DEFAULT_TUNING, origin },
+    { loop: NO_LOOP, log: NO_LOG, links: NO_LINKS, machine: port, crypto: { hash, sign: unused, verify: unused } },
+  );
+  runtime.start({ records: recordsOf(epoch, records), lostDisk: false });
+  const undecided = runtime.orderUndecided();
+  runtime.stop();
+  return undecided;
+}
+
+function applyWhole(machine: SupervisedMachine, epoch: Epoch, made: EngineCommit): "done" {
+  const commit = commitOf(epoch, made);
+  for (let progress = machine.apply(commit); progress !== "done"; progress = machine.apply(commit))
+    invariant(progress === "working", "the state machine of a replay waits");
+  return "done";
+}

@@ -1,0 +1,68 @@
+// Collects the facts of a plan: the data on this machine, the reports of other survivors, and the members that still run.
+import { readFile } from "node:fs/promises";
+import { createCommittee, type EpochMember, genesisHash } from "@quorate/core";
+import { createNodeCrypto, nodeFiles, successorOf } from "@quorate/replica";
+import { isAnswering, openSurvivor, type Survivor } from "@quorate/replica/open";
+import { parseAddress, printAddress } from "@quorate/server";
+import type { LoadedConfig } from "../../config/load-config.ts";
+import type { ReplicaFiles } from "../../config/replica-files.ts";
+import { allModules } from "../../services.ts";
+import { UsageError } from "../exit-code.ts";
+import { makePlan, type Plan, SHARED_PLAN, type SurvivorReport } from "./plan.ts";
+
+/** The stopped member on this machine. */
+export interface Member extends LoadedConfig, ReplicaFiles {}
+
+const ANSWER_MS = 3_000;
+
+/** `reports` are paths. The data of the survivor are open until `use` ends. */
+export async function examine(
+  member: Member,
+  reports: readonly string[],
+  use: (plan: Plan, survivor: Survivor) => Promise<void> | void,
+): Promise<void> {
+  const { config, genesis } = member;
+  const others = await Promise.all(reports.map((path) => readReport(path, genesis.clusterId)));
+  const hash = genesisHash(genesis, createNodeCrypto({ publicKeys: [] }));
+  const { data: directory, skip } = config;
+  const modules = await allModules(genesis);
+  const survivor = await openSurvivor({ directory, genesis, genesisHash: hash, modules, skip });
+  try {
+    const { decided, epoch, isCurrent, machine, problems, undecided } = survivor;
+    const members = await Promise.all(
+      epoch.members.map(async (one) => ({ name: one.name, stake: one.stake, runsAt: await runsAt(one, member, hash) })),
+    );
+    const { quorum } = createCommittee(epoch).thresholds;
+    const old = { cluster: genesis.clusterId, epoch: epoch.epoch, byzantine: epoch.fault.byzantine, quorum, members };
+    const own: SurvivorReport = {
+      name: config.member,
+      commit: decided,
+      undecided,
+      keys: machine.census.keys,
+      time: machine.time,
+      isComplete: isCurrent && problems.length === 0 && config.durability !== "memory",
+      problems,
+    };
+    await use(makePlan(old, [own, ...others.flat()], await successorOf(nodeFiles, directory)), survivor);
+  } finally {
+    await survivor.store.close();
+  }
+}
+
+async function readReport(path: string, cluster: string): Promise<readonly SurvivorReport[]> {
+  const todo = "give what quorate recover plan --json has printed on another survivor";
+  const plan = await readFile(path, "utf8")
+    .then((text) => SHARED_PLAN.parse(JSON.parse(text)))
+    .catch((cause: unknown) => {
+      throw new UsageError(`${path} cannot be read as a plan; ${todo}`, { cause });
+    });
+  if (plan.cluster !== cluster) throw new UsageError(`${path} is about the cluster ${plan.cluster}; ${todo}`);
+  return plan.survivors;
+}
+
+async function runsAt(other: EpochMember, { config, privateKey }: Member, hash: Uint8Array): Promise<string | null> {
+  const address = parseAddress(other.address) ?? config.peers.addresses.get(other.name);
+  if (address === undefined) return null;
+  const signal = AbortSignal.timeout(ANSWER_MS);
+  return (await isAnswering({ address, genesisHash: hash, privateKey, signal })) ? printAddress(address) : null;
+}

@@ -1,0 +1,90 @@
+// Writes the folder of the new cluster. The old data directory names that folder first, and the configuration is the last file. Each
+// file is complete or missing after a crash, so a repetition only adds the missing ones.
+//
+// The member keeps its key. A returning member of the old cluster recognizes that key, and so learns that its cluster has ended.
+import { createWriteStream, existsSync } from "node:fs";
+import { mkdir, readdir, readFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { pipeline } from "node:stream/promises";
+import {
+  checkBackup,
+  nodeFiles,
+  openBackup,
+  publicKeyOf,
+  SUPERSEDED_FILE,
+  successorOf,
+  writePrivateKey,
+} from "@quorate/replica";
+import type { Survivor } from "@quorate/replica/open";
+import { printAddress } from "@quorate/server";
+import { Document } from "yaml";
+import { newGenesis, printGenesis, readGenesis } from "../../config/genesis-file.ts";
+import {
+  CONFIG_FILE,
+  GENESIS_FILE,
+  INITIAL_STATE_FILE,
+  KEY_FILE,
+  makeDataDirectory,
+} from "../../config/new-cluster.ts";
+import { ConfigProblems } from "../../config/problem.ts";
+import { viaDraft, writeWholeFile } from "../../config/whole-file.ts";
+import type { Member } from "./examine.ts";
+
+/** The new folder has its own files and peers, and its commits begin at 1. */
+const OLD_SETTINGS = ["genesis", "key", "data", "peers.addresses", "skip"];
+
+export async function isClaimed({ config }: Member, directory: string): Promise<boolean> {
+  return (await successorOf(nodeFiles, config.data)) === directory;
+}
+
+/** From now on, the old replica does not start. */
+export async function claim({ config }: Member, directory: string): Promise<void> {
+  await mkdir(directory, { recursive: true, mode: 0o700 });
+  const found = (await readdir(directory)).find((name) => name !== "lost+found");
+  if (found !== undefined)
+    throw new ConfigProblems([
+      { key: "", where: directory, what: `the directory contains ${found}; name a new one with --dir` },
+    ]);
+  await writeWholeFile(join(config.data, SUPERSEDED_FILE), `${directory}\n`);
+}
+
+export async function writeSuccessor(member: Member, survivor: Survivor, directory: string): Promise<void> {
+  const { config, privateKey } = member;
+  const { limits, services } = member.genesis;
+  const step = async (name: string, write: (path: string) => Promise<void>): Promise<string> => {
+    const path = join(directory, name);
+    if (!existsSync(path)) await write(path);
+    return path;
+  };
+  await mkdir(directory, { recursive: true, mode: 0o700 });
+  await nodeFiles.syncDirectory(dirname(directory));
+  const backup = await checkBackup(await step(INITIAL_STATE_FILE, (path) => writeBackup(path, member, survivor)));
+  await step(KEY_FILE, (path) => viaDraft(path, (draft) => writePrivateKey(draft, privateKey)));
+  const members = [{ name: config.member, stake: 1, publicKey: publicKeyOf(privateKey) }];
+  const made = newGenesis({ members, fault: { crash: 0, byzantine: 0 }, limits, services }, backup.hash);
+  const path = await step(GENESIS_FILE, (path) => writeWholeFile(path, printGenesis(made)));
+  const genesis = readGenesis(await readFile(path, "utf8"), path);
+  await step(join("data", "meta.json"), (meta) => makeDataDirectory(dirname(meta), genesis));
+  await step(CONFIG_FILE, (path) => writeWholeFile(path, printConfig(member, survivor, genesis.clusterId)));
+}
+
+async function writeBackup(path: string, { genesis }: Member, { machine }: Survivor): Promise<void> {
+  const backup = openBackup(machine.snapshot(), genesis);
+  await viaDraft(path, (draft) =>
+    pipeline(backup.bytes, createWriteStream(draft, { mode: 0o600, flush: true })),
+  ).finally(() => backup.close());
+}
+
+/** The member keeps its addresses, certificates and other settings. */
+function printConfig({ config, genesis, paths, settings }: Member, { epoch }: Survivor, clusterId: string): string {
+  const document = new Document({});
+  document.commentBefore = ` Member ${config.member} of cluster ${clusterId}, which continues cluster ${genesis.clusterId}.
+ docs/configuration.md lists all settings. Environment variables override this file, and flags override both.`;
+  for (const { key, origin, value } of settings)
+    if (origin !== "default" && !OLD_SETTINGS.includes(key)) document.setIn(key.split("."), paths.get(key) ?? value);
+  const configured = config.peers.addresses.get(config.member);
+  const recorded = epoch.members.find(({ name }) => name === config.member)?.address;
+  const address = recorded || (configured && printAddress(configured));
+  if (address !== undefined) document.setIn(["peers", "addresses"], { [config.member]: address });
+  return String(document);
+}

@@ -1,0 +1,101 @@
+// The plan of a recovery: which survivor has the newest data, what may be lost, and what speaks against it.
+import { z } from "zod";
+import { columns } from "../text.ts";
+
+export interface SurvivorReport {
+  readonly name: string;
+  /** The last commit that a quorum has decided. */
+  readonly commit: number;
+  /** Number of the commands after it. */
+  readonly undecided: number;
+  readonly keys: number;
+  /** Log time of the newest data. */
+  readonly time: number;
+  /** The replica can start with these data. */
+  readonly isComplete: boolean;
+  readonly problems: readonly string[];
+}
+
+/** What the survivor on this machine knows of the old cluster. */
+export interface OldCluster {
+  readonly cluster: string;
+  readonly epoch: number;
+  readonly byzantine: number;
+  readonly quorum: number;
+  /** `runsAt` is the address at which the member has answered. */
+  readonly members: readonly { readonly name: string; readonly stake: number; readonly runsAt: string | null }[];
+}
+
+export interface Plan extends OldCluster {
+  /** The one on this machine is the first. */
+  readonly survivors: readonly SurvivorReport[];
+  readonly newest: string;
+  /** Why `apply` needs `--force` on this machine. */
+  readonly risks: readonly string[];
+}
+
+/** The part of a plan that another survivor reads. */
+export const SHARED_PLAN: z.ZodType<Pick<Plan, "cluster" | "survivors">> = z.object({
+  cluster: z.string(),
+  survivors: z.array(
+    z.object({
+      name: z.string(),
+      commit: z.int(),
+      undecided: z.int(),
+      keys: z.int(),
+      time: z
+        .int()
+        .min(0)
+        .max(2 ** 48),
+      isComplete: z.boolean(),
+      problems: z.array(z.string()),
+    }),
+  ),
+});
+
+/** `successor` is the folder of an earlier recovery. */
+export function makePlan(old: OldCluster, reports: readonly SurvivorReport[], successor: string | undefined): Plan {
+  const survivors = reports.filter(({ name }, at) => reports.findIndex((other) => other.name === name) === at);
+  // The sort is stable, so this machine wins a tie.
+  const newest = survivors.toSorted((a, b) => b.commit - a.commit || b.undecided - a.undecided)[0]!;
+  const complete = old.members.filter(({ name }) => survivors.some((one) => one.name === name && one.isComplete));
+  const isQuorum = complete.reduce((sum, { stake }) => sum + stake, 0) >= old.quorum;
+  const risks = [
+    ...old.members.flatMap(({ name, runsAt }) =>
+      runsAt === null ? [] : `${name} still runs at ${runsAt}; stop it, or two clusters may serve`,
+    ),
+    ...(newest === survivors[0] ? [] : [`${newest.name} has newer data than ${survivors[0]!.name}; recover there`]),
+    ...(isQuorum ? [`a quorum has its data (${namesOf(complete)}); start these members, and nothing is lost`] : []),
+    ...(successor === undefined ? [] : [`these data continue in ${successor} already; start that cluster`]),
+  ];
+  return { ...old, survivors, newest: newest.name, risks };
+}
+
+export function printPlan({ byzantine, cluster, epoch, members, newest, quorum, survivors }: Plan): readonly string[] {
+  const missing = members.filter(({ name }) => survivors.every((survivor) => survivor.name !== name));
+  const { commit, time, undecided } = survivors.find(({ name }) => name === newest)!;
+  const total = members.reduce((sum, { stake }) => sum + stake, 0);
+  const others = missing.length === 0 ? "" : `, because only ${namesOf(missing)} had them`;
+  return [
+    `cluster ${cluster}, epoch ${epoch}: quorum ${quorum} of ${total}`,
+    "",
+    ...columns([
+      ["member", "commit", "undecided", "keys", "log time"],
+      ...survivors.map((one) => [one.name, ...[one.commit, one.undecided, one.keys].map(String), printTime(one.time)]),
+      ...missing.map(({ name }) => [name, "-", "-", "-", "not read"]),
+    ]),
+    "",
+    `newest survivor: ${newest}`,
+    `kept: all commits up to ${commit}${undecided === 0 ? "" : `, and the undecided commands (${undecided}), which may have been acknowledged`}`,
+    `may be lost: writes after commit ${commit} (${printTime(time)})${others}`,
+    ...survivors.flatMap(({ name, problems }) => problems.map((problem) => `not readable on ${name}: ${problem}`)),
+    ...(byzantine === 0
+      ? []
+      : [`note: no quorum confirms the data of ${newest}, and the new cluster is in crash mode`]),
+    "",
+  ];
+}
+
+const namesOf = (members: OldCluster["members"]): string => members.map(({ name }) => name).join(", ");
+
+const printTime = (time: number): string => `${new Date(time).toISOString().slice(0, 23).replace("T", " ")} UTC`;

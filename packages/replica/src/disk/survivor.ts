@@ -1,0 +1,137 @@
+// The newest data in the directory of a stopped replica: a state, and the commands that only its log has. They are applied in memory,
+// so no data in the directory change. The caller holds the lock of the directory.
+import { basename, join } from "node:path";
+import { type CommitIndex, concatBytes, decodeEnd, type Epoch } from "@quorate/core";
+import { type LogRecord, MachineAdapter, type Replayed, replayLog } from "@quorate/engine";
+import type { Machine, Module } from "@quorate/machine";
+import { sha256 } from "../crypto/node-crypto.ts";
+import { SKIPPED } from "../ports/machine.ts";
+import { rulesOf } from "../ports/prepare.ts";
+import { statePaths } from "./log/data-directory.ts";
+import { EndFile } from "./log/end-file.ts";
+import { readMeta } from "./log/meta.ts";
+import { nodeFiles } from "./log/node-files.ts";
+import { scanLog } from "./log/scan.ts";
+import { StorageError } from "./log/storage-error.ts";
+import { clusterOf, type OpenedState } from "./state/open-state.ts";
+import { type Cluster, openStopped, verifyStates } from "./state/stopped-states.ts";
+
+export interface SurvivorOptions extends Cluster {
+  readonly directory: string;
+  readonly modules: readonly Module[];
+  /** Commits whose commands are not applied. */
+  readonly skip: readonly CommitIndex[];
+}
+
+/** Close its store. */
+export interface Survivor extends OpenedState, Pick<Replayed, "decided" | "undecided"> {
+  /** The newest epoch that a certificate proves. */
+  readonly epoch: Epoch;
+  /** The replica has not begun a recovery since it wrote these data. */
+  readonly isCurrent: boolean;
+  /** The parts of the directory that cannot be read. They may have newer data. */
+  readonly problems: readonly string[];
+}
+
+/** Throws a `StorageError` if the directory has no data. */
+export async function openSurvivor(options: SurvivorOptions): Promise<Survivor> {
+  const { directory, genesis, genesisHash } = options;
+  const states = await verifyStates(await statePaths(nodeFiles, directory), options);
+  const unusable = states.flatMap((state) => (state.kind === "unusable" ? [state.error] : []));
+  const problems = unusable.map(({ message }) => message);
+  const meta = await readMeta(nodeFiles, directory, { genesisHash, clusterId: genesis.clusterId }).catch(
+    noted(problems),
+  );
+  let best: (OpenedState & Replayed & { readonly incarnation: number }) | undefined;
+  for (const { kind, path } of states) {
+    // The log of a restored cluster follows the backup, not the empty state.
+    if (kind === "unusable" || (kind === "empty" && genesis.initialState !== undefined)) continue;
+    const incarnation = Number(basename(path).replace("state-", ""));
+    const state = await openStopped(path, options);
+    let loser: OpenedState | undefined = state;
+    try {
+      const replayed = await replayStopped(state.machine, incarnation, options, problems);
+      const hasData = kind === "verified" || state.machine.index > 0;
+      if (hasData && replayed.decided >= (best?.decided ?? 0))
+        [loser, best] = [best, { ...state, ...replayed, incarnation }];
+    } catch (error) {
+      await best?.store.close();
+      throw error;
+    } finally {
+      await loser?.store.close();
+    }
+  }
+  if (best === undefined) {
+    const what = [`${directory} contains no usable data`, ...problems, "run the command on another member"];
+    throw new StorageError(unusable[0]?.code ?? "configuration", what.join("; "));
+  }
+  const last = (await readEnds(options)).at(-1);
+  const epoch = last === undefined ? clusterOf(options).first : decodeEnd(last)!.next;
+  return { ...best, epoch, isCurrent: best.incarnation === meta?.incarnation, problems };
+}
+
+/** Applies the log of this incarnation to the machine. Adds to `problems` what it cannot read. */
+export async function replayStopped(
+  machine: Machine,
+  incarnation: number,
+  options: SurvivorOptions,
+  problems: string[],
+): Promise<Replayed> {
+  const { genesis, genesisHash, skip } = options;
+  const path = join(options.directory, `log-${incarnation}`);
+  let applying: CommitIndex | undefined;
+  const adapter = new MachineAdapter(machine, {
+    now: () => 0,
+    begin: (index) => (skip.includes(index) ? SKIPPED : undefined),
+    failed(index) {
+      applying = index;
+    },
+  });
+  const [records, ends] = [await readLog(path, incarnation, options, problems), await readEnds(options)];
+  try {
+    const hash = (bytes: Uint8Array): Uint8Array => sha256(concatBytes([genesisHash, bytes]));
+    const { first } = clusterOf(options);
+    const replayed = replayLog({ first, rules: rulesOf(genesis), hash, machine: adapter, records, ends });
+    if (replayed.hasUnread) problems.push(`${path} has records of later epochs, which cannot be applied`);
+    return replayed;
+  } catch (cause) {
+    if (applying === undefined || (cause instanceof Error && "code" in cause)) throw cause;
+    const what = `commit ${applying} of ${path} cannot be applied (${String(cause)})`;
+    throw new StorageError("corruption", `${what}; to leave out its commands, add it to the setting skip`, cause);
+  }
+}
+
+/** The records up to the first damage. */
+async function readLog(
+  path: string,
+  incarnation: number,
+  { genesis: { clusterId }, genesisHash }: Cluster,
+  problems: string[],
+): Promise<readonly LogRecord[]> {
+  const { damage, segments, spares } = await scanLog(nodeFiles, path, { genesisHash, clusterId, incarnation });
+  // The advice in the message is for a replica that has peers.
+  if (damage !== undefined) problems.push(damage.message.replace(/; [^;]*$/, ""));
+  const records: LogRecord[] = [];
+  try {
+    for (const segment of segments) {
+      const found = segment.last > segment.base ? await segment.records(segment.base + 1, segment.last) : [];
+      for (const { bytes, round, sequence } of found) records.push({ position: sequence, round, bytes });
+    }
+  } finally {
+    for (const segment of [...segments, ...spares]) segment.retire();
+  }
+  return records;
+}
+
+async function readEnds({ directory, genesisHash }: SurvivorOptions): Promise<readonly Uint8Array[]> {
+  const file = await EndFile.open(nodeFiles, directory, genesisHash);
+  file.close();
+  return file.found;
+}
+
+const noted =
+  (problems: string[]) =>
+  (error: unknown): undefined => {
+    if (!(error instanceof StorageError) || error.code !== "corruption") throw error;
+    problems.push(error.message.replace(/; [^;]*$/, ""));
+  };
