@@ -35,6 +35,7 @@ const tasks = {
   build: () => [node(join(root, "scripts/build.ts"))],
   screenshots: () => [node(join(root, "scripts/screenshots.ts"))],
   docs: () => [node(join(root, "scripts/command-reference.ts"))],
+  "level:keep": () => [node(join(root, "scripts/keep-level.ts"))],
   example: ([name = ""] = rest) => {
     const names = readdirSync(join(root, "examples"));
     if (!names.includes(name)) fail(`unknown example ${JSON.stringify(name)}; use one of ${names.join(", ")}`, 2);

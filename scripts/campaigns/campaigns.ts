@@ -7,6 +7,7 @@ import {
   randomMachineScenario,
   randomMemberScenario,
   randomScenario,
+  randomUpgradeScenario,
   randomVoteScenario,
   randomWorkerScenario,
   runScenario,
@@ -103,6 +104,14 @@ export const members: Campaign = {
   run: (from, to) => runSeeds(from, to, (seed) => randomMemberScenario(seed, { rounds: 60 })),
   report: reportSeeds,
   check: (counts) => missedMarks(marksOf(counts), true).map((mark) => `no seed reached the mark ${mark}`),
+};
+
+export const upgrade: Campaign = {
+  about: "the same while replicas change between two builds, and the feature level rises",
+  to: 500,
+  size: 25,
+  run: (from, to) => runSeeds(from, to, (seed) => randomUpgradeScenario(seed, { rounds: 60 })),
+  report: reportSeeds,
 };
 
 export const log: Campaign = {

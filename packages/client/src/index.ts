@@ -17,6 +17,7 @@ export type { Value } from "./base/reply.ts";
 export type { CallOptions, Client, OutcomesOf, WatchOptions } from "./client.ts";
 export { bytesCmd, type Commands, cmd, type Sent } from "./commands/commands.ts";
 export type { JsonCommands, SentJson } from "./commands/json-commands.ts";
+export type { Levels } from "./commands/level-commands.ts";
 export type { Popped, WaitOptions } from "./commands/list-commands.ts";
 export { type ConnectOptions, connect } from "./connect.ts";
 export type { LeaseOptions, Winner } from "./lease/acquire.ts";

@@ -6,7 +6,7 @@ import { DEFAULT_LIMITS } from "./limits.ts";
 const genesis: Genesis = {
   clusterId: "00112233445566778899aabbccddeeff",
   formatVersion: FORMAT_VERSION,
-  machineVersion: 1,
+  level: 1,
   members: [1, 1, 2, 1].map((stake, index) => ({
     name: `zoë-${index}`,
     stake,
@@ -25,7 +25,7 @@ describe("a genesis", () => {
       genesis,
       { ...genesis, clusterId: "11".repeat(16) },
       { ...genesis, formatVersion: 9 },
-      { ...genesis, machineVersion: 2 },
+      { ...genesis, level: 2 },
       { ...genesis, members: rest },
       { ...genesis, members: [{ ...first!, name: "other" }, ...rest] },
       { ...genesis, members: [{ ...first!, stake: 2 }, ...rest] },
@@ -42,13 +42,13 @@ describe("a genesis", () => {
   });
 
   it("has an encoding that does not depend on the order of the object's properties", () => {
-    const { limits, fault, members, machineVersion, formatVersion, clusterId } = genesis;
+    const { limits, fault, members, level, formatVersion, clusterId } = genesis;
     const { valueBytesMax, checkpointCommits, payloadBytesMax, weakDepth, gcDepth } = limits;
     const reordered: Genesis = {
       limits: { valueBytesMax, checkpointCommits, payloadBytesMax, weakDepth, gcDepth },
       fault: { byzantine: fault.byzantine, crash: fault.crash },
       members,
-      machineVersion,
+      level,
       formatVersion,
       clusterId,
     };

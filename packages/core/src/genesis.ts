@@ -6,10 +6,14 @@ import { Writer } from "./codec/writer.ts";
 import type { Member } from "./committee/committee.ts";
 import type { FaultBounds } from "./committee/quorum.ts";
 import { invariant } from "./invariant.ts";
+import type { Level } from "./level.ts";
 import type { Limits } from "./limits.ts";
 import type { Crypto } from "./ports.ts";
 
-/** One version for the formats of blocks, messages, cursors, commands and the block log. */
+/**
+ * One version for the formats of blocks, messages, cursors, commands and the block log. Builds with different versions cannot work
+ * together, so a released format changes with a feature level instead.
+ */
 export const FORMAT_VERSION = 7;
 
 /** The keys whose vote changes the members in Byzantine mode. */
@@ -35,8 +39,8 @@ export interface Genesis {
   /** Random, chosen when the cluster is created. 16 bytes as hex. */
   readonly clusterId: string;
   readonly formatVersion: number;
-  /** Version of the machine's semantics. */
-  readonly machineVersion: number;
+  /** The first feature level. */
+  readonly level: Level;
   readonly members: readonly Member[];
   readonly fault: FaultBounds;
   /** Without them, the members of a Byzantine-tolerant cluster never change. */
@@ -67,7 +71,7 @@ export function encodeGenesis(genesis: Genesis): Uint8Array {
   const writer = new Writer(256);
   writer.hex(genesis.clusterId);
   writer.varint(genesis.formatVersion);
-  writer.varint(genesis.machineVersion);
+  writer.varint(genesis.level);
   writer.varint(genesis.members.length);
   for (const { name, stake, publicKey } of genesis.members) {
     writer.sized(encodeUtf8(name));

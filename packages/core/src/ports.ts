@@ -1,5 +1,6 @@
 // What packages agree on: cryptography, commands, and how the state machine gets them.
 import type { AuthorIndex, CommitIndex, Digest, MemberNumber, Millis } from "./ids.ts";
+import type { Level } from "./level.ts";
 
 export interface Crypto {
   /** A collision-resistant 32-byte hash. */
@@ -62,6 +63,8 @@ export interface AppliedCommit<Reply> {
 }
 
 export interface MachineSnapshot {
+  /** The feature level of the state. */
+  readonly level: Level;
   readonly index: CommitIndex;
   readonly digest: Digest;
   readonly pieces: Iterable<Uint8Array>;

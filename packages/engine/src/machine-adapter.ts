@@ -1,15 +1,18 @@
 // Implements the port `StateMachine` with a machine of `@quorate/machine`. Replicas and the simulator run this same code. Their
 // disks, logs and metrics are in the hooks.
-import type {
-  AppliedCommit,
-  ApplyContext,
-  BlockRef,
-  CommandGroup,
-  CommitIndex,
-  Digest,
-  MachineSnapshot,
-  Membership,
-  Millis,
+import {
+  type AppliedCommit,
+  type ApplyContext,
+  type BlockRef,
+  type CommandGroup,
+  type CommitIndex,
+  type Digest,
+  type Level,
+  LevelError,
+  type MachineSnapshot,
+  type MemberNumber,
+  type Membership,
+  type Millis,
 } from "@quorate/core";
 import { commandsOf } from "./dag/payload.ts";
 import type { Commit, Progress, StateRestore, StateSnapshot, Ticket } from "./ports.ts";
@@ -31,6 +34,7 @@ interface Machine<Reply> {
   readonly nextDeadline: Millis | undefined;
   readonly membership: Membership;
   readonly time: Millis;
+  levelToReport(member: MemberNumber): Level | undefined;
   flush(): void;
   applyInSteps(context: ApplyContext, groups: readonly CommandGroup[]): Generator<undefined, AppliedCommit<Reply>>;
   snapshot(): MachineSnapshot;
@@ -98,6 +102,10 @@ export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Repl
 
   get time(): Millis {
     return this.#machine.time;
+  }
+
+  levelToReport(member: MemberNumber): Level | undefined {
+    return this.#machine.levelToReport(member);
   }
 
   flush(): void {
@@ -199,6 +207,8 @@ export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Repl
         if (failure !== undefined) {
           hooks.restoreFailed?.(index, failure);
           restoration?.abort();
+          // No other snapshot would help.
+          if (failure instanceof LevelError) throw failure;
           return false;
         }
         this.#current = undefined;

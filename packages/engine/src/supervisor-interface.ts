@@ -2,7 +2,7 @@
 //
 // Outside of the engine, members have their permanent numbers. Only the graph and the members of the status are in the order of
 // the present epoch.
-import type { CommitIndex, Epoch, EpochMember, MemberNumber, Membership, Millis, Round } from "@quorate/core";
+import type { CommitIndex, Epoch, EpochMember, Level, MemberNumber, Membership, Millis, Round } from "@quorate/core";
 import type { MarkListener } from "./marks.ts";
 import type { Rules, Tuning } from "./options.ts";
 import type { Channel, Links, Log, LogRecord, Loop, StateMachine, Ticket } from "./ports.ts";
@@ -33,6 +33,8 @@ export interface SupervisedMachine<T extends Ticket = Ticket> extends StateMachi
   readonly membership: Membership;
   /** Log time of the last commit. */
   readonly time: Millis;
+  /** The highest feature level of this build, if the state has another one for the member. */
+  levelToReport(member: MemberNumber): Level | undefined;
   /** Begins to make the state durable now. The owner calls `stateDurable` afterwards. */
   flush(): void;
 }

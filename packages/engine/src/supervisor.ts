@@ -394,6 +394,11 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   #advanced(isMembershipNew: boolean): void {
     if (isMembershipNew) this.#findPlace();
     if (isMembershipNew || this.#source.isWaiting || this.#attester.isWaiting) this.#plan();
+    if (this.#levelToReport !== undefined) this.#plan();
+  }
+
+  get #levelToReport(): number | undefined {
+    return this.#running && this.#ports.machine.levelToReport(this.self!.number);
   }
 
   /** Derives the role and the peers from the certificates and the state. */
@@ -460,6 +465,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     this.#signEnd();
     if (this.#running === undefined) this.#follow(now);
     if (this.#isUnrecorded && this.#running !== undefined) this.#reports.recordDirectory(this.self!, now);
+    if (this.#levelToReport !== undefined) this.#reports.recordLevel(this.self!, this.#levelToReport, now);
     if (now >= (this.#handover.until ?? Number.POSITIVE_INFINITY)) this.#handover.refuse();
     for (const [member, link] of this.#peers.linked) this.#connect(member, link);
     this.#retire();

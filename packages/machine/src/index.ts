@@ -128,6 +128,7 @@ export { EVICTION_POLICIES, recentUses, useOrder } from "./state/key-uses.ts";
 export { type Collection, EXPIRE_AT_MAX, Keyspace, keyBytes } from "./state/keyspace.ts";
 export { cursorOf, memberKey, memberOf } from "./state/layout.ts";
 export { isLease } from "./state/leases.ts";
+export { commonLevel, type LevelRecord, supportOf } from "./state/levels.ts";
 export type { Cluster, Invitation, Learner, Roster } from "./state/members.ts";
 export { PARTS_MAX } from "./state/parts.ts";
 export { POSTPONED, RESUME } from "./state/postponed.ts";

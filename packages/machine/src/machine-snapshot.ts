@@ -1,12 +1,13 @@
 // Creates and restores snapshots. A snapshot contains all entries of the store in order, in pieces of limited size. Its
 // digest covers the content, so the receiver verifies all of it before it replaces its own state. The transport may
 // split the bytes differently.
-import type { CommitIndex, Digest, MachineSnapshot } from "@quorate/core";
+import type { CommitIndex, Digest, Level, MachineSnapshot } from "@quorate/core";
 import { type ByteString, byteString, bytesOf } from "./bytes/byte-string.ts";
 import { sized, Unpacker } from "./bytes/packing.ts";
 import type { ContentHash, Digester } from "./digest/digester.ts";
 import { contentOf, DIGESTS_KEY, type Digesters, packDigests, readDigests, stateDigest } from "./digest/digests.ts";
 import { META_KEY } from "./state/layout.ts";
+import { LEVELS_KEY, levelIn } from "./state/levels.ts";
 import { MEMBERS_KEY } from "./state/members.ts";
 import { packMeta, unpackMeta } from "./state/meta.ts";
 import { type Entry, pagesOf, type Store, type StoreReplacement, type StoreSnapshot } from "./store/store.ts";
@@ -24,9 +25,10 @@ export class SnapshotError extends Error {
   }
 }
 
-export function snapshotOf(store: Store, digest: Digest): MachineSnapshot {
+export function snapshotOf(store: Store, digest: Digest, level: Level): MachineSnapshot {
   const snapshot = store.snapshot();
   return {
+    level,
     index: snapshot.index,
     digest,
     pieces: { [Symbol.iterator]: () => pieces(snapshot) },
@@ -66,9 +68,12 @@ export class Restoration {
   #content: ContentHash;
   readonly #replacement: StoreReplacement;
   readonly #reader = new EntryReader();
+  readonly #checkLevel: (level: Level) => void;
   #digests: ByteString | undefined;
+  #levels: ByteString | undefined;
 
-  constructor(store: Store, digesters: Digesters) {
+  constructor(store: Store, digesters: Digesters, checkLevel: (level: Level) => void) {
+    this.#checkLevel = checkLevel;
     this.#digesters = digesters;
     this.#content = digesters[0].content();
     this.#replacement = store.replace();
@@ -79,6 +84,7 @@ export class Restoration {
     for (const [key, value] of entries) {
       if (key < DIGESTS_KEY)
         throw new SnapshotError("snapshot-malformed", "a key of the snapshot precedes its digests");
+      if (key === LEVELS_KEY) this.#levels = value;
       if (key === DIGESTS_KEY) {
         this.#digests = value;
         this.#content = parseOrThrow(() => contentOf(this.#digesters, readDigests(value, this.#digesters)));
@@ -98,6 +104,8 @@ export class Restoration {
         `the snapshot of commit ${index} does not match the digest ${digest}; fetch it from another replica`,
       );
     }
+    // Only now, because a false snapshot must not stop the replica.
+    this.#checkLevel(levelIn(this.#levels) ?? 0);
     this.#replacement.finish(index);
   }
 
@@ -107,7 +115,7 @@ export class Restoration {
   }
 }
 
-/** Makes the content of a snapshot the first state of a new cluster. Its log time and its members begin anew. */
+/** Makes the content of a snapshot the first state of a new cluster. Its log time and its members begin anew; its genesis has the level. */
 export function restoreAsNew(store: Store, digester: Digester, from: Iterable<Uint8Array>): void {
   const replacement = store.replace();
   const reader = new EntryReader();
@@ -115,7 +123,7 @@ export function restoreAsNew(store: Store, digester: Digester, from: Iterable<Ui
     const content = digester.content();
     for (const piece of from) {
       const kept = reader.read(piece).flatMap(([key, value]): Entry[] => {
-        if (key === DIGESTS_KEY || key === MEMBERS_KEY) return [];
+        if (key === DIGESTS_KEY || key === MEMBERS_KEY || key === LEVELS_KEY) return [];
         return [[key, key === META_KEY ? packMeta({ ...unpackMeta(value), time: 0 }) : value]];
       });
       for (const [key, value] of kept) content.add(content.hash(key, value));

@@ -10,12 +10,16 @@ import {
   type ApplyContext,
   type CommandGroup,
   type CommitIndex,
+  checkLevel,
   DEFAULT_LIMITS,
   type Digest,
   invariant,
   isDigestDue,
   isRejection,
+  LEVEL_MAX,
+  type Level,
   type MachineSnapshot,
+  type MemberNumber,
   type Millis,
   printRejection,
 } from "@quorate/core";
@@ -42,6 +46,7 @@ import { checkConfig, DEFAULT_CONFIG, type MachineConfig } from "./state/config.
 import { applyReads, evict, isEvicting } from "./state/eviction.ts";
 import { DeadlinePassed } from "./state/keyspace.ts";
 import { processLeaseDeadline } from "./state/leases.ts";
+import { LEVELS_KEY, type LevelRecord, levelIn, supportOf } from "./state/levels.ts";
 import type { Cluster, Roster } from "./state/members.ts";
 import { POSTPONED } from "./state/postponed.ts";
 import { State } from "./state/state.ts";
@@ -64,6 +69,8 @@ export interface MachineOptions {
   readonly cacheBytes?: number;
   /** All replicas of a cluster need the same modules, in the same order. Default: none. */
   readonly modules?: readonly Module[];
+  /** The highest feature level, for simulations of other builds. Default: that of this build. */
+  readonly levelMax?: Level;
 }
 
 /** Memory for records that the store also has. */
@@ -88,15 +95,14 @@ export interface Census {
   readonly polls: PollCensus;
 }
 
-/** Opens the machine with the state in `store`. */
+/** Opens the machine with the state in `store`. Throws a `LevelError` if the build lacks the level of the state. */
 export function createMachine(options: MachineOptions): Machine {
   return new Machine(options);
 }
 
 export class Machine {
   readonly config: MachineConfig;
-  /** All commands by lower-case name. */
-  readonly commands: CommandTable;
+  readonly levelMax: Level;
   readonly #options: MachineOptions;
   readonly #modules: readonly Module[];
   readonly #store: Store;
@@ -122,7 +128,7 @@ export class Machine {
     this.config = { ...DEFAULT_CONFIG, ...options.config };
     checkConfig(this.config);
     this.#modules = options.modules ?? [];
-    this.commands = commandTable(this.#modules);
+    this.levelMax = options.levelMax ?? LEVEL_MAX;
     this.#store = options.store;
     this.#digesters = [options.digester ?? fastDigester, options.otherDigester ?? fastDigester];
     ({ index: this.#index, state: this.#state, runner: this.#runner, reader: this.#reader } = this.#open());
@@ -131,11 +137,14 @@ export class Machine {
 
   #open(): { index: CommitIndex; state: State; runner: Runner; reader: Runner } {
     const { cacheBytes = CACHE_BYTES, cluster, verifyClient } = this.#options;
+    const level = levelIn(this.#store.get(LEVELS_KEY)) ?? cluster?.level ?? LEVEL_MAX;
+    this.checkLevel(level);
+    const commands = commandTable(this.#modules, level);
     const digests = new Digests(this.#store, this.#digesters);
     const state = new State(this.#store, digests, this.config, cacheBytes, cluster);
     state.budget.onLong = () => this.onLongCommand?.();
-    const runner = new Runner(this.commands, state, verifyClient);
-    const reader = new Runner(this.commands, state, verifyClient);
+    const runner = new Runner(commands, state, verifyClient);
+    const reader = new Runner(commands, state, verifyClient);
     for (const each of [runner, reader]) each.scriptObserver = this.#scriptObserver;
     return { index: this.#store.index, state, runner, reader };
   }
@@ -148,6 +157,30 @@ export class Machine {
   observeScripts(observer: ScriptObserver): void {
     this.#scriptObserver = observer;
     for (const each of [this.#runner, this.#reader]) each.scriptObserver = observer;
+  }
+
+  /** The commands of the present feature level, by lower-case name. */
+  get commands(): CommandTable {
+    return this.#runner.commands;
+  }
+
+  /** The feature level of the next commit, or of the one that is partly applied. */
+  get level(): Level {
+    return this.#runner.level;
+  }
+
+  /** After the last commit. */
+  get levels(): LevelRecord {
+    return this.#state.levels.sealed;
+  }
+
+  /** The level of this build, if the state has another one for the member. */
+  levelToReport(member: MemberNumber): Level | undefined {
+    return supportOf(this.levels, member) === this.levelMax ? undefined : this.levelMax;
+  }
+
+  checkLevel(level: Level): void {
+    checkLevel(level, this.levelMax);
   }
 
   /** The last commit. The store can be behind it. */
@@ -270,11 +303,15 @@ export class Machine {
     const added = state.meta.garbageNext - garbageNext;
     const records = reclaimPerCommit + reclaimPerCommand * upkeepCount + added;
     yield* state.garbage.reclaim(records, state.budget.writtenBytes);
+    const level = state.levels.seal();
+    // Without the level, the commit stays incomplete: no query sees its state, and the store does not get it.
+    const isRaised = level !== runner.level;
+    if (isRaised) this.checkLevel(level);
     state.seal(context.index);
     state.digests.add(context, replies);
     const { isChangingDigester } = state;
-    if (state.isFull || isFlushDue || isChangingDigester) yield* state.flush(context.index);
-    if (isChangingDigester && state.digests.move(context.index)) this.#reopen();
+    if (state.isFull || isFlushDue || isChangingDigester || isRaised) yield* state.flush(context.index);
+    if ((isChangingDigester && state.digests.move(context.index)) || isRaised) this.#reopen();
     this.#index = context.index;
     this.messages = runner.messages;
     this.commandCount = runner.commandCount;
@@ -354,7 +391,7 @@ export class Machine {
 
   /** The present state, in pieces. Later commits do not change them. */
   snapshot(): MachineSnapshot {
-    return snapshotOf(this.#store, this.digest);
+    return snapshotOf(this.#store, this.digest, this.level);
   }
 
   /** Replaces the state. If the pieces do not match the digest, throws and changes nothing. */
@@ -371,7 +408,7 @@ export class Machine {
 
   /** For a state whose pieces arrive over time. The present state stays in use until `finishRestore`. */
   beginRestore(): Restoration {
-    return new Restoration(this.#store, this.#digesters);
+    return new Restoration(this.#store, this.#digesters, (level) => this.checkLevel(level));
   }
 
   finishRestore(restoration: Restoration, expected: { readonly index: CommitIndex; readonly digest: Digest }): void {

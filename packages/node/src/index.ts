@@ -6,6 +6,7 @@ export {
   type FaultBounds,
   type Genesis,
   InvariantError,
+  LevelError,
   type Limits,
 } from "@quorate/core";
 export {

@@ -10,6 +10,7 @@ import {
   type BlockRef,
   type CommitIndex,
   ConfigurationError,
+  checkLevel,
   DEFAULT_LIMITS,
   type Epoch,
   type EpochMember,
@@ -152,7 +153,7 @@ class OpenReplica implements OpenedReplica {
   readonly genesis: Genesis;
   readonly genesisHash: Uint8Array;
   readonly machineConfig: MachineConfig;
-  readonly commands: CommandTable;
+  commands: CommandTable;
   readonly peers = new LinkedPeers();
   readonly changes = new ChangeReader(this);
   readonly connections: SharedByConnections;
@@ -202,10 +203,11 @@ class OpenReplica implements OpenedReplica {
     checkName(member, this.#place);
     this.#cluster = clusterOf({ genesis, genesisHash: this.genesisHash });
     this.#keys = new KeyRing({ genesisHash: this.genesisHash, privateKey, nextKey, log });
+    checkLevel(genesis.level);
     checkHeap(genesis.limits);
     this.genesis = genesis;
     this.machineConfig = configOf(genesis.limits);
-    this.commands = commandTable(modules);
+    this.commands = commandTable(modules, genesis.level);
     this.connections = new SharedByConnections(this, options.extensions ?? []);
     this.stopped = new Promise((resolve) => {
       this.#resolveStopped = resolve;
@@ -452,8 +454,11 @@ class OpenReplica implements OpenedReplica {
     if (this.#state !== "running") return { ready: false, why: "the replica is stopping" };
     if (this.#pressure === "hard") return { ready: false, why: "its disk is full" };
     const readiness = this.#instance?.consensus.ready() ?? { ready: false, why: "it reads its data" };
-    if (!readiness.ready || this.#knowsUsers) return readiness;
-    return { ready: false, why: "it asks the other members whether its state is up to date" };
+    if (!readiness.ready) return readiness;
+    if (!this.#knowsUsers) return { ready: false, why: "it asks the other members whether its state is up to date" };
+    // So an operator who waits for readiness after a rollback cannot raise the level with the earlier report.
+    const isReported = this.#instance!.machine.levelToReport(this.number!) === undefined;
+    return isReported ? readiness : { ready: false, why: "it reports the feature level of its version" };
   }
 
   close(): Promise<void> {
@@ -508,6 +513,7 @@ class OpenReplica implements OpenedReplica {
     });
     if (this.#closing !== undefined) return await this.#discard(instance);
     this.#instance = instance;
+    this.commands = instance.machine.commands;
     const { start } = instance.data;
     this.#hasLostLog = start.kind === "amnesia" || instance.consensus.status().recovering.includes(this.name);
     this.#readyIndex = undefined;
@@ -583,7 +589,8 @@ class OpenReplica implements OpenedReplica {
   }
 
   #committed(index: CommitIndex): void {
-    const { commandCount = 0, messages = [] } = this.#instance?.machine ?? {};
+    const { commandCount = 0, commands = this.commands, messages = [] } = this.#instance?.machine ?? {};
+    this.commands = commands;
     for (const listener of this.#listeners) listener(index, commandCount);
     if (messages.length > 0) for (const listener of this.#messageListeners) listener(messages);
   }

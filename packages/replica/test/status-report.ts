@@ -39,6 +39,7 @@ export function statusReport({ members = [], count = 5, ...rest }: Changes = {})
     learners: [],
     spares: [],
     leaving: [],
+    level: { current: 1, possible: 1, build: 1, members: [] },
     mode: "normal",
     ready: reached,
     quorum: { reachable, needed, reached },

@@ -107,7 +107,7 @@ export interface RunningReplica {
   readonly number: MemberNumber | undefined;
   readonly role: Role;
   readonly machineConfig: MachineConfig;
-  /** Built-in commands and those of modules, by lower-case name. */
+  /** Built-in commands and those of modules, by lower-case name. A raise of the feature level replaces the table. */
   readonly commands: CommandTable;
   readonly peers: Peers;
   readonly changes: ChangeReader;

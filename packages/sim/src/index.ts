@@ -88,6 +88,7 @@ export {
 } from "./scenario/random-scenario.ts";
 export { findScenario, RANDOM, RANDOM_SCENARIOS, SCENARIOS } from "./scenario/registry.ts";
 export { committeeOf, defineScenario, equalStakes, type Scenario, type Violation } from "./scenario/scenario.ts";
+export { randomUpgradeScenario } from "./scenario/upgrade.ts";
 export {
   type Request as SimulatedRequest,
   type RequestHost,

@@ -4,6 +4,7 @@ import { runScenario } from "../src/run/run-scenario.ts";
 import { type Canary, detect } from "./canary.ts";
 import { ENGINE_CANARIES } from "./engine-canaries.ts";
 import { EPOCH_CANARIES } from "./epoch-canaries.ts";
+import { LEVEL_CANARIES } from "./level-canaries.ts";
 import { MACHINE_CANARIES } from "./machine-canaries.ts";
 import { RARE_PATH_CANARIES } from "./rare-path-canaries.ts";
 
@@ -12,7 +13,13 @@ const SEEDS_MAX = 100;
 /** Seeds before the one that detects the broken rule, which must also hold with the rule intact. */
 const EARLIER_SEEDS = scaled({ small: 0, all: 2, long: SEEDS_MAX });
 
-const all: readonly Canary[] = [...ENGINE_CANARIES, ...RARE_PATH_CANARIES, ...EPOCH_CANARIES, ...MACHINE_CANARIES];
+const all: readonly Canary[] = [
+  ...ENGINE_CANARIES,
+  ...RARE_PATH_CANARIES,
+  ...EPOCH_CANARIES,
+  ...LEVEL_CANARIES,
+  ...MACHINE_CANARIES,
+];
 const sample = all.filter(({ name }) => SAMPLE.includes(name));
 
 /** Canaries that share a scenario need each intact run only once. */

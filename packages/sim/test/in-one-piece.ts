@@ -9,6 +9,7 @@ export const {
   randomMachineScenario,
   randomMemberScenario,
   randomScenario,
+  randomUpgradeScenario,
   randomWorkerScenario,
   runScenario,
 } = (await import(path)) as typeof simulator;

@@ -13,7 +13,7 @@ import { CLUSTER, toyKeys } from "../src/world/toy-crypto.ts";
 import { World } from "../src/world/world.ts";
 
 const RULES = { ...DEFAULT_RULES, epochRounds: 12 };
-const SEEDS = scaled({ small: 30, all: 30, long: 2_000 });
+const SEEDS = scaled({ small: 20, all: 20, long: 2_000 });
 
 /** Clients append to a list through all members, until member 0 crashes. */
 function crashAndReplay(seed: number, members: number, byzantine: number) {

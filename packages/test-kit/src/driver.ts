@@ -96,7 +96,7 @@ export class Driver {
     this.#store = options.store ?? new ByteStore();
     this.machine = createMachine({ ...options, modules: [redisModule, ...modules], store: this.#store });
     this.time = time;
-    this.#transaction = new Transaction(this.machine.commands, this.machine.config);
+    this.#transaction = new Transaction({ get: (name) => this.machine.commands.get(name) }, this.machine.config);
   }
 
   /** The store with the state after the last commit. */

@@ -159,9 +159,10 @@ export class ProcessCluster {
     return child;
   }
 
-  /** Starts a replica that is not running, with more flags if given; resolves when it serves. */
-  async start(index: number, more: readonly string[] = []): Promise<void> {
-    const { command, flags, readyMs } = this.#parts;
+  /** Starts a replica that is not running, with more flags or the bundle of another build if given; resolves when it serves. */
+  async start(index: number, more: readonly string[] = [], entry?: string): Promise<void> {
+    const { flags, readyMs } = this.#parts;
+    const command = entry === undefined ? this.#parts.command : this.#parts.command.with(-1, entry);
     const path = join(this.directoryOf(index), "log.jsonl");
     const log = openSync(path, "a");
     const child = spawnGuarded(

@@ -16,6 +16,7 @@ import {
   FORMAT_VERSION,
   firstEpoch,
   type Genesis,
+  LEVEL_MAX,
   type Millis,
   type Thresholds,
   thresholds,
@@ -136,7 +137,7 @@ class Solo implements SoloReplica {
     this.genesis = {
       clusterId: "00".repeat(16),
       formatVersion: FORMAT_VERSION,
-      machineVersion: 1,
+      level: LEVEL_MAX,
       members: Array.from({ length: members }, (_, index) => ({
         name: index === 0 ? name : `solo-${index + 1}`,
         stake: 1,
@@ -277,6 +278,12 @@ class Solo implements SoloReplica {
       learners: [],
       spares: [],
       leaving: [],
+      level: {
+        current: LEVEL_MAX,
+        possible: LEVEL_MAX,
+        build: LEVEL_MAX,
+        members: members.map(({ name }) => ({ name, level: LEVEL_MAX })),
+      },
       mode: this.#closed ? "halted" : "normal",
       ready: reached && !this.#closed,
       quorum: { reachable: reached ? total : 1, needed: quorum, reached },

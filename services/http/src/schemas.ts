@@ -309,6 +309,12 @@ export const statusReport: z.ZodType<StatusReport> = z.strictObject({
     incarnation: whole,
     durability: z.enum(["fsync", "os", "memory"]),
   }),
+  level: z.object({
+    current: whole,
+    possible: whole,
+    build: whole,
+    members: z.array(z.object({ name: z.string(), level: whole })),
+  }),
   epoch: whole,
   role: z.enum(["member", "learner", "spare", "leaving", "retired"]),
   mode: z.enum(MODES),

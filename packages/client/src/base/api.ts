@@ -185,6 +185,17 @@ export interface MemberReport {
 export type PeerReport = Pick<MemberReport, "name" | "number" | "self" | "up">;
 
 /** The response of `GET /v1/status`, and the output of `quorate status --json`. */
+/** The feature level, as far as the reporting replica has applied the log. */
+export interface LevelReport {
+  readonly current: number;
+  /** The highest level that all members have reported. */
+  readonly possible: number;
+  /** The highest level of the reporting replica's version. */
+  readonly build: number;
+  /** The level that each member has reported. */
+  readonly members: readonly { readonly name: string; readonly level: number }[];
+}
+
 export interface StatusReport {
   readonly version: string;
   readonly cluster: {
@@ -203,6 +214,7 @@ export interface StatusReport {
     readonly incarnation: number;
     readonly durability: "fsync" | "os" | "memory";
   };
+  readonly level: LevelReport;
   /** Number of changes of the members that the replica knows. */
   readonly epoch: number;
   /** `learner`: it catches up to become a member. `spare`: it waits for the seat of a dead member. `leaving`: it was removed. `retired`: it is not needed any more, and stops. */

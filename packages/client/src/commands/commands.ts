@@ -6,6 +6,7 @@ import { CoordinationCommands } from "./coordination-commands.ts";
 import { HashCommands } from "./hash-commands.ts";
 import { type JsonCommands, jsonCommands } from "./json-commands.ts";
 import { KeyCommands } from "./key-commands.ts";
+import { LevelCommands } from "./level-commands.ts";
 import { ListCommands } from "./list-commands.ts";
 import { SetCommands } from "./set-commands.ts";
 import { SortedSetCommands } from "./sorted-set-commands.ts";
@@ -18,7 +19,8 @@ export interface Commands<V>
     ListCommands<V>,
     SetCommands<V>,
     SortedSetCommands<V>,
-    CoordinationCommands<V> {
+    CoordinationCommands<V>,
+    LevelCommands<V> {
   /** Any command. One that is not built in counts as a write. */
   command(...words: Word[]): Command<Value>;
   /** Any command that only reads, for example a read of your own module. */
@@ -40,6 +42,7 @@ const FAMILIES: readonly AnyFamily[] = [
   SetCommands,
   SortedSetCommands,
   CoordinationCommands,
+  LevelCommands,
 ];
 
 type Make = (...args: unknown[]) => Command;

@@ -3,8 +3,10 @@ import { useSignal } from "@preact/signals";
 import type { JoiningReport, MemberChange, MemberChanged, MemberPlan, MembersReport } from "@quorate/client/api";
 import { useEffect } from "preact/hooks";
 import { RequestError, remove, request } from "../cluster/api.ts";
+import { status } from "../cluster/live.ts";
 import { timeOfDay } from "../format.ts";
 import { t } from "../preferences.ts";
+import { Level } from "./level.tsx";
 import { Plan, quorumText } from "./plan.tsx";
 
 const REFRESH_MS = 1_000;
@@ -29,6 +31,7 @@ export function Members() {
     <>
       <h1>{t("Members", "成员")}</h1>
       <p class="soft lead">{summaryOf(shown)}</p>
+      {status.value !== undefined && <Level {...status.value.level} />}
       {fault.byzantine > 0 && (
         <p class="banner">
           {t(

@@ -1,9 +1,11 @@
-// The commands that replicas write by themselves: a learner has caught up, a member is dead, and a member has a new block log.
+// The commands that replicas write by themselves: a learner has caught up, a member is dead, a member has a new block log, and a
+// member runs a build with another feature level.
 import {
   type EpochMember,
   encodeCommand,
   encodeUtf8,
   type LearnerMember,
+  type Level,
   type MemberNumber,
   type Millis,
   memberStatement,
@@ -17,7 +19,7 @@ import { type Frame, type FrameOf, READY } from "./frames.ts";
 const REPEAT_MS_MIN = 250;
 const REPEAT_MS_MAX = 60_000;
 /** The runtime refuses the command until its recovery has ended. */
-const DIRECTORY_POLL_MS = 20;
+const POLL_MS = 20;
 const SPARE_REPEAT_MS = 1000;
 /** A report that a partition has held back must not count when the member is alive again. */
 const DEATH_REPORT_MS = 2000;
@@ -82,7 +84,14 @@ export class Reports<Reply> {
   /** Call it until the state has the id of the own block log. */
   recordDirectory({ number }: EpochMember, now: Millis): void {
     this.#write(number, ["MEMBER.DIRECTORY", this.#options.directory], now);
-    this.wakeAt = now + DIRECTORY_POLL_MS;
+    this.wakeAt = now + POLL_MS;
+  }
+
+  /** Call it until the state has this level for the member. After a rollback, this withdraws the earlier report. */
+  recordLevel({ number, publicKey }: EpochMember, level: Level, now: Millis): void {
+    const signature = this.#ports.keys.sign(publicKey, memberStatement(this.#options.cluster, ["level", `${level}`]));
+    this.#write(number, ["LEVEL.SUPPORT", `${level}`, toHex(signature)], now);
+    this.wakeAt = now + POLL_MS;
   }
 
   #write(about: MemberNumber, words: readonly string[], now: Millis, notAfter = Number.MAX_SAFE_INTEGER): void {

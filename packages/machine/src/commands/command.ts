@@ -17,7 +17,8 @@
 //    group over it, and never spread a list of any length into a call: both use the stack.
 // 6. Write examples. The tests run them in order on an empty machine and compare the output exactly.
 // 7. Extend the generator in `test/redis/<family>.ts`, so that the comparison with a real Redis covers the command.
-import type { CommitIndex, MemberNumber, Millis } from "@quorate/core";
+// 8. A new command, and each change of a result or a record, needs a feature level: see CONTRIBUTING.md.
+import type { CommitIndex, Level, MemberNumber, Millis } from "@quorate/core";
 import type { ByteString } from "../bytes/byte-string.ts";
 import type { LoggedCommand } from "../bytes/logged-command.ts";
 import type { Module, Records } from "../modules/module.ts";
@@ -101,6 +102,11 @@ export interface CommandExample {
 
 export interface CommandDefinition {
   readonly name: string;
+  /**
+   * Below this feature level, the command is unknown. If several definitions have one name, the highest one up to the level of the
+   * cluster counts. Default: 1.
+   */
+  readonly since?: Level;
   /** Number of words, including the name. Negative: a minimum. */
   readonly arity: number;
   readonly flags: readonly CommandFlag[];
@@ -206,6 +212,8 @@ export interface CommandContext {
   readonly config: MachineConfig;
   /** The current commit; in a query, the last one. */
   readonly index: CommitIndex;
+  /** The feature level. A raise counts from the next commit on. */
+  readonly level: Level;
   /** Log time. Deadlines up to this time have passed. */
   readonly time: Millis;
   /** The start of new deadlines: the later of log time and the timestamp of the command's block. */

@@ -5,6 +5,7 @@ import { pollCommands } from "../polls/poll-commands.ts";
 import { changeCommands } from "./changes.ts";
 import { evictionCommands } from "./eviction.ts";
 import { leaseCommands } from "./leases.ts";
+import { levelCommands } from "./levels.ts";
 import { limitCommands } from "./limits.ts";
 import { memberCommands } from "./members.ts";
 import { partCommands } from "./parts.ts";
@@ -29,6 +30,7 @@ export const kernelModule: Module = {
     sessionCommands,
     userCommands,
     memberCommands,
+    levelCommands,
     partCommands,
   ],
 };

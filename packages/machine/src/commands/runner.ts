@@ -10,6 +10,7 @@ import {
   type CommitIndex,
   encodeCommand,
   InvariantError,
+  type Level,
   type Millis,
 } from "@quorate/core";
 import { type ByteString, bytesOf, utf8 } from "../bytes/byte-string.ts";
@@ -64,6 +65,7 @@ export class Runner implements CommandContext {
   readonly keys: Keyspace;
   readonly config: MachineConfig;
   readonly cluster: string;
+  readonly level: Level;
   index: CommitIndex = 0;
   time: Millis = 0;
   start: Millis = 0;
@@ -102,6 +104,7 @@ export class Runner implements CommandContext {
 
   constructor(commands: CommandTable, state: State, verifyClient: VerifyClient | undefined) {
     this.cluster = state.members.cluster.id;
+    this.level = state.levels.sealed.level;
     this.commands = commands;
     this.#verifyClient = verifyClient;
     this.state = state;

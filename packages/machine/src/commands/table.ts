@@ -1,5 +1,5 @@
 // The table of all commands. Servers, COMMAND DOCS and the command reference use it.
-import { invariant } from "@quorate/core";
+import { invariant, LEVEL_MAX, type Level } from "@quorate/core";
 import { MODULE_NAME, type Module } from "../modules/module.ts";
 import { deriveCategories } from "./categories.ts";
 import { type Arguments, type CommandDefinition, type KeySpec, NESTING_MAX } from "./command.ts";
@@ -13,8 +13,8 @@ export interface TableEntry extends CommandDefinition {
 
 export type CommandTable = ReadonlyMap<string, TableEntry>;
 
-/** The commands of these modules and of the kernel. The keys of the table are in lower case. */
-export function commandTable(modules: readonly Module[]): CommandTable {
+/** The commands of these modules and of the kernel at a feature level. The keys of the table are in lower case. */
+export function commandTable(modules: readonly Module[], level: Level = LEVEL_MAX): CommandTable {
   const table = new Map<string, TableEntry>();
   const names = new Set<string>();
   for (const module of [...modules, kernelModule]) {
@@ -25,7 +25,9 @@ export function commandTable(modules: readonly Module[]): CommandTable {
     for (const family of module.families) {
       for (const command of family.commands) {
         const name = command.name.toLowerCase();
-        invariant(!table.has(name), () => `two commands are named ${command.name}`);
+        const [since, before] = [command.since ?? 1, table.has(name) ? (table.get(name)!.since ?? 1) : 0];
+        invariant(since !== before, () => `two commands are named ${command.name}`);
+        if (since > level || since < before) continue;
         table.set(name, { ...command, family: family.name, categories: deriveCategories(command, family) });
       }
     }

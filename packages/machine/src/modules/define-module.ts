@@ -15,6 +15,8 @@ export interface ModuleContext {
   /** Log time in milliseconds. */
   readonly time: number;
   readonly index: number;
+  /** The feature level of the cluster. */
+  readonly level: number;
   /** The member whose block contains the command; -1 in a read. */
   readonly author: number;
   /** The authenticated user; empty if there is none. */
@@ -122,6 +124,7 @@ function contextOf(context: CommandContext): ModuleContext {
   return {
     time: context.time,
     index: context.index,
+    level: context.level,
     author: context.author,
     user: context.user,
     random: (bound) => context.random.below(bound),

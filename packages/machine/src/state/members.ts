@@ -10,6 +10,7 @@ import {
   type Epoch,
   firstEpoch,
   type LearnerMember,
+  type Level,
   MEMBER_TEXT_BYTES_MAX,
   type MemberNumber,
   type Membership,
@@ -33,6 +34,8 @@ export interface Cluster {
   readonly id: string;
   readonly first: Epoch;
   readonly operators?: Operators | undefined;
+  /** The first feature level. Default: the highest of this build. */
+  readonly level?: Level;
   /** Checks an Ed25519 signature. All replicas must get the same result. */
   verify(publicKey: Uint8Array, message: Uint8Array, signature: Uint8Array): boolean;
 }

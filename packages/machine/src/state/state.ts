@@ -1,6 +1,6 @@
 // The state: a batch over the store, and the modules that read and write its records. Savepoints cover all of them, so a
 // failed command is undone completely.
-import type { CommitIndex } from "@quorate/core";
+import { type CommitIndex, LEVEL_MAX } from "@quorate/core";
 import type { Digests } from "../digest/digests.ts";
 import { LargeHashes } from "../digest/large-hashes.ts";
 import type { Batch, BatchSavepoint } from "../store/batch.ts";
@@ -16,6 +16,7 @@ import { Garbage } from "./garbage.ts";
 import { Headers } from "./headers.ts";
 import { Keyspace } from "./keyspace.ts";
 import { HEADER, META_KEY } from "./layout.ts";
+import { Levels } from "./levels.ts";
 import { LimitedBatch } from "./limited-batch.ts";
 import { type Cluster, Members, SOLO_CLUSTER } from "./members.ts";
 import { copyMeta, type Meta, packMeta, unpackMeta } from "./meta.ts";
@@ -59,6 +60,7 @@ export class State {
   readonly sessions: Sessions;
   readonly users: Users;
   readonly members: Members;
+  readonly levels: Levels;
   readonly scripts: Scripts;
   readonly parts: Parts;
   readonly stepLimits: StepLimits;
@@ -102,6 +104,7 @@ export class State {
     this.users = new Users(this.batch);
     this.members = new Members(this.batch, cluster);
     this.isByzantine = this.members.roster.fault.byzantine > 0;
+    this.levels = new Levels(this.batch, cluster.level ?? LEVEL_MAX);
     this.scripts = new Scripts(this);
     this.parts = new Parts(this);
     this.stepLimits = new StepLimits(this);

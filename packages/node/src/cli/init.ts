@@ -2,7 +2,7 @@
 // one starts with the content of a backup.
 import { resolve } from "node:path";
 import { type Command, Option } from "@commander-js/extra-typings";
-import { defaultCrash, STAKE_TOTAL_MAX, totalStake } from "@quorate/core";
+import { checkLevel, defaultCrash, STAKE_TOTAL_MAX, totalStake } from "@quorate/core";
 import { checkBackup } from "@quorate/replica";
 import { isLoopback, parseAddress, printAddress } from "@quorate/server";
 import {
@@ -64,8 +64,8 @@ export function addRestore(program: Command, context: Context): void {
     .addHelpText(
       "after",
       `
-The new cluster has the keys, users, locks, sessions and ledger of the backup, and new members and keys of members. Its folder of
-each member also contains the backup, which the member reads at its first start.
+The new cluster has the keys, users, locks, sessions, ledger and feature level of the backup, and new members and keys of
+members. Its folder of each member also contains the backup, which the member reads at its first start.
 See quorate init --help for the options and the files.
 
 Example:
@@ -73,8 +73,9 @@ Example:
     )
     .action(async (path, options) => {
       const { bytes, facts, hash } = await checkBackup(path);
+      checkLevel(facts.level);
       context.stderr(`${path}: ${(bytes / 2 ** 20).toFixed(1)} MiB of ${facts.time}\n`);
-      await createCluster(options, context, { backup: { path, hash }, services: facts.services });
+      await createCluster(options, context, { backup: { path, hash, level: facts.level }, services: facts.services });
     });
 }
 

@@ -8,6 +8,7 @@ import { addInit, addRestore } from "./init.ts";
 import type { Context, Io } from "./io.ts";
 import { addJoin } from "./join.ts";
 import { addKey } from "./key.ts";
+import { addLevel } from "./level.ts";
 import { addLocal } from "./local.ts";
 import { addMember } from "./member.ts";
 import { addPlan } from "./plan.ts";
@@ -63,6 +64,7 @@ export function createProgram(context: Context): Command {
     addMember,
     addJoin,
     addKey,
+    addLevel,
     addBackup,
     addRestore,
     addRecover,

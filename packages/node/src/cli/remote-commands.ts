@@ -79,6 +79,10 @@ function printStatus(report: StatusReport, url: string): string {
       ["cluster", `${cluster.id}: ${tolerates}`],
       ["quorum", `stake ${quorum.reachable} reachable, ${quorum.needed} needed`],
       ["mode", report.mode],
+      [
+        "version",
+        `${report.version}, up to level ${report.level.build}; the cluster has level ${report.level.current}`,
+      ],
       ["commit", `${report.appliedIndex} applied, ${report.commitIndex} decided, ${storage.flushedIndex} on disk`],
       ["round", `${report.round}; decided below ${report.undecidedRound}`],
       ["log", `${(storage.logBytes / 2 ** 20).toFixed(0)} MiB, durability ${replica.durability}${pressure}`],

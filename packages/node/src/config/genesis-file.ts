@@ -3,21 +3,21 @@
 import { randomBytes } from "node:crypto";
 import {
   ConfigurationError,
+  checkLevel,
   checkLimits,
   createCommittee,
   DEFAULT_LIMITS,
   FORMAT_VERSION,
   fromHex,
   type Genesis,
+  LEVEL_MAX,
+  type Level,
   type Limits,
   toHex,
 } from "@quorate/core";
 import { z } from "zod";
 import { checkServices } from "../services.ts";
 import { type ConfigProblem, ConfigProblems } from "./problem.ts";
-
-/** Version of the semantics of commands. Replicas with different versions must not share a log. */
-export const MACHINE_VERSION = 1;
 
 /** Creates the genesis of a new cluster. Throws a `ConfigurationError` if the fault bounds are impossible. */
 export function newGenesis(
@@ -28,7 +28,8 @@ export function newGenesis(
     limits: chosen,
     services,
   }: Pick<Genesis, "members" | "fault" | "operators" | "services"> & { readonly limits?: Partial<Limits> | undefined },
-  initialState?: string,
+  /** The backup with which the cluster starts. */
+  backup?: { readonly hash: string; readonly level: Level },
 ): Genesis {
   createCommittee({ members, fault });
   checkOperators({ fault, operators });
@@ -38,12 +39,12 @@ export function newGenesis(
   return {
     clusterId: toHex(randomBytes(16)),
     formatVersion: FORMAT_VERSION,
-    machineVersion: MACHINE_VERSION,
+    level: backup?.level ?? LEVEL_MAX,
     members,
     fault,
     ...(operators === undefined ? {} : { operators }),
     limits,
-    ...(initialState === undefined ? {} : { initialState }),
+    ...(backup === undefined ? {} : { initialState: backup.hash }),
     ...(services === undefined ? {} : { services }),
   };
 }
@@ -83,7 +84,7 @@ const LIMITS = z.strictObject(
 const SCHEMA = z.strictObject({
   clusterId: z.string().regex(/^[0-9a-f]{32}$/, { error: "give 16 bytes as hex" }),
   formatVersion: WHOLE,
-  machineVersion: WHOLE,
+  level: z.int({ error: "give a whole number" }).min(1, { error: "give a level from 1" }),
   fault: z.strictObject({ crash: WHOLE, byzantine: WHOLE }),
   operators: z.strictObject({ keys: z.array(z.string()), threshold: WHOLE }).optional(),
   limits: LIMITS,
@@ -109,10 +110,12 @@ export function readGenesis(text: string, name: string): Genesis {
   } catch (error) {
     throw new ConfigProblems([{ key: "genesis", where: name, what: `invalid JSON: ${String(error)}` }]);
   }
-  const version = (json as { readonly formatVersion?: unknown } | null)?.formatVersion;
+  const { formatVersion: version, level } = (json ?? {}) as Readonly<Record<string, unknown>>;
   if (version !== undefined && version !== FORMAT_VERSION) {
     throw otherVersion(name, "formatVersion", version, FORMAT_VERSION);
   }
+  // The genesis of a higher level may have more fields.
+  if (typeof level === "number") checkLevel(level);
   const parsed = SCHEMA.safeParse(json);
   if (parsed.error !== undefined) {
     throw new ConfigProblems(
@@ -123,9 +126,6 @@ export function readGenesis(text: string, name: string): Genesis {
     );
   }
   const { members, ...rest } = parsed.data;
-  if (rest.machineVersion !== MACHINE_VERSION) {
-    throw otherVersion(name, "machineVersion", rest.machineVersion, MACHINE_VERSION);
-  }
   const genesis: Genesis = {
     ...rest,
     members: members.map((member) => ({ ...member, publicKey: fromHex(member.publicKey) })),

@@ -48,7 +48,7 @@ export interface NewClusterOptions {
   readonly valueMib?: number | undefined;
   readonly services?: Genesis["services"];
   /** The content to start with. */
-  readonly backup?: { readonly path: string; readonly hash: string } | undefined;
+  readonly backup?: { readonly path: string; readonly hash: string; readonly level: number } | undefined;
 }
 
 /** Throws `ConfigProblems` if the directory is not empty. */
@@ -70,7 +70,7 @@ export async function makeCluster(options: NewClusterOptions): Promise<Genesis> 
   const limits = valueMib === undefined ? {} : { valueBytesMax: valueMib * 2 ** 20 };
   const genesis = newGenesis(
     { ...committee, operators: options.operators, limits, services: options.services },
-    options.backup?.hash,
+    options.backup,
   );
   for (const member of keyed) await writeMember(member, genesis, options);
   await writeFile(join(directory, GENESIS_FILE), printGenesis(genesis), { flag: "wx" });

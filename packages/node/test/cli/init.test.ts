@@ -149,7 +149,9 @@ describe("readReplicaFiles refuses", () => {
       return readReplicaFiles(await load(dir, "a"));
     };
     await expect(attempt({ ...genesis, formatVersion: 9 })).rejects.toThrow(/formatVersion is 9/);
-    await expect(attempt({ ...genesis, machineVersion: 9 })).rejects.toThrow(/machineVersion is 9/);
+    await expect(attempt({ ...genesis, level: 9, later: 1 })).rejects.toThrow(
+      /feature level 9.*install a newer version/,
+    );
     await expect(attempt({ ...genesis, extra: 1 })).rejects.toThrow(/genesis .*extra/);
     await expect(attempt({ ...genesis, fault: { crash: 2, byzantine: 0 } })).rejects.toThrow(/the fault bounds need/);
     await expect(attempt({ ...genesis, limits: { ...genesis.limits, gcDepth: 0 } })).rejects.toThrow(/gcDepth/);

@@ -3,11 +3,11 @@
 import { createHash, type Hash } from "node:crypto";
 import { closeSync, openSync, readSync } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
-import { type CommitIndex, type Genesis, type MachineSnapshot, SERVICES_BYTES_MAX } from "@quorate/core";
+import { type CommitIndex, type Genesis, type Level, type MachineSnapshot, SERVICES_BYTES_MAX } from "@quorate/core";
 import type { OpenBackup } from "@quorate/server";
 import { StorageError } from "../disk/log/storage-error.ts";
 
-const FORMAT = "quorate-backup-3";
+const FORMAT = "quorate-backup-4";
 const LENGTH_BYTES = 4;
 const HASH_BYTES = 32;
 const HEAD_BYTES_MAX = 4096 + SERVICES_BYTES_MAX;
@@ -20,6 +20,8 @@ export interface BackupFacts {
   readonly time: string;
   /** From the genesis. The state is valid only with these data. */
   readonly services?: Genesis["services"];
+  /** A cluster that is restored from the backup begins with this feature level. */
+  readonly level: Level;
 }
 
 /** Closing the backup closes the snapshot. */
@@ -33,13 +35,13 @@ export function openBackup(
 }
 
 /** The bytes of a backup. Reads the snapshot piece by piece. */
-export function* backupBytes(snapshot: MachineSnapshot, facts: BackupFacts): Generator<Uint8Array> {
+export function* backupBytes(snapshot: MachineSnapshot, facts: Omit<BackupFacts, "level">): Generator<Uint8Array> {
   const hash = createHash("sha256");
   const hashed = (bytes: Buffer): Buffer => {
     hash.update(bytes);
     return bytes;
   };
-  yield hashed(Buffer.from(`${JSON.stringify({ format: FORMAT, ...facts })}\n`));
+  yield hashed(Buffer.from(`${JSON.stringify({ format: FORMAT, ...facts, level: snapshot.level })}\n`));
   for (const piece of snapshot.pieces) yield hashed(Buffer.concat([lengthOf(piece.length), piece]));
   yield hashed(lengthOf(0));
   yield hash.digest();

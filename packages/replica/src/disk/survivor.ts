@@ -9,6 +9,7 @@ import { SKIPPED } from "../ports/machine.ts";
 import { rulesOf } from "../ports/prepare.ts";
 import { statePaths } from "./log/data-directory.ts";
 import { EndFile } from "./log/end-file.ts";
+import { checkLevelFile } from "./log/level-file.ts";
 import { readMeta } from "./log/meta.ts";
 import { nodeFiles } from "./log/node-files.ts";
 import { scanLog } from "./log/scan.ts";
@@ -36,6 +37,7 @@ export interface Survivor extends OpenedState, Pick<Replayed, "decided" | "undec
 /** Throws a `StorageError` if the directory has no data. */
 export async function openSurvivor(options: SurvivorOptions): Promise<Survivor> {
   const { directory, genesis, genesisHash } = options;
+  checkLevelFile(directory);
   const states = await verifyStates(await statePaths(nodeFiles, directory), options);
   const unusable = states.flatMap((state) => (state.kind === "unusable" ? [state.error] : []));
   const problems = unusable.map(({ message }) => message);

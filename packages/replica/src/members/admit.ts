@@ -44,7 +44,8 @@ function describe({ description, replica }: AdmitOptions, from: number): unknown
   });
   const { genesis } = description;
   const piece = genesis.slice(from, from + PIECE_LENGTH);
-  return { piece, pieces: Math.ceil(genesis.length / PIECE_LENGTH), member: replica.name, addresses };
+  const level = replica.status().level.current;
+  return { piece, pieces: Math.ceil(genesis.length / PIECE_LENGTH), member: replica.name, addresses, level };
 }
 
 /** Only a request with an open invitation reaches the log, so that strangers cannot fill it. */

@@ -19,6 +19,8 @@ export interface ClusterDescription {
   readonly genesis: string;
   /** The addresses for peers of the present members, by name, as far as the asked member knows them. */
   readonly addresses: ReadonlyMap<string, Address>;
+  /** The present feature level. */
+  readonly level: number;
 }
 
 /** `reply` is the number of the learner. `error` begins with the error word of the command. */
@@ -34,6 +36,7 @@ const description = z.object({
   piece: z.string(),
   pieces: z.int().max(PIECES_MAX),
   member: z.string(),
+  level: z.int(),
   addresses: z.array(z.tuple([z.string(), z.string()])),
 });
 const joinAnswer = z.union([z.object({ reply: z.string() }), z.object({ error: z.string() })]);
@@ -51,7 +54,7 @@ export async function describeCluster(options: JoinOptions): Promise<ClusterDesc
     const address = parseAddress(text);
     if (address !== undefined) addresses.set(name, address);
   }
-  return { genesis, addresses: addresses.set(answer.member, options.address) };
+  return { genesis, level: answer.level, addresses: addresses.set(answer.member, options.address) };
 }
 
 /** Whether a replica of this cluster runs at the address. */

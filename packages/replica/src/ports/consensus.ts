@@ -9,6 +9,7 @@ import {
   commandBytesMax,
   createCommittee,
   encodeCommand,
+  type Level,
   type MachineSnapshot,
   type MemberNumber,
   type Millis,
@@ -67,6 +68,7 @@ export interface ConsensusOptions
   /** Bytes that the state of another member may take from the disk. */
   readonly room: () => number;
   readonly marker: string;
+  readonly keepLevel: (level: Level) => void;
 }
 
 const REFUSALS: Readonly<Record<Availability, RefusalReason>> = {

@@ -1,8 +1,8 @@
 // The replica's hooks for the engine's `MachineAdapter`: the file of the state, skipped commits, the log and metrics.
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { type CommitIndex, concatBytes } from "@quorate/core";
+import { type CommitIndex, concatBytes, type Level, LevelError } from "@quorate/core";
 import type { MachineHooks, ReplyTicket } from "@quorate/engine";
-import type { Reply } from "@quorate/machine";
+import type { Machine, Reply } from "@quorate/machine";
 import type { Log } from "@quorate/server";
 import type { Clock } from "../clock.ts";
 import { StorageError } from "../disk/log/storage-error.ts";
@@ -12,7 +12,10 @@ import type { ReplicaObserver } from "../telemetry/observer.ts";
 export type CommandTicket = ReplyTicket<Reply>;
 
 export interface MachineOptions {
+  readonly machine: Pick<Machine, "level">;
   readonly store: LmdbStore;
+  /** Records a feature level durably. */
+  readonly keepLevel: (level: Level) => void;
   /** Bytes that the state of another member may still take from the disk: the log and the present state need the rest. */
   readonly room: () => number;
   readonly log: Log;
@@ -43,12 +46,16 @@ export interface ReplicaHooks extends MachineHooks<Reply> {
 }
 
 export function machineHooks(options: MachineOptions): ReplicaHooks {
-  const { applied, clock, flush, log, marker, observer, room, skip, store } = options;
+  const { applied, clock, flush, keepLevel, log, machine, marker, observer, room, skip, store } = options;
   if (existsSync(marker)) {
     const commit = Number(readFileSync(marker, "utf8"));
     log.error({ commit }, "the last start ended while it applied this commit; if that repeats, skip the commit");
   }
   let isStarting = true;
+  let level = machine.level;
+  const noteLevel = (): void => {
+    if (machine.level > level) keepLevel((level = machine.level));
+  };
   return {
     started() {
       isStarting = false;
@@ -61,15 +68,21 @@ export function machineHooks(options: MachineOptions): ReplicaHooks {
       return skip.has(index) ? SKIPPED : undefined;
     },
     // The blocks of a commit are durable at their authors, so the state may be ahead of the log of this replica.
-    applied: ({ index }) => store.release(index),
+    applied({ index }) {
+      noteLevel();
+      store.release(index);
+    },
     answered({ blocks, index }, tookMs) {
       const commands = blocks.reduce((count, block) => count + block.commands, 0);
       observer.committed({ blocks: blocks.length, commands, tookMs });
       applied(index);
     },
     failed(commit, error) {
-      // The operator must not skip a commit because of a fault of this disk.
-      if (!(error instanceof StorageError)) log.error({ commit }, "this commit cannot be applied");
+      // The operator must not skip a commit because of an old build, or a fault of this disk.
+      if (error instanceof LevelError) {
+        keepLevel(error.level);
+        rmSync(marker, { force: true });
+      } else if (!(error instanceof StorageError)) log.error({ commit }, "this commit cannot be applied");
     },
     flush,
     divide: joined,
@@ -77,11 +90,15 @@ export function machineHooks(options: MachineOptions): ReplicaHooks {
       if (room() < bytes) throw new StorageError("disk-full", "no room for the state of another member");
     },
     restored(index) {
+      noteLevel();
       store.keepRestored();
       log.info({ index }, "restored the state of a peer's snapshot");
       applied(index);
     },
-    restoreFailed: (index, cause) => log.warn({ index, cause }, "cannot restore the state of another member"),
+    restoreFailed(index, cause) {
+      if (cause instanceof LevelError) keepLevel(cause.level);
+      else log.warn({ index, cause }, "cannot restore the state of another member");
+    },
   };
 }
 

@@ -12,6 +12,7 @@ import {
   type SupervisorStart,
 } from "@quorate/engine";
 import { type DataDirectory, DEFAULT_LOG_TUNING } from "../disk/log/data-directory.ts";
+import { keepLevel } from "../disk/log/level-file.ts";
 import { nodeFiles } from "../disk/log/node-files.ts";
 import { type OpenedState, StateLost } from "../disk/state/open-state.ts";
 import type { InstanceOptions } from "../instance-options.ts";
@@ -43,6 +44,7 @@ export async function prepareConsensus(
   const consensusOptions: ConsensusOptions = {
     ...options,
     marker: join(directory, "applying"),
+    keepLevel: (level) => keepLevel(directory, level),
     machine,
     store,
     blockLog: data.blockLog,

@@ -4,6 +4,7 @@
 // finding comes first, and each finding says what to do.
 import type { ExplainReport, Finding, StatusReport } from "@quorate/client/api";
 import { findInLearners, findInSpares, findOutsideEpoch, findSuccessor } from "./explain-change.ts";
+import { findInLevel } from "./explain-level.ts";
 import { findInMembers } from "./explain-members.ts";
 import { explainSpace, findInReplica } from "./explain-replica.ts";
 
@@ -54,7 +55,7 @@ export function explainReport(input: ExplainInput): ExplainReport {
 function find(input: ExplainInput): Finding[] {
   const outside = findSuccessor(input) ?? findOutsideEpoch(input);
   if (outside !== undefined) return [outside, ...explainSpace(input)];
-  return [...findInReplica(input), ...findInMembers(input), ...findInLearners(input), ...findInSpares(input)];
+  return [findInReplica, findInMembers, findInLearners, findInSpares, findInLevel].flatMap((findIn) => findIn(input));
 }
 
 function explainUnready({ status, notReadyBecause, since }: ExplainInput): Finding {

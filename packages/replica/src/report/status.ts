@@ -1,6 +1,7 @@
 // The status of a replica as servers report it.
 import type { PeerReport, StatusReport } from "@quorate/client/api";
-import { createCommittee, type EpochMember, type Genesis } from "@quorate/core";
+import { createCommittee, type EpochMember, type Genesis, LEVEL_MAX } from "@quorate/core";
+import { commonLevel, supportOf } from "@quorate/machine";
 import type { Instance } from "../instance.ts";
 import type { Place } from "../members/place.ts";
 import type { ConsensusStatus } from "../ports/status.ts";
@@ -64,6 +65,7 @@ export function statusReport(options: StatusOptions): StatusReport {
       incarnation: instance?.data.incarnation ?? 0,
       durability,
     },
+    level: levelReport(options),
     epoch: epoch.epoch,
     role: role === "learner" && isSpare(options, self?.number) ? "spare" : role,
     mode: status.mode,
@@ -104,6 +106,12 @@ export function statusReport(options: StatusOptions): StatusReport {
 function isSpare({ instance, place }: StatusOptions, replica: number | undefined): boolean {
   const learner = instance?.machine.membership.learners.find(({ number }) => number === replica);
   return learner === undefined ? place.epoch.spares.includes(replica ?? -1) : learner.spareAfterMs > 0;
+}
+
+function levelReport({ genesis, instance, place: { epoch } }: StatusOptions): StatusReport["level"] {
+  const record = instance?.machine.levels ?? { level: genesis.level, reports: new Map() };
+  const members = epoch.members.map(({ name, number }) => ({ name, level: supportOf(record, number) }));
+  return { current: record.level, possible: commonLevel(record, epoch.members), build: LEVEL_MAX, members };
 }
 
 function peerReports({ instance, place }: StatusOptions, role: "learner" | "leaving"): readonly PeerReport[] {

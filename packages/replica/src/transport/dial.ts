@@ -33,6 +33,11 @@ export interface DialOptions {
   failed(failure: DialFailure): void;
 }
 
+const MEANINGS: Partial<Record<Refusal, string>> = {
+  "wrong-cluster": `; ${RECOVERED}`,
+  "wrong-version": "; install the same version of Quorate as there",
+};
+
 /** Returns a function that cancels the connection. */
 export function dial(options: DialOptions): () => void {
   const { address, hello, cluster, identity } = options;
@@ -88,7 +93,7 @@ export function dial(options: DialOptions): () => void {
     if (typeof answer === "string") {
       fail(answer, "the answer is invalid");
     } else if ("refused" in answer) {
-      const meaning = answer.refused === "wrong-cluster" ? `; ${RECOVERED}` : "";
+      const meaning = MEANINGS[answer.refused] ?? "";
       fail(undefined, `the peer refused the connection: ${answer.refused}${meaning}`, answer.refused === "unknown-key");
     } else if ("isInquiry" in answer || !isAnswerTo(hello, answer)) {
       fail("malformed", "the answer belongs to another connection");

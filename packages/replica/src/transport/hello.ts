@@ -1,5 +1,7 @@
 // The first frame in each direction of a connection. TLS has proved the key of the peer; the hello adds cluster,
 // format version, channel and attempt. It is sent inside TLS, so a recorded hello is useless.
+//
+// Further bytes at the end are ignored. So a later release can add fields, and still link to this one.
 
 import { equalBytes, FORMAT_VERSION, Reader, Writer } from "@quorate/core";
 import type { Channel } from "@quorate/engine";
@@ -82,7 +84,6 @@ export function decodeAnswer(bytes: Uint8Array, cluster: ClusterInfo): Answer | 
     boot: reader.varint(),
     attempt: reader.varint(),
   };
-  reader.end();
   if (reader.failure !== undefined) return "malformed";
   if (clusterId !== cluster.clusterId) return "wrong-cluster";
   return equalBytes(genesisHash, cluster.genesisHash) ? hello : "wrong-genesis";
@@ -90,7 +91,6 @@ export function decodeAnswer(bytes: Uint8Array, cluster: ClusterInfo): Answer | 
 
 function readInquiryHello(reader: Reader, cluster: ClusterInfo): Answer | Refusal {
   const genesisHash = reader.take(HASH_BYTES);
-  reader.end();
   if (reader.failure !== undefined) return "malformed";
   return equalBytes(genesisHash, cluster.genesisHash) ? { isInquiry: true } : "wrong-genesis";
 }

@@ -107,12 +107,12 @@ describe("the hello", () => {
     );
   });
 
-  it("is malformed if bytes are missing or added", () => {
+  it("is malformed if bytes are missing, and valid with the additional fields of a later release", () => {
     const bytes = encodeHello({ channel: "blocks", boot: 5, attempt: 1 }, clusterInfo);
     for (let length = 0; length < bytes.length; length++) {
       expect(decodeAnswer(bytes.subarray(0, length), clusterInfo)).toBe("malformed");
     }
-    expect(decodeAnswer(Uint8Array.of(...bytes, 0), clusterInfo)).toBe("malformed");
+    expect(decodeAnswer(Uint8Array.of(...bytes, 2), clusterInfo)).toEqual({ channel: "blocks", boot: 5, attempt: 1 });
   });
 
   it("can carry every refusal", () => {

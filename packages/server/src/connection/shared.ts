@@ -1,5 +1,5 @@
 // The parts that all connections of a replica use. The replica owns one such object.
-import type { TableEntry } from "@quorate/machine";
+import type { CommandTable, TableEntry } from "@quorate/machine";
 import { type Access, createAccess } from "../access/access.ts";
 import type { RunningReplica } from "../running-replica.ts";
 import type { ConnectionExtension } from "./extension.ts";
@@ -7,7 +7,6 @@ import { NameTable } from "./names.ts";
 import { WorkQueue } from "./work-queue.ts";
 
 export class SharedByConnections {
-  readonly names: NameTable<TableEntry>;
   /** For commands that the engine does not run: those of servers, and stale reads. */
   readonly work: WorkQueue = new WorkQueue();
   readonly handlerFactories: readonly ReturnType<ConnectionExtension>[];
@@ -15,12 +14,18 @@ export class SharedByConnections {
   openWrites = 0;
   readonly #replica: RunningReplica;
   #trustedAccess: Access | undefined;
+  #named: { readonly commands: CommandTable; readonly names: NameTable<TableEntry> } | undefined;
 
   /** The replica must already have its `commands` and `changes`. */
   constructor(replica: RunningReplica, extensions: readonly ConnectionExtension[]) {
     this.#replica = replica;
-    this.names = new NameTable(replica.commands);
     this.handlerFactories = extensions.map((extension) => extension(replica));
+  }
+
+  get names(): NameTable<TableEntry> {
+    const { commands } = this.#replica;
+    if (this.#named?.commands !== commands) this.#named = { commands, names: new NameTable(commands) };
+    return this.#named.names;
   }
 
   /** For code that holds the replica. It needs no sign-in. Passwords are still replaced by hashes before they reach the log. */

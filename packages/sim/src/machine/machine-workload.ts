@@ -1,4 +1,5 @@
 // The workload of the machine: clients run exercises on it, and all results are checked. Custom modules and exercises can be added.
+import { LEVEL_MAX, type Level } from "@quorate/core";
 import {
   byteString,
   createMachine,
@@ -41,6 +42,8 @@ export interface MachineWorkloadOptions {
   readonly exercises?: readonly WeightedExercise[];
   /** Besides the module of Redis. */
   readonly modules?: readonly Module[];
+  /** Further modules, by the highest feature level of the build. */
+  readonly modulesOf?: (levelMax: Level) => readonly Module[];
   readonly config?: Partial<MachineConfig>;
   readonly digester?: Digester;
   /** Changes each new machine, for canaries. */
@@ -49,13 +52,14 @@ export interface MachineWorkloadOptions {
 
 export function machineWorkload(options: MachineWorkloadOptions = {}): Workload {
   return {
-    createMachine(cluster) {
-      const { config, digester, modules = [], prepare } = options;
+    createMachine(cluster, levelMax = LEVEL_MAX) {
+      const { config, digester, modules = [], modulesOf, prepare } = options;
       const machine = createMachine({
         store: new MemoryStore(),
         ...(cluster === undefined ? {} : { cluster }),
         ...(config === undefined ? {} : { config }),
-        modules: [redisModule, ...modules],
+        modules: [redisModule, ...modules, ...(modulesOf?.(levelMax) ?? [])],
+        levelMax,
         ...(digester === undefined ? {} : { digester }),
       });
       prepare?.(machine);

@@ -74,7 +74,7 @@ export class ScenarioRun implements WorkloadHost {
       noticeMs,
       disk,
       adversaries,
-      createMachine: (cluster) => uses.createMachine(cluster),
+      createMachine: (cluster, levelMax) => uses.createMachine(cluster, levelMax),
       observer: this.recorder,
       ...(sink === undefined ? {} : { sink }),
     });

@@ -17,6 +17,7 @@ import {
   randomWorkerScenario,
 } from "./random-scenario.ts";
 import type { Scenario } from "./scenario.ts";
+import { randomUpgradeScenario, UPGRADES } from "./upgrade.ts";
 
 export const SCENARIOS: readonly Scenario[] = [
   ...IDLE,
@@ -25,6 +26,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...DURABILITY,
   ...TRANSITIONS,
   ...EPOCHS,
+  ...UPGRADES,
   ...BYZANTINE,
   ...ATTACKS,
   ...MACHINE,
@@ -50,6 +52,7 @@ export const RANDOM_SCENARIOS: readonly RandomKind[] = [
   },
   { name: "votes", about: "the same with votes that run commands", create: randomVoteScenario },
   { name: "members", about: "the same while members join, leave and change", create: randomMemberScenario },
+  { name: "upgrade", about: "the same while replicas change between two builds", create: randomUpgradeScenario },
 ];
 
 export function findScenario(name: string, seed: number | string, options: RandomOptions = {}): Scenario | undefined {

@@ -1,6 +1,6 @@
 // What a run and its clients know of each other. Clients take time and randomness only from the run, so that a run with the same seed
 // repeats exactly.
-import { type Command, decodeUtf8, type Millis } from "@quorate/core";
+import { type Command, decodeUtf8, type Level, type Millis } from "@quorate/core";
 import type { Cluster, Machine } from "@quorate/machine";
 import type { CommandName, CommandResult, Verdict } from "../checkers/types.ts";
 import type { HistoryRecorder } from "../history/recorder.ts";
@@ -53,7 +53,7 @@ export function commandName({ session, words }: Pick<Command, "session" | "words
 /** A state machine and its clients. `machineWorkload` creates one. */
 export interface Workload {
   /** Returns a new, empty machine. Each start of a replica creates one. */
-  createMachine(cluster?: Cluster): Machine;
+  createMachine(cluster?: Cluster, levelMax?: Level): Machine;
   /** Creates the clients of a run. */
   open(host: WorkloadHost): MachineClients;
 }

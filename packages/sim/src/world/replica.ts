@@ -1,7 +1,16 @@
 // One replica of the simulated cluster: the production supervisor with a simulated disk, links and clocks, and the real state machine.
 // The simulator can crash the replica before each write, sync, frame and commit. The replica then loses everything that is not on its
 // disk.
-import { type AuthorIndex, type CommitIndex, type Digest, invariant, type Millis } from "@quorate/core";
+import {
+  type AuthorIndex,
+  type CommitIndex,
+  type Digest,
+  invariant,
+  LEVEL_MAX,
+  type Level,
+  LevelError,
+  type Millis,
+} from "@quorate/core";
 import {
   type Channel,
   createSupervisor,
@@ -65,7 +74,7 @@ export interface ReplicaOptions {
   readonly rng: Rng;
   readonly trace: Trace;
   readonly wire: Wire;
-  readonly createMachine: (cluster: Cluster) => Machine;
+  readonly createMachine: (cluster: Cluster, levelMax: Level) => Machine;
   readonly observer: Partial<ReplicaObserver>;
 }
 
@@ -112,6 +121,8 @@ export class Replica implements Endpoint {
   /** Reads that found a deadline which log time has not reached. */
   #overdue: PendingRead[] = [];
   #isFlushing = false;
+  /** The build for the next start. */
+  levelMax: Level = LEVEL_MAX;
   /** Additional duration of each turn. */
   turnMs: Millis = 0;
   #busyUntil: Millis = 0;
@@ -124,7 +135,7 @@ export class Replica implements Endpoint {
     this.disk = options.disk;
     this.#options = options;
     this.publicKeys = [toyKey(options.self, 0)];
-    this.machine = options.createMachine(options.cluster);
+    this.machine = options.createMachine(options.cluster, this.levelMax);
     this.#server = this.#createServer();
   }
 
@@ -152,7 +163,9 @@ export class Replica implements Endpoint {
     if (!this.#isLogComplete()) disk.replace();
     this.#generation += 1;
     this.#state = "running";
-    this.machine = createMachine(cluster);
+    // An older build refuses this state, so the operator installs the newer one.
+    this.levelMax = Math.max(this.levelMax, disk.state?.level ?? 0);
+    this.machine = createMachine(cluster, this.levelMax);
     if (disk.state !== undefined) this.machine.restore(disk.state.pieces, disk.state);
     this.#server = this.#createServer();
     const how = disk.isLost ? "lost-disk" : this.#hasRun ? "restart" : "new";
@@ -431,7 +444,11 @@ export class Replica implements Endpoint {
     const isFull = error instanceof Error && error.name === "DiskFullError";
     this.crash();
     if (error instanceof Crash) error.crashed();
-    else if (!isFull) this.#options.observer.failed?.(this, error);
+    else if (error instanceof LevelError) {
+      // The operator installs the newer build.
+      this.levelMax = error.level;
+      this.start();
+    } else if (!isFull) this.#options.observer.failed?.(this, error);
   }
 
   #stop(): void {

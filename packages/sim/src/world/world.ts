@@ -1,5 +1,13 @@
 // The simulated world: virtual time, a network, and one replica for each member. Everything follows from the options and the seed.
-import { type AuthorIndex, type Committee, type Epoch, firstEpoch, type Millis, type Operators } from "@quorate/core";
+import {
+  type AuthorIndex,
+  type Committee,
+  type Epoch,
+  firstEpoch,
+  type Level,
+  type Millis,
+  type Operators,
+} from "@quorate/core";
 import { DEFAULT_RULES, DEFAULT_TUNING, type Rules, type Tuning } from "@quorate/engine";
 import { type Cluster, createMachine, type Machine, MemoryStore } from "@quorate/machine";
 import { redisModule } from "@quorate/redis/module";
@@ -35,7 +43,7 @@ export interface WorldOptions {
   readonly noticeMs?: readonly [Millis, Millis];
   readonly disk?: DiskModel;
   readonly adversaries?: Adversaries;
-  readonly createMachine?: (cluster: Cluster) => Machine;
+  readonly createMachine?: (cluster: Cluster, levelMax: Level) => Machine;
   /** Gets what the honest replicas do. */
   readonly observer?: Partial<ReplicaObserver>;
   /** Receives the lines of the trace. */
@@ -103,7 +111,9 @@ export class World {
     const lies = coalition.behaviours.has("misreport");
     const own = {
       ...options,
-      createMachine: lies ? (cluster: Cluster) => falsify(createMachine(cluster)) : createMachine,
+      createMachine: lies
+        ? (cluster: Cluster, levelMax: Level) => falsify(createMachine(cluster, levelMax))
+        : createMachine,
     };
     return new ByzantineMember({
       coalition,

@@ -64,7 +64,7 @@ export class Transaction<Work = never> {
   bytes = 0;
   /** Approximate size of the command that EXEC sends. */
   #payloadBytes = 0;
-  readonly #commands: CommandTable;
+  readonly #commands: Pick<CommandTable, "get">;
   readonly #bytesMax: number;
   /** The revision at which each key was watched; negative if the key was missing. */
   readonly #watched = new ByteMap<number>();
@@ -73,7 +73,7 @@ export class Transaction<Work = never> {
   #placed: Placed<Work>[] = [];
   #mustFail = false;
 
-  constructor(commands: CommandTable, { commandBytesMax }: Pick<MachineConfig, "commandBytesMax">) {
+  constructor(commands: Pick<CommandTable, "get">, { commandBytesMax }: Pick<MachineConfig, "commandBytesMax">) {
     this.#commands = commands;
     this.#bytesMax = commandBytesMax;
   }

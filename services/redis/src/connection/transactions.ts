@@ -57,7 +57,7 @@ export class TransactionCommands {
   #watchedDatabase: number | "several" = 0;
 
   constructor(replica: RunningReplica, context: HandlerContext) {
-    this.current = new Transaction(replica.commands, replica.machineConfig);
+    this.current = new Transaction({ get: (name) => replica.commands.get(name) }, replica.machineConfig);
     this.#replica = replica;
     this.#context = context;
   }

@@ -165,7 +165,7 @@ class Clients implements ClientHost {
   readonly clients = new Map<number, RedisClient>();
   /** All whose connection is open. */
   readonly open = new Set<RedisClient>();
-  readonly router: ClientHost["router"];
+  #router: ClientHost["router"];
   readonly serverCommands = SERVER_COMMANDS;
   readonly pushes: WorkQueue;
   readonly subscriptions: Subscriptions;
@@ -215,9 +215,9 @@ class Clients implements ClientHost {
     this.log = log;
     this.deadlineMs = deadlineMs;
     this.limits = limits;
-    this.router = createRouter(replica.commands);
-    const routes = new Map(this.router.routes.map((route) => [route.name, route]));
+    this.#router = createRouter(replica.commands);
     this.#stopCounting = replica.onScriptCall(([name = ""]) => {
+      const { routes } = this.router;
       const route = routes.get(name) ?? routes.get(name.toLowerCase());
       if (route !== undefined) route.statistics.calls++;
     });
@@ -228,8 +228,15 @@ class Clients implements ClientHost {
       "resp_commands_total",
       "Commands of Redis clients, by name.",
       ["cmd"],
-      routes.size,
+      2 * this.#router.routes.size,
     );
+  }
+
+  /** A higher feature level has other commands. */
+  get router(): ClientHost["router"] {
+    const { commands } = this.replica;
+    if (this.#router.commands !== commands) this.#router = createRouter(commands, this.#router);
+    return this.#router;
   }
 
   get isAccessOpen(): boolean {
@@ -362,7 +369,7 @@ class Clients implements ClientHost {
   }
 
   get routes(): readonly Route[] {
-    return this.router.routes;
+    return [...this.router.routes.values()];
   }
 
   recordCall(client: RedisClient, { name, machineCommand, statistics }: Route, call: AnsweredCall): void {
@@ -396,7 +403,7 @@ class Clients implements ClientHost {
   }
 
   #reportCalls(): void {
-    for (const { name, statistics } of this.router.routes) {
+    for (const { name, statistics } of this.router.routes.values()) {
       const calls = statistics.calls + statistics.rejected;
       const reported = this.#reportedCalls.get(name) ?? 0;
       // CONFIG RESETSTAT begins again.

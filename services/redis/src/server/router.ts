@@ -38,11 +38,14 @@ export interface Route {
 }
 
 export interface Router {
-  readonly routes: readonly Route[];
+  readonly commands: CommandTable;
+  /** By name in lower case. */
+  readonly routes: ReadonlyMap<string, Route>;
   find(word: Uint8Array | undefined): Route | undefined;
 }
 
-export function createRouter(commands: CommandTable): Router {
+/** The statistics of `before` continue. */
+export function createRouter(commands: CommandTable, before?: Router): Router {
   const routes = new Map<string, Route>();
   for (const each of UNSUPPORTED_COMMANDS) routes.set(each.name.toLowerCase(), routeOf(each));
   for (const [name, machineCommand] of commands)
@@ -55,8 +58,10 @@ export function createRouter(commands: CommandTable): Router {
       statistics: newCallStatistics(),
     });
   for (const each of SERVER_COMMANDS.values()) routes.set(each.name.toLowerCase(), routeOf(each));
+  for (const [name, { statistics }] of before?.routes ?? [])
+    if (routes.has(name)) routes.set(name, { ...routes.get(name)!, statistics });
   const names = new NameTable(routes);
-  return { routes: [...routes.values()], find: (word) => names.find(word) };
+  return { commands, routes, find: (word) => names.find(word) };
 }
 
 function routeOf(serverCommand: ServerCommand): Route {

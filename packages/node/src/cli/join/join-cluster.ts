@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
-import { equalBytes, genesisHash, toHex } from "@quorate/core";
+import { checkLevel, equalBytes, genesisHash, toHex } from "@quorate/core";
 import { createLogger, createNodeCrypto, joinWords, publicKeyOf } from "@quorate/replica";
 import { describeCluster, InquiryError, type JoinOptions, requestJoin } from "@quorate/replica/open";
 import { type Address, type JoinToken, keyOfSeed, type Log, parseAddress, printAddress } from "@quorate/server";
@@ -83,7 +83,8 @@ async function claimDirectory(directory: string, invitation: string): Promise<Pr
 async function writeFolder(joiner: Joiner): Promise<string> {
   const { directory, flags, load, ports, token } = joiner;
   const { addresses, genesis, host } = await askMembers(joiner, async (asked) => {
-    const { addresses, genesis: text } = await describeCluster(asked);
+    const { addresses, genesis: text, level } = await describeCluster(asked);
+    checkLevel(level);
     const genesis = readGenesis(text, printAddress(asked.address));
     if (!equalBytes(genesisHash(genesis, createNodeCrypto({ publicKeys: [] })), token.genesisHash))
       throw new InquiryError(`${printAddress(asked.address)} sent the genesis of another cluster`);

@@ -58,10 +58,12 @@ export async function writeSuccessor(member: Member, survivor: Survivor, directo
   };
   await mkdir(directory, { recursive: true, mode: 0o700 });
   await nodeFiles.syncDirectory(dirname(directory));
-  const backup = await checkBackup(await step(INITIAL_STATE_FILE, (path) => writeBackup(path, member, survivor)));
+  const { facts, hash } = await checkBackup(
+    await step(INITIAL_STATE_FILE, (path) => writeBackup(path, member, survivor)),
+  );
   await step(KEY_FILE, (path) => viaDraft(path, (draft) => writePrivateKey(draft, privateKey)));
   const members = [{ name: config.member, stake: 1, publicKey: publicKeyOf(privateKey) }];
-  const made = newGenesis({ members, fault: { crash: 0, byzantine: 0 }, limits, services }, backup.hash);
+  const made = newGenesis({ members, fault: { crash: 0, byzantine: 0 }, limits, services }, { ...facts, hash });
   const path = await step(GENESIS_FILE, (path) => writeWholeFile(path, printGenesis(made)));
   const genesis = readGenesis(await readFile(path, "utf8"), path);
   await step(join("data", "meta.json"), (meta) => makeDataDirectory(dirname(meta), genesis));

@@ -19,6 +19,7 @@ import type { SpacePressure } from "@quorate/server";
 import { BlockLog } from "./block-log.ts";
 import { EndFile } from "./end-file.ts";
 import type { Files } from "./files.ts";
+import { checkLevelFile } from "./level-file.ts";
 import { type ClusterIdentity, type Meta, readMeta, writeMeta } from "./meta.ts";
 import { nodeFiles } from "./node-files.ts";
 import { type LogScan, scanLog } from "./scan.ts";
@@ -116,6 +117,7 @@ export async function createDataDirectory(
 /** Throws if another process uses the directory. */
 export async function openDataDirectory(options: DataDirectoryOptions): Promise<DataDirectory> {
   const { directory, files = nodeFiles } = options;
+  checkLevelFile(directory);
   await checkNotSuperseded(files, directory);
   await makeDurably(files, directory);
   const unlock = await files.lock(directory);

@@ -82,7 +82,8 @@ export async function openState(
 }
 
 export function clusterOf({ genesis, genesisHash }: Pick<InstanceOptions, "genesis" | "genesisHash">): Cluster {
-  return { id: toHex(genesisHash), first: firstEpoch(genesis), operators: genesis.operators, verify: verifySignature };
+  const { level, operators } = genesis;
+  return { id: toHex(genesisHash), first: firstEpoch(genesis), operators, level, verify: verifySignature };
 }
 
 export function digestersOf({ fault }: Genesis): { readonly digester: Digester; readonly otherDigester: Digester } {

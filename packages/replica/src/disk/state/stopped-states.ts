@@ -1,7 +1,7 @@
 // The states in a data directory that no replica has open. Each recovery begins a new state, so the newest one can be empty while
 // an earlier one is the last copy of the data.
 import { rm } from "node:fs/promises";
-import type { CommitIndex, Genesis } from "@quorate/core";
+import { type CommitIndex, type Genesis, LevelError } from "@quorate/core";
 import { configOf, createMachine, type Machine, type Module, type Store } from "@quorate/machine";
 import { verifyClient } from "../../crypto/verify-client.ts";
 import { StorageError } from "../log/storage-error.ts";
@@ -28,7 +28,8 @@ export async function verifyStates(paths: readonly string[], cluster: Cluster): 
   for (const path of paths) {
     const state = await verifyStopped(path, cluster).catch((cause: unknown): StoppedState => {
       const message = cause instanceof Error ? cause.message : String(cause);
-      const error = cause instanceof StorageError ? cause : new StorageError("corruption", message, cause);
+      const code = cause instanceof LevelError ? "version" : "corruption";
+      const error = cause instanceof StorageError ? cause : new StorageError(code, message, cause);
       return { path, kind: "unusable", error };
     });
     states.push(state);

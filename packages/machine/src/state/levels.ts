@@ -1,0 +1,68 @@
+// The feature level of the cluster, and the levels that its members have reported. No key command reaches this record.
+//
+// The record begins with the level in all versions, so that each build can tell whether it may read the rest of a state.
+import type { EpochMember, Level, MemberNumber } from "@quorate/core";
+import type { ByteString } from "../bytes/byte-string.ts";
+import { Unpacker, varint } from "../bytes/packing.ts";
+import type { Batch } from "../store/batch.ts";
+
+export const LEVELS_KEY = "b";
+
+export interface LevelRecord {
+  readonly level: Level;
+  /** The highest level of each member's build. A member that has never reported supports only `level`. */
+  readonly reports: ReadonlyMap<MemberNumber, Level>;
+}
+
+export const supportOf = ({ level, reports }: LevelRecord, member: MemberNumber): Level =>
+  Math.max(level, reports.get(member) ?? 0);
+
+/** The highest level that all of these members support. */
+export const commonLevel = (record: LevelRecord, members: readonly EpochMember[]): Level =>
+  Math.min(...members.map(({ number }) => supportOf(record, number)));
+
+/** The level in a record of any version; undefined if the cluster still has that of its genesis. */
+export const levelIn = (record: ByteString | undefined): Level | undefined =>
+  record === undefined ? undefined : new Unpacker(record).varint();
+
+export class Levels {
+  readonly #batch: Batch;
+  readonly #first: Level;
+  #mayHaveChanged = false;
+  /** After the last commit. */
+  sealed: LevelRecord;
+
+  constructor(batch: Batch, first: Level) {
+    this.#batch = batch;
+    this.#first = first;
+    this.sealed = this.record;
+  }
+
+  /** With the commands of the present commit. Costs no steps, because the record has a small limit. */
+  get record(): LevelRecord {
+    const record = this.#batch.peek(LEVELS_KEY);
+    if (record === undefined) return { level: this.#first, reports: new Map() };
+    const from = new Unpacker(record);
+    const level = from.varint();
+    return { level, reports: new Map(Array.from({ length: from.varint() }, () => [from.varint(), from.varint()])) };
+  }
+
+  /** The members that have not reported this level. */
+  lacking(members: readonly EpochMember[], level: Level): readonly EpochMember[] {
+    const { record } = this;
+    return members.filter(({ number }) => supportOf(record, number) < level);
+  }
+
+  update(changes: Partial<LevelRecord>): void {
+    const { level, reports } = { ...this.record, ...changes };
+    this.#batch.put(LEVELS_KEY, [level, reports.size, ...[...reports].flat()].map(varint).join(""));
+    this.#mayHaveChanged = true;
+  }
+
+  /** Ends a commit. Returns the level of the next one. */
+  seal(): Level {
+    if (this.#mayHaveChanged) this.sealed = this.record;
+    this.#mayHaveChanged = false;
+    return this.sealed.level;
+  }
+}

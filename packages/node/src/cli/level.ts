@@ -1,0 +1,107 @@
+// `quorate level`: shows and raises the feature level through the HTTP API of a replica.
+import type { Command } from "@commander-js/extra-typings";
+import type { StatusReport } from "@quorate/client/api";
+import { operatorsVote } from "@quorate/core";
+import { EXIT } from "./exit-code.ts";
+import { type Context, commandName } from "./io.ts";
+import { printVote } from "./member/print.ts";
+import { bodyOf } from "./member.ts";
+import { JSON_HELP, wholeNumber } from "./options.ts";
+import { Remote, RemoteError, type RemoteOptions } from "./remote.ts";
+import { withRemoteOptions } from "./remote-commands.ts";
+import { columns } from "./text.ts";
+
+interface Options extends RemoteOptions {
+  readonly json?: true;
+  readonly force?: true;
+}
+
+export function addLevel(program: Command, context: Context): void {
+  const level = program
+    .command("level")
+    .description("show the feature level of a cluster, or raise it after an upgrade")
+    .addHelpText(
+      "after",
+      `
+Upgrade the members one at a time, then raise the level. Until then, all replicas behave as the earlier version does,
+and a member can return to that version. A raise cannot be undone. See docs/upgrades.md.
+
+Exit codes:
+  ${EXIT.ok} done; ${EXIT.failed} refused, and nothing changed; ${EXIT.unavailable} no quorum, and nothing changed;
+  ${EXIT.indeterminate} the outcome is not known: see quorate level; ${EXIT.notAllowed} not allowed
+
+--json prints one object:
+  show:  { current, possible, build, members: [{ name, level }] }
+  raise: { level }, in Byzantine mode also { vote }
+
+Examples:
+  quorate level
+  quorate level raise --url http://127.0.0.1:8001`,
+    );
+  withRemoteOptions(
+    level.command("show", { isDefault: true }).description("show the level, and what the members support"),
+  )
+    .option("--json", JSON_HELP)
+    .action(async (options) => {
+      const status = bodyOf<StatusReport>(await new Remote(options, context.env).get("/v1/status"));
+      context.stdout(`${options.json ? JSON.stringify(status.level) : printLevel(status, commandName(context.env))}\n`);
+    });
+  withRemoteOptions(level.command("raise").description("raise the level; earlier versions cannot run afterwards"))
+    .argument("[level]", "the new level (default: the highest that all members support)", wholeNumber(1, 1_000_000))
+    .option("--force", "also if a member is down")
+    .option("--json", JSON_HELP)
+    .action((wanted, options) => raise(wanted, options, context));
+}
+
+const isDown = ({ members }: StatusReport, member: string): boolean =>
+  members.some(({ name, recovers, self, up }) => name === member && (recovers || !(self || up)));
+
+const lacking = ({ level }: StatusReport, wanted: number): string =>
+  level.members.flatMap((member) => (member.level < wanted ? member.name : [])).join(", ");
+
+/** The next level if a member supports it, although others do not. */
+function aimOf({ level: { current, members, possible } }: StatusReport): number {
+  return members.some(({ level }) => level > current) ? Math.max(possible, current + 1) : current;
+}
+
+function printLevel(status: StatusReport, command: string): string {
+  const { current, members, possible } = status.level;
+  const aim = aimOf(status);
+  const rows = members.map(({ level, name }) => [name, String(level), isDown(status, name) ? "down" : "up"]);
+  const next =
+    aim > possible
+      ? `Level ${aim} needs an upgrade of ${lacking(status, aim)}.`
+      : `All members support level ${aim}. To use it, run: ${command} level raise`;
+  const advice = aim === current ? "No member supports a higher level." : next;
+  return [`level ${current}`, "", ...columns([["member", "supports", "state"], ...rows]), "", advice].join("\n");
+}
+
+async function raise(wanted: number | undefined, options: Options, context: Context): Promise<void> {
+  const remote = new Remote(options, context.env);
+  const status = bodyOf<StatusReport>(await remote.get("/v1/status"));
+  const { current, members, possible } = status.level;
+  const level = wanted ?? aimOf(status);
+  const print = (text: string, facts: object): void =>
+    context.stdout(`${options.json ? JSON.stringify(facts) : text}\n`);
+  // A replica that is not ready may know only an old state.
+  if (!status.ready) throw new RemoteError("unavailable", `${status.replica.name} is not ready; see quorate explain`);
+  if (level === current) return print(`The cluster has level ${level} already.`, { level });
+  if (level < current) throw new RemoteError("failed", `the cluster has level ${current}, and a level never falls`);
+  if (level > possible)
+    throw new RemoteError(
+      "failed",
+      `level ${level} needs an upgrade of ${lacking(status, level)}. Nothing has changed`,
+    );
+  const down = members.flatMap(({ name }) => (isDown(status, name) ? name : []));
+  if (down.length > 0 && options.force !== true)
+    throw new RemoteError(
+      "needs-force",
+      `a member that is down may return with an earlier version, and then cannot start; start ${down.join(", ")} first. Nothing has changed. If it is intended, repeat it with --force`,
+    );
+  const words = ["LEVEL.RAISE", String(level)];
+  const isByzantine = status.cluster.fault.byzantine > 0;
+  const request = { words: isByzantine ? operatorsVote(`raise the feature level to ${level}`, words) : words };
+  const { reply } = bodyOf<{ readonly reply: number }>(await remote.post("/v1/commands", request));
+  if (isByzantine) print(printVote(reply, commandName(context.env)), { level: current, vote: reply });
+  else print(`The cluster has level ${level}. Versions without that level cannot run in it any more.`, { level });
+}

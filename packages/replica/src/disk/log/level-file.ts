@@ -1,0 +1,40 @@
+// The file `level`: the highest feature level that the replica has seen in its cluster. It is missing until the first raise. It is
+// durable before any data of that level, so an older build can refuse the directory before it opens anything else.
+import { closeSync, existsSync, fsyncSync, openSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { checkLevel, type Level } from "@quorate/core";
+import { deviceError } from "./storage-error.ts";
+
+const NAME = "level";
+
+/** Throws a `LevelError`. If the file is corrupt, the state still has the level. */
+export function checkLevelFile(directory: string): void {
+  checkLevel(readLevel(directory));
+}
+
+export function keepLevel(directory: string, level: Level): void {
+  const path = join(directory, NAME);
+  try {
+    if (readLevel(directory) >= level) return;
+    writeFileSync(`${path}.tmp`, `${level}\n`, { mode: 0o600 });
+    sync(`${path}.tmp`);
+    renameSync(`${path}.tmp`, path);
+    sync(directory);
+  } catch (cause) {
+    throw deviceError(`write ${path}`, cause);
+  }
+}
+
+function readLevel(directory: string): Level {
+  const path = join(directory, NAME);
+  return existsSync(path) ? Number(readFileSync(path, "utf8")) || 0 : 0;
+}
+
+function sync(path: string): void {
+  const file = openSync(path, "r");
+  try {
+    fsyncSync(file);
+  } finally {
+    closeSync(file);
+  }
+}

@@ -1,0 +1,29 @@
+// The finding about an upgrade that has begun, and has not ended with a higher feature level.
+import type { Finding } from "@quorate/client/api";
+import type { ExplainInput } from "./explain.ts";
+
+export function findInLevel({ status }: ExplainInput): readonly Finding[] {
+  const { current, members, possible } = status.level;
+  const highest = Math.max(...members.map(({ level }) => level));
+  if (highest <= current) return [];
+  const rule = "the level never rises by itself; until it has risen, a member can return to its earlier version";
+  if (possible > current)
+    return [
+      {
+        severity: "note",
+        what: `all members support feature level ${possible}, and the cluster has level ${current}`,
+        rule,
+        todo: "run quorate level raise when you trust the new version",
+      },
+    ];
+  const lacking = members.filter(({ level }) => level === current).map(({ name }) => name);
+  return [
+    {
+      severity: "note",
+      members: lacking,
+      what: `some members support feature level ${highest}, and others only level ${current} (${lacking.join(", ")})`,
+      rule,
+      todo: "upgrade these members one at a time, then run quorate level raise",
+    },
+  ];
+}

@@ -1,0 +1,127 @@
+// Rolling upgrades: replicas of two builds run together, some return to the old build, and a raise is tried all the time.
+import { LEVEL_MAX, type Level } from "@quorate/core";
+import { lists, registers } from "../machine/exercises/data.ts";
+import { levels, NEXT_LEVEL, tallyOf } from "../machine/exercises/levels.ts";
+import { type MachineWorkloadOptions, machineWorkload } from "../machine/machine-workload.ts";
+import { createRng } from "../rng.ts";
+import type { ScenarioRun } from "../run/scenario-run.ts";
+import type { Workload } from "../workload/workload.ts";
+import type { Replica } from "../world/replica.ts";
+import { expectNote, expectThat, when } from "./named/expect.ts";
+import { randomMemberScenario } from "./random-members.ts";
+import { type RandomOptions, randomScenario } from "./random-scenario.ts";
+import { defineScenario, type Scenario, type Violation } from "./scenario.ts";
+
+const RAISE = ["LEVEL.RAISE", NEXT_LEVEL];
+const RAISE_EVERY_MS = 25;
+
+export function upgradeWorkload(options: MachineWorkloadOptions = {}): Workload {
+  const exercises = [registers, lists, levels, levels].map((of) => ({ of, weight: 1 }));
+  return machineWorkload({ exercises, modulesOf: (levelMax) => [tallyOf(levelMax)], ...options });
+}
+
+/** A replica that is down gets the build for its next start. */
+function install(run: ScenarioRun, replica: Replica, levelMax: Level): void {
+  run.world.trace.line("!", () => `replica ${replica.self} gets the build of level ${levelMax}`);
+  if (levelMax === NEXT_LEVEL) run.note(`upgraded ${replica.self}`, 1);
+  replica.levelMax = levelMax;
+  if (!replica.isUp) return;
+  replica.crash();
+  replica.start();
+}
+
+const isRaised = ({ replicas }: ScenarioRun): boolean => replicas.some(({ machine }) => machine.level === NEXT_LEVEL);
+
+/** Tries the raise until it has happened. No member may be without its upgrade then. */
+function keepRaising(run: ScenarioRun): void {
+  const rng = run.world.rng.fork("raises");
+  const attempt = (): void => {
+    if (isRaised(run)) {
+      // A member that has joined since the raise got the new build when the old one stopped.
+      const founders = run.nemesis.operator.roster.members.filter(({ number }) => number < run.scenario.stakes.length);
+      if (founders.some(({ number }) => !run.notes.has(`upgraded ${number}`))) run.note("raised early", 1);
+    } else if (run.open) {
+      run.submit(rng.pick(run.replicas).self, RAISE);
+      run.after(RAISE_EVERY_MS, attempt);
+    }
+  };
+  attempt();
+}
+
+const expectNoEarlyRaise = (run: ScenarioRun): readonly Violation[] =>
+  expectThat(!run.notes.has("raised early"), "safety", "the level has risen before all members were upgraded");
+
+const expectRaise = (run: ScenarioRun): readonly Violation[] =>
+  expectThat(isRaised(run), "no-progress", "the level has not risen");
+
+export function randomUpgradeScenario(seed: number | string, options: RandomOptions = {}): Scenario {
+  const rng = createRng(seed).fork("upgrade");
+  const cluster = (rng.chance(0.4) ? randomMemberScenario : randomScenario)(seed, { byzantine: 0, ...options });
+  const { chaosMs, spares, stakes } = cluster;
+  // The last install of each replica is an upgrade. A rollback can come after the raise.
+  const installs = Array.from({ length: stakes.length + spares }, () =>
+    Array.from({ length: rng.pick([1, 1, 3]) }, () => Math.round(rng.next() * chaosMs[0] * 0.8)).sort((a, b) => a - b),
+  );
+  return {
+    ...cluster,
+    name: "upgrade",
+    about: "everything is drawn from the seed, and the replicas change between two builds",
+    uses: upgradeWorkload(),
+    script(run) {
+      for (const [member, times] of installs.entries())
+        for (const [step, at] of times.entries())
+          run.after(at, () => install(run, run.world.replicas[member]!, step % 2 === 0 ? NEXT_LEVEL : LEVEL_MAX));
+      keepRaising(run);
+    },
+    check: expectNoEarlyRaise,
+  };
+}
+
+const reportOf = ({ replicas }: ScenarioRun, member: number): Level | undefined =>
+  replicas[0]!.machine.levels.reports.get(member);
+
+const rollingUpgrade = defineScenario({
+  name: "rolling-upgrade",
+  about: "three members are upgraded under load; one returns to the old build, and withdraws its report",
+  uses: upgradeWorkload(),
+  script(run) {
+    const [a, b, c] = run.replicas as readonly [Replica, Replica, Replica];
+    keepRaising(run);
+    run.after(200, () => install(run, b, NEXT_LEVEL));
+    run.after(400, () => install(run, c, NEXT_LEVEL));
+    run.after(700, () => install(run, c, LEVEL_MAX));
+    run.after(1_000, () => install(run, a, NEXT_LEVEL));
+    run.after(1_400, () => {
+      run.note("report after the rollback", reportOf(run, c.self) ?? 0);
+      install(run, c, NEXT_LEVEL);
+    });
+  },
+  check: (run) => [
+    ...expectNoEarlyRaise(run),
+    ...expectNote(run, "report after the rollback", { least: LEVEL_MAX, most: LEVEL_MAX }),
+    ...expectRaise(run),
+  ],
+});
+
+const rollbackDuringRaise = defineScenario({
+  name: "rollback-during-raise",
+  about: "a member is down for its rollback while the level rises: the old build stops at that commit",
+  uses: upgradeWorkload(),
+  script(run) {
+    const last = run.replicas.at(-1)!;
+    for (const { self } of run.replicas) run.after(100 * self, () => install(run, run.replicas[self]!, NEXT_LEVEL));
+    const isReported = (): boolean => run.replicas.every(({ self }) => reportOf(run, self) === NEXT_LEVEL);
+    when(run, isReported, () => {
+      last.crash();
+      install(run, last, LEVEL_MAX);
+      keepRaising(run);
+      run.after(400, () => last.start());
+    });
+  },
+  check: (run) => [
+    ...expectRaise(run),
+    ...expectThat(run.replicas.at(-1)!.levelMax === NEXT_LEVEL, "no-progress", "the old build has not stopped"),
+  ],
+});
+
+export const UPGRADES: readonly Scenario[] = [rollingUpgrade, rollbackDuringRaise];
