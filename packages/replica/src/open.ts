@@ -1,9 +1,11 @@
 // Opens a replica. These modules and their libraries load slowly, so the verbs that run no replica do not import them.
 
+export { openSurvivor, type Survivor } from "./disk/survivor.ts";
 export { fetchEnds, keepEnds } from "./members/first-ends.ts";
 export {
   type ClusterDescription,
   describeCluster,
+  isAnswering,
   type JoinAnswer,
   type JoinOptions,
   requestJoin,

@@ -1,9 +1,11 @@
-// The commands that replicas write by themselves: a learner has caught up, a member is dead, and a member has a new block log.
+// The commands that replicas write by themselves: a learner has caught up, a member is dead, a member has a new block log, and a
+// member runs a build with another feature level.
 import {
   type EpochMember,
   encodeCommand,
   encodeUtf8,
   type LearnerMember,
+  type Level,
   type MemberNumber,
   type Millis,
   memberStatement,
@@ -17,7 +19,7 @@ import { type Frame, type FrameOf, READY } from "./frames.ts";
 const REPEAT_MS_MIN = 250;
 const REPEAT_MS_MAX = 60_000;
 /** The runtime refuses the command until its recovery has ended. */
-const DIRECTORY_POLL_MS = 20;
+const POLL_MS = 20;
 const SPARE_REPEAT_MS = 1000;
 /** A report that a partition has held back must not count when the member is alive again. */
 const DEATH_REPORT_MS = 2000;
@@ -90,9 +92,16 @@ export class Reports<Reply> {
   /** Call it until the state has the id of the own block log. `recorded` is the id that the state has now. */
   recordDirectory(self: EpochMember, recorded: string, now: Millis): void {
     const { directory } = this.#options;
-    this.wakeAt = now + DIRECTORY_POLL_MS;
+    this.wakeAt = now + POLL_MS;
     if (this.#isHeld(self.number, now)) return;
     this.#write(self.number, ["MEMBER.DIRECTORY", directory, this.#signed(self, ["directory", recorded, directory])], now);
+  }
+
+  /** Call it until the state has this level for the member. After a rollback, this withdraws the earlier report. */
+  recordLevel(self: EpochMember, level: Level, now: Millis): void {
+    this.wakeAt = now + POLL_MS;
+    if (this.#isHeld(self.number, now)) return;
+    this.#write(self.number, ["LEVEL.SUPPORT", `${level}`, this.#signed(self, ["level", `${level}`])], now);
   }
 
   #signed({ publicKey }: EpochMember, words: readonly string[]): string {
@@ -107,7 +116,7 @@ export class Reports<Reply> {
     if (this.#isHeld(about, now)) return;
     this.#heldUntil.set(about, Number.POSITIVE_INFINITY);
     const reply = (): void => void this.#heldUntil.set(about, now + REPEAT_MS_MIN);
-    const fail = (): void => void this.#heldUntil.set(about, now + DIRECTORY_POLL_MS);
+    const fail = (): void => void this.#heldUntil.set(about, now + POLL_MS);
     const command = { notAfter: Number.MAX_SAFE_INTEGER, session: undefined, user: "", clientSignature: undefined };
     this.#ports.submit(encodeCommand({ ...command, words: words.map(encodeUtf8) }), { reply, fail });
   }

@@ -8,9 +8,11 @@ import { addInit, addRestore } from "./init.ts";
 import type { Context, Io } from "./io.ts";
 import { addJoin } from "./join.ts";
 import { addKey } from "./key.ts";
+import { addLevel } from "./level.ts";
 import { addLocal } from "./local.ts";
 import { addMember } from "./member.ts";
 import { addPlan } from "./plan.ts";
+import { addRecover } from "./recover.ts";
 import { addCall, addExplain, addStatus } from "./remote-commands.ts";
 import { addStart } from "./start.ts";
 import { columns } from "./text.ts";
@@ -62,8 +64,10 @@ export function createProgram(context: Context): Command {
     addMember,
     addJoin,
     addKey,
+    addLevel,
     addBackup,
     addRestore,
+    addRecover,
     addImport,
     addPlan,
   ])

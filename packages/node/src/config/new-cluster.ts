@@ -48,7 +48,7 @@ export interface NewClusterOptions {
   readonly valueMib?: number | undefined;
   readonly services?: Genesis["services"];
   /** The content to start with. */
-  readonly backup?: { readonly path: string; readonly hash: string } | undefined;
+  readonly backup?: { readonly path: string; readonly hash: string; readonly level: number } | undefined;
 }
 
 /** Throws `ConfigProblems` if the directory is not empty. */
@@ -70,7 +70,7 @@ export async function makeCluster(options: NewClusterOptions): Promise<Genesis> 
   const limits = valueMib === undefined ? {} : { valueBytesMax: valueMib * 2 ** 20 };
   const genesis = newGenesis(
     { ...committee, operators: options.operators, limits, services: options.services },
-    options.backup?.hash,
+    options.backup,
   );
   for (const member of keyed) await writeMember(member, genesis, options);
   await writeFile(join(directory, GENESIS_FILE), printGenesis(genesis), { flag: "wx" });
@@ -94,8 +94,12 @@ async function writeMember(
   await writePrivateKey(join(folder, KEY_FILE), member.key.privateKey);
   await writeFile(join(folder, GENESIS_FILE), printGenesis(genesis), { flag: "wx" });
   await writeFile(join(folder, CONFIG_FILE), printConfigFile(member, { members, durability, genesis }), { flag: "wx" });
-  await createDataDirectory({
-    directory: join(folder, "data"),
+  await makeDataDirectory(join(folder, "data"), genesis);
+}
+
+export function makeDataDirectory(directory: string, genesis: Genesis): Promise<void> {
+  return createDataDirectory({
+    directory,
     clusterId: genesis.clusterId,
     genesisHash: genesisHash(genesis, createNodeCrypto({ publicKeys: [] })),
   });

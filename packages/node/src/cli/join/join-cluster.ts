@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
-import { equalBytes, genesisHash } from "@quorate/core";
+import { checkLevel, equalBytes, genesisHash } from "@quorate/core";
 import { createLogger, createNodeCrypto, joinWords } from "@quorate/replica";
 import {
   describeCluster,
@@ -99,7 +99,8 @@ async function claimDirectory(directory: string, invitation: string): Promise<Pr
 async function writeFolder(joiner: Joiner): Promise<string> {
   const { directory, flags, load, ports, token } = joiner;
   const { addresses, genesis, host } = await askMembers(joiner, async (asked) => {
-    const { addresses, genesis: text } = await describeCluster(asked);
+    const { addresses, genesis: text, level } = await describeCluster(asked);
+    checkLevel(level);
     const genesis = readGenesis(text, printAddress(asked.address));
     if (!equalBytes(genesisHash(genesis, createNodeCrypto({ publicKeys: [] })), token.genesisHash))
       throw new InquiryError(`${printAddress(asked.address)} sent the genesis of another cluster`);
