@@ -56,9 +56,10 @@ module.exports = {
       name: "client-imports-no-other-package",
       comment: "The client runs in browsers.",
       severity: "error",
-      from: { path: inside("client/src/"), pathNot: "\\.test\\.ts$" },
-      to: { path: "^(packages|services)/", pathNot: inside("client/src/") },
+      from: { path: inside("client/src/(?!receipts/)"), pathNot: "\\.test\\.ts$" },
+      to: { path: "^(packages|services)/", pathNot: inside("client/src/(?!receipts/)") },
     },
+    only("receipts-know-only-core", inside("client/src/receipts/"), [inside("(client|core)/src/")]),
     {
       name: "no-cycles",
       severity: "error",

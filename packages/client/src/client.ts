@@ -121,6 +121,11 @@ class ConnectedClient implements Sender {
     this.#options = options;
   }
 
+  /** For the other entry points of the package. */
+  get shared(): Shared {
+    return this.#shared;
+  }
+
   get bytes(): BytesView {
     return new BytesView(this);
   }

@@ -10,7 +10,7 @@ import type { Limits } from "./limits.ts";
 import type { Crypto } from "./ports.ts";
 
 /** One version for the formats of blocks, messages, cursors, commands and the block log. */
-export const FORMAT_VERSION = 7;
+export const FORMAT_VERSION = 8;
 
 /** The keys whose vote changes the members in Byzantine mode. */
 export interface Operators {

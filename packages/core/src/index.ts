@@ -75,7 +75,22 @@ export {
   thresholds,
   totalStake,
 } from "./committee/quorum.ts";
+export {
+  type Certificate,
+  CHAIN_HASH_BYTES,
+  type Chain,
+  type ChainLink,
+  decodeReceipt,
+  encodeReceipt,
+  headInput,
+  headStatement,
+  leafInput,
+  type Proof,
+  RECEIPT_LINKS_MAX,
+  type Receipt,
+} from "./committee/receipts.ts";
 export { isRegion, oneWayDelayMs, REGIONS, type RegionName } from "./committee/regions.ts";
+export { type CryptoTask, ProofError, ReceiptVerifier, type Verification } from "./committee/verifier.ts";
 export {
   FORMAT_VERSION,
   type Genesis,

@@ -44,6 +44,7 @@ export {
 } from "./epochs/frames.ts";
 export { Handover } from "./epochs/handover.ts";
 export { Health } from "./epochs/health.ts";
+export { Prover } from "./epochs/prover.ts";
 export {
   ALL,
   DIGEST,

@@ -4,6 +4,7 @@ import type {
   AppliedCommit,
   ApplyContext,
   BlockRef,
+  Chain,
   CommandGroup,
   CommitIndex,
   Digest,
@@ -29,6 +30,7 @@ interface Machine<Reply> {
   readonly index: CommitIndex;
   readonly digest: Digest;
   readonly nextDeadline: Millis | undefined;
+  readonly chain: Chain;
   readonly membership: Membership;
   readonly time: Millis;
   flush(): void;
@@ -90,6 +92,10 @@ export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Repl
 
   get index(): CommitIndex {
     return this.#machine.index;
+  }
+
+  get chain(): Chain {
+    return this.#machine.chain;
   }
 
   get membership(): Membership {

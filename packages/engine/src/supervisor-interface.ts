@@ -2,7 +2,17 @@
 //
 // Outside of the engine, members have their permanent numbers. Only the graph and the members of the status are in the order of
 // the present epoch.
-import type { CommitIndex, Epoch, EpochMember, MemberNumber, Membership, Millis, Round } from "@quorate/core";
+import type {
+  Chain,
+  CommitIndex,
+  Epoch,
+  EpochMember,
+  MemberNumber,
+  Membership,
+  Millis,
+  Proof,
+  Round,
+} from "@quorate/core";
 import type { MarkListener } from "./marks.ts";
 import type { Rules, Tuning } from "./options.ts";
 import type { Channel, Links, Log, LogRecord, Loop, StateMachine, Ticket } from "./ports.ts";
@@ -33,6 +43,7 @@ export interface SupervisedMachine<T extends Ticket = Ticket> extends StateMachi
   readonly membership: Membership;
   /** Log time of the last commit. */
   readonly time: Millis;
+  readonly chain: Chain;
   /** Begins to make the state durable now. The owner calls `stateDurable` afterwards. */
   flush(): void;
 }
@@ -88,6 +99,11 @@ export interface Supervisor<T extends Ticket = Ticket>
   endsFrom(epoch: number): readonly Uint8Array[];
   /** Takes a certificate from any source. Returns whether it is valid and ends the newest known epoch. */
   takeEnd(end: Uint8Array): boolean;
+  /**
+   * Asks the members for a certificate that covers this entry of the own chain. The proof has the End certificates of `fromEpoch` and
+   * later epochs. `answer` is called once, with undefined if no quorum has signed in time.
+   */
+  prove(entry: number, fromEpoch: number, answer: (proof: Proof | undefined) => void): void;
   /** `members` are those of `epoch`. */
   status(): RuntimeStatus;
   /** Number of other members that have an own block, which the commit `index` has ordered. */

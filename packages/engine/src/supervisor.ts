@@ -8,7 +8,7 @@
 // - End: a quorum has signed. Only this certificate stops a runtime, in any of its states.
 //
 // docs/protocol.md, "Epochs", gives the reasons.
-import type { CommitIndex, Epoch, EpochMember, MemberNumber, Millis, Round } from "@quorate/core";
+import type { CommitIndex, Epoch, EpochMember, MemberNumber, Millis, Proof, Round } from "@quorate/core";
 import type { GraphRound } from "./dag/graph.ts";
 import { Attester, statementOf } from "./epochs/attestations.ts";
 import { Ends } from "./epochs/ends.ts";
@@ -26,7 +26,6 @@ import { Follower } from "./epochs/follower.ts";
 import {
   ATTEST,
   ATTESTATION,
-  type Claim,
   decodeFrame,
   END_CERTIFICATE,
   END_SIGNATURE,
@@ -35,13 +34,14 @@ import {
   isSupervisorFrame,
   NO_OFFER,
   POSITION,
+  type Question,
   READY,
-  type Subject,
 } from "./epochs/frames.ts";
 import { Handover } from "./epochs/handover.ts";
 import { Health } from "./epochs/health.ts";
 import { type EpochPoint, History } from "./epochs/history.ts";
 import { FIRST_POSITION, Link, Peers } from "./epochs/peers.ts";
+import { Prover } from "./epochs/prover.ts";
 import { Reports } from "./epochs/reports.ts";
 import { Source } from "./epochs/source.ts";
 import type { ReplyTicket } from "./machine-adapter.ts";
@@ -87,6 +87,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   readonly #follower: Follower<ReplyTicket<Reply>>;
   readonly #source: Source<ReplyTicket<Reply>>;
   readonly #attester: Attester;
+  readonly #prover: Prover;
   readonly #reports: Reports<Reply>;
   readonly #health = new Health();
   readonly counters: Counters = newCounters();
@@ -126,7 +127,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     const { send } = peers;
     const history = (this.#history = new History(ports, tuning.followedBytesMax, (isNew) => this.#advanced(isNew)));
     const handover = (this.#handover = new Handover(first.members.length, rules, tuning));
-    const common = { ends, history, keys, mark, send };
+    const common = { ends, history, keys, mark, send, sign: this.#sign };
     this.#follower = new Follower({ ...common, handover, loop, sources: () => peers.sourcesAfter(history.index) });
     this.#source = new Source({
       ...common,
@@ -134,13 +135,13 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
       retainedBytesMax: tuning.retainedBytesMax,
       at: () => this.#statePoint,
       isRunning: () => this.#running !== undefined,
-      sign: (claim, signatures) => {
-        const signature = this.#attest(claim);
-        if (signature !== undefined) signatures.set(this.self!.number, signature);
-      },
     });
-    const attest = (subject: Subject) => this.#attest(history.claim(subject, this.#statePoint));
-    this.#attester = new Attester({ attest, index: () => history.index, send });
+    this.#prover = new Prover({ ...common, cluster, chain: () => machine.chain });
+    this.#attester = new Attester({
+      attest: (question) => this.#attest(question),
+      isReached: ({ last, topic }) => last <= (topic === "chain" ? machine.chain.length : history.index),
+      send,
+    });
     const submit: Runtime<ReplyTicket<Reply>>["submit"] = (command, ticket) =>
       this.#running === undefined ? ticket.fail("not-applied") : this.#running.runtime.submit(command, ticket);
     this.#reports = new Reports(options, { keys, send, submit });
@@ -201,6 +202,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     this.#running?.runtime.stop();
     this.#follower.stop();
     this.#source.close();
+    this.#prover.stop();
     this.#handover.abandon();
     this.#handover.refuse();
     this.#ports.loop.wakeAt(Number.POSITIVE_INFINITY, this.#run);
@@ -278,6 +280,13 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     return this.#state === "started" && this.#ends.check(end) === "valid" && this.#endEpoch(end);
   }
 
+  prove(entry: number, fromEpoch: number, answer: (proof: Proof | undefined) => void): void {
+    if (this.#state === "started" && this.role === "member")
+      this.#prover.request({ entry, fromEpoch, answer }, this.#ports.loop.now());
+    else answer(undefined);
+    this.#plan();
+  }
+
   status(): RuntimeStatus {
     const status = this.#running?.runtime.status() ?? this.#statusWithoutRuntime();
     const members = status.members.map((member, index) =>
@@ -349,6 +358,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
         break;
       case ATTESTATION:
         this.#source.attested(from, frame);
+        this.#prover.attested(from, frame);
         break;
       case READY: {
         const learner = this.#history.membership.learners.find(({ number }) => number === from);
@@ -379,11 +389,16 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     return point && { epoch: this.epoch.epoch, point };
   }
 
-  #attest(claim: Claim | undefined): Uint8Array | undefined {
-    const { keys } = this.#ports;
-    const { self } = this.#ends;
-    return claim && self && this.#maySpeak ? keys.sign(self.publicKey, statementOf(keys, claim)) : undefined;
+  #attest(question: Question): Uint8Array | undefined {
+    if (question.topic === "chain") return this.#sign(this.#prover.statement(question.last));
+    const claim = this.#history.claim(question, this.#statePoint);
+    return this.#sign(claim && statementOf(this.#ports.keys, claim));
   }
+
+  readonly #sign = (statement: Uint8Array | undefined): Uint8Array | undefined => {
+    const { self } = this.#ends;
+    return statement && self && this.#maySpeak ? this.#ports.keys.sign(self.publicKey, statement) : undefined;
+  };
 
   /** Whether the state includes the last commit of the newest epoch, and no later one. */
   get #isSealed(): boolean {
@@ -465,6 +480,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     this.#retire();
     this.#source.run(now);
     this.#attester.run(now);
+    this.#prover.run(now);
     this.#ports.links.flush();
     this.#setTimer();
   }
@@ -659,7 +675,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
 
   #setTimer(): void {
     const before = this.#wakeAt;
-    const parts = [this.#follower, this.#source, this.#attester, this.#reports];
+    const parts = [this.#follower, this.#source, this.#attester, this.#prover, this.#reports];
     this.#wakeAt = Math.min(this.#handover.until ?? Number.POSITIVE_INFINITY, ...parts.map(({ wakeAt }) => wakeAt));
     if (this.#wakeAt !== before) this.#armTimer();
   }

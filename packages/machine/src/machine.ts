@@ -8,6 +8,7 @@
 import {
   type AppliedCommit,
   type ApplyContext,
+  type Chain,
   type CommandGroup,
   type CommitIndex,
   DEFAULT_LIMITS,
@@ -192,6 +193,11 @@ export class Machine {
       scripts: meta.scriptCount,
       polls: pollCensus(this.#state),
     };
+  }
+
+  /** The hash chain of receipts. During a commit, it includes the commands that have run. */
+  get chain(): Chain {
+    return this.#state.receipts;
   }
 
   /** Number of changes of users. */

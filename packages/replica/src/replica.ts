@@ -18,6 +18,7 @@ import {
   type Limits,
   type MemberNumber,
   type Millis,
+  type Proof,
   toHex,
 } from "@quorate/core";
 import {
@@ -405,6 +406,14 @@ class OpenReplica implements OpenedReplica {
 
   census(): Census | undefined {
     return this.#instance?.machine.census;
+  }
+
+  endsFrom(epoch: number): readonly Uint8Array[] {
+    return this.#instance?.consensus.endsFrom(epoch) ?? [];
+  }
+
+  async prove(entry: number, fromEpoch: number): Promise<Proof | undefined> {
+    return await this.#instance?.consensus.prove(entry, fromEpoch);
   }
 
   graph(): readonly GraphRound[] {

@@ -2,7 +2,7 @@
 // exactly once, also if the replica stops.
 
 import type { ExplainReport, GraphRound, StatusReport } from "@quorate/client/api";
-import type { BlockRef, CommitIndex, Epoch, EpochMember, Genesis, MemberNumber, Millis } from "@quorate/core";
+import type { BlockRef, CommitIndex, Epoch, EpochMember, Genesis, MemberNumber, Millis, Proof } from "@quorate/core";
 import type { ByteString, Census, ChangeReader, CommandTable, MachineConfig, Message, Reply } from "@quorate/machine";
 import type { Address } from "./address.ts";
 import type { SharedByConnections } from "./connection/shared.ts";
@@ -153,6 +153,11 @@ export interface RunningReplica {
   readonly isFull: boolean;
   /** Sizes of the state; undefined while there is none. */
   census(): Census | undefined;
+
+  /** The End certificates of this epoch and later ones. They prove themselves, so any client may get them. */
+  endsFrom(epoch: number): readonly Uint8Array[];
+  /** Asks a quorum to certify an entry of the chain of receipts. Resolves with undefined if that fails, or takes seconds. */
+  prove(entry: number, fromEpoch: number): Promise<Proof | undefined>;
 
   /** The last rounds of the block graph. */
   graph(): readonly GraphRound[];

@@ -1,6 +1,6 @@
 // Broken rules of the hand-over between epochs. Each has a named scenario.
-import { endStatement, isSigned } from "@quorate/core";
-import { Ends, EngineRuntime, EpochSupervisor, Follower, Handover, Health } from "@quorate/engine/internals";
+import { endStatement, isSigned, ReceiptVerifier } from "@quorate/core";
+import { Ends, EngineRuntime, EpochSupervisor, Follower, Handover, Health, Prover } from "@quorate/engine/internals";
 import { findScenario } from "../src/scenario/registry.ts";
 import { CLUSTER, toyKeys } from "../src/world/toy-crypto.ts";
 import { type Canary, replace } from "./canary.ts";
@@ -105,5 +105,15 @@ export const EPOCH_CANARIES: readonly Canary[] = [
     scenario: named("false-state-for-follower"),
     sabotage: () => replace(Follower.prototype, "isProven", () => true),
     report: /the logs differ/,
+  },
+  {
+    name: "receipt-with-one-signature",
+    about: "one member certifies the chain of receipts, and the light client believes it",
+    scenario: named("light-client"),
+    sabotage() {
+      replace(Prover.prototype, "stakeNeeded", 1);
+      replace(ReceiptVerifier.prototype, "stakeNeeded", () => 1);
+    },
+    report: /has accepted a forged receipt/,
   },
 ];

@@ -228,6 +228,15 @@ class Solo implements SoloReplica {
     return undefined;
   }
 
+  endsFrom(): readonly Uint8Array[] {
+    return [];
+  }
+
+  /** It has no key. */
+  prove(): Promise<undefined> {
+    return Promise.resolve(undefined);
+  }
+
   onMembers(): () => void {
     return () => undefined;
   }

@@ -8,6 +8,7 @@ import type { Exchange } from "./exchange.ts";
 import { deleteKey, getKey, putKey } from "./kv-routes.ts";
 import { deleteJoining, getMembers, postChange, postPlan } from "./member-routes.ts";
 import { problem } from "./problem.ts";
+import { getEnds, getReceipt } from "./receipt-routes.ts";
 import {
   deleteClient,
   getBackup,
@@ -90,6 +91,12 @@ const AFTER: Parameter = {
   in: "query",
   type: "integer",
   description: "Only samples after this time in Unix milliseconds.",
+};
+const FROM_EPOCH: Parameter = {
+  name: "from",
+  in: "query",
+  type: "integer",
+  description: "The newest epoch that the client has verified. The End certificates of earlier epochs are left out.",
 };
 const VERBOSE: Parameter = { name: "verbose", in: "query", type: "boolean", description: "List every check." };
 
@@ -345,6 +352,23 @@ export const ROUTES: readonly Route[] = [
     summary: "Cancel the token of a new member, or remove it while it is a learner. Only for administrators.",
     responses: { 200: json("The replica cannot become a member.", "AnyObject") },
     handle: deleteJoining,
+  },
+  {
+    method: "GET",
+    path: "/v1/receipts/{number}",
+    summary: "Get the receipt of a command that RECEIPT.RUN has run. Only for its user and for administrators.",
+    parameters: [FROM_EPOCH],
+    responses: { 200: json("The command, its reply, and the signatures of a quorum.", "ReceiptReport") },
+    handle: getReceipt,
+  },
+  {
+    method: "GET",
+    path: "/v1/ends",
+    summary: "Get the certificates that lead from the genesis to the present members, at most 64 at once.",
+    parameters: [FROM_EPOCH],
+    responses: { 200: json("The certificates, oldest first.", "EndsReport") },
+    isPublic: true,
+    handle: getEnds,
   },
   {
     method: "GET",

@@ -10,6 +10,7 @@ import type {
   CommandSummary,
   CommandsRequest,
   CommandsResponse,
+  EndsReport,
   ExplainReport,
   FaultRequest,
   FiguresReport,
@@ -18,6 +19,7 @@ import type {
   JsonWord,
   Operation,
   Problem,
+  ReceiptReport,
   SocketRequest,
   SocketResponse,
   StatusReport,
@@ -456,6 +458,7 @@ export type SchemaName =
   | "CommandsBody"
   | "CommandsRequest"
   | "CommandsResponse"
+  | "EndsReport"
   | "ExplainReport"
   | "FaultRequest"
   | "FiguresReport"
@@ -473,6 +476,7 @@ export type SchemaName =
   | "MembersReport"
   | "Operation"
   | "Problem"
+  | "ReceiptReport"
   | "SessionClosed"
   | "SessionOpened"
   | "SessionRequest"
@@ -500,6 +504,7 @@ export const SCHEMAS: Readonly<Record<SchemaName, z.ZodType>> = {
   CommandsBody: commandsBody,
   CommandsRequest: commandsRequest,
   CommandsResponse: commandsResponse,
+  EndsReport: z.strictObject({ epoch: z.int().min(0), ends: z.array(z.base64()) }) satisfies z.ZodType<EndsReport>,
   ExplainReport: explainReport,
   FaultRequest: faultRequest,
   FiguresReport: figuresReport,
@@ -518,6 +523,7 @@ export const SCHEMAS: Readonly<Record<SchemaName, z.ZodType>> = {
   MembersReport: membersReport,
   Operation: operation,
   Problem: problemSchema,
+  ReceiptReport: z.strictObject({ receipt: z.base64() }) satisfies z.ZodType<ReceiptReport>,
   SessionClosed: sessionClosed,
   SessionOpened: sessionOpened,
   SessionRequest: sessionRequest,

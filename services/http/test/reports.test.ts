@@ -268,6 +268,8 @@ async function requestAll({ fetch, command }: OpenServer): Promise<readonly (rea
     ["post", "/v1/members", await post("/v1/members", { kind: "remove", name: "r2" })],
     ["post", "/v1/members", await post("/v1/members", { kind: "set", name: "solo-1", address: "db1:9001" })],
     ["delete", "/v1/members/joining/{name}", await fetch("/v1/members/joining/r2", { method: "DELETE" })],
+    ["get", "/v1/receipts/{number}", await fetch("/v1/receipts/1")],
+    ["get", "/v1/ends", await fetch("/v1/ends")],
     ["get", "/livez", await fetch("/livez")],
     ["get", "/readyz", await fetch("/readyz")],
     ["get", "/startupz", await fetch("/startupz")],

@@ -531,3 +531,17 @@ export interface VoteWith<Bytes> extends VoteSummary {
   readonly cluster: string;
   readonly digest: string;
 }
+
+/** `GET /v1/receipts/{number}`. */
+export interface ReceiptReport {
+  /** In base64. */
+  readonly receipt: string;
+}
+
+/** `GET /v1/ends`. */
+export interface EndsReport {
+  /** The newest epoch that the replica knows. */
+  readonly epoch: number;
+  /** In base64. */
+  readonly ends: readonly string[];
+}

@@ -7,6 +7,11 @@ export function bundleClient(format: "esm" | "iife"): Promise<string> {
   return bundle(new URL("../../src/index.ts", import.meta.url), format);
 }
 
+/** `@quorate/client/receipts` as a script that defines the global `quorate`. */
+export function bundleReceipts(): Promise<string> {
+  return bundle(new URL("../../src/receipts/index.ts", import.meta.url), "iife");
+}
+
 /** The page of the browser tests, with the client. */
 export function bundlePage(): Promise<string> {
   return bundle(new URL("page.ts", import.meta.url), "esm");

@@ -1,5 +1,5 @@
-// Attestations prove commits or a state to a follower. A claim is proven if an honest member has signed it. In crash mode, the
-// signature of the source suffices. Members sign only on request, so a cluster without followers signs nothing.
+// Attestations prove commits or a state to a follower, and the chain of receipts to a client. A claim is proven to a follower if an
+// honest member has signed it. In crash mode, the signature of the source suffices. Members sign only on request.
 //
 // Only members of the newest epoch attest, also for older commits. An earlier committee may have had a lower Byzantine bound, and
 // the key of a removed member may be stolen.
@@ -15,7 +15,7 @@ import {
 } from "@quorate/core";
 import type { Keys } from "../supervisor-interface.ts";
 import type { Ends } from "./ends.ts";
-import { ATTESTATION, type Claim, type Frame, type Subject, writeClaim } from "./frames.ts";
+import { ATTEST, ATTESTATION, type Claim, type Frame, type FrameOf, type Question, writeClaim } from "./frames.ts";
 
 const DOMAIN = encodeUtf8("quorate attestation 1\0");
 /** Requests of one member that wait. An older one makes room. */
@@ -47,20 +47,64 @@ export function isProven(ends: Ends, keys: Keys, claim: Claim, signatures: Signa
   return isEndState(ends, claim) || isSigned(epoch, epoch.fault.byzantine + 1, statement, signatures, keys.verify);
 }
 
+export interface CollectorPorts {
+  readonly ends: Ends;
+  readonly keys: Keys;
+  /** The own signature; undefined if this replica may not vouch for its state. */
+  sign(statement: Uint8Array): Uint8Array | undefined;
+  send(to: MemberNumber, frame: Frame): void;
+}
+
+/** The valid signatures of one statement, beginning with the own one. */
+export class Collection {
+  readonly signatures: Map<MemberNumber, Uint8Array> = new Map();
+  readonly question: Question;
+  readonly #statement: Uint8Array;
+  readonly #ports: CollectorPorts;
+  /** Each member has one attempt for each request. */
+  readonly #answered = new Set<MemberNumber>();
+
+  constructor(ports: CollectorPorts, question: Question, statement: Uint8Array) {
+    this.#ports = ports;
+    this.question = question;
+    this.#statement = statement;
+    const own = ports.sign(statement);
+    if (own !== undefined) this.signatures.set(ports.ends.self!.number, own);
+  }
+
+  /** Asks the members whose signature is missing. */
+  ask(): void {
+    const { ends, send } = this.#ports;
+    this.#answered.clear();
+    for (const { number } of ends.epoch.members)
+      if (!this.signatures.has(number)) send(number, { kind: ATTEST, ...this.question });
+  }
+
+  take(from: MemberNumber, { first, last, signature, topic }: FrameOf<typeof ATTESTATION>): void {
+    const { question } = this;
+    const { ends, keys } = this.#ports;
+    if (question.topic !== topic || question.first !== first || question.last !== last) return;
+    const signer = this.#answered.has(from) ? undefined : ends.epoch.members.find(({ number }) => number === from);
+    this.#answered.add(from);
+    if (signer !== undefined && keys.verify(signer.publicKey, this.#statement, signature))
+      this.signatures.set(from, signature);
+  }
+}
+
 interface Requests {
-  waiting: { readonly subject: Subject; readonly until: Millis }[];
+  waiting: { readonly question: Question; readonly until: Millis }[];
   allowedAt: Millis;
 }
 
 interface AttesterPorts {
-  /** The last applied commit. */
-  index(): number;
-  /** The own signature of the claim about this subject; undefined if this replica cannot give it. */
-  attest(subject: Subject): Uint8Array | undefined;
+  /** Whether the state has reached the subject. */
+  isReached(question: Question): boolean;
+  /** The own signature of the answer; undefined if this replica cannot give it. */
+  attest(question: Question): Uint8Array | undefined;
   send(to: MemberNumber, frame: Frame): void;
 }
 
-/** Answers the requests of sources. */
+/** Answers the requests of other members. */
 export class Attester {
   readonly #ports: AttesterPorts;
   readonly #requests = new Map<MemberNumber, Requests>();
@@ -72,10 +116,10 @@ export class Attester {
     this.#ports = ports;
   }
 
-  requested(from: MemberNumber, subject: Subject, now: Millis): void {
+  requested(from: MemberNumber, question: Question, now: Millis): void {
     const requests = this.#requests.get(from) ?? { waiting: [], allowedAt: now };
     this.#requests.set(from, requests);
-    if (requests.waiting.push({ subject, until: now + ATTEST_MS_MAX }) > REQUESTS_MAX) requests.waiting.shift();
+    if (requests.waiting.push({ question, until: now + ATTEST_MS_MAX }) > REQUESTS_MAX) requests.waiting.shift();
   }
 
   linkDown(member: MemberNumber): void {
@@ -83,16 +127,16 @@ export class Attester {
   }
 
   run(now: Millis): void {
-    const { attest, index, send } = this.#ports;
+    const { attest, isReached, send } = this.#ports;
     this.wakeAt = Number.POSITIVE_INFINITY;
     this.isWaiting = false;
     for (const [member, requests] of this.#requests) {
       requests.waiting = requests.waiting.filter(({ until }) => until > now);
-      const findDue = (): number => requests.waiting.findIndex(({ subject }) => subject.last <= index());
+      const findDue = (): number => requests.waiting.findIndex(({ question }) => isReached(question));
       if (findDue() >= 0 && now >= requests.allowedAt) {
-        const { first, last } = requests.waiting.splice(findDue(), 1)[0]!.subject;
-        const signature = attest({ first, last });
-        if (signature !== undefined) send(member, { kind: ATTESTATION, first, last, signature });
+        const { question } = requests.waiting.splice(findDue(), 1)[0]!;
+        const signature = attest(question);
+        if (signature !== undefined) send(member, { ...question, kind: ATTESTATION, signature });
         requests.allowedAt = now + ATTEST_EVERY_MS;
       }
       if (findDue() >= 0) this.wakeAt = Math.min(this.wakeAt, requests.allowedAt);

@@ -35,6 +35,13 @@ export interface Subject {
   readonly last: CommitIndex;
 }
 
+/** A part of the log, or the head of the chain of receipts after the entry `last`. */
+export interface Question extends Subject {
+  readonly topic: (typeof TOPICS)[number];
+}
+
+const TOPICS = ["log", "chain"] as const;
+
 /** What members attest about a subject. */
 export interface Claim extends Subject {
   /** The digest of the state, or the hash of the hashes of the commits. */
@@ -78,8 +85,8 @@ export type Frame =
       readonly isLast: boolean;
       readonly bytes: Uint8Array;
     }
-  | ({ readonly kind: typeof ATTEST } & Subject)
-  | ({ readonly kind: typeof ATTESTATION; readonly signature: Uint8Array } & Subject)
+  | ({ readonly kind: typeof ATTEST } & Question)
+  | ({ readonly kind: typeof ATTESTATION; readonly signature: Uint8Array } & Question)
   /** A learner has caught up. The receiver writes MEMBER.READY, or for a spare MEMBER.DEAD. */
   | { readonly kind: typeof READY; readonly directory: string; readonly signature: Uint8Array };
 
@@ -128,8 +135,7 @@ export function encodeFrame(frame: Frame): Uint8Array {
       break;
     case ATTEST:
     case ATTESTATION:
-      writer.varint(frame.first);
-      writer.varint(frame.last);
+      for (const value of [TOPICS.indexOf(frame.topic), frame.first, frame.last]) writer.varint(value);
       if (frame.kind === ATTESTATION) writer.raw(frame.signature);
       break;
     case READY:
@@ -152,6 +158,7 @@ function readFrame(reader: Reader): Frame | undefined {
   const kind = reader.byte();
   const number = (): number => reader.varint();
   const signature = (): Uint8Array => reader.take(SIGNATURE_BYTES);
+  const topic = (): Question["topic"] => TOPICS[reader.varintUpTo(TOPICS.length - 1, "bad-tag")]!;
   switch (kind) {
     case POSITION:
       return { kind, epoch: number(), isRunning: reader.flag() };
@@ -182,9 +189,9 @@ function readFrame(reader: Reader): Frame | undefined {
     case PIECE:
       return { kind, id: number(), piece: number(), isLast: reader.flag(), bytes: reader.sized(PIECE_BYTES_MAX) };
     case ATTEST:
-      return { kind, first: number(), last: number() };
+      return { kind, topic: topic(), first: number(), last: number() };
     case ATTESTATION:
-      return { kind, first: number(), last: number(), signature: signature() };
+      return { kind, topic: topic(), first: number(), last: number(), signature: signature() };
     case READY:
       return { kind, directory: reader.sizedHex(DIGEST_BYTES_MAX), signature: signature() };
     default:

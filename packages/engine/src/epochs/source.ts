@@ -5,21 +5,10 @@
 import type { CommitIndex, MemberNumber, Millis } from "@quorate/core";
 import type { MarkListener } from "../marks.ts";
 import type { StateSnapshot, Ticket } from "../ports.ts";
-import type { Keys, SupervisedMachine } from "../supervisor-interface.ts";
+import type { SupervisedMachine } from "../supervisor-interface.ts";
 import { replayMs } from "../sync/state-transfer.ts";
-import { ATTEST_MS_MAX, statementOf, suffices } from "./attestations.ts";
-import type { Ends } from "./ends.ts";
-import {
-  ATTEST,
-  type ATTESTATION,
-  type Claim,
-  type FOLLOW,
-  type Frame,
-  type FrameOf,
-  NO_OFFER,
-  OFFER,
-  PIECE,
-} from "./frames.ts";
+import { ATTEST_MS_MAX, Collection, type CollectorPorts, statementOf, suffices } from "./attestations.ts";
+import { type ATTESTATION, type Claim, type FOLLOW, type FrameOf, NO_OFFER, OFFER, PIECE } from "./frames.ts";
 import { type EpochPoint, type History, STILL_MS } from "./history.ts";
 
 /** A member that runs its epoch holds a request for so long, until it has a new commit. */
@@ -45,10 +34,7 @@ interface Content extends StateSnapshot {
 interface Attesting {
   readonly kind: "attesting";
   readonly content: Content;
-  readonly statement: Uint8Array;
-  readonly signatures: Map<MemberNumber, Uint8Array>;
-  /** Each member has one attempt. */
-  readonly answered: Set<MemberNumber>;
+  readonly collection: Collection;
 }
 
 type Stage =
@@ -73,19 +59,14 @@ interface Pin {
   weightMax: number;
 }
 
-interface SourcePorts<T extends Ticket> {
-  readonly ends: Ends;
+interface SourcePorts<T extends Ticket> extends CollectorPorts {
   readonly history: History<T>;
-  readonly keys: Keys;
   readonly machine: SupervisedMachine<T>;
   readonly mark: MarkListener;
   readonly retainedBytesMax: number;
   /** The position of the present state; undefined without a runtime. */
   at(): EpochPoint | undefined;
   isRunning(): boolean;
-  /** Adds the own signature, if this replica may attest the claim. */
-  sign(claim: Claim, signatures: Map<MemberNumber, Uint8Array>): void;
-  send(to: MemberNumber, frame: Frame): void;
 }
 
 export class Source<T extends Ticket> {
@@ -121,17 +102,9 @@ export class Source<T extends Ticket> {
       transfer.stage.isWanted = request.piece === transfer.stage.piece;
   }
 
-  attested(from: MemberNumber, { first, last, signature }: FrameOf<typeof ATTESTATION>): void {
-    const { ends, keys } = this.#ports;
-    for (const { stage } of this.#transfers.values()) {
-      if (stage.kind !== "attesting" || stage.answered.has(from)) continue;
-      const { claim } = stage.content;
-      if (claim.first !== first || claim.last !== last) continue;
-      stage.answered.add(from);
-      const signer = ends.epoch.members.find(({ number }) => number === from);
-      if (signer !== undefined && keys.verify(signer.publicKey, stage.statement, signature))
-        stage.signatures.set(from, signature);
-    }
+  attested(from: MemberNumber, frame: FrameOf<typeof ATTESTATION>): void {
+    for (const { stage } of this.#transfers.values())
+      if (stage.kind === "attesting") stage.collection.take(from, frame);
   }
 
   /** Ends the transfer of a follower, if there is one. */
@@ -213,23 +186,21 @@ export class Source<T extends Ticket> {
   }
 
   #attest(transfer: Transfer, content: Content, now: Millis): void {
-    const { ends, keys, send, sign } = this.#ports;
+    const { ends, keys } = this.#ports;
     const { claim } = content;
-    const signatures = new Map<MemberNumber, Uint8Array>();
-    sign(claim, signatures);
-    transfer.stage = {
-      kind: "attesting",
-      content,
-      statement: statementOf(keys, claim),
-      signatures,
-      answered: new Set(),
-    };
+    const question = { topic: "log", first: claim.first, last: claim.last } as const;
+    const collection = new Collection(this.#ports, question, statementOf(keys, claim));
+    transfer.stage = { kind: "attesting", content, collection };
     transfer.since = now;
-    if (suffices(ends, claim, signatures)) return;
-    for (const { number } of ends.epoch.members) send(number, { kind: ATTEST, first: claim.first, last: claim.last });
+    if (!suffices(ends, claim, collection.signatures)) collection.ask();
   }
 
-  #offer(follower: MemberNumber, transfer: Transfer, { content, signatures }: Attesting, now: Millis): void {
+  #offer(
+    follower: MemberNumber,
+    transfer: Transfer,
+    { collection: { signatures }, content }: Attesting,
+    now: Millis,
+  ): void {
     const { claim, isNewest, pieces } = content;
     if (suffices(this.#ports.ends, claim, signatures)) {
       this.#ports.send(follower, { kind: OFFER, id: transfer.request.id, claim, signatures, isNewest });

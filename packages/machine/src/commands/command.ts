@@ -239,9 +239,10 @@ export interface CommandContext {
   innerReplyBytes: number;
   /**
    * Runs a nested command. If it fails, its changes are undone and the error is returned. If the replies together are
-   * too large, the outermost command fails. `found` is the result of `find`, if the caller has it.
+   * too large, the outermost command fails. `found` is the result of `find`, if the caller has it. Only a
+   * command that cannot be nested itself may set `takesTransaction`.
    */
-  call(words: readonly ByteString[], found?: TableEntry): Reply;
+  call(words: readonly ByteString[], found?: TableEntry, takesTransaction?: boolean): Reply;
   /** Runs all of the commands or none, with a budget of their own. Returns the error that has undone them. */
   runStored(stored: StoredCommands): ErrorReply | undefined;
   /** Runs a function, and then undoes its changes, its messages, its random numbers and its use of the budget. */

@@ -8,6 +8,7 @@ import { leaseCommands } from "./leases.ts";
 import { limitCommands } from "./limits.ts";
 import { memberCommands } from "./members.ts";
 import { partCommands } from "./parts.ts";
+import { receiptCommands } from "./receipts.ts";
 import { sessionCommands } from "./sessions.ts";
 import { stepLimitCommands } from "./step-limit.ts";
 import { timerCommands } from "./timers.ts";
@@ -22,6 +23,7 @@ export const kernelModule: Module = {
     timerCommands,
     pollCommands,
     panelCommands,
+    receiptCommands,
     limitCommands,
     evictionCommands,
     stepLimitCommands,

@@ -289,7 +289,11 @@ export class Runner implements CommandContext {
     return command;
   }
 
-  call(words: readonly ByteString[], found: TableEntry | undefined = this.find(words[0] ?? "")): Reply {
+  call(
+    words: readonly ByteString[],
+    found: TableEntry | undefined = this.find(words[0] ?? ""),
+    takesTransaction = false,
+  ): Reply {
     if (this.#isHookCalling) return this.#callFromHook(words, found);
     const { budget } = this.state;
     budget.step(CALL_STEPS);
@@ -300,7 +304,8 @@ export class Runner implements CommandContext {
     try {
       if (this.#depth > NESTING_MAX) throw errors.nestedTooDeeply();
       const command = this.#checked(words, found);
-      if (command.flags.includes("no-multi")) throw errors.notNestable(command.name.toLowerCase());
+      if (command.flags.includes("no-multi") && !(takesTransaction && command.categories.includes("transaction")))
+        throw errors.notNestable(command.name.toLowerCase());
       if (wasInScript && (command.runsScript === true || command.flags.includes("no-script")))
         throw errors.notFromScript();
       const reply = this.#run(command, words);

@@ -17,7 +17,7 @@ hashes.sha512 = sha512;
 const KEY = "key:";
 /** A check takes three to four milliseconds. */
 const SIGNATURE_STEPS = 8000;
-const HASHED_BYTES_PER_STEP = 16;
+export const HASHED_BYTES_PER_STEP = 16;
 
 type Field = ByteString | number;
 

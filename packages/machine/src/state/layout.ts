@@ -17,6 +17,7 @@
 //   a t hash                       user of a token
 //   a r                            number of changes of users
 //   c                              the committee, learners and invitations (members.ts)
+//   h ...                          the hash chain of receipts (receipts.ts)
 //   u module key                   record of a module
 //   e generation s sha1            script
 //   e generation l sha1            mark of a script that SCRIPT LOAD keeps

@@ -21,6 +21,7 @@ import { type Cluster, Members, SOLO_CLUSTER } from "./members.ts";
 import { copyMeta, type Meta, packMeta, unpackMeta } from "./meta.ts";
 import { Parts } from "./parts.ts";
 import { Quotas } from "./quotas.ts";
+import { Receipts } from "./receipts.ts";
 import { Scripts } from "./scripts.ts";
 import { Sessions } from "./sessions.ts";
 import { StepLimits } from "./step-limits.ts";
@@ -61,6 +62,7 @@ export class State {
   readonly members: Members;
   readonly scripts: Scripts;
   readonly parts: Parts;
+  readonly receipts: Receipts;
   readonly stepLimits: StepLimits;
   readonly allowances: Allowances;
   readonly config: MachineConfig;
@@ -104,6 +106,7 @@ export class State {
     this.isByzantine = this.members.roster.fault.byzantine > 0;
     this.scripts = new Scripts(this);
     this.parts = new Parts(this);
+    this.receipts = new Receipts(this.batch);
     this.stepLimits = new StepLimits(this);
     this.allowances = new Allowances(this);
   }

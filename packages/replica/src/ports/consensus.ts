@@ -12,6 +12,7 @@ import {
   type MachineSnapshot,
   type MemberNumber,
   type Millis,
+  type Proof,
   writeCommand,
 } from "@quorate/core";
 import {
@@ -349,6 +350,14 @@ export class Consensus {
 
   witnesses({ round }: BlockRef, index: CommitIndex): number {
     return this.#supervisor.witnesses(index, round);
+  }
+
+  endsFrom(epoch: number): readonly Uint8Array[] {
+    return this.#supervisor.endsFrom(epoch);
+  }
+
+  prove(entry: number, fromEpoch: number): Promise<Proof | undefined> {
+    return new Promise((resolve) => this.#supervisor.prove(entry, fromEpoch, resolve));
   }
 
   /** The last rounds of the block graph. */

@@ -1,7 +1,7 @@
 // One replica of the simulated cluster: the production supervisor with a simulated disk, links and clocks, and the real state machine.
 // The simulator can crash the replica before each write, sync, frame and commit. The replica then loses everything that is not on its
 // disk.
-import { type AuthorIndex, type CommitIndex, type Digest, invariant, type Millis } from "@quorate/core";
+import { type AuthorIndex, type CommitIndex, type Digest, invariant, type Millis, type Proof } from "@quorate/core";
 import {
   type Channel,
   createSupervisor,
@@ -250,6 +250,12 @@ export class Replica implements Endpoint {
     const once = this.#expect(answer);
     if (!this.isUp) once({ kind: "failed" });
     else this.#enter(() => this.#read({ words, answer: once }));
+  }
+
+  /** `answer` is called after this returns, and never if the process is down or crashes. */
+  prove(entry: number, fromEpoch: number, answer: (proof: Proof | undefined) => void): void {
+    const { events } = this.#options;
+    this.#enter(() => this.#runtime!.prove(entry, fromEpoch, (proof) => events.after(0, () => answer(proof))));
   }
 
   #read(read: PendingRead): void {

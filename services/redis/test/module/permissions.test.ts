@@ -25,6 +25,7 @@ const COMMANDS = [...commandTable([redisModule]).values()];
 /** The words before those of the inner command, which has `count` words. */
 const WRAPPERS: Readonly<Record<string, (count: string) => Words>> = {
   FENCE: () => ["lock", "1"],
+  "RECEIPT.RUN": () => ["tag"],
   TXN: (count) => ["THEN", count],
   "TXN.EXEC": (count) => ["0", count],
   "TXN.EXEC_RO": (count) => ["0", count],

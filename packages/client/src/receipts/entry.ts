@@ -1,0 +1,109 @@
+// Reads an entry of the hash chain. docs/receipts.md specifies the bytes.
+import { decodeUtf8, Reader } from "@quorate/core";
+import type { JsonReply } from "../base/api.ts";
+import { toBase64 } from "../base/command.ts";
+import { QuorateError } from "../base/errors.ts";
+
+/** What a receipt proves. Bytes that are not UTF-8 are a `Uint8Array`. */
+export interface Entry {
+  /** The position in the chain, from 1. */
+  readonly number: number;
+  /** The epoch whose members have signed. */
+  readonly epoch: number;
+  /** The commit that has run the command, and its log time. */
+  readonly index: number;
+  readonly time: number;
+  /** Empty if the cluster has no users. */
+  readonly user: string;
+  readonly database: number;
+  readonly tag: string | Uint8Array;
+  readonly words: readonly (string | Uint8Array)[];
+  /** As in the HTTP API. An error has its code, its id and its arguments instead of a sentence. */
+  readonly reply: JsonReply;
+}
+
+const KINDS =
+  "simple error integer bulk null null-array array set map pairs double boolean verbatim named decimal".split(" ");
+
+export function readEntry(bytes: Uint8Array, epoch: number): Entry {
+  const reader = new Reader(bytes);
+  const entry = {
+    number: reader.varint(),
+    epoch,
+    user: textOf(reader),
+    index: reader.varint(),
+    time: reader.varint(),
+    database: reader.varint(),
+    tag: wordOf(reader),
+    words: listOf(reader, wordOf),
+    reply: replyOf(reader),
+  };
+  reader.end();
+  if (reader.failure === undefined) return entry;
+  throw new QuorateError("UNPROVEN", "the entry has an unknown format; use a newer @quorate/client");
+}
+
+function wordOf(reader: Reader): string | Uint8Array {
+  const bytes = reader.sized(reader.remaining);
+  return decodeUtf8(bytes) ?? bytes;
+}
+
+const textOf = (reader: Reader): string => new TextDecoder().decode(reader.sized(reader.remaining));
+
+const listOf = <Item>(reader: Reader, read: (reader: Reader) => Item): Item[] =>
+  Array.from({ length: reader.count(reader.remaining, 1) }, () => read(reader));
+
+const pairOf = (reader: Reader): readonly [JsonReply, JsonReply] => [replyOf(reader), replyOf(reader)];
+
+function bulkOf(reader: Reader): JsonReply {
+  const word = wordOf(reader);
+  return typeof word === "string" ? word : { base64: toBase64(word) };
+}
+
+function replyOf(reader: Reader): JsonReply {
+  switch (KINDS[reader.byte()]) {
+    case "simple":
+      return textOf(reader);
+    case "error":
+      return errorOf(textOf(reader), listOf(reader, replyOf));
+    case "integer": {
+      const integer = textOf(reader);
+      return Number.isSafeInteger(Number(integer)) ? Number(integer) : { integer };
+    }
+    case "bulk":
+      return bulkOf(reader);
+    case "null":
+    case "null-array":
+      return null;
+    case "array":
+    case "set":
+      return listOf(reader, replyOf);
+    case "map":
+    case "named":
+      return { map: listOf(reader, pairOf) };
+    case "pairs":
+      return listOf(reader, pairOf);
+    case "double":
+      return doubleOf(textOf(reader));
+    case "decimal":
+      return Number(textOf(reader));
+    case "boolean":
+      return reader.flag();
+    case "verbatim":
+      reader.take(3);
+      return bulkOf(reader);
+    default:
+      return reader.fail("bad-tag");
+  }
+}
+
+function doubleOf(text: string): JsonReply {
+  const isExact = Number.isFinite(Number(text)) && text !== "-0";
+  return isExact ? Number(text) : { double: text.toLowerCase().replace("infinity", "inf") };
+}
+
+/** The id `verbatim` stands for an error whose whole text is its argument, such as the error of a script. */
+function errorOf(id: string, args: readonly JsonReply[]): JsonReply {
+  const texts = args.map((arg) => (typeof arg === "string" ? arg : JSON.stringify(arg)));
+  return { error: [...(id === "verbatim" ? [] : [id]), ...texts].join(" ") };
+}

@@ -1,0 +1,122 @@
+// Runs commands with a receipt. The result comes from the verified receipt, never from the answer of a replica.
+import { decodeReceipt, encodeReceipt, equalBytes, toHex } from "@quorate/core";
+import type { Problem, ReceiptReport } from "../base/api.ts";
+import { Deadline } from "../base/clock.ts";
+import { type Command, type Sender, toBase64, toBytes, write } from "../base/command.ts";
+import { QuorateError, RejectedError } from "../base/errors.ts";
+import type { Log } from "../base/log.ts";
+import { errorIn, integer, tuple } from "../base/reply.ts";
+import type { Http } from "../request/http.ts";
+import type { Replica } from "../request/replicas.ts";
+import type { Entry } from "./entry.ts";
+import { bytesOf, type Verifier } from "./verifier.ts";
+
+/** The part of a client that gets receipts from the replicas. */
+interface Shared {
+  readonly http: Http;
+  readonly log: Log;
+  readonly timeoutMs: number;
+}
+
+export interface Proven {
+  readonly entry: Entry;
+  /** In base64. It is complete: a new verifier accepts it without a connection. */
+  readonly receipt: string;
+}
+
+/** The command has failed, and the receipt proves that. */
+export class ProvenRejection extends RejectedError {
+  override readonly name: string = "ProvenRejection";
+  readonly proven: Proven;
+
+  constructor(code: string, message: string, proven: Proven) {
+    super(code, message);
+    this.proven = proven;
+  }
+}
+
+export interface Receipts {
+  /**
+   * Runs a command once, and verifies its receipt. If no replica supplies a valid one in time, it throws a `QuorateError` with the
+   * code `UNPROVEN`: the command may have been applied then.
+   */
+  run<R>(command: Command<R>): Promise<Proven & { readonly value: R }>;
+  /** Gets and verifies the receipt with this number. */
+  get(number: number): Promise<Proven>;
+}
+
+/**
+ * @example
+ * const receipts = receiptsOf(client, await createVerifier(genesis));
+ * const { value, receipt } = await receipts.run(cmd.incr("orders"));
+ */
+export function receiptsOf(client: Sender, verifier: Verifier): Receipts {
+  const { shared } = client as { readonly shared?: Shared };
+  if (shared === undefined) throw new QuorateError("USAGE", "receiptsOf needs a client of connect() or of with()");
+  return {
+    get: (number) => fetchReceipt(shared, verifier, number, () => true),
+    async run(command) {
+      const tag = toHex(globalThis.crypto.getRandomValues(new Uint8Array(16)));
+      const number = await client.run(
+        write((reply) => integer(tuple(reply, 2)[0]!), "RECEIPT.RUN", tag, ...command.words),
+      );
+      const proven = await fetchReceipt(shared, verifier, number, (entry) => entry.tag === tag && isOf(entry, command));
+      const error = errorIn(proven.entry.reply);
+      if (error !== undefined) throw new ProvenRejection(error.code, `${error.code} ${error.message}`, proven);
+      return { ...proven, value: command.decode(proven.entry.reply) };
+    },
+  };
+}
+
+function isOf({ database, words }: Entry, command: Command): boolean {
+  const isEqual = words.every((word, at) => equalBytes(toBytes(word), toBytes(command.words[at] ?? "")));
+  return isEqual && words.length === command.words.length && database === 0;
+}
+
+/** Asks the replicas in turn. Each one that gives a final answer without a valid receipt is not asked again. */
+async function fetchReceipt(
+  { http, log, timeoutMs }: Shared,
+  verifier: Verifier,
+  number: number,
+  isMeant: (entry: Entry) => boolean,
+): Promise<Proven> {
+  const deadline = new Deadline(timeoutMs);
+  const { replicas } = http;
+  const reasons = new Map<string, string>();
+  const done = new Set<Replica>();
+  while (!deadline.isOver && replicas.all.some((replica) => !done.has(replica))) {
+    for (const replica of new Set([...replicas.ready(), ...replicas.all])) {
+      if (done.has(replica) || deadline.isOver) continue;
+      const { epoch } = verifier;
+      const exchange = await http.request(
+        replica,
+        { method: "GET", path: `/v1/receipts/${number}?from=${epoch}` },
+        deadline,
+      );
+      const { detail, receipt } = ((exchange.kind === "response" && exchange.body) || {}) as Partial<
+        Problem & ReceiptReport
+      >;
+      reasons.set(replica.url, exchange.kind === "response" ? String(detail) : exchange.reason);
+      if (exchange.kind === "response" && exchange.status < 500) done.add(replica);
+      if (typeof receipt !== "string") continue;
+      try {
+        const entry = await verifier.verify(receipt, { epochMin: epoch });
+        if (entry.number === number && isMeant(entry)) return { entry, receipt: completed(receipt, verifier) };
+        reasons.set(replica.url, "the receipt is of another command");
+      } catch (error) {
+        if (!(error instanceof QuorateError)) throw error;
+        reasons.set(replica.url, error.message);
+      }
+      log({ kind: "contradicted", url: replica.url, claim: `receipt ${number} is valid` });
+    }
+    await replicas.pause(deadline);
+  }
+  const why = [...reasons].map(([url, reason]) => `${url}: ${reason}`).join("; ");
+  throw new QuorateError("UNPROVEN", `no replica has proven receipt ${number} (${why})`);
+}
+
+/** Adds the End certificates that the replica has left out. */
+function completed(text: string, verifier: Verifier): string {
+  const receipt = decodeReceipt(bytesOf(text))!;
+  return toBase64(encodeReceipt({ ...receipt, ends: verifier.ends.slice(0, receipt.epoch).map(bytesOf) }));
+}

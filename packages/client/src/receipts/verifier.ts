@@ -1,0 +1,94 @@
+// Verifies receipts with WebCrypto. It needs the genesis, and no connection.
+import {
+  type CryptoTask,
+  firstEpoch,
+  fromHex,
+  type Genesis,
+  genesisHash,
+  ProofError,
+  ReceiptVerifier,
+  toHex,
+  type Verification,
+} from "@quorate/core";
+import { fromBase64, toBase64 } from "../base/command.ts";
+import { QuorateError } from "../base/errors.ts";
+import { type Entry, readEntry } from "./entry.ts";
+
+export interface VerifyOptions {
+  /** Refuses the signatures of earlier epochs, whose keys may be stolen by now. Default: 0. */
+  readonly epochMin?: number;
+}
+
+export interface Verifier {
+  /** The newest epoch that this verifier has checked. */
+  readonly epoch: number;
+  /** The End certificates that lead to it, in base64. */
+  readonly ends: readonly string[];
+  /** Returns what the receipt proves. Otherwise throws a `QuorateError` with the code `UNPROVEN`. */
+  verify(receipt: string, options?: VerifyOptions): Promise<Entry>;
+  /** Checks and keeps End certificates, such as those of `GET /v1/ends`. The first one ends the epoch `from`; default: 0. */
+  takeEnds(ends: readonly string[], from?: number): Promise<void>;
+}
+
+type Bytes = Uint8Array<ArrayBuffer>;
+
+/** `genesis` is the text of `genesis.json`. Get it from the operator of the cluster, not from a replica. */
+export async function createVerifier(genesis: string): Promise<Verifier> {
+  const { first, hashed } = readGenesis(genesis);
+  const verifier = new ReceiptVerifier(toHex(await sha256(hashed)), first);
+  return {
+    get epoch() {
+      return verifier.epoch.epoch;
+    },
+    get ends() {
+      return verifier.ends.map(toBase64);
+    },
+    async verify(receipt, { epochMin = 0 } = {}) {
+      const { entry, epoch } = await run(verifier.verify(bytesOf(receipt)));
+      if (epoch >= epochMin) return readEntry(entry, epoch);
+      throw new QuorateError("UNPROVEN", `the receipt is of epoch ${epoch}, before ${epochMin}; get it again`);
+    },
+    async takeEnds(ends, from = 0) {
+      for (const [at, end] of ends.entries()) await run(verifier.takeEnd(from + at, bytesOf(end)));
+    },
+  };
+}
+
+function readGenesis(text: string) {
+  try {
+    const json = JSON.parse(text) as { readonly members: readonly { readonly publicKey: string }[] };
+    const members = json.members.map((member) => ({ ...member, publicKey: fromHex(member.publicKey) }));
+    const genesis = { ...json, members } as unknown as Genesis;
+    return { first: firstEpoch(genesis), hashed: genesisHash(genesis, { hash: (bytes) => bytes }) };
+  } catch (cause) {
+    throw new QuorateError("USAGE", "the genesis is invalid; pass the text of genesis.json", { cause });
+  }
+}
+
+/** `atob` also accepts other spellings of the same bytes. */
+export function bytesOf(base64: string): Uint8Array {
+  const bytes = /^[A-Za-z0-9+/]*={0,2}$/.test(base64) && base64.length % 4 === 0 && fromBase64(base64);
+  if (bytes !== false && toBase64(bytes) === base64) return bytes;
+  throw new QuorateError("UNPROVEN", "the proof is not in base64");
+}
+
+async function run<Result>(steps: Verification<Result>): Promise<Result> {
+  try {
+    let step = steps.next();
+    while (step.done !== true) step = steps.next(await perform(step.value));
+    return step.value;
+  } catch (error) {
+    throw error instanceof ProofError ? new QuorateError("UNPROVEN", error.message) : error;
+  }
+}
+
+async function perform(task: CryptoTask): Promise<Uint8Array | boolean> {
+  if (task.kind === "hash") return await sha256(task.bytes);
+  const { subtle } = globalThis.crypto;
+  const key = await subtle.importKey("raw", task.key as Bytes, "Ed25519", false, ["verify"]);
+  return await subtle.verify("Ed25519", key, task.signature as Bytes, task.bytes as Bytes);
+}
+
+async function sha256(bytes: Uint8Array): Promise<Uint8Array> {
+  return new Uint8Array(await globalThis.crypto.subtle.digest("SHA-256", bytes as Bytes));
+}

@@ -1,0 +1,96 @@
+// Verifies receipts and End certificates with the genesis alone. Every byte of a receipt is covered by a check.
+//
+// The methods yield their hashes and signatures to the caller, because WebCrypto is asynchronous and the simulator is not.
+import { equalBytes } from "../bytes.ts";
+import { Reader } from "../codec/reader.ts";
+import { decodeEnd, type End, encodeEnd, endStatement, type Signatures, signedStake } from "./certificates.ts";
+import { createCommittee } from "./committee.ts";
+import type { Epoch } from "./epoch.ts";
+import { decodeReceipt, headInput, headStatement, leafInput, type Receipt } from "./receipts.ts";
+
+/** The result of a task is the SHA-256 of the bytes, or whether the Ed25519 signature is valid. */
+export type CryptoTask =
+  | { readonly kind: "hash"; readonly bytes: Uint8Array }
+  | { readonly kind: "verify"; readonly key: Uint8Array; readonly bytes: Uint8Array; readonly signature: Uint8Array };
+
+export type Verification<Result> = Generator<CryptoTask, Result, Uint8Array | boolean>;
+
+export class ProofError extends Error {
+  override readonly name: string = "ProofError";
+}
+
+export class ReceiptVerifier {
+  readonly #cluster: string;
+  readonly #first: Epoch;
+  /** By the epoch that they end. */
+  readonly #ends: { readonly end: End; readonly bytes: Uint8Array }[] = [];
+
+  /** `cluster` is the hash of the genesis in hex. */
+  constructor(cluster: string, first: Epoch) {
+    this.#cluster = cluster;
+    this.#first = first;
+  }
+
+  /** The newest verified epoch. */
+  get epoch(): Epoch {
+    return this.#epochAt(this.#ends.length);
+  }
+
+  /** The verified certificates, oldest first. */
+  get ends(): readonly Uint8Array[] {
+    return this.#ends.map(({ bytes }) => bytes);
+  }
+
+  /** Verifies and keeps the End of an epoch. Throws a `ProofError`. */
+  *takeEnd(number: number, bytes: Uint8Array): Verification<void> {
+    const epoch = this.#epochAt(number);
+    if (this.#ends[number] !== undefined && equalBytes(this.#ends[number].bytes, bytes)) return;
+    const end = decodeEnd(bytes);
+    if (end?.next.epoch !== number + 1 || !equalBytes(encodeEnd(end), bytes))
+      throw new ProofError(`the End of epoch ${number} is malformed`);
+    const statement = endStatement(this.#cluster, end);
+    yield* this.#checkQuorum(`the End of epoch ${number}`, epoch, statement, end.signatures);
+    const known = (this.#ends[number] ??= { end, bytes });
+    if (!equalBytes(endStatement(this.#cluster, known.end), statement))
+      throw new ProofError(`a quorum has signed two different Ends of epoch ${number}; its keys are not secret`);
+  }
+
+  /** Returns the receipt if a quorum has applied its entry. Throws a `ProofError`. */
+  *verify(bytes: Uint8Array): Verification<Receipt> {
+    const receipt = decodeReceipt(bytes);
+    if (receipt === undefined) throw new ProofError("the receipt is malformed");
+    const { ends, entry, epoch, leaves, previous, signatures } = receipt;
+    const length = new Reader(entry).varint() + leaves.length;
+    if (!Number.isSafeInteger(length)) throw new ProofError("the number of the entry is too large");
+    for (const [at, end] of ends.entries()) yield* this.takeEnd(epoch - ends.length + at, end);
+    let head = previous;
+    for (const leaf of [yield* hash(leafInput(entry)), ...leaves]) head = yield* hash(headInput(head, leaf));
+    const statement = headStatement(this.#cluster, epoch, length, head);
+    yield* this.#checkQuorum("the entry", this.#epochAt(epoch), statement, signatures);
+    return receipt;
+  }
+
+  stakeNeeded(epoch: Epoch): number {
+    return createCommittee(epoch).thresholds.quorum;
+  }
+
+  #epochAt(number: number): Epoch {
+    if (number > this.#ends.length)
+      throw new ProofError(`the End of epoch ${this.#ends.length} is missing; get the receipt with all Ends`);
+    return this.#ends[number - 1]?.end.next ?? this.#first;
+  }
+
+  *#checkQuorum(what: string, epoch: Epoch, bytes: Uint8Array, signatures: Signatures): Verification<void> {
+    if (signedStake(epoch, signatures) < this.stakeNeeded(epoch))
+      throw new ProofError(`${what} lacks the signatures of a quorum of epoch ${epoch.epoch}`);
+    for (const [number, signature] of signatures) {
+      const key = epoch.members.find((member) => member.number === number)?.publicKey;
+      if (key === undefined || (yield { kind: "verify", key, bytes, signature }) !== true)
+        throw new ProofError(`${what} has a false signature; it is altered, or belongs to another genesis`);
+    }
+  }
+}
+
+function* hash(bytes: Uint8Array): Verification<Uint8Array> {
+  return (yield { kind: "hash", bytes }) as Uint8Array;
+}

@@ -1,0 +1,121 @@
+// Proves entries of the chain of receipts to clients. A quorum signs a head only when a client asks for a proof.
+//
+// One collection runs at a time, and its certificate serves all requests for the entries shortly before its head.
+import {
+  type Certificate,
+  type Chain,
+  headStatement,
+  type MemberNumber,
+  type Millis,
+  type Proof,
+  RECEIPT_LINKS_MAX,
+  signedStake,
+} from "@quorate/core";
+import { Collection, type CollectorPorts } from "./attestations.ts";
+import type { ATTESTATION, FrameOf } from "./frames.ts";
+
+const REQUESTS_MAX = 4096;
+const REQUEST_MS_MAX: Millis = 2500;
+/** A request is lost with its link, and a member of another epoch signs another statement. */
+const ASK_AGAIN_MS: Millis = 250;
+
+interface ProverPorts extends CollectorPorts {
+  readonly cluster: string;
+  chain(): Chain;
+}
+
+interface Request {
+  readonly entry: number;
+  readonly fromEpoch: number;
+  readonly until: Millis;
+  answer(proof: Proof | undefined): void;
+}
+
+export class Prover {
+  readonly #ports: ProverPorts;
+  #requests: Request[] = [];
+  #pending: { readonly epoch: number; readonly collection: Collection; askAt: Millis } | undefined;
+  /** The last certificate, and the length of the chain that it covers. */
+  #certified: (Certificate & { readonly length: number }) | undefined;
+  wakeAt: Millis = Number.POSITIVE_INFINITY;
+
+  constructor(ports: ProverPorts) {
+    this.#ports = ports;
+  }
+
+  /** What a member of the newest epoch signs; undefined if the state does not keep that entry. */
+  statement(length: number): Uint8Array | undefined {
+    const { chain, cluster, ends } = this.#ports;
+    const link = chain().link(length);
+    return link && headStatement(cluster, ends.epoch.epoch, length, link.head);
+  }
+
+  request(request: Omit<Request, "until">, now: Millis): void {
+    if (this.#requests.length >= REQUESTS_MAX) request.answer(undefined);
+    else this.#requests.push({ ...request, until: now + REQUEST_MS_MAX });
+  }
+
+  attested(from: MemberNumber, frame: FrameOf<typeof ATTESTATION>): void {
+    this.#pending?.collection.take(from, frame);
+  }
+
+  stop(): void {
+    for (const { answer } of this.#requests.splice(0)) answer(undefined);
+  }
+
+  run(now: Millis): void {
+    const { epoch } = this.#ports.ends.epoch;
+    if (this.#pending?.epoch !== epoch) this.#pending = undefined;
+    if (this.#certified?.epoch !== epoch) this.#certified = undefined;
+    do this.#requests = this.#requests.filter((request) => !this.#answer(request, now));
+    while (this.#collect(now));
+    this.wakeAt = this.#pending?.askAt ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** Returns whether the request is finished. */
+  #answer({ answer, entry, fromEpoch, until }: Request, now: Millis): boolean {
+    const { ends } = this.#ports;
+    const chain = this.#ports.chain();
+    const link = chain.link(entry);
+    if (link === undefined || now >= until) {
+      answer(undefined);
+      return true;
+    }
+    if (this.#certified === undefined || !covers(this.#certified.length, entry)) return false;
+    const { epoch, length, signatures } = this.#certified;
+    const leaves = Array.from({ length: length - entry }, (_, at) => chain.link(entry + 1 + at)!.leaf);
+    answer({ previous: link.previous, leaves, epoch, signatures, ends: ends.from(fromEpoch) });
+    return true;
+  }
+
+  /** Works for the oldest request. Returns whether there is a new certificate. */
+  #collect(now: Millis): boolean {
+    const { chain, ends } = this.#ports;
+    const [oldest] = this.#requests;
+    if (oldest === undefined || !covers(this.#pending?.collection.question.last ?? 0, oldest.entry))
+      this.#pending = undefined;
+    if (oldest === undefined) return false;
+    if (this.#pending === undefined) {
+      const last = Math.min(chain().length, oldest.entry + RECEIPT_LINKS_MAX);
+      const collection = new Collection(this.#ports, { topic: "chain", first: 0, last }, this.statement(last)!);
+      this.#pending = { epoch: ends.epoch.epoch, collection, askAt: now };
+    }
+    const { askAt, collection, epoch } = this.#pending;
+    if (signedStake(ends.epoch, collection.signatures) >= this.stakeNeeded) {
+      this.#certified = { epoch, length: collection.question.last, signatures: collection.signatures };
+      this.#pending = undefined;
+      return true;
+    }
+    if (now < askAt) return false;
+    collection.ask();
+    this.#pending.askAt = now + ASK_AGAIN_MS;
+    return false;
+  }
+
+  /** Also in crash mode, so that a client need not trust any single replica. */
+  get stakeNeeded(): number {
+    return this.#ports.ends.committee.thresholds.quorum;
+  }
+}
+
+const covers = (length: number, entry: number): boolean => entry <= length && length <= entry + RECEIPT_LINKS_MAX;

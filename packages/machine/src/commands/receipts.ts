@@ -1,0 +1,84 @@
+// Commands that enter the hash chain. docs/receipts.md specifies the bytes of an entry.
+import { joined, utf8 } from "../bytes/byte-string.ts";
+import { packList, sized, U48_MAX, Unpacker, varint } from "../bytes/packing.ts";
+import { HASHED_BYTES_PER_STEP } from "../polls/signature.ts";
+import { packReply } from "../reply/pack-reply.ts";
+import { array, bulk, integer, NULL, type Reply, replyBytes } from "../reply/reply.ts";
+import { ENTRY_BYTES_MAX } from "../state/receipts.ts";
+import { rangedInteger } from "./arguments.ts";
+import { type Arguments, type CommandContext, type CommandFamily, NO_KEYS } from "./command.ts";
+import { type DeclaredErrors, declareErrors } from "./command-error.ts";
+
+const WORDS = {
+  receiptTooLarge:
+    "ERR a receipt holds at most {0} bytes of a command and its reply, so the command is undone; store large data first, and ask for a receipt of their hash",
+  receiptForeign: "NOPERM receipt {0} belongs to another user",
+} as const;
+
+const errors: DeclaredErrors<typeof WORDS> = declareErrors("kernel", WORDS);
+
+/** For the two hashes of a short entry. */
+const APPEND_STEPS = 40;
+
+function run(context: CommandContext, [tag, ...words]: Arguments): Reply {
+  const { index, state, time, user } = context;
+  const { database } = state.meta;
+  const checkSize = (bytes: number): void => {
+    if (bytes > ENTRY_BYTES_MAX) throw errors.receiptTooLarge(ENTRY_BYTES_MAX);
+  };
+  checkSize(words.reduce((sum, { length }) => sum + 1 + length, tag!.length));
+  const reply = context.call(words, undefined, true);
+  checkSize(replyBytes(reply, ENTRY_BYTES_MAX));
+  const number = state.receipts.length + 1;
+  const place = [index, time, database].map(varint).join("");
+  const entry = joined(varint(number) + sized(utf8(user)) + place + sized(tag!) + packList(words) + packReply(reply));
+  checkSize(entry.length);
+  state.budget.step(APPEND_STEPS + Math.ceil(entry.length / HASHED_BYTES_PER_STEP));
+  state.receipts.append(entry);
+  return array([integer(number), reply]);
+}
+
+function get({ isAdministrator, state, user }: CommandContext, [word]: Arguments): Reply {
+  const number = rangedInteger(word!, 1, U48_MAX);
+  const entry = state.receipts.entry(number);
+  if (entry === undefined) return NULL;
+  if (new Unpacker(entry, varint(number).length).sized() !== utf8(user) && !isAdministrator)
+    throw errors.receiptForeign(number);
+  return bulk(entry);
+}
+
+export const receiptCommands: CommandFamily = {
+  name: "receipt",
+  title: "Receipts",
+  commands: [
+    {
+      name: "RECEIPT.ENTRY",
+      arity: 2,
+      flags: ["readonly"],
+      keys: NO_KEYS,
+      summary:
+        "Returns the bytes of an entry of the hash chain, or null if the cluster does not keep it. Only its user and administrators can read it. `GET /v1/receipts/NUMBER` adds the proof.",
+      syntax: "RECEIPT.ENTRY number",
+      examples: [{ run: "RECEIPT.ENTRY 1", reply: "(nil)" }],
+      run: get,
+    },
+    {
+      name: "RECEIPT.RUN",
+      arity: -3,
+      flags: ["write", "no-multi"],
+      keys: NO_KEYS,
+      summary:
+        "Runs a command or a transaction, and adds it with its reply to the hash chain, also if it fails. Returns the number of the receipt, and the reply. The tag tells equal commands apart; choose a random one.",
+      syntax: "RECEIPT.RUN tag command [argument ...]",
+      examples: [
+        { run: "RECEIPT.RUN 7f3a INCR orders", reply: "1) (integer) 1\n2) (integer) 1" },
+        {
+          run: "RECEIPT.RUN c91e TXN IF VALUE orders = 1 THEN 3 INCRBY orders 4",
+          reply: "1) (integer) 2\n2) 1) (integer) 1\n   2) 1) (integer) 5",
+        },
+      ],
+      within: ([, ...words]) => [words],
+      run,
+    },
+  ],
+};

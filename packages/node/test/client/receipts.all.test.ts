@@ -1,0 +1,158 @@
+// `@quorate/client/receipts` against real replicas.
+import { readFileSync } from "node:fs";
+import { runInNewContext } from "node:vm";
+import * as quorate from "@quorate/client";
+import type { EndsReport, ReceiptReport } from "@quorate/client/api";
+import * as light from "@quorate/client/receipts";
+import { atEnd } from "@quorate/test-kit";
+import { type ClusterOptions, startCluster } from "@quorate/test-kit/cluster";
+import fc from "fast-check";
+import { describe, expect, it } from "vitest";
+import { bundleReceipts } from "../../../client/test/browser/bundle.ts";
+import { newGenesis, printGenesis } from "../../src/config/genesis-file.ts";
+import { consoleExamples, outputPattern } from "../cli/console-examples.ts";
+import { run } from "../cli/run.ts";
+
+const { cmd, connect } = quorate;
+const { createVerifier, receiptsOf } = light;
+const UNPROVEN = { code: "UNPROVEN" };
+
+async function open(options: ClusterOptions = {}, connecting: quorate.ConnectOptions = {}) {
+  const cluster = await startCluster({ http: {}, ...options });
+  const genesis = printGenesis(cluster.genesis);
+  const urls = cluster.replicas.map((_, index) => cluster.httpUrl(index));
+  const client = connect(urls, connecting);
+  atEnd(() => client.close());
+  const verifier = await createVerifier(genesis);
+  return { client, cluster, genesis, receipts: receiptsOf(client, verifier), urls, verifier };
+}
+
+describe("a receipt", () => {
+  it("is valid from the genesis after members and keys have changed, and not with any altered byte", async () => {
+    const { cluster, genesis, receipts, verifier } = await open();
+    const first = await receipts.run(cmd.set("k", "v"));
+    await cluster.replace(0);
+    await cluster.rotateKey(1);
+    await Promise.all([1, 2, 3].map(() => receipts.run(cmd.incr("n"))));
+    await cluster.kill(2);
+    await cluster.start(2);
+    await cluster.kill(1);
+    const { entry, receipt } = await receipts.get(1);
+    expect(entry).toEqual({ ...first.entry, epoch: 2 });
+    expect(await verifier.verify(first.receipt)).toMatchObject({ epoch: 0, words: ["SET", "k", "v"], reply: "OK" });
+    await expect(verifier.verify(first.receipt, { epochMin: 1 })).rejects.toMatchObject(UNPROVEN);
+    const stranger = await createVerifier(printGenesis(newGenesis(cluster.genesis)));
+    await expect(stranger.verify(receipt)).rejects.toMatchObject(UNPROVEN);
+    expect(await (await createVerifier(genesis)).verify(receipt)).toEqual(entry);
+
+    const bytes = Buffer.from(receipt, "base64");
+    const refuses = async (altered: Buffer, each = verifier): Promise<void> =>
+      expect(await each.verify(altered.toString("base64")).catch((error) => error.code)).toBe(UNPROVEN.code);
+    const masks = fc.sample(fc.integer({ min: 1, max: 255 }), bytes.length);
+    for (const [at, mask] of masks.entries()) await refuses(Buffer.from(bytes.with(at, bytes[at]! ^ mask)));
+    const splices = fc.tuple(fc.nat(bytes.length), fc.nat(70), fc.uint8Array({ maxLength: 3 }));
+    await fc.assert(
+      fc.asyncProperty(splices, async ([at, removed, added]) => {
+        const altered = Buffer.concat([bytes.subarray(0, at), added, bytes.subarray(at + removed)]);
+        if (!altered.equals(bytes)) await refuses(altered, await createVerifier(genesis));
+      }),
+    );
+  });
+
+  it("has the replies of the HTTP API, also in Byzantine mode", async () => {
+    const { client, receipts } = await open({ replicas: 4, byzantine: 1 });
+    await client.command("HSET", "h", "a", Uint8Array.of(255));
+    await client.command("ZADD", "z", "inf", "top", "1.5", "low");
+    await client.set("n", "9007199254740993");
+    for (const line of [
+      "HGETALL h",
+      "ZRANGE z 0 -1 WITHSCORES",
+      "ZSCORE z top",
+      "GET none",
+      "INCRBY n 0",
+      "SMEMBERS s",
+    ]) {
+      const [name, ...words] = line.split(" ");
+      expect((await receipts.run(cmd.command(name!, ...words))).value, line).toEqual(
+        await client.command(name!, ...words),
+      );
+    }
+    await expect(receipts.run(cmd.incr("h"))).rejects.toMatchObject({
+      code: "WRONGTYPE",
+      proven: { entry: { number: 7 } },
+    });
+  });
+
+  it("is proven when many old and new ones are asked for at once", async () => {
+    const { client, receipts } = await open();
+    await client.pipeline(Array.from({ length: 300 }, (_, at) => cmd.command("RECEIPT.RUN", at, "INCR", "n")));
+    const proven = await Promise.all([1, 300, 2, 44, 45, 256, 257, 299, 150].map((number) => receipts.get(number)));
+    for (const { entry } of proven) expect(entry.reply).toBe(entry.number);
+    await expect(receipts.get(301)).rejects.toThrow(/there is no receipt 301/);
+  });
+
+  it("corrects a false reply, and does not come from a replica that supplies the receipt of another command", async () => {
+    let lies = (_url: string, text: string): string => text;
+    const lying: typeof fetch = async (url, init) => {
+      const response = await fetch(url, init);
+      return new Response(lies(String(url), await response.text()), response);
+    };
+    const { receipts } = await open({}, { fetch: lying });
+    const { receipt: old } = await receipts.run(cmd.incr("n"));
+    lies = (_, text) => text.replace('"reply":[2,2]', '"reply":[2,99]');
+    expect((await receipts.run(cmd.incr("n"))).value).toBe(2);
+    lies = (url, text) =>
+      url.includes("/v1/receipts/") ? JSON.stringify({ receipt: old }) : text.replace("[3,3]", "[1,1]");
+    await expect(receipts.run(cmd.incr("n"))).rejects.toThrow(/the receipt is of another command/);
+  });
+
+  it("is verified with only the globals of browsers", async () => {
+    const { genesis, receipts } = await open({ replicas: 1 });
+    const { receipt } = await receipts.run(cmd.set("k", "v"));
+    const page = { TextEncoder, TextDecoder, crypto, atob, btoa, Uint8Array, genesis, receipt };
+    const script = `${await bundleReceipts()}; quorate.createVerifier(genesis).then((verifier) => verifier.verify(receipt))`;
+    expect((await runInNewContext(script, page)).reply).toBe("OK");
+  });
+
+  it("needs a token, and the End certificates need none", async () => {
+    const { client, cluster, urls, verifier } = await open();
+    await client.command("RECEIPT.RUN", "tag", "PING");
+    await cluster.rotateKey(0);
+    await client.command("USER.SET", "root", "PASSWORD", "a long password", "ALLOW", "all");
+    await expect.poll(async () => (await fetch(`${urls[0]}/v1/receipts/1`)).status).toBe(401);
+    await verifier.takeEnds(((await (await fetch(`${urls[0]}/v1/ends`)).json()) as EndsReport).ends);
+    expect(verifier.epoch).toBe(1);
+    const headers = { authorization: `Basic ${btoa("root:a long password")}` };
+    const { receipt } = (await (await fetch(`${urls[0]}/v1/receipts/1?from=1`, { headers })).json()) as ReceiptReport;
+    expect(await verifier.verify(receipt)).toMatchObject({ tag: "tag", reply: "PONG" });
+  });
+});
+
+describe("docs/receipts.md", () => {
+  const page = readFileSync(new URL("../../../../docs/receipts.md", import.meta.url), "utf8");
+
+  it("has a program that prints what its comments say", async () => {
+    const { genesis, urls } = await open({ replicas: 1 });
+    const code = /```ts\n([\s\S]*?)```/
+      .exec(page)![1]!
+      .replace(/^import .*$/gm, "")
+      .replace("http://127.0.0.1:8001", urls[0]!);
+    const printed: string[] = [];
+    const log = (...words: unknown[]) => printed.push(words.join(" "));
+    const names = { ...quorate, ...light, readFileSync: () => genesis, console: { log } };
+    await new Function(...Object.keys(names), `return (async () => { ${code} })();`)(...Object.values(names));
+    expect(printed).toEqual([...code.matchAll(/; \/\/ (.*)$/gm)].map(([, text]) => text));
+  });
+
+  it("shows the real output of its commands", async () => {
+    const { urls } = await open({ replicas: 1 });
+    for (const { line, output } of consoleExamples(page)) {
+      const [program, verb, ...words] = line.replace("http://127.0.0.1:8001", urls[0]!).split(" ");
+      const text =
+        program === "curl"
+          ? await (await fetch(words[0]!)).text()
+          : (await run(verb!, "--url", urls[0]!, ...words)).stdout;
+      expect(text.trim(), line).toMatch(outputPattern(output));
+    }
+  });
+});

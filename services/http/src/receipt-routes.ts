@@ -1,0 +1,32 @@
+// `/v1/receipts` and `/v1/ends`: the proofs that a client checks with the genesis alone.
+import type { EndsReport, ReceiptReport } from "@quorate/client/api";
+import { encodeReceipt } from "@quorate/core";
+import { bytesOf } from "@quorate/machine";
+import type { Exchange } from "./exchange.ts";
+import { problem } from "./problem.ts";
+import { commandWords, runCommand } from "./run-commands.ts";
+
+/** Any client may ask for them, so a response is small. */
+const ENDS_MAX = 64;
+
+const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64");
+
+export async function getReceipt(exchange: Exchange): Promise<void> {
+  const { replica } = exchange.server;
+  const number = exchange.paramText("number");
+  const fromEpoch = exchange.queryWhole("from", 0) ?? 0;
+  const { reply } = await runCommand(exchange, { words: commandWords("RECEIPT.ENTRY", number), options: {} });
+  if (reply.kind !== "bulk")
+    throw problem("NOTFOUND", `there is no receipt ${number}; the cluster keeps only the newest ones`);
+  const proof = await replica.prove(Number(number), fromEpoch);
+  if (proof === undefined)
+    throw problem("NOQUORUM", `no quorum has signed receipt ${number} in time; try again, or ask another member`);
+  const receipt = base64(encodeReceipt({ ...proof, entry: bytesOf(reply.value) }));
+  exchange.sendJson(200, { receipt } satisfies ReceiptReport);
+}
+
+export function getEnds(exchange: Exchange): void {
+  const { replica } = exchange.server;
+  const ends = replica.endsFrom(exchange.queryWhole("from", 0) ?? 0).slice(0, ENDS_MAX);
+  exchange.sendJson(200, { epoch: replica.epoch.epoch, ends: ends.map(base64) } satisfies EndsReport);
+}
