@@ -43,6 +43,7 @@ export type {
 } from "./runtime-interface.ts";
 export { createSupervisor } from "./supervisor.ts";
 export type {
+  Forwarded,
   Keys,
   Peer,
   Role,

@@ -35,6 +35,8 @@ export {
   END_SIGNATURE,
   encodeFrame,
   FOLLOW,
+  FORWARD,
+  FORWARDED,
   type Frame,
   isSupervisorFrame,
   NO_OFFER,
@@ -66,6 +68,7 @@ export {
   STATE_REQUEST,
   WANT,
 } from "./messages.ts";
+export { Forwarder } from "./observers/forwarder.ts";
 export type { EngineCommit } from "./order/commit.ts";
 export { CommitLog } from "./order/commit-log.ts";
 export { Verdicts } from "./order/verdicts.ts";

@@ -30,6 +30,8 @@ export type Mark =
   | "follower-snapshot-served"
   | "follower-snapshot-restored"
   | "follower-refused"
+  | "follower-falls-back"
+  | "follower-removed"
   | "frame-malformed"
   | "member-ignored"
   | "budget-exhausted";
@@ -72,7 +74,9 @@ export const MARKS: Readonly<Record<Mark, MarkLine>> = {
   "member-became-spare": info("a spare has taken the seat of this replica: following the log as a spare"),
   "follower-snapshot-served": info("sending a snapshot to a replica that follows the log"),
   "follower-snapshot-restored": info("a snapshot has replaced the state: following the commits since the snapshot"),
-  "follower-refused": warn("the commits or the snapshot of a member lack a valid proof: trying the next member"),
+  "follower-refused": warn("the commits or the snapshot of a source lack a valid proof: trying the next source"),
+  "follower-falls-back": info("the feeders of this observer supply no commits: following the members meanwhile"),
+  "follower-removed": info("a commit has removed this observer"),
   "frame-malformed": warn("a member sent a malformed frame"),
   "member-ignored": warn("a member sent a false signature: ignoring the member until the next start"),
   "budget-exhausted": debug("a member has used up its budget: delaying or dropping its requests"),

@@ -48,6 +48,12 @@ export interface SupervisedMachine<T extends Ticket = Ticket> extends StateMachi
   flush(): void;
 }
 
+/** The result of a command that an observer has forwarded. The owners of the two supervisors agree on the bytes of the reply. */
+export type Forwarded =
+  | { readonly kind: "done"; readonly index: CommitIndex; readonly reply: Uint8Array }
+  /** `refused` and `overloaded`: certainly not applied. */
+  | { readonly kind: "refused" | "overloaded" | "unknown" };
+
 export interface SupervisorPorts<T extends Ticket = Ticket> {
   readonly loop: Loop;
   /** One log for all epochs. The round of a record is `epoch * 2 ** 31 + round`. */
@@ -58,6 +64,8 @@ export interface SupervisorPorts<T extends Ticket = Ticket> {
   readonly keys: Keys;
   /** Appends the certificate that ends an epoch to a list that is never deleted. It is durable when this returns. */
   keepEnd(end: Uint8Array): void;
+  /** Runs a command that an observer has forwarded, like that of an own client. `answer` may be called before this returns. */
+  execute(command: Uint8Array, answer: (result: Forwarded) => void): void;
   /** Called when `epoch`, `self`, `role` or `peers` may have changed. */
   changed?(): void;
   readonly mark?: MarkListener;
@@ -73,13 +81,15 @@ export interface SupervisorStart {
 /**
  * - `member`: the newest known epoch names a key of this replica.
  * - `learner`: no known epoch has named it, or it has lost its seat to a spare. The replica follows the log.
+ * - `observer`: the state names it as one. The replica follows the log, and forwards commands and read barriers.
  * - `leaving`: an epoch has removed it. The new members may still need its state.
  * - `retired`: the new members run without it. The process can end.
  */
-export type Role = "member" | "learner" | "leaving" | "retired";
+export type Role = "member" | "learner" | "observer" | "leaving" | "retired";
 
 export interface Peer extends EpochMember {
-  readonly role: Exclude<Role, "retired">;
+  /** An `observer` may follow this replica. This replica follows a `feeder`. */
+  readonly role: Exclude<Role, "retired"> | "feeder";
 }
 
 export interface Supervisor<T extends Ticket = Ticket>
@@ -89,11 +99,15 @@ export interface Supervisor<T extends Ticket = Ticket>
   readonly role: Role;
   /** Undefined until an epoch or the state names a key of this replica. */
   readonly self: EpochMember | undefined;
-  /** The replicas that may have a link with this one: members, learners, and the members that the last change removed. */
+  /** The replicas that may have a link with this one: members, learners, observers, and the members that the last change removed. */
   readonly peers: readonly Peer[];
+  /** On an observer: the time since its state was last known to be up to date. */
+  readonly ageMs: Millis | undefined;
 
   /** The state must be durable. Links may come up at any time afterwards. */
   start(start: SupervisorStart): void;
+  /** Replaces `submit` on an observer. A reply arrives when the own state includes the command. */
+  forward(command: Uint8Array, answer: (result: Forwarded) => void): void;
   receive(from: MemberNumber, frame: Uint8Array, channel: Channel): void;
   /** The certificates that end this epoch and later ones. They prove themselves, so any process may get them. */
   endsFrom(epoch: number): readonly Uint8Array[];

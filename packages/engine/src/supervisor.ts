@@ -2,13 +2,23 @@
 //
 //   following ──► running ──► sealed ──► signed ──► End ──► following, or leaving ──► retired, or following as a spare
 //
-// - following: a learner, or a member whose durable state lacks the last commit of the epoch before.
+// - following: a learner, an observer, or a member whose durable state lacks the last commit of the epoch before.
 // - sealed: the state includes the last commit of the epoch. The runtime still votes and answers, but applies nothing.
 // - signed: that state is durable, and the member has signed the end.
 // - End: a quorum has signed. Only this certificate stops a runtime, in any of its states.
 //
 // docs/protocol.md, "Epochs", gives the reasons.
-import type { CommitIndex, Epoch, EpochMember, MemberNumber, Millis, Proof, Round } from "@quorate/core";
+import type {
+  CommitIndex,
+  Committee,
+  Epoch,
+  EpochMember,
+  MemberNumber,
+  Millis,
+  Observer,
+  Proof,
+  Round,
+} from "@quorate/core";
 import type { GraphRound } from "./dag/graph.ts";
 import { Attester, statementOf } from "./epochs/attestations.ts";
 import { Ends } from "./epochs/ends.ts";
@@ -30,7 +40,10 @@ import {
   END_CERTIFICATE,
   END_SIGNATURE,
   FOLLOW,
+  FORWARD,
+  FORWARDED,
   type Frame,
+  type FrameOf,
   isSupervisorFrame,
   NO_OFFER,
   POSITION,
@@ -46,10 +59,13 @@ import { Reports } from "./epochs/reports.ts";
 import { Source } from "./epochs/source.ts";
 import type { ReplyTicket } from "./machine-adapter.ts";
 import type { MarkListener } from "./marks.ts";
+import { Gateway } from "./observers/gateway.ts";
+import { AGE_MS_MAX, Observation } from "./observers/observation.ts";
 import type { Channel, Counters, LogRecord, Read } from "./ports.ts";
 import { createRuntime, HANDOVER_PATIENCE_MS, newCounters } from "./runtime.ts";
 import type { Availability, CommandWriter, Runtime, RuntimeStatus } from "./runtime-interface.ts";
 import type {
+  Forwarded,
   Peer,
   Role,
   Supervisor,
@@ -88,6 +104,8 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   readonly #source: Source<ReplyTicket<Reply>>;
   readonly #attester: Attester;
   readonly #prover: Prover;
+  readonly #observation: Observation<ReplyTicket<Reply>>;
+  readonly #gateway: Gateway;
   readonly #reports: Reports<Reply>;
   readonly #health = new Health();
   readonly counters: Counters = newCounters();
@@ -128,13 +146,37 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     const history = (this.#history = new History(ports, tuning.followedBytesMax, (isNew) => this.#advanced(isNew)));
     const handover = (this.#handover = new Handover(first.members.length, rules, tuning));
     const common = { ends, history, keys, mark, send, sign: this.#sign };
-    this.#follower = new Follower({ ...common, handover, loop, sources: () => peers.sourcesAfter(history.index) });
+    const observation = (this.#observation = new Observation({
+      ...common,
+      loop,
+      peers,
+      tuning,
+      follower: () => this.#follower,
+      setClock: (time, aheadMs) => void (this.#clock = { offset: time - loop.wall(), aheadMs }),
+    }));
+    this.#follower = new Follower({
+      ...common,
+      handover,
+      loop,
+      sources: () => observation.feed.sources(peers.sourcesAfter(history.index), observation.isCurrent, loop.now()),
+      misbehaved: (source) => observation.feed.avoid(source, loop.now()),
+      verified: (batch, epoch) => observation.verified(batch, epoch),
+    });
     this.#source = new Source({
       ...common,
       machine,
       retainedBytesMax: tuning.retainedBytesMax,
       at: () => this.#statePoint,
-      isRunning: () => this.#running !== undefined,
+      isRunning: () => this.#running !== undefined || this.#observation.isCurrent,
+      ageMs: () => (this.role === "observer" ? observation.ageMs : serves(this.availability) ? 0 : AGE_MS_MAX),
+      relay: () => observation.relay,
+    });
+    this.#gateway = new Gateway({
+      peers,
+      replica: this,
+      execute: ports.execute,
+      index: () => history.index,
+      sent: () => this.#plan(),
     });
     this.#prover = new Prover({ ...common, cluster, chain: () => machine.chain });
     this.#attester = new Attester({
@@ -153,7 +195,16 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   }
 
   get peers(): readonly Peer[] {
-    return [...this.#peers.known.values()];
+    const isNeeded = ({ role }: Peer): boolean =>
+      this.#observation.feed.usesMembers || role === "feeder" || role === "observer";
+    return [...this.#peers.known.values()].filter(isNeeded);
+  }
+
+  /** After a start without a link, the last commit gives an upper bound. */
+  get ageMs(): Millis | undefined {
+    if (this.role !== "observer") return undefined;
+    const { ageMs } = this.#observation;
+    return ageMs < AGE_MS_MAX ? ageMs : Math.floor(this.time - this.logTime);
   }
 
   get availability(): Availability {
@@ -161,6 +212,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     const availability = this.#running?.runtime.availability;
     if (availability !== undefined) return this.#isUnrecorded && serves(availability) ? "recovering" : availability;
     if (this.role === "leaving" || this.role === "retired") return "removed";
+    if (this.role === "observer") return this.#observation.isCurrent ? "ready" : "no-quorum";
     if (this.#handover.until === undefined) return "recovering";
     return this.#handover.commands.isOverloaded ? "overloaded" : "ready";
   }
@@ -203,6 +255,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     this.#follower.stop();
     this.#source.close();
     this.#prover.stop();
+    this.#observation.forwarder.stop();
     this.#handover.abandon();
     this.#handover.refuse();
     this.#ports.loop.wakeAt(Number.POSITIVE_INFINITY, this.#run);
@@ -219,11 +272,24 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     commands.end(offset + command.length, ticket);
   }
 
+  forward(command: Uint8Array, answer: (result: Forwarded) => void): void {
+    if (this.#forwards()) this.#observation.forwarder.forward(command, answer);
+    else answer({ kind: "refused" });
+  }
+
   read(read: Read): void {
-    (this.#serving ?? this.#handover).read(read);
+    (this.#serving ?? (this.#forwards() ? this.#observation.forwarder : this.#handover)).read(read);
+  }
+
+  /** Whether the forwarder takes a request now. If so, it sends the request in the next turn. */
+  #forwards(): boolean {
+    if (this.#state !== "started" || !this.#observation.isCurrent) return false;
+    this.#plan();
+    return true;
   }
 
   advanceTime(until: Millis): void {
+    if (this.#forwards()) this.#observation.forwarder.advanceTime(until);
     this.#timeAsked = Math.max(this.#timeAsked, until);
     this.#running?.runtime.advanceTime(until);
   }
@@ -242,6 +308,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     this.#follower.linkDown(member, this.#ports.loop.now());
     this.#source.end(member);
     this.#attester.linkDown(member);
+    this.#observation.forwarder.linkDown(member);
     this.#linksChanged();
   }
 
@@ -301,6 +368,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
 
   witnesses(index: CommitIndex, round: Round): number {
     const { epoch, members, start } = this.epoch;
+    if (this.role === "observer") return membersOfQuorum(this.#ends.committee);
     if (index > start) return this.#running?.runtime.witnesses(round, members.indexOf(this.#ends.self!)) ?? 0;
     return members.filter(({ number }) => this.#peers.linked.get(number)?.runs(epoch)).length;
   }
@@ -316,7 +384,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
       roundsBehind: 0,
       commitIndex: this.#history.index,
       logTime: this.logTime,
-      waitingBytes: this.#handover.waitingBytes,
+      waitingBytes: this.#handover.waitingBytes + this.#observation.forwarder.waitingBytes,
       members: this.epoch.members.map(({ number }) => ({
         ...none,
         linked: number === this.self?.number || this.#peers.linked.has(number),
@@ -350,8 +418,13 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
         this.#ends.signed(from, frame.signature);
         break;
       case FOLLOW:
-        if ((role === "member" || role === "learner") && this.#maySpeak) this.#source.requested(from, frame, now);
-        else this.#peers.send(from, { kind: NO_OFFER, id: frame.id, isGone: true });
+        this.#supply(from, frame, now);
+        break;
+      case FORWARD:
+        this.#gateway.requested(from, link, frame, role === "observer" && this.#removalOf(from) === 0);
+        break;
+      case FORWARDED:
+        this.#observation.forwarder.received(from, frame);
         break;
       case ATTEST:
         if (this.#peers.hadSeat(from)) this.#attester.requested(from, frame, now);
@@ -377,6 +450,21 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
       default:
         this.#follower.received(from, frame, now);
     }
+  }
+
+  /** A removed observer gets the commits up to its removal. */
+  #supply(to: MemberNumber, request: FrameOf<typeof FOLLOW>, now: Millis): void {
+    const role = this.#peers.roleOf(to);
+    const until = this.#removalOf(to);
+    const isFollower = role === "member" || role === "learner" || role === "observer";
+    if (!isFollower || !this.#maySpeak || (until > 0 && request.index >= until))
+      this.#peers.send(to, { kind: NO_OFFER, id: request.id, isGone: true, ageMs: AGE_MS_MAX });
+    else this.#source.requested(to, until > 0 ? { ...request, until, takesState: false } : request, now);
+  }
+
+  /** The commit that has removed this observer; otherwise 0. */
+  #removalOf(peer: MemberNumber): CommitIndex {
+    return (this.#peers.known.get(peer) as Partial<Observer> | undefined)?.removedAt ?? 0;
   }
 
   /** Whether this replica may vouch for its state. */
@@ -422,6 +510,8 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     else if (lastSeat === undefined) this.role = "learner";
     else if (epoch.epoch === lastSeat.epoch + 1 && this.#succeededEpoch < epoch.epoch) this.role = "leaving";
     else this.role = epoch.spares.includes(lastSeat.member.number) ? "learner" : "retired";
+    const observer = this.self === undefined ? (this.self = this.#observation.findSelf()) : undefined;
+    if (observer !== undefined) this.role = observer.removedAt === 0 ? "observer" : "retired";
     const recorded = (membership.epoch < epoch.epoch ? epoch : membership).members.find(
       ({ number }) => number === self?.number,
     );
@@ -442,7 +532,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   #connect(member: MemberNumber, link: Link): void {
     if (this.#state !== "started") return;
     const running = this.#running?.isAnnounced === true ? this.#running : undefined;
-    this.#peers.inform(member, link, running !== undefined);
+    this.#peers.inform(member, link, running !== undefined || this.#observation.isCurrent);
     const runs = link.runs(this.epoch.epoch);
     if (runs) this.#started.add(member);
     const index = running?.indexes.get(member);
@@ -474,6 +564,10 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     this.#reports.wakeAt = Number.POSITIVE_INFINITY;
     this.#signEnd();
     if (this.#running === undefined) this.#follow(now);
+    if (this.#observation.run(now)) {
+      this.#ports.changed?.();
+      this.#plan();
+    }
     if (this.#isUnrecorded && this.#running !== undefined) this.#reports.recordDirectory(this.self!, now);
     if (now >= (this.#handover.until ?? Number.POSITIVE_INFINITY)) this.#handover.refuse();
     for (const [member, link] of this.#peers.linked) this.#connect(member, link);
@@ -543,7 +637,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
 
   #follow(now: Millis): void {
     const [follower, history] = [this.#follower, this.#history];
-    const until = this.role === "learner" ? Number.POSITIVE_INFINITY : this.epoch.start;
+    const until = this.role === "learner" || this.role === "observer" ? Number.POSITIVE_INFINITY : this.epoch.start;
     const hasMore = follower.apply(until);
     if (hasMore) this.#plan();
     if (hasMore || history.partial !== undefined) return;
@@ -675,7 +769,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
 
   #setTimer(): void {
     const before = this.#wakeAt;
-    const parts = [this.#follower, this.#source, this.#attester, this.#prover, this.#reports];
+    const parts = [this.#follower, this.#source, this.#attester, this.#prover, this.#reports, this.#observation];
     this.#wakeAt = Math.min(this.#handover.until ?? Number.POSITIVE_INFINITY, ...parts.map(({ wakeAt }) => wakeAt));
     if (this.#wakeAt !== before) this.#armTimer();
   }
@@ -701,3 +795,9 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
 }
 
 const serves = (availability: Availability): boolean => availability === "ready" || availability === "overloaded";
+
+/** At least so many members have a committed block. */
+function membersOfQuorum({ stakes, thresholds }: Committee): number {
+  let sum = 0;
+  return 1 + stakes.toSorted((a, b) => b - a).findIndex((stake) => (sum += stake) >= thresholds.quorum);
+}

@@ -33,3 +33,31 @@ it.each([
   expect(runs).toBe(2);
   expect(waiter.receive(errorReply(text))).toEqual(ends ? errorReply(text) : undefined);
 });
+
+it.each([
+  ["runs again", "arrive late", true, 2],
+  ["sleeps", "precede later commits", false, 1],
+])("BLPOP %s if its key has changed during an attempt, and replies %s", (_, __, repliesLate, expected) => {
+  const state: ObservedState = {
+    repliesLate,
+    readStale: () => ({ kind: "refused", reason: "recovering" }),
+    onCommit: () => () => {},
+  };
+  const waiters = new KeyWaiters(state, new ChangeReader(state));
+  let runs = 0;
+  const waiter = waiters.add({
+    command: new Driver().machine.commands.get("blpop")!,
+    words: ["BLPOP", "jobs", "0"],
+    database: 0,
+    session: undefined,
+    run: () => void (runs += 1),
+    read: () => expect.unreachable(),
+    answer: () => expect.unreachable(),
+  });
+  waiter.start(true);
+  waiters.wakeFor(["jobs"]);
+  waiter.receive(NULL_ARRAY);
+  expect(runs).toBe(expected);
+  waiter.receive(NULL_ARRAY);
+  expect(runs).toBe(expected);
+});

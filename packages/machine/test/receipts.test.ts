@@ -1,12 +1,11 @@
 import { createHash } from "node:crypto";
-import { redisModule } from "@quorate/redis/module";
 import { atScale } from "@quorate/test-kit";
 import { Driver } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 
 const HASH = "scrypt$15$8$1$c2FsdHNhbHRzYWx0$aGFzaGhhc2hoYXNo";
 
-const open = (): Driver => new Driver({ modules: [redisModule] });
+const open = (): Driver => new Driver();
 const sha256 = (...parts: readonly Uint8Array[]): Buffer => createHash("sha256").update(Buffer.concat(parts)).digest();
 
 describe("the hash chain", () => {

@@ -70,9 +70,11 @@ export interface LocalCluster {
   start(index: number, options?: StartOptions): Promise<RunningReplica>;
   /** Starts a new replica. Resolves with its index when it is a member and serves. */
   add(options?: ChangeOptions & { readonly stake?: number }): Promise<number>;
+  /** Starts a new observer, which these observers feed; by default, the members do. Resolves with its index when it serves. */
+  addObserver(feeders?: readonly number[]): Promise<number>;
   /** As `add`, and the member `index` leaves in the same step. It may be stopped. */
   replace(index: number, options?: ChangeOptions): Promise<number>;
-  /** Resolves when the member is removed, and its replica has retired if it was running. */
+  /** Resolves when the member or observer is removed, and its replica has retired if it was running. */
   remove(index: number, options?: ChangeOptions): Promise<void>;
   /** Gives a member a new key. Resolves when its replica uses the key; at once after the command if it is stopped. */
   rotateKey(index: number): Promise<void>;
@@ -234,6 +236,10 @@ class InProcessCluster implements LocalCluster {
 
   add({ force = false, stake = 1 }: Parameters<LocalCluster["add"]>[0] = {}): Promise<number> {
     return this.#join(["STAKE", stake, ...forced(force)]);
+  }
+
+  addObserver(feeders: readonly number[] = []): Promise<number> {
+    return this.#join(["OBSERVER", ...(feeders.length > 0 ? ["FROM", feeders.map(nameOf).join(",")] : [])]);
   }
 
   async replace(index: number, { force = false }: ChangeOptions = {}): Promise<number> {

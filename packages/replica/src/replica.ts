@@ -256,6 +256,14 @@ class OpenReplica implements OpenedReplica {
     return this.#place.role;
   }
 
+  get ageMs(): Millis | undefined {
+    return this.#instance?.consensus.ageMs;
+  }
+
+  get repliesLate(): boolean {
+    return this.role === "observer";
+  }
+
   addressOf({ address, name }: EpochMember): Address | undefined {
     return parseAddress(address) ?? this.#options.description?.addresses.get(name);
   }

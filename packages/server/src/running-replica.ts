@@ -106,6 +106,8 @@ export interface RunningReplica {
   /** Identifies this replica in all epochs. Undefined until a new replica has learned it. */
   readonly number: MemberNumber | undefined;
   readonly role: Role;
+  /** On an observer: the time since its state was last known to be up to date. */
+  readonly ageMs?: Millis | undefined;
   readonly machineConfig: MachineConfig;
   /** Built-in commands and those of modules, by lower-case name. */
   readonly commands: CommandTable;

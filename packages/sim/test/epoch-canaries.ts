@@ -1,6 +1,15 @@
 // Broken rules of the hand-over between epochs. Each has a named scenario.
 import { endStatement, isSigned, ReceiptVerifier } from "@quorate/core";
-import { Ends, EngineRuntime, EpochSupervisor, Follower, Handover, Health, Prover } from "@quorate/engine/internals";
+import {
+  Ends,
+  EngineRuntime,
+  EpochSupervisor,
+  Follower,
+  Forwarder,
+  Handover,
+  Health,
+  Prover,
+} from "@quorate/engine/internals";
 import { findScenario } from "../src/scenario/registry.ts";
 import { CLUSTER, toyKeys } from "../src/world/toy-crypto.ts";
 import { type Canary, replace } from "./canary.ts";
@@ -105,6 +114,20 @@ export const EPOCH_CANARIES: readonly Canary[] = [
     scenario: named("false-state-for-follower"),
     sabotage: () => replace(Follower.prototype, "isProven", () => true),
     report: /the logs differ/,
+  },
+  {
+    name: "follower-applies-unverified",
+    about: "a follower applies commits before it verifies them",
+    scenario: named("forged-commit"),
+    sabotage: () => replace(Follower.prototype, "isClaimed", () => true),
+    report: /has applied a forged commit/,
+  },
+  {
+    name: "observer-reads-without-barrier",
+    about: "an observer answers linearizable reads from the state that it has",
+    scenario: named("observers-serve-clients"),
+    sabotage: () => replace(Forwarder.prototype, "read", (read) => read.ready()),
+    report: /lineariz/,
   },
   {
     name: "receipt-with-one-signature",

@@ -211,10 +211,12 @@ export class Exchange implements MemoryUser {
     // A pipelined response has no socket until the responses before it are sent.
     if (response.socket !== null) this.reserveMemory(bytes.length);
     if (response.destroyed) return;
+    const { ageMs } = this.server.replica;
     const bodiless = status === 204 || status === 304;
     response.writeHead(status, {
       ...STANDARD_HEADERS,
       "Quorate-Epoch": this.server.replica.epoch.epoch,
+      ...(ageMs === undefined ? {} : { "Quorate-Age-Ms": ageMs }),
       ...headers,
       ...(bodiless ? {} : { "Content-Type": contentType, "Content-Length": bytes.length }),
       ...close,

@@ -384,7 +384,7 @@ class HttpServer implements ClientServer {
     response.setHeader("Access-Control-Allow-Origin", origin);
     response.setHeader(
       "Access-Control-Expose-Headers",
-      "ETag, Quorate-Epoch, Quorate-Index, Quorate-Stale, Retry-After",
+      "ETag, Quorate-Age-Ms, Quorate-Epoch, Quorate-Index, Quorate-Stale, Retry-After",
     );
     response.setHeader("Vary", "Origin");
   }

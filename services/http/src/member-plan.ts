@@ -16,6 +16,7 @@ import { problem } from "./problem.ts";
 export interface Situation extends Composition {
   /** The numbers of the members that are down or recover. */
   readonly failed: ReadonlySet<number>;
+  readonly observers?: readonly { readonly name: string }[];
 }
 
 /** The number of a member that has not joined yet. */
@@ -23,6 +24,13 @@ const NEW = Number.MAX_SAFE_INTEGER;
 
 /** Throws an `HttpProblem` if the change is impossible. */
 export function planChange(now: Situation, change: MemberChange): MemberPlan {
+  if (
+    change.kind === "observe" ||
+    (change.kind === "remove" && now.observers?.some(({ name }) => name === change.name))
+  ) {
+    const stage = stageOf(now);
+    return { before: stage, during: stage, after: stage, risks: [], notes: [] };
+  }
   const next = { ...committeeAfter(now, change), failed: now.failed };
   const [before, after] = [stageOf(now), stageOf(next)];
   // The present members decide until the change is committed, and the hand-over needs a quorum of both committees.
@@ -46,7 +54,9 @@ export function stageOf({ failed, ...composition }: Situation): PlanStage {
   };
 }
 
-function committeeAfter(now: Composition, change: MemberChange): Composition {
+type CommitteeChange = Exclude<MemberChange, { readonly kind: "observe" }>;
+
+function committeeAfter(now: Composition, change: CommitteeChange): Composition {
   if (change.kind === "remove" && now.members.length === 1 && memberNamed(now, change.name))
     throw problem("ERR", "the last member cannot be removed; add another one first");
   if (change.kind === "add" && change.spareAfterMs !== undefined) {
@@ -60,7 +70,7 @@ function committeeAfter(now: Composition, change: MemberChange): Composition {
   }
 }
 
-function changeOf(now: Composition, change: MemberChange): Change {
+function changeOf(now: Composition, change: CommitteeChange): Change {
   if (change.kind === "add")
     return { kind: "put", member: newMember(now, change.name, change.stake ?? usualStake(now)) };
   const member = memberNamed(now, change.name);

@@ -15,7 +15,7 @@ const TOKEN_MS = 3_600_000;
 const TOKEN_ADDRESSES_MAX = 3;
 
 type Word = string | number;
-type Joining = Extract<MemberChangeRequest, { readonly kind: "add" | "replace" }>;
+type Joining = Extract<MemberChangeRequest, { readonly kind: "add" | "observe" | "replace" }>;
 
 export async function getMembers(exchange: Exchange): Promise<void> {
   const { replica, urls } = exchange.server;
@@ -41,25 +41,31 @@ export async function getMembers(exchange: Exchange): Promise<void> {
     tolerance: stageOf(roster),
     members: await Promise.all(members),
     joining: roster.joining,
+    observers: roster.observers,
     nextLocalName: nextLocalName(exchange.server, roster),
   } satisfies MembersReport);
 }
 
+function rosterForChange({ server: { replica } }: Exchange): Roster {
+  if (replica.role !== "observer") return readRoster(replica);
+  throw problem("ERR", `${replica.name} is an observer, and does not know which members are down; ask a member`);
+}
+
 export async function postPlan(exchange: Exchange): Promise<void> {
   const change = await exchange.json(memberChange);
-  exchange.sendJson(200, planChange(readRoster(exchange.server.replica), change));
+  exchange.sendJson(200, planChange(rosterForChange(exchange), change));
 }
 
 export async function postChange(exchange: Exchange): Promise<void> {
   const request = await exchange.json(memberChangeRequest);
-  const roster = readRoster(exchange.server.replica);
+  const roster = rosterForChange(exchange);
   const plan = planChange(roster, request);
   const [risk] = plan.risks;
   // Without operators or without a quorum, the command fails, and force would not help.
   const isPossible = (roster.fault.byzantine === 0 || hasOperators(exchange)) && plan.before.failuresLeft >= 0;
   if (risk !== undefined && isPossible && request.force !== true) throw problem("NEEDSFORCE", risk.text);
   const forced = request.force === true ? ["FORCE"] : [];
-  const isJoining = request.kind === "add" || request.kind === "replace";
+  const isJoining = request.kind === "add" || request.kind === "observe" || request.kind === "replace";
   const { invitation, words } = isJoining
     ? invite(exchange, roster, request)
     : { invitation: null, words: wordsOf(request) };
@@ -135,18 +141,17 @@ function invite(
     );
   const seed = newSeed();
   const key = Buffer.from(createPublicKey(keyOfSeed(seed)).export({ format: "jwk" }).x!, "base64url");
-  const spareAfterMs = request.kind === "add" ? request.spareAfterMs : undefined;
-  const stake = request.stake ?? ((replaced ?? spareAfterMs) === undefined ? usualStake(roster) : undefined);
-  const options = [
-    ...option("STAKE", stake),
-    ...option("REPLACE", replaced),
-    ...option("SPARE", spareAfterMs),
-    "TTL",
-    ttlMs,
-  ];
+  const options = [...placeOptions(roster, request), "TTL", ttlMs];
   const expiresAt = Math.floor(replica.unixTime()) + ttlMs;
   const token = printJoinToken({ seed, genesisHash: replica.genesisHash, name, addresses });
   return { invitation: { name, token, expiresAt }, words: ["MEMBER.INVITE", name, toHex(key), ...options] };
+}
+
+function placeOptions(roster: Roster, request: Joining): readonly Word[] {
+  if (request.kind === "observe") return ["OBSERVER", ...option("FROM", request.feeders?.join(","))];
+  if (request.kind === "replace") return [...option("STAKE", request.stake), "REPLACE", request.name];
+  if (request.spareAfterMs !== undefined) return [...option("STAKE", request.stake), "SPARE", request.spareAfterMs];
+  return ["STAKE", request.stake ?? usualStake(roster)];
 }
 
 /** `quorate local` derives the folder and the ports of a replica from its name. */

@@ -11,12 +11,14 @@ const name = z.string().min(1).max(255);
 const stake = z.exactOptional(whole.min(1));
 
 const add = { kind: z.literal("add"), name: newName, stake, spareAfterMs: z.exactOptional(whole.min(1)) };
+const observe = { kind: z.literal("observe"), name: newName, feeders: z.exactOptional(z.array(newName).min(1)) };
 const replace = { kind: z.literal("replace"), name, successor: z.exactOptional(newName), stake };
 const remove = { kind: z.literal("remove"), name };
 const set = { kind: z.literal("set"), name, stake, address: z.exactOptional(z.string()) };
 
 export const memberChange: z.ZodType<MemberChange> = z.discriminatedUnion("kind", [
   z.strictObject(add),
+  z.strictObject(observe),
   z.strictObject(replace),
   z.strictObject(remove),
   z.strictObject(set),
@@ -27,6 +29,7 @@ const invitation = { ...force, ttlMs: z.exactOptional(whole.min(1)), start: z.ex
 
 export const memberChangeRequest: z.ZodType<MemberChangeRequest> = z.discriminatedUnion("kind", [
   z.strictObject({ ...add, ...invitation }),
+  z.strictObject({ ...observe, ...force, ttlMs: invitation.ttlMs }),
   z.strictObject({ ...replace, ...invitation }),
   z.strictObject({ ...remove, ...force }),
   z.strictObject({ ...set, ...force }),
@@ -84,6 +87,7 @@ export const membersReport: z.ZodType<MembersReport> = z.strictObject({
     z.strictObject({
       name: z.string(),
       role: z.enum(["invited", "learner"]),
+      isObserver: z.boolean(),
       replaces: z.string().nullable(),
       spareAfterMs: whole.nullable(),
       up: z.boolean(),
@@ -91,5 +95,6 @@ export const membersReport: z.ZodType<MembersReport> = z.strictObject({
       expiresAt: z.number().nullable(),
     }),
   ),
+  observers: z.array(z.strictObject({ name: z.string(), feeders: names, up: z.boolean(), address: z.string() })),
   nextLocalName: z.string().nullable(),
 });

@@ -15,6 +15,7 @@ export async function getReceipt(exchange: Exchange): Promise<void> {
   const { replica } = exchange.server;
   const number = exchange.paramText("number");
   const fromEpoch = exchange.queryWhole("from", 0) ?? 0;
+  if (replica.role === "observer") throw problem("ERR", `${replica.name} is an observer; ask a member for the receipt`);
   const { reply } = await runCommand(exchange, { words: commandWords("RECEIPT.ENTRY", number), options: {} });
   if (reply.kind !== "bulk")
     throw problem("NOTFOUND", `there is no receipt ${number}; the cluster keeps only the newest ones`);

@@ -1,5 +1,5 @@
 // The members, learners and invitations as this replica knows them. It needs no quorum.
-import type { JoiningReport, StatusReport } from "@quorate/client/api";
+import type { JoiningReport, ObserverReport, StatusReport } from "@quorate/client/api";
 import { type EpochMember, fromHex } from "@quorate/core";
 import type { Reply } from "@quorate/machine";
 import type { RunningReplica } from "@quorate/server";
@@ -9,6 +9,7 @@ import { commandWords } from "./run-commands.ts";
 export interface Roster extends Situation {
   readonly epoch: number;
   readonly joining: readonly JoiningReport[];
+  readonly observers: readonly ObserverReport[];
   /** The numbers of the replicas that have a link, and the own one. */
   readonly up: ReadonlySet<number>;
 }
@@ -21,6 +22,7 @@ interface Listed {
   readonly members: readonly (Omit<EpochMember, "publicKey" | "directory"> & { readonly key: string })[];
   readonly learners: readonly Pending[];
   readonly invitations: readonly Pending[];
+  readonly observers: readonly (Omit<ObserverReport, "up"> & { readonly number: number })[];
 }
 
 interface Pending extends Pick<EpochMember, "name" | "number"> {
@@ -28,12 +30,16 @@ interface Pending extends Pick<EpochMember, "name" | "number"> {
   readonly spare: number;
   readonly address?: string;
   readonly expires?: number;
+  readonly feeders?: readonly string[];
 }
 
 export function readRoster(replica: RunningReplica, status: StatusReport = replica.status()): Roster {
   const up = new Set(
-    [...status.members, ...status.learners, ...status.spares].filter((one) => one.self || one.up).map(numberOf),
+    [...status.members, ...status.learners, ...status.spares, ...status.observers, ...status.feeders]
+      .filter((one) => one.self || one.up)
+      .map(numberOf),
   );
+  if (replica.number !== undefined) up.add(replica.number);
   const recovering = status.members.filter(({ recovers, self }) => recovers || (self && status.mode !== "normal"));
   const { joining, ...epoch } = newest(replica, up);
   const failed = [...epoch.members.filter(({ number }) => !up.has(number)), ...recovering];
@@ -44,18 +50,19 @@ export function readRoster(replica: RunningReplica, status: StatusReport = repli
 function newest(replica: RunningReplica, up: Roster["up"]): Omit<Roster, "failed" | "up"> {
   const outcome = replica.readStale(commandWords("MEMBER.LIST"));
   const listed = outcome.kind === "reply" ? (plain(outcome.reply) as Listed | null) : null;
-  if (listed === null || listed.epoch < replica.epoch.epoch) return { ...replica.epoch, joining: [] };
+  if (listed === null || listed.epoch < replica.epoch.epoch) return { ...replica.epoch, joining: [], observers: [] };
   const { byzantine, crash, epoch, invitations, learners } = listed;
   const members =
     epoch === replica.epoch.epoch
       ? replica.epoch.members
       : listed.members.map(({ key, ...member }) => ({ ...member, publicKey: fromHex(key), directory: "" }));
   const joining = [...learners, ...invitations].map(
-    ({ address, expires, name, number, replaces, spare }): JoiningReport => {
+    ({ address, expires, feeders, name, number, replaces, spare }): JoiningReport => {
       const role = expires === undefined ? "learner" : "invited";
       return {
         name,
         role,
+        isObserver: feeders !== undefined,
         replaces,
         spareAfterMs: spare || null,
         up: up.has(number),
@@ -64,7 +71,13 @@ function newest(replica: RunningReplica, up: Roster["up"]): Omit<Roster, "failed
       };
     },
   );
-  return { epoch, fault: { crash, byzantine }, members, joining };
+  const observers = listed.observers.map(({ address, feeders, name, number }) => ({
+    name,
+    feeders,
+    up: up.has(number),
+    address,
+  }));
+  return { epoch, fault: { crash, byzantine }, observers, members, joining };
 }
 
 const numberOf = ({ number }: { readonly number: number }): number => number;

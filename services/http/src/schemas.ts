@@ -312,7 +312,7 @@ export const statusReport: z.ZodType<StatusReport> = z.strictObject({
     durability: z.enum(["fsync", "os", "memory"]),
   }),
   epoch: whole,
-  role: z.enum(["member", "learner", "spare", "leaving", "retired"]),
+  role: z.enum(["member", "learner", "spare", "observer", "leaving", "retired"]),
   mode: z.enum(MODES),
   ready: z.boolean(),
   quorum: z.strictObject({ reachable: whole, needed: whole, reached: z.boolean() }),
@@ -331,6 +331,9 @@ export const statusReport: z.ZodType<StatusReport> = z.strictObject({
   members: z.array(member),
   learners: z.array(peer),
   spares: z.array(peer),
+  observers: z.array(peer),
+  feeders: z.array(peer),
+  ageMs: whole.nullable(),
   leaving: z.array(peer),
 });
 

@@ -205,8 +205,11 @@ export interface StatusReport {
   };
   /** Number of changes of the members that the replica knows. */
   readonly epoch: number;
-  /** `learner`: it catches up to become a member. `spare`: it waits for the seat of a dead member. `leaving`: it was removed. `retired`: it is not needed any more, and stops. */
-  readonly role: "member" | "learner" | "spare" | "leaving" | "retired";
+  /**
+   * `learner`: it catches up to become a member. `spare`: it waits for the seat of a dead member. `observer`: it never votes.
+   * `leaving`: it was removed. `retired`: it is not needed any more, and stops.
+   */
+  readonly role: "member" | "learner" | "spare" | "observer" | "leaving" | "retired";
   /**
    * `recovering`: it lost its disk. `restoring`: it fetches a snapshot. `suspicious`: its state differs from that of other
    * members. `halted`: it stopped.
@@ -231,12 +234,19 @@ export interface StatusReport {
   readonly members: readonly MemberReport[];
   readonly learners: readonly PeerReport[];
   readonly spares: readonly PeerReport[];
+  /** The observers that follow this replica now. */
+  readonly observers: readonly PeerReport[];
+  /** On an observer: the observers that it follows, and the time since its state was last known to be up to date. */
+  readonly feeders: readonly PeerReport[];
+  readonly ageMs: number | null;
   /** The members that the last change removed, while they have a link. */
   readonly leaving: readonly PeerReport[];
 }
 
 /** A replica that is invited, catches up to become a member, or waits as a spare. */
 export interface JoiningReport {
+  /** The replica is invited as an observer. */
+  readonly isObserver: boolean;
   readonly name: string;
   readonly role: "invited" | "learner";
   /** The member that leaves when this replica is promoted. */
@@ -266,6 +276,7 @@ export interface MembersReport {
     readonly url: string | null;
   })[];
   readonly joining: readonly JoiningReport[];
+  readonly observers: readonly ObserverReport[];
   /** The name of the next replica that `quorate local` can start; null in other clusters. */
   readonly nextLocalName: string | null;
 }
@@ -274,6 +285,8 @@ export interface MembersReport {
 export type MemberChange =
   /** With `spareAfterMs`, the replica waits until a member has been dead for so long, and takes its seat and its stake. */
   | { readonly kind: "add"; readonly name: string; readonly stake?: number; readonly spareAfterMs?: number }
+  /** Adds an observer. Without `feeders`, the members feed it. */
+  | { readonly kind: "observe"; readonly name: string; readonly feeders?: readonly string[] }
   /** The new member has the same name, unless `successor` gives another one. */
   | { readonly kind: "replace"; readonly name: string; readonly successor?: string; readonly stake?: number }
   | { readonly kind: "remove"; readonly name: string }
@@ -544,4 +557,13 @@ export interface EndsReport {
   readonly epoch: number;
   /** In base64. */
   readonly ends: readonly string[];
+}
+
+export interface ObserverReport {
+  readonly name: string;
+  /** The observers that supply it with commits. If there is none, the members do. */
+  readonly feeders: readonly string[];
+  /** It is this replica, or has a link to it. An observer with feeders usually has no link to a member. */
+  readonly up: boolean;
+  readonly address: string;
 }

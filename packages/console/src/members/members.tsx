@@ -1,6 +1,13 @@
 // The members of the cluster, and their changes. The replica makes the plan and decides what the user may do.
 import { useSignal } from "@preact/signals";
-import type { JoiningReport, MemberChange, MemberChanged, MemberPlan, MembersReport } from "@quorate/client/api";
+import type {
+  JoiningReport,
+  MemberChange,
+  MemberChanged,
+  MemberPlan,
+  MembersReport,
+  ObserverReport,
+} from "@quorate/client/api";
 import { useEffect } from "preact/hooks";
 import { RequestError, remove, request } from "../cluster/api.ts";
 import { timeOfDay } from "../format.ts";
@@ -21,7 +28,7 @@ export function Members() {
   const { apply, begin, cancel, isBusy, report, step } = useMembers();
   const shown = report.value;
   if (shown === undefined) return <h1>{t("Members", "成员")}</h1>;
-  const { fault, joining, members, nextLocalName, tolerance } = shown;
+  const { fault, joining, members, nextLocalName, observers, tolerance } = shown;
   const hasStakes = tolerance.quorum.unit === "stake";
   const isLocked = isBusy.value || fault.byzantine > 0;
   const now = step.value;
@@ -57,6 +64,7 @@ export function Members() {
         ))}
       </ul>
       <NewMember {...{ begin, isLocked, nextLocalName }} />
+      {observers.length > 0 && <Observers {...{ apply, isLocked, observers }} />}
       {now?.kind === "problem" && (
         <p class="problem" role="alert">
           {now.text}
@@ -128,12 +136,17 @@ function summaryOf({ epoch, tolerance }: MembersReport): string {
   return `${quorum} ${t(`Any ${left} may fail now.`, `当前可容忍任意 ${left} 个成员故障。`)}`;
 }
 
-function joiningText({ expiresAt, replaces, spareAfterMs, up }: JoiningReport): string {
+function joiningText({ expiresAt, isObserver, replaces, spareAfterMs, up }: JoiningReport): string {
   if (spareAfterMs !== null && expiresAt === null) {
     const seconds = spareAfterMs / 1000;
     if (!up) return t("spare, not connected", "备用副本，未连接");
     return t(`spare, steps in after ${seconds} s`, `备用副本，${seconds} 秒后接替`);
   }
+  if (isObserver)
+    return t(
+      `invited as an observer until ${timeOfDay(expiresAt!)}`,
+      `已邀请为观察者，${timeOfDay(expiresAt!)} 前有效`,
+    );
   const learner = up ? t("catches up", "追赶中") : t("learner, not connected", "学习者，未连接");
   const state =
     expiresAt === null ? learner : t(`invited until ${timeOfDay(expiresAt)}`, `已邀请，${timeOfDay(expiresAt)} 前有效`);
@@ -174,6 +187,44 @@ function MemberRow(props: ChangeProps & { readonly member: Member; readonly hasS
         </div>
       )}
     </li>
+  );
+}
+
+interface ObserversProps {
+  readonly apply: (change: MemberChange, force: boolean) => void;
+  readonly isLocked: boolean;
+  readonly observers: readonly ObserverReport[];
+}
+
+/** A member usually has no link to an observer with feeders, so it does not know whether that observer runs. */
+function Observers({ apply, isLocked, observers }: ObserversProps) {
+  const removeAfterQuestion = (name: string) =>
+    confirm(t(`Remove the observer ${name}? Its replica stops.`, `移除观察者 ${name}？其副本将停止。`)) &&
+    apply({ kind: "remove", name }, false);
+  return (
+    <>
+      <h2>{t("Observers", "观察者")}</h2>
+      <ul class="card roster">
+        {observers.map(({ address, feeders, name, up }) => (
+          <li key={name} aria-label={name}>
+            <b>{name}</b>
+            {feeders.length > 0 ? (
+              <span class="soft">{t(`fed by ${feeders.join(", ")}`, `数据来自 ${feeders.join("、")}`)}</span>
+            ) : (
+              <span class={`dot ${up ? "good" : "bad"}`}>
+                {up ? t("runs", "运行中") : t("not connected", "未连接")}
+              </span>
+            )}
+            <span class="soft">{address}</span>
+            <div>
+              <button type="button" class="danger" disabled={isLocked} onClick={() => removeAfterQuestion(name)}>
+                {t("Remove", "移除")}
+              </button>
+            </div>
+          </li>
+        ))}
+      </ul>
+    </>
   );
 }
 

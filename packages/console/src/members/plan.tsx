@@ -13,6 +13,7 @@ interface PlanProps {
 export function Plan({ change: { kind, name }, confirm, dismiss, isBusy, plan }: PlanProps) {
   const verb = {
     add: t("Add", "添加"),
+    observe: t("Add", "添加"),
     replace: t("Replace", "替换"),
     remove: t("Remove", "移除"),
     set: t("Change", "更改"),

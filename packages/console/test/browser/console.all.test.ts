@@ -5,8 +5,10 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { extname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import type { MemberChanged } from "@quorate/client/api";
 import { checkBackup } from "@quorate/replica";
-import { atEnd, atScale } from "@quorate/test-kit";
+import { atEnd, atScale, startProcess, temporaryDirectory } from "@quorate/test-kit";
+import { quorateCommand } from "@quorate/test-kit/process-cluster";
 import type { Browser } from "playwright-core";
 import { afterEach, beforeAll, describe, expect, it } from "vitest";
 import { buildConsole } from "../../../../scripts/console.mjs";
@@ -161,6 +163,25 @@ describe.skipIf(chromium === undefined)("the console", () => {
     await page.getByText("may fail from 2 to 1").waitFor();
     await page.getByRole("button", { name: "Back" }).click();
     await page.getByText("Epoch 2. A quorum is 3 of 5.").waitFor();
+  });
+
+  it("lists and removes an observer", async () => {
+    const body = JSON.stringify({ kind: "observe", name: "edge" });
+    const headers = { "content-type": "application/json" };
+    const response = await fetch(`${cluster.url(1)}v1/members`, { method: "POST", headers, body });
+    const { page } = await visit("#/members");
+    await page.getByText("invited as an observer").waitFor();
+    const { token } = ((await response.json()) as MemberChanged).invitation!;
+    const exited = once(
+      startProcess([...(await quorateCommand()), "join", token, "--dir", temporaryDirectory("edge")]),
+      "exit",
+    );
+    const row = page.getByRole("listitem", { name: "edge" });
+    await row.getByText("runs").waitFor();
+    page.once("dialog", (dialog) => void dialog.accept());
+    await row.getByRole("button", { name: "Remove" }).click();
+    await row.waitFor({ state: "detached" });
+    expect((await exited)[0]).toBe(0);
   });
 
   it("replays a run of the playground from its URL", async () => {

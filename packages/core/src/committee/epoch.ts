@@ -35,10 +35,19 @@ export interface LearnerMember extends EpochMember {
   readonly spareAfterMs: Millis;
 }
 
+/** A replica that follows the log and never votes. */
+export interface Observer extends EpochMember {
+  /** The observers that supply it with commits. If there is none, the members do. */
+  readonly feeders: readonly MemberNumber[];
+  /** The commit that has removed it; otherwise 0. It may follow the log up to there, so that it learns of its removal. */
+  readonly removedAt: CommitIndex;
+}
+
 /** The newest epoch in a state. The directories of its members may have changed since the epoch began. */
 export interface Membership extends Epoch {
   /** Replicas that follow the log, and become members when they have caught up. A spare also waits for a dead member. */
   readonly learners: readonly LearnerMember[];
+  readonly observers: readonly Observer[];
 }
 
 /** The epoch of the genesis. */

@@ -1,25 +1,28 @@
-// Brings the state up to date without a DAG: for learners, and for members that lack the last commit of the epoch before.
+// Brings the state up to date without a DAG: for learners, for observers, and for members that lack the last commit of the epoch before.
 //
 //   idle ──► asking ──► receiving ──► commits are queued and applied, or a snapshot replaces the state ──► idle
 //               └───────────┴──► no offer, a false proof, or silence: the next source
 //
 // The follower applies nothing before an honest member has attested it.
-import { type CommitIndex, concatBytes, type MemberNumber, type Millis } from "@quorate/core";
+import { type CommitIndex, concatBytes, type Digest, type MemberNumber, type Millis } from "@quorate/core";
 import type { MarkListener } from "../marks.ts";
+import type { Batch } from "../observers/relay.ts";
 import type { Loop, StateRestore, Ticket } from "../ports.ts";
 import type { Keys } from "../supervisor-interface.ts";
 import { isProven } from "./attestations.ts";
 import type { Ends } from "./ends.ts";
-import { type Claim, FOLLOW, type Frame, type FrameOf, NO_OFFER, OFFER, type PIECE } from "./frames.ts";
+import { type Attested, type Claim, FOLLOW, type Frame, type FrameOf, NO_OFFER, OFFER, type PIECE } from "./frames.ts";
 import type { Handover } from "./handover.ts";
 import { decodeCommits, type EpochCommit, type EpochPoint, type History, pointOf } from "./history.ts";
 
 const SILENCE_MS = 5000;
+/** A follower that has caught up expects an answer earlier: a source holds a request for a second, and attests within another. */
+const HELD_MS_MAX = 2500;
 /** The follower changes its source after this time, because a Byzantine source could supply commits too slowly. */
 const TURN_MS = 10_000;
 /** A Byzantine source could send pieces of a snapshot for ever. Each transfer that takes too long doubles the limit. */
 const BYZANTINE_TRANSFER_MS = 600_000;
-/** The pause after all sources had nothing. It doubles up to its limit. */
+/** The shortest time for one lap through sources that have nothing. It doubles up to its limit. */
 const PAUSE_MS_MIN = 5;
 const PAUSE_MS_MAX = 500;
 /** A turn applies commits for at most this time. */
@@ -34,6 +37,9 @@ interface Transfer {
   readonly takesState: boolean;
   heardAt: Millis;
   offer: FrameOf<typeof OFFER> | undefined;
+  /** The epoch in which the offer was proven, and the size of its commits. */
+  epoch: number;
+  bytesMax: number;
   piece: number;
   /** For commits. */
   readonly pieces: Uint8Array[];
@@ -52,6 +58,9 @@ interface FollowerPorts<T extends Ticket> {
   /** The peers that can be sources now, in ascending order. */
   sources(): readonly MemberNumber[];
   send(to: MemberNumber, frame: Frame): void;
+  /** The source was silent, or has sent something false. */
+  misbehaved(source: MemberNumber): void;
+  verified(batch: Batch, epoch: number): void;
 }
 
 export class Follower<T extends Ticket> {
@@ -65,9 +74,13 @@ export class Follower<T extends Ticket> {
   /** Transfers without a result since the last one with a result, and whether a source lacked the commits. */
   #failures = 0;
   #isGone = false;
+  #lapAt: Millis | undefined;
   #pauseUntil: Millis = 0;
   #stateMsMax: Millis = BYZANTINE_TRANSFER_MS;
   #isNewest = false;
+  /** When the state was last up to date, as the sources say, and the same with the queued commits. */
+  currentAt: Millis = Number.NEGATIVE_INFINITY;
+  #queuedCurrentAt: Millis = Number.NEGATIVE_INFINITY;
   /** The position of the last snapshot. */
   restoredAt: EpochPoint | undefined;
   wakeAt: Millis = Number.POSITIVE_INFINITY;
@@ -87,6 +100,11 @@ export class Follower<T extends Ticket> {
   /** Whether the state includes all commits that the last source had. */
   get isCaughtUp(): boolean {
     return this.#isNewest && !this.hasCommits;
+  }
+
+  /** Whether no source has the next commit any more. */
+  get needsState(): boolean {
+    return this.#isGone && this.#failures >= this.#ports.sources().length;
   }
 
   /** Takes commits that the own runtime has made. */
@@ -123,6 +141,7 @@ export class Follower<T extends Ticket> {
       handover.applied(commit);
       this.#queue.shift();
     }
+    this.currentAt = Math.max(this.currentAt, this.#queuedCurrentAt);
     return false;
   }
 
@@ -131,6 +150,8 @@ export class Follower<T extends Ticket> {
     const transfer = this.#transfer;
     if (transfer !== undefined && now >= this.#deadlineOf(transfer)) {
       if (transfer.restore !== undefined && now < transfer.heardAt + SILENCE_MS) this.#stateMsMax *= 2;
+      this.#isNewest = false;
+      this.#ports.misbehaved(transfer.source);
       this.#failed(now);
     }
     if (this.#transfer === undefined && !this.hasCommits && now >= this.#pauseUntil) this.#ask(now, until);
@@ -143,21 +164,29 @@ export class Follower<T extends Ticket> {
     if (transfer?.source !== from || transfer.id !== answer.id) return;
     transfer.heardAt = now;
     if (answer.kind === NO_OFFER) {
+      if (!answer.isGone) this.#queuedCurrentAt = now - answer.ageMs;
       this.#isGone ||= answer.isGone;
       this.#isNewest = !answer.isGone && this.#ports.history.index > 0;
       this.#failed(now);
     } else if (!(answer.kind === OFFER ? this.#accept(transfer, answer) : this.#take(transfer, answer, now))) {
       this.#ports.mark("follower-refused", { member: from });
+      this.#ports.misbehaved(from);
       this.#failed(now);
     }
   }
 
   /** Whether an honest member has attested the claim. */
-  isProven({ claim, signatures }: FrameOf<typeof OFFER>): boolean {
+  isProven({ claim, signatures }: Attested): boolean {
     return isProven(this.#ports.ends, this.#ports.keys, claim, signatures);
   }
 
-  #deadlineOf({ askedAt, bytes, heardAt, restore }: Transfer): Millis {
+  /** Whether commits with this hash are those of the claim. */
+  isClaimed(claim: Claim, digest: Digest): boolean {
+    return digest === claim.digest;
+  }
+
+  #deadlineOf({ askedAt, bytes, heardAt, offer, restore }: Transfer): Millis {
+    if (offer === undefined && this.#isNewest) return askedAt + HELD_MS_MAX;
     if (this.#ports.ends.epoch.fault.byzantine === 0) return heardAt + SILENCE_MS;
     // Commits must arrive at 100 bytes in a millisecond.
     return Math.min(heardAt + SILENCE_MS, askedAt + (restore ? this.#stateMsMax : TURN_MS + bytes / 100));
@@ -172,9 +201,10 @@ export class Follower<T extends Ticket> {
       this.#turnEndsAt = now + TURN_MS;
     }
     // Another source may still have the commits, which cost less than a snapshot.
-    const takesState = history.index === 0 || (this.#isGone && this.#failures >= sources.length);
+    const takesState = history.index === 0 || this.needsState;
+    this.#lapAt ??= now;
     const [id, source] = [++this.#lastId, this.#source];
-    const content = { offer: undefined, piece: 0, pieces: [], bytes: 0, restore: undefined };
+    const content = { offer: undefined, epoch: 0, bytesMax: 0, piece: 0, pieces: [], bytes: 0, restore: undefined };
     this.#transfer = { id, source, askedAt: now, heardAt: now, takesState, ...content };
     send(source, {
       kind: FOLLOW,
@@ -188,12 +218,21 @@ export class Follower<T extends Ticket> {
   }
 
   #accept(transfer: Transfer, offer: FrameOf<typeof OFFER>): boolean {
-    const { history } = this.#ports;
-    const { first, last } = offer.claim;
-    const fits = first === 0 ? transfer.takesState : first === history.index + 1 && history.index > 0;
-    if (transfer.offer !== undefined || !fits || last <= history.index || !this.isProven(offer)) return false;
+    const { ends, history } = this.#ports;
+    const all = [offer, ...offer.later];
+    const isState = offer.claim.first === 0;
+    // The claims that a feeder passes on may overlap, and may begin with commits that are applied.
+    const fits = ({ claim: { first, last } }: Attested, at: number): boolean => {
+      const before = all[at - 1]?.claim.last ?? history.index;
+      return (
+        last > before && (isState ? transfer.takesState && at === 0 : first > 0 && first <= before + 1 && before > 0)
+      );
+    };
+    if (transfer.offer !== undefined || !all.every(fits) || !all.every((each) => this.isProven(each))) return false;
     transfer.offer = offer;
-    if (first === 0) transfer.restore = history.restore();
+    transfer.epoch = ends.epoch.epoch;
+    transfer.bytesMax = all.reduce((sum, { claim }) => sum + claim.bytes, 0);
+    if (isState) transfer.restore = history.restore();
     return true;
   }
 
@@ -202,7 +241,7 @@ export class Follower<T extends Ticket> {
     if (offer === undefined || piece !== transfer.piece++ || (bytes.length === 0 && !isLast)) return false;
     transfer.bytes += bytes.length;
     if (restore !== undefined) restore.write(bytes);
-    else if (transfer.bytes > offer.claim.bytes) return false;
+    else if (transfer.bytes > transfer.bytesMax) return false;
     else transfer.pieces.push(bytes);
     if (!isLast) {
       this.#ports.send(source, {
@@ -217,19 +256,31 @@ export class Follower<T extends Ticket> {
       return true;
     }
     transfer.restore = undefined;
-    if (!(restore === undefined ? this.#queueCommits(offer.claim, transfer) : this.#replaceState(offer.claim, restore)))
+    if (
+      !(restore === undefined
+        ? this.#queueCommits([offer, ...offer.later], transfer)
+        : this.#replaceState(offer.claim, restore))
+    )
       return false;
     // The source of a snapshot has the commits after it.
     if (restore !== undefined) this.#turnEndsAt = now + TURN_MS;
     this.#transfer = undefined;
+    if (offer.isNewest) this.#queuedCurrentAt = now - offer.ageMs;
     this.#succeeded(offer.isNewest);
     return true;
   }
 
-  #queueCommits(claim: Claim, { pieces }: Transfer): boolean {
-    const commits = decodeCommits<T>(this.#ports.keys, claim, pieces.length === 1 ? pieces[0]! : concatBytes(pieces));
-    if (commits !== undefined) this.add(commits);
-    return commits !== undefined;
+  #queueCommits(claims: readonly Attested[], { epoch, pieces }: Transfer): boolean {
+    const all = pieces.length === 1 ? pieces[0]! : concatBytes(pieces);
+    let at = 0;
+    for (const { claim, signatures } of claims) {
+      const bytes = all.subarray(at, (at += claim.bytes));
+      const decoded = decodeCommits<T>(this.#ports.keys, claim, bytes);
+      if (decoded === undefined || !this.isClaimed(claim, decoded.digest)) return false;
+      this.add(decoded.commits);
+      this.#ports.verified({ claim, signatures, bytes }, epoch);
+    }
+    return true;
   }
 
   #replaceState(claim: Claim, restore: StateRestore): boolean {
@@ -245,6 +296,7 @@ export class Follower<T extends Ticket> {
     this.#isGone = false;
     this.#isNewest = isNewest;
     this.#pauseUntil = 0;
+    this.#lapAt = undefined;
   }
 
   #failed(now: Millis): void {
@@ -253,7 +305,10 @@ export class Follower<T extends Ticket> {
     this.#turnEndsAt = now;
     this.#failures += 1;
     const sources = Math.max(1, this.#ports.sources().length);
-    if (this.#failures % sources === 0)
-      this.#pauseUntil = now + Math.min(PAUSE_MS_MAX, PAUSE_MS_MIN * 2 ** (this.#failures / sources - 1));
+    if (this.#failures % sources !== 0) return;
+    // A source that has held the request causes no pause.
+    this.#pauseUntil =
+      (this.#lapAt ?? now) + Math.min(PAUSE_MS_MAX, PAUSE_MS_MIN * 2 ** (this.#failures / sources - 1));
+    this.#lapAt = undefined;
   }
 }

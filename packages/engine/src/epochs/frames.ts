@@ -2,6 +2,7 @@
 import {
   type CommitIndex,
   type Digest,
+  type Millis,
   Reader,
   readSignatures,
   SIGNATURE_BYTES,
@@ -20,6 +21,8 @@ export const PIECE = 22;
 export const ATTEST = 23;
 export const ATTESTATION = 24;
 export const READY = 25;
+export const FORWARD = 26;
+export const FORWARDED = 27;
 
 export const isSupervisorFrame = (frame: Uint8Array): boolean => frame[0]! >= POSITION;
 
@@ -52,6 +55,14 @@ export interface Claim extends Subject {
   readonly point: Uint8Array;
 }
 
+export interface Attested {
+  readonly claim: Claim;
+  readonly signatures: Signatures;
+}
+
+/** `more`: a part of the reply, which the next frame continues. `refused` and `overloaded`: certainly not applied. */
+const OUTCOMES = ["done", "more", "refused", "overloaded", "unknown"] as const;
+
 export type Frame =
   /** Sent on both channels. Later frames of a runtime on that channel belong to this epoch. */
   | ({ readonly kind: typeof POSITION } & Position)
@@ -68,21 +79,36 @@ export type Frame =
       /** The follower knows that it has caught up, so the source may wait for a new commit. */
       readonly waits: boolean;
     }
-  /** Piece 0 follows without a request. `isNewest`: the source had no later commit. */
+  /** Piece 0 follows without a request. `isNewest`: the source had no later commit, and was up to date `ageMs` ago. */
   | {
       readonly kind: typeof OFFER;
       readonly id: number;
       readonly claim: Claim;
       readonly signatures: Signatures;
+      /** An observer passes on the claims that it has received. These follow `claim`, and so do their bytes. */
+      readonly later: readonly Attested[];
       readonly isNewest: boolean;
+      readonly ageMs: Millis;
     }
   /** `isGone`: the source has later commits, but cannot supply them. Otherwise it has none. */
-  | { readonly kind: typeof NO_OFFER; readonly id: number; readonly isGone: boolean }
+  | { readonly kind: typeof NO_OFFER; readonly id: number; readonly isGone: boolean; readonly ageMs: Millis }
   | {
       readonly kind: typeof PIECE;
       readonly id: number;
       readonly piece: number;
       readonly isLast: boolean;
+      readonly bytes: Uint8Array;
+    }
+  /** A command of an observer's client. Without bytes: a read barrier, and a request for a commit at the log time `until`. */
+  | { readonly kind: typeof FORWARD; readonly id: number; readonly until: Millis; readonly bytes: Uint8Array }
+  /** The observer answers its client when it has applied the commit `index`. The times are those of `Runtime`. */
+  | {
+      readonly kind: typeof FORWARDED;
+      readonly id: number;
+      readonly outcome: (typeof OUTCOMES)[number];
+      readonly index: CommitIndex;
+      readonly time: Millis;
+      readonly aheadMs: Millis;
       readonly bytes: Uint8Array;
     }
   | ({ readonly kind: typeof ATTEST } & Question)
@@ -96,9 +122,10 @@ const END_BYTES_MAX = 256 * 1024;
 const POINT_BYTES_MAX = 1024 * 1024;
 const PIECE_BYTES_MAX = 2 * 1024 * 1024;
 const DIGEST_BYTES_MAX = 64;
+export const LATER_CLAIMS_MAX = 255;
 
 export function encodeFrame(frame: Frame): Uint8Array {
-  const writer = new Writer(frame.kind === PIECE ? frame.bytes.length + 32 : 128);
+  const writer = new Writer("bytes" in frame ? frame.bytes.length + 48 : 128);
   writer.byte(frame.kind);
   switch (frame.kind) {
     case POSITION:
@@ -119,13 +146,27 @@ export function encodeFrame(frame: Frame): Uint8Array {
       break;
     case OFFER:
       writer.varint(frame.id);
-      writeClaim(writer, frame.claim);
-      writeSignatures(writer, frame.signatures);
+      writer.varint(frame.later.length);
+      for (const { claim, signatures } of [...frame.later, frame]) {
+        writeClaim(writer, claim);
+        writeSignatures(writer, signatures);
+      }
       writer.flag(frame.isNewest);
+      writer.varint(frame.ageMs);
       break;
     case NO_OFFER:
       writer.varint(frame.id);
       writer.flag(frame.isGone);
+      writer.varint(frame.ageMs);
+      break;
+    case FORWARD:
+      for (const value of [frame.id, frame.until]) writer.varint(value);
+      writer.sized(frame.bytes);
+      break;
+    case FORWARDED:
+      for (const value of [frame.id, OUTCOMES.indexOf(frame.outcome), frame.index, frame.time, frame.aheadMs])
+        writer.varint(value);
+      writer.sized(frame.bytes);
       break;
     case PIECE:
       writer.varint(frame.id);
@@ -158,6 +199,7 @@ function readFrame(reader: Reader): Frame | undefined {
   const kind = reader.byte();
   const number = (): number => reader.varint();
   const signature = (): Uint8Array => reader.take(SIGNATURE_BYTES);
+  const attested = (): Attested => ({ claim: readClaim(reader), signatures: readSignatures(reader) });
   const topic = (): Question["topic"] => TOPICS[reader.varintUpTo(TOPICS.length - 1, "bad-tag")]!;
   switch (kind) {
     case POSITION:
@@ -180,12 +222,25 @@ function readFrame(reader: Reader): Frame | undefined {
       return {
         kind,
         id: number(),
-        claim: readClaim(reader),
-        signatures: readSignatures(reader),
+        later: Array.from({ length: reader.count(LATER_CLAIMS_MAX, 1) }, attested),
+        ...attested(),
         isNewest: reader.flag(),
+        ageMs: number(),
       };
     case NO_OFFER:
-      return { kind, id: number(), isGone: reader.flag() };
+      return { kind, id: number(), isGone: reader.flag(), ageMs: number() };
+    case FORWARD:
+      return { kind, id: number(), until: number(), bytes: reader.sized(reader.remaining) };
+    case FORWARDED:
+      return {
+        kind,
+        id: number(),
+        outcome: OUTCOMES[reader.varintUpTo(OUTCOMES.length - 1, "bad-tag")]!,
+        index: number(),
+        time: number(),
+        aheadMs: number(),
+        bytes: reader.sized(PIECE_BYTES_MAX),
+      };
     case PIECE:
       return { kind, id: number(), piece: number(), isLast: reader.flag(), bytes: reader.sized(PIECE_BYTES_MAX) };
     case ATTEST:

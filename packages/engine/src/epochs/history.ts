@@ -231,12 +231,12 @@ function encodeCommit({ blocks, digest, endsEpoch, epoch, index, time }: EpochCo
   return writer.finish();
 }
 
-/** The commits of a claim; undefined if the bytes are not these commits. */
+/** As many commits as the claim has, and their hash; undefined if the bytes are malformed. */
 export function decodeCommits<T extends Ticket>(
   keys: Keys,
   claim: Claim,
   bytes: Uint8Array,
-): EpochCommit<T>[] | undefined {
+): { readonly commits: EpochCommit<T>[]; readonly digest: Digest } | undefined {
   const reader = new Reader(bytes);
   const commits: EpochCommit<T>[] = [];
   const hashes: Uint8Array[] = [];
@@ -262,7 +262,7 @@ export function decodeCommits<T extends Ticket>(
     hashes.push(keys.hash(bytes.subarray(start, reader.offset)));
   }
   reader.end();
-  return reader.failure === undefined && digestOfHashes(keys, hashes) === claim.digest ? commits : undefined;
+  return reader.failure === undefined ? { commits, digest: digestOfHashes(keys, hashes) } : undefined;
 }
 
 function encodePoint({ epoch, point }: EpochPoint): Uint8Array {

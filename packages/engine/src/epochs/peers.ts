@@ -2,7 +2,7 @@
 //
 // Frames of a runtime carry no epoch. So each side states its position on both channels before it sends any, and a frame counts
 // only if the last position on its channel is the epoch that runs here. A new link begins at the position "epoch 0 runs".
-import type { CommitIndex, EpochMember, MemberNumber, Membership } from "@quorate/core";
+import type { CommitIndex, EpochMember, MemberNumber, Membership, Observer } from "@quorate/core";
 import type { Channel, Links } from "../ports.ts";
 import type { Peer } from "../supervisor-interface.ts";
 import type { Ends } from "./ends.ts";
@@ -53,6 +53,8 @@ export class Peers {
   readonly linked: Map<MemberNumber, Link> = new Map();
   /** By number, without this replica. */
   known: ReadonlyMap<MemberNumber, Peer> = new Map();
+  /** Observers that are not removed may follow this replica. */
+  hasObservers = false;
 
   constructor(ends: Ends, links: Links) {
     this.#ends = ends;
@@ -70,16 +72,29 @@ export class Peers {
     for (const member of [...membership.members, ...membership.learners])
       if (epoch.spares.includes(member.number)) known.set(member.number, { ...member, role: "learner" });
     for (const member of epoch.members) known.set(member.number, { ...member, role: "member" });
+    this.#addObservers(known, membership.observers, self);
     if (self !== undefined) known.delete(self.number);
     this.known = known;
+  }
+
+  /** A member accepts each observer. An observer knows its feeders, and the observers that it feeds. */
+  #addObservers(known: Map<MemberNumber, Peer>, observers: readonly Observer[], self: EpochMember | undefined): void {
+    const own = observers.find(({ number }) => number === self?.number);
+    const followers = own === undefined ? observers : observers.filter(({ feeders }) => feeders.includes(own.number));
+    if (own !== undefined) for (const [number, { role }] of known) if (role === "learner") known.delete(number);
+    for (const observer of followers) known.set(observer.number, { ...observer, role: "observer" });
+    for (const observer of observers)
+      if (own?.feeders.includes(observer.number)) known.set(observer.number, { ...observer, role: "feeder" });
+    this.hasObservers = followers.some(({ removedAt }) => removedAt === 0);
   }
 
   roleOf(member: MemberNumber): Peer["role"] | undefined {
     return this.known.get(member)?.role;
   }
 
-  /** Whether a linked peer follows the log, or is about to. */
+  /** Whether a peer follows the log, or is about to. An observer counts also without a link, because it will return. */
   get hasFollower(): boolean {
+    if (this.hasObservers && this.#ends.self !== undefined) return true;
     for (const [member, link] of this.linked) {
       const role = this.roleOf(member);
       if (role === "learner" || (role === "member" && !link.runs(this.#ends.epoch.epoch))) return true;

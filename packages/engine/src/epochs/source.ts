@@ -1,14 +1,25 @@
-// Supplies followers with commits, or with a snapshot if the history lacks the commits. Each follower has one transfer.
+// Supplies followers with commits, or with a snapshot if the history lacks the commits. Each follower has one transfer. An observer
+// cannot attest, so it supplies only commits whose proof it has received.
 //
 //   waiting ──► attesting ──► sending: an offer with its proof, then one piece for each request
 //      └────────────┴──► no offer
-import type { CommitIndex, MemberNumber, Millis } from "@quorate/core";
+import { type CommitIndex, concatBytes, type MemberNumber, type Millis, type Signatures } from "@quorate/core";
 import type { MarkListener } from "../marks.ts";
+import type { Relay } from "../observers/relay.ts";
 import type { StateSnapshot, Ticket } from "../ports.ts";
 import type { SupervisedMachine } from "../supervisor-interface.ts";
 import { replayMs } from "../sync/state-transfer.ts";
 import { ATTEST_MS_MAX, Collection, type CollectorPorts, statementOf, suffices } from "./attestations.ts";
-import { type ATTESTATION, type Claim, type FOLLOW, type FrameOf, NO_OFFER, OFFER, PIECE } from "./frames.ts";
+import {
+  type ATTESTATION,
+  type Attested,
+  type Claim,
+  type FOLLOW,
+  type FrameOf,
+  NO_OFFER,
+  OFFER,
+  PIECE,
+} from "./frames.ts";
 import { type EpochPoint, type History, STILL_MS } from "./history.ts";
 
 /** A member that runs its epoch holds a request for so long, until it has a new commit. */
@@ -22,12 +33,15 @@ const PIECE_BYTES = 512 * 1024;
 const OFFERED_BYTES_PER_MS = 128 * 1024;
 /** A transfer ends if the follower asks for no piece in this time. */
 const IDLE_MS = 30_000;
+/** Further replicas that are no members wait for their snapshot. */
+const SNAPSHOTS_MAX = 16;
 const NO_BYTES = new Uint8Array(0);
 
 type Request = FrameOf<typeof FOLLOW>;
 
 interface Content extends StateSnapshot {
   readonly claim: Claim;
+  readonly later?: readonly Attested[];
   readonly isNewest: boolean;
 }
 
@@ -67,6 +81,10 @@ interface SourcePorts<T extends Ticket> extends CollectorPorts {
   /** The position of the present state; undefined without a runtime. */
   at(): EpochPoint | undefined;
   isRunning(): boolean;
+  /** Time since this replica was last known to be up to date. */
+  ageMs(): Millis;
+  /** Defined on an observer. */
+  relay(): Relay | undefined;
 }
 
 export class Source<T extends Ticket> {
@@ -136,7 +154,7 @@ export class Source<T extends Ticket> {
   }
 
   #choose(follower: MemberNumber, transfer: Transfer, now: Millis, isNoted: boolean): void {
-    const { at, history, isRunning } = this.#ports;
+    const { at, history, isRunning, relay } = this.#ports;
     const { index, takesState, until, waits } = transfer.request;
     const allowed = this.#allowed.get(follower) ?? { offerAt: now, stateAt: now };
     this.#allowed.set(follower, allowed);
@@ -144,6 +162,10 @@ export class Source<T extends Ticket> {
     if (index >= history.index) {
       if (!waits || !isRunning() || this.#isDue(transfer.since + HOLD_MS, now)) this.#refuse(follower, transfer, false);
       else this.isWaiting = true;
+      return;
+    }
+    if (relay() !== undefined) {
+      allowed.offerAt = now + OFFER_EVERY_MS + this.#passOn(follower, transfer, relay()!) / OFFERED_BYTES_PER_MS;
       return;
     }
     // The first state of a cluster may be a backup that the follower lacks. The new members may be too few to attest the last commits.
@@ -155,12 +177,36 @@ export class Source<T extends Ticket> {
       allowed.offerAt = now + OFFER_EVERY_MS + claim.bytes / OFFERED_BYTES_PER_MS;
       this.#attest(transfer, { claim, isNewest: last === history.index, pieces, close: () => undefined }, now);
     } else if (!takesState) this.#refuse(follower, transfer, true);
+    else if (!this.#hasRoomForState(follower)) this.isWaiting = true;
     else if (this.#isDue(allowed.stateAt, now) && !history.partial && this.#isAttestable(now, isNoted)) {
       allowed.stateAt = now + STATE_EVERY_MS;
       const noted = isNoted && !this.#isAtEnd ? history.claim({ first: 0, last: history.index }, undefined) : undefined;
       const claim = noted ?? history.stateClaim(this.#isAtEnd ? undefined : at());
       this.#openState(follower, transfer, claim, now);
     } else this.isWaiting = true;
+  }
+
+  /** Returns the size of the offer. */
+  #passOn(follower: MemberNumber, transfer: Transfer, relay: Relay): number {
+    const { history } = this.#ports;
+    const { index, until } = transfer.request;
+    const batches = index === 0 ? [] : relay.after(index, Math.min(history.index, until || history.index));
+    const [first, ...later] = batches;
+    const bytes = concatBytes(batches.map((batch) => batch.bytes));
+    if (first === undefined) this.#refuse(follower, transfer, true);
+    else {
+      const isNewest = batches.at(-1)!.claim.last >= history.index;
+      const content = { claim: first.claim, later, isNewest, pieces: piecesOf(bytes), close: () => undefined };
+      this.#beginSending(follower, transfer, content, first.signatures);
+    }
+    return bytes.length;
+  }
+
+  #hasRoomForState(follower: MemberNumber): boolean {
+    const open = [...this.#transfers.values()].filter(
+      ({ stage }) => stage.kind !== "waiting" && stage.content.claim.first === 0,
+    );
+    return open.length < SNAPSHOTS_MAX || this.#ports.ends.epoch.members.some(({ number }) => number === follower);
   }
 
   get #isAtEnd(): boolean {
@@ -201,12 +247,17 @@ export class Source<T extends Ticket> {
     { collection: { signatures }, content }: Attesting,
     now: Millis,
   ): void {
-    const { claim, isNewest, pieces } = content;
-    if (suffices(this.#ports.ends, claim, signatures)) {
-      this.#ports.send(follower, { kind: OFFER, id: transfer.request.id, claim, signatures, isNewest });
-      transfer.stage = { kind: "sending", content, next: pieces.next().value ?? NO_BYTES, piece: 0, isWanted: true };
-      transfer.since = Number.NEGATIVE_INFINITY;
-    } else if (this.#isDue(transfer.since + ATTEST_MS_MAX, now)) this.#refuse(follower, transfer, true);
+    if (suffices(this.#ports.ends, content.claim, signatures))
+      this.#beginSending(follower, transfer, content, signatures);
+    else if (this.#isDue(transfer.since + ATTEST_MS_MAX, now)) this.#refuse(follower, transfer, true);
+  }
+
+  #beginSending(follower: MemberNumber, transfer: Transfer, content: Content, signatures: Signatures): void {
+    const { claim, isNewest, later = [], pieces } = content;
+    const { ageMs, send } = this.#ports;
+    send(follower, { kind: OFFER, id: transfer.request.id, claim, signatures, later, isNewest, ageMs: ageMs() });
+    transfer.stage = { kind: "sending", content, next: pieces.next().value ?? NO_BYTES, piece: 0, isWanted: true };
+    transfer.since = Number.NEGATIVE_INFINITY;
   }
 
   #sendPiece(
@@ -235,7 +286,7 @@ export class Source<T extends Ticket> {
   }
 
   #refuse(follower: MemberNumber, { request }: Transfer, isGone: boolean): void {
-    this.#ports.send(follower, { kind: NO_OFFER, id: request.id, isGone });
+    this.#ports.send(follower, { kind: NO_OFFER, id: request.id, isGone, ageMs: this.#ports.ageMs() });
     this.end(follower);
   }
 }

@@ -32,6 +32,7 @@ import { rangedInteger, word } from "./arguments.ts";
 import { type Arguments, type CommandContext, type CommandFamily, NO_KEYS } from "./command.ts";
 import { type DeclaredErrors, declareErrors } from "./command-error.ts";
 import { shown, syntaxError } from "./errors.ts";
+import { checkNoObserver, feedersOf, presentObservers, removeObserver } from "./observers.ts";
 
 const WORDS = {
   memberName: "ERR the name of a member has 1 to 63 letters, digits, dots, hyphens or underscores",
@@ -122,8 +123,8 @@ function checkSignature(
   if (!cluster.verify(key, memberStatement(cluster.id, words), bytes)) throw errors.memberSignature(signer);
 }
 
-function checkNewKey({ learners, members }: Roster, key: Uint8Array): void {
-  const owner = [...members, ...learners].find(({ publicKey }) => equalBytes(publicKey, key));
+function checkNewKey({ learners, members, observers }: Roster, key: Uint8Array): void {
+  const owner = [...members, ...learners, ...observers].find(({ publicKey }) => equalBytes(publicKey, key));
   if (owner !== undefined) throw errors.memberKeyInUse(utf8(owner.name));
 }
 
@@ -172,9 +173,11 @@ const openInvitations = ({ invitations }: Roster, time: Millis): readonly Invita
 
 function invite(context: CommandContext, [name, token, ...rest]: Arguments): Reply {
   const roster = authorize(context);
-  const options = optionsOf(rest, { stake: 1, replace: 1, spare: 1, ttl: 1, force: 0 });
+  const options = optionsOf(rest, { stake: 1, replace: 1, spare: 1, observer: 0, from: 1, ttl: 1, force: 0 });
   const [stake, replace, spare, ttl] = ["stake", "replace", "spare", "ttl"].map((option) => options.get(option)?.[0]);
   if (spare !== undefined && (stake ?? replace) !== undefined) throw syntaxError();
+  const isObserver = options.has("observer");
+  if (isObserver ? (stake ?? replace ?? spare) !== undefined : options.has("from")) throw syntaxError();
   const replaced = replace === undefined ? undefined : memberNamed(roster, replace);
   const invitation: Invitation = {
     number: roster.nextNumber,
@@ -196,8 +199,13 @@ function invite(context: CommandContext, [name, token, ...rest]: Arguments): Rep
   if (roster.members.some((member) => member.name === name && member !== replaced)) throw errors.memberTaken(name!);
   if (pending.length >= PENDING_MAX) throw errors.memberTooManyPending(PENDING_MAX);
   checkNewKey(roster, invitation.publicKey);
-  if (spare === undefined) changed(roster, promotionOf(invitation), invitation.isForced);
-  context.state.members.update({ invitations: [...invitations, invitation], nextNumber: roster.nextNumber + 1 });
+  checkNoObserver(roster, name!);
+  if (spare === undefined && !isObserver) changed(roster, promotionOf(invitation), invitation.isForced);
+  const feeders = isObserver ? feedersOf(roster, invitations.length, options.get("from")?.[0]) : undefined;
+  context.state.members.update({
+    invitations: [...invitations, { ...invitation, feeders }],
+    nextNumber: roster.nextNumber + 1,
+  });
   return integer(invitation.number);
 }
 
@@ -210,7 +218,9 @@ export function checkJoin(cluster: Cluster, roster: Roster, time: Millis, args: 
   const publicKey = hexBytes(key, "key", PUBLIC_KEY_BYTES);
   const statement = ["join", memberName(name), key, memberAddress(address)];
   checkSignature(cluster, "key", publicKey, statement, keySignature);
-  const known = [...roster.learners, ...roster.members].find((other) => equalBytes(other.publicKey, publicKey));
+  const known = [...roster.learners, ...roster.members, ...presentObservers(roster)].find((other) =>
+    equalBytes(other.publicKey, publicKey),
+  );
   if (known?.name === name) return known;
   checkNewKey(roster, publicKey);
   const invitation = openInvitations(roster, time).find((other) => other.name === name);
@@ -225,8 +235,11 @@ function join({ state: { budget, members }, time }: CommandContext, args: Argume
   const { roster } = members;
   const learner = checkJoin(members.cluster, roster, time, args);
   const invitations = roster.invitations.filter(({ number }) => number !== learner.number);
-  if (invitations.length < roster.invitations.length)
-    members.update({ invitations, learners: [...roster.learners, learner as Learner] });
+  const { feeders } = learner as Invitation;
+  if (invitations.length === roster.invitations.length) return integer(learner.number);
+  if (feeders !== undefined)
+    members.update({ invitations, observers: [...roster.observers, { ...learner, feeders, removedAt: 0 }] });
+  else members.update({ invitations, learners: [...roster.learners, learner as Learner] });
   return integer(learner.number);
 }
 
@@ -346,6 +359,9 @@ function list({ state, time, aheadMs }: CommandContext): Reply {
     const member = roster.members.find(({ number }) => number === replaces);
     return { replaces: bulkOrNull(member && utf8(member.name)), spare: integer(spareAfterMs) };
   };
+  const observers = presentObservers(roster);
+  const nameOf = (number: number): Reply => bulk(observers.find((other) => other.number === number)!.name);
+  const fed = ({ feeders }: Pick<Invitation, "feeders">) => (feeders ? { feeders: array(feeders.map(nameOf)) } : {});
   return mapOf({
     epoch: integer(roster.epoch),
     crash: integer(roster.fault.crash),
@@ -354,9 +370,15 @@ function list({ state, time, aheadMs }: CommandContext): Reply {
     learners: array(roster.learners.map((learner) => mapOf({ ...reachable(learner), ...replaced(learner) }))),
     invitations: array(
       openInvitations(roster, time).map((invitation) =>
-        mapOf({ ...named(invitation), ...replaced(invitation), expires: integer(invitation.expiresAt - aheadMs) }),
+        mapOf({
+          ...named(invitation),
+          ...replaced(invitation),
+          ...fed(invitation),
+          expires: integer(invitation.expiresAt - aheadMs),
+        }),
       ),
     ),
+    observers: array(observers.map((observer) => mapOf({ ...reachable(observer), ...fed(observer) }))),
   });
 }
 
@@ -447,8 +469,9 @@ export const memberCommands: CommandFamily = {
       categories: CATEGORIES,
       keys: NO_KEYS,
       summary:
-        "Allows one replica to join. `key` is the public key of its token, which is valid for `TTL` milliseconds (default: one hour). With `REPLACE`, that member leaves when the new one is promoted. With `SPARE`, the replica waits until a member has been dead for so many milliseconds, and takes its seat. Returns the number of the future member. `quorate member add` makes the token and runs this command.",
-      syntax: "MEMBER.INVITE name key [STAKE stake] [REPLACE member] [SPARE milliseconds] [TTL milliseconds] [FORCE]",
+        "Allows one replica to join. `key` is the public key of its token, which is valid for `TTL` milliseconds (default: one hour). With `REPLACE`, that member leaves when the new one is promoted. With `SPARE`, the replica waits until a member has been dead for so many milliseconds, and takes its seat. An `OBSERVER` never votes; `FROM` names the observers that feed it, with commas. Returns the number of the future member. `quorate member add` makes the token and runs this command.",
+      syntax:
+        "MEMBER.INVITE name key [STAKE stake] [REPLACE member] [SPARE milliseconds] [OBSERVER [FROM feeders]] [TTL milliseconds] [FORCE]",
       examples: [
         { run: `MEMBER.INVITE r1 ${KEY}`, reply: `(error) ${errors.memberTaken.reply("r1").text}` },
         { run: `MEMBER.INVITE r1 ${KEY} REPLACE r1 TTL 60000`, reply: "(integer) 1" },
@@ -461,7 +484,7 @@ export const memberCommands: CommandFamily = {
       flags: [...FLAGS, "no-multi"],
       keys: NO_KEYS,
       summary:
-        "Turns an invitation into a learner with this key and address. The token and the key sign the command. Returns the number of the learner. `quorate join` sends it.",
+        "Turns an invitation into a learner or an observer with this key and address. The token and the key sign the command. Returns the number of the learner. `quorate join` sends it.",
       syntax: "MEMBER.JOIN name key address token-signature key-signature",
       examples: [
         {
@@ -477,7 +500,8 @@ export const memberCommands: CommandFamily = {
       flags: ["readonly", "admin", "when-diverged"],
       categories: CATEGORIES,
       keys: NO_KEYS,
-      summary: "Returns the epoch, the fault bounds, the members, the learners and the open invitations.",
+      summary:
+        "Returns the epoch, the fault bounds, the members, the learners, the open invitations and the observers.",
       syntax: "MEMBER.LIST",
       examples: [
         {
@@ -486,7 +510,7 @@ export const memberCommands: CommandFamily = {
             ' 1) "epoch"\n 2) (integer) 0\n 3) "crash"\n 4) (integer) 0\n 5) "byzantine"\n 6) (integer) 0\n 7) "members"',
             ' 8) 1)  1) "name"\n        2) "r1"\n        3) "number"\n        4) (integer) 0\n        5) "stake"\n        6) (integer) 1',
             '        7) "key"\n        8) ""\n        9) "address"\n       10) ""',
-            ' 9) "learners"\n10) (empty array)\n11) "invitations"\n12) (empty array)',
+            ' 9) "learners"\n10) (empty array)\n11) "invitations"\n12) (empty array)\n13) "observers"\n14) (empty array)',
           ].join("\n"),
         },
       ],
@@ -511,12 +535,14 @@ export const memberCommands: CommandFamily = {
       flags: FLAGS,
       categories: CATEGORIES,
       keys: NO_KEYS,
-      summary: "Removes a member. Returns the number of the new epoch.",
+      summary: "Removes a member or an observer. Returns the number of the epoch afterwards.",
       syntax: "MEMBER.REMOVE name [FORCE]",
       examples: [{ run: "MEMBER.REMOVE r1 FORCE", reply: `(error) ${WORDS.memberLast}` }],
       run(context, [name, ...rest]) {
-        const { number } = memberNamed(authorize(context), name!);
-        return beginEpoch(context, { kind: "remove", number }, optionsOf(rest, { force: 0 }).has("force"));
+        const roster = authorize(context);
+        const isForced = optionsOf(rest, { force: 0 }).has("force");
+        if (removeObserver(context, name!)) return integer(roster.epoch);
+        return beginEpoch(context, { kind: "remove", number: memberNamed(roster, name!).number }, isForced);
       },
     },
     {

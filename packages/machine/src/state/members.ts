@@ -2,6 +2,7 @@
 //
 //   invitation ──MEMBER.JOIN──► learner ──MEMBER.READY──► member ──MEMBER.REMOVE, or a successor──► removed
 //   invitation ──MEMBER.JOIN──► spare ◄──MEMBER.DEAD of a quorum──► member
+//   invitation ──MEMBER.JOIN──► observer ──MEMBER.REMOVE──► removed
 //
 // A change of the committee ends the epoch with the present commit. All changes of one commit form one new epoch.
 import {
@@ -14,6 +15,7 @@ import {
   type MemberNumber,
   type Membership,
   type Millis,
+  type Observer,
   type Operators,
   Reader,
   readEpoch,
@@ -68,6 +70,8 @@ export interface Learner extends LearnerMember {
 /** A future learner. Its `publicKey` is that of the token. */
 export interface Invitation extends Learner {
   readonly expiresAt: Millis;
+  /** Defined for a future observer. */
+  readonly feeders?: Observer["feeders"] | undefined;
 }
 
 export interface Roster extends Membership {
@@ -93,6 +97,7 @@ export class Members {
       ...cluster.first,
       learners: [],
       invitations: [],
+      observers: [],
       digester: 0,
       nextNumber: cluster.first.members.length,
     };
@@ -107,7 +112,9 @@ export class Members {
   }
 
   /** Changes what the engine does not need for the present epoch. */
-  update(changes: Partial<Pick<Roster, "digester" | "invitations" | "learners" | "members" | "nextNumber">>): void {
+  update(
+    changes: Partial<Pick<Roster, "digester" | "invitations" | "learners" | "members" | "nextNumber" | "observers">>,
+  ): void {
     this.#batch.put(MEMBERS_KEY, packRoster({ ...this.roster, ...changes }));
   }
 
@@ -143,7 +150,34 @@ function packRoster(roster: Roster): ByteString {
     writeLearner(invitation);
     writer.varint(invitation.expiresAt);
   }
+  writeObservers(writer, roster);
   return byteString(writer.finish());
+}
+
+function writeObservers(writer: Writer, { invitations, observers }: Roster): void {
+  const writeNumbers = (numbers: readonly number[]): void => {
+    for (const value of [numbers.length, ...numbers]) writer.varint(value);
+  };
+  for (const { feeders } of invitations) {
+    writer.flag(feeders !== undefined);
+    if (feeders !== undefined) writeNumbers(feeders);
+  }
+  writer.varint(observers.length);
+  for (const observer of observers) {
+    writeMember(writer, observer);
+    writeNumbers(observer.feeders);
+    writer.varint(observer.removedAt);
+  }
+}
+
+function withObservers(reader: Reader, roster: Omit<Roster, "observers">): Roster {
+  const readNumbers = (): number[] => Array.from({ length: reader.varint() }, () => reader.varint());
+  const readObserver = (): Observer => ({ ...readMember(reader), feeders: readNumbers(), removedAt: reader.varint() });
+  return {
+    ...roster,
+    invitations: roster.invitations.map((each) => (reader.flag() ? { ...each, feeders: readNumbers() } : each)),
+    observers: Array.from({ length: reader.varint() }, readObserver),
+  };
 }
 
 function unpackRoster(record: ByteString): Roster {
@@ -165,11 +199,11 @@ function unpackRoster(record: ByteString): Roster {
       reports: list(readReport),
     };
   };
-  return {
+  return withObservers(reader, {
     ...readEpoch(reader),
     nextNumber: reader.varint(),
     digester: reader.flag() ? 1 : 0,
     learners: list(readLearner),
     invitations: list(() => ({ ...readLearner(), expiresAt: reader.varint() })),
-  };
+  });
 }

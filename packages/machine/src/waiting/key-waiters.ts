@@ -75,6 +75,8 @@ export class KeyWaiter {
   #foundNothing = false;
   /** A key got an element while the first attempt was running, and no other command was woken for that element. */
   #isOffered = false;
+  /** A key has changed while an attempt was running. */
+  #hasMissedChange = false;
   /** The last attempt stopped at a key of another type. The other keys may have elements. */
   #hasWrongType = false;
   /** Set if the wait has ended while the command runs: the reply if it finds nothing. */
@@ -148,12 +150,14 @@ export class KeyWaiter {
     const hasLeftElements = this.#state === "woken" && this.#hasWrongType;
     this.#leave("asleep");
     if (hasLeftElements) this.#waiters.wakeFor(this.names, this);
+    if (this.#hasMissedChange && this.#waiters.repliesLate) this.wake();
     return undefined;
   }
 
   /** A command that runs already does not run again. */
   wake(): void {
     const { isAsleep, isRead } = this;
+    this.#hasMissedChange = !isAsleep;
     if (this.#state === "first") this.#isOffered = true;
     if (!isAsleep && this.#state !== "early") return;
     this.#state = isRead ? "reading" : "woken";
@@ -258,6 +262,10 @@ export class KeyWaiters {
   constructor(state: ObservedState, changes: ChangeReader) {
     this.#state = state;
     this.#changes = changes;
+  }
+
+  get repliesLate(): boolean {
+    return this.#state.repliesLate === true;
   }
 
   hasRoomFor(keys: number): boolean {

@@ -8,6 +8,8 @@ export type ReadOutcome =
   | { readonly kind: "indeterminate"; readonly why: string };
 
 export interface ObservedState {
+  /** The reply to a command may arrive after later commits, as on an observer. */
+  readonly repliesLate?: boolean;
   /** Runs a read-only command on the own state of the replica, which may be out of date. Without `user`, it has all permissions. */
   readStale(words: readonly Uint8Array[], user?: string): ReadOutcome;
   /**

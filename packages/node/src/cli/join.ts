@@ -24,7 +24,7 @@ export function addJoin(program: Command, context: Context): void {
     .addHelpText(
       "after",
       `
-The replica makes its own key, copies the data of the cluster, becomes a member, and keeps running. The other flags are
+The replica makes its own key, copies the data of the cluster, becomes a member or an observer, and keeps running. The other flags are
 those of quorate start; they are written to DIR/${CONFIG_FILE}. Later, run: quorate start --config DIR/${CONFIG_FILE}
 If the command is interrupted, run it again: it continues.
 

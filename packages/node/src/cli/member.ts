@@ -29,6 +29,8 @@ interface Options extends RemoteOptions {
   readonly address?: string;
   readonly minutes?: number;
   readonly spare?: number;
+  readonly observer?: true;
+  readonly from?: string;
 }
 
 const stake = () => new Option("--stake <stake>", "weight of its votes").argParser(wholeNumber(1, STAKE_TOTAL_MAX));
@@ -38,6 +40,10 @@ const spare = () =>
   new Option("--spare <seconds>", "it waits, and replaces a member that has been dead for so long")
     .argParser(wholeNumber(1, 60 * MINUTES_MAX))
     .conflicts("stake");
+const observer = () =>
+  new Option("--observer", "the replica follows the log, and never votes").conflicts(["stake", "spare"]);
+const feeders = () =>
+  new Option("--from <names>", "for an observer: the observers that feed it, with commas").argParser(text);
 const minutes = () =>
   new Option("--minutes <n>", "how long the token is valid (default: 60)").argParser(wholeNumber(1, MINUTES_MAX));
 
@@ -65,6 +71,7 @@ Exit codes:
 Examples:
   quorate member plan replace r3
   quorate member replace r3 --url http://127.0.0.1:8001
+  quorate member add edge1 --observer
   quorate join "$(quorate member add r6 | tail -1)" --dir r6`,
     );
   const verb = (name: string, description: string) =>
@@ -76,7 +83,9 @@ Examples:
       .option("--force", FORCE_HELP)
       .action((name, options) => change(changeOf(kind, name, options), options, context));
   };
-  verb("list", "show the members, and the replicas that join").action((options) => list(options, context));
+  verb("list", "show the members, the observers, and the replicas that join").action((options) =>
+    list(options, context),
+  );
   verb("plan", "show what the cluster tolerates before, during and after a change; change nothing")
     .argument("[change]", KINDS.join(", "))
     .argument("[name]", "name of the member")
@@ -86,9 +95,9 @@ Examples:
     .action((kind, name, options) =>
       kind === undefined ? list(options, context) : plan(kind, name, options, context),
     );
-  changing("add", "invite a new member, and print its token", stake(), spare(), minutes());
+  changing("add", "invite a new member, and print its token", stake(), spare(), observer(), feeders(), minutes());
   changing("replace", "invite a new member that takes the place of this one", successor(), stake(), minutes());
-  changing("remove", "remove a member; its replica stops");
+  changing("remove", "remove a member or an observer; its replica stops");
   changing("set", "change the address or the stake of a member", address(), stake());
   verb("cancel", "cancel the token of a new member, or remove a learner or a spare")
     .argument("<name>", "name of the new member", text)
@@ -101,7 +110,13 @@ Examples:
     });
 }
 
-function changeOf(kind: MemberChange["kind"], name: string, { address, as, spare, stake }: Options): MemberChange {
+function changeOf(
+  kind: MemberChange["kind"],
+  name: string,
+  { address, as, from, observer, spare, stake }: Options,
+): MemberChange {
+  if (observer === true) return { kind: "observe", name, ...(from === undefined ? {} : { feeders: from.split(",") }) };
+  if (from !== undefined) throw new UsageError("--from needs --observer");
   if (kind === "set" && (address ?? stake) === undefined) throw new UsageError("give --address or --stake");
   // JSON omits the fields without a value, and the replica refuses those that do not fit the change.
   return { kind, name, successor: as, stake, address, spareAfterMs: spare && 1000 * spare } as MemberChange;

@@ -52,7 +52,8 @@ Exit codes:
     round, ownRound, undecidedRound, commitIndex, appliedIndex, logTime,
     storage { logBytes, flushedIndex, pressure }, servers: [{ name, address, connections }],
     members: [{ name, index, stake, self, up, recovers, round, silentMs, rttMs, clockOffsetMs,
-      ownsSlots, isIgnored, equivocations }] }
+      ownsSlots, isIgnored, equivocations }],
+    observers, feeders: [{ name, number, self, up }], ageMs }
 
 Examples:
   quorate status
@@ -71,13 +72,20 @@ function printStatus(report: StatusReport, url: string): string {
   const { cluster, replica, quorum, storage } = report;
   const { crash, byzantine } = cluster.fault;
   const pressure = storage.pressure === "none" ? "" : `; disk pressure ${storage.pressure}`;
+  const feeders = report.feeders.map(({ name, up }) => (up ? name : `${name} (down)`));
   const tolerates = `tolerates ${crash} crashed and ${byzantine} Byzantine of ${cluster.stake} stake`;
   return [
     `${replica.name} at ${url}: ${report.ready ? "ready" : "NOT ready; run quorate explain for the reason"}`,
     "",
     ...columns([
       ["cluster", `${cluster.id}: ${tolerates}`],
-      ["quorum", `stake ${quorum.reachable} reachable, ${quorum.needed} needed`],
+      report.ageMs === null
+        ? ["quorum", `stake ${quorum.reachable} reachable, ${quorum.needed} needed`]
+        : [
+            "observer",
+            `last up to date ${printDuration(report.ageMs)} ago${feeders.length > 0 ? `; fed by ${feeders.join(", ")}` : ""}`,
+          ],
+      ...(report.observers.length > 0 ? [["feeds", report.observers.map(({ name }) => name).join(", ")]] : []),
       ["mode", report.mode],
       ["commit", `${report.appliedIndex} applied, ${report.commitIndex} decided, ${storage.flushedIndex} on disk`],
       ["round", `${report.round}; decided below ${report.undecidedRound}`],

@@ -20,7 +20,10 @@ export function checkName(name: string, { self }: Place): void {
   ]);
 }
 
-/** A removed member is usually gone. It is dialed only while this replica may need its state. */
+/** A removed member is usually gone. It is dialed only while this replica may need its state. An observer dials its sources. */
 export function linkPeers({ epoch, peers }: Place, applied: CommitIndex): readonly LinkPeer[] {
-  return peers.map((peer) => ({ ...peer, isDialed: peer.role !== "leaving" || applied < epoch.start }));
+  return peers.map((peer) => ({
+    ...peer,
+    isDialed: peer.role === "leaving" ? applied < epoch.start : peer.role !== "observer",
+  }));
 }

@@ -45,6 +45,7 @@ import { linkPeers } from "../members/place.ts";
 import { limitLines } from "../telemetry/limited-log.ts";
 import type { Transport, TransportEvents } from "../transport/transport.ts";
 import { DivergenceError } from "./divergence.ts";
+import { execute, outcomeOf } from "./forwarding.ts";
 import { DiskLog, MemoryLog } from "./log.ts";
 import { NodeLoop } from "./loop.ts";
 import { type CommandTicket, machineHooks, type ReplicaHooks } from "./machine.ts";
@@ -154,6 +155,7 @@ export class Consensus {
       links: transport,
       keys,
       keepEnd: (end) => ends.append(end),
+      execute: (command, answer) => execute(this.submit.bind(this), command, answer),
       changed: () => this.#placeChanged(),
       machine: this.#machine,
       mark: (mark, facts) => this.#logMark(mark, facts),
@@ -264,6 +266,10 @@ export class Consensus {
     return this.#linked;
   }
 
+  get ageMs(): Millis | undefined {
+    return this.#supervisor.ageMs;
+  }
+
   /** The log time that a commit would have now. */
   get time(): Millis {
     return this.#supervisor.time;
@@ -306,6 +312,10 @@ export class Consensus {
       return;
     }
     const ticket = new ClientCommand(this.#pending, submission, answer);
+    if (this.#supervisor.role === "observer") {
+      this.#supervisor.forward(encodeCommand(command), (result) => ticket.finish(outcomeOf(result)));
+      return;
+    }
     const { commands } = this.#supervisor;
     const bytesMax = commandBytesMax(command);
     if (bytesMax > commands.bytesMax) {
@@ -445,7 +455,11 @@ export class Consensus {
   readonly #refusal = (): Outcome => {
     const { availability } = this.#supervisor;
     const reason = availability === "stopped" && !this.#isStopped ? "recovering" : REFUSALS[availability];
-    return { kind: "refused", reason };
+    // The upstream of an observer that is up to date has refused.
+    return {
+      kind: "refused",
+      reason: reason === "overloaded" && this.#supervisor.role === "observer" ? "no-quorum" : reason,
+    };
   };
 }
 
@@ -464,7 +478,7 @@ class ClientCommand implements CommandTicket {
   }
 
   reply(reply: Reply, index: CommitIndex, block: BlockRef): void {
-    if (reply !== POSTPONED) this.#finish({ kind: "reply", reply, index, block });
+    if (reply !== POSTPONED) this.finish({ kind: "reply", reply, index, block });
     else {
       this.#options.observer.postponed();
       this.#options.resubmissions.postponed(this.#submission, this.#answer, this.#since);
@@ -472,12 +486,12 @@ class ClientCommand implements CommandTicket {
   }
 
   fail(outcome: "not-applied" | "unknown"): void {
-    if (outcome === "not-applied") this.#finish(this.#options.refusal());
+    if (outcome === "not-applied") this.finish(this.#options.refusal());
     else
-      this.#finish({ kind: "indeterminate", why: "this replica stopped or fell behind before the command was final" });
+      this.finish({ kind: "indeterminate", why: "this replica stopped or fell behind before the command was final" });
   }
 
-  #finish(outcome: Outcome): void {
+  finish(outcome: Outcome): void {
     const { clock, observer } = this.#options;
     observer.answered(outcome.kind, clock.monotonic() - this.#since);
     this.#answer(outcome);

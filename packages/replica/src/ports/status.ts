@@ -75,6 +75,10 @@ export function readinessOf({ committee, isChanging, isStopped, role, roundsBehi
   if (availability === "stopped") return { ready: false, why: isStopped ? "it has stopped" : "it reads its log" };
   if (availability === "removed") return { ready: false, why: "it was removed from the cluster" };
   if (role === "learner") return { ready: false, why: "it is not a member yet" };
+  if (role === "observer") {
+    const ready = availability === "ready";
+    return { ready, why: ready ? "" : "no source confirms that this observer is up to date" };
+  }
   if (roundsBehind > roundsBehindMax)
     return { ready: false, why: `it fetches blocks, and is ${roundsBehind} rounds behind` };
   if (availability === "recovering")

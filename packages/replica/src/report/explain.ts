@@ -5,6 +5,7 @@
 import type { ExplainReport, Finding, StatusReport } from "@quorate/client/api";
 import { findInLearners, findInSpares, findOutsideEpoch } from "./explain-change.ts";
 import { findInMembers } from "./explain-members.ts";
+import { findInObserver } from "./explain-observer.ts";
 import { explainSpace, findInReplica } from "./explain-replica.ts";
 
 export interface ExplainInput {
@@ -52,6 +53,7 @@ export function explainReport(input: ExplainInput): ExplainReport {
 }
 
 function find(input: ExplainInput): Finding[] {
+  if (input.status.role === "observer") return [...findInObserver(input), ...explainSpace(input)];
   const outside = findOutsideEpoch(input);
   if (outside !== undefined) return [outside, ...explainSpace(input)];
   return [...findInReplica(input), ...findInMembers(input), ...findInLearners(input), ...findInSpares(input)];
@@ -71,7 +73,9 @@ function explainUnready({ status, notReadyBecause, since }: ExplainInput): Findi
 
 function summarize(status: StatusReport, findings: readonly Finding[]): string {
   const up = status.members.filter(({ self, up }) => self || up).length;
-  const members = `${up} of ${status.members.length} members are up, commit ${status.appliedIndex} is applied`;
+  const links =
+    status.role === "observer" ? "this observer is up to date" : `${up} of ${status.members.length} members are up`;
+  const members = `${links}, commit ${status.appliedIndex} is applied`;
   const first = findings[0];
   if (first?.severity === "critical") return `${status.ready ? "At risk" : "Cannot serve"}: ${first.what}.`;
   const warnings = findings.filter(({ severity }) => severity === "warning").length;

@@ -1,6 +1,7 @@
 // The status of a replica as servers report it.
 import type { PeerReport, StatusReport } from "@quorate/client/api";
 import { createCommittee, type EpochMember, type Genesis } from "@quorate/core";
+import type { Peer } from "@quorate/engine";
 import type { Instance } from "../instance.ts";
 import type { Place } from "../members/place.ts";
 import type { ConsensusStatus } from "../ports/status.ts";
@@ -95,6 +96,9 @@ export function statusReport(options: StatusOptions): StatusReport {
     })),
     learners: learners.filter(({ number }) => !isSpare(options, number)),
     spares: learners.filter(({ number }) => isSpare(options, number)),
+    observers: peerReports(options, "observer").filter(({ self, up }) => up && !self),
+    feeders: peerReports(options, "feeder"),
+    ageMs: instance?.consensus.ageMs ?? null,
     // No replica knows whether a removed member without a link still runs.
     leaving: peerReports(options, "leaving").filter(({ up }) => up),
   };
@@ -106,7 +110,7 @@ function isSpare({ instance, place }: StatusOptions, replica: number | undefined
   return learner === undefined ? place.epoch.spares.includes(replica ?? -1) : learner.spareAfterMs > 0;
 }
 
-function peerReports({ instance, place }: StatusOptions, role: "learner" | "leaving"): readonly PeerReport[] {
+function peerReports({ instance, place }: StatusOptions, role: Exclude<Peer["role"], "member">): readonly PeerReport[] {
   const own = place.role === role && place.self !== undefined ? [place.self] : [];
   return [...own, ...place.peers.filter((peer) => peer.role === role)].map(({ name, number }: EpochMember) => {
     const self = number === place.self?.number;

@@ -83,7 +83,7 @@ function storeBytes(directory: string): number {
 }
 
 const MODES: readonly StatusReport["mode"][] = ["normal", "recovering", "restoring", "suspicious", "halted"];
-const ROLES: readonly StatusReport["role"][] = ["member", "learner", "spare", "leaving", "retired"];
+const ROLES: readonly StatusReport["role"][] = ["member", "learner", "spare", "observer", "leaving", "retired"];
 const PRESSURES: readonly StatusReport["storage"]["pressure"][] = ["none", "soft", "hard"];
 
 export function addStatusMetrics({ counterOf, gauge }: Instruments, status: () => StatusReport): void {
@@ -135,6 +135,13 @@ export function addStatusMetrics({ counterOf, gauge }: Instruments, status: () =
   );
   gauge("learners", "Replicas that catch up to become members.", (set) => set(status().learners.length));
   gauge("spares_up", "Spares that have a link.", (set) => set(status().spares.filter(({ up }) => up).length));
+  gauge("observers", "Observers that have a link to this replica, and follow it.", (set) =>
+    set(status().observers.length),
+  );
+  gauge("observer_age_seconds", "On an observer: time since its state was last known to be up to date.", (set) => {
+    const { ageMs } = status();
+    if (ageMs !== null) set(ageMs / 1000);
+  });
   gauge("quorum_size", "Stake of a quorum.", (set) => set(status().quorum.needed));
   gauge("reachable_weight", "Stake that this replica can reach, including its own.", (set) =>
     set(status().quorum.reachable),

@@ -101,10 +101,10 @@ export function newRefusalCounters(): Record<Refusal, number> {
   return Object.fromEntries(REFUSALS.map((refusal) => [refusal, 0])) as Record<Refusal, number>;
 }
 
-/** A replica may have the name of the member that it replaces. The name then stands for the one that is a member now. */
+/** A replica may have the name of the member that it replaces. The name then stands for the one that is a member now. Hundreds of observers are left out. */
 export function peersByName(facts: TransportFacts | undefined): ReadonlyMap<string, PeerFacts> {
   const peers = new Map<string, PeerFacts>();
   for (const peer of facts?.peers ?? [])
-    if (peer.role === "member" || !peers.has(peer.name)) peers.set(peer.name, peer);
+    if (peer.role === "member" || (peer.role !== "observer" && !peers.has(peer.name))) peers.set(peer.name, peer);
   return peers;
 }

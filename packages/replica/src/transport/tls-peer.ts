@@ -220,7 +220,10 @@ export class TlsPeer {
     const wasUp = this.reported === link;
     if (wasUp) {
       counters.ended[end] += 1;
-      this.#host.log[this.peer.role === "leaving" ? "info" : "warn"](facts, "link lost");
+      this.#host.log[this.peer.role === "leaving" || this.peer.role === "observer" ? "info" : "warn"](
+        facts,
+        "link lost",
+      );
       this.#reportDown();
       this.#host.lost();
     }

@@ -11,7 +11,7 @@ import type { Replica, Wire } from "../world/replica.ts";
 import { toyKeys } from "../world/toy-crypto.ts";
 import { Adversary, type Coalition } from "./adversary.ts";
 import { BadCommands } from "./bad-commands.ts";
-import { type Attacker, falseState, tamperWith } from "./epoch-attacks.ts";
+import { type Attacker, falseState, refusedForward, tamperWith } from "./epoch-attacks.ts";
 
 export interface ByzantineMemberOptions {
   readonly coalition: Coalition;
@@ -82,7 +82,7 @@ export class ByzantineMember implements Endpoint {
 
   receive(from: number, frame: Uint8Array, channel: Channel): void {
     const { network, self } = this.#options;
-    const answers = isSupervisorFrame(frame) ? falseState(frame, this.#attacker) : [];
+    const answers = isSupervisorFrame(frame) ? [...falseState(frame, this.#attacker), ...refusedForward(frame)] : [];
     for (const answer of answers) network().send(self, from, "bulk", answer);
     if (answers.length > 0) return;
     const isOwn = isSupervisorFrame(frame) || this.#indexOf(from) < 0;

@@ -8,6 +8,8 @@ import {
   END_SIGNATURE,
   encodeFrame,
   FOLLOW,
+  FORWARD,
+  FORWARDED,
   type Frame,
   NO_OFFER,
   OFFER,
@@ -37,6 +39,14 @@ export function tamperWith(bytes: Uint8Array, attacker: Attacker): Uint8Array | 
   return coalition.does("misreport", 0.2) ? encodeFrame(misreported(frame)) : bytes;
 }
 
+/** An observer trusts the reply of its upstream, as a client of one replica does. So the simulated member only refuses. */
+export function refusedForward(bytes: Uint8Array): readonly Uint8Array[] {
+  const request = decodeFrame(bytes);
+  if (request?.kind !== FORWARD) return [];
+  const nothing = { index: 0, time: 0, aheadMs: 0, bytes: new Uint8Array(0) };
+  return [encodeFrame({ kind: FORWARDED, id: request.id, outcome: "refused", ...nothing })];
+}
+
 /** The frames with which the member answers a follower's request for a state; none if its supervisor answers. */
 export function falseState(bytes: Uint8Array, attacker: Attacker): readonly Uint8Array[] {
   const request = decodeFrame(bytes);
@@ -46,7 +56,10 @@ export function falseState(bytes: Uint8Array, attacker: Attacker): readonly Uint
   const { digest, index, pieces } = machine.snapshot();
   const claim = { first: 0, last: index, digest, bytes: 0, point: new Uint8Array(0) };
   const { id } = request;
-  const offer = forged({ kind: OFFER, id, claim, signatures: new Map(), isNewest: true }, attacker);
+  const offer = forged(
+    { kind: OFFER, id, claim, signatures: new Map(), later: [], isNewest: true, ageMs: 0 },
+    attacker,
+  );
   return [offer, { kind: PIECE, id, piece: 0, isLast: true, bytes: concatBytes([...pieces]) } as const].map(
     encodeFrame,
   );

@@ -4,6 +4,9 @@ import type { Mark } from "@quorate/engine";
 
 export const CHANGES = ["add", "add", "replace", "replace", "remove", "stake", "rotate", "model"] as const;
 
+/** `feed` adds an observer that up to two other ones feed. */
+export const OBSERVER_CHANGES = ["observe", "feed", "feed", "unobserve"] as const;
+
 export type Fault =
   /** Members of different groups cannot reach each other. Members in no group reach all others. */
   | { readonly verb: "partition"; readonly groups: readonly (readonly AuthorIndex[])[] }
@@ -50,7 +53,11 @@ export type Fault =
       readonly forMs: Millis;
     }
   /** The operator changes the members, or the fault model, if the new committee tolerates the lost disks. Another member stands in for one that has left. */
-  | { readonly verb: "change"; readonly change: (typeof CHANGES)[number] | "spare"; readonly member: AuthorIndex }
+  | {
+      readonly verb: "change";
+      readonly change: (typeof CHANGES | typeof OBSERVER_CHANGES)[number] | "spare";
+      readonly member: AuthorIndex;
+    }
   /**
    * The next so many times that an honest replica reaches the mark, these faults follow. Their times count from that moment, and their
    * members from that replica: member 0 is the replica itself.

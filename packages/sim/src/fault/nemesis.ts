@@ -54,7 +54,7 @@ export class Nemesis {
   marked(member: AuthorIndex, mark: Mark): void {
     const { events, replicas } = this.#world;
     // The process of a retired replica ends.
-    if (mark === "member-retired")
+    if (mark === "member-retired" || mark === "follower-removed")
       events.after(0, () => {
         this.#retired.add(member);
         replicas[member]!.crash();
@@ -68,9 +68,11 @@ export class Nemesis {
     }
   }
 
-  /** Whether the replica need not apply later commits: it stays down, or it is no member. */
+  /** Whether the replica need not apply later commits: it stays down, or it is neither a member nor an observer. */
   isGone(member: AuthorIndex): boolean {
-    return this.#gone.has(member) || this.operator.roster.members.every(({ number }) => number !== member);
+    const { members, observers } = this.operator.roster;
+    const present = [...members, ...observers.filter(({ removedAt }) => removedAt === 0)];
+    return this.#gone.has(member) || present.every(({ number }) => number !== member);
   }
 
   /** Ends all faults. The members of `staysDown` crash for good, as far as the fault bounds allow. */

@@ -11,6 +11,7 @@ import {
   equalBytes,
   type MemberNumber,
   memberStatement,
+  type Observer,
   OPERATORS_PANEL,
   type Operators,
   toHex,
@@ -184,6 +185,21 @@ export class Operator {
         return this.#joining(roster, undefined, true);
       case "replace":
         return this.#joining(roster, member);
+      case "observe":
+      case "feed":
+        return this.#observing(roster, change === "feed");
+      case "unobserve": {
+        const present = roster.observers.filter(({ removedAt }) => removedAt === 0);
+        const observer = present.find((other) => other.number === place) ?? present[place % present.length];
+        const isRemoved = (other: Observer): boolean => other.number === observer!.number && other.removedAt > 0;
+        return (
+          observer && {
+            after: roster,
+            isDone: (now) => now.observers.some(isRemoved),
+            next: () => ["MEMBER.REMOVE", observer.name],
+          }
+        );
+      }
       case "remove":
         return direct({ kind: "remove", number }, ["MEMBER.REMOVE", name], (now) => find(now) === undefined);
       case "stake": {
@@ -214,6 +230,31 @@ export class Operator {
         return direct({ kind: "put", member: { ...member, publicKey } }, words, isDone);
       }
     }
+  }
+
+  #observing(roster: Roster, isFed: boolean): Task | undefined {
+    const number = roster.nextNumber;
+    const replica = this.#world.replicas[number];
+    if (replica === undefined) return undefined;
+    const [name, publicKey] = [`m${number}`, toyKey(number, 0)];
+    const statement = ["join", name, toHex(publicKey), `${name}:9000`];
+    const feeders = roster.observers.filter(
+      ({ feeders, removedAt }) => isFed && removedAt === 0 && feeders.length === 0,
+    );
+    const names = feeders.slice(-2).map((feeder) => feeder.name);
+    const from = names.length === 0 ? [] : ["FROM", names.join(",")];
+    let isStarted = false;
+    return {
+      after: roster,
+      isDone: () => isStarted,
+      next: ({ invitations, observers }) => {
+        if (invitations.some((other) => other.number === number))
+          return ["MEMBER.JOIN", ...statement.slice(1), signed(TOKEN, statement), signed(publicKey, statement)];
+        isStarted = observers.some((other) => other.number === number);
+        if (isStarted) replica.start();
+        return isStarted ? undefined : ["MEMBER.INVITE", name, toHex(TOKEN), "OBSERVER", ...from, "TTL", 2 ** 31];
+      },
+    };
   }
 
   #joining(roster: Roster, replaced: EpochMember | undefined, isSpare = false): Task | undefined {

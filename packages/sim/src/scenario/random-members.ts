@@ -1,6 +1,6 @@
-// The random scenario of a seed, in which an operator also changes the members, and epochs run out of rounds.
+// The random scenario of a seed, in which an operator also changes the members and the observers, and epochs run out of rounds.
 import type { Mark } from "@quorate/engine";
-import { CHANGES, type Fault, type TimedFault } from "../fault/fault.ts";
+import { CHANGES, type Fault, OBSERVER_CHANGES, type TimedFault } from "../fault/fault.ts";
 import { createRng, type Rng } from "../rng.ts";
 import { inOrder } from "./random-faults.ts";
 import { type RandomOptions, randomScenario, randomWorkerScenario } from "./random-scenario.ts";
@@ -35,6 +35,15 @@ export function randomMemberScenario(seed: number | string, options: RandomOptio
     const isMoved = "restartMs" in fault && "member" in fault && rng.chance(0.3);
     return { at, fault: isMoved ? { ...fault, member: rng.integer(replicas) } : fault };
   });
+  const observing = createRng(seed).fork("observers");
+  const observed = Array.from({ length: observing.pick([0, 0, 2, 4]) }, (_, at): TimedFault => {
+    const fault = {
+      verb: "change",
+      change: at === 0 ? "observe" : observing.pick(OBSERVER_CHANGES),
+      member: at,
+    } as const;
+    return { at: Math.round(at * observing.next() * chaosMs[0] * 0.2), fault };
+  });
   const epochRounds = rng.chance(0.5) ? {} : { epochRounds: Math.ceil(rounds / rng.pick([2, 5, 20])) };
   return {
     ...cluster,
@@ -44,7 +53,7 @@ export function randomMemberScenario(seed: number | string, options: RandomOptio
     delays: delays.kind === "places" ? { ...delays, places: placesOf(delays.places, replicas) } : delays,
     rules: { ...cluster.rules, ...epochRounds },
     tuning: { ...cluster.tuning, followedBytesMax: rng.pick([20_000, 1024 ** 3]) },
-    faults: inOrder([...aims, ...moved, ...planned]),
+    faults: inOrder([...aims, ...moved, ...planned, ...observed]),
   };
 }
 

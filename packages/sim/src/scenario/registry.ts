@@ -7,6 +7,7 @@ import { EXPIRY } from "./named/expiry.ts";
 import { IDLE } from "./named/idle.ts";
 import { LINKS_AND_CLOCKS } from "./named/links-and-clocks.ts";
 import { MACHINE } from "./named/machine.ts";
+import { OBSERVERS } from "./named/observers.ts";
 import { RECEIPTS } from "./named/receipts.ts";
 import { TRANSITIONS } from "./named/transitions.ts";
 import { randomMemberScenario } from "./random-members.ts";
@@ -26,6 +27,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...DURABILITY,
   ...TRANSITIONS,
   ...EPOCHS,
+  ...OBSERVERS,
   ...RECEIPTS,
   ...BYZANTINE,
   ...ATTACKS,

@@ -13,7 +13,7 @@ import {
   type SupervisorPorts,
   type Tuning,
 } from "@quorate/engine";
-import type { Cluster, Machine, Reply } from "@quorate/machine";
+import { byteString, bytesOf, type Cluster, type Machine, packReply, type Reply, unpackReply } from "@quorate/machine";
 import type { Rng } from "../rng.ts";
 import type { Clock } from "./clock.ts";
 import type { Disk } from "./disk.ts";
@@ -258,6 +258,16 @@ export class Replica implements Endpoint {
     this.#enter(() => this.#runtime!.prove(entry, fromEpoch, (proof) => events.after(0, () => answer(proof))));
   }
 
+  #submit(command: Uint8Array, ticket: CommandTicket): void {
+    const runtime = this.#runtime!;
+    if (runtime.role !== "observer") runtime.submit(command, ticket);
+    else
+      runtime.forward(command, (result) => {
+        if (result.kind === "done") ticket.reply(unpackReply(byteString(result.reply)));
+        else ticket.fail(result.kind === "unknown" ? "unknown" : "not-applied");
+      });
+  }
+
   #read(read: PendingRead): void {
     this.#runtime!.read({ ready: () => this.#query(read), fail: () => read.answer({ kind: "failed" }) });
   }
@@ -280,6 +290,11 @@ export class Replica implements Endpoint {
         disk.ends.push(end);
         this.#act();
       },
+      execute: (command, answer) =>
+        this.#server.submit(command, {
+          reply: (reply) => answer({ kind: "done", index: this.index, reply: bytesOf(packReply(reply)) }),
+          fail: (outcome) => answer({ kind: outcome === "unknown" ? "unknown" : "refused" }),
+        }),
       mark: (mark, facts) => {
         trace.line(self, () => `${mark} ${JSON.stringify(facts)}`);
         observer.marked?.(this, mark, facts);
@@ -356,9 +371,10 @@ export class Replica implements Endpoint {
           answered = number;
           reply(result);
         };
-        this.#runtime!.submit(command, { fail, reply: replyInOrder });
+        this.#submit(command, { fail, reply: replyInOrder });
       },
       read: (words, answer) => this.#read({ words, answer }),
+      repliesLate: () => this.#runtime?.role === "observer",
       isWriting: () => this.#runtime!.status().waitingBytes > 0,
       after: (delay, run) => events.at(clock.virtualAt(clock.monotonic + delay), this.#later(run)),
     });

@@ -29,6 +29,7 @@ export interface ServerOptions {
   submit(command: Uint8Array, ticket: CommandTicket): void;
   read(words: Words, answer: (answer: Answer) => void): void;
   /** Whether commands of this replica wait for their commit. */
+  repliesLate(): boolean;
   isWriting(): boolean;
   after(delay: Millis, run: () => void): void;
 }
@@ -42,6 +43,10 @@ export class Server implements ObservedState {
 
   constructor(options: ServerOptions) {
     this.#options = { ...options, submit: withResubmissions(options.submit) };
+  }
+
+  get repliesLate(): boolean {
+    return this.#options.repliesLate();
   }
 
   /** Submits an encoded command that does not wait. */

@@ -5,16 +5,18 @@ import type {
   MemberChanged,
   MemberPlan,
   MembersReport,
+  ObserverReport,
   PlanStage,
 } from "@quorate/client/api";
 import { columns, counted } from "../text.ts";
 
-export function printMembers({ epoch, joining, members, tolerance }: MembersReport): string {
+export function printMembers({ epoch, joining, members, observers, tolerance }: MembersReport): string {
   const hasStakes = tolerance.quorum.unit === "stake";
   const rows = [
     ["member", "stake", "state", "peers", "http"],
     ...members.map(({ address, name, stake, state, url }) => [name, String(stake), state, address ?? "-", url ?? "-"]),
     ...joining.map((replica) => [replica.name, "", joiningText(replica), replica.address ?? "-", "-"]),
+    ...observers.map((observer) => [observer.name, "", observerText(observer), observer.address, "-"]),
   ];
   const { failuresLeft, tolerates } = tolerance;
   const left = failuresLeft < 0 ? "there is no quorum now" : `${failuresLeft} may fail now`;
@@ -26,7 +28,13 @@ export function printMembers({ epoch, joining, members, tolerance }: MembersRepo
   ].join("\n");
 }
 
-function joiningText({ expiresAt, replaces, spareAfterMs, up }: JoiningReport): string {
+/** A member usually has no link to an observer with feeders, so it does not know whether that observer runs. */
+function observerText({ feeders, up }: ObserverReport): string {
+  return `observer, ${feeders.length > 0 ? `fed by ${feeders.join(", ")}` : up ? "up" : "down"}`;
+}
+
+function joiningText({ expiresAt, isObserver, replaces, spareAfterMs, up }: JoiningReport): string {
+  if (isObserver) return `observer, invited until ${timeText(expiresAt!)}`;
   if (spareAfterMs !== null && expiresAt === null) return `spare after ${spareAfterMs / 1000} s, ${up ? "up" : "down"}`;
   const state = expiresAt === null ? `learner, ${up ? "catches up" : "down"}` : `invited until ${timeText(expiresAt)}`;
   return replaces === null ? state : `${state}, replaces ${replaces}`;
@@ -59,7 +67,8 @@ export function printChanged(
   command: string,
 ): string {
   const { kind, name } = change;
-  const lines = [...printPlan(plan), ...plan.risks.map(({ text }) => `forced: ${text}`)];
+  const isObserver = kind === "observe" || (kind === "remove" && !plan.before.members.includes(name));
+  const lines = isObserver ? [] : [...printPlan(plan), ...plan.risks.map(({ text }) => `forced: ${text}`)];
   if (vote !== null) {
     const joining = `Afterwards, run on the machine of ${invitation?.name}: ${command} join TOKEN --dir ${invitation?.name}`;
     const token =
@@ -75,7 +84,9 @@ export function printChanged(
   const when = spareAfterMs === undefined ? "it has caught up" : `a member has been dead for ${spareAfterMs / 1000} s`;
   return [
     ...lines,
-    `${invitation.name} is invited. When ${when}, it becomes a member${leaves}.`,
+    isObserver
+      ? `${name} is invited as an observer.`
+      : `${invitation.name} is invited. When ${when}, it becomes a member${leaves}.`,
     `On its machine, run: ${command} join TOKEN --dir ${invitation.name}`,
     `The token gives access to all data. It works once, until ${timeText(invitation.expiresAt)}:`,
     invitation.token,

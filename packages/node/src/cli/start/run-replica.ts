@@ -123,6 +123,7 @@ function logLearner(replica: RunningReplica, log: Log): void {
     clearInterval(timer);
     remove();
     if (replica.role === "member") log.info({ epoch: replica.epoch.epoch }, "promoted to a member");
+    if (replica.role === "observer") log.info({ commit: replica.appliedIndex }, "following the log as an observer");
   });
   void replica.stopped.then(() => clearInterval(timer));
 }

@@ -87,7 +87,18 @@ class LightClient {
   }
 }
 
-const CHANGES = ["replace", "replace", "add", "model", "rotate", "stake", "replace", "model", "remove", "replace"] as const;
+const CHANGES = [
+  "replace",
+  "replace",
+  "add",
+  "model",
+  "rotate",
+  "stake",
+  "replace",
+  "model",
+  "remove",
+  "replace",
+] as const;
 
 const lightClient = defineScenario({
   name: "light-client",

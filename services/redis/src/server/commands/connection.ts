@@ -171,7 +171,7 @@ const readMode: ServerCommand = {
       mode: bulk(connection.stale ? "stale" : "linearizable"),
       "last-index": integer(connection.lastIndex),
       "applied-index": integer(replica.appliedIndex),
-      "age-ms": integer(Math.max(0, replica.now() - replica.status().logTime)),
+      "age-ms": integer(replica.ageMs ?? Math.max(0, replica.now() - replica.status().logTime)),
     });
   },
 };

@@ -176,6 +176,7 @@ const quorate: Section = ({ replica }) => {
     quorate_version: status.version,
     cluster_id: id,
     replica: status.replica.name,
+    quorate_role: status.role,
     mode: status.mode,
     ready: flag(status.ready),
     quorum_reached: flag(status.quorum.reached),

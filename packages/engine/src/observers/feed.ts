@@ -1,0 +1,76 @@
+// Chooses the peers from which an observer takes commits, and to which it forwards.
+//
+//   feeders ──no feeder is up to date, or has the next commit──► feeders and members ──5 s without that──► feeders
+//
+// An observer with feeders has links to the members only meanwhile.
+import type { MemberNumber, Millis } from "@quorate/core";
+import type { Ends } from "../epochs/ends.ts";
+import type { Peers } from "../epochs/peers.ts";
+
+/** Time for the links to the feeders. */
+const PATIENCE_MS: Millis = 1000;
+const FALLBACK_MS: Millis = 5000;
+/** While the observer is up to date, it does not ask a source that was silent or sent a false proof. */
+const AVOID_MS: Millis = 60_000;
+
+export class Feed {
+  readonly #ends: Ends;
+  readonly #peers: Peers;
+  readonly #avoidedUntil = new Map<MemberNumber, Millis>();
+  readonly #hasFeeders: () => boolean;
+  #lacksSince: Millis | undefined;
+  #fallbackUntil: Millis = Number.NEGATIVE_INFINITY;
+  #isFallingBack = false;
+  wakeAt: Millis = Number.POSITIVE_INFINITY;
+
+  constructor(ends: Ends, peers: Peers, hasFeeders: () => boolean) {
+    this.#hasFeeders = hasFeeders;
+    this.#ends = ends;
+    this.#peers = peers;
+  }
+
+  get usesMembers(): boolean {
+    return this.#isFallingBack || !this.#hasFeeders();
+  }
+
+  /** The feeders that are up to date; otherwise the members that run the newest epoch. Avoided peers come last. */
+  upstreams(now: Millis): readonly MemberNumber[] {
+    const tiers = [this.#running("feeder"), this.usesMembers ? this.#running("member") : []];
+    return [...tiers.map((peers) => this.#trusted(peers, now)), ...tiers].find(({ length }) => length > 0) ?? [];
+  }
+
+  /** `members` are the sources that a learner would have. */
+  sources(members: readonly MemberNumber[], isCurrent: boolean, now: Millis): readonly MemberNumber[] {
+    const all = [...this.#running("feeder"), ...(this.usesMembers ? members : [])].sort((a, b) => a - b);
+    const trusted = this.#trusted(all, now);
+    return isCurrent && trusted.length > 0 ? trusted : all;
+  }
+
+  avoid(source: MemberNumber, now: Millis): void {
+    this.#avoidedUntil.set(source, now + AVOID_MS);
+  }
+
+  /** Returns whether `usesMembers` has changed. */
+  run(now: Millis, isSupplied: boolean): boolean {
+    const hasFeeders = this.#hasFeeders();
+    const lacks = hasFeeders && (!isSupplied || this.#trusted(this.#running("feeder"), now).length === 0);
+    this.#lacksSince = lacks ? (this.#lacksSince ?? now) : undefined;
+    const dueAt = (this.#lacksSince ?? Number.POSITIVE_INFINITY) + (this.#isFallingBack ? 0 : PATIENCE_MS);
+    if (now >= dueAt) this.#fallbackUntil = now + FALLBACK_MS;
+    const was = this.usesMembers;
+    this.#isFallingBack = hasFeeders && now < this.#fallbackUntil;
+    this.wakeAt = this.#isFallingBack ? this.#fallbackUntil : dueAt;
+    return was !== this.usesMembers;
+  }
+
+  #trusted(peers: readonly MemberNumber[], now: Millis): readonly MemberNumber[] {
+    return peers.filter((peer) => now >= (this.#avoidedUntil.get(peer) ?? now));
+  }
+
+  #running(role: "feeder" | "member"): MemberNumber[] {
+    const { epoch } = this.#ends.epoch;
+    return [...this.#peers.linked]
+      .filter(([peer, link]) => this.#peers.roleOf(peer) === role && !link.isIgnored && link.runs(epoch))
+      .map(([peer]) => peer);
+  }
+}

@@ -1,0 +1,173 @@
+// Forwards the commands and the read barriers of an observer's clients to one upstream peer.
+//
+//   queued ──► sent ──► answered ──the observer applies the commit──► the client has its answer
+//
+// Commands keep their order, because the upstream changes only while no request is under way. A command is never sent twice.
+import { type CommitIndex, concatBytes, type MemberNumber, type Millis } from "@quorate/core";
+import { FORWARD, type FORWARDED, type Frame, type FrameOf } from "../epochs/frames.ts";
+import type { Loop, Read } from "../ports.ts";
+import type { Forwarded } from "../supervisor-interface.ts";
+
+export const SENT_MAX = 4096;
+export const REPLY_BYTES_MAX: number = 12 * 1024 * 1024;
+/** A request waits so long for an upstream, and then so long for its answer and its commit. */
+const QUEUED_MS_MAX: Millis = 3000;
+const SENT_MS_MAX: Millis = 10_000;
+/** Memory of a request besides its command. */
+const REQUEST_WEIGHT = 64;
+/** A turn answers reads for at most this time. */
+const ANSWER_MS_MAX: Millis = 10;
+const NO_BYTES = new Uint8Array(0);
+
+interface Request {
+  readonly bytes: Uint8Array;
+  /** For a command. Undefined for a barrier. */
+  readonly answer: ((result: Forwarded) => void) | undefined;
+  readonly reads: Read[];
+  /** The log time that a barrier asks for. */
+  time: Millis;
+  until: Millis;
+}
+
+interface ForwarderPorts {
+  readonly loop: Loop;
+  readonly waitingBytesMax: number;
+  upstreams(): readonly MemberNumber[];
+  /** The last applied commit, and whether the next one is partly applied. */
+  applied(): { readonly index: CommitIndex; readonly isPartial: boolean };
+  setClock(time: Millis, aheadMs: Millis): void;
+  send(to: MemberNumber, frame: Frame): void;
+}
+
+export class Forwarder {
+  readonly #ports: ForwarderPorts;
+  #queued: Request[] = [];
+  readonly #sent = new Map<number, Request>();
+  #answered: { readonly request: Request; readonly index: CommitIndex; readonly reply: Uint8Array }[] = [];
+  #pieces: Uint8Array[] = [];
+  #lastId = 0;
+  #upstream: MemberNumber | undefined;
+  /** Selects the next upstream. Observers begin at different ones. */
+  turn = 0;
+  #isDraining = false;
+  waitingBytes = 0;
+  wakeAt: Millis = Number.POSITIVE_INFINITY;
+
+  constructor(ports: ForwarderPorts) {
+    this.#ports = ports;
+  }
+
+  forward(bytes: Uint8Array, answer: (result: Forwarded) => void): void {
+    if (this.waitingBytes >= this.#ports.waitingBytesMax) answer({ kind: "overloaded" });
+    else this.#add(bytes, answer);
+  }
+
+  read(read: Read): void {
+    this.#barrier().reads.push(read);
+  }
+
+  advanceTime(until: Millis): void {
+    const barrier = this.#barrier();
+    barrier.time = Math.max(barrier.time, Math.ceil(until));
+  }
+
+  received(from: MemberNumber, { aheadMs, bytes, id, index, outcome, time }: FrameOf<typeof FORWARDED>): void {
+    const request = from === this.#upstream ? this.#sent.get(id) : undefined;
+    if (request === undefined) return;
+    this.#pieces.push(bytes);
+    if (outcome === "more") {
+      if (bytes.length === 0 || bytes.length * this.#pieces.length > REPLY_BYTES_MAX) this.linkDown(from);
+      return;
+    }
+    const reply = concatBytes(this.#pieces.splice(0));
+    this.#sent.delete(id);
+    this.#isDraining ||= outcome === "refused";
+    if (outcome !== "done") this.#finish(request, { kind: outcome });
+    else {
+      this.#ports.setClock(time, aheadMs);
+      this.#answered.push({ request, index, reply });
+    }
+  }
+
+  /** The commands under way may be applied or not. The barriers begin again. */
+  linkDown(peer: MemberNumber): void {
+    if (peer !== this.#upstream) return;
+    const sent = [...this.#sent.values()];
+    this.#sent.clear();
+    this.#pieces = [];
+    this.#isDraining = true;
+    this.#queued = [...sent.filter(({ answer }) => answer === undefined), ...this.#queued];
+    for (const request of sent) if (request.answer !== undefined) this.#finish(request, { kind: "unknown" });
+  }
+
+  stop(): void {
+    if (this.#upstream !== undefined) this.linkDown(this.#upstream);
+    for (const { request } of this.#answered.splice(0)) this.#finish(request, { kind: "unknown" });
+    for (const request of this.#queued.splice(0)) this.#finish(request, { kind: "refused" });
+  }
+
+  run(now: Millis): void {
+    const isBusy = this.#deliver(now);
+    if (now >= (this.#oldestSent?.until ?? Number.POSITIVE_INFINITY)) this.linkDown(this.#upstream!);
+    while (now >= (this.#queued[0]?.until ?? Number.POSITIVE_INFINITY))
+      this.#finish(this.#queued.shift()!, { kind: "refused" });
+    if (this.#queued.length > 0) this.#sendQueued(now);
+    const oldest = [this.#queued[0], this.#oldestSent, this.#answered[0]?.request];
+    this.wakeAt = isBusy ? now : Math.min(...oldest.map((request) => request?.until ?? Number.POSITIVE_INFINITY));
+  }
+
+  get #oldestSent(): Request | undefined {
+    return this.#sent.values().next().value;
+  }
+
+  #barrier(): Request {
+    const last = this.#queued.at(-1);
+    return last !== undefined && last.answer === undefined ? last : this.#add(NO_BYTES, undefined);
+  }
+
+  #add(bytes: Uint8Array, answer: Request["answer"]): Request {
+    const request = { bytes, answer, reads: [], time: 0, until: this.#ports.loop.now() + QUEUED_MS_MAX };
+    this.waitingBytes += REQUEST_WEIGHT + bytes.length;
+    this.#queued.push(request);
+    return request;
+  }
+
+  #sendQueued(now: Millis): void {
+    const upstreams = this.#ports.upstreams();
+    if (this.#isDraining || !upstreams.includes(this.#upstream!)) {
+      if (this.#sent.size > 0 || upstreams.length === 0) return;
+      const others = upstreams.length > 1 ? upstreams.filter((peer) => peer !== this.#upstream) : upstreams;
+      this.#upstream = others[this.turn++ % others.length];
+      this.#isDraining = false;
+    }
+    for (const request of this.#queued.splice(0, SENT_MAX - this.#sent.size)) {
+      request.until = now + SENT_MS_MAX;
+      this.#sent.set(++this.#lastId, request);
+      this.#ports.send(this.#upstream!, { kind: FORWARD, id: this.#lastId, until: request.time, bytes: request.bytes });
+    }
+  }
+
+  /** Answers the clients whose commit is applied. Returns whether reads are left for the next turn. */
+  #deliver(now: Millis): boolean {
+    const { applied, loop } = this.#ports;
+    for (let next = this.#answered[0]; next !== undefined; next = this.#answered[0]) {
+      const { index, reply, request } = next;
+      const isApplied = applied().index >= index && !(applied().isPartial && request.reads.length > 0);
+      if (!isApplied && now < request.until) return false;
+      while (isApplied && request.reads.length > 0) {
+        if (loop.now() >= now + ANSWER_MS_MAX) return true;
+        request.reads.shift()!.ready();
+      }
+      this.#answered.shift();
+      this.#isDraining ||= !isApplied;
+      this.#finish(request, isApplied ? { kind: "done", index, reply } : { kind: "unknown" });
+    }
+    return false;
+  }
+
+  #finish({ answer, bytes, reads }: Request, result: Forwarded): void {
+    this.waitingBytes -= REQUEST_WEIGHT + bytes.length;
+    answer?.(result);
+    for (const read of reads) read.fail();
+  }
+}

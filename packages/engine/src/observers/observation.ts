@@ -1,0 +1,106 @@
+// The part of a supervisor that only an observer uses: its place in the state, its age, its sources, and what it forwards.
+import type { CommitIndex, Millis, Observer } from "@quorate/core";
+import type { Ends } from "../epochs/ends.ts";
+import type { Follower } from "../epochs/follower.ts";
+import type { History } from "../epochs/history.ts";
+import type { Peers } from "../epochs/peers.ts";
+import type { MarkListener } from "../marks.ts";
+import type { Tuning } from "../options.ts";
+import type { Loop, Ticket } from "../ports.ts";
+import type { Keys } from "../supervisor-interface.ts";
+import { Feed } from "./feed.ts";
+import { Forwarder } from "./forwarder.ts";
+import { type Batch, Relay } from "./relay.ts";
+
+/** The age of a state that no source has confirmed. */
+export const AGE_MS_MAX: Millis = 2 ** 40;
+/** A source holds a request for a second, so an idle observer of the second tier can be two seconds old. */
+const CURRENT_MS: Millis = 5000;
+
+interface ObservationPorts<T extends Ticket> {
+  readonly ends: Ends;
+  readonly history: History<T>;
+  readonly keys: Keys;
+  readonly loop: Loop;
+  readonly mark: MarkListener;
+  readonly peers: Peers;
+  readonly tuning: Tuning;
+  follower(): Follower<T>;
+  /** The times of the upstream. */
+  setClock(time: Millis, aheadMs: Millis): void;
+}
+
+export class Observation<T extends Ticket> {
+  readonly #ports: ObservationPorts<T>;
+  readonly feed: Feed;
+  readonly forwarder: Forwarder;
+  readonly #relay: Relay;
+  /** Undefined unless the state names a key of this replica as an observer, also as a removed one. */
+  self: Observer | undefined;
+
+  constructor(ports: ObservationPorts<T>) {
+    const { ends, history, keys, loop, peers, setClock, tuning } = ports;
+    this.#ports = ports;
+    this.feed = new Feed(ends, peers, () => (this.self?.feeders.length ?? 0) > 0);
+    this.#relay = new Relay(ends, keys, tuning.followedBytesMax / 4);
+    this.forwarder = new Forwarder({
+      loop,
+      send: peers.send,
+      waitingBytesMax: tuning.waitingBytesMax,
+      upstreams: () => this.feed.upstreams(loop.now()),
+      applied: () => ({ index: history.index, isPartial: history.partial !== undefined }),
+      setClock,
+    });
+  }
+
+  get relay(): Relay | undefined {
+    return this.self && this.#relay;
+  }
+
+  /** The time since a source has confirmed that the state was up to date. */
+  get ageMs(): Millis {
+    const { follower, loop } = this.#ports;
+    return Math.min(AGE_MS_MAX, Math.floor(loop.now() - follower().currentAt));
+  }
+
+  /** Whether this replica is an observer that is up to date. */
+  get isCurrent(): boolean {
+    return this.self?.removedAt === 0 && this.ageMs < CURRENT_MS;
+  }
+
+  get wakeAt(): Millis {
+    const staleAt = this.isCurrent ? this.#ports.follower().currentAt + CURRENT_MS : Number.POSITIVE_INFINITY;
+    return Math.min(staleAt, this.feed.wakeAt, this.forwarder.wakeAt);
+  }
+
+  /** Call it when the membership has changed, unless this replica is a member or a learner. */
+  findSelf(): Observer | undefined {
+    const { history, keys, mark } = this.#ports;
+    const before = this.self;
+    const isOwn = ({ number, publicKey }: Observer): boolean =>
+      before ? number === before.number : keys.owns(publicKey);
+    const removedAt: CommitIndex = history.index;
+    // One commit can remove more observers than the state remembers.
+    this.self = history.membership.observers.find(isOwn) ?? (before && { ...before, removedAt });
+    if (before === undefined) this.forwarder.turn = this.self?.number ?? 0;
+    else if (before.removedAt === 0 && this.self!.removedAt > 0) mark("follower-removed", { commit: removedAt });
+    return this.self;
+  }
+
+  verified(batch: Batch, epoch: number): void {
+    if (this.self !== undefined && this.#ports.peers.hasObservers) this.#relay.add(batch, epoch);
+    else this.#relay.clear();
+  }
+
+  /** Returns whether the observer needs other links. */
+  run(now: Millis): boolean {
+    const { history, mark } = this.#ports;
+    if (this.self === undefined) return false;
+    if (this.self.removedAt > 0) this.forwarder.stop();
+    this.forwarder.run(now);
+    const follower = this.#ports.follower();
+    const isChanged = this.feed.run(now, this.isCurrent && (follower.isCaughtUp || !follower.needsState));
+    if (isChanged && this.feed.usesMembers) mark("follower-falls-back", { commit: history.index });
+    return isChanged;
+  }
+}

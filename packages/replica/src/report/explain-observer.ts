@@ -1,0 +1,25 @@
+// Findings of an observer. It has no quorum and no rounds: it is healthy while a source keeps it up to date.
+import type { Finding } from "@quorate/client/api";
+import type { ExplainInput } from "./explain.ts";
+import { printDuration } from "./print-duration.ts";
+
+export function findInObserver({ linkProblems = {}, status }: ExplainInput): readonly Finding[] {
+  const { ageMs, feeders, members, ready, replica } = status;
+  const missing = (ready ? feeders : [...feeders, ...members]).filter(({ up }) => !up).map(({ name }) => name);
+  const links = missing.map((name) => (linkProblems[name] === undefined ? name : `${name} (${linkProblems[name]})`));
+  const noLink = `has no link to ${links.join(", ")}`;
+  if (ready && missing.length === 0) return [];
+  if (ready) {
+    const todo = "start the feeder, or check the network; without any feeder, the observer follows the members";
+    return [{ severity: "warning", members: missing, what: `the observer ${replica.name} ${noLink}`, todo }];
+  }
+  return [
+    {
+      severity: "critical",
+      members: [replica.name],
+      what: `the observer ${replica.name} was last up to date ${printDuration(ageMs ?? 0)} ago${missing.length > 0 ? `, and ${noLink}` : ""}`,
+      rule: "an observer that is not up to date answers only stale reads",
+      todo: `check the network; run explain on a member, and check that quorate member list still has ${replica.name}`,
+    },
+  ];
+}
