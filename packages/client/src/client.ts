@@ -104,6 +104,8 @@ export interface Client extends Sent<string> {
 export interface Shared {
   readonly http: Http;
   readonly sender: (deadline: Deadline) => Promise<RequestSender>;
+  /** The signal is aborted when watches must begin again: with another Byzantine bound, or with other replicas. */
+  readonly changed: () => AbortSignal;
   readonly closed: AbortController;
   readonly timeoutMs: number;
   readonly log: Log;
@@ -216,15 +218,19 @@ class ConnectedClient implements Sender {
   }
 
   async *#follow(from: number, options: FollowOptions): AsyncGenerator<ChangeStreamEvent> {
-    const { byzantine } = await this.#shared.sender(new Deadline(Number.POSITIVE_INFINITY, options.signal));
-    if (byzantine === 0) yield* follow(from, options);
-    else {
+    while (!options.signal.aborted) {
       const stop = new AbortController();
-      const signal = AbortSignal.any([options.signal, stop.signal]);
+      const signal = AbortSignal.any([options.signal, stop.signal, this.#shared.changed()]);
+      const { byzantine } = await this.#shared.sender(new Deadline(Number.POSITIVE_INFINITY, options.signal));
       const only = { ...options, signal, values: false };
       const streams = options.http.replicas.all.map((replica) => follow(from, { ...only, only: replica }));
-      const merged = merge(from, { streams, needed: byzantine + 1, stop });
-      yield* options.values ? addValues(merged, this.with({ signal })) : merged;
+      let events =
+        byzantine === 0 ? follow(from, { ...options, signal }) : merge(from, { streams, needed: byzantine + 1, stop });
+      if (byzantine > 0 && options.values) events = addValues(events, this.with({ signal: options.signal }));
+      for await (const event of events) {
+        yield event;
+        from = Math.max(from, event.next);
+      }
     }
   }
 

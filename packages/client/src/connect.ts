@@ -23,11 +23,11 @@ export interface ConnectOptions {
   readonly password?: string;
   /**
    * The number of replicas that may be Byzantine (f). Above 0, the client accepts a result only if f + 1 replicas agree,
-   * and needs the URLs of at least 2f + 1. `"auto"`, the default, reads f from the status of the replicas.
+   * and needs the URLs of at least 2f + 1. `"auto"`, the default, reads f from the replicas, and follows its changes.
    */
   readonly byzantine?: number | "auto";
   /**
-   * The client learns the URLs of all members and drops those of removed ones, unless replicas may be Byzantine. With
+   * The client learns the URLs of all members and drops those of removed ones. With
    * `false`, it uses only the given URLs, for example that of a proxy. Default: true, except in browsers, where the
    * policy of a page names the URLs that it may use.
    */
@@ -58,24 +58,48 @@ export function connect(urls: string | readonly string[], options: ConnectOption
     attemptMs,
   });
   const closed = new AbortController();
-  const createSender = (faults: number): RequestSender => {
-    assertEnoughUrls(targets.urls, faults);
-    if (faults === 0 && (options.followMembers ?? !("location" in globalThis))) followMembers(http, closed.signal);
+  let changed = new AbortController();
+  let faults = byzantine === "auto" ? undefined : byzantine;
+  const createSender = (): RequestSender => {
+    assertEnoughUrls(http.replicas.all.length, faults!);
     if (faults === 0) return new SingleReplicaSender(http, { sessionMs, log });
-    return new QuorumSender(http, { byzantine: faults, sessionMs, user: signingUser(credentials), log });
+    return new QuorumSender(http, { byzantine: faults!, sessionMs, user: signingUser(credentials), log });
   };
-  let sender = byzantine === "auto" ? undefined : createSender(byzantine);
-  let discovery: Promise<RequestSender> | undefined;
-  const discover = async (): Promise<RequestSender> => {
+  let sender = faults === undefined ? undefined : createSender();
+  const follow = (): void => {
+    const takesUrls = options.followMembers ?? !("location" in globalThis);
+    if (!takesUrls && byzantine !== "auto") return;
+    followMembers(http, closed.signal, {
+      // A client that tolerates fewer faults than the cluster relies on the given replicas.
+      takesUrls: (bound) => takesUrls && (byzantine === "auto" || bound <= byzantine),
+      faults: () => faults!,
+      update(bound, isMoved) {
+        const isNew = byzantine === "auto" && bound !== faults;
+        // Running calls keep their sender. Its sessions end after their timeout.
+        if (isNew) [faults, sender] = [bound, undefined];
+        if (!isNew && !(isMoved && faults! > 0)) return;
+        changed.abort();
+        changed = new AbortController();
+      },
+    });
+  };
+  if (faults !== undefined) follow();
+  let discovery: Promise<void> | undefined;
+  const discover = async (): Promise<void> => {
     try {
-      return (sender = createSender(await discoverFaults(http, new Deadline(timeoutMs))));
+      faults = await discoverFaults(http, new Deadline(timeoutMs));
+      follow();
     } finally {
       discovery = undefined;
     }
   };
   return createClient({
     http,
-    sender: async (deadline) => sender ?? (await beforeDeadline((discovery ??= discover()), deadline)),
+    async sender(deadline) {
+      if (faults === undefined) await beforeDeadline((discovery ??= discover()), deadline);
+      return (sender ??= createSender());
+    },
+    changed: () => changed.signal,
     closed,
     timeoutMs,
     log,
@@ -92,15 +116,15 @@ async function beforeDeadline<T>(promise: Promise<T>, deadline: Deadline): Promi
 }
 
 /** 2f + 1 URLs: f Byzantine replicas then neither outvote the others nor prevent f + 1 equal answers. */
-function assertEnoughUrls(urls: readonly string[], faults: number): void {
+function assertEnoughUrls(urls: number, faults: number): void {
   if (!Number.isSafeInteger(faults) || faults < 0)
     throw new QuorateError("USAGE", `byzantine must be a number of replicas or "auto", not ${faults}`);
   const needed = faults === 0 ? 1 : 2 * faults + 1;
-  if (urls.length >= needed) return;
+  if (urls >= needed) return;
   throw new QuorateError(
     "USAGE",
     `a cluster with ${faults} Byzantine replicas needs the URLs of at least 2f + 1 = ${needed} replicas, but connect() ` +
-      `got ${urls.length}: add URLs, or pass { byzantine: 0 } to trust each replica`,
+      `got ${urls}: add URLs, or pass { byzantine: 0 } to trust each replica`,
   );
 }
 

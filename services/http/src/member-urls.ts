@@ -1,6 +1,6 @@
 // The URLs of the HTTP servers of all members. A replica asks each other member once for each link.
 //
-// If members may be Byzantine, only configured addresses count: clients send their credentials to these URLs.
+// If members may be Byzantine, a member may name only its own host: clients send their credentials to these URLs.
 import type { EpochMember, MemberNumber } from "@quorate/core";
 import { type Address, isLoopback, parseAddress, printAddress, type RunningReplica } from "@quorate/server";
 import { z } from "zod";
@@ -51,10 +51,12 @@ export class MemberUrls {
     const configured = others.get(member.name);
     if (configured !== undefined) return `${scheme}://${printAddress(configured)}`;
     if (member.number === replica.number) return this.#own();
-    const url = replica.epoch.fault.byzantine > 0 ? undefined : await this.#ask(member.number);
+    const url = await this.#ask(member.number);
+    const host = parseAddress(url?.split("//")[1] ?? "")?.host ?? "";
+    const peerHost = replica.addressOf(member)?.host ?? "localhost";
     // A server on the loopback interface of another machine is not reachable from here.
-    const isRemote = !isLoopback(replica.addressOf(member)?.host ?? "localhost");
-    return isRemote && isLoopback(parseAddress(url?.split("//")[1] ?? "")?.host ?? "") ? undefined : url;
+    if (isLoopback(host)) return isLoopback(peerHost) ? url : undefined;
+    return replica.epoch.fault.byzantine === 0 || host === peerHost ? url : undefined;
   }
 
   #own(): string | undefined {

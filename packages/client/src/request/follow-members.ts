@@ -1,7 +1,10 @@
-// Keeps the replicas of a client equal to the members of the cluster.
+// Keeps the replicas of a client equal to the members of the cluster, and its Byzantine bound equal to theirs.
 //
 // Each response names the epoch of its replica. The client reads the members when that epoch is new, when a replica fails,
 // and at long intervals. It uses a new URL only after a replica of the same cluster has answered there.
+//
+// The members, the bound and each URL count like any other result: if f + 1 replicas report them. End certificates would not
+// suffice, because they name no URL.
 import type { MembersReport } from "../base/api.ts";
 import { Deadline, monotonic } from "../base/clock.ts";
 import type { Http } from "./http.ts";
@@ -11,7 +14,19 @@ import { newReplica, type Replica } from "./replicas.ts";
 const INTERVAL_MS_MIN = 250;
 const INTERVAL_MS_MAX = 30_000;
 
-export function followMembers(http: Http, closed: AbortSignal): void {
+export interface Following {
+  /** Whether the client takes the URLs of a cluster with this bound. */
+  takesUrls(faults: number): boolean;
+  /** The number of Byzantine replicas that the client tolerates now. */
+  faults(): number;
+  /** Called with the bound of the cluster. `isMoved`: the URLs have changed. */
+  update(faults: number, isMoved: boolean): void;
+}
+
+const textOf = ({ cluster, epoch, fault, members }: MembersReport): string =>
+  JSON.stringify([cluster, epoch, fault.byzantine, members.map((member) => member?.number)]);
+
+export function followMembers(http: Http, closed: AbortSignal, following: Following): void {
   const { replicas } = http;
   /** The number of the member at each URL that the cluster has named. Other URLs may be those of proxies. */
   const numbers = new Map<string, number>();
@@ -22,39 +37,66 @@ export function followMembers(http: Http, closed: AbortSignal): void {
   let timer: ReturnType<typeof setTimeout> | undefined;
   let running = Promise.resolve();
 
-  const read = async (replica: Replica): Promise<MembersReport | undefined> => {
-    const report = (await http.probe(replica, "/v1/members", new Deadline(http.attemptMs, closed))) as MembersReport;
-    return Array.isArray(report?.members) && report.cluster === (known ?? report).cluster ? report : undefined;
+  const read = async (replica: Replica): Promise<MembersReport[]> => {
+    // Node.js warns of more than ten listeners of one signal.
+    const deadline = new Deadline(http.attemptMs, AbortSignal.any([closed]));
+    const report = (await http.probe(replica, "/v1/members", deadline)) as MembersReport;
+    const isValid = Array.isArray(report?.members) && Number.isSafeInteger(report.fault?.byzantine);
+    return isValid && report.cluster === (known ?? report).cluster ? [report] : [];
+  };
+
+  /** The equal reports that count. One replica of a cluster in crash mode must not hide that the others have left that mode. */
+  const agreed = (reports: readonly MembersReport[]): readonly MembersReport[] | undefined => {
+    const faults = following.faults();
+    return reports
+      .filter(({ epoch, fault }) => fault.byzantine > faults || epoch >= (known?.epoch ?? 0))
+      .sort((a, b) => b.fault.byzantine - a.fault.byzantine || b.epoch - a.epoch)
+      .map((report) => reports.filter((other) => textOf(other) === textOf(report)))
+      .find(
+        ({ 0: report, length }) =>
+          length > Math.max(faults, Math.min(report!.fault.byzantine, replicas.all.length / 2)),
+      );
   };
 
   /** Returns whether the client has all members now. */
-  const refresh = async (): Promise<boolean> => {
-    let report: MembersReport | undefined;
-    for (const replica of new Set([...replicas.ready(), ...replicas.all])) {
-      const answer = await read(replica);
-      if (answer === undefined || answer.epoch < (report ?? known ?? answer).epoch) continue;
-      report = answer;
-      // A removed replica does not know the URLs of the members.
-      if (answer.epoch >= seenEpoch && answer.members.some(({ self }) => self)) break;
-    }
-    if (report === undefined) return false;
-    // One Byzantine replica must not decide where the credentials go.
-    if (report.fault.byzantine > 0) return true;
-    const { members } = (known = report);
+  const takeUrls = async (reports: readonly MembersReport[], faults: number): Promise<boolean> => {
+    const { members } = reports[0]!;
     // Credentials that were sent with TLS are never sent without.
     const scheme = replicas.all.every(({ url }) => url.startsWith("https:")) ? "https:" : "http";
-    const learned = members.map(async ({ number, url }) => {
-      if (!url?.startsWith(scheme)) return false;
-      const replica = replicas.all.find((other) => other.url === url);
-      if (replica === undefined && (await read(newReplica(url))) === undefined) return false;
-      if (replica === undefined) replicas.add(url);
+    const isKnown = (url: string): boolean => replicas.all.some((other) => other.url === url);
+    const named = new Set<string>();
+    const learned = members.map(async ({ number }, at) => {
+      const urls = reports.map((report) => report.members[at]?.url);
+      const url = urls.find(
+        (one) => String(one).startsWith(scheme) && urls.filter((other) => other === one).length > faults,
+      );
+      if (!url || (!isKnown(url) && (await read(newReplica(url))).length === 0)) return;
+      named.add(url);
       numbers.set(url, number);
-      return true;
     });
-    const isComplete = (await Promise.all(learned)).every(Boolean);
-    for (const [url, number] of numbers)
-      if (members.every((member) => member.number !== number) && replicas.drop(url)) numbers.delete(url);
-    return isComplete;
+    await Promise.all(learned);
+    // Two URLs of one Byzantine replica would count twice. So the named URLs replace all others, or none.
+    if (named.size <= 2 * faults && faults > 0) return false;
+    for (const url of named) if (!isKnown(url)) replicas.add(url);
+    for (const { url } of replicas.all) {
+      const isRemoved = numbers.has(url) && members.every(({ number }) => number !== numbers.get(url));
+      if ((faults > 0 ? !named.has(url) : isRemoved) && replicas.drop(url)) numbers.delete(url);
+    }
+    return named.size === members.length;
+  };
+
+  const refresh = async (): Promise<boolean> => {
+    const before = replicas.all;
+    const reports = agreed((await Promise.all(before.map(read))).flat());
+    if (reports === undefined) return false;
+    const { epoch, fault } = (known = reports[0]!);
+    const isComplete =
+      !following.takesUrls(fault.byzantine) || (await takeUrls(reports, Math.max(fault.byzantine, following.faults())));
+    following.update(fault.byzantine, replicas.all !== before);
+    // A Byzantine replica may name an epoch that never begins.
+    const isNewest = epoch >= seenEpoch;
+    if (following.faults() > 0) seenEpoch = epoch;
+    return isComplete && isNewest;
   };
 
   const schedule = (delayMs: number): void => {
@@ -77,7 +119,7 @@ export function followMembers(http: Http, closed: AbortSignal): void {
     if (epoch <= seenEpoch) return;
     seenEpoch = epoch;
     intervalMs = INTERVAL_MS_MIN;
-    schedule(0);
+    schedule(following.faults() > 0 ? INTERVAL_MS_MIN : 0);
   };
   replicas.onFirstFailure = () => {
     if (seenEpoch >= 0) schedule(INTERVAL_MS_MIN);

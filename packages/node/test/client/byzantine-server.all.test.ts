@@ -89,7 +89,12 @@ describe("a client with a Byzantine server among the replicas", () => {
       );
       // The client starts with a random replica: repeat until it is the Byzantine server.
       for (let round = 0; round < 4 || (byzantine.alterations === 0 && round < 40); round++) {
-        const client: Client = connect(urls, { byzantine: 1, timeoutMs: 20_000, attemptMs: 1_000 });
+        const client: Client = connect(urls, {
+          byzantine: 1,
+          followMembers: false,
+          timeoutMs: 20_000,
+          attemptMs: 1_000,
+        });
         expect(await client.incr("n")).toBe(++count);
         expect(await client.get("n")).toBe(String(count));
         const lease = await client.lock("server");
