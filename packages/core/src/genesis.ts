@@ -14,7 +14,7 @@ import type { Crypto } from "./ports.ts";
  * One version for the formats of blocks, messages, cursors, commands and the block log. Builds with different versions cannot work
  * together, so a released format changes with a feature level instead.
  */
-export const FORMAT_VERSION = 7;
+export const FORMAT_VERSION = 8;
 
 /** The keys whose vote changes the members in Byzantine mode. */
 export interface Operators {

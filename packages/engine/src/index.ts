@@ -44,6 +44,7 @@ export type {
 } from "./runtime-interface.ts";
 export { createSupervisor } from "./supervisor.ts";
 export type {
+  Forwarded,
   Keys,
   Peer,
   Role,

@@ -35,6 +35,8 @@ export {
   END_SIGNATURE,
   encodeFrame,
   FOLLOW,
+  FORWARD,
+  FORWARDED,
   type Frame,
   isSupervisorFrame,
   NO_OFFER,
@@ -44,6 +46,7 @@ export {
 } from "./epochs/frames.ts";
 export { Handover } from "./epochs/handover.ts";
 export { Health } from "./epochs/health.ts";
+export { Prover } from "./epochs/prover.ts";
 export {
   ALL,
   DIGEST,
@@ -65,6 +68,7 @@ export {
   STATE_REQUEST,
   WANT,
 } from "./messages.ts";
+export { Forwarder } from "./observers/forwarder.ts";
 export type { EngineCommit } from "./order/commit.ts";
 export { CommitLog } from "./order/commit-log.ts";
 export { Verdicts } from "./order/verdicts.ts";

@@ -4,6 +4,7 @@ import {
   type AppliedCommit,
   type ApplyContext,
   type BlockRef,
+  type Chain,
   type CommandGroup,
   type CommitIndex,
   type Digest,
@@ -32,6 +33,7 @@ interface Machine<Reply> {
   readonly index: CommitIndex;
   readonly digest: Digest;
   readonly nextDeadline: Millis | undefined;
+  readonly chain: Chain;
   readonly membership: Membership;
   readonly time: Millis;
   levelToReport(member: MemberNumber): Level | undefined;
@@ -94,6 +96,10 @@ export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Repl
 
   get index(): CommitIndex {
     return this.#machine.index;
+  }
+
+  get chain(): Chain {
+    return this.#machine.chain;
   }
 
   get membership(): Membership {

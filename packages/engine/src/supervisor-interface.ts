@@ -2,7 +2,18 @@
 //
 // Outside of the engine, members have their permanent numbers. Only the graph and the members of the status are in the order of
 // the present epoch.
-import type { CommitIndex, Epoch, EpochMember, Level, MemberNumber, Membership, Millis, Round } from "@quorate/core";
+import type {
+  Chain,
+  CommitIndex,
+  Epoch,
+  EpochMember,
+  Level,
+  MemberNumber,
+  Membership,
+  Millis,
+  Proof,
+  Round,
+} from "@quorate/core";
 import type { MarkListener } from "./marks.ts";
 import type { Rules, Tuning } from "./options.ts";
 import type { Channel, Links, Log, LogRecord, Loop, StateMachine, Ticket } from "./ports.ts";
@@ -35,9 +46,16 @@ export interface SupervisedMachine<T extends Ticket = Ticket> extends StateMachi
   readonly time: Millis;
   /** The highest feature level of this build, if the state has another one for the member. */
   levelToReport(member: MemberNumber): Level | undefined;
+  readonly chain: Chain;
   /** Begins to make the state durable now. The owner calls `stateDurable` afterwards. */
   flush(): void;
 }
+
+/** The result of a command that an observer has forwarded. The owners of the two supervisors agree on the bytes of the reply. */
+export type Forwarded =
+  | { readonly kind: "done"; readonly index: CommitIndex; readonly reply: Uint8Array }
+  /** `refused` and `overloaded`: certainly not applied. */
+  | { readonly kind: "refused" | "overloaded" | "unknown" };
 
 export interface SupervisorPorts<T extends Ticket = Ticket> {
   readonly loop: Loop;
@@ -49,6 +67,8 @@ export interface SupervisorPorts<T extends Ticket = Ticket> {
   readonly keys: Keys;
   /** Appends the certificate that ends an epoch to a list that is never deleted. It is durable when this returns. */
   keepEnd(end: Uint8Array): void;
+  /** Runs a command that an observer has forwarded, like that of an own client. `answer` may be called before this returns. */
+  execute(command: Uint8Array, answer: (result: Forwarded) => void): void;
   /** Called when `epoch`, `self`, `role` or `peers` may have changed. */
   changed?(): void;
   readonly mark?: MarkListener;
@@ -64,13 +84,15 @@ export interface SupervisorStart {
 /**
  * - `member`: the newest known epoch names a key of this replica.
  * - `learner`: no known epoch has named it, or it has lost its seat to a spare. The replica follows the log.
+ * - `observer`: the state names it as one. The replica follows the log, and forwards commands and read barriers.
  * - `leaving`: an epoch has removed it. The new members may still need its state.
  * - `retired`: the new members run without it. The process can end.
  */
-export type Role = "member" | "learner" | "leaving" | "retired";
+export type Role = "member" | "learner" | "observer" | "leaving" | "retired";
 
 export interface Peer extends EpochMember {
-  readonly role: Exclude<Role, "retired">;
+  /** An `observer` may follow this replica. This replica follows a `feeder`. */
+  readonly role: Exclude<Role, "retired"> | "feeder";
 }
 
 export interface Supervisor<T extends Ticket = Ticket>
@@ -80,16 +102,25 @@ export interface Supervisor<T extends Ticket = Ticket>
   readonly role: Role;
   /** Undefined until an epoch or the state names a key of this replica. */
   readonly self: EpochMember | undefined;
-  /** The replicas that may have a link with this one: members, learners, and the members that the last change removed. */
+  /** The replicas that may have a link with this one: members, learners, observers, and the members that the last change removed. */
   readonly peers: readonly Peer[];
+  /** On an observer: the time since its state was last known to be up to date. */
+  readonly ageMs: Millis | undefined;
 
   /** The state must be durable. Links may come up at any time afterwards. */
   start(start: SupervisorStart): void;
+  /** Replaces `submit` on an observer. A reply arrives when the own state includes the command. */
+  forward(command: Uint8Array, answer: (result: Forwarded) => void): void;
   receive(from: MemberNumber, frame: Uint8Array, channel: Channel): void;
   /** The certificates that end this epoch and later ones. They prove themselves, so any process may get them. */
   endsFrom(epoch: number): readonly Uint8Array[];
   /** Takes a certificate from any source. Returns whether it is valid and ends the newest known epoch. */
   takeEnd(end: Uint8Array): boolean;
+  /**
+   * Asks the members for a certificate that covers this entry of the own chain. The proof has the End certificates of `fromEpoch` and
+   * later epochs. `answer` is called once, with undefined if no quorum has signed in time.
+   */
+  prove(entry: number, fromEpoch: number, answer: (proof: Proof | undefined) => void): void;
   /** `members` are those of `epoch`. */
   status(): RuntimeStatus;
   /** Number of other members that have an own block, which the commit `index` has ordered. */

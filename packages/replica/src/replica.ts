@@ -19,6 +19,7 @@ import {
   type Limits,
   type MemberNumber,
   type Millis,
+  type Proof,
 } from "@quorate/core";
 import {
   type ByteString,
@@ -251,6 +252,14 @@ class OpenReplica implements OpenedReplica {
     return this.#place.role;
   }
 
+  get ageMs(): Millis | undefined {
+    return this.#instance?.consensus.ageMs;
+  }
+
+  get repliesLate(): boolean {
+    return this.role === "observer";
+  }
+
   addressOf({ address, name }: EpochMember): Address | undefined {
     return parseAddress(address) ?? this.#options.description?.addresses.get(name);
   }
@@ -405,6 +414,10 @@ class OpenReplica implements OpenedReplica {
 
   endsFrom(epoch: number): readonly Uint8Array[] {
     return this.#instance?.consensus.endsFrom(epoch) ?? [];
+  }
+
+  async prove(entry: number, fromEpoch: number): Promise<Proof | undefined> {
+    return await this.#instance?.consensus.prove(entry, fromEpoch);
   }
 
   graph(): readonly GraphRound[] {

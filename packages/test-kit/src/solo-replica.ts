@@ -230,6 +230,15 @@ class Solo implements SoloReplica {
     return undefined;
   }
 
+  endsFrom(): readonly Uint8Array[] {
+    return [];
+  }
+
+  /** It has no key. */
+  prove(): Promise<undefined> {
+    return Promise.resolve(undefined);
+  }
+
   onMembers(): () => void {
     return () => undefined;
   }
@@ -248,10 +257,6 @@ class Solo implements SoloReplica {
   onScriptCall(listener: (words: readonly ByteString[]) => void): () => void {
     this.machine.observeScripts(listener);
     return () => this.machine.observeScripts(() => undefined);
-  }
-
-  endsFrom(): readonly Uint8Array[] {
-    return [];
   }
 
   graph(): ReturnType<RunningReplica["graph"]> {
@@ -281,6 +286,9 @@ class Solo implements SoloReplica {
       role: this.role,
       learners: [],
       spares: [],
+      observers: [],
+      feeders: [],
+      ageMs: null,
       leaving: [],
       level: {
         current: LEVEL_MAX,

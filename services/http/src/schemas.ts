@@ -10,6 +10,7 @@ import type {
   CommandSummary,
   CommandsRequest,
   CommandsResponse,
+  EndsReport,
   ExplainReport,
   FaultRequest,
   FiguresReport,
@@ -18,6 +19,7 @@ import type {
   JsonWord,
   Operation,
   Problem,
+  ReceiptReport,
   SocketRequest,
   SocketResponse,
   StatusReport,
@@ -316,7 +318,7 @@ export const statusReport: z.ZodType<StatusReport> = z.strictObject({
     members: z.array(z.object({ name: z.string(), level: whole })),
   }),
   epoch: whole,
-  role: z.enum(["member", "learner", "spare", "leaving", "retired"]),
+  role: z.enum(["member", "learner", "spare", "observer", "leaving", "retired"]),
   mode: z.enum(MODES),
   ready: z.boolean(),
   quorum: z.strictObject({ reachable: whole, needed: whole, reached: z.boolean() }),
@@ -335,6 +337,9 @@ export const statusReport: z.ZodType<StatusReport> = z.strictObject({
   members: z.array(member),
   learners: z.array(peer),
   spares: z.array(peer),
+  observers: z.array(peer),
+  feeders: z.array(peer),
+  ageMs: whole.nullable(),
   leaving: z.array(peer),
 });
 
@@ -462,6 +467,7 @@ export type SchemaName =
   | "CommandsBody"
   | "CommandsRequest"
   | "CommandsResponse"
+  | "EndsReport"
   | "ExplainReport"
   | "FaultRequest"
   | "FiguresReport"
@@ -479,6 +485,7 @@ export type SchemaName =
   | "MembersReport"
   | "Operation"
   | "Problem"
+  | "ReceiptReport"
   | "SessionClosed"
   | "SessionOpened"
   | "SessionRequest"
@@ -506,6 +513,7 @@ export const SCHEMAS: Readonly<Record<SchemaName, z.ZodType>> = {
   CommandsBody: commandsBody,
   CommandsRequest: commandsRequest,
   CommandsResponse: commandsResponse,
+  EndsReport: z.strictObject({ epoch: z.int().min(0), ends: z.array(z.base64()) }) satisfies z.ZodType<EndsReport>,
   ExplainReport: explainReport,
   FaultRequest: faultRequest,
   FiguresReport: figuresReport,
@@ -524,6 +532,7 @@ export const SCHEMAS: Readonly<Record<SchemaName, z.ZodType>> = {
   MembersReport: membersReport,
   Operation: operation,
   Problem: problemSchema,
+  ReceiptReport: z.strictObject({ receipt: z.base64() }) satisfies z.ZodType<ReceiptReport>,
   SessionClosed: sessionClosed,
   SessionOpened: sessionOpened,
   SessionRequest: sessionRequest,

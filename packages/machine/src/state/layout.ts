@@ -18,6 +18,7 @@
 //   a r                            number of changes of users
 //   b                              the feature level, and the levels of the members (levels.ts)
 //   c                              the committee, learners and invitations (members.ts)
+//   h ...                          the hash chain of receipts (receipts.ts)
 //   u module key                   record of a module
 //   e generation s sha1            script
 //   e generation l sha1            mark of a script that SCRIPT LOAD keeps

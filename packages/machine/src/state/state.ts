@@ -22,6 +22,7 @@ import { type Cluster, Members, SOLO_CLUSTER } from "./members.ts";
 import { copyMeta, type Meta, packMeta, unpackMeta } from "./meta.ts";
 import { Parts } from "./parts.ts";
 import { Quotas } from "./quotas.ts";
+import { Receipts } from "./receipts.ts";
 import { Scripts } from "./scripts.ts";
 import { Sessions } from "./sessions.ts";
 import { StepLimits } from "./step-limits.ts";
@@ -63,6 +64,7 @@ export class State {
   readonly levels: Levels;
   readonly scripts: Scripts;
   readonly parts: Parts;
+  readonly receipts: Receipts;
   readonly stepLimits: StepLimits;
   readonly allowances: Allowances;
   readonly config: MachineConfig;
@@ -107,6 +109,7 @@ export class State {
     this.levels = new Levels(this.batch, cluster.level ?? LEVEL_MAX);
     this.scripts = new Scripts(this);
     this.parts = new Parts(this);
+    this.receipts = new Receipts(this.batch);
     this.stepLimits = new StepLimits(this);
     this.allowances = new Allowances(this);
   }

@@ -8,6 +8,8 @@ import { hastyChanges } from "./named/hasty-changes.ts";
 import { IDLE } from "./named/idle.ts";
 import { LINKS_AND_CLOCKS } from "./named/links-and-clocks.ts";
 import { MACHINE } from "./named/machine.ts";
+import { OBSERVERS } from "./named/observers.ts";
+import { RECEIPTS } from "./named/receipts.ts";
 import { REMOVED_KEYS } from "./named/removed-keys.ts";
 import { TRANSITIONS } from "./named/transitions.ts";
 import { randomMemberScenario } from "./random-members.ts";
@@ -31,6 +33,8 @@ export const SCENARIOS: readonly Scenario[] = [
   ...REMOVED_KEYS,
   hastyChanges,
   ...UPGRADES,
+  ...OBSERVERS,
+  ...RECEIPTS,
   ...BYZANTINE,
   ...ATTACKS,
   ...MACHINE,

@@ -56,7 +56,8 @@ function endlessState(name: string, victim: MemberNumber, start: TimedFault["fau
         const { id, piece } = frame;
         const { digest, next } = decodeEnd(ends[0]!)!;
         const claim = { first: 0, last: next.start, digest, bytes: 0, point: new Uint8Array(0) };
-        if (piece === 0) send(from, { kind: OFFER, id, claim, signatures: new Map(), isNewest: false });
+        if (piece === 0)
+          send(from, { kind: OFFER, id, claim, signatures: new Map(), later: [], isNewest: false, ageMs: 0 });
         run.after(1_000, () => send(from, { kind: PIECE, id, piece, isLast: false, bytes: Uint8Array.of(0) }));
       });
       run.after(700, () => {
