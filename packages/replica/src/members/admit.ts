@@ -51,15 +51,17 @@ function describe({ description, replica }: AdmitOptions, from: number): unknown
 /** Only a request with an open invitation reaches the log, so that strangers cannot fill it. */
 async function join({ cluster, replica, roster }: AdmitOptions, words: readonly string[]): Promise<JoinAnswer> {
   const { ready, why } = replica.ready();
-  if (!ready || roster === undefined)
-    return { error: `NOQUORUM ${replica.name} is not ready (${why}); ask another member` };
+  const unready = { error: `NOQUORUM ${replica.name} is not ready (${why}); ask another member` };
+  if (roster === undefined) return unready;
   try {
     const { number } = checkJoin(cluster, roster, replica.now(), words);
+    // A repeated request needs no quorum: the quorum may already need the replica that asks.
     if (roster.invitations.every((invitation) => invitation.number !== number)) return { reply: String(number) };
   } catch (error) {
-    if (error instanceof CommandError) return { error: error.message };
+    if (error instanceof CommandError) return ready ? { error: error.message } : unready;
     throw error;
   }
+  if (!ready) return unready;
   const command = ["MEMBER.JOIN", ...words].map((word) => Buffer.from(word));
   return await new Promise((resolve) =>
     replica.submit({ words: command, user: "", notAfter: replica.now() + JOIN_WITHIN_MS }, (outcome) => {
