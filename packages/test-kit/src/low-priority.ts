@@ -1,4 +1,4 @@
 // Setup file of simulated and computed tests: they give way to tests of real replicas, which have timeouts.
-import { setPriority } from "node:os";
+import { getPriority, setPriority } from "node:os";
 
-setPriority(5);
+setPriority(Math.max(5, getPriority()));

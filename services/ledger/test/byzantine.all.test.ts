@@ -3,7 +3,7 @@ import { bytesOf } from "@quorate/machine";
 import { pause, scaled, waitUntil } from "@quorate/test-kit";
 import { startCluster } from "@quorate/test-kit/cluster";
 import { expect, it } from "vitest";
-import { RpcFailure, rpc as rpcOnce } from "./rpc.ts";
+import { rpcWithRetries as rpc } from "./rpc.ts";
 import { FUNDS, ledgerOf, SLOWEST, Wallet } from "./wallet.ts";
 
 /** The four replicas share one thread, so each slow transaction takes four times its time. */
@@ -12,14 +12,6 @@ const { PAYMENTS, SLOW } = scaled({
   all: { PAYMENTS: 6, SLOW: 2 },
   long: { PAYMENTS: 30, SLOW: 30 },
 });
-
-/** Repeats a request whose outcome is unknown, as viem does. On a busy machine, a slow transaction outlasts the deadline. */
-const rpc: typeof rpcOnce = (...call) =>
-  rpcOnce(...call).catch(async (error: unknown) => {
-    if (!(error instanceof RpcFailure) || error.code !== -32603) throw error;
-    await pause(100);
-    return await rpc(...call);
-  });
 
 it("honest payments finish and balances add up while a member sends forged, repeated and slowest transactions, and FLUSHALL", async () => {
   const [alice, bob, mallory] = [1, 2, 3].map((secret) => new Wallet(secret)) as [Wallet, Wallet, Wallet];

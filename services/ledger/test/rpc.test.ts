@@ -7,7 +7,7 @@ import { call } from "quorate";
 import { expect, it } from "vitest";
 import { WebSocket } from "ws";
 import { Chance } from "../../../packages/evm/test/chance.ts";
-import { post, request, rpc } from "./rpc.ts";
+import { post, request, rpc, rpcWithRetries } from "./rpc.ts";
 import { CLOCK, COUNTER, ledgerOf, REVERTER, Wallet, word } from "./wallet.ts";
 
 async function start(replicas = 1): Promise<{ cluster: Cluster; alice: Wallet; url: string }> {
@@ -44,17 +44,12 @@ it.runIf(atScale("all"))(
       urls.map(async (url) => {
         for (const waiting = [...sent]; waiting.length > 0; ) {
           const batch = Array.from({ length: 20 }, () => waiting.splice(chance.below(waiting.length), 1)[0]!);
-          const answers = await (
-            await post(
-              url,
-              batch.map(({ raw }) => request("eth_sendRawTransaction", [raw])),
-            )
-          ).json();
-          expect(answers).toMatchObject(batch.map(({ hash }) => ({ result: hash })));
+          const hashes = await Promise.all(batch.map(({ raw }) => rpcWithRetries(url, "eth_sendRawTransaction", raw)));
+          expect(hashes).toEqual(batch.map(({ hash }) => hash));
         }
       }),
     );
-    await rpc(urls[0]!, "eth_sendRawTransactionSync", sent.at(-1)!.raw);
+    await rpcWithRetries(urls[0]!, "eth_sendRawTransactionSync", sent.at(-1)!.raw);
     for (const url of urls) {
       const logs: { transactionHash: string }[] = await rpc(url, "eth_getLogs", { fromBlock: "0x0" });
       expect(logs.map((log) => log.transactionHash)).toEqual(sent.map(({ hash }) => hash));

@@ -1,4 +1,5 @@
 // A minimal client of JSON-RPC.
+import { setTimeout as pause } from "node:timers/promises";
 
 export class RpcFailure extends Error {
   readonly code: number;
@@ -36,3 +37,11 @@ export async function rpc(url: string, method: string, ...params: readonly unkno
   if (error !== undefined) throw new RpcFailure(error);
   return result;
 }
+
+/** Repeats a request whose outcome is unknown, as viem does. On a busy machine, a long commit outlasts the deadline. */
+export const rpcWithRetries: typeof rpc = (...call) =>
+  rpc(...call).catch(async (error: unknown) => {
+    if (!(error instanceof RpcFailure) || error.code !== -32603) throw error;
+    await pause(100);
+    return await rpcWithRetries(...call);
+  });

@@ -69,6 +69,7 @@ it("random transactions give the gas, logs and writes of EthereumJS", { timeout:
       const result = await compare(world, oracle, world.transaction(), `world ${index}, transaction ${at}`);
       if (oracle.hasMetDefect) break;
       compared++;
+      if (compared % 10_000 === 0) console.log(`${compared} transactions are equal, of which ${succeeded} succeed`);
       if (result?.succeeded) succeeded++;
     }
   }
