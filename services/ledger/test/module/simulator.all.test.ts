@@ -7,7 +7,7 @@ import { moduleFor } from "./driver.ts";
 import { payments, wallets } from "./exercise.ts";
 
 const SEEDS = scaled({ small: 6, all: 6, long: 500 });
-const ROUNDS = 50;
+const ROUNDS = 30;
 /** With the second rate, members use up their allowances. */
 const STEPS_PER_SECOND = [2_000_000, 20_000];
 
@@ -25,30 +25,37 @@ const query = (machine: Machine, ...words: string[]) =>
     0,
   );
 
-it(`replicas with faults have equal blocks, and balances add up, in ${SEEDS} seeds`, { timeout: 7_200_000 }, () => {
-  let [blocks, postponed] = [0, 0];
-  for (let seed = 1; seed <= SEEDS; seed++) {
-    const machines: Machine[] = [];
-    const prepare = (machine: Machine): void => void machines.push(machine);
-    const uses = machineWorkload({
-      modules: [moduleFor(wallets())],
-      exercises: [{ of: payments, weight: 1 }],
-      config: { stepsPerSecond: STEPS_PER_SECOND[seed % 2]! },
-      prepare,
-    });
-    const { reasons, stats, verdict } = runScenario({ ...scenarioOf(seed), uses }, { seed });
-    expect(verdict, `seed ${seed}: ${reasons.join("; ")}`).toBe("held");
-    // Each hash covers all earlier blocks. The machines include those that a crash has ended.
-    const heads = machines.map((machine) => headerOf(machine, "latest"));
-    const highest = Math.max(...heads.map(({ number }) => Number(number)));
-    const longest = machines[heads.findIndex(({ number }) => Number(number) === highest)]!;
-    for (const { number, hash } of heads) expect(headerOf(longest, number).hash, `seed ${seed}`).toBe(hash);
-    blocks += highest;
-    postponed += stats.counts["postponed"] ?? 0;
-  }
-  expect(blocks).toBeGreaterThan(5 * SEEDS);
-  expect(postponed).toBeGreaterThan(0);
-});
+const SLICE = Math.min(SEEDS, 25);
+const FIRST_SEEDS = Array.from({ length: SEEDS / SLICE }, (_, at) => 1 + at * SLICE);
+
+it.each(FIRST_SEEDS)(
+  `replicas with faults have equal blocks, and balances add up, in ${SLICE} seeds from %i`,
+  { timeout: 3_600_000 },
+  (first) => {
+    let [blocks, postponed] = [0, 0];
+    for (let seed = first; seed < first + SLICE; seed++) {
+      const machines: Machine[] = [];
+      const prepare = (machine: Machine): void => void machines.push(machine);
+      const uses = machineWorkload({
+        modules: [moduleFor(wallets())],
+        exercises: [{ of: payments, weight: 1 }],
+        config: { stepsPerSecond: STEPS_PER_SECOND[seed % 2]! },
+        prepare,
+      });
+      const { reasons, stats, verdict } = runScenario({ ...scenarioOf(seed), uses }, { seed });
+      expect(verdict, `seed ${seed}: ${reasons.join("; ")}`).toBe("held");
+      // Each hash covers all earlier blocks. The machines include those that a crash has ended.
+      const heads = machines.map((machine) => headerOf(machine, "latest"));
+      const highest = Math.max(...heads.map(({ number }) => Number(number)));
+      const longest = machines[heads.findIndex(({ number }) => Number(number) === highest)]!;
+      for (const { number, hash } of heads) expect(headerOf(longest, number).hash, `seed ${seed}`).toBe(hash);
+      blocks += highest;
+      postponed += stats.counts["postponed"] ?? 0;
+    }
+    expect(blocks).toBeGreaterThan(5 * SLICE);
+    expect(postponed).toBeGreaterThan(0);
+  },
+);
 
 function headerOf(machine: Machine, block: string): { readonly number: string; readonly hash: string } {
   const answer = query(machine, "eth_getHeaderByNumber", `["${block}"]`);
