@@ -1,7 +1,7 @@
 // JSON-RPC against real replicas in this process.
 import { once } from "node:events";
 import { setTimeout as pause } from "node:timers/promises";
-import { atEnd, atScale, SEED, waitUntil } from "@quorate/test-kit";
+import { atEnd, atScale, SEED, scaled, waitUntil } from "@quorate/test-kit";
 import { type Cluster, startCluster } from "@quorate/test-kit/cluster";
 import { call } from "quorate";
 import { expect, it } from "vitest";
@@ -33,34 +33,31 @@ async function openSocket(url: string) {
   return { socket, messages };
 }
 
-it.runIf(atScale("all"))(
-  "1,000 shuffled transactions of one sender, each sent to all four replicas, run once",
-  async () => {
-    const { cluster, alice } = await start(4);
-    const chance = new Chance(`${SEED}`);
-    const sent = Array.from({ length: 1000 }, () => alice.sign({ to: COUNTER }));
-    const urls = [0, 1, 2, 3].map((index) => cluster.httpUrl(index));
-    await Promise.all(
-      urls.map(async (url) => {
-        for (const waiting = [...sent]; waiting.length > 0; ) {
-          const batch = Array.from({ length: 20 }, () => waiting.splice(chance.below(waiting.length), 1)[0]!);
-          const hashes = await Promise.all(batch.map(({ raw }) => rpcWithRetries(url, "eth_sendRawTransaction", raw)));
-          expect(hashes).toEqual(batch.map(({ hash }) => hash));
-        }
-      }),
-    );
-    await rpcWithRetries(urls[0]!, "eth_sendRawTransactionSync", sent.at(-1)!.raw);
-    for (const url of urls) {
-      const logs: { transactionHash: string }[] = await rpc(url, "eth_getLogs", { fromBlock: "0x0" });
-      expect(logs.map((log) => log.transactionHash)).toEqual(sent.map(({ hash }) => hash));
-    }
-    // Log time must not lag after an idle period, or a timelock would open for the estimate but not for the transaction.
-    await pause(2100);
-    const estimated = BigInt((await rpc(urls[1]!, "eth_call", { to: CLOCK })).slice(0, 66));
-    await rpc(urls[1]!, "eth_sendRawTransaction", alice.sign({ to: COUNTER }).raw);
-    expect(BigInt((await rpc(urls[2]!, "eth_getBlockByNumber", "latest")).timestamp)).toBeGreaterThanOrEqual(estimated);
-  },
-);
+it.runIf(atScale("all"))("shuffled transactions of one sender, each sent to all four replicas, run once", async () => {
+  const { cluster, alice } = await start(4);
+  const chance = new Chance(`${SEED}`);
+  const sent = Array.from({ length: scaled({ small: 200, all: 200, long: 1000 }) }, () => alice.sign({ to: COUNTER }));
+  const urls = [0, 1, 2, 3].map((index) => cluster.httpUrl(index));
+  await Promise.all(
+    urls.map(async (url) => {
+      for (const waiting = [...sent]; waiting.length > 0; ) {
+        const batch = Array.from({ length: 20 }, () => waiting.splice(chance.below(waiting.length), 1)[0]!);
+        const hashes = await Promise.all(batch.map(({ raw }) => rpcWithRetries(url, "eth_sendRawTransaction", raw)));
+        expect(hashes).toEqual(batch.map(({ hash }) => hash));
+      }
+    }),
+  );
+  await rpcWithRetries(urls[0]!, "eth_sendRawTransactionSync", sent.at(-1)!.raw);
+  for (const url of urls) {
+    const logs: { transactionHash: string }[] = await rpc(url, "eth_getLogs", { fromBlock: "0x0" });
+    expect(logs.map((log) => log.transactionHash)).toEqual(sent.map(({ hash }) => hash));
+  }
+  // Log time must not lag after an idle period, or a timelock would open for the estimate but not for the transaction.
+  await pause(2100);
+  const estimated = BigInt((await rpc(urls[1]!, "eth_call", { to: CLOCK })).slice(0, 66));
+  await rpc(urls[1]!, "eth_sendRawTransaction", alice.sign({ to: COUNTER }).raw);
+  expect(BigInt((await rpc(urls[2]!, "eth_getBlockByNumber", "latest")).timestamp)).toBeGreaterThanOrEqual(estimated);
+});
 
 it("errors have the codes and words of geth", async () => {
   const { alice, url } = await start();

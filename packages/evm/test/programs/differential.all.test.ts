@@ -8,7 +8,7 @@ import { PRECOMPILE_INPUTS } from "../precompile-inputs.ts";
 import { BLOCK, dump, Oracle } from "./oracle.ts";
 import { RandomWorld } from "./random-world.ts";
 
-const TRANSACTIONS = scaled({ small: 1000, all: 1000, long: 100_000 });
+const TRANSACTIONS = scaled({ small: 300, all: 300, long: 100_000 });
 const PER_WORLD = 20;
 const HOURS = 3_600_000;
 

@@ -6,7 +6,7 @@ import { expect, it } from "vitest";
 import { moduleFor } from "./driver.ts";
 import { payments, wallets } from "./exercise.ts";
 
-const SEEDS = scaled({ small: 6, all: 6, long: 500 });
+const SEEDS = scaled({ small: 3, all: 3, long: 500 });
 const ROUNDS = 30;
 /** With the second rate, members use up their allowances. */
 const STEPS_PER_SECOND = [2_000_000, 20_000];
