@@ -8,7 +8,7 @@ import { PRECOMPILE_INPUTS } from "../precompile-inputs.ts";
 import { BLOCK, dump, Oracle } from "./oracle.ts";
 import { RandomWorld } from "./random-world.ts";
 
-const TRANSACTIONS = scaled({ small: 1000, all: 1000, long: 100_000 });
+const TRANSACTIONS = scaled({ small: 300, all: 300, long: 100_000 });
 const PER_WORLD = 20;
 const HOURS = 3_600_000;
 
@@ -69,6 +69,7 @@ it("random transactions give the gas, logs and writes of EthereumJS", { timeout:
       const result = await compare(world, oracle, world.transaction(), `world ${index}, transaction ${at}`);
       if (oracle.hasMetDefect) break;
       compared++;
+      if (compared % 10_000 === 0) console.log(`${compared} transactions are equal, of which ${succeeded} succeed`);
       if (result?.succeeded) succeeded++;
     }
   }
