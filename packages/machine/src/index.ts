@@ -119,7 +119,7 @@ export {
   simple,
   VALUE_BYTES,
 } from "./reply/reply.ts";
-export { Budget, SCRIPT_BYTES_MAX } from "./state/budget.ts";
+export { Budget, COMPILED_BYTES_MAX, COMPILED_MAX, SCRIPT_BYTES_MAX } from "./state/budget.ts";
 export { configOf, DEFAULT_CONFIG, type MachineConfig } from "./state/config.ts";
 export { CountedIndex, filtered, isBulk, isLargePart, type TreeEntry } from "./state/counted-index.ts";
 export { DATABASES, databaseOf, databasePrefix, locatedWords } from "./state/databases.ts";

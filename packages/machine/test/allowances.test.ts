@@ -1,6 +1,7 @@
-import { clusterOf, Driver, moduleOf } from "@quorate/test-kit/driver";
+import { atScale } from "@quorate/test-kit";
+import { clusterOf, Driver, encoded, moduleOf } from "@quorate/test-kit/driver";
 import { expect, it } from "vitest";
-import { type CommandDefinition, MemoryStore, NO_KEYS, OK, POSTPONED } from "../src/index.ts";
+import { type CommandDefinition, integer, MemoryStore, NO_KEYS, OK, POSTPONED, printReply } from "../src/index.ts";
 import { Key, VoteDriver } from "./polls/fixtures.ts";
 
 const work: CommandDefinition = {
@@ -97,4 +98,32 @@ it("plain commands use no allowance, and crash mode has none", () => {
     POSTPONED,
   );
   expect(flood(new Driver({ modules, cluster: clusterOf(3) }), 0, 100_000)).toBe(1000);
+});
+
+it("a member pays for each reply that it requests again from a session", () => {
+  const driver = new Driver({ ...BYZANTINE, config: { stepsPerSecond: 50_000 } });
+  driver.run("SET", "a", "v".repeat(64_000));
+  const session = { id: JSON.parse(driver.cli("SESSION.OPEN")), sequence: 1, acknowledgedUpTo: 0 };
+  const replies = driver.apply(new Array(20).fill(encoded(["GET", "a"], { session })));
+  expect([replies[1]?.kind, replies.at(-1)]).toEqual(["bulk", POSTPONED]);
+});
+
+it.runIf(atScale("all"))("a member pays for a script that a replica may have to compile, not for one in use", () => {
+  const options = { ...BYZANTINE, store: new MemoryStore() };
+  let driver = new Driver(options);
+  const shas = [1, 2, 3].map((number) => {
+    driver.time += 10_000;
+    return JSON.parse(printReply(driver.run("SCRIPT", "LOAD", `return ${number} --${"x".repeat(700_000)}`)));
+  });
+  /** Whether the member has used more than it can save. */
+  const pays = (at: number): boolean => {
+    driver.time += 10_000;
+    expect(driver.commit([["RESUME"], ["EVALSHA", shas[at], "0"]])[1]).toEqual(integer(at + 1));
+    return driver.run("SET", "a", "1") === POSTPONED;
+  };
+  driver.query(["EVALSHA_RO", shas[0], "0"]);
+  expect([0, 1, 0].map(pays)).toEqual([true, true, false]);
+  driver.machine.flush();
+  driver = new Driver({ ...options, time: driver.time });
+  expect([1, 2, 0].map(pays)).toEqual([false, true, true]);
 });

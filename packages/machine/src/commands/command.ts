@@ -254,6 +254,8 @@ export interface CommandContext {
   records(module: Pick<Module, "name">): Records;
   /** Sends a message to the subscribers, unless the command fails. */
   publish(message: Message): void;
+  /** Counts the work of compiling a script, whether or not this replica has compiled it. `idOf` gives a hash in hexadecimal. */
+  useScript(source: ByteString, idOf: (source: ByteString) => ByteString): void;
   /** Reports a command that a script is about to run, for displays. */
   reportScriptCall(words: readonly ByteString[]): void;
   /** Throws if the command is unknown, has the wrong number of arguments, or the user may not run it with this authority. */

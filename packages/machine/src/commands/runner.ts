@@ -57,6 +57,8 @@ const TIMESTAMP_MAX = 2 ** 47;
 /** Steps of a command in a transaction, besides those of its own work. */
 const CALL_STEPS = 10;
 const FAILURE_STEPS = 30;
+/** To unpack a kept reply, and to hash it. */
+const KEPT_BYTES_PER_STEP = 32;
 
 export class Runner implements CommandContext {
   readonly commands: CommandTable;
@@ -164,9 +166,10 @@ export class Runner implements CommandContext {
     }
     if (found?.flags.includes("changes-no-keys") !== true) this.commandCount++;
     const reply = found?.unwrap === undefined ? this.#answer(command, found) : this.#unwrap(found, command);
-    allowances.spend(author, budget.stepsUsed - stepsUsed);
     if (reply === POSTPONED) postpone(meta, author);
     const bytes = replyBytes(reply, this.#replyBytesMax);
+    // Without steps, no command has run: the reply is one that a session has kept.
+    allowances.spend(author, budget.stepsUsed - stepsUsed || bytes / KEPT_BYTES_PER_STEP);
     // Only a reply that a session has kept can be so large. The client can request it again.
     if (bytes > this.#replyBytesMax && reply.kind !== "error") {
       // Otherwise each further retry in this commit would unpack it in vain.
@@ -383,6 +386,12 @@ export class Runner implements CommandContext {
     if (this.user === "" || this.state.users.allows(this.user, categories)) return true;
     const authority = stated ?? this.authority;
     return authority.kind === "panel" && permits(authority, categories);
+  }
+
+  useScript(source: ByteString, idOf: (source: ByteString) => ByteString): void {
+    const { allowances, budget, isByzantine } = this.state;
+    budget.useScript(source);
+    if (isByzantine && !this.#query) allowances.spendOnScript(this.author, idOf(source), source.length);
   }
 
   reportScriptCall(words: readonly ByteString[]): void {

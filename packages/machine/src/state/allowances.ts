@@ -4,10 +4,12 @@
 //
 // Work of no present member shares one more allowance: timers, the deadlines of votes, and what a removed member has left behind.
 import type { Composition, MemberNumber, Millis } from "@quorate/core";
+import type { ByteString } from "../bytes/byte-string.ts";
 import { Unpacker, varint } from "../bytes/packing.ts";
 import type { Batch } from "../store/batch.ts";
+import { COMPILED_BYTES_MAX, COMPILED_MAX } from "./budget.ts";
 import type { MachineConfig } from "./config.ts";
-import { ALLOWANCES_KEY } from "./layout.ts";
+import { ALLOWANCES_KEY, PAID_SCRIPTS_KEY } from "./layout.ts";
 import type { Members } from "./members.ts";
 import type { Meta } from "./meta.ts";
 
@@ -58,6 +60,20 @@ export class Allowances {
     const from = Math.max(this.#fullAt.get(payer) ?? 0, 1000 * this.#state.meta.time);
     this.#fullAt.set(payer, from + Math.ceil((1e6 * (steps - FREE_STEPS)) / this.#rates.get(payer)!));
     this.#hasChanged = true;
+  }
+
+  /**
+   * To compile a script takes a step for each byte. The caches of the replicas differ, so a record lists the scripts that a cache
+   * of their size would hold. No undo changes it.
+   */
+  spendOnScript(author: MemberNumber, id: ByteString, bytes: number): void {
+    const { batch } = this.#state;
+    const from = new Unpacker(batch.peek(PAID_SCRIPTS_KEY) ?? "\0\0");
+    const [count, total, ids] = [from.varint() + 1, from.varint() + bytes, from.rest()];
+    if (ids.includes(id)) return;
+    const fits = count <= COMPILED_MAX && total <= COMPILED_BYTES_MAX;
+    batch.set(PAID_SCRIPTS_KEY, fits ? `${varint(count)}${varint(total)}${ids} ${id}` : varint(1) + varint(bytes) + id);
+    this.spend(author, bytes);
   }
 
   /** Ends a commit. A change of the members counts from the next one on. */

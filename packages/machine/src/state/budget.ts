@@ -44,6 +44,9 @@ const LONG_STEPS = 100_000;
 
 /** Size of the different scripts that a commit or a query may run. A replica may have to compile them all. */
 export const SCRIPT_BYTES_MAX: number = 1024 * 1024;
+/** Limits for the number of scripts that a replica keeps compiled, and for the size of their sources. */
+export const COMPILED_MAX = 1000;
+export const COMPILED_BYTES_MAX: number = 2 * SCRIPT_BYTES_MAX;
 
 /** What the commands of a commit have left together. */
 interface Allowance {

@@ -28,11 +28,13 @@
 //   q kind user                    number of the user's sessions, timers, panels or votes
 //   v ...                          panels and votes (polls/layout.ts)
 //   w                              the work that members have used of their allowances
+//   w s                            the scripts whose compilation a member has paid for
 import { afterPrefix, type ByteString } from "../bytes/byte-string.ts";
 import { readU48, sized, u48 } from "../bytes/packing.ts";
 
 export const META_KEY = "m";
 export const ALLOWANCES_KEY = "w";
+export const PAID_SCRIPTS_KEY = "ws";
 /** The first byte of the records of headers. */
 export const HEADER = "k";
 

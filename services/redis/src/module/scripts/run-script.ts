@@ -19,11 +19,12 @@ import {
 import {
   ByteMap,
   type ByteString,
+  COMPILED_BYTES_MAX,
+  COMPILED_MAX,
   type CommandContext,
   type ErrorReply,
   OverBudget,
   type Reply,
-  SCRIPT_BYTES_MAX,
   sha1,
   verbatimReply,
   withoutLineBreaks,
@@ -40,9 +41,6 @@ const CALL_STEPS = 2;
 export const SCRIPT_MEMORY_BYTES: number = 128 * 1024 * 1024;
 /** Memory of an element of a reply, besides its text. */
 const ELEMENT_BYTES = 128;
-/** Limits for the number of compiled scripts and for the size of their sources. */
-const COMPILED_MAX = 1000;
-const COMPILED_BYTES_MAX = 2 * SCRIPT_BYTES_MAX;
 
 /** The flags of scripts and functions. */
 export const SCRIPT_FLAGS: readonly string[] = [
@@ -106,7 +104,7 @@ export function shaOfScript(source: ByteString): string {
 }
 
 export function runScript(context: CommandContext, source: ByteString, call: Call): Reply {
-  context.state.budget.useScript(source);
+  context.useScript(source, shaOfScript);
   let script: Script;
   try {
     script = compileScript(source, "user_script");
@@ -126,7 +124,7 @@ export interface RegisteredFunction {
 
 /** Runs a function of a library. */
 export function runFunction(context: CommandContext, library: ByteString, call: Call): Reply {
-  context.state.budget.useScript(library);
+  context.useScript(library, shaOfScript);
   const script = compileScript(library, "user_function");
   const registration = new Registration();
   const begin = (): LuaValue => {
@@ -148,7 +146,7 @@ const nameOf = (name: ByteString): ByteString => name.toLowerCase();
  * only `redis` outside of its functions, as in Redis.
  */
 export function functionsOf(context: CommandContext, library: ByteString, isNew = false): ByteMap<RegisteredFunction> {
-  context.state.budget.useScript(library);
+  context.useScript(library, shaOfScript);
   const { functions, library: redis } = new Registration();
   let script: Script;
   try {
