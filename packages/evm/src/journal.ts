@@ -8,6 +8,9 @@ const READ_STEPS = 8;
 /** Reading and analysing code, or hashing it. */
 export const CODE_BYTES_PER_STEP = 20;
 
+/** Not only digits: Node.js 20.19 hashes such a string by its value, so a contract could put all its slots into one bucket. */
+const nameOf = (key: bigint): Hex => `0x${key.toString(16)}`;
+
 export interface Slot {
   readonly key: bigint;
   readonly original: bigint;
@@ -105,7 +108,7 @@ export class Journal {
   }
 
   slot(account: OpenAccount, key: bigint): Slot {
-    const name = key.toString(16);
+    const name = nameOf(key);
     let slot = (account.slots ??= new Map()).get(name);
     if (slot === undefined) {
       this.#meter.add(READ_STEPS);
@@ -116,7 +119,7 @@ export class Journal {
   }
 
   transientSlot(account: OpenAccount, key: bigint): { value: bigint } {
-    const name = key.toString(16);
+    const name = nameOf(key);
     let slot = (account.transient ??= new Map()).get(name);
     if (slot === undefined) account.transient.set(name, (slot = { value: 0n }));
     return slot;

@@ -15,6 +15,8 @@ import {
   toHex,
   typed,
 } from "../src/index.ts";
+import { Journal } from "../src/journal.ts";
+import { Meter } from "../src/meter.ts";
 import { Chance } from "./chance.ts";
 import { MemoryState } from "./memory-state.ts";
 
@@ -84,6 +86,14 @@ it("1,024 nested calls use no more of JavaScript's stack than one", () => {
   Error.stackTraceLimit = stackTraceLimit;
   expect(result.changes.slots).toEqual([[CONTRACT, 0n, 1025n]]);
   expect(Math.max(...depths)).toBeLessThan(100);
+});
+
+it("a contract cannot give its slots names that V8 hashes by their value", () => {
+  const journal = new Journal(new MemoryState(), new Meter({}));
+  const account = journal.account(CONTRACT);
+  journal.slot(account, 0x65536n);
+  journal.transientSlot(account, 0x65536n);
+  for (const names of [account.slots!, account.transient!]) expect([...names.keys()].join()).toMatch(/\D/);
 });
 
 it("a creation that reverts with the byte 0xEF keeps its gas", () => {
