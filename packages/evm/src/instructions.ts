@@ -15,6 +15,8 @@ const KECCAK_BLOCK_STEPS = 7;
 const COPIED_BYTES_PER_STEP = 512;
 /** A log is later encoded, hashed and stored. */
 const LOG_BYTES_PER_STEP = 8;
+/** Most of what it takes to read a log. Otherwise a block could have more logs than a query can return. */
+const LOG_STEPS = 40;
 const SET_SLOT_GAS = 20_000;
 const RESET_SLOT_GAS = 2900;
 const CLEAR_SLOT_REFUND = 4800;
@@ -193,7 +195,7 @@ function log(frame: Frame, topicCount: number): undefined {
   frame.checkWritable();
   const data = frame.popArea();
   frame.charge(8 * data.length);
-  meter.spend(data.length / LOG_BYTES_PER_STEP + KECCAK_BLOCK_STEPS * (topicCount + 1));
+  meter.spend(LOG_STEPS + data.length / LOG_BYTES_PER_STEP + KECCAK_BLOCK_STEPS * (topicCount + 1));
   const topics: bigint[] = [];
   while (topics.length < topicCount) topics.push(frame.pop());
   journal.log({ address: frame.message.self.address, topics, data: data.slice() });

@@ -37,7 +37,7 @@ const ROWS: readonly Row[] = [
   [0x3d, "RETURNDATASIZE", 2, 0, 1],
   [0x3e, "RETURNDATACOPY", 3, 3, 0, 12],
   [0x3f, "EXTCODEHASH", 0, 1, 1, 36],
-  [0x40, "BLOCKHASH", 20, 1, 1, 96],
+  [0x40, "BLOCKHASH", 20, 1, 1, 192],
   [0x41, "COINBASE", 2, 0, 1, 12],
   [0x42, "TIMESTAMP NUMBER PREVRANDAO GASLIMIT CHAINID", 2, 0, 1],
   [0x47, "SELFBALANCE", 5, 0, 1],

@@ -68,11 +68,18 @@ export const SLOWEST = addressOf("c3");
 /** Returns the time and the number of the block. */
 export const CLOCK = addressOf("c4");
 
+/** Makes as many empty logs as the first word of the input says. */
+export const LOGGER = addressOf("c5");
+/** Reads the hash of the previous block 16 times as often as the first word of the input says, and returns it. */
+export const HISTORIAN = addressOf("c6");
+
 const CONTRACTS = {
   [COUNTER]: { code: "0x5f54600101805f555f525f3560205fa160205ff3" },
   [REVERTER]: { code: "0x365f5f37365ffd" },
   [SLOWEST]: { code: "0x60015f5260026020525f196040525b5f5f60605f60075afa50600e56" },
   [CLOCK]: { code: "0x425f524360205260405ff3" },
+  [LOGGER]: { code: "0x5f355b5f5fa0600190038060025700" },
+  [HISTORIAN]: { code: `0x600143035f355b${"814050".repeat(16)}600190038060065781405f5260205ff3` },
 };
 
 export const FUNDS = 10n ** 18n;

@@ -1,9 +1,10 @@
 // Accounts, storage and code in records: now, and after each block of the last minutes.
 import type { Account, Address, Changes, Code, Hex, WorldState } from "@quorate/evm";
 import { ByteMap, type ByteString, byteString, sized, Unpacker } from "@quorate/machine";
+import { readBlock, readHead } from "./blocks.ts";
 import { hexOf, numberOf, packHex, packNumber } from "./encoding.ts";
 import { errors } from "./errors.ts";
-import { accountKey, codeKey, type Ledger, recentHashKey, slotKey, undoKey } from "./ledger.ts";
+import { accountKey, codeKey, type Ledger, RECENT_HASHES, recentHashKey, slotKey, undoKey } from "./ledger.ts";
 
 const UNDO_PAGE = 1024;
 /** Changes that one read of an old state may undo. */
@@ -64,7 +65,11 @@ export class Accounts implements WorldState {
   }
 
   blockHash(number: number): bigint {
-    return numberOf(this.#get(recentHashKey(number)));
+    const head = this.#old && readHead(this.#ledger);
+    if (head === undefined || number > head.number - RECENT_HASHES) return numberOf(this.#get(recentHashKey(number)));
+    // A later block has replaced this recent hash.
+    if (number < head.firstBlock) throw errors.historyPruned(head.firstBlock);
+    return numberOf(readBlock(this.#ledger, number)!.hash);
   }
 
   #get(key: ByteString): ByteString {

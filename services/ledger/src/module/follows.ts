@@ -91,7 +91,12 @@ export function listFollows(ledger: Ledger): Reply {
   );
 }
 
+/** A transaction has paid for one copy of each event. Further copies use the allowance that the timers use too. */
 export function copyEvents(ledger: Ledger, block: number, transactions: readonly StoredTransaction[]): void {
+  const { author, state, time } = ledger.context;
+  const { allowances, budget } = state;
+  const hasSteps = allowances.readyAt(author) <= time;
+  let unpaidSteps = 0;
   const byAddress = new ByteMap<Follow[]>();
   let bytesLeft = BLOCK_BYTES_MAX;
   for (const { hash, firstLog, logs } of transactions)
@@ -99,16 +104,21 @@ export function copyEvents(ledger: Ledger, block: number, transactions: readonly
       let follows = byAddress.get(log.address);
       if (follows === undefined)
         byAddress.set(log.address, (follows = unpackFollows(ledger.get(FOLLOWS + log.address))));
+      let copies = 0;
       for (const each of follows) {
         if (each.topic !== "" && each.topic !== log.topics[0]) continue;
         each.sequence++;
-        if ((bytesLeft -= ENTRY_BYTES + 2 * log.data.length) < 0) continue;
+        const isPaid = copies++ === 0;
+        if (!(isPaid || hasSteps) || (bytesLeft -= ENTRY_BYTES + 2 * log.data.length) < 0) continue;
         const place = ["sequence", each.sequence, "block", block, "index", firstLog + at, "transaction", hexOf(hash)];
+        const { stepsUsed } = budget;
         ledger.context.call(
           ["XADD", each.stream, "MAXLEN", "~", each.length, "*", ...place, ...fieldsOf(log)].map(String),
         );
+        if (!isPaid) unpaidSteps += budget.stepsUsed - stepsUsed;
       }
     }
+  allowances.spend(author, unpaidSteps);
   for (const [address, follows] of byAddress)
     if (follows.length > 0) ledger.set(FOLLOWS + address, packFollows(follows));
 }

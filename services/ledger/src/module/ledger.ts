@@ -54,7 +54,7 @@ export const OPEN_BLOCK = "O";
 export const FOLLOW_COUNT = "F";
 export const FOLLOWS = "f";
 /** Contracts can read so many hashes, also of blocks that are no longer kept. */
-const RECENT_HASHES = 256;
+export const RECENT_HASHES = 256;
 
 export const accountKey = (address: Address): ByteString => `a${packHex(address)}`;
 export const slotKey = (address: Address, slot: bigint): ByteString => `s${packHex(address)}${packNumber(slot)}`;
@@ -70,5 +70,7 @@ export const undoKey = (block: number, index: number): ByteString => `u${u48(blo
 /** Exists if the block has a log of this address. */
 export const logIndexKey = (address: ByteString, block: number): ByteString => `l${address}${u48(block)}`;
 export const parkedKey = (sender: Address, nonce: bigint): ByteString => `p${packHex(sender)}${packNumber(nonce)}`;
+/** The members that have sent a parked transaction again. */
+export const repeatersKey = (parked: ByteString): ByteString => `q${parked}`;
 export const senderOfParked = (key: ByteString): Address => hexOf(key.slice(1, 21));
 export const parkedBytesKey = (author: number): ByteString => `m${author}`;

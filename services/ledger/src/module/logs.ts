@@ -33,12 +33,12 @@ export function findLogs(
     topics.length <= log.topics.length &&
     topics.every((wanted, at) => wanted.size === 0 || wanted.has(log.topics[at]!));
   const { budget } = ledger.context.state;
-  const stepsAtStart = budget.steps;
+  const [stepsAtStart, bytesAtStart] = [budget.steps, budget.readBytesLeft];
   const found: object[] = [];
   for (const number of blocksToRead(ledger, addresses, from, to)) {
     // One block is always returned, because no smaller range would help.
-    if (from < to && (found.length > LOGS_MAX || stepsAtStart - budget.steps > STEPS_MAX))
-      throw errors.tooManyLogs(LOGS_MAX);
+    const hasReadMuch = stepsAtStart - budget.steps > STEPS_MAX || budget.readBytesLeft < bytesAtStart / 2;
+    if (from < to && (found.length > LOGS_MAX || hasReadMuch)) throw errors.tooManyLogs(LOGS_MAX);
     for (const included of includedIn(ledger, readBlock(ledger, number)!))
       for (const [at, log] of included.stored.logs.entries())
         if (matches(log)) found.push(logJson(ledger, included, at));

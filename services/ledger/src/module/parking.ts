@@ -4,7 +4,7 @@ import { type ByteString, sized, Unpacker, varint } from "@quorate/machine";
 import { Accounts } from "./accounts.ts";
 import { hexOf, packHex } from "./encoding.ts";
 import { errors } from "./errors.ts";
-import { type Ledger, locationKey, parkedBytesKey, parkedKey, senderOfParked } from "./ledger.ts";
+import { type Ledger, locationKey, parkedBytesKey, parkedKey, repeatersKey, senderOfParked } from "./ledger.ts";
 
 /** How far the nonce of a parked transaction may be ahead. */
 export const NONCES_AHEAD_MAX = 1024n;
@@ -45,7 +45,22 @@ export function unpark(ledger: Ledger, key: ByteString): void {
   addBytes(ledger, parked.author, -(OVERHEAD_BYTES + parked.raw.length));
   ledger.set(key, "");
   ledger.set(locationKey(parked.hash), "");
+  ledger.set(repeatersKey(key), "");
   ledger.records.clearDeadline(key, parked.expiresAt);
+}
+
+/** The members that have sent the parked transaction. Each of them can pay its steps. */
+function payersOf(ledger: Ledger, key: ByteString, { author }: Parked): readonly number[] {
+  const payers = [author];
+  for (const from = new Unpacker(ledger.get(repeatersKey(key))); !from.done; ) payers.push(from.varint() - 1);
+  return payers;
+}
+
+/** Otherwise a member without steps could park the transactions of others first, and they would expire. */
+export function addPayer(ledger: Ledger, key: ByteString): void {
+  const { author } = ledger.context;
+  if (payersOf(ledger, key, readParked(ledger, key)!).includes(author)) return;
+  ledger.set(repeatersKey(key), ledger.get(repeatersKey(key)) + varint(author + 1));
 }
 
 function addBytes(ledger: Ledger, author: number, bytes: number): number {
@@ -66,8 +81,8 @@ export function wake(ledger: Ledger, sender: Address, nonce: bigint): void {
 }
 
 /**
- * Runs the parked transactions of a sender while their nonces follow each other. An invalid one is dropped. The member that has
- * parked a transaction pays its steps.
+ * Runs the parked transactions of a sender while their nonces follow each other. An invalid one is dropped. Of the members that
+ * have sent a transaction, the one with the fullest allowance pays.
  */
 export function runParked(ledger: Ledger, id: ByteString): void {
   const { context, records } = ledger;
@@ -77,7 +92,10 @@ export function runParked(ledger: Ledger, id: ByteString): void {
     const key = parkedKey(sender, new Accounts(ledger).nonce(sender));
     const parked = readParked(ledger, key);
     if (parked === undefined) return;
-    const readyAt = allowances.readyAt(parked.author);
+    const payer = payersOf(ledger, key, parked).reduce((best, other) =>
+      allowances.readyAt(other) < allowances.readyAt(best) ? other : best,
+    );
+    const readyAt = allowances.readyAt(payer);
     if (readyAt > context.time || budget.isSpent) {
       records.setDeadline(id, readyAt > context.time ? readyAt : 0);
       return;
@@ -85,7 +103,7 @@ export function runParked(ledger: Ledger, id: ByteString): void {
     unpark(ledger, key);
     const { stepsUsed } = budget;
     context.call(["ETH.SEND", parked.raw]);
-    allowances.spend(parked.author, budget.stepsUsed - stepsUsed);
+    allowances.spend(payer, budget.stepsUsed - stepsUsed);
     records.clearDeadline(id, 0);
   }
 }

@@ -34,7 +34,7 @@ import { errors } from "./errors.ts";
 import { blockAfter } from "./header.ts";
 import { type Ledger, locationKey, OPEN_BLOCK, parkedKey, transactionKey, undoKey } from "./ledger.ts";
 import { dataParameter } from "./parameters.ts";
-import { isNext, NONCES_AHEAD_MAX, park, unpark, wake } from "./parking.ts";
+import { addPayer, isNext, NONCES_AHEAD_MAX, park, unpark, wake } from "./parking.ts";
 
 const TRANSACTION_BYTES_MAX = 128 * 1024;
 /** Recovers the sender, and later makes the roots of the block. */
@@ -89,6 +89,7 @@ export function send(ledger: Ledger, [given = "", ...options]: Arguments): Reply
   const hasRun = location.startsWith("t");
   // Otherwise a parked transaction would depend on the allowance of the member that has parked it.
   const isWaiting = location !== "" && !hasRun && !isNext(ledger, location);
+  if (parks && isWaiting) addPayer(ledger, location);
   if (parks && (hasRun || isWaiting)) return array([bulk(hexOf(hash)), bulk("known")]);
   if (hasRun) throw errors.alreadyKnown();
 

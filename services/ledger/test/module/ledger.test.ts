@@ -8,7 +8,7 @@ import { Chance } from "../../../../packages/evm/test/chance.ts";
 import { readSettings } from "../../src/genesis.ts";
 import { absentLedger } from "../../src/module/commands.ts";
 import { nativeRecover } from "../../src/recover.ts";
-import { CLOCK, COUNTER, FUNDS, REVERTER, SLOWEST, Wallet, word } from "../wallet.ts";
+import { CLOCK, COUNTER, FUNDS, HISTORIAN, LOGGER, REVERTER, SLOWEST, Wallet, word } from "../wallet.ts";
 import { LedgerDriver } from "./driver.ts";
 
 const CAROL = new Wallet(3).address;
@@ -83,6 +83,15 @@ describe("blocks", () => {
     const ledger = new LedgerDriver();
     ledger.time = 5_000_000;
     expect(ledger.rpc("eth_call", { to: CLOCK })).toBe(word(5000) + word(1).slice(2));
+  });
+
+  it.runIf(atScale("all"))("a call at an old block sees the hashes of that time", () => {
+    const ledger = new LedgerDriver();
+    while (ledger.height < 258) ledger.send(ledger.alice.sign({ to: CAROL }));
+    for (const block of [2, 3, 4, 258]) {
+      const { parentHash } = ledger.rpc("eth_getHeaderByNumber", block);
+      expect(ledger.rpc("eth_call", { to: HISTORIAN, data: word(1) }, block)).toBe(parentHash);
+    }
   });
 
   it("a restarted machine continues the same chain", () => {
@@ -165,6 +174,13 @@ describe("transactions", () => {
     });
   });
 
+  it.runIf(atScale("all"))("a transaction that reads records until its steps end fails, and pays its gas", () => {
+    const ledger = new LedgerDriver();
+    const endless = ledger.alice.sign({ to: HISTORIAN, data: word(0), gas: 2 ** 24, price: 1 });
+    expect(ledger.send(endless)).toEqual(["failed"]);
+    expect(ledger.balance(ledger.alice.address)).toBe(FUNDS - 2n ** 24n);
+  });
+
   it("FLUSHALL and maxmemory do not affect the ledger", () => {
     const ledger = new LedgerDriver();
     ledger.send(ledger.alice.sign({ to: CAROL, value: 5 }));
@@ -234,8 +250,19 @@ describe("parked transactions", () => {
     const [first, second] = [0, 1].map(() => ledger.alice.sign({ to: CAROL }));
     ledger.send(second!, ledger.bob.sign({ to: SLOWEST, gas: 100_000 }));
     ledger.author = 1;
-    expect(ledger.send(second!, first!)).toEqual(["known", "success"]);
+    expect(ledger.send(first!)).toEqual(["success"]);
     expect(ledger.send(second!, second!)).toEqual(["success", "known"]);
+  });
+
+  it("a transaction that a member without steps has parked first runs if another member has sent it too", () => {
+    const ledger = new LedgerDriver({}, { cluster: clusterOf(4, 1), config: { stepsPerSecond: 40_000 } });
+    const [first, second] = [0, 1].map(() => ledger.alice.sign({ to: CAROL, value: 1 }));
+    ledger.send(second!, ledger.bob.sign({ to: SLOWEST, gas: 100_000 }));
+    ledger.author = 1;
+    expect(ledger.send(second!, second!, first!)).toEqual(["known", "known", "success"]);
+    ledger.idle();
+    expect(ledger.balance(CAROL)).toBe(2n);
+    expect(ledger.keys.filter((key) => /^[pqm]/.test(key))).toEqual([]);
   });
 
   it.runIf(atScale("all"))("each member can park 4 MiB for a minute", () => {
@@ -315,6 +342,35 @@ describe("ledger and keys", () => {
     ]);
     expect(ledger.rpc("eth_getBlockByNumber", "latest")).toEqual(plain.rpc("eth_getBlockByNumber", "latest"));
   });
+});
+
+it("further copies of events use the allowance of the timers, and the first copy needs none", () => {
+  const ledger = new LedgerDriver({}, { cluster: clusterOf(4, 1), config: { stepsPerSecond: 20_000 } });
+  for (let at = 0; at < 16; at++) ledger.run("ETH.FOLLOW", LOGGER, "*", `s${at}`);
+  const lengths = [0, 0, 10_000].map((ms) => {
+    ledger.time += ms;
+    expect(ledger.send(ledger.alice.sign({ to: LOGGER, data: word(10) }))).toEqual(["success"]);
+    return ["s0", "s15"].map((stream) => replyValue(ledger.run("XLEN", stream))).join();
+  });
+  expect(lengths).toEqual(["10,10", "20,10", "30,20"]);
+});
+
+it.runIf(atScale("all"))("a query can return the logs of the fullest block", () => {
+  // A fifth of the default limits.
+  const config = { stepsPerCommit: 200_000, stepsPerQuery: 1_000_000 };
+  const ledger = new LedgerDriver({}, { config });
+  const logs = (count: number) => ledger.alice.sign({ to: LOGGER, data: word(count), gas: 2 ** 24 });
+  const statuses = ledger.send(...Array.from({ length: 20 }, () => logs(5000)));
+  expect(statuses.at(-1)).toContain("POSTPONED");
+  expect(ledger.rpc("eth_getLogs", {}).length).toBeGreaterThan(4999);
+});
+
+it("eth_getLogs asks for a smaller range before it has read too many bytes", () => {
+  const ledger = new LedgerDriver({}, { config: { readBytesPerCommit: 200_000 } });
+  const data = `0x${"00".repeat(30_000)}`;
+  while (ledger.height < 8) ledger.send(ledger.alice.sign({ to: CAROL, data, gas: 2 ** 24 }));
+  expect(() => ledger.rpc("eth_getLogs", { fromBlock: 1 })).toThrow("ETHLIMIT");
+  expect(ledger.rpc("eth_getLogs", { fromBlock: 6 })).toEqual([]);
 });
 
 it("eth_getLogs equals a filter over all receipts", () => {
