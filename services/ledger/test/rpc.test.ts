@@ -1,6 +1,7 @@
 // JSON-RPC against real replicas in this process.
 import { once } from "node:events";
 import { setTimeout as pause } from "node:timers/promises";
+import { type RunningReplica, spaceRefusal } from "@quorate/server";
 import { atEnd, atScale, SEED, waitUntil } from "@quorate/test-kit";
 import { type Cluster, startCluster } from "@quorate/test-kit/cluster";
 import { call } from "quorate";
@@ -125,6 +126,36 @@ it("subscriptions and filters get each block and each matching log once", async 
   expect(await rpc(url, "eth_uninstallFilter", logFilter)).toBe(true);
   for (let id = 0; id < 1000; id++) socket.send(JSON.stringify(request("eth_blockNumber", [], id)));
   await waitUntil(() => messages.length === 1011, "the answers to more requests than the server reads at once");
+});
+
+it("beyond the memory for waiting requests, batches are refused and other clients get answers", async () => {
+  const { url } = await start();
+  const { socket, messages } = await openSocket(url);
+  // It waits for a nonce, and keeps its parameters meanwhile.
+  const { raw } = new Wallet(1).sign({ nonce: 1, to: COUNTER });
+  const heavy = JSON.stringify([request("eth_sendRawTransactionSync", [raw, 20_000, new Array(250_000).fill({})])]);
+  for (let at = 0; at < 2; at++) socket.send(heavy);
+  await waitUntil(() => messages.length === 1, "the refusal");
+  expect(messages).toMatchObject([{ id: null, error: { code: -32005 } }]);
+  const batch = new Array(1000).fill({ id: 1, method: "eth_accounts", params: new Array(16).fill(0) });
+  expect(await (await post(url, batch)).json()).toMatchObject({ error: { code: -32005 } });
+  await rpc(url, "eth_sendRawTransaction", new Wallet(1).sign({ to: COUNTER }).raw);
+  await waitUntil(() => messages.length === 2, "the receipt");
+  expect(await (await post(url, batch)).json()).toHaveLength(1000);
+});
+
+it("a nearly full disk refuses transactions that arrive as commands", async () => {
+  const { cluster, alice } = await start();
+  const { commands } = cluster.replica(0);
+  const words = ["ETH.SEND", alice.sign({ to: COUNTER }).raw];
+  const replica = { commands, pressure: "soft" } as RunningReplica;
+  expect(
+    spaceRefusal(
+      replica,
+      commands.get("eth.send")!,
+      words.map((word) => Buffer.from(word)),
+    ),
+  ).toContain("disk");
 });
 
 it("the guard and the permissions of users apply", async () => {

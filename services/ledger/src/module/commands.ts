@@ -28,8 +28,9 @@ const DEFINITIONS: Readonly<Record<Verb, Omit<CommandDefinition, "run">>> = {
   send: {
     name: "ETH.SEND",
     arity: -2,
-    // Without `grows`: any member can set `maxmemory`, and no member may stop the ledger.
-    flags: ["write", "changes-no-keys"],
+    flags: ["write", "grows", "changes-no-keys"],
+    // Any member can set `maxmemory`, and no member may stop the ledger.
+    ignoresMemoryLimit: () => true,
     keys: NO_KEYS,
     // Besides the execution, for the records.
     stepsMax: EXECUTION_STEPS_MAX + 500_000,

@@ -82,11 +82,9 @@ function logsOf(filter: unknown): Interest {
   return { kind: "logs", filter: filter as Record<string, unknown> };
 }
 
-async function send({ caller, count, host }: MethodContext, raw: unknown): Promise<string> {
+async function send({ caller, count }: MethodContext, raw: unknown): Promise<string> {
   if (typeof raw !== "string" || raw.length % 2 !== 0 || !/^0x[\da-f]*$/i.test(raw))
     throw new RpcError(INVALID_PARAMETERS, "invalid argument: the transaction must be bytes in hexadecimal, with 0x");
-  if (host.replica.pressure !== "none")
-    throw new RpcError(SERVER_ERROR, "the disk of this replica is nearly full; use another replica");
   try {
     const { hash, status } = await caller.send(Buffer.from(raw.slice(2), "hex"));
     count(status);

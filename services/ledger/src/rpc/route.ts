@@ -20,6 +20,12 @@ const BATCH_MAX = 1000;
 const BATCH_BYTES_MAX = 25 * 1024 * 1024;
 /** The same for the unfinished batches of all clients. The HTTP server counts only finished answers. */
 const TOTAL_BYTES_MAX = 128 * 1024 * 1024;
+/** Memory of the unanswered messages of all clients. The HTTP server counts only their text, which can be 60 times smaller. */
+const WAITING_BYTES_MAX = 32 * 1024 * 1024;
+/** Beyond that limit, each client may still have one message of this size. */
+const OWN_BYTES = 16 * 1024;
+const REQUEST_BYTES = 1024;
+const VALUE_BYTES = 64;
 /** Of objects and arrays in the parameters. `JSON.stringify` is recursive. */
 const DEPTH_MAX = 8;
 
@@ -27,7 +33,7 @@ export function createRpcRoute(host: RouteHost): Route {
   const { instruments, replica } = host;
   const blocks = new NewBlocks(replica);
   const filters = new Filters();
-  const total = { bytes: 0 };
+  const total = { bytes: 0, waitingBytes: 0 };
   const sent = instruments.counter(
     "ledger_transactions_total",
     "Transactions that this replica got by JSON-RPC, by status.",
@@ -50,14 +56,19 @@ interface Results {
   bytes: number;
 }
 
+interface Totals extends Results {
+  waitingBytes: number;
+}
+
 class RpcSession implements RouteSession {
   readonly #context: MethodContext;
-  readonly #total: Results;
+  readonly #total: Totals;
   /** Reads run one after the other, so that one client cannot keep the replica busy with many slow calls at once. */
   #reads: Promise<unknown> = Promise.resolve();
+  #waitingBytes = 0;
   #isClosed = false;
 
-  constructor(context: MethodContext, total: Results) {
+  constructor(context: MethodContext, total: Totals) {
     this.#total = total;
     this.#context = context;
   }
@@ -69,12 +80,25 @@ class RpcSession implements RouteSession {
     } catch {
       return failure(null, new RpcError(PARSE_ERROR, "parse error"));
     }
+    const bytes = memoryOf(text, Array.isArray(message) ? Math.min(message.length, BATCH_MAX) : 1);
+    if (this.#total.waitingBytes + bytes > WAITING_BYTES_MAX && this.#waitingBytes + bytes > OWN_BYTES) {
+      const { id = null } = (message ?? {}) as Readonly<Record<string, unknown>>;
+      const error = new RpcError(LIMIT_EXCEEDED, "too many requests at once; send fewer or smaller ones");
+      return failure(typeof id === "object" ? null : id, error);
+    }
     const results = { bytes: 0 };
+    this.#addWaiting(bytes);
     try {
       return await this.#answerAll(message, results);
     } finally {
       this.#total.bytes -= results.bytes;
+      this.#addWaiting(-bytes);
     }
+  }
+
+  #addWaiting(bytes: number): void {
+    this.#waitingBytes += bytes;
+    this.#total.waitingBytes += bytes;
   }
 
   async #answerAll(message: unknown, results: Results): Promise<string | undefined> {
@@ -136,6 +160,13 @@ class RpcSession implements RouteSession {
     this.#reads = done.catch(() => undefined);
     return done;
   }
+}
+
+/** Of a parsed message, besides its strings. Each value follows a comma or a bracket. */
+function memoryOf(text: string, requests: number): number {
+  let values = 0;
+  for (const marks = /[,[{]/g; marks.test(text); ) values++;
+  return REQUEST_BYTES * requests + VALUE_BYTES * values;
 }
 
 function isShallow(value: unknown, depth: number): boolean {

@@ -159,7 +159,10 @@ export class TransactionCommands {
   /** The machine would refuse only this command, and apply the others of the transaction. */
   #roomRefusal(command: TableEntry, words: Words): string | undefined {
     const { commands, isFull } = this.#replica;
-    if (isFull && mayGrow(commands, command, words.slice(1).map(byteString))) return OUT_OF_MEMORY;
+    if (isFull) {
+      const args = words.slice(1).map(byteString);
+      if (mayGrow(commands, command, args) && command.ignoresMemoryLimit?.(args) !== true) return OUT_OF_MEMORY;
+    }
     return spaceRefusal(this.#replica, command, words);
   }
 
