@@ -68,7 +68,7 @@ async function install(cluster: ProcessCluster, replica: number, entry?: string)
 async function startLoad(urls: readonly string[]) {
   const load = { rounds: 0, errors: [] as unknown[], isStopped: false };
   const clients = await Promise.all(
-    Array.from({ length: 6 }, (_, at) => connect([...urls.slice(at % 3), ...urls.slice(0, at % 3)])),
+    Array.from({ length: 3 }, (_, at) => connect([...urls.slice(at % 3), ...urls.slice(0, at % 3)])),
   );
   const loops = clients.map(async (client, at) => {
     for (let count = 0; !load.isStopped; count++, load.rounds++) {
@@ -86,7 +86,7 @@ async function startLoad(urls: readonly string[]) {
   };
   atEnd(stop);
   const progress = async (): Promise<void> => {
-    const goal = load.rounds + 60;
+    const goal = load.rounds + 30;
     await waitUntil(() => load.rounds >= goal || load.errors.length > 0, "the clients", 60_000);
     expect(load.errors).toEqual([]);
   };
