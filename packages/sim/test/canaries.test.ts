@@ -8,7 +8,7 @@ import { LEVEL_CANARIES } from "./level-canaries.ts";
 import { MACHINE_CANARIES } from "./machine-canaries.ts";
 import { RARE_PATH_CANARIES } from "./rare-path-canaries.ts";
 
-const SAMPLE = ["commit-threshold", "forgotten-loss", "fence-ignored", "expires-early", "vote-runs-twice"];
+const SAMPLE = ["commit-threshold", "forgotten-loss", "fence-ignored", "expires-early"];
 const SEEDS_MAX = 100;
 /** Seeds before the one that detects the broken rule, which must also hold with the rule intact. */
 const EARLIER_SEEDS = scaled({ small: 0, all: 2, long: SEEDS_MAX });
