@@ -73,7 +73,11 @@ async function start(entry: string): Promise<System> {
 
 async function compare([own, other]: readonly System[], run: Run): Promise<object> {
   const pairs = [];
-  for (let pair = 0; pair <= PAIRS; pair++) pairs.push([await run(own!, pair), await run(other!, pair)] as const);
+  // The versions take turns to run first, so that neither always pays for the order.
+  for (let pair = 0; pair <= PAIRS; pair++) {
+    const early = pair % 2 === 1 ? await run(other!, pair) : undefined;
+    pairs.push([await run(own!, pair), early ?? (await run(other!, pair))] as const);
+  }
   // The first pair warms up.
   const counted = pairs.slice(1);
   return {
