@@ -4,7 +4,7 @@ import { describe, expect, it } from "vitest";
 import { STRIKES } from "../src/scenario/random-faults.ts";
 import { randomMachineScenario, randomScenario, randomWorkerScenario, runScenario } from "./in-one-piece.ts";
 
-const RANDOM_SEEDS = scaled({ small: 6, all: 100, long: 300 });
+const RANDOM_SEEDS = scaled({ small: 6, all: 150, long: 300 });
 const MACHINE_SEEDS = scaled({ small: 2, all: 40 });
 const WORKER_SEEDS = scaled({ small: 1, all: 20 });
 /** Small runs are short. */

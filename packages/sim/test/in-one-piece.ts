@@ -1,15 +1,18 @@
 // The simulator as one module, for tests that run for minutes: they take a quarter less time than in hundreds of modules.
 // Made before the first test (packages/test-kit/src/global-setup.mjs).
-import type * as simulator from "../src/index.ts";
+import type * as simulator from "./piece.ts";
 
 const path = new URL("../.run/index.mjs", import.meta.url).href;
 
 export const {
+  CANARIES,
   crashDuringHandover,
+  detect,
   randomMachineScenario,
   randomMemberScenario,
   randomScenario,
   randomUpgradeScenario,
   randomWorkerScenario,
   runScenario,
+  SCENARIOS,
 } = (await import(path)) as typeof simulator;

@@ -18,7 +18,7 @@ export async function setup() {
   // Vitest calls this once per project.
   if (process.env.TEST_COMMAND !== undefined) return undefined;
   const root = fileURLToPath(new URL("../../..", import.meta.url));
-  await inOnePiece(root, "packages/sim/src/index.ts", { outfile: join(root, "packages/sim/.run/index.mjs") });
+  await inOnePiece(root, "packages/sim/test/piece.ts", { outfile: join(root, "packages/sim/.run/index.mjs") });
   const command = await copyCommand(root);
   process.env.TEST_COMMAND = command.entry;
   const directory = mkdtempSync(join(tmpdir(), "quorate-test-"));

@@ -1,7 +1,6 @@
 import { scaled } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
-import { runScenario } from "../run/run-scenario.ts";
-import { SCENARIOS } from "./registry.ts";
+import { runScenario, SCENARIOS } from "./in-one-piece.ts";
 
 const SAMPLE = [
   "idle-silence",

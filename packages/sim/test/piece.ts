@@ -1,0 +1,18 @@
+// What `in-one-piece.ts` bundles. The canaries are part of it, because they replace methods of the bundled classes.
+import type { Canary } from "./canary.ts";
+import { ENGINE_CANARIES } from "./engine-canaries.ts";
+import { EPOCH_CANARIES } from "./epoch-canaries.ts";
+import { LEVEL_CANARIES } from "./level-canaries.ts";
+import { MACHINE_CANARIES } from "./machine-canaries.ts";
+import { RARE_PATH_CANARIES } from "./rare-path-canaries.ts";
+
+export * from "../src/index.ts";
+export { detect } from "./canary.ts";
+
+export const CANARIES: readonly Canary[] = [
+  ...ENGINE_CANARIES,
+  ...RARE_PATH_CANARIES,
+  ...EPOCH_CANARIES,
+  ...LEVEL_CANARIES,
+  ...MACHINE_CANARIES,
+];
