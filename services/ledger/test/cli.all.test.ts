@@ -1,6 +1,6 @@
 // The ledger through the command line, with real processes.
 import { execFile } from "node:child_process";
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { freeOffset, startProcess, temporaryDirectory, waitUntil } from "@quorate/test-kit";
@@ -60,6 +60,10 @@ it("a restored cluster and its new member continue the chain of the backup, and 
   const first = await rpc(before.httpUrl(0), "eth_sendRawTransactionSync", alice.sign({ to: COUNTER, value: 5 }).raw);
   const backup = join(temporaryDirectory("backup"), "ledger.backup");
   await quorate("backup", backup, "--url", before.httpUrl(0));
+  await before.stop(0);
+  await quorate("backup", `${backup}.stopped`, "--config", join(before.directoryOf(0), "quorate.yaml"));
+  const [running, stopped] = [backup, `${backup}.stopped`].map((path) => readFileSync(path, "utf8").split("\n", 1)[0]!);
+  expect(JSON.parse(stopped!).services).toEqual(JSON.parse(running!).services);
   const restored = await startProcessCluster({ replicas: 1, backup });
   const url = restored.httpUrl(await restored.add());
   expect(await rpc(url, "eth_getTransactionReceipt", first.transactionHash)).toEqual(first);

@@ -7,11 +7,11 @@ import type { Command } from "@commander-js/extra-typings";
 import { genesisHash } from "@quorate/core";
 import {
   type Backup,
-  backupBytes,
   bestState,
   checkBackup,
   createNodeCrypto,
   nodeFiles,
+  openBackup,
   openStopped,
   type StoppedState,
   StorageError,
@@ -102,12 +102,11 @@ async function copyStopped(configFile: string, path: string, context: Context): 
       throw new StorageError(code, `${directory} contains no usable data; run the command on another member`);
     }
     const { machine, store } = await openStopped(best.path, cluster);
-    const snapshot = machine.snapshot();
+    const backup = openBackup(machine.snapshot(), genesis);
     try {
-      const facts = { cluster: genesis.clusterId, index: snapshot.index, time: new Date().toISOString() };
-      await write(Readable.from(backupBytes(snapshot, facts)), path, context);
+      await write(Readable.from(backup.bytes), path, context);
     } finally {
-      snapshot.close();
+      backup.close();
       await store.close();
     }
   } finally {
