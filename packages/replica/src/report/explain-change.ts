@@ -62,10 +62,18 @@ function describeMissing({ linkProblems = {}, status }: ExplainInput): string {
   return down.length === 0 ? "" : `; it has no link to ${down.join(", ")}`;
 }
 
-/** The other findings would advise to start the old members, and so a second history. */
+/** A Byzantine member can claim a recovery. In a cluster that works, that claim must not make an operator stop the honest members. */
 export function findSuccessor({ linkProblems = {}, status }: ExplainInput): Finding | undefined {
   const name = Object.keys(linkProblems).find((member) => linkProblems[member]!.endsWith(RECOVERED));
   if (name === undefined) return undefined;
+  if (status.cluster.fault.byzantine > 0 && (status.ready || status.quorum.reached))
+    return {
+      severity: "warning",
+      members: [name],
+      what: `${name} says that it has continued as a new cluster, but this cluster works`,
+      rule: "a Byzantine member can say so",
+      todo: `if an operator has run quorate recover on ${name}, two clusters serve: stop one of them; otherwise run quorate member replace ${name}`,
+    };
   return {
     severity: "critical",
     members: [name],

@@ -4,6 +4,7 @@ import { scaled } from "@quorate/test-kit";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { statusReport as status } from "../../test/status-report.ts";
+import { RECOVERED } from "../transport/facts.ts";
 import { type ExplainInput, explainReport } from "./explain.ts";
 
 const down = (silentMs: number): Partial<MemberReport> => ({ up: false, silentMs });
@@ -175,6 +176,28 @@ describe("explainReport", () => {
     });
     expect(found?.what).toContain("needs replies of stake 3, and stake 2 is reachable");
     expect(found?.todo).toMatch(/^start members with stake 1 or more \(d, e\)/);
+  });
+
+  it("advises to stop after a recovery of another member, unless one Byzantine member says so in a cluster that works", () => {
+    const linkProblems = { b: `the peer refused the connection: wrong-cluster; ${RECOVERED}` };
+    const severityOf = (byzantine: number, changes: Parameters<typeof status>[0]) => {
+      const plain = status(changes);
+      const cluster = { ...plain.cluster, fault: { byzantine, crash: 0 } };
+      const { findings } = explainReport({ status: { ...plain, cluster }, linkProblems });
+      const { severity, todo } = findings.find(({ what }) => what.includes("new cluster"))!;
+      return [severity, todo.includes("stop this replica"), findings.length > 1];
+    };
+    const [one, all] = [
+      [{}, down(9_000)],
+      [{}, ...Array(4).fill(down(9_000))],
+    ];
+    expect(severityOf(1, { members: one })).toEqual(["warning", false, true]);
+    for (const found of [
+      severityOf(0, { members: one }),
+      severityOf(1, { members: all }),
+      severityOf(0, { members: all, role: "observer" }),
+    ])
+      expect(found).toEqual(["critical", true, false]);
   });
 
   it("names backup and restore when too many members have lost their logs", () => {

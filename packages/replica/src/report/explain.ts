@@ -54,8 +54,15 @@ export function explainReport(input: ExplainInput): ExplainReport {
 }
 
 function find(input: ExplainInput): Finding[] {
+  const successor = findSuccessor(input);
+  // The other findings would advise to start the old members, and so a second history.
+  if (successor?.severity === "critical") return [successor, ...explainSpace(input)];
+  return [...(successor === undefined ? [] : [successor]), ...findInOwnCluster(input)];
+}
+
+function findInOwnCluster(input: ExplainInput): Finding[] {
   if (input.status.role === "observer") return [...findInObserver(input), ...explainSpace(input)];
-  const outside = findSuccessor(input) ?? findOutsideEpoch(input);
+  const outside = findOutsideEpoch(input);
   if (outside !== undefined) return [outside, ...explainSpace(input)];
   return [findInReplica, findInMembers, findInLearners, findInSpares, findInLevel].flatMap((findIn) => findIn(input));
 }

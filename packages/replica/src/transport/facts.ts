@@ -38,7 +38,7 @@ export type Refusal = (typeof REFUSALS)[number];
 /** A peer with the expected key belongs to another cluster. Only `quorate recover` takes a key there. */
 export const RECOVERED = "it has continued as a new cluster";
 export const RECOVERED_TODO =
-  "stop this replica, because the new cluster refuses it; to use its machine again, run quorate member add there, and quorate join with a new folder here";
+  "if an operator has run quorate recover there, stop this replica, because the new cluster refuses it; to use its machine again, run quorate member add there, and quorate join with a new folder here";
 
 export type LinkEnd =
   /** Closed by the peer. */
