@@ -112,7 +112,7 @@ export {
   type Round,
 } from "./ids.ts";
 export { InvariantError, invariant, unreachable } from "./invariant.ts";
-export { checkLevel, LEVEL_MAX, type Level, LevelError } from "./level.ts";
+export { checkLevel, LEVEL_MAX, type Level, LevelError, type LevelSupport, supportStatement } from "./level.ts";
 export { checkLimits, DEFAULT_LIMITS, FRAME_BYTES_MAX, type Limits, VALUE_BYTES_MAX } from "./limits.ts";
 export { mixWords } from "./mix-words.ts";
 export {

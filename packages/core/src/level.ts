@@ -6,6 +6,19 @@ export type Level = number;
 /** The highest level of this build. It also runs all lower ones. */
 export const LEVEL_MAX: Level = 1;
 
+/** A replica's report of the highest level of its build. */
+export interface LevelSupport {
+  readonly level: Level;
+  /** Number of the replica's reports, with this one. The signature covers it, so a report counts only once. */
+  readonly count: number;
+}
+
+/** The words that a replica signs. */
+export const supportStatement = (replica: number, { count, level }: LevelSupport): readonly string[] => [
+  "level",
+  ...[replica, count, level].map(String),
+];
+
 /** The cluster, or a backup, has a level that this build lacks. */
 export class LevelError extends Error {
   override readonly name: string = "LevelError";

@@ -8,8 +8,8 @@ import {
   type CommandGroup,
   type CommitIndex,
   type Digest,
-  type Level,
   LevelError,
+  type LevelSupport,
   type MachineSnapshot,
   type MemberNumber,
   type Membership,
@@ -36,7 +36,7 @@ interface Machine<Reply> {
   readonly chain: Chain;
   readonly membership: Membership;
   readonly time: Millis;
-  levelToReport(member: MemberNumber): Level | undefined;
+  levelToReport(replica: MemberNumber): LevelSupport | undefined;
   flush(): void;
   applyInSteps(context: ApplyContext, groups: readonly CommandGroup[]): Generator<undefined, AppliedCommit<Reply>>;
   snapshot(): MachineSnapshot;
@@ -110,8 +110,8 @@ export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Repl
     return this.#machine.time;
   }
 
-  levelToReport(member: MemberNumber): Level | undefined {
-    return this.#machine.levelToReport(member);
+  levelToReport(replica: MemberNumber): LevelSupport | undefined {
+    return this.#machine.levelToReport(replica);
   }
 
   flush(): void {

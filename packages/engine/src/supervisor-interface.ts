@@ -7,7 +7,7 @@ import type {
   CommitIndex,
   Epoch,
   EpochMember,
-  Level,
+  LevelSupport,
   MemberNumber,
   Membership,
   Millis,
@@ -44,8 +44,8 @@ export interface SupervisedMachine<T extends Ticket = Ticket> extends StateMachi
   readonly membership: Membership;
   /** Log time of the last commit. */
   readonly time: Millis;
-  /** The highest feature level of this build, if the state has another one for the member. */
-  levelToReport(member: MemberNumber): Level | undefined;
+  /** The report of this build's feature level, if the state has another level for the member or observer. */
+  levelToReport(replica: MemberNumber): LevelSupport | undefined;
   readonly chain: Chain;
   /** Begins to make the state durable now. The owner calls `stateDurable` afterwards. */
   flush(): void;

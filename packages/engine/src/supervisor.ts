@@ -13,6 +13,7 @@ import type {
   Committee,
   Epoch,
   EpochMember,
+  LevelSupport,
   MemberNumber,
   Millis,
   Observer,
@@ -55,7 +56,7 @@ import { Health } from "./epochs/health.ts";
 import { type EpochPoint, History } from "./epochs/history.ts";
 import { FIRST_POSITION, Link, Peers } from "./epochs/peers.ts";
 import { Prover } from "./epochs/prover.ts";
-import { Reports } from "./epochs/reports.ts";
+import { Reports, type ReportTicket } from "./epochs/reports.ts";
 import { Source } from "./epochs/source.ts";
 import type { ReplyTicket } from "./machine-adapter.ts";
 import type { MarkListener } from "./marks.ts";
@@ -106,7 +107,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   readonly #prover: Prover;
   readonly #observation: Observation<ReplyTicket<Reply>>;
   readonly #gateway: Gateway;
-  readonly #reports: Reports<Reply>;
+  readonly #reports: Reports;
   readonly #health = new Health();
   readonly counters: Counters = newCounters();
   role: Role = "learner";
@@ -188,8 +189,10 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
       isReached: ({ last, topic }) => last <= (topic === "chain" ? machine.chain.length : history.index),
       send,
     });
-    const submit: Runtime<ReplyTicket<Reply>>["submit"] = (command, ticket) =>
-      this.#running === undefined ? ticket.fail("not-applied") : this.#running.runtime.submit(command, ticket);
+    const submit = (command: Uint8Array, ticket: ReportTicket): void =>
+      this.#running === undefined
+        ? this.forward(command, ({ kind }) => (kind === "done" ? ticket.reply() : ticket.fail()))
+        : this.#running.runtime.submit(command, ticket);
     this.#reports = new Reports(options, { keys, send, submit });
     this.#findPlace();
   }
@@ -502,8 +505,9 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     if (this.#levelToReport !== undefined) this.#plan();
   }
 
-  get #levelToReport(): number | undefined {
-    return this.#running && this.#ports.machine.levelToReport(this.self!.number);
+  get #levelToReport(): LevelSupport | undefined {
+    const canWrite = this.#running !== undefined || this.#observation.isCurrent;
+    return canWrite ? this.#ports.machine.levelToReport(this.self!.number) : undefined;
   }
 
   /** Derives the role and the peers from the certificates and the state. */
@@ -578,7 +582,8 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
       this.#plan();
     }
     if (this.#isUnrecorded && this.#running !== undefined) this.#recordDirectory(this.self!, now);
-    if (this.#levelToReport !== undefined) this.#reports.recordLevel(this.self!, this.#levelToReport, now);
+    const report = this.#levelToReport;
+    if (report !== undefined) this.#reports.recordLevel(this.self!, report, this.role === "observer", now);
     if (now >= (this.#handover.until ?? Number.POSITIVE_INFINITY)) this.#handover.refuse();
     for (const [member, link] of this.#peers.linked) this.#connect(member, link);
     this.#retire();

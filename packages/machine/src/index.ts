@@ -68,6 +68,7 @@ export {
 export { globOf, PATTERN_BYTES_MAX } from "./commands/glob.ts";
 export { kernelModule } from "./commands/kernel.ts";
 export { checkJoin } from "./commands/members.ts";
+export { presentObservers } from "./commands/observers.ts";
 export { PART } from "./commands/parts.ts";
 export { choiceCount, distinctRanks, repeatedChoices } from "./commands/random.ts";
 export { commandReference } from "./commands/reference.ts";

@@ -19,6 +19,7 @@ import {
   isRejection,
   LEVEL_MAX,
   type Level,
+  type LevelSupport,
   type MachineSnapshot,
   type MemberNumber,
   type Millis,
@@ -47,7 +48,7 @@ import { checkConfig, DEFAULT_CONFIG, type MachineConfig } from "./state/config.
 import { applyReads, evict, isEvicting } from "./state/eviction.ts";
 import { DeadlinePassed } from "./state/keyspace.ts";
 import { processLeaseDeadline } from "./state/leases.ts";
-import { LEVELS_KEY, type LevelRecord, levelIn, supportOf } from "./state/levels.ts";
+import { LEVELS_KEY, type LevelRecord, levelIn, nextSupport, supportOf } from "./state/levels.ts";
 import type { Cluster, Roster } from "./state/members.ts";
 import { POSTPONED } from "./state/postponed.ts";
 import { State } from "./state/state.ts";
@@ -175,9 +176,10 @@ export class Machine {
     return this.#state.levels.sealed;
   }
 
-  /** The level of this build, if the state has another one for the member. */
-  levelToReport(member: MemberNumber): Level | undefined {
-    return supportOf(this.levels, member) === this.levelMax ? undefined : this.levelMax;
+  /** The report of this build's level, if the state has another level for the member or observer. */
+  levelToReport(replica: MemberNumber): LevelSupport | undefined {
+    const { levelMax, levels } = this;
+    return supportOf(levels, replica) === levelMax ? undefined : nextSupport(levels, replica, levelMax);
   }
 
   checkLevel(level: Level): void {

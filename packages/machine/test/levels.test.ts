@@ -1,4 +1,13 @@
-import { LEVEL_MAX, LevelError, OPERATORS_PANEL, toHex } from "@quorate/core";
+import { createHash } from "node:crypto";
+import {
+  equalBytes,
+  LEVEL_MAX,
+  LevelError,
+  memberStatement,
+  OPERATORS_PANEL,
+  supportStatement,
+  toHex,
+} from "@quorate/core";
 import { clusterOf, type DriveOptions, moduleOf } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 import {
@@ -47,7 +56,7 @@ describe("a raise", () => {
     expect(driver.cli(RAISE)).toContain("first upgrade and start r2, r3");
     report(report(driver, NEW, 1, 2), OLD, 1);
     expect(driver.cli(RAISE)).toContain("first upgrade and start r2");
-    expect([0, 1].map((member) => driver.machine.levelToReport(member))).toEqual([undefined, NEW]);
+    expect([0, 1].map((member) => driver.machine.levelToReport(member)?.level)).toEqual([undefined, NEW]);
     expect(report(driver, NEW, 1).machine.level).toBe(OLD);
     expect([RAISE, RAISE, `LEVEL.RAISE ${OLD}`].map((line) => driver.cli(line))).toEqual([
       "OK",
@@ -61,6 +70,40 @@ describe("a raise", () => {
     for (const signature of [signatureOf(2), "00", "zz".repeat(64)])
       expect(driver.cli(`LEVEL.SUPPORT ${NEW} ${signature}`)).toContain("NOPERM");
     expect(driver.machine.levels.reports.size).toBe(0);
+  });
+
+  it("ignores an earlier report that a client repeats, also when the member has that level again", () => {
+    const sign = (key: Uint8Array, message: Uint8Array) => createHash("sha512").update(key).update(message).digest();
+    const verify = (key: Uint8Array, message: Uint8Array, given: Uint8Array) => equalBytes(sign(key, message), given);
+    const cluster = { ...clusterOf(1), level: OLD, verify };
+    const driver = build(NEW, { cluster });
+    const sent: string[] = [];
+    for (const level of [NEW, OLD, NEW, OLD]) {
+      const statement = memberStatement(cluster.id, supportStatement(0, { level, count: sent.length + 1 }));
+      sent.push(`LEVEL.SUPPORT ${level} ${toHex(sign(cluster.first.members[0]!.publicKey, statement))}`);
+      expect(driver.cli(sent.at(-1)!)).toBe("OK");
+      for (const line of sent) expect(driver.cli(line)).toContain("NOPERM");
+    }
+    expect(driver.cli(RAISE)).toContain("first upgrade and start r1");
+  });
+
+  it("is refused in the commit that removes a member without the level, which must still sign its end", () => {
+    const driver = report(build(NEW), NEW, 0, 1);
+    const [, raised] = driver.commit([["MEMBER.REMOVE", "r3", "FORCE"], RAISE.split(" ")]);
+    expect(raised).toMatchObject({ text: expect.stringContaining("the members change in this commit") });
+    expect(driver.cli(RAISE)).toBe("OK");
+  });
+
+  it("does not wait for an observer, which reports with its own signature", () => {
+    const driver = report(build(NEW), NEW, 0, 1, 2);
+    const [token, key] = [9, 4].map((byte) => signatureOf(byte).slice(64));
+    driver.cli(`MEMBER.INVITE paris ${token} OBSERVER`);
+    driver.cli(`MEMBER.JOIN paris ${key} paris:9001 ${signatureOf(9)} ${signatureOf(4)}`);
+    for (const words of [`${signatureOf(3)} paris`, `${signatureOf(3)} r3`, signatureOf(4)])
+      expect(driver.cli(`LEVEL.SUPPORT ${NEW} ${words}`)).toContain("NOPERM");
+    expect(driver.cli(`LEVEL.SUPPORT ${OLD} ${signatureOf(4)} paris`)).toBe("OK");
+    expect(driver.machine.levelToReport(3)).toEqual({ level: NEW, count: 2 });
+    expect(driver.cli(RAISE)).toBe("OK");
   });
 
   it("waits for a learner, and then for the report of the new member", () => {

@@ -42,7 +42,7 @@ export function statusReport({ members = [], count = 5, ...rest }: Changes = {})
     feeders: [],
     ageMs: null,
     leaving: [],
-    level: { current: 1, possible: 1, build: 1, members: [] },
+    level: { current: 1, possible: 1, build: 1, members: [], observers: [] },
     mode: "normal",
     ready: reached,
     quorum: { reachable, needed, reached },

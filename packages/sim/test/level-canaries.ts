@@ -38,6 +38,19 @@ export const LEVEL_CANARIES: readonly Canary[] = [
     report: /report after the rollback/,
   },
   {
+    name: "report-repeated",
+    about: "the state forgets how many reports a member has signed, so a client can repeat one",
+    scenario: rollingUpgrade,
+    sabotage() {
+      const { update } = Levels.prototype;
+      return replace(Levels.prototype, "update", function (this: Levels, { reports = this.record.reports, ...rest }) {
+        const uncounted = [...reports].map(([replica, { level }]) => [replica, { level, count: 0 }] as const);
+        update.call(this, { ...rest, reports: new Map(uncounted) });
+      });
+    },
+    report: /counted twice/,
+  },
+  {
     name: "old-build-continues",
     about: "a build applies commits of a level that it lacks",
     scenario: () => findScenario("rollback-during-raise", 1)!,

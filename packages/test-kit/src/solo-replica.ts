@@ -294,6 +294,7 @@ class Solo implements SoloReplica {
         current: LEVEL_MAX,
         possible: LEVEL_MAX,
         build: LEVEL_MAX,
+        observers: [],
         members: members.map(({ name }) => ({ name, level: LEVEL_MAX })),
       },
       mode: this.#closed ? "halted" : "normal",

@@ -316,6 +316,7 @@ export const statusReport: z.ZodType<StatusReport> = z.strictObject({
     possible: whole,
     build: whole,
     members: z.array(z.object({ name: z.string(), level: whole })),
+    observers: z.array(z.object({ name: z.string(), level: whole })),
   }),
   epoch: whole,
   role: z.enum(["member", "learner", "spare", "observer", "leaving", "retired"]),

@@ -194,6 +194,8 @@ export interface LevelReport {
   readonly build: number;
   /** The level that each member has reported. */
   readonly members: readonly { readonly name: string; readonly level: number }[];
+  /** The same for each observer. An observer that lacks a level stops at its raise. */
+  readonly observers: LevelReport["members"];
 }
 
 export interface StatusReport {

@@ -1,17 +1,17 @@
 // The commands that replicas write by themselves: a learner has caught up, a member is dead, a member has a new block log, and a
-// member runs a build with another feature level.
+// member or an observer runs a build with another feature level.
 import {
   type EpochMember,
   encodeCommand,
   encodeUtf8,
   type LearnerMember,
-  type Level,
+  type LevelSupport,
   type MemberNumber,
   type Millis,
   memberStatement,
+  supportStatement,
   toHex,
 } from "@quorate/core";
-import type { ReplyTicket } from "../machine-adapter.ts";
 import type { Keys, SupervisorOptions } from "../supervisor-interface.ts";
 import { type Frame, type FrameOf, READY } from "./frames.ts";
 
@@ -24,22 +24,27 @@ const SPARE_REPEAT_MS = 1000;
 /** A report that a partition has held back must not count when the member is alive again. */
 const DEATH_REPORT_MS = 2000;
 
-interface ReportsPorts<Reply> {
+export interface ReportTicket {
+  reply(): void;
+  fail(): void;
+}
+
+interface ReportsPorts {
   readonly keys: Keys;
-  submit(command: Uint8Array, ticket: ReplyTicket<Reply>): void;
+  submit(command: Uint8Array, ticket: ReportTicket): void;
   send(to: MemberNumber, frame: Frame): void;
 }
 
-export class Reports<Reply> {
+export class Reports {
   readonly #options: SupervisorOptions;
-  readonly #ports: ReportsPorts<Reply>;
+  readonly #ports: ReportsPorts;
   #attempts = 0;
   #repeatAt: Millis = Number.NEGATIVE_INFINITY;
   /** By the number of the replica that the command is about: until when no further command is written. */
   readonly #heldUntil = new Map<MemberNumber, Millis>();
   wakeAt: Millis = Number.POSITIVE_INFINITY;
 
-  constructor(options: SupervisorOptions, ports: ReportsPorts<Reply>) {
+  constructor(options: SupervisorOptions, ports: ReportsPorts) {
     this.#options = options;
     this.#ports = ports;
   }
@@ -94,14 +99,19 @@ export class Reports<Reply> {
     const { directory } = this.#options;
     this.wakeAt = now + POLL_MS;
     if (this.#isHeld(self.number, now)) return;
-    this.#write(self.number, ["MEMBER.DIRECTORY", directory, this.#signed(self, ["directory", recorded, directory])], now);
+    this.#write(
+      self.number,
+      ["MEMBER.DIRECTORY", directory, this.#signed(self, ["directory", recorded, directory])],
+      now,
+    );
   }
 
-  /** Call it until the state has this level for the member. After a rollback, this withdraws the earlier report. */
-  recordLevel(self: EpochMember, level: Level, now: Millis): void {
+  /** Call it until the state has this level for the replica. After a rollback, this withdraws the earlier report. */
+  recordLevel(self: EpochMember, report: LevelSupport, isObserver: boolean, now: Millis): void {
     this.wakeAt = now + POLL_MS;
     if (this.#isHeld(self.number, now)) return;
-    this.#write(self.number, ["LEVEL.SUPPORT", `${level}`, this.#signed(self, ["level", `${level}`])], now);
+    const signature = this.#signed(self, supportStatement(self.number, report));
+    this.#write(self.number, ["LEVEL.SUPPORT", `${report.level}`, signature, ...(isObserver ? [self.name] : [])], now);
   }
 
   #signed({ publicKey }: EpochMember, words: readonly string[]): string {

@@ -1,21 +1,23 @@
 // Commands for the feature level. Their replies never depend on the build that runs them.
-import { fromHex, memberStatement, OPERATORS_PANEL, SIGNATURE_BYTES } from "@quorate/core";
+import { fromHex, memberStatement, OPERATORS_PANEL, SIGNATURE_BYTES, supportStatement } from "@quorate/core";
 import { utf8 } from "../bytes/byte-string.ts";
 import { isApprovedBy } from "../polls/authority.ts";
 import { bulk, integer, OK, type Reply } from "../reply/reply.ts";
-import { commonLevel, supportOf } from "../state/levels.ts";
+import { commonLevel, nextSupport, supportOf } from "../state/levels.ts";
 import { rangedInteger } from "./arguments.ts";
 import { type Arguments, type CommandContext, type CommandFamily, NO_KEYS } from "./command.ts";
 import { type DeclaredErrors, declareErrors } from "./command-error.ts";
-import { shown } from "./errors.ts";
+import { shown, syntaxError } from "./errors.ts";
+import { presentObservers } from "./observers.ts";
 
 const WORDS = {
   levelLower: "ERR the cluster has level {0}, and a level never falls",
   levelLacking: "ERR not all members have reported support for level {0}; first upgrade and start {1}",
+  levelEpochEnds: "ERR the members change in this commit; raise the level with a later command",
   levelLearner: "ERR '{0}' is joining, and cannot report its level yet; wait for it, or end it with MEMBER.CANCEL",
   levelNeedsVote:
     "NOPERM in Byzantine mode, only a vote of the operators can raise the level; attach the command to a vote of the panel '{0}'",
-  levelSignature: "NOPERM only a member can report its level, with its own signature",
+  levelSignature: "NOPERM only a member or an observer can report its level, with a new signature of its own",
 } as const;
 
 const errors: DeclaredErrors<typeof WORDS> = declareErrors("kernel", WORDS);
@@ -29,6 +31,8 @@ function raise(context: CommandContext, [word]: Arguments): Reply {
   const [level, present] = [rangedInteger(word!, 1, LEVEL_LIMIT), levels.record.level];
   if (level < present) throw errors.levelLower(present);
   if (level === present) return OK;
+  // A member that leaves must still apply this commit, and sign the end of its epoch.
+  if (members.roster.start === context.index) throw errors.levelEpochEnds();
   const lacking = levels.lacking(members.roster.members, level);
   if (lacking.length > 0) throw errors.levelLacking(level, shown(utf8(lacking.map(({ name }) => name).join(", "))));
   // A learner makes no blocks. Its promotion may be under way, and would add a member that cannot run. A spare only
@@ -40,16 +44,26 @@ function raise(context: CommandContext, [word]: Arguments): Reply {
 }
 
 /** Clients also write into a member's blocks. Without the signature, they could raise the level above that of all builds. */
-function support({ author, state: { budget, levels, members } }: CommandContext, [word, signature]: Arguments): Reply {
+function support({ author, state: { budget, levels, members } }: CommandContext, args: Arguments): Reply {
+  const [word, signature = "", observer, ...rest] = args;
+  if (rest.length > 0) throw syntaxError();
   const level = rangedInteger(word!, 1, LEVEL_LIMIT);
-  const { cluster, roster } = members;
-  const key = roster.members.find(({ number }) => number === author)?.publicKey;
-  const isHex = signature!.length === 2 * SIGNATURE_BYTES && /^[0-9a-f]+$/.test(signature!);
-  budget.step(SIGNATURE_STEPS);
-  if (!key || !isHex || !cluster.verify(key, memberStatement(cluster.id, ["level", word!]), fromHex(signature!)))
+  const [{ cluster, roster }, { record }] = [members, levels];
+  const observers = presentObservers(roster);
+  const signer =
+    observer === undefined
+      ? roster.members.find(({ number }) => number === author)
+      : observers.find(({ name }) => name === observer);
+  budget.step(SIGNATURE_STEPS + record.reports.size);
+  if (!signer || signature.length !== 2 * SIGNATURE_BYTES || !/^[0-9a-f]+$/.test(signature))
     throw errors.levelSignature();
-  const kept = [...levels.record.reports].filter(([member]) => roster.members.some(({ number }) => number === member));
-  levels.update({ reports: new Map(kept).set(author, level) });
+  const report = nextSupport(record, signer.number, level);
+  const statement = memberStatement(cluster.id, supportStatement(signer.number, report));
+  if (!cluster.verify(signer.publicKey, statement, fromHex(signature))) throw errors.levelSignature();
+  // A member that has become a spare can return, and must then continue its count.
+  const present = new Set([...roster.members, ...roster.learners, ...observers].map(({ number }) => number));
+  const kept = [...record.reports].filter(([replica]) => present.has(replica));
+  levels.update({ reports: new Map(kept).set(signer.number, report) });
   return OK;
 }
 
@@ -100,7 +114,7 @@ export const levelCommands: CommandFamily = {
       categories: CATEGORIES,
       keys: NO_KEYS,
       summary:
-        "Raises the feature level from the next commit on. It fails until each member has reported support, and while a learner catches up. It cannot be undone. `quorate level raise` also checks that all members run.",
+        "Raises the feature level from the next commit on. It fails until each member has reported support, and while a learner catches up. It cannot be undone. `quorate level raise` also checks that all members run, and that all observers support the level.",
       syntax: "LEVEL.RAISE level",
       examples: [
         { run: "LEVEL.RAISE 1", reply: "OK" },
@@ -110,12 +124,12 @@ export const levelCommands: CommandFamily = {
     },
     {
       name: "LEVEL.SUPPORT",
-      arity: 3,
+      arity: -3,
       flags: [...FLAGS, "no-multi", "overtakes"],
       keys: NO_KEYS,
       summary:
-        "Records the highest level of the member that writes and signs the command. A member writes it by itself after an upgrade or a rollback.",
-      syntax: "LEVEL.SUPPORT level signature",
+        "Records the highest level of the member that writes and signs the command, or of the observer that signs it. A replica sends it by itself after an upgrade or a rollback. Each signature counts once.",
+      syntax: "LEVEL.SUPPORT level signature [observer]",
       examples: [{ run: "LEVEL.SUPPORT 2 00", reply: `(error) ${WORDS.levelSignature}` }],
       run: support,
     },

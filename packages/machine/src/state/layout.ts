@@ -16,7 +16,7 @@
 //   a n name                       user
 //   a t hash                       user of a token
 //   a r                            number of changes of users
-//   b                              the feature level, and the levels of the members (levels.ts)
+//   b                              the feature level, and the levels of members and observers (levels.ts)
 //   c                              the committee, learners and invitations (members.ts)
 //   h ...                          the hash chain of receipts (receipts.ts)
 //   u module key                   record of a module

@@ -1,7 +1,7 @@
 // The feature level of the cluster, and the levels that its members have reported. No key command reaches this record.
 //
 // The record begins with the level in all versions, so that each build can tell whether it may read the rest of a state.
-import type { EpochMember, Level, MemberNumber } from "@quorate/core";
+import type { EpochMember, Level, LevelSupport, MemberNumber } from "@quorate/core";
 import type { ByteString } from "../bytes/byte-string.ts";
 import { Unpacker, varint } from "../bytes/packing.ts";
 import type { Batch } from "../store/batch.ts";
@@ -10,12 +10,18 @@ export const LEVELS_KEY = "b";
 
 export interface LevelRecord {
   readonly level: Level;
-  /** The highest level of each member's build. A member that has never reported supports only `level`. */
-  readonly reports: ReadonlyMap<MemberNumber, Level>;
+  /** The last report of each member and observer. A replica that has never reported supports only `level`. */
+  readonly reports: ReadonlyMap<MemberNumber, LevelSupport>;
 }
 
 export const supportOf = ({ level, reports }: LevelRecord, member: MemberNumber): Level =>
-  Math.max(level, reports.get(member) ?? 0);
+  Math.max(level, reports.get(member)?.level ?? 0);
+
+/** The only report of this level that the state accepts next. */
+export const nextSupport = ({ reports }: LevelRecord, replica: MemberNumber, level: Level): LevelSupport => ({
+  level,
+  count: (reports.get(replica)?.count ?? 0) + 1,
+});
 
 /** The highest level that all of these members support. */
 export const commonLevel = (record: LevelRecord, members: readonly EpochMember[]): Level =>
@@ -44,7 +50,8 @@ export class Levels {
     if (record === undefined) return { level: this.#first, reports: new Map() };
     const from = new Unpacker(record);
     const level = from.varint();
-    return { level, reports: new Map(Array.from({ length: from.varint() }, () => [from.varint(), from.varint()])) };
+    const readReport = () => [from.varint(), { level: from.varint(), count: from.varint() }] as const;
+    return { level, reports: new Map(Array.from({ length: from.varint() }, readReport)) };
   }
 
   /** The members that have not reported this level. */
@@ -55,7 +62,8 @@ export class Levels {
 
   update(changes: Partial<LevelRecord>): void {
     const { level, reports } = { ...this.record, ...changes };
-    this.#batch.put(LEVELS_KEY, [level, reports.size, ...[...reports].flat()].map(varint).join(""));
+    const numbers = [...reports].flatMap(([replica, report]) => [replica, report.level, report.count]);
+    this.#batch.put(LEVELS_KEY, [level, reports.size, ...numbers].map(varint).join(""));
     this.#mayHaveChanged = true;
   }
 

@@ -1,6 +1,6 @@
 // `quorate level`: shows and raises the feature level through the HTTP API of a replica.
 import type { Command } from "@commander-js/extra-typings";
-import type { StatusReport } from "@quorate/client/api";
+import type { LevelReport, StatusReport } from "@quorate/client/api";
 import { operatorsVote } from "@quorate/core";
 import { EXIT } from "./exit-code.ts";
 import { type Context, commandName } from "./io.ts";
@@ -23,15 +23,15 @@ export function addLevel(program: Command, context: Context): void {
     .addHelpText(
       "after",
       `
-Upgrade the members one at a time, then raise the level. Until then, all replicas behave as the earlier version does,
-and a member can return to that version. A raise cannot be undone. See docs/upgrades.md.
+Upgrade the spares, the observers, and the members one at a time, then raise the level. Until then, all replicas behave
+as the earlier version does, and can return to that version. A raise cannot be undone. See docs/upgrades.md.
 
 Exit codes:
   ${EXIT.ok} done; ${EXIT.failed} refused, and nothing changed; ${EXIT.unavailable} no quorum, and nothing changed;
   ${EXIT.indeterminate} the outcome is not known: see quorate level; ${EXIT.notAllowed} not allowed
 
 --json prints one object:
-  show:  { current, possible, build, members: [{ name, level }] }
+  show:  { current, possible, build, members: [{ name, level }], observers: [{ name, level }] }
   raise: { level }, in Byzantine mode also { vote }
 
 Examples:
@@ -48,7 +48,7 @@ Examples:
     });
   withRemoteOptions(level.command("raise").description("raise the level; earlier versions cannot run afterwards"))
     .argument("[level]", "the new level (default: the highest that all members support)", wholeNumber(1, 1_000_000))
-    .option("--force", "also if a member is down")
+    .option("--force", "also if a member is down, or an observer lacks the level")
     .option("--json", JSON_HELP)
     .action((wanted, options) => raise(wanted, options, context));
 }
@@ -56,24 +56,39 @@ Examples:
 const isDown = ({ members }: StatusReport, member: string): boolean =>
   members.some(({ name, recovers, self, up }) => name === member && (recovers || !(self || up)));
 
-const lacking = ({ level }: StatusReport, wanted: number): string =>
-  level.members.flatMap((member) => (member.level < wanted ? member.name : [])).join(", ");
+const lacking = (replicas: LevelReport["members"], wanted: number): string =>
+  replicas.flatMap(({ level, name }) => (level < wanted ? name : [])).join(", ");
 
-/** The next level if a member supports it, although others do not. */
-function aimOf({ level: { current, members, possible } }: StatusReport): number {
-  return members.some(({ level }) => level > current) ? Math.max(possible, current + 1) : current;
+/** The next level if a replica supports it, although others do not. */
+function aimOf({ level: { current, members, observers, possible } }: StatusReport): number {
+  return [...members, ...observers].some(({ level }) => level > current) ? Math.max(possible, current + 1) : current;
 }
 
 function printLevel(status: StatusReport, command: string): string {
-  const { current, members, possible } = status.level;
+  const { current, members, observers } = status.level;
   const aim = aimOf(status);
-  const rows = members.map(({ level, name }) => [name, String(level), isDown(status, name) ? "down" : "up"]);
+  const rows = [
+    ...members.map(({ level, name }) => [name, String(level), isDown(status, name) ? "down" : "up"]),
+    ...observers.map(({ level, name }) => [name, String(level), "observer"]),
+    ...status.spares.map(({ name }) => [name, "unknown", "spare"]),
+  ];
+  const behind = lacking([...members, ...observers], aim);
   const next =
-    aim > possible
-      ? `Level ${aim} needs an upgrade of ${lacking(status, aim)}.`
-      : `All members support level ${aim}. To use it, run: ${command} level raise`;
+    behind === ""
+      ? `All members support level ${aim}. To use it, run: ${command} level raise`
+      : `Level ${aim} needs an upgrade of ${behind}.`;
   const advice = aim === current ? "No member supports a higher level." : next;
   return [`level ${current}`, "", ...columns([["member", "supports", "state"], ...rows]), "", advice].join("\n");
+}
+
+/** Why a raise needs `--force`. */
+function risksOf(status: StatusReport, level: number): readonly string[] {
+  const down = status.level.members.flatMap(({ name }) => (isDown(status, name) ? name : [])).join(", ");
+  const behind = lacking(status.level.observers, level);
+  return [
+    down && `a member that is down may return with an earlier version, and then cannot start; start ${down} first`,
+    behind && `an observer without level ${level} stops at the raise; upgrade ${behind} first`,
+  ].filter((risk) => risk !== "");
 }
 
 async function raise(wanted: number | undefined, options: Options, context: Context): Promise<void> {
@@ -90,13 +105,13 @@ async function raise(wanted: number | undefined, options: Options, context: Cont
   if (level > possible)
     throw new RemoteError(
       "failed",
-      `level ${level} needs an upgrade of ${lacking(status, level)}. Nothing has changed`,
+      `level ${level} needs an upgrade of ${lacking(members, level)}. Nothing has changed`,
     );
-  const down = members.flatMap(({ name }) => (isDown(status, name) ? name : []));
-  if (down.length > 0 && options.force !== true)
+  const risks = risksOf(status, level);
+  if (risks.length > 0 && options.force !== true)
     throw new RemoteError(
       "needs-force",
-      `a member that is down may return with an earlier version, and then cannot start; start ${down.join(", ")} first. Nothing has changed. If it is intended, repeat it with --force`,
+      `${risks.join(". ")}. Nothing has changed. If it is intended, repeat it with --force`,
     );
   const words = ["LEVEL.RAISE", String(level)];
   const isByzantine = status.cluster.fault.byzantine > 0;

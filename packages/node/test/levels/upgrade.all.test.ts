@@ -194,6 +194,20 @@ it("the earlier build stops at a raise that it has missed, and refuses to join, 
   expect(await run("recover", "plan", "--config", join(cluster.directoryOf(0), "quorate.yaml"))).toMatchObject(refused);
 });
 
+it("an upgraded observer is ready before the raise, and one of the earlier build makes the raise need --force", async () => {
+  const cluster = await startProcessCluster({ replicas: 1 });
+  const [url, observer] = [cluster.httpUrl(0), await cluster.add("OBSERVER")];
+  await install(cluster, 0, next);
+  expect(await run("level", "raise", "--url", url)).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining("stops at the raise; upgrade r2 first"),
+  });
+  await install(cluster, observer, next);
+  expect((await run("level", "--url", url)).stdout).toMatch(new RegExp(`r2 +${NEW} +observer`));
+  expect((await run("level", "raise", "--url", url)).code).toBe(0);
+  expect(await ask(cluster, observer, "SET k v")).toEqual(["STORED"]);
+});
+
 it.runIf(atScale("long"))(
   "in Byzantine mode, clients get equal answers of both builds, and a vote of the operators raises the level",
   async () => {

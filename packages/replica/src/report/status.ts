@@ -2,7 +2,7 @@
 import type { PeerReport, StatusReport } from "@quorate/client/api";
 import { createCommittee, type EpochMember, type Genesis, LEVEL_MAX } from "@quorate/core";
 import type { Peer } from "@quorate/engine";
-import { commonLevel, supportOf } from "@quorate/machine";
+import { commonLevel, presentObservers, supportOf } from "@quorate/machine";
 import type { Instance } from "../instance.ts";
 import type { Place } from "../members/place.ts";
 import type { ConsensusStatus } from "../ports/status.ts";
@@ -114,8 +114,14 @@ function isSpare({ instance, place }: StatusOptions, replica: number | undefined
 
 function levelReport({ genesis, instance, place: { epoch } }: StatusOptions): StatusReport["level"] {
   const record = instance?.machine.levels ?? { level: genesis.level, reports: new Map() };
-  const members = epoch.members.map(({ name, number }) => ({ name, level: supportOf(record, number) }));
-  return { current: record.level, possible: commonLevel(record, epoch.members), build: LEVEL_MAX, members };
+  const reportOf = ({ name, number }: EpochMember) => ({ name, level: supportOf(record, number) });
+  return {
+    current: record.level,
+    possible: commonLevel(record, epoch.members),
+    build: LEVEL_MAX,
+    members: epoch.members.map(reportOf),
+    observers: instance === undefined ? [] : presentObservers(instance.machine.membership).map(reportOf),
+  };
 }
 
 function peerReports({ instance, place }: StatusOptions, role: Exclude<Peer["role"], "member">): readonly PeerReport[] {

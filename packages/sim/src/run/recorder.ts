@@ -45,6 +45,8 @@ export class RunRecorder implements ReplicaObserver {
   readonly #byzantine: readonly AuthorIndex[];
   /** Called for each mark of an honest replica. */
   onMark: (member: AuthorIndex, mark: Mark) => void = () => undefined;
+  /** Called once for each commit. */
+  onCommit: (commit: AppliedCommit) => void = () => undefined;
 
   constructor({ adversaries, rules, spares, stakes }: Scenario, now: () => Millis, clients: () => MachineClients) {
     const members = stakes.length + spares;
@@ -81,6 +83,7 @@ export class RunRecorder implements ReplicaObserver {
     }
     if (!isFirst) return;
     this.highest = index;
+    this.onCommit(commit);
     if (effects.length > 0) this.#effects.set(index, effects);
   }
 

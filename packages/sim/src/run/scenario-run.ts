@@ -200,10 +200,11 @@ export class ScenarioRun implements WorkloadHost {
     this.#sample();
   }
 
-  /** Whether everything is answered, and all honest replicas that may run have the newest commit. */
+  /** Whether everything is answered, and all honest replicas that may run have the newest commit and have reported their level. */
   #isQuiet(): boolean {
     const { clients, nemesis, recorder, replicas } = this;
-    const hasAll = ({ index, isUp, self }: Replica) => nemesis.isGone(self) || (isUp && index === recorder.highest);
+    const hasAll = ({ index, isUp, machine, self }: Replica) =>
+      nemesis.isGone(self) || (isUp && index === recorder.highest && machine.levelToReport(self) === undefined);
     return replicas.every(hasAll) && clients.waiting === 0 && !nemesis.operator.isBusy;
   }
 

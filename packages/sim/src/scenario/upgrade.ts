@@ -1,5 +1,6 @@
 // Rolling upgrades: replicas of two builds run together, some return to the old build, and a raise is tried all the time.
-import { LEVEL_MAX, type Level } from "@quorate/core";
+import { decodeCommand, decodeUtf8, isRejection, LEVEL_MAX, type Level } from "@quorate/core";
+import { supportOf } from "@quorate/machine";
 import { lists, registers } from "../machine/exercises/data.ts";
 import { levels, NEXT_LEVEL, tallyOf } from "../machine/exercises/levels.ts";
 import { type MachineWorkloadOptions, machineWorkload } from "../machine/machine-workload.ts";
@@ -14,6 +15,7 @@ import { defineScenario, type Scenario, type Violation } from "./scenario.ts";
 
 const RAISE = ["LEVEL.RAISE", NEXT_LEVEL];
 const RAISE_EVERY_MS = 25;
+const REPLAY_EVERY_MS = 50;
 
 export function upgradeWorkload(options: MachineWorkloadOptions = {}): Workload {
   const exercises = [registers, lists, levels, levels].map((of) => ({ of, weight: 1 }));
@@ -48,8 +50,38 @@ function keepRaising(run: ScenarioRun): void {
   attempt();
 }
 
-const expectNoEarlyRaise = (run: ScenarioRun): readonly Violation[] =>
-  expectThat(!run.notes.has("raised early"), "safety", "the level has risen before all members were upgraded");
+/** A client reads the reports in the log, and sends them again through their authors. */
+function keepReplaying(run: ScenarioRun): void {
+  const rng = run.world.rng.fork("replays");
+  const accepted = new Map<string, { readonly author: number; readonly words: readonly string[] }>();
+  run.recorder.onCommit = ({ blocks, replies }) => {
+    for (const [place, { author, payload }] of blocks.entries())
+      for (const [at, bytes] of payload.entries()) {
+        const command = replies[place]![at]!.kind === "simple" ? decodeCommand(bytes) : undefined;
+        if (command === undefined || isRejection(command)) continue;
+        const words = command.words.map((word) => decodeUtf8(word) ?? "");
+        if (words[0] !== "LEVEL.SUPPORT") continue;
+        if (accepted.has(words.join())) run.note("replayed", 1);
+        accepted.set(words.join(), { author, words });
+      }
+  };
+  const attempt = (): void => {
+    const report = accepted.size === 0 ? undefined : rng.pick([...accepted.values()]);
+    if (report !== undefined) run.submit(report.author, report.words);
+    if (run.open && !isRaised(run)) run.after(REPLAY_EVERY_MS, attempt);
+  };
+  attempt();
+}
+
+/** A replica is not ready until the state has the level of its build. */
+const isSilent = ({ nemesis }: ScenarioRun, { isUp, machine, self }: Replica): boolean =>
+  isUp && !nemesis.isGone(self) && machine.levelToReport(self) !== undefined;
+
+const expectTrueReports = (run: ScenarioRun): readonly Violation[] => [
+  ...expectThat(!run.notes.has("raised early"), "safety", "the level has risen before all members were upgraded"),
+  ...expectThat(!run.notes.has("replayed"), "safety", "a report of a level has counted twice"),
+  ...expectThat(!run.replicas.some((one) => isSilent(run, one)), "no-progress", "a replica has not reported its level"),
+];
 
 const expectRaise = (run: ScenarioRun): readonly Violation[] =>
   expectThat(isRaised(run), "no-progress", "the level has not risen");
@@ -72,13 +104,13 @@ export function randomUpgradeScenario(seed: number | string, options: RandomOpti
         for (const [step, at] of times.entries())
           run.after(at, () => install(run, run.world.replicas[member]!, step % 2 === 0 ? NEXT_LEVEL : LEVEL_MAX));
       keepRaising(run);
+      keepReplaying(run);
     },
-    check: expectNoEarlyRaise,
+    check: expectTrueReports,
   };
 }
 
-const reportOf = ({ replicas }: ScenarioRun, member: number): Level | undefined =>
-  replicas[0]!.machine.levels.reports.get(member);
+const reportOf = ({ replicas }: ScenarioRun, member: number): Level => supportOf(replicas[0]!.machine.levels, member);
 
 const rollingUpgrade = defineScenario({
   name: "rolling-upgrade",
@@ -87,17 +119,18 @@ const rollingUpgrade = defineScenario({
   script(run) {
     const [a, b, c] = run.replicas as readonly [Replica, Replica, Replica];
     keepRaising(run);
+    keepReplaying(run);
     run.after(200, () => install(run, b, NEXT_LEVEL));
     run.after(400, () => install(run, c, NEXT_LEVEL));
     run.after(700, () => install(run, c, LEVEL_MAX));
     run.after(1_000, () => install(run, a, NEXT_LEVEL));
     run.after(1_400, () => {
-      run.note("report after the rollback", reportOf(run, c.self) ?? 0);
+      run.note("report after the rollback", reportOf(run, c.self));
       install(run, c, NEXT_LEVEL);
     });
   },
   check: (run) => [
-    ...expectNoEarlyRaise(run),
+    ...expectTrueReports(run),
     ...expectNote(run, "report after the rollback", { least: LEVEL_MAX, most: LEVEL_MAX }),
     ...expectRaise(run),
   ],
@@ -124,4 +157,24 @@ const rollbackDuringRaise = defineScenario({
   ],
 });
 
-export const UPGRADES: readonly Scenario[] = [rollingUpgrade, rollbackDuringRaise];
+const observersUpgrade = defineScenario({
+  name: "observers-upgrade",
+  about:
+    "two tiers of observers are upgraded before the members, and one returns to the old build: both report their level",
+  spares: 2,
+  uses: upgradeWorkload(),
+  faults: (["observe", "feed"] as const).map((change) => ({ at: 0, fault: { verb: "change", change, member: 0 } })),
+  script(run) {
+    const [feeder, fed] = run.replicas.slice(-2) as [Replica, Replica];
+    keepReplaying(run);
+    run.after(500, () => [feeder, fed].map((observer) => install(run, observer, NEXT_LEVEL)));
+    when(
+      run,
+      () => reportOf(run, feeder.self) === NEXT_LEVEL,
+      () => install(run, feeder, LEVEL_MAX),
+    );
+  },
+  check: expectTrueReports,
+});
+
+export const UPGRADES: readonly Scenario[] = [rollingUpgrade, rollbackDuringRaise, observersUpgrade];
