@@ -13,6 +13,8 @@ import { packMeta, unpackMeta } from "./state/meta.ts";
 import { type Entry, pagesOf, type Store, type StoreReplacement, type StoreSnapshot } from "./store/store.ts";
 
 const PIECE_BYTES = 64 * 1024;
+/** The old cluster may have granted fencing tokens after the snapshot. Other systems refuse all tokens below those. */
+const TOKENS_SKIPPED = 1_000_000_000;
 
 /** The snapshot is corrupt or does not match the expected digest. */
 export class SnapshotError extends Error {
@@ -124,7 +126,9 @@ export function restoreAsNew(store: Store, digester: Digester, from: Iterable<Ui
     for (const piece of from) {
       const kept = reader.read(piece).flatMap(([key, value]): Entry[] => {
         if (key === DIGESTS_KEY || key === MEMBERS_KEY || key === LEVELS_KEY) return [];
-        return [[key, key === META_KEY ? packMeta({ ...unpackMeta(value), time: 0 }) : value]];
+        if (key !== META_KEY) return [[key, value]];
+        const meta = unpackMeta(value);
+        return [[key, packMeta({ ...meta, time: 0, fence: meta.fence + TOKENS_SKIPPED })]];
       });
       for (const [key, value] of kept) content.add(content.hash(key, value));
       replacement.add(kept);

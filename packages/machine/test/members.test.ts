@@ -178,6 +178,15 @@ describe("a change of the members", () => {
   });
 });
 
+it("a restored cluster grants no fencing token that the old cluster has granted after the backup", () => {
+  const [old, store] = [three(), new MemoryStore()];
+  old.cli("SET k v");
+  restoreAsNew(store, fastDigester, old.snapshot().pieces);
+  const tokenOf = (driver: Driver, key: string): number => Number(/\d+/.exec(driver.cli(`LOCK.TRY ${key} me 1000`)));
+  const lost = ["a", "b"].map((key) => tokenOf(old, key));
+  expect(tokenOf(three({ store }), "b")).toBeGreaterThan(Math.max(...lost));
+});
+
 it("a member records only its own directory, also while its commands are postponed", () => {
   const before = three({ config: { stepsPerCommand: 30_000, stepsPerCommit: 2_000 } });
   before.author = 1;

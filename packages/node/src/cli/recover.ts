@@ -29,8 +29,8 @@ Exit codes:
   ${EXIT.ok} done; ${EXIT.failed} refused, and nothing changed; ${EXIT.configuration} no data; ${EXIT.corruption} only corrupt data; ${EXIT.dataDirectoryInUse} the replica still runs
 
 --json prints one object:
-  plan:  { cluster, epoch, byzantine, quorum, newest, members: [{ name, stake, runsAt }], risks,
-           survivors: [{ name, commit, undecided, keys, time, isComplete, problems }] }
+  plan:  { cluster, epoch, byzantine, quorum, newest, members: [{ name, stake, runsAt }], followers, risks,
+           survivors: [{ name, commit, undecided, keys, time, isComplete, isDiverged, problems }] }
   apply: { cluster, config }
 
 Examples:

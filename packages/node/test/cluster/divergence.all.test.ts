@@ -48,15 +48,20 @@ async function createCluster(command: readonly string[], rolls: readonly number[
 
 const FILL = `MSET ${Array.from({ length: KEYS }, (_, key) => `key${key} ${key}`).join(" ")}`;
 
-it("a diverged replica stops, refuses a plain restart, and has all data after --rebuild", async () => {
+it("a diverged replica stops, refuses a plain restart and recover, and has all data after --rebuild", async () => {
   const rolls = [1, 1, 2];
-  const { open, replicas } = await createCluster(["init"], rolls);
+  const { configOf, open, replicas } = await createCluster(["init"], rolls);
   await write(replicas[0]!, FILL);
   await write(replicas[0]!, "dice.roll");
   const { failure } = await replicas[2]!.stopped;
   expect(failure?.message).toMatch(/^the log or the state differs from that of a, b at commit \d+\..* --rebuild/);
   expect((await replicas[2]!.metrics.instruments.scrape()).text).toMatch(/^quorate_divergence_total 1$/m);
   await expect(open(2)).rejects.toMatchObject({ code: "corruption", message: failure!.message });
+  const recovered = join(temporaryDirectory("recover"), "recovered");
+  expect(await run("recover", "apply", "--config", configOf(2), "--dir", recovered)).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining("the state of c differs from that of other members"),
+  });
   expect(replyValue(await write(replicas[0]!, "SET later 1"))).toBe("OK");
   const size = replyValue(await read(replicas[1]!, "DBSIZE"));
   expect(size).toBeGreaterThan(KEYS);

@@ -2,7 +2,7 @@
 // so no data in the directory change. The caller holds the lock of the directory.
 import { basename, join } from "node:path";
 import { type CommitIndex, concatBytes, decodeEnd, type Epoch } from "@quorate/core";
-import { type LogRecord, MachineAdapter, type Replayed, replayLog } from "@quorate/engine";
+import { divergenceIn, type LogRecord, MachineAdapter, type Replayed, replayLog } from "@quorate/engine";
 import type { Machine, Module } from "@quorate/machine";
 import { sha256 } from "../crypto/node-crypto.ts";
 import { SKIPPED } from "../ports/machine.ts";
@@ -24,8 +24,13 @@ export interface SurvivorOptions extends Cluster {
   readonly skip: readonly CommitIndex[];
 }
 
+interface ReplayedLog extends Replayed {
+  /** The replica has found that its state differs from that of other members. */
+  readonly isDiverged: boolean;
+}
+
 /** Close its store. */
-export interface Survivor extends OpenedState, Pick<Replayed, "decided" | "undecided"> {
+export interface Survivor extends OpenedState, Pick<ReplayedLog, "decided" | "isDiverged" | "undecided"> {
   /** The newest epoch that a certificate proves. */
   readonly epoch: Epoch;
   /** The replica has not begun a recovery since it wrote these data. */
@@ -44,7 +49,7 @@ export async function openSurvivor(options: SurvivorOptions): Promise<Survivor> 
   const meta = await readMeta(nodeFiles, directory, { genesisHash, clusterId: genesis.clusterId }).catch(
     noted(problems),
   );
-  let best: (OpenedState & Replayed & { readonly incarnation: number }) | undefined;
+  let best: (OpenedState & ReplayedLog & { readonly incarnation: number }) | undefined;
   for (const { kind, path } of states) {
     // The log of a restored cluster follows the backup, not the empty state.
     if (kind === "unusable" || (kind === "empty" && genesis.initialState !== undefined)) continue;
@@ -78,7 +83,7 @@ export async function replayStopped(
   incarnation: number,
   options: SurvivorOptions,
   problems: string[],
-): Promise<Replayed> {
+): Promise<ReplayedLog> {
   const { genesis, genesisHash, skip } = options;
   const path = join(options.directory, `log-${incarnation}`);
   let applying: CommitIndex | undefined;
@@ -95,7 +100,7 @@ export async function replayStopped(
     const { first } = clusterOf(options);
     const replayed = replayLog({ first, rules: rulesOf(genesis), hash, machine: adapter, records, ends });
     if (replayed.hasUnread) problems.push(`${path} has records of later epochs, which cannot be applied`);
-    return replayed;
+    return { ...replayed, isDiverged: divergenceIn(records) !== undefined };
   } catch (cause) {
     if (applying === undefined || (cause instanceof Error && "code" in cause)) throw cause;
     const what = `commit ${applying} of ${path} cannot be applied (${String(cause)})`;

@@ -1,6 +1,7 @@
 // Collects the facts of a plan: the data on this machine, the reports of other survivors, and the members that still run.
 import { readFile } from "node:fs/promises";
 import { createCommittee, type EpochMember, genesisHash } from "@quorate/core";
+import { presentObservers } from "@quorate/machine";
 import { createNodeCrypto, nodeFiles, successorOf } from "@quorate/replica";
 import { isAnswering, openSurvivor, type Survivor } from "@quorate/replica/open";
 import { parseAddress, printAddress } from "@quorate/server";
@@ -28,19 +29,23 @@ export async function examine(
   const modules = await allModules(genesis);
   const survivor = await openSurvivor({ directory, genesis, genesisHash: hash, modules, skip });
   try {
-    const { decided, epoch, isCurrent, machine, problems, undecided } = survivor;
+    const { decided, epoch, isCurrent, isDiverged, machine, problems, undecided } = survivor;
     const members = await Promise.all(
       epoch.members.map(async (one) => ({ name: one.name, stake: one.stake, runsAt: await runsAt(one, member, hash) })),
     );
     const { quorum } = createCommittee(epoch).thresholds;
-    const old = { cluster: genesis.clusterId, epoch: epoch.epoch, byzantine: epoch.fault.byzantine, quorum, members };
+    const roster = machine.membership;
+    const followers = [...roster.learners, ...presentObservers(roster)].map(({ name }) => name);
+    const { byzantine } = epoch.fault;
+    const old = { cluster: genesis.clusterId, epoch: epoch.epoch, byzantine, quorum, members, followers };
     const own: SurvivorReport = {
       name: config.member,
       commit: decided,
       undecided,
       keys: machine.census.keys,
       time: machine.time,
-      isComplete: isCurrent && problems.length === 0 && config.durability !== "memory",
+      isComplete: isCurrent && !isDiverged && problems.length === 0 && config.durability !== "memory",
+      isDiverged,
       problems,
     };
     await use(makePlan(old, [own, ...others.flat()], await successorOf(nodeFiles, directory)), survivor);

@@ -13,6 +13,8 @@ export interface SurvivorReport {
   readonly time: number;
   /** The replica can start with these data. */
   readonly isComplete: boolean;
+  /** The replica has found that its state differs from that of other members. */
+  readonly isDiverged: boolean;
   readonly problems: readonly string[];
 }
 
@@ -24,6 +26,8 @@ export interface OldCluster {
   readonly quorum: number;
   /** `runsAt` is the address at which the member has answered. */
   readonly members: readonly { readonly name: string; readonly stake: number; readonly runsAt: string | null }[];
+  /** The names of the learners, spares and observers. */
+  readonly followers: readonly string[];
 }
 
 export interface Plan extends OldCluster {
@@ -48,6 +52,7 @@ export const SHARED_PLAN: z.ZodType<Pick<Plan, "cluster" | "survivors">> = z.obj
         .min(0)
         .max(2 ** 48),
       isComplete: z.boolean(),
+      isDiverged: z.boolean(),
       problems: z.array(z.string()),
     }),
   ),
@@ -57,22 +62,29 @@ export const SHARED_PLAN: z.ZodType<Pick<Plan, "cluster" | "survivors">> = z.obj
 export function makePlan(old: OldCluster, reports: readonly SurvivorReport[], successor: string | undefined): Plan {
   const survivors = reports.filter(({ name }, at) => reports.findIndex((other) => other.name === name) === at);
   // The sort is stable, so this machine wins a tie.
-  const newest = survivors.toSorted((a, b) => b.commit - a.commit || b.undecided - a.undecided)[0]!;
+  const newest = survivors.toSorted(
+    (a, b) => Number(a.isDiverged) - Number(b.isDiverged) || b.commit - a.commit || b.undecided - a.undecided,
+  )[0]!;
   const complete = old.members.filter(({ name }) => survivors.some((one) => one.name === name && one.isComplete));
   const isQuorum = complete.reduce((sum, { stake }) => sum + stake, 0) >= old.quorum;
+  const own = survivors[0]!;
   const risks = [
     ...old.members.flatMap(({ name, runsAt }) =>
       runsAt === null ? [] : `${name} still runs at ${runsAt}; stop it, or two clusters may serve`,
     ),
-    ...(newest === survivors[0] ? [] : [`${newest.name} has newer data than ${survivors[0]!.name}; recover there`]),
+    ...(own.isDiverged ? [`the state of ${own.name} differs from that of other members; prefer another survivor`] : []),
+    ...(newest === own || own.isDiverged ? [] : [`${newest.name} has newer data than ${own.name}; recover there`]),
     ...(isQuorum ? [`a quorum has its data (${namesOf(complete)}); start these members, and nothing is lost`] : []),
     ...(successor === undefined ? [] : [`these data continue in ${successor} already; start that cluster`]),
   ];
   return { ...old, survivors, newest: newest.name, risks };
 }
 
-export function printPlan({ byzantine, cluster, epoch, members, newest, quorum, survivors }: Plan): readonly string[] {
-  const missing = members.filter(({ name }) => survivors.every((survivor) => survivor.name !== name));
+export function printPlan(plan: Plan): readonly string[] {
+  const { byzantine, cluster, epoch, followers, members, newest, quorum, survivors } = plan;
+  const isUnread = (name: string): boolean => survivors.every((survivor) => survivor.name !== name);
+  const missing = members.filter(({ name }) => isUnread(name));
+  const unread = followers.filter(isUnread).join(", ");
   const { commit, time, undecided } = survivors.find(({ name }) => name === newest)!;
   const total = members.reduce((sum, { stake }) => sum + stake, 0);
   const others = missing.length === 0 ? "" : `, because only ${namesOf(missing)} had them`;
@@ -89,6 +101,12 @@ export function printPlan({ byzantine, cluster, epoch, members, newest, quorum, 
     `kept: all commits up to ${commit}${undecided === 0 ? "" : `, and the undecided commands (${undecided}), which may have been acknowledged`}`,
     `may be lost: writes after commit ${commit} (${printTime(time)})${others}`,
     ...survivors.flatMap(({ name, problems }) => problems.map((problem) => `not readable on ${name}: ${problem}`)),
+    ...survivors.flatMap(({ isDiverged, name }) => (isDiverged ? `diverged: ${name}` : [])),
+    ...(unread === ""
+      ? []
+      : [
+          `note: observers and spares may have newer data, and must join the new cluster again; stop ${unread}, and run the plan there`,
+        ]),
     ...(byzantine === 0
       ? []
       : [`note: no quorum confirms the data of ${newest}, and the new cluster is in crash mode`]),
