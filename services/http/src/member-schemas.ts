@@ -34,7 +34,7 @@ const invitation = {
 
 export const memberChangeRequest: z.ZodType<MemberChangeRequest> = z.discriminatedUnion("kind", [
   z.strictObject({ ...add, ...invitation }),
-  z.strictObject({ ...observe, ...force, ttlMs: invitation.ttlMs }),
+  z.strictObject({ ...observe, ...force, ttlMs: invitation.ttlMs, tokenKey: invitation.tokenKey }),
   z.strictObject({ ...replace, ...invitation }),
   z.strictObject({ ...remove, ...force }),
   z.strictObject({ ...set, ...force }),

@@ -311,7 +311,7 @@ export type MemberChangeRequest = MemberChange & {
   readonly ttlMs?: number;
   /** For `add` and `replace`: `quorate local` starts the new replica. */
   readonly start?: boolean;
-  /** For `add` and `replace`: the public key of the token in hex. The returned token then lacks the matching private key. */
+  /** For `add`, `observe` and `replace`: the public key of the token in hex. The returned token then lacks the matching private key. */
   readonly tokenKey?: string;
 };
 

@@ -141,7 +141,7 @@ async function change(wanted: MemberChange, options: Options, context: Context):
   const lifetime = options.minutes === undefined ? {} : { ttlMs: options.minutes * 60_000 };
   // A Byzantine replica that made the token could join with it, and would have two seats.
   const seed = newSeed();
-  const own = wanted.kind === "add" || wanted.kind === "replace" ? { tokenKey: tokenKeyOf(seed) } : {};
+  const own = wanted.kind === "remove" || wanted.kind === "set" ? {} : { tokenKey: tokenKeyOf(seed) };
   const request: MemberChangeRequest = { ...wanted, ...lifetime, ...own, force: options.force === true };
   const answer = bodyOf<MemberChanged>(await new Remote(options, context.env).post("/v1/members", request));
   const changed = { ...answer, ...own, invitation: answer.invitation && withSeed(answer.invitation, seed) };
