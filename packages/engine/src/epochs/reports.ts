@@ -94,7 +94,11 @@ export class Reports<Reply> {
     const { directory } = this.#options;
     this.wakeAt = now + POLL_MS;
     if (this.#isHeld(self.number, now)) return;
-    this.#write(self.number, ["MEMBER.DIRECTORY", directory, this.#signed(self, ["directory", recorded, directory])], now);
+    this.#write(
+      self.number,
+      ["MEMBER.DIRECTORY", directory, this.#signed(self, ["directory", recorded, directory])],
+      now,
+    );
   }
 
   /** Call it until the state has this level for the member. After a rollback, this withdraws the earlier report. */
