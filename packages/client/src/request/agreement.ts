@@ -37,7 +37,9 @@ export async function agree<T>(
   const requestNext = (): void => {
     const replica = remaining.shift();
     if (replica === undefined) return;
-    const running = request(replica).then((answer) => {
+    // An answer that is nested deeply enough has no text.
+    const answered = request(replica).catch((error): ReplicaAnswer<T> => ({ kind: "none", reason: error.message }));
+    const running = answered.then((answer) => {
       answers.set(replica, answer);
       requests.delete(running);
     });

@@ -56,7 +56,7 @@ export function readOperation(exchange: Exchange): OperationAnswer {
 }
 
 /** The text of an error without its code. An `Answer` has a message, a `Problem` a detail. */
-function messageOf(body: Record<string, unknown>, code: string): string {
+export function messageOf(body: Record<string, unknown>, code: string): string {
   const text = [body["message"], body["detail"], body["title"]].find((it) => typeof it === "string") ?? "";
   return (text as string).startsWith(`${code} `) ? (text as string).slice(code.length + 1) : (text as string);
 }

@@ -6,6 +6,7 @@
 import type { StatusReport } from "../base/api.ts";
 import { Deadline } from "../base/clock.ts";
 import { QuorateError, RejectedError } from "../base/errors.ts";
+import { messageOf } from "./answers.ts";
 import type { Http } from "./http.ts";
 import { isTemporary } from "./temporary.ts";
 
@@ -65,10 +66,11 @@ function requestStatus(http: Http, deadline: Deadline): Promise<readonly StatusA
 }
 
 function readStatus(body: unknown): Omit<StatusAnswer, "url"> {
-  const { cluster, code, detail } = (body ?? {}) as Partial<StatusReport> & { code?: unknown; detail?: unknown };
+  const { cluster, code } = (body ?? {}) as Partial<StatusReport> & { code?: unknown };
   const faults = cluster?.fault?.byzantine;
   if (typeof faults === "number" && Number.isSafeInteger(faults) && faults >= 0) return { faults };
-  if (typeof code === "string" && !isTemporary(code)) return { refusal: { code, text: `${code} ${detail}` } };
+  if (typeof code === "string" && !isTemporary(code))
+    return { refusal: { code, text: `${code} ${messageOf(body as Record<string, unknown>, code)}` } };
   return { reason: "the answer is not a status" };
 }
 

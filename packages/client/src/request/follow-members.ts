@@ -6,7 +6,7 @@
 // The members, the bound and each URL count like any other result: if f + 1 replicas report them. End certificates would not
 // suffice, because they name no URL.
 import type { MembersReport } from "../base/api.ts";
-import { Deadline, monotonic } from "../base/clock.ts";
+import { monotonic } from "../base/clock.ts";
 import type { Http } from "./http.ts";
 import { newReplica, type Replica } from "./replicas.ts";
 
@@ -24,7 +24,15 @@ export interface Following {
 }
 
 const textOf = ({ cluster, epoch, fault, members }: MembersReport): string =>
-  JSON.stringify([cluster, epoch, fault.byzantine, members.map((member) => member?.number)]);
+  JSON.stringify([cluster, epoch, fault.byzantine, members.map((member) => member.number)]);
+
+/** Checks each field that this module uses. The conversion of another JSON value to a number or a string can throw. */
+const isReport = (report: MembersReport | undefined): boolean =>
+  typeof report?.cluster === "string" &&
+  Number.isSafeInteger(report.epoch) &&
+  Number.isSafeInteger(report.fault?.byzantine) &&
+  Array.isArray(report.members) &&
+  report.members.every((member) => Number.isSafeInteger(member?.number) && typeof (member.url ?? "") === "string");
 
 export function followMembers(http: Http, closed: AbortSignal, following: Following): void {
   const { replicas } = http;
@@ -38,23 +46,22 @@ export function followMembers(http: Http, closed: AbortSignal, following: Follow
   let running = Promise.resolve();
 
   const read = async (replica: Replica): Promise<MembersReport[]> => {
-    // Node.js warns of more than ten listeners of one signal.
-    const deadline = new Deadline(http.attemptMs, AbortSignal.any([closed]));
-    const report = (await http.probe(replica, "/v1/members", deadline)) as MembersReport;
-    const isValid = Array.isArray(report?.members) && Number.isSafeInteger(report.fault?.byzantine);
-    return isValid && report.cluster === (known ?? report).cluster ? [report] : [];
+    const report = (await http.probe(replica, "/v1/members", closed)) as MembersReport;
+    return isReport(report) && report.cluster === (known ?? report).cluster ? [report] : [];
   };
 
   /** The equal reports that count. One replica of a cluster in crash mode must not hide that the others have left that mode. */
   const agreed = (reports: readonly MembersReport[]): readonly MembersReport[] | undefined => {
     const faults = following.faults();
+    // Before an epoch is known, a lower bound may be that of an old epoch, from Byzantine replicas and one that is behind.
+    const doubt = (bound: number): number => (known === undefined && bound < faults ? Infinity : bound);
     return reports
       .filter(({ epoch, fault }) => fault.byzantine > faults || epoch >= (known?.epoch ?? 0))
       .sort((a, b) => b.fault.byzantine - a.fault.byzantine || b.epoch - a.epoch)
       .map((report) => reports.filter((other) => textOf(other) === textOf(report)))
       .find(
         ({ 0: report, length }) =>
-          length > Math.max(faults, Math.min(report!.fault.byzantine, replicas.all.length / 2)),
+          length > Math.max(faults, Math.min(doubt(report!.fault.byzantine), replicas.all.length / 2)),
       );
   };
 
@@ -66,10 +73,8 @@ export function followMembers(http: Http, closed: AbortSignal, following: Follow
     const isKnown = (url: string): boolean => replicas.all.some((other) => other.url === url);
     const named = new Set<string>();
     const learned = members.map(async ({ number }, at) => {
-      const urls = reports.map((report) => report.members[at]?.url);
-      const url = urls.find(
-        (one) => String(one).startsWith(scheme) && urls.filter((other) => other === one).length > faults,
-      );
+      const urls = reports.map((report) => report.members[at]!.url);
+      const url = urls.find((one) => one?.startsWith(scheme) && urls.filter((other) => other === one).length > faults);
       if (!url || (!isKnown(url) && (await read(newReplica(url))).length === 0)) return;
       named.add(url);
       numbers.set(url, number);

@@ -1,6 +1,6 @@
 // Sends one HTTP request to one replica. The result distinguishes requests that were certainly not sent: such a write is
 // certainly not applied.
-import { type Deadline, monotonic, orAborted } from "../base/clock.ts";
+import { type Deadline, monotonic, orAborted, sleep } from "../base/clock.ts";
 import type { Replica, Replicas } from "./replicas.ts";
 import { isTemporary } from "./temporary.ts";
 
@@ -84,14 +84,11 @@ export class Http {
   }
 
   /** The body of a GET request, or undefined. It does not affect which replica gets the next command. */
-  async probe(replica: Replica, path: string, deadline: Deadline): Promise<unknown> {
+  async probe(replica: Replica, path: string, closed: AbortSignal): Promise<unknown> {
     const stop = new AbortController();
-    const onAbort = (): void => stop.abort();
-    const timer = setTimeout(onAbort, deadline.isAborted ? 0 : deadline.remainingMs);
-    deadline.signal?.addEventListener("abort", onAbort);
+    void sleep(this.attemptMs, AbortSignal.any([closed, stop.signal])).then(() => stop.abort());
     const response = await this.#fetchJson(replica, { method: "GET", path }, stop.signal).catch(() => undefined);
-    clearTimeout(timer);
-    deadline.signal?.removeEventListener("abort", onAbort);
+    stop.abort();
     return response?.body;
   }
 
