@@ -124,8 +124,8 @@ class ConnectedClient implements Sender {
   }
 
   /** For the other entry points of the package. */
-  get shared(): Shared {
-    return this.#shared;
+  get shared(): Shared & CallOptions {
+    return { ...this.#shared, ...this.#options };
   }
 
   get bytes(): BytesView {

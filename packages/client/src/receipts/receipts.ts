@@ -16,6 +16,7 @@ interface Shared {
   readonly http: Http;
   readonly log: Log;
   readonly timeoutMs: number;
+  readonly signal?: AbortSignal;
 }
 
 export interface Proven {
@@ -75,12 +76,12 @@ function isOf({ database, words }: Entry, command: Command): boolean {
 
 /** Asks the replicas in turn. Each one that gives a final answer without a valid receipt is not asked again. */
 async function fetchReceipt(
-  { http, log, timeoutMs }: Shared,
+  { http, log, signal, timeoutMs }: Shared,
   verifier: Verifier,
   number: number,
   isMeant: (entry: Entry) => boolean,
 ): Promise<Proven> {
-  const deadline = new Deadline(timeoutMs);
+  const deadline = new Deadline(timeoutMs, signal);
   const { replicas } = http;
   const reasons = new Map<string, string>();
   const done = new Set<Replica>();
@@ -96,13 +97,16 @@ async function fetchReceipt(
       const { detail, receipt } = ((exchange.kind === "response" && exchange.body) || {}) as Partial<
         Problem & ReceiptReport
       >;
-      reasons.set(replica.url, exchange.kind === "response" ? String(detail) : exchange.reason);
+      const refusal = typeof detail === "string" ? detail : "the answer has no receipt";
+      reasons.set(replica.url, exchange.kind === "response" ? refusal : exchange.reason);
       if (exchange.kind === "response" && exchange.status < 500) done.add(replica);
       if (typeof receipt !== "string") continue;
       try {
-        const entry = await verifier.verify(receipt, { epochMin: epoch });
-        if (entry.number === number && isMeant(entry)) return { entry, receipt: completed(receipt, verifier) };
-        reasons.set(replica.url, "the receipt is of another command");
+        const entry = await verifier.verify(receipt);
+        const isOld = entry.epoch < epoch;
+        if (!isOld && entry.number === number && isMeant(entry))
+          return { entry, receipt: completed(receipt, verifier) };
+        reasons.set(replica.url, `the receipt is of ${isOld ? `an epoch before ${epoch}` : "another command"}`);
       } catch (error) {
         if (!(error instanceof QuorateError)) throw error;
         reasons.set(replica.url, error.message);

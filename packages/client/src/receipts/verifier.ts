@@ -15,7 +15,10 @@ import { QuorateError } from "../base/errors.ts";
 import { type Entry, readEntry } from "./entry.ts";
 
 export interface VerifyOptions {
-  /** Refuses the signatures of earlier epochs, whose keys may be stolen by now. Default: 0. */
+  /**
+   * Refuses the signatures of earlier epochs, whose keys may be stolen by now. Such keys can also sign End certificates, so
+   * `takeEnds` must have got those up to this epoch from a source that you trust. Default: 0.
+   */
   readonly epochMin?: number;
 }
 
@@ -36,6 +39,8 @@ type Bytes = Uint8Array<ArrayBuffer>;
 export async function createVerifier(genesis: string): Promise<Verifier> {
   const { first, hashed } = readGenesis(genesis);
   const verifier = new ReceiptVerifier(toHex(await sha256(hashed)), first);
+  /** The epoch to which the certificates of `takeEnds` lead. */
+  let trusted = 0;
   return {
     get epoch() {
       return verifier.epoch.epoch;
@@ -44,12 +49,15 @@ export async function createVerifier(genesis: string): Promise<Verifier> {
       return verifier.ends.map(toBase64);
     },
     async verify(receipt, { epochMin = 0 } = {}) {
+      if (epochMin > trusted)
+        throw new QuorateError("USAGE", `epochMin needs the Ends up to epoch ${epochMin}; give them to takeEnds first`);
       const { entry, epoch } = await run(verifier.verify(bytesOf(receipt)));
       if (epoch >= epochMin) return readEntry(entry, epoch);
       throw new QuorateError("UNPROVEN", `the receipt is of epoch ${epoch}, before ${epochMin}; get it again`);
     },
     async takeEnds(ends, from = 0) {
       for (const [at, end] of ends.entries()) await run(verifier.takeEnd(from + at, bytesOf(end)));
+      if (from <= trusted) trusted = Math.max(trusted, from + ends.length);
     },
   };
 }

@@ -1,9 +1,22 @@
 // `@quorate/client/receipts` against real replicas.
+import { createHash, sign } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { runInNewContext } from "node:vm";
 import * as quorate from "@quorate/client";
 import type { EndsReport, ReceiptReport } from "@quorate/client/api";
 import * as light from "@quorate/client/receipts";
+import {
+  encodeEnd,
+  encodeReceipt,
+  endStatement,
+  firstEpoch,
+  genesisHash,
+  headInput,
+  headStatement,
+  leafInput,
+  toHex,
+} from "@quorate/core";
+import { createNodeCrypto, makeKeyPair } from "@quorate/replica";
 import { atEnd } from "@quorate/test-kit";
 import { type ClusterOptions, startCluster } from "@quorate/test-kit/cluster";
 import fc from "fast-check";
@@ -40,6 +53,7 @@ describe("a receipt", () => {
     const { entry, receipt } = await receipts.get(1);
     expect(entry).toEqual({ ...first.entry, epoch: 2 });
     expect(await verifier.verify(first.receipt)).toMatchObject({ epoch: 0, words: ["SET", "k", "v"], reply: "OK" });
+    await verifier.takeEnds(verifier.ends);
     await expect(verifier.verify(first.receipt, { epochMin: 1 })).rejects.toMatchObject(UNPROVEN);
     const stranger = await createVerifier(printGenesis(newGenesis(cluster.genesis)));
     await expect(stranger.verify(receipt)).rejects.toMatchObject(UNPROVEN);
@@ -104,6 +118,42 @@ describe("a receipt", () => {
     lies = (url, text) =>
       url.includes("/v1/receipts/") ? JSON.stringify({ receipt: old }) : text.replace("[3,3]", "[1,1]");
     await expect(receipts.run(cmd.incr("n"))).rejects.toThrow(/the receipt is of another command/);
+  });
+
+  it("comes from the next replica if one sends nonsense, and is not awaited after an abort", async () => {
+    let answer: (() => Promise<Response>) | undefined;
+    const lying: typeof fetch = (url, init) => (String(url).includes("/receipts/") && answer?.()) || fetch(url, init);
+    const { client, receipts, verifier } = await open({}, { fetch: lying });
+    answer = async () => {
+      answer = undefined;
+      return Response.json({ detail: { toString: 0 } });
+    };
+    expect((await receipts.run(cmd.incr("n"))).value).toBe(1);
+    const aborted = receiptsOf(client.with({ signal: AbortSignal.abort() }), verifier);
+    await expect(aborted.get(1)).rejects.toMatchObject(UNPROVEN);
+  });
+
+  it("does not reach `epochMin` with End certificates that old keys have forged", async () => {
+    const { privateKey, publicKey } = makeKeyPair();
+    const genesis = newGenesis({ members: [{ name: "a", stake: 1, publicKey }], fault: { crash: 0, byzantine: 0 } });
+    const cluster = toHex(genesisHash(genesis, createNodeCrypto({ publicKeys: [] })));
+    const signed = (statement: Uint8Array) => new Map([[0, sign(null, statement, privateKey)]]);
+    const endAt = (start: number) => {
+      const header = { next: { ...firstEpoch(genesis), epoch: 1, start }, time: 0, digest: "" };
+      return encodeEnd({ ...header, signatures: signed(endStatement(cluster, header)) });
+    };
+    const hash = (bytes: Uint8Array) => createHash("sha256").update(bytes).digest();
+    const [entry, previous] = [Uint8Array.of(1, 0, 1, 0, 0, 0, 0, 4), new Uint8Array(32)];
+    const signatures = signed(headStatement(cluster, 1, 1, hash(headInput(previous, hash(leafInput(entry))))));
+    const base64 = (bytes: Uint8Array) => Buffer.from(bytes).toString("base64");
+    const forged = base64(encodeReceipt({ entry, previous, leaves: [], epoch: 1, signatures, ends: [endAt(5)] }));
+
+    const fooled = await createVerifier(printGenesis(genesis));
+    await fooled.verify(forged);
+    await expect(fooled.verify(forged, { epochMin: 1 })).rejects.toMatchObject({ code: "USAGE" });
+    const warned = await createVerifier(printGenesis(genesis));
+    await warned.takeEnds([base64(endAt(7))]);
+    await expect(warned.verify(forged, { epochMin: 1 })).rejects.toThrow(/two different Ends/);
   });
 
   it("is verified with only the globals of browsers", async () => {
