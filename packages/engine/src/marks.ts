@@ -75,7 +75,7 @@ export const MARKS: Readonly<Record<Mark, MarkLine>> = {
   "follower-snapshot-served": info("sending a snapshot to a replica that follows the log"),
   "follower-snapshot-restored": info("a snapshot has replaced the state: following the commits since the snapshot"),
   "follower-refused": warn("the commits or the snapshot of a source lack a valid proof: trying the next source"),
-  "follower-falls-back": info("the feeders of this observer supply no commits: following the members meanwhile"),
+  "follower-falls-back": info("the feeders supply no commits, or their regular check is due: following the members"),
   "follower-removed": info("a commit has removed this observer"),
   "frame-malformed": warn("a member sent a malformed frame"),
   "member-ignored": warn("a member sent a false signature: ignoring the member until the next start"),

@@ -48,6 +48,8 @@ export interface Tuning {
   readonly retainedBytesMax: number;
   /** Memory for the recent commits while a learner or a late member has a link. */
   readonly followedBytesMax: number;
+  /** An observer with feeders asks the members at this interval, because a removed feeder could hide its removal. */
+  readonly feederCheckMs: Millis;
 }
 
 export const DEFAULT_TUNING: Tuning = {
@@ -58,6 +60,7 @@ export const DEFAULT_TUNING: Tuning = {
   answerBytesPerSecond: 128 * 1024 * 1024,
   retainedBytesMax: 1024 * 1024 * 1024,
   followedBytesMax: 256 * 1024 * 1024,
+  feederCheckMs: 300_000,
 };
 
 export interface EngineOptions {

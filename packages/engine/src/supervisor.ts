@@ -36,6 +36,7 @@ import { Follower } from "./epochs/follower.ts";
 import {
   ATTEST,
   ATTESTATION,
+  CONFIRM,
   decodeFrame,
   END_CERTIFICATE,
   END_SIGNATURE,
@@ -60,7 +61,7 @@ import { Source } from "./epochs/source.ts";
 import type { ReplyTicket } from "./machine-adapter.ts";
 import type { MarkListener } from "./marks.ts";
 import { Gateway } from "./observers/gateway.ts";
-import { AGE_MS_MAX, Observation } from "./observers/observation.ts";
+import { AGE_MS_MAX, CURRENT_MS, Observation } from "./observers/observation.ts";
 import type { Channel, Counters, LogRecord, Read } from "./ports.ts";
 import { createRuntime, HANDOVER_PATIENCE_MS, newCounters } from "./runtime.ts";
 import type { Availability, CommandWriter, Runtime, RuntimeStatus } from "./runtime-interface.ts";
@@ -148,6 +149,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     const common = { ends, history, keys, mark, send, sign: this.#sign };
     const observation = (this.#observation = new Observation({
       ...common,
+      log: ports.log,
       loop,
       peers,
       tuning,
@@ -179,7 +181,11 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
       peers,
       replica: this,
       execute: ports.execute,
+      waitingBytesMax: tuning.waitingBytesMax,
       index: () => history.index,
+      isObserver: (peer) => peers.roleOf(peer) === "observer" && this.#removalOf(peer) === 0,
+      // A feeder forwards only while it is up to date.
+      isRecent: () => this.role === "observer" || this.time - history.time < CURRENT_MS,
       sent: () => this.#plan(),
     });
     this.#prover = new Prover({ ...common, cluster, chain: () => machine.chain });
@@ -216,6 +222,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     const availability = this.#running?.runtime.availability;
     if (availability !== undefined) return this.#isUnrecorded && serves(availability) ? "recovering" : availability;
     if (this.role === "leaving" || this.role === "retired") return "removed";
+    if (this.#observation.divergence !== undefined) return "diverged";
     if (this.role === "observer") return this.#observation.isCurrent ? "ready" : "no-quorum";
     if (this.#handover.until === undefined) return "recovering";
     return this.#handover.commands.isOverloaded ? "overloaded" : "ready";
@@ -313,6 +320,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     this.#source.end(member);
     this.#attester.linkDown(member);
     this.#observation.forwarder.linkDown(member);
+    this.#gateway.linkDown(member);
     this.#linksChanged();
   }
 
@@ -382,7 +390,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     return {
       availability: this.availability,
       isRestoring: this.#follower.isRestoring,
-      divergence: undefined,
+      divergence: this.#observation.divergence,
       round: 0,
       undecidedRound: 0,
       roundsBehind: 0,
@@ -425,7 +433,10 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
         this.#supply(from, frame, now);
         break;
       case FORWARD:
-        this.#gateway.requested(from, link, frame, role === "observer" && this.#removalOf(from) === 0);
+        this.#gateway.requested(from, frame);
+        break;
+      case CONFIRM:
+        this.#gateway.confirmed(from, frame.size);
         break;
       case FORWARDED:
         this.#observation.forwarder.received(from, frame);

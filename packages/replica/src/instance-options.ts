@@ -1,6 +1,7 @@
 // What one run of a replica needs.
 
 import type { CommitIndex, Genesis } from "@quorate/core";
+import type { SupervisorPorts } from "@quorate/engine";
 import type { Cluster, Module } from "@quorate/machine";
 import type { Log, SpacePressure } from "@quorate/server";
 import type { Clock } from "./clock.ts";
@@ -40,6 +41,7 @@ export interface InstanceOptions {
   readonly onPlace: (place: Place) => void;
   /** Answers the inquiries of joiners. */
   readonly admit: (inquiry: unknown) => Promise<unknown>;
+  readonly execute: SupervisorPorts["execute"];
   readonly onFailure: (failure: Error) => void;
   readonly files: Files | undefined;
   readonly bootId: string | undefined;

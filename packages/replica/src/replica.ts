@@ -64,6 +64,7 @@ import { isLarge, submitInParts } from "./large-commands.ts";
 import { admit, type Description } from "./members/admit.ts";
 import { KeyRing, type NextKey } from "./members/key-ring.ts";
 import { checkName, firstPlace, type Place } from "./members/place.ts";
+import { execute } from "./ports/forwarding.ts";
 import { explainReport } from "./report/explain.ts";
 import { statusReport } from "./report/status.ts";
 import { type Durations, StatusHistory } from "./report/status-history.ts";
@@ -128,6 +129,8 @@ export async function openReplica(options: ReplicaOptions): Promise<OpenedReplic
 
 /** Time that `close` waits for pending commands. */
 const DRAIN_MS = 2_000;
+/** Time that `close` keeps the links of observers. Their commands get a refusal meanwhile, and go to another replica. */
+const REDIRECT_MS = 500;
 const CONFIRM_RETRY_MS = 20;
 /** A replica that is not ready logs the reason after this time, and then repeats it at the interval. */
 const ADVICE_AFTER_MS = 3_000;
@@ -504,6 +507,8 @@ class OpenReplica implements OpenedReplica {
       // The caller of `begin` reports the error.
       await this.#beginning.catch(() => undefined);
       const instance = this.#instance;
+      if (failure === undefined && instance?.consensus.feedsObservers === true)
+        await new Promise((resolve) => setTimeout(resolve, REDIRECT_MS));
       const until = this.#clock.monotonic() + DRAIN_MS;
       while (
         failure === undefined &&
@@ -578,6 +583,7 @@ class OpenReplica implements OpenedReplica {
           inquiry,
         );
       },
+      execute: (command, answer) => execute(this, command, answer),
       onFailure: (failure) => void this.#failed(failure),
       files,
       bootId,

@@ -11,7 +11,7 @@ export {
   HELD_BYTES_MAX,
 } from "./connection/connection.ts";
 export type { Answer, Ending, Finish, LocalOptions, Make, RunOptions } from "./connection/entry.ts";
-export { ACCESS_REVOKED, indeterminateText, refusalText, spaceRefusal } from "./connection/errors.ts";
+export { ACCESS_REVOKED, indeterminateText, OUT_OF_SPACE, refusalText, spaceRefusal } from "./connection/errors.ts";
 export type { ConnectionExtension, ConnectionHandler, HandlerContext, PendingCommand } from "./connection/extension.ts";
 export { NameTable } from "./connection/names.ts";
 export { SharedByConnections } from "./connection/shared.ts";

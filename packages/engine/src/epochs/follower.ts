@@ -14,6 +14,7 @@ import type { Ends } from "./ends.ts";
 import { type Attested, type Claim, FOLLOW, type Frame, type FrameOf, NO_OFFER, OFFER, type PIECE } from "./frames.ts";
 import type { Handover } from "./handover.ts";
 import { decodeCommits, type EpochCommit, type EpochPoint, type History, pointOf } from "./history.ts";
+import { HOLD_MS } from "./source.ts";
 
 const SILENCE_MS = 5000;
 /** A follower that has caught up expects an answer earlier: a source holds a request for a second, and attests within another. */
@@ -47,6 +48,9 @@ interface Transfer {
   /** For a state. */
   restore: StateRestore | undefined;
 }
+
+/** An answer may have waited in the network, or for a process that was paused. It is at most `HOLD_MS` older than this. */
+const sentAt = ({ askedAt }: Transfer, now: Millis): Millis => Math.min(now, askedAt + HOLD_MS);
 
 interface FollowerPorts<T extends Ticket> {
   readonly ends: Ends;
@@ -167,7 +171,7 @@ export class Follower<T extends Ticket> {
     if (transfer?.source !== from || transfer.id !== answer.id) return;
     transfer.heardAt = now;
     if (answer.kind === NO_OFFER) {
-      if (!answer.isGone) this.#queuedCurrentAt = now - answer.ageMs;
+      if (!answer.isGone) this.#queuedCurrentAt = sentAt(transfer, now) - answer.ageMs;
       this.#isGone ||= answer.isGone;
       this.#isNewest = !answer.isGone && this.#ports.history.index > 0;
       this.#failed(now);
@@ -268,7 +272,7 @@ export class Follower<T extends Ticket> {
     // The source of a snapshot has the commits after it.
     if (restore !== undefined) this.#turnEndsAt = now + TURN_MS;
     this.#transfer = undefined;
-    if (offer.isNewest) this.#queuedCurrentAt = now - offer.ageMs;
+    if (offer.isNewest) this.#queuedCurrentAt = sentAt(transfer, now) - offer.ageMs;
     this.#succeeded(offer.isNewest);
     return true;
   }

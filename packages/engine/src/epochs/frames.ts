@@ -23,6 +23,7 @@ export const ATTESTATION = 24;
 export const READY = 25;
 export const FORWARD = 26;
 export const FORWARDED = 27;
+export const CONFIRM = 28;
 
 export const isSupervisorFrame = (frame: Uint8Array): boolean => frame[0]! >= POSITION;
 
@@ -111,6 +112,8 @@ export type Frame =
       readonly aheadMs: Millis;
       readonly bytes: Uint8Array;
     }
+  /** The observer has received a large part of a reply, with this size. */
+  | { readonly kind: typeof CONFIRM; readonly size: number }
   | ({ readonly kind: typeof ATTEST } & Question)
   | ({ readonly kind: typeof ATTESTATION; readonly signature: Uint8Array } & Question)
   /** A learner has caught up. The receiver writes MEMBER.READY, or for a spare MEMBER.DEAD. */
@@ -167,6 +170,9 @@ export function encodeFrame(frame: Frame): Uint8Array {
       for (const value of [frame.id, OUTCOMES.indexOf(frame.outcome), frame.index, frame.time, frame.aheadMs])
         writer.varint(value);
       writer.sized(frame.bytes);
+      break;
+    case CONFIRM:
+      writer.varint(frame.size);
       break;
     case PIECE:
       writer.varint(frame.id);
@@ -241,6 +247,8 @@ function readFrame(reader: Reader): Frame | undefined {
         aheadMs: number(),
         bytes: reader.sized(PIECE_BYTES_MAX),
       };
+    case CONFIRM:
+      return { kind, size: number() };
     case PIECE:
       return { kind, id: number(), piece: number(), isLast: reader.flag(), bytes: reader.sized(PIECE_BYTES_MAX) };
     case ATTEST:

@@ -21,6 +21,8 @@ import type { Claim, Subject } from "./frames.ts";
 /** A commit whose authors are member numbers. */
 export interface EpochCommit<T extends Ticket = Ticket> extends Commit<T> {
   readonly epoch: number;
+  /** The digest that the source has after this commit, if all replicas take one there. */
+  readonly stateDigest?: Digest | undefined;
   readonly blocks: readonly (CommittedBlock<T> & { tickets: readonly T[] | undefined })[];
 }
 
@@ -34,6 +36,8 @@ interface Entry<T extends Ticket> {
   readonly commit: EpochCommit<T>;
   /** Its memory, roughly. */
   readonly weight: number;
+  /** The own digest after the commit, if all replicas take one there. */
+  stateDigest: Digest | undefined;
   /** The hash and the size of its encoding, once a follower has needed them. */
   encoded: { readonly hash: Uint8Array; readonly bytes: number } | undefined;
 }
@@ -45,6 +49,8 @@ const RECENT_WEIGHT_MAX = 1024 * BLOCK_WEIGHT;
 /** One claim covers at most so much weight besides its first commit. */
 const CLAIM_WEIGHT_MAX = 2 * 1024 * 1024;
 const STATES_KEPT = 8;
+/** With fewer differences, the source may be the replica that has diverged. The other members have told it by then. */
+export const DIFFERENCES_MAX = 3;
 /** A member attests its present state only after this time without a commit. Otherwise a peer could cause a digest at each commit. */
 export const STILL_MS: Millis = 125;
 const NO_BYTES = new Uint8Array(0);
@@ -71,6 +77,8 @@ export class History<T extends Ticket> {
   totalWeight = 0;
   /** A peer may follow, so the history keeps more. */
   isFollowed = false;
+  /** The first commits with another digest than that of their source, since the last equal digest. */
+  differences: readonly CommitIndex[] = [];
 
   /** `advanced` is called after each change of the state. */
   constructor(
@@ -122,6 +130,7 @@ export class History<T extends Ticket> {
         if (!restore.finish(index, digest)) return false;
         this.#entries = [];
         this.#first = this.#weight = 0;
+        this.differences = [];
         this.#refresh();
         return true;
       },
@@ -151,7 +160,7 @@ export class History<T extends Ticket> {
     if (last < first || this.lastOfClaim(first, last) !== last) return undefined;
     const encoded = this.#range(first, last).map((entry) => {
       if (entry.encoded !== undefined) return entry.encoded;
-      const bytes = encodeCommit(entry.commit);
+      const bytes = encodeCommit(entry);
       return (entry.encoded = { hash: this.#keys.hash(bytes), bytes: bytes.length });
     });
     const hashes = encoded.map(({ hash }) => hash);
@@ -172,7 +181,7 @@ export class History<T extends Ticket> {
 
   /** The bytes of the commits of a claim. */
   encode({ first, last }: Subject): Uint8Array {
-    return concatBytes(this.#range(first, last).map(({ commit }) => encodeCommit(commit)));
+    return concatBytes(this.#range(first, last).map(encodeCommit));
   }
 
   #entry(index: CommitIndex): Entry<T> | undefined {
@@ -196,7 +205,7 @@ export class History<T extends Ticket> {
       this.#entries = this.#entries.slice(this.#first);
       this.#first = 0;
     }
-    this.#entries.push({ commit, weight, encoded: undefined });
+    this.#entries.push({ commit, weight, stateDigest: undefined, encoded: undefined });
     this.#weight += weight;
     this.totalWeight += weight;
   }
@@ -208,10 +217,19 @@ export class History<T extends Ticket> {
     const before = this.#membership;
     this.#index = machine.index;
     this.#membership = machine.membership;
+    const entry = this.#entries.at(-1);
+    if (entry?.commit.index === this.#index && isDigestDue(this.time, machine.time)) this.#compare(entry);
     this.time = machine.time;
     this.appliedAt = this.#loop.now();
-    for (const block of this.#entries.at(-1)?.commit.blocks ?? []) block.tickets = undefined;
+    for (const block of entry?.commit.blocks ?? []) block.tickets = undefined;
     this.#advanced(this.#membership !== before);
+  }
+
+  #compare(entry: Entry<T>): void {
+    const { index, stateDigest } = entry.commit;
+    entry.stateDigest = this.#machine.digest();
+    if (stateDigest === entry.stateDigest) this.differences = [];
+    else if (stateDigest !== undefined) this.differences = [...this.differences, index].slice(0, DIFFERENCES_MAX);
   }
 }
 
@@ -219,10 +237,12 @@ function digestOfHashes(keys: Keys, hashes: readonly Uint8Array[]): Digest {
   return toHex(keys.hash(concatBytes(hashes)));
 }
 
-function encodeCommit({ blocks, digest, endsEpoch, epoch, index, time }: EpochCommit): Uint8Array {
+function encodeCommit({ commit, stateDigest = "" }: Entry<Ticket>): Uint8Array {
+  const { blocks, digest, endsEpoch, epoch, index, time } = commit;
   const writer = new Writer(blocks.reduce((sum, { payload }) => sum + 48 + payload.length, 64));
   for (const value of [epoch, index, time, blocks.length]) writer.varint(value);
   writer.sizedHex(digest);
+  writer.sizedHex(stateDigest);
   writer.flag(endsEpoch);
   for (const { aheadMs, author, commands, payload, round, time } of blocks) {
     for (const value of [author, round, time, aheadMs, commands]) writer.varint(value);
@@ -248,7 +268,7 @@ export function decodeCommits<T extends Ticket>(
       reader.varint(),
       reader.count(bytes.length, 6),
     ];
-    const [digest, endsEpoch] = [reader.sizedHex(64), reader.flag()];
+    const [digest, stateDigest, endsEpoch] = [reader.sizedHex(64), reader.sizedHex(64) || undefined, reader.flag()];
     const blocks = Array.from({ length: count }, () => ({
       author: reader.varint(),
       round: reader.varint(),
@@ -258,7 +278,7 @@ export function decodeCommits<T extends Ticket>(
       payload: reader.sized(bytes.length),
       tickets: undefined,
     }));
-    commits.push({ epoch, index, time, digest, endsEpoch, blocks });
+    commits.push({ epoch, index, time, digest, stateDigest, endsEpoch, blocks });
     hashes.push(keys.hash(bytes.subarray(start, reader.offset)));
   }
   reader.end();

@@ -23,7 +23,7 @@ import {
 import { type EpochPoint, type History, STILL_MS } from "./history.ts";
 
 /** A member that runs its epoch holds a request for so long, until it has a new commit. */
-const HOLD_MS = 1000;
+export const HOLD_MS: Millis = 1000;
 /** Shortest times between two offers, two snapshots and two pieces for one follower. */
 const OFFER_EVERY_MS = 10;
 const STATE_EVERY_MS = 500;
@@ -165,7 +165,9 @@ export class Source<T extends Ticket> {
       return;
     }
     if (relay() !== undefined) {
-      allowed.offerAt = now + OFFER_EVERY_MS + this.#passOn(follower, transfer, relay()!) / OFFERED_BYTES_PER_MS;
+      // A commit that is not applied yet may remove the follower.
+      if (relay()!.last > history.index) this.isWaiting = true;
+      else allowed.offerAt = now + OFFER_EVERY_MS + this.#passOn(follower, transfer, relay()!) / OFFERED_BYTES_PER_MS;
       return;
     }
     // The first state of a cluster may be a backup that the follower lacks. The new members may be too few to attest the last commits.

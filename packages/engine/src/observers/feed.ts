@@ -2,7 +2,7 @@
 //
 //   feeders ──no feeder is up to date, or has the next commit──► feeders and members ──5 s without that──► feeders
 //
-// An observer with feeders has links to the members only meanwhile.
+// An observer with feeders has links to the members only meanwhile. At long intervals, it avoids its feeders to check them.
 import type { MemberNumber, Millis } from "@quorate/core";
 import type { Ends } from "../epochs/ends.ts";
 import type { Peers } from "../epochs/peers.ts";
@@ -18,12 +18,15 @@ export class Feed {
   readonly #peers: Peers;
   readonly #avoidedUntil = new Map<MemberNumber, Millis>();
   readonly #hasFeeders: () => boolean;
+  readonly #checkMs: Millis;
+  #checkedAt: Millis | undefined;
   #lacksSince: Millis | undefined;
   #fallbackUntil: Millis = Number.NEGATIVE_INFINITY;
   #isFallingBack = false;
   wakeAt: Millis = Number.POSITIVE_INFINITY;
 
-  constructor(ends: Ends, peers: Peers, hasFeeders: () => boolean) {
+  constructor(ends: Ends, peers: Peers, checkMs: Millis, hasFeeders: () => boolean) {
+    this.#checkMs = checkMs;
     this.#hasFeeders = hasFeeders;
     this.#ends = ends;
     this.#peers = peers;
@@ -46,13 +49,18 @@ export class Feed {
     return isCurrent && trusted.length > 0 ? trusted : all;
   }
 
-  avoid(source: MemberNumber, now: Millis): void {
-    this.#avoidedUntil.set(source, now + AVOID_MS);
+  avoid(source: MemberNumber, now: Millis, forMs: Millis = AVOID_MS): void {
+    this.#avoidedUntil.set(source, Math.max(now + forMs, this.#avoidedUntil.get(source) ?? now));
   }
 
   /** Returns whether `usesMembers` has changed. */
   run(now: Millis, isSupplied: boolean): boolean {
     const hasFeeders = this.#hasFeeders();
+    // An observer that is up to date has a turn in each second, so the check needs no timer.
+    if (now >= (this.#checkedAt ??= now) + this.#checkMs) {
+      this.#checkedAt = now;
+      for (const feeder of this.#running("feeder")) this.avoid(feeder, now, FALLBACK_MS);
+    }
     const lacks = hasFeeders && (!isSupplied || this.#trusted(this.#running("feeder"), now).length === 0);
     this.#lacksSince = lacks ? (this.#lacksSince ?? now) : undefined;
     const dueAt = (this.#lacksSince ?? Number.POSITIVE_INFINITY) + (this.#isFallingBack ? 0 : PATIENCE_MS);

@@ -2,14 +2,17 @@
 //
 //   queued ──► sent ──► answered ──the observer applies the commit──► the client has its answer
 //
-// Commands keep their order, because the upstream changes only while no request is under way. A command is never sent twice.
+// Commands keep their order, because the upstream changes only while no request is under way. A command is sent again only if the
+// upstream has refused it and all later commands.
 import { type CommitIndex, concatBytes, type MemberNumber, type Millis } from "@quorate/core";
-import { FORWARD, type FORWARDED, type Frame, type FrameOf } from "../epochs/frames.ts";
+import { CONFIRM, FORWARD, type FORWARDED, type Frame, type FrameOf } from "../epochs/frames.ts";
 import type { Loop, Read } from "../ports.ts";
 import type { Forwarded } from "../supervisor-interface.ts";
 
 export const SENT_MAX = 4096;
 export const REPLY_BYTES_MAX: number = 12 * 1024 * 1024;
+/** The observer confirms only larger parts of replies. The short replies of `SENT_MAX` requests fit into the queue of a link. */
+export const SHORT_BYTES = 1024;
 /** A request waits so long for an upstream, and then so long for its answer and its commit. */
 const QUEUED_MS_MAX: Millis = 3000;
 const SENT_MS_MAX: Millis = 10_000;
@@ -27,6 +30,7 @@ interface Request {
   /** The log time that a barrier asks for. */
   time: Millis;
   until: Millis;
+  isRepeated: boolean;
 }
 
 interface ForwarderPorts {
@@ -46,6 +50,10 @@ export class Forwarder {
   #answered: { readonly request: Request; readonly index: CommitIndex; readonly reply: Uint8Array }[] = [];
   #pieces: Uint8Array[] = [];
   #lastId = 0;
+  /** By id: the requests that the upstream has refused. They wait until no request is under way. */
+  readonly #refused: (readonly [number, Request])[] = [];
+  /** The last command that may be applied. */
+  #takenId = 0;
   #upstream: MemberNumber | undefined;
   /** Selects the next upstream. Observers begin at different ones. */
   turn = 0;
@@ -72,6 +80,7 @@ export class Forwarder {
   }
 
   received(from: MemberNumber, { aheadMs, bytes, id, index, outcome, time }: FrameOf<typeof FORWARDED>): void {
+    if (bytes.length > SHORT_BYTES) this.#ports.send(from, { kind: CONFIRM, size: bytes.length });
     const request = from === this.#upstream ? this.#sent.get(id) : undefined;
     if (request === undefined) return;
     this.#pieces.push(bytes);
@@ -82,7 +91,9 @@ export class Forwarder {
     const reply = concatBytes(this.#pieces.splice(0));
     this.#sent.delete(id);
     this.#isDraining ||= outcome === "refused";
-    if (outcome !== "done") this.#finish(request, { kind: outcome });
+    if (outcome === "done" || outcome === "unknown") this.#taken(id, request);
+    if (outcome === "refused" && !request.isRepeated) this.#refused.push([id, request]);
+    else if (outcome !== "done") this.#finish(request, { kind: outcome });
     else {
       this.#ports.setClock(time, aheadMs);
       this.#answered.push({ request, index, reply });
@@ -93,6 +104,7 @@ export class Forwarder {
   linkDown(peer: MemberNumber): void {
     if (peer !== this.#upstream) return;
     const sent = [...this.#sent.values()];
+    for (const [id, request] of this.#sent) this.#taken(id, request);
     this.#sent.clear();
     this.#pieces = [];
     this.#isDraining = true;
@@ -102,6 +114,7 @@ export class Forwarder {
 
   stop(): void {
     if (this.#upstream !== undefined) this.linkDown(this.#upstream);
+    for (const [, request] of this.#refused.splice(0)) this.#finish(request, { kind: "refused" });
     for (const { request } of this.#answered.splice(0)) this.#finish(request, { kind: "unknown" });
     for (const request of this.#queued.splice(0)) this.#finish(request, { kind: "refused" });
   }
@@ -109,6 +122,7 @@ export class Forwarder {
   run(now: Millis): void {
     const isBusy = this.#deliver(now);
     if (now >= (this.#oldestSent?.until ?? Number.POSITIVE_INFINITY)) this.linkDown(this.#upstream!);
+    if (this.#refused.length > 0 && this.#sent.size === 0) this.#repeat(now);
     while (now >= (this.#queued[0]?.until ?? Number.POSITIVE_INFINITY))
       this.#finish(this.#queued.shift()!, { kind: "refused" });
     if (this.#queued.length > 0) this.#sendQueued(now);
@@ -120,13 +134,29 @@ export class Forwarder {
     return this.#sent.values().next().value;
   }
 
+  #taken(id: number, { answer }: Request): void {
+    if (answer !== undefined) this.#takenId = Math.max(this.#takenId, id);
+  }
+
+  /** An upstream refuses requests while it stops or leaves. The next one gets them, unless they would follow a later command. */
+  #repeat(now: Millis): void {
+    const refused = this.#refused.splice(0).sort(([a], [b]) => a - b);
+    const takenId = this.#takenId;
+    const isOvertaken = ([id, { answer }]: (typeof refused)[number]): boolean => id < takenId && answer !== undefined;
+    const again = refused.filter((each) => !isOvertaken(each)).map(([, request]) => request);
+    for (const request of again) Object.assign(request, { isRepeated: true, until: now + QUEUED_MS_MAX });
+    this.#queued = again.concat(this.#queued);
+    for (const [, request] of refused.filter(isOvertaken)) this.#finish(request, { kind: "refused" });
+  }
+
   #barrier(): Request {
     const last = this.#queued.at(-1);
-    return last !== undefined && last.answer === undefined ? last : this.#add(NO_BYTES, undefined);
+    return last !== undefined && last.answer === undefined && !last.isRepeated ? last : this.#add(NO_BYTES, undefined);
   }
 
   #add(bytes: Uint8Array, answer: Request["answer"]): Request {
-    const request = { bytes, answer, reads: [], time: 0, until: this.#ports.loop.now() + QUEUED_MS_MAX };
+    const until = this.#ports.loop.now() + QUEUED_MS_MAX;
+    const request = { bytes, answer, reads: [], time: 0, until, isRepeated: false };
     this.waitingBytes += REQUEST_WEIGHT + bytes.length;
     this.#queued.push(request);
     return request;

@@ -1,11 +1,17 @@
 // Runs what observers forward: on a member, and on a feeder, which forwards it again.
+//
+// A replica that is behind may not know yet that an observer is removed. So commands wait for a barrier unless the state is recent.
+// Large replies wait until the observer has confirmed the earlier ones, because a link ends if too many bytes wait on it.
 import type { CommitIndex, MemberNumber } from "@quorate/core";
 import { type FORWARD, FORWARDED, type FrameOf } from "../epochs/frames.ts";
-import type { Link, Peers } from "../epochs/peers.ts";
+import type { Peers } from "../epochs/peers.ts";
 import type { Forwarded, Supervisor, SupervisorPorts } from "../supervisor-interface.ts";
-import { REPLY_BYTES_MAX, SENT_MAX } from "./forwarder.ts";
+import { REPLY_BYTES_MAX, SENT_MAX, SHORT_BYTES } from "./forwarder.ts";
 
 const PIECE_BYTES = 1024 * 1024;
+const UNCONFIRMED_BYTES_MAX = 4 * 1024 * 1024;
+/** For the replies to all observers. Above it, further large replies are lost. */
+const UNSENT_BYTES_MAX = 128 * 1024 * 1024;
 /** The clock of an observer may be ahead. */
 const AHEAD_MS_MAX = 1000;
 const NO_BYTES = new Uint8Array(0);
@@ -13,33 +19,56 @@ const NO_BYTES = new Uint8Array(0);
 interface GatewayPorts extends Pick<SupervisorPorts, "execute"> {
   readonly peers: Peers;
   readonly replica: Pick<Supervisor, "advanceTime" | "aheadMs" | "read" | "time">;
+  readonly waitingBytesMax: number;
   /** The last applied commit. */
   index(): CommitIndex;
+  /** Whether the state names the peer as an observer that is not removed. */
+  isObserver(peer: MemberNumber): boolean;
+  /** Whether the state lacks no commit that is older than a few seconds. */
+  isRecent(): boolean;
   /** Plans the turn that writes the frames. */
   sent(): void;
 }
 
+/** The requests of one link. */
+interface Requests {
+  /** Without a result. */
+  open: number;
+  readonly unsent: FrameOf<typeof FORWARDED>[];
+  unconfirmedBytes: number;
+}
+
+interface Command {
+  readonly from: MemberNumber;
+  readonly bytes: Uint8Array;
+  answer(result: Forwarded): void;
+}
+
 export class Gateway {
   readonly #ports: GatewayPorts;
-  /** The requests of each link that have no answer. */
-  readonly #open = new WeakMap<Link, { count: number }>();
+  readonly #requests = new Map<MemberNumber, Requests>();
+  #unsentBytes = 0;
+  /** The commands that wait for a barrier. */
+  #held: { readonly commands: Command[]; bytes: number } | undefined;
 
   constructor(ports: GatewayPorts) {
     this.#ports = ports;
   }
 
-  requested(from: MemberNumber, link: Link, { bytes, id, until }: FrameOf<typeof FORWARD>, isAllowed: boolean): void {
-    const { execute, index, peers, replica } = this.#ports;
-    const open = this.#open.get(link) ?? { count: 0 };
-    this.#open.set(link, open);
+  requested(from: MemberNumber, { bytes, id, until }: FrameOf<typeof FORWARD>): void {
+    const { index, isObserver, replica } = this.#ports;
+    const requests = this.#requests.get(from) ?? { open: 0, unsent: [], unconfirmedBytes: 0 };
+    this.#requests.set(from, requests);
+    // An observer that does not confirm its replies would fill the memory with further ones.
+    if (requests.unsent.length > 2 * SENT_MAX) return;
     const answer = (result: Forwarded): void => {
-      open.count -= 1;
+      requests.open -= 1;
       // After a restart, the observer uses the same ids again.
-      if (peers.linked.get(from) === link) this.#send(from, id, result);
+      if (this.#requests.get(from) === requests) this.#answer(from, requests, id, result);
     };
-    if (++open.count > SENT_MAX) answer({ kind: "overloaded" });
-    else if (!isAllowed) answer({ kind: "refused" });
-    else if (bytes.length > 0) execute(bytes, answer);
+    if (++requests.open > SENT_MAX) answer({ kind: "overloaded" });
+    else if (!isObserver(from)) answer({ kind: "refused" });
+    else if (bytes.length > 0) this.#run({ from, bytes, answer });
     else {
       if (until > 0) replica.advanceTime(Math.min(until, replica.time + AHEAD_MS_MAX));
       replica.read({
@@ -49,15 +78,64 @@ export class Gateway {
     }
   }
 
-  #send(to: MemberNumber, id: number, result: Forwarded): void {
-    const { peers, replica, sent } = this.#ports;
-    const isSendable = result.kind === "done" && result.reply.length <= REPLY_BYTES_MAX;
+  confirmed(from: MemberNumber, bytes: number): void {
+    const requests = this.#requests.get(from);
+    if (requests === undefined) return;
+    requests.unconfirmedBytes -= bytes;
+    this.#send(from, requests);
+  }
+
+  linkDown(peer: MemberNumber): void {
+    for (const { bytes } of this.#requests.get(peer)?.unsent ?? []) this.#unsentBytes -= bytes.length;
+    this.#requests.delete(peer);
+  }
+
+  #run(command: Command): void {
+    const { execute, isRecent, replica, waitingBytesMax } = this.#ports;
+    const held = this.#held;
+    if (held === undefined && isRecent()) execute(command.bytes, command.answer);
+    else if (held === undefined) {
+      this.#held = { commands: [command], bytes: command.bytes.length };
+      replica.read({ ready: () => this.#release(true), fail: () => this.#release(false) });
+    } else if (held.bytes >= waitingBytesMax) command.answer({ kind: "overloaded" });
+    else {
+      held.commands.push(command);
+      held.bytes += command.bytes.length;
+    }
+  }
+
+  #release(isUpToDate: boolean): void {
+    const { execute, isObserver } = this.#ports;
+    const { commands } = this.#held!;
+    this.#held = undefined;
+    for (const { answer, bytes, from } of commands) {
+      if (isUpToDate && isObserver(from)) execute(bytes, answer);
+      else answer({ kind: "refused" });
+    }
+  }
+
+  #answer(to: MemberNumber, requests: Requests, id: number, result: Forwarded): void {
+    const { replica } = this.#ports;
+    const bytesMax = this.#unsentBytes < UNSENT_BYTES_MAX ? REPLY_BYTES_MAX : SHORT_BYTES;
+    const isSendable = result.kind === "done" && result.reply.length <= bytesMax;
     const { index, reply } = isSendable ? result : { index: 0, reply: NO_BYTES };
     const last = result.kind === "done" && !isSendable ? "unknown" : result.kind;
     const common = { kind: FORWARDED, id, index, time: whole(replica.time), aheadMs: whole(replica.aheadMs) } as const;
     for (let at = 0; at === 0 || at < reply.length; at += PIECE_BYTES) {
       const outcome = at + PIECE_BYTES < reply.length ? "more" : last;
-      peers.send(to, { ...common, outcome, bytes: reply.subarray(at, at + PIECE_BYTES) });
+      requests.unsent.push({ ...common, outcome, bytes: reply.subarray(at, at + PIECE_BYTES) });
+    }
+    this.#unsentBytes += reply.length;
+    this.#send(to, requests);
+  }
+
+  #send(to: MemberNumber, requests: Requests): void {
+    const { peers, sent } = this.#ports;
+    while (requests.unsent.length > 0 && requests.unconfirmedBytes < UNCONFIRMED_BYTES_MAX) {
+      const frame = requests.unsent.shift()!;
+      this.#unsentBytes -= frame.bytes.length;
+      if (frame.bytes.length > SHORT_BYTES) requests.unconfirmedBytes += frame.bytes.length;
+      peers.send(to, frame);
     }
     sent();
   }

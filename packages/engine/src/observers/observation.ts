@@ -2,11 +2,12 @@
 import type { CommitIndex, Millis, Observer } from "@quorate/core";
 import type { Ends } from "../epochs/ends.ts";
 import type { Follower } from "../epochs/follower.ts";
-import type { History } from "../epochs/history.ts";
+import { DIFFERENCES_MAX, type History } from "../epochs/history.ts";
 import type { Peers } from "../epochs/peers.ts";
 import type { MarkListener } from "../marks.ts";
 import type { Tuning } from "../options.ts";
-import type { Loop, Ticket } from "../ports.ts";
+import { type Divergence, encodeVerdict } from "../order/divergence.ts";
+import type { Log, Loop, Ticket } from "../ports.ts";
 import type { Keys } from "../supervisor-interface.ts";
 import { Feed } from "./feed.ts";
 import { Forwarder } from "./forwarder.ts";
@@ -15,12 +16,13 @@ import { type Batch, Relay } from "./relay.ts";
 /** The age of a state that no source has confirmed. */
 export const AGE_MS_MAX: Millis = 2 ** 40;
 /** A source holds a request for a second, so an idle observer of the second tier can be two seconds old. */
-const CURRENT_MS: Millis = 5000;
+export const CURRENT_MS: Millis = 5000;
 
 interface ObservationPorts<T extends Ticket> {
   readonly ends: Ends;
   readonly history: History<T>;
   readonly keys: Keys;
+  readonly log: Log;
   readonly loop: Loop;
   readonly mark: MarkListener;
   readonly peers: Peers;
@@ -37,11 +39,14 @@ export class Observation<T extends Ticket> {
   readonly #relay: Relay;
   /** Undefined unless the state names a key of this replica as an observer, also as a removed one. */
   self: Observer | undefined;
+  /** The state differs from that of the members. The verdict is final when the log has it. */
+  divergence: Divergence | undefined;
+  #wasCurrent = false;
 
   constructor(ports: ObservationPorts<T>) {
     const { ends, history, keys, loop, peers, setClock, tuning } = ports;
     this.#ports = ports;
-    this.feed = new Feed(ends, peers, () => (this.self?.feeders.length ?? 0) > 0);
+    this.feed = new Feed(ends, peers, tuning.feederCheckMs, () => (this.self?.feeders.length ?? 0) > 0);
     this.#relay = new Relay(ends, keys, tuning.followedBytesMax / 4);
     this.forwarder = new Forwarder({
       loop,
@@ -65,7 +70,7 @@ export class Observation<T extends Ticket> {
 
   /** Whether this replica is an observer that is up to date. */
   get isCurrent(): boolean {
-    return this.self?.removedAt === 0 && this.ageMs < CURRENT_MS;
+    return this.self?.removedAt === 0 && this.divergence === undefined && this.ageMs < CURRENT_MS;
   }
 
   get wakeAt(): Millis {
@@ -97,10 +102,23 @@ export class Observation<T extends Ticket> {
     const { history, mark } = this.#ports;
     if (this.self === undefined) return false;
     if (this.self.removedAt > 0) this.forwarder.stop();
+    if (history.differences.length >= DIFFERENCES_MAX && this.divergence === undefined) this.#diverged();
+    // The answer sets the clock, from which commands get their deadlines.
+    if (this.isCurrent && !this.#wasCurrent) this.forwarder.advanceTime(0);
+    this.#wasCurrent = this.isCurrent;
     this.forwarder.run(now);
     const follower = this.#ports.follower();
     const isChanged = this.feed.run(now, this.isCurrent && (follower.isCaughtUp || !follower.needsState));
     if (isChanged && this.feed.usesMembers) mark("follower-falls-back", { commit: history.index });
     return isChanged;
+  }
+
+  /** The first member stands for all, because a digest does not name its source. */
+  #diverged(): void {
+    const { history, log } = this.#ports;
+    const verdict = { isFinal: true, differences: [{ member: 0, commit: history.differences[0]! }] };
+    this.divergence = { ...verdict, isFinal: false };
+    log.append(0, encodeVerdict(verdict));
+    log.sync(() => void (this.divergence = verdict));
   }
 }

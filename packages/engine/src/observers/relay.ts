@@ -30,11 +30,16 @@ export class Relay {
 
   /** `epoch` is that in which the proof was valid. */
   add(batch: Batch, epoch: number): void {
-    if (batch.claim.first > (this.#batches.at(-1)?.claim.last ?? 0) + 1) this.clear();
+    if (batch.claim.first > this.last + 1) this.clear();
     this.#batches.push({ ...batch, epoch });
     this.#weight += BATCH_WEIGHT + batch.bytes.length;
     while (this.#weight > this.#weightMax && this.#batches.length > 1)
       this.#weight -= BATCH_WEIGHT + this.#batches.shift()!.bytes.length;
+  }
+
+  /** The newest commit; 0 if there is none. */
+  get last(): CommitIndex {
+    return this.#batches.at(-1)?.claim.last ?? 0;
   }
 
   clear(): void {
@@ -42,7 +47,7 @@ export class Relay {
     this.#weight = 0;
   }
 
-  /** The batches for one offer, from the one with the commit after `index`. None begins after `until`. */
+  /** The batches for one offer, from the one with the commit after `index`. None ends after `until`. */
   after(index: CommitIndex, until: CommitIndex): readonly Batch[] {
     const offered: Batch[] = [];
     let [next, bytes] = [index + 1, 0];
@@ -50,7 +55,7 @@ export class Relay {
       const batch = this.#batches[at];
       if (batch === undefined || bytes >= OFFER_BYTES_MAX || offered.length > LATER_CLAIMS_MAX) break;
       if (batch.claim.last < next) continue;
-      if (!this.#isValid(batch)) break;
+      if (batch.claim.last > until || !this.#isValid(batch)) break;
       offered.push(batch);
       bytes += batch.bytes.length;
       next = batch.claim.last + 1;

@@ -61,7 +61,7 @@ export function divergenceIn(records: Iterable<LogRecord>): Divergence | undefin
   return verdict;
 }
 
-function encodeVerdict(verdict: Divergence | undefined): Uint8Array {
+export function encodeVerdict(verdict: Divergence | undefined): Uint8Array {
   const { differences = [], isFinal = false } = verdict ?? {};
   const writer = new Writer(32);
   writer.byte(VERDICT_KIND);

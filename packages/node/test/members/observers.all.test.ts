@@ -122,6 +122,8 @@ describe("observers", () => {
     await Promise.all([0, 1, 2].map((index) => cluster.start(index)));
     await cluster.ready();
     expect(await client.incr("n")).toBe(1);
+    // Without a replica, the client would try to close its session for a whole attempt.
+    await client.close();
     await cluster.remove(edge);
   });
 });

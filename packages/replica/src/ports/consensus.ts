@@ -46,7 +46,7 @@ import { linkPeers } from "../members/place.ts";
 import { limitLines } from "../telemetry/limited-log.ts";
 import type { Transport, TransportEvents } from "../transport/transport.ts";
 import { DivergenceError } from "./divergence.ts";
-import { execute, outcomeOf } from "./forwarding.ts";
+import { outcomeOf } from "./forwarding.ts";
 import { DiskLog, MemoryLog } from "./log.ts";
 import { NodeLoop } from "./loop.ts";
 import { type CommandTicket, machineHooks, type ReplicaHooks } from "./machine.ts";
@@ -58,7 +58,7 @@ import { type ConsensusStatus, readinessOf, type Standing, statusOf, waitingOf }
 export interface ConsensusOptions
   extends Pick<
     InstanceOptions,
-    "admit" | "clock" | "keys" | "log" | "name" | "observer" | "onCommit" | "onFailure" | "onPlace" | "skip"
+    "admit" | "clock" | "execute" | "keys" | "log" | "name" | "observer" | "onCommit" | "onFailure" | "onPlace" | "skip"
   > {
   readonly machine: Machine;
   readonly store: LmdbStore;
@@ -159,7 +159,7 @@ export class Consensus {
       links: transport,
       keys,
       keepEnd: (end) => ends.append(end),
-      execute: (command, answer) => execute(this.submit.bind(this), command, answer),
+      execute: options.execute,
       changed: () => this.#placeChanged(),
       machine: this.#machine,
       mark: (mark, facts) => this.#logMark(mark, facts),
@@ -270,6 +270,10 @@ export class Consensus {
   /** The peers whose link is up, in any epoch. */
   get linked(): ReadonlySet<MemberNumber> {
     return this.#linked;
+  }
+
+  get feedsObservers(): boolean {
+    return this.#supervisor.peers.some(({ number, role }) => role === "observer" && this.#linked.has(number));
   }
 
   get ageMs(): Millis | undefined {

@@ -1,8 +1,15 @@
 // Converts between the outcomes of commands and what an observer and its upstream exchange.
 import { decodeCommand, isRejection } from "@quorate/core";
 import type { Forwarded } from "@quorate/engine";
-import { byteString, bytesOf, packReply, unpackReply } from "@quorate/machine";
-import type { Outcome, Submission } from "@quorate/server";
+import { byteString, bytesOf, databaseOf, PART, packReply, unpackReply } from "@quorate/machine";
+import {
+  OUT_OF_SPACE,
+  type Outcome,
+  type RunningReplica,
+  type Submission,
+  spaceRefusal,
+  type Words,
+} from "@quorate/server";
 
 /** The block is that of another replica. Its commit proves that a quorum has it. */
 const FOREIGN_BLOCK = { round: 0, author: -1 };
@@ -11,15 +18,21 @@ const UNKNOWN: Outcome = {
   why: "this observer got no result for the command that it forwarded",
 };
 
-/** Runs the command of an observer. */
-export function execute(
-  submit: (submission: Submission, answer: (outcome: Outcome) => void) => void,
-  bytes: Uint8Array,
-  answer: (result: Forwarded) => void,
-): void {
+const NO_SPACE: Outcome = { kind: "reply", reply: { kind: "error", text: OUT_OF_SPACE }, index: 0, block: undefined };
+
+/** Runs the command of an observer like that of an own client. */
+export function execute(replica: RunningReplica, bytes: Uint8Array, answer: (result: Forwarded) => void): void {
   const command = decodeCommand(bytes);
   if (isRejection(command)) answer({ kind: "refused" });
-  else submit(command as Submission, (outcome) => answer(forwardedOf(outcome)));
+  else if (replica.pressure !== "none" && addsData(replica, command.words)) answer(forwardedOf(NO_SPACE));
+  else replica.submit(command as Submission, (outcome) => answer(forwardedOf(outcome)));
+}
+
+/** A part does not show its command. */
+function addsData(replica: RunningReplica, located: Words): boolean {
+  const words = databaseOf(located[0] && byteString(located[0])) === 0 ? located : located.slice(1);
+  const command = replica.connections.names.find(words[0]);
+  return command !== undefined && (command.name === PART || spaceRefusal(replica, command, words) !== undefined);
 }
 
 function forwardedOf(outcome: Outcome): Forwarded {

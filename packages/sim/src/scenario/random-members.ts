@@ -52,7 +52,11 @@ export function randomMemberScenario(seed: number | string, options: RandomOptio
     spares: SPARES,
     delays: delays.kind === "places" ? { ...delays, places: placesOf(delays.places, replicas) } : delays,
     rules: { ...cluster.rules, ...epochRounds },
-    tuning: { ...cluster.tuning, followedBytesMax: rng.pick([20_000, 1024 ** 3]) },
+    tuning: {
+      ...cluster.tuning,
+      followedBytesMax: rng.pick([20_000, 1024 ** 3]),
+      feederCheckMs: observing.pick([1_000, 300_000]),
+    },
     faults: inOrder([...aims, ...moved, ...planned, ...observed]),
   };
 }

@@ -1,6 +1,15 @@
 // Observers in two tiers. The clients of each run use them too, so the checkers cover what they forward.
-import type { MemberNumber } from "@quorate/core";
-import { decodeFrame, encodeFrame, FOLLOW, isSupervisorFrame, PIECE } from "@quorate/engine/internals";
+import { encodeCommand, type MemberNumber } from "@quorate/core";
+import {
+  decodeFrame,
+  encodeFrame,
+  FOLLOW,
+  FORWARD,
+  isSupervisorFrame,
+  NO_OFFER,
+  OFFER,
+  PIECE,
+} from "@quorate/engine/internals";
 import type { Fault, TimedFault } from "../../fault/fault.ts";
 import { WORKER_EXERCISES } from "../../machine/exercises/workers.ts";
 import { machineWorkload } from "../../machine/machine-workload.ts";
@@ -8,7 +17,7 @@ import { replyValue, wordsOf } from "../../machine/words.ts";
 import type { ScenarioRun } from "../../run/scenario-run.ts";
 import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
 import { defineScenario, equalStakes, type Scenario } from "../scenario.ts";
-import { expectNote, expectThat } from "./expect.ts";
+import { expectNote, expectThat, keepWriting } from "./expect.ts";
 
 type Change = Extract<Fault, { readonly verb: "change" }>["change"];
 
@@ -23,6 +32,7 @@ const expectMark = ({ recorder }: ScenarioRun, mark: string, least: number, most
 /** With three members. */
 const [FEEDER, FED] = [3, 4];
 const TWO_TIERS = [change(0, "observe"), change(0, "feed")];
+const NO_CLIENTS = { ...DEFAULT_WORKLOAD, clients: 0 };
 
 const observersServeClients = defineScenario({
   name: "observers-serve-clients",
@@ -55,7 +65,7 @@ const forgedCommit = defineScenario({
   stakes: equalStakes(4),
   fault: { crash: 0, byzantine: 1 },
   spares: 2,
-  workload: { ...DEFAULT_WORKLOAD, clients: 0 },
+  workload: NO_CLIENTS,
   faults: TWO_TIERS,
   chaosMs: [8_000, 8_000],
   script(run) {
@@ -82,7 +92,7 @@ const idleObservers = defineScenario({
   name: "idle-observers",
   about: "observers cause no commit, the second tier asks no member, and an observer that is cut off knows its age",
   spares: 2,
-  workload: { ...DEFAULT_WORKLOAD, clients: 0 },
+  workload: NO_CLIENTS,
   faults: [
     ...TWO_TIERS,
     {
@@ -123,9 +133,112 @@ const idleObservers = defineScenario({
   ],
 });
 
+/** The commit that has removed the observer, as the first member knows it; otherwise 0. */
+const removalOf = ({ world }: ScenarioRun, observer: MemberNumber): number =>
+  world.replicas[0]!.machine.membership.observers.find(({ number }) => number === observer)?.removedAt ?? 0;
+
+const removedObserverReads = defineScenario({
+  name: "removed-observer-reads",
+  about: "a feeder has a removal and later commits under one proof: it does not pass them on to the removed observer",
+  spares: 2,
+  workload: NO_CLIENTS,
+  faults: [
+    ...TWO_TIERS,
+    { at: 8_000, fault: { verb: "pause", member: FEEDER } },
+    change(8_100, "unobserve", FED),
+    { at: 8_600, fault: { verb: "resume", member: FEEDER } },
+  ],
+  chaosMs: [12_000, 12_000],
+  script(run) {
+    run.after(7_900, () => run.after(800, keepWriting(run, [0])));
+    run.world.network.sent = (_, to, bytes) => {
+      const offer = to === FED && bytes[0] === OFFER ? decodeFrame(bytes) : undefined;
+      const last = offer?.kind === OFFER ? (offer.later.at(-1) ?? offer).claim.last : 0;
+      if (last > (removalOf(run, FED) || last)) run.note("leaked", 1);
+    };
+  },
+  check: (run) => [
+    ...expectThat(!run.notes.has("leaked"), "safety", "a removed observer has got later commits"),
+    ...expectMark(run, "follower-removed", 1),
+  ],
+});
+
+const removedObserverWrites = defineScenario({
+  name: "removed-observer-writes",
+  about: "a member was down while an observer was removed, and gets its commands before it has caught up",
+  spares: 1,
+  workload: NO_CLIENTS,
+  faults: [
+    change(0, "observe"),
+    { at: 1_000, fault: { verb: "pause", member: FEEDER } },
+    { at: 1_000, fault: { verb: "crash", member: 2, power: false } },
+    change(1_100, "unobserve", FEEDER),
+    { at: 8_000, fault: { verb: "restart", member: 2 } },
+  ],
+  chaosMs: [9_000, 9_000],
+  script(run) {
+    const command = { words: wordsOf(["SET", "stolen", 1]), notAfter: Number.MAX_SAFE_INTEGER, user: "" };
+    const bytes = encodeCommand({ ...command, session: undefined, clientSignature: undefined });
+    for (let id = 1; id < 300; id++)
+      run.after(8_000 + id, () =>
+        run.world.replicas[2]!.receive(FEEDER, encodeFrame({ kind: FORWARD, id, until: 0, bytes })),
+      );
+    run.after(8_900, () => run.submit(0, ["EXISTS", "stolen"], (reply) => run.note("keys", Number(replyValue(reply)))));
+  },
+  check: (run) => expectThat(run.notes.get("keys") === 0, "safety", "a removed observer has written"),
+});
+
+const removedFeederLies = defineScenario({
+  name: "removed-feeder-lies",
+  about: "a feeder hides its removal and claims that nothing is new: its observer learns the truth from the members",
+  spares: 2,
+  workload: NO_CLIENTS,
+  tuning: { feederCheckMs: 10_000 },
+  faults: [...TWO_TIERS, { at: 9_000, fault: { verb: "pause", member: FEEDER } }, change(9_100, "unobserve", FEEDER)],
+  chaosMs: [16_000, 16_000],
+  script(run) {
+    const fed = run.world.replicas[FED]!;
+    const deny = (id: number) => fed.receive(FEEDER, encodeFrame({ kind: NO_OFFER, id, isGone: false, ageMs: 0 }));
+    run.world.network.sent = (from, to, bytes) => {
+      const frame = from === FED && to === FEEDER && run.now > 7_000 ? decodeFrame(bytes) : undefined;
+      if (frame?.kind === FOLLOW) run.after(1_100, () => deny(frame.id));
+    };
+    run.after(15_900, () => run.note("commits behind", removalOf(run, FEEDER) - fed.index));
+  },
+  check: (run) => expectNote(run, "commits behind", { most: 0 }),
+});
+
+const observerClocks = defineScenario({
+  name: "observer-clocks",
+  about: "an observer with a wrong clock takes the time of the members, and counts a pause of its process in its age",
+  spares: 1,
+  workload: NO_CLIENTS,
+  faults: [
+    { at: 0, fault: { verb: "jump", member: FEEDER, by: 3_600_000 } },
+    change(0, "observe"),
+    { at: 2_500, fault: { verb: "pause", member: FEEDER } },
+    { at: 4_000, fault: { verb: "hold", from: [0, 1, 2, FEEDER] } },
+    { at: 12_000, fault: { verb: "resume", member: FEEDER } },
+  ],
+  chaosMs: [12_200, 12_200],
+  script(run) {
+    const runtimeOf = (member: MemberNumber) => run.world.replicas[member]!.runtime!;
+    run.after(2_400, () => run.note("clock error", runtimeOf(FEEDER).time - runtimeOf(0).time));
+    run.after(12_100, () => run.note("age after the pause", runtimeOf(FEEDER).ageMs!));
+  },
+  check: (run) => [
+    ...expectNote(run, "clock error", { least: -100, most: 100 }),
+    ...expectNote(run, "age after the pause", { least: 8_000 }),
+  ],
+});
+
 export const OBSERVERS: readonly Scenario[] = [
   observersServeClients,
   observersOutliveMembers,
   forgedCommit,
   idleObservers,
+  removedObserverReads,
+  removedObserverWrites,
+  removedFeederLies,
+  observerClocks,
 ];
