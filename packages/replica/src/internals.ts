@@ -7,4 +7,6 @@ export { LmdbStore } from "./disk/state/lmdb-store.ts";
 export { machineOf, removeSuperseded } from "./disk/state/stopped-states.ts";
 export { replayStopped } from "./disk/survivor.ts";
 export { newPeerCounters, newRefusalCounters } from "./transport/facts.ts";
+export { inquire } from "./transport/inquiry.ts";
 export { LinkedPeers } from "./transport/peers.ts";
+export { TlsIdentity } from "./transport/tls-identity.ts";

@@ -9,12 +9,11 @@ import { text } from "node:stream/consumers";
 import type { MemberChanged, MembersReport } from "@quorate/client/api";
 import { encodeEnd, endStatement, firstEpoch, toHex } from "@quorate/core";
 import { publicKeyOf } from "@quorate/replica";
+import { inquire, TlsIdentity } from "@quorate/replica/internals";
 import { createTlsTransport } from "@quorate/replica/open";
 import { parseJoinToken, printJoinToken } from "@quorate/server";
 import { atEnd, atScale, freeOffset, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
-import { inquire } from "../../../replica/src/transport/inquiry.ts";
-import { TlsIdentity } from "../../../replica/src/transport/tls-identity.ts";
 import { readOrMakeKey } from "../../src/config/whole-file.ts";
 import { type Run, run, start } from "../cli/run.ts";
 
