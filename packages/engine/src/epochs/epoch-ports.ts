@@ -98,7 +98,7 @@ export function machineOf<T extends Ticket>(
       if (progress === "done" && history.note(time, { epoch: epoch.epoch, point: made.point })) noted();
       return progress;
     },
-    digest: () => machine.digest(),
+    digest: () => history.digest(),
     snapshot: () => machine.snapshot(),
     restore: () => history.restore(),
   };

@@ -145,10 +145,15 @@ export class History<T extends Ticket> {
     return true;
   }
 
+  /** Of the present state. No commit may be partly applied. */
+  digest(): Digest {
+    return this.#entry(this.index)?.stateDigest ?? this.#machine.digest();
+  }
+
   /** About the present state. No commit may be partly applied. */
   stateClaim(at: EpochPoint | undefined): Claim {
     const point = at === undefined ? NO_BYTES : encodePoint(at);
-    return { first: 0, last: this.index, bytes: 0, digest: this.#machine.digest(), point };
+    return { first: 0, last: this.index, bytes: 0, digest: this.digest(), point };
   }
 
   /** Undefined if the history lacks the subject, or if the subject is too large. `at` is the position of the present state. */
