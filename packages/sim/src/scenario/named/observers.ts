@@ -140,13 +140,17 @@ const removalOf = ({ world }: ScenarioRun, observer: MemberNumber): number =>
 const removedObserverReads = defineScenario({
   name: "removed-observer-reads",
   about: "a feeder has a removal and later commits under one proof: it does not pass them on to the removed observer",
-  spares: 2,
+  spares: 3,
   workload: NO_CLIENTS,
   faults: [
     ...TWO_TIERS,
+    // A feeder without observers keeps no commits.
+    change(0, "feed"),
     { at: 8_000, fault: { verb: "pause", member: FEEDER } },
+    { at: 8_000, fault: { verb: "pause", member: FED } },
     change(8_100, "unobserve", FED),
     { at: 8_600, fault: { verb: "resume", member: FEEDER } },
+    { at: 8_900, fault: { verb: "resume", member: FED } },
   ],
   chaosMs: [12_000, 12_000],
   script(run) {
