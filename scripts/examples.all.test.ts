@@ -20,7 +20,8 @@ function runExample(name: string): string {
 }
 
 describe("examples", () => {
-  it("job-runner: a worker that froze is fenced off, and each job is done once", () => {
+  // `pack.all.test.ts` also runs this example.
+  it.runIf(atScale("long"))("job-runner: a worker that froze is fenced off, and each job is done once", () => {
     checkJobRunner(runExample("job-runner"));
   });
 

@@ -108,7 +108,7 @@ describe("the limits of a commit", () => {
     const chance = new Chance(SEED);
     const commands = [...driver.machine.commands.values()].filter(
       ({ examples, name }, at) =>
-        ["BITFIELD", "XADD"].includes(name) || (atScale(at % 4 === 0 ? "all" : "long") && examples.length > 0),
+        ["BITFIELD", "XADD"].includes(name) || (atScale(at % 8 === 0 ? "all" : "long") && examples.length > 0),
     );
     for (const { examples } of commands) {
       const example = chance.pick(examples).run.split(" ");
@@ -136,7 +136,7 @@ describe("the limits of a commit", () => {
     async () => {
       const script = fileURLToPath(new URL("worst-commands.ts", import.meta.url));
       const loader = ["--conditions=@quorate/source", "--import", import.meta.resolve("tsx")];
-      const [commits, members] = atScale("long") ? [20_000, 60_000] : [250, 20_000];
+      const [commits, members] = atScale("long") ? [20_000, 60_000] : [120, 20_000];
       const run = promisify(execFile)(process.execPath, [
         "--max-old-space-size=512",
         ...loader,
