@@ -1,5 +1,5 @@
 // The console in Chromium, against a real local cluster. Skipped if Chromium is not installed.
-import { once } from "node:events";
+import { on, once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -172,10 +172,11 @@ describe.skipIf(chromium === undefined)("the console", () => {
     const { page } = await visit("#/members");
     await page.getByText("invited as an observer").waitFor();
     const { token } = ((await response.json()) as MemberChanged).invitation!;
-    const exited = once(
-      startProcess([...(await quorateCommand()), "join", token, "--dir", temporaryDirectory("edge")]),
-      "exit",
-    );
+    const command = [...(await quorateCommand()), "join", token, "--dir", temporaryDirectory("edge")];
+    const observer = startProcess(command, { stdio: ["ignore", "ignore", "ignore", "ipc"] });
+    const exited = once(observer, "exit");
+    // An observer without a state cannot learn of its removal.
+    for await (const [{ kind }] of on(observer, "message")) if (kind === "ready") break;
     const row = page.getByRole("listitem", { name: "edge" });
     await row.getByText("runs").waitFor();
     page.once("dialog", (dialog) => void dialog.accept());
