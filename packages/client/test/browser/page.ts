@@ -98,7 +98,9 @@ async function writeDuringCrash() {
   // The replica that gets the next write applies it, and is killed before the browser has the response.
   await callTest("kill-on-next-response");
   for (let at = 0; at < 5; at++) replies.push(await client.incr("once"));
-  const writes = requests.slice(before).map(({ origin, body }) => {
+  // The client also asks for the members.
+  const sent = requests.slice(before).filter(({ path }) => path === "/v1/commands");
+  const writes = sent.map(({ origin, body }) => {
     const { session, seq } = JSON.parse(body) as { readonly session: string; readonly seq: number };
     return { origin, id: `${session} ${seq}` };
   });

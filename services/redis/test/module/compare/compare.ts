@@ -85,6 +85,7 @@ async function firstDifference(
 ): Promise<Difference | undefined> {
   // The previous batch may end inside a transaction.
   await exchange(client, [["DISCARD"], ["UNWATCH"], ["FLUSHALL"], ["SCRIPT", "FLUSH"], ["FUNCTION", "FLUSH"]]);
+  // Redis answers the batch within moments. The time of the machine stands still, because a busy computer may need seconds.
   const driver = new Driver({ ...machine, time: Date.now() });
   const theirs = await exchange(client, batch);
   const ours = answer(driver, batch).map((reply) => toWire(reply, protocol));
@@ -107,7 +108,6 @@ function answer(driver: Driver, batch: readonly Words[]): Reply[] {
   const connected = batch.some(([name]) => name !== undefined && OF_CONNECTIONS.has(name));
   const step = connected ? 1 : COMMIT;
   for (let start = 0; start < batch.length; start += step) {
-    driver.time = Math.max(driver.time, Date.now());
     if (connected) replies.push(driver.connection(batch[start]!));
     else replies.push(...driver.commit(batch.slice(start, start + step)));
   }
