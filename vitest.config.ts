@@ -36,8 +36,8 @@ export default defineConfig({
     testTimeout: 300_000,
     hookTimeout: 60_000,
     pool: "forks",
-    // More than cores: a test that waits for replicas leaves its core to another.
-    maxWorkers: 4,
+    // More than cores: a test that waits for replicas leaves its core to another. Larger tests start more processes.
+    maxWorkers: atScale("all") ? 3 : 4,
     // Files of a worker share its process and modules: loading the replica for each file took a tenth of the time.
     isolate: false,
     globalSetup: [`${KIT}/global-setup.mjs`],

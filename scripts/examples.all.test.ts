@@ -20,8 +20,7 @@ function runExample(name: string): string {
 }
 
 describe("examples", () => {
-  // `pack.all.test.ts` also runs this example.
-  it.runIf(atScale("long"))("job-runner: a worker that froze is fenced off, and each job is done once", () => {
+  it("job-runner: a worker that froze is fenced off, and each job is done once", () => {
     checkJobRunner(runExample("job-runner"));
   });
 

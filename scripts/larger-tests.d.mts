@@ -1,1 +1,2 @@
 export function largerTests(root: string, base?: string): string[];
+export const SLOW: readonly string[];

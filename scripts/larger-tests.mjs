@@ -1,11 +1,26 @@
-// Prints the test files that `.ci/run` runs at scale "all" after `npm test`. The other files have just run at the same size.
+// Prints the test files that `.ci/run` runs at scale "all" after `npm test`: those with tests that `npm test` leaves out.
+// The CI has 30 minutes, so larger sizes of the same tests run only in `npm run test:all`.
 // Plain JavaScript, like all that runs without `ensure.mjs`.
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { posix } from "node:path";
 import { fileURLToPath } from "node:url";
 
-const GROWS = /\bscaled[<(]|\batScale\("all"\)/;
+const HAS_MORE = /\batScale\("all"\)/;
+/** Slow files that only `npm run test:all` runs. */
+export const SLOW = [
+  "bench/",
+  "packages/node/test/cli/backup.all.test.ts",
+  "packages/node/test/cli/import.all.test.ts",
+  "packages/node/test/client/values.test.ts",
+  "packages/node/test/cluster/client-memory.all.test.ts",
+  "packages/node/test/cluster/legal-commands.all.test.ts",
+  "packages/replica/test/transport/frozen-peer.all.test.ts",
+  "packages/sim/test/campaign.test.ts",
+  "packages/test-kit/",
+  "scripts/pack.all.test.ts",
+  "services/redis/test/programs/failover.all.test.ts",
+];
 /** Sources have other functions with these names. */
 const USES_KIT = /"@quorate\/test-kit"|\/scale\.ts"/;
 const KIT_IMPORT = /"@quorate\/test-kit\/([^"]+)"/g;
@@ -20,7 +35,8 @@ export function largerTests(root, base) {
   const changed = changedFiles(git, base);
   return git("ls-files", "-z", "--cached", "--others", "--exclude-standard", "*.test.ts")
     .filter((path) => existsSync(`${root}/${path}`) && !path.endsWith(".long.test.ts"))
-    .filter((path) => path.endsWith(".all.test.ts") || grows(root, path))
+    .filter((path) => !SLOW.some((start) => path.startsWith(start)))
+    .filter((path) => path.endsWith(".all.test.ts") || hasMore(root, path))
     .filter((path) => changed === undefined || isAffected(path, changed))
     .sort();
 }
@@ -40,8 +56,8 @@ function changedFiles(git, base) {
   return undefined;
 }
 
-/** Whether the file, or a helper that it imports, has a larger size. */
-function grows(root, path, seen = new Set()) {
+/** Whether the file, or a helper that it imports, has further tests at scale "all". */
+function hasMore(root, path, seen = new Set()) {
   if (seen.has(path) || !existsSync(`${root}/${path}`)) return false;
   seen.add(path);
   const text = readFileSync(`${root}/${path}`, "utf8");
@@ -49,7 +65,7 @@ function grows(root, path, seen = new Set()) {
     ...[...text.matchAll(RELATIVE_IMPORT)].map(([, name]) => posix.join(path, "..", name)),
     ...[...text.matchAll(KIT_IMPORT)].map(([, name]) => `packages/test-kit/src/${name}.ts`),
   ];
-  return (USES_KIT.test(text) && GROWS.test(text)) || imports.some((name) => grows(root, name, seen));
+  return (USES_KIT.test(text) && HAS_MORE.test(text)) || imports.some((name) => hasMore(root, name, seen));
 }
 
 /** The third-party programs of a service run only after a change to that service, `server` or `machine`. */

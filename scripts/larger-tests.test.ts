@@ -1,9 +1,9 @@
 import { execFileSync } from "node:child_process";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { temporaryDirectory } from "@quorate/test-kit";
 import { expect, it } from "vitest";
-import { largerTests } from "./larger-tests.mjs";
+import { largerTests, SLOW } from "./larger-tests.mjs";
 
 const [ONE, TWO] = ["services/one/test/programs/a.all.test.ts", "services/two/test/programs/a.all.test.ts"];
 
@@ -27,23 +27,29 @@ function createRepository(files: Readonly<Record<string, string>>) {
   return { root, commit };
 }
 
-it("the second run has the files that grow, also through a helper", () => {
-  // Joined here, so that this file does not count as one that grows.
+it("the second run has the files with further tests, also through a helper", () => {
+  // Joined here, so that this file does not count as one of them.
   const call = (name: string, argument: string): string =>
     `import { ${name} } from "@quorate/test-kit"; ${name}(${argument})`;
   const { root } = createRepository({
     "a/same.test.ts": 'import "./same.test.ts";',
-    "a/own.test.ts": call("scaled", "{ small: 1, all: 2 }"),
+    "a/own.test.ts": call("atScale", '"all"'),
+    "a/larger.test.ts": call("scaled", "{ small: 1, all: 2 }"),
+    "bench/slow.all.test.ts": "",
     "a/indirect.test.ts": 'import "../b/first.ts";',
     "b/first.ts": 'import "./second.ts";',
     "b/second.ts": call("atScale", '"all"'),
     "b/kit.test.ts": 'import "@quorate/test-kit/helper";',
-    "packages/test-kit/src/helper.ts": call("scaled", "{ small: 1, all: 2 }"),
+    "packages/test-kit/src/helper.ts": call("atScale", '"all"'),
     "b/later.test.ts": call("atScale", '"long"'),
     "b/large.all.test.ts": "",
-    "b/largest.long.test.ts": call("scaled", "{ small: 1, all: 2 }"),
+    "b/largest.long.test.ts": call("atScale", '"all"'),
   });
   expect(largerTests(root)).toEqual(["a/indirect.test.ts", "a/own.test.ts", "b/kit.test.ts", "b/large.all.test.ts"]);
+});
+
+it("each slow file exists", () => {
+  expect(SLOW.filter((path) => !existsSync(new URL(`../${path}`, import.meta.url)))).toEqual([]);
 });
 
 it("third-party programs run after a change that concerns their service, or without a base", () => {

@@ -43,7 +43,7 @@ describe("the size of keys and values", () => {
         driver.run("DEL", ...left);
         expect(sizeOf(driver)).toBe(0);
       }),
-      { numRuns: scaled({ small: 50, all: 300, long: 1000 }) },
+      { numRuns: scaled({ small: 50, all: 1000 }) },
     );
   });
 
@@ -149,7 +149,7 @@ describe("a limit for keys and values", () => {
       }
     };
     run(["EVICTION.SET", "30000", policy]);
-    for (let at = 0; at < scaled({ small: 150, all: 500, long: 1500 }); at++) {
+    for (let at = 0; at < scaled({ small: 150, all: 1500 }); at++) {
       run(
         ["SET", `s${at}`, "x".repeat(at % 300), "PX", String(500 + ((at * 7919) % 3000))],
         ["HSET", `h${at % 40}`, `f${at}`, "y".repeat(at % 50)],

@@ -497,7 +497,7 @@ describe("digests", () => {
         expect(drive(queried, commits)).toEqual(drive(alone, commits));
         expect(queried.machine.scrub()).toBe(true);
       }),
-      { numRuns: scaled({ small: 10, all: 60, long: 200 }) },
+      { numRuns: scaled({ small: 10, all: 200 }) },
     );
   });
 

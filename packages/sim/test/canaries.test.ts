@@ -1,4 +1,4 @@
-import { scaled } from "@quorate/test-kit";
+import { atScale, scaled } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 import { CANARIES, detect, runScenario } from "./in-one-piece.ts";
 
@@ -13,7 +13,7 @@ const sample = CANARIES.filter(({ name }) => SAMPLE.includes(name));
 const heldSeeds = new Map(CANARIES.map(({ scenario }) => [scenario, new Set<number>()]));
 
 describe("a canary", () => {
-  it.each(scaled({ small: sample, all: CANARIES }))("$name is detected: $about", (canary) => {
+  it.each(atScale("all") ? CANARIES : sample)("$name is detected: $about", (canary) => {
     const seed = detect(canary, SEEDS_MAX);
     expect(seed, "no seed detects the broken rule").toBeDefined();
     const held = heldSeeds.get(canary.scenario)!;

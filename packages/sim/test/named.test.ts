@@ -1,4 +1,4 @@
-import { scaled } from "@quorate/test-kit";
+import { atScale } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 import { runScenario, SCENARIOS } from "./in-one-piece.ts";
 
@@ -22,7 +22,7 @@ const SAMPLE = [
 const sample = SCENARIOS.filter(({ name }) => SAMPLE.includes(name));
 
 describe("a named scenario", () => {
-  it.each(scaled({ small: sample, all: SCENARIOS }))("$name holds: $about", (scenario) => {
+  it.each(atScale("all") ? SCENARIOS : sample)("$name holds: $about", (scenario) => {
     const { reasons, undecided, verdict } = runScenario(scenario, { seed: 1 });
     expect({ verdict, reasons, undecided }).toEqual({ verdict: "held", reasons: [], undecided: [] });
   });
