@@ -23,10 +23,12 @@ export function payments(context: ExerciseContext): Exercise {
     *run(client) {
       const { rng } = client;
       const from = rng.pick(senders);
+      // A payment that is acknowledged during the read may come after it.
+      const earlier = sent.filter((each) => each.from === from && each.isAcknowledged);
       const read = yield* client.read(["ETH.QUERY", "eth_getTransactionCount", `["${from.address}"]`]);
       if (read.kind !== "reply") return;
       const next = Number(JSON.parse(String(replyValue(read.reply))));
-      if (sent.some((each) => each.from === from && each.isAcknowledged && each.nonce >= next))
+      if (earlier.some(({ nonce }) => nonce >= next))
         context.fail(`${from.address} has the nonce ${next} after a later one was acknowledged`);
       const fields = { nonce: next + rng.pick([0, 0, 1, 2]), to: rng.pick(recipients), value: context.unique() };
       const isRepeated = sent.length > 0 && rng.chance(0.2);

@@ -21,7 +21,7 @@ const scenarioOf = (seed: number) =>
 
 const query = (machine: Machine, ...words: string[]) =>
   machine.query(
-    ["ETH.QUERY", ...words].map((word) => Buffer.from(word)),
+    words.map((word) => Buffer.from(word)),
     0,
   );
 
@@ -45,9 +45,10 @@ it.each(FIRST_SEEDS)(
       const { reasons, stats, verdict } = runScenario({ ...scenarioOf(seed), uses }, { seed });
       expect(verdict, `seed ${seed}: ${reasons.join("; ")}`).toBe("held");
       // Each hash covers all earlier blocks. The machines include those that a crash has ended.
-      const heads = machines.map((machine) => headerOf(machine, "latest"));
+      const honest = machines.filter((machine) => !isFalsified(machine));
+      const heads = honest.map((machine) => headerOf(machine, "latest"));
       const highest = Math.max(...heads.map(({ number }) => Number(number)));
-      const longest = machines[heads.findIndex(({ number }) => Number(number) === highest)]!;
+      const longest = honest[heads.findIndex(({ number }) => Number(number) === highest)]!;
       for (const { number, hash } of heads) expect(headerOf(longest, number).hash, `seed ${seed}`).toBe(hash);
       blocks += highest;
       postponed += stats.counts["postponed"] ?? 0;
@@ -57,7 +58,13 @@ it.each(FIRST_SEEDS)(
   },
 );
 
+/** A Byzantine member of the simulator may write this key in each commit. That takes steps, and so can change its blocks. */
+function isFalsified(machine: Machine): boolean {
+  const answer = query(machine, "GET", "false");
+  return "reply" in answer && answer.reply.kind === "bulk";
+}
+
 function headerOf(machine: Machine, block: string): { readonly number: string; readonly hash: string } {
-  const answer = query(machine, "eth_getHeaderByNumber", `["${block}"]`);
+  const answer = query(machine, "ETH.QUERY", "eth_getHeaderByNumber", `["${block}"]`);
   return JSON.parse("reply" in answer && answer.reply.kind === "bulk" ? answer.reply.value : "");
 }
