@@ -241,6 +241,9 @@ export class Nemesis {
       const availability = this.#world.replicas[lost]!.runtime?.availability;
       if (availability === "ready" || availability === "overloaded") this.#incomplete.delete(lost);
     }
+    // A crash can take all records of a new log, and leave a state.
+    for (const { isLogComplete, isUp, self } of this.#world.honest)
+      if (!isUp && !isLogComplete) this.#incomplete.add(self);
     return [...this.#incomplete, ...this.#gone];
   }
 

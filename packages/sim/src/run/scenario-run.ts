@@ -26,6 +26,7 @@ export interface RunOptions {
 /** Time for the links to come up before the clients start. */
 const WARM_UP_MS = 100;
 const SAMPLE_MS = 20;
+const OBSERVER_LAG_MS = 2_000;
 
 export class ScenarioRun implements WorkloadHost {
   readonly scenario: Scenario;
@@ -196,15 +197,32 @@ export class ScenarioRun implements WorkloadHost {
     const { attempts, timeoutMs } = this.scenario.workload;
     const patience = this.scenario.adversaries.members.length === 0 ? 0 : attempts * timeoutMs;
     events.runUntil(this.now + boundMs + patience, () => this.#isQuiet());
-    this.#quietAt = this.#isQuiet() ? this.now : undefined;
+    this.#quietAt = this.#isQuiet() || this.#settleObservers() ? this.now : undefined;
     this.#sample();
   }
 
+  /**
+   * The operator stops the removed observers that are too far behind to learn of their removal. The others only need the commit
+   * that is the newest now, because Byzantine members may write for ever. Returns whether the run is quiet then.
+   */
+  #settleObservers(): boolean {
+    const { highest } = this.recorder;
+    const observers = this.replicas.filter(({ runtime }) => runtime?.role === "observer");
+    if (observers.length === 0) return false;
+    for (const observer of observers) if (this.nemesis.isGone(observer.self)) observer.crash();
+    const isQuiet = (): boolean => this.#isQuiet((replica) => observers.includes(replica) && replica.index >= highest);
+    this.world.events.runUntil(this.now + OBSERVER_LAG_MS, isQuiet);
+    return isQuiet();
+  }
+
   /** Whether everything is answered, and all honest replicas that may run have the newest commit and have reported their level. */
-  #isQuiet(): boolean {
+  #isQuiet(hasEnough: (replica: Replica) => boolean = () => false): boolean {
     const { clients, nemesis, recorder, replicas } = this;
-    const hasAll = ({ index, isUp, machine, self }: Replica) =>
-      nemesis.isGone(self) || (isUp && index === recorder.highest && machine.levelToReport(self) === undefined);
+    const hasAll = (replica: Replica): boolean => {
+      const { index, isUp, machine, self } = replica;
+      if (nemesis.isGone(self)) return true;
+      return isUp && (index === recorder.highest || hasEnough(replica)) && machine.levelToReport(self) === undefined;
+    };
     return replicas.every(hasAll) && clients.waiting === 0 && !nemesis.operator.isBusy;
   }
 

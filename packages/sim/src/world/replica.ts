@@ -161,7 +161,7 @@ export class Replica implements Endpoint {
   start(): void {
     if (this.#state !== "stopped") return;
     const { cluster, createMachine, disk, observer, rules, self, trace, tuning, wire } = this.#options;
-    if (!this.#isLogComplete()) disk.replace();
+    if (!this.isLogComplete) disk.replace();
     this.#generation += 1;
     this.#state = "running";
     // An older build refuses this state, so the operator installs the newer one.
@@ -286,8 +286,8 @@ export class Replica implements Endpoint {
     this.#runtime!.read({ ready: () => this.#query(read), fail: () => read.answer({ kind: "failed" }) });
   }
 
-  /** Whether the log follows the state. */
-  #isLogComplete(): boolean {
+  /** Whether the log follows the state. If it does not, the next start is like one with a lost disk. */
+  get isLogComplete(): boolean {
     const { disk } = this.#options;
     const first = disk.records[0]?.position ?? 1;
     if (first === 1) return disk.records.length > 0 || disk.state === undefined;
