@@ -70,7 +70,9 @@ it("a dead member of three is replaced with one command on a survivor and one on
   const offset = await freeOffset(4);
   const urlOf = (place: number): string => `http://127.0.0.1:${8_000 + place + offset}`;
   const { pids } = await startLocal("--replicas", "3", "--no-restart", "--port-offset", String(offset));
-  await run("call", "--url", urlOf(3), "SET", "k", "v");
+  // On a busy machine, this replica may not serve yet.
+  const isWritten = async () => (await run("call", "--url", urlOf(3), "SET", "k", "v")).stdout === "OK\n";
+  await waitUntil(isWritten, "the first write", WAIT_MS);
   process.kill(pids.get("r3")!, "SIGKILL");
   await hasMembers(urlOf(1), "r1 up, r2 up, r3 down");
   const refused = await run("member", "remove", "r2", "--url", urlOf(1));
