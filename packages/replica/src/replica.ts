@@ -476,7 +476,7 @@ class OpenReplica implements OpenedReplica {
     const readiness = this.#instance?.consensus.ready() ?? { ready: false, why: "it reads its data" };
     if (!readiness.ready) return readiness;
     if (!this.#knowsUsers) return { ready: false, why: "it asks the other members whether its state is up to date" };
-    // So an operator who waits for readiness after a rollback cannot raise the level with the earlier report.
+    // After a rollback, the state still has this replica's higher level. Until the replica corrects it, a raise would succeed.
     const isReported = this.#instance!.machine.levelToReport(this.number!) === undefined;
     return isReported ? readiness : { ready: false, why: "it reports the feature level of its version" };
   }

@@ -1,4 +1,4 @@
-// A member with a valid key submits whatever harms the ledger most. It bypasses the checks of its own servers.
+// A Byzantine member submits forged, repeated and slow transactions, and FLUSHALL, without the checks of its own servers.
 import { bytesOf } from "@quorate/machine";
 import { pause, scaled, waitUntil } from "@quorate/test-kit";
 import { startCluster } from "@quorate/test-kit/cluster";
