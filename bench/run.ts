@@ -13,6 +13,7 @@
 //   npm run bench -- large             writes of 100 KiB; commands on 1,600 MiB in values of 8 MiB, beside Redis (`large 32`: 32 MiB)
 //   npm run bench -- medium            only the writes of 100 KiB
 //   npm run bench -- version PATH      small and large commands beside another version; PATH is its bundled command
+//   npm run bench -- permissions       writes of a user with key patterns, and of a tenant, beside a cluster without users
 //   npm run bench -- byzantine         writes with and without Byzantine tolerance, three runs
 //   npm run bench -- ledger            ERC-20 transfers through JSON-RPC beside SET and CometBFT, also with a killed replica
 //   npm run bench -- five              writes of five replicas beside three, three runs
@@ -36,6 +37,7 @@ import { benchCompare } from "./compare/compare.ts";
 import { benchJobs } from "./compare/jobs.ts";
 import { benchLargeValues } from "./compare/large-values.ts";
 import { benchMediumValues } from "./compare/medium-values.ts";
+import { benchPermissions } from "./compare/permissions.ts";
 import { benchVersions } from "./compare/versions.ts";
 import { benchLatency } from "./latency.ts";
 import { benchKeySpace } from "./micro/key-space.ts";
@@ -75,6 +77,7 @@ const sections: Readonly<Record<string, (argument: string | undefined) => Promis
     [await benchMediumValues(), await benchLargeValues(Number(mib ?? VALUE_MIB))].map(table).join("\n\n"),
   medium: async () => table(await benchMediumValues()),
   version: async (otherEntry) => table(await benchVersions(otherEntry)),
+  permissions: async () => table(await benchPermissions()),
   byzantine: async (runs) => table(await benchByzantine(Number(runs ?? COMPARE_RUNS))),
   ledger: async () => table(await (await import("./compare/ledger.ts")).benchLedger()),
   five: async (runs) => table(await benchFive(Number(runs ?? COMPARE_RUNS))),

@@ -19,7 +19,19 @@ const REASONS: readonly (readonly [titles: RegExp, reason: string])[] = [
   [/PFDEBUG|HyperLogLog self test|sparse to dense|cache invalidation/, "It examines the internal form of the value."],
   [/trim on SET with big value/, "It runs only with the allocator jemalloc."],
   [/MIGRATE/, "`MIGRATE` does not exist."],
-  [/ACL/, "Users are managed with `USER.SET`."],
+  [
+    /default user is off|translate back command permissions/,
+    "The test disables its own user, and goes on. Here, the connections of a disabled user get `NOAUTH` at once.",
+  ],
+  [/Delete a user that the client is using/, "The connection gets `NOAUTH`; Redis closes it."],
+  [/errors in the context of Lua/, "`ACL LOG` lacks the commands that a script was refused."],
+  [/In transaction queue publish/, "`SUBSCRIBE` is refused in a transaction for every user."],
+  [/block all DEBUG subcommands/, "It needs two databases and `DEBUG`, and fails on Redis in this run too."],
+  [/sort with ACL/, "`SORT` with a pattern is refused, but with `NOPERM`."],
+  [
+    /odd commands for key permissions/,
+    "`MIGRATE` does not exist. A test of `npm run test:all` compares the other commands.",
+  ],
   [/hidden configs|good replicas/, "The parameter has no meaning here."],
   [/PEXPIREAT with big integer/, "The latest expiry is in the year 10889."],
   [/Consistent eval error reporting/, "Commands that a script calls are counted as calls, not as errors."],
@@ -29,6 +41,9 @@ const REASONS: readonly (readonly [titles: RegExp, reason: string])[] = [
     "The read and the write travel separately, so that the write can be first.",
   ],
 ];
+
+/** These tests would lock out all later ones. */
+export const LOCKING_OUT: readonly string[] = ["When default user is off, new connections are not authenticated"];
 
 export function reasonFor(title: string): string {
   return REASONS.find(([titles]) => titles.test(title))?.[1] ?? "not examined yet";

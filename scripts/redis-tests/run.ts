@@ -3,6 +3,7 @@
 //
 //   npm run test:redis                  all units
 //   npm run test:redis -- type/list     some units; prints the failed tests too
+//   npm run test:redis -- --tenant      the tests of the types as a tenant, beside a disturbing one, and without a tenant
 //   npm run test:redis -- --write       also writes the table into the documentation
 
 import { execFileSync, spawn } from "node:child_process";
@@ -13,7 +14,8 @@ import { stripVTControlCharacters } from "node:util";
 import { endScope } from "@quorate/test-kit";
 import { startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { hasReference, RedisServer } from "../../services/redis/test/module/compare/redis-server.ts";
-import { reasonFor } from "./reasons.ts";
+import { LOCKING_OUT, reasonFor } from "./reasons.ts";
+import { compareAsTenant } from "./tenant.ts";
 
 const ROOT = join(dirname(fileURLToPath(import.meta.url)), "../..");
 const PAGE = join(ROOT, "docs/reference/redis-compatibility.md");
@@ -26,7 +28,11 @@ const UNITS = [
   ),
   ...["keyspace", "expire", "scan", "multi", "protocol", "introspection", "introspection-2", "scripting", "functions"],
   ...["geo", "sort", "bitops", "bitfield", "hyperloglog", "pubsub", "pubsubshard", "tracking", "dump", "other"],
+  ...["acl", "acl-v2"],
 ];
+
+/** These units leave users behind, and expect the texts of Redis 7.0. So each gets a new cluster, and all its tests count. */
+const isAclUnit = (unit: string): boolean => unit.startsWith("acl");
 
 /** Tests that examine the process, its files or its memory layout are left out, and so are slow and random ones. */
 const FLAGS = [
@@ -73,9 +79,19 @@ function findTests(): string {
   return folder;
 }
 
-function runUnit(tests: string, unit: string, port: number): Promise<Result> {
+/** The first server of an ACL unit needs no files, so its tests can run against any server. Returns the name of that part. */
+function externalPart(tests: string, unit: string): string {
+  const [, first] = readFileSync(join(tests, `tests/unit/${unit}.tcl`), "utf8").split(/^start_server .*$/m);
+  const body = first!.slice(0, first!.search(/^\}$/m));
+  writeFileSync(join(tests, `tests/unit/${unit}-external.tcl`), `start_server {tags {"acl"}} {${body}}\n`);
+  return `${unit}-external`;
+}
+
+function runUnit(tests: string, unit: string, port: number, skipped: readonly string[] = []): Promise<Result> {
   return new Promise((resolve) => {
-    const args = ["--host", "127.0.0.1", "--port", String(port), ...FLAGS, "--single", `unit/${unit}`];
+    const file = `unit/${isAclUnit(unit) ? externalPart(tests, unit) : unit}`;
+    const skips = skipped.flatMap((title) => ["--skiptest", title]);
+    const args = ["--host", "127.0.0.1", "--port", String(port), ...FLAGS, ...skips, "--single", file];
     const child = spawn("tclsh", ["tests/test_helper.tcl", ...args], { cwd: tests, timeout: UNIT_MS });
     let output = "";
     child.stdout.setEncoding("utf8").on("data", (text: string) => (output += text));
@@ -95,21 +111,35 @@ function runUnit(tests: string, unit: string, port: number): Promise<Result> {
 const sizeOf = (passed: ReadonlyMap<string, number>): number =>
   [...passed.values()].reduce((sum, each) => sum + each, 0);
 
+function allTestsOf({ failures, passed }: Result): Result {
+  const all = new Map(passed);
+  for (const title of failures.keys()) all.set(title, (all.get(title) ?? 0) + 1);
+  return { passed: all, failures: new Map() };
+}
+
 if (!hasReference()) throw new Error("Redis 7.4 is not installed; CONTRIBUTING.md shows how to install it");
 const args = process.argv.slice(2);
 const chosen = args.filter((arg) => !arg.startsWith("--"));
 const tests = findTests();
 // The tests examine replies. Without waiting for the disk, they take half the time.
 const cluster = await startProcessCluster({ durability: "os" });
+if (args.includes("--tenant")) {
+  const units = chosen.length > 0 ? chosen : UNITS.filter((unit) => unit.startsWith("type/"));
+  const isEqual = await compareAsTenant(units, cluster.redisPort(0), (unit, port) => runUnit(tests, unit, port));
+  await endScope();
+  process.exit(isEqual ? 0 : 1);
+}
 const rows: string[] = [];
 const missing: string[] = [];
 const total = { real: 0, own: 0 };
 for (const unit of chosen.length > 0 ? chosen : UNITS) {
   // Some tests change the configuration and leave it so.
   const server = await RedisServer.start();
-  const real = await runUnit(tests, unit, server.port);
+  const onRedis = await runUnit(tests, unit, server.port);
   await server.stop();
-  const own = await runUnit(tests, unit, cluster.redisPort(0));
+  const real = isAclUnit(unit) ? allTestsOf(onRedis) : onRedis;
+  const target = isAclUnit(unit) || unit === "scripting" ? await startProcessCluster({ durability: "os" }) : cluster;
+  const own = await runUnit(tests, unit, target.redisPort(0), LOCKING_OUT);
   let passed = 0;
   for (const [title, count] of real.passed) {
     const here = Math.min(count, own.passed.get(title) ?? 0);
@@ -132,7 +162,7 @@ if (args.includes("--write")) {
   const text = [
     HEADING,
     "",
-    `\`npm run test:redis\` runs the tests of Redis 7.0 against a cluster and against a real Redis 7.4. ${percent} % of those that pass on the real server pass here.`,
+    `\`npm run test:redis\` runs the tests of Redis 7.0 against a cluster and against a real Redis 7.4. ${percent} % of those that pass on the real server pass here. Of the units \`acl\` and \`acl-v2\`, all tests count that need no ACL file, because many of them expect the texts of Redis 7.0.`,
     "",
     "| unit | Redis 7.4 | Quorate |",
     "|---|---:|---:|",

@@ -1,3 +1,9 @@
+export { accessErrors } from "./access/errors.ts";
+export { type Denial, denialReply, Permissions } from "./access/permissions.ts";
+export { type KeyAccess, type RuleFacts, ruleCategories } from "./access/rule-facts.ts";
+export { ALL_CHANNELS_RULE, ALL_KEYS_RULE, NO_RULES, ruleNamesIn, type Selector, selectorOf } from "./access/rules.ts";
+export type { User } from "./access/user.ts";
+export { DEFAULT_USER, OPEN as OPEN_USER, SHA256 } from "./access/user-rules.ts";
 export { ByteMap, ByteSet } from "./bytes/byte-map.ts";
 export {
   afterPrefix,
@@ -123,7 +129,18 @@ export {
 export { Budget, COMPILED_BYTES_MAX, COMPILED_MAX, SCRIPT_BYTES_MAX } from "./state/budget.ts";
 export { configOf, DEFAULT_CONFIG, type MachineConfig } from "./state/config.ts";
 export { CountedIndex, filtered, isBulk, isLargePart, type TreeEntry } from "./state/counted-index.ts";
-export { DATABASES, databaseOf, databasePrefix, locatedWords } from "./state/databases.ts";
+export {
+  DATABASES,
+  databaseAt,
+  databaseOf,
+  databasePrefix,
+  isReserved,
+  isTenant,
+  locatedWords,
+  tenantOfName,
+  tenantPrefix,
+  withoutTenant,
+} from "./state/databases.ts";
 export type { KeyEntry } from "./state/headers.ts";
 export { EVICTION_POLICIES, recentUses, useOrder } from "./state/key-uses.ts";
 export { type Collection, EXPIRE_AT_MAX, Keyspace, keyBytes } from "./state/keyspace.ts";
@@ -135,7 +152,6 @@ export { PARTS_MAX } from "./state/parts.ts";
 export { POSTPONED, RESUME } from "./state/postponed.ts";
 export { State } from "./state/state.ts";
 export { STEP_LIMIT_MAX, STEP_LIMIT_MIN } from "./state/step-limits.ts";
-export { permits, type User } from "./state/users.ts";
 export { Batch } from "./store/batch.ts";
 export { MemoryStore } from "./store/memory-store.ts";
 export {

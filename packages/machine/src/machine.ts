@@ -55,6 +55,8 @@ import { State } from "./state/state.ts";
 import { processTimerDeadline } from "./state/timers.ts";
 import { runSteps } from "./steps.ts";
 import { type Store, StoreFailure } from "./store/store.ts";
+import { processTenantDeadline } from "./tenants/remove.ts";
+import type { Usage } from "./tenants/tenants.ts";
 
 export interface MachineOptions {
   readonly store: Store;
@@ -94,7 +96,11 @@ export interface Census {
   readonly leases: number;
   readonly sessions: number;
   readonly scripts: number;
+  /** Outside of tenants. */
   readonly polls: PollCensus;
+  readonly tenants: readonly (Usage & { readonly name: string })[];
+  /** Clients need not sign in, although there are other users than `default`. */
+  readonly isOpenBesideUsers: boolean;
 }
 
 /** Opens the machine with the state in `store`. Throws a `LevelError` if the build lacks the level of the state. */
@@ -217,7 +223,7 @@ export class Machine {
   }
 
   get census(): Census {
-    const { meta } = this.#state;
+    const { meta, tenants, users } = this.#state;
     const databases = [meta, ...meta.databases.values()];
     const sum = (field: "keyCount" | "leaseCount"): number =>
       databases.reduce((count, database) => count + database[field], 0);
@@ -227,6 +233,8 @@ export class Machine {
       sessions: meta.sessionCount,
       scripts: meta.scriptCount,
       polls: pollCensus(this.#state),
+      tenants: tenants.list().map(({ database, name }) => ({ name, ...tenants.usageOf(database) })),
+      isOpenBesideUsers: users.isOpenBesideOthers,
     };
   }
 
@@ -453,6 +461,7 @@ function* processDeadlines(
     const fieldWorkMax = fieldWork < 2 * budget ? Math.max(1, budget - fieldWork) : 0;
     if (kind === "k") fieldWork += state.keys.expireDue(ident, at, fieldWorkMax);
     else if (kind === "p") state.parts.remove(ident);
+    else if (kind === "y") processTenantDeadline(state, ident, at);
     else if (kind === "s") state.sessions.processDeadline(ident, at);
     else if (kind === "l") processLeaseDeadline(state, ident, at);
     else if (kind === "t") processTimerDeadline(state, (words, user) => runner.runDue(words, user), ident, at);

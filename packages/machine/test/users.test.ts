@@ -2,7 +2,8 @@ import { redisModule } from "@quorate/redis/module";
 import { Driver } from "@quorate/test-kit/driver";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { categoriesIn, commandTable, defineModule, permits, userChanges } from "../src/index.ts";
+import { permits } from "../src/commands/categories.ts";
+import { categoriesIn, commandTable, defineModule, userChanges } from "../src/index.ts";
 
 const HASH = "scrypt$15$8$1$c2FsdHNhbHRzYWx0$aGFzaGhhc2hoYXNo";
 const TOKEN = "6b86b273ff34fce19d6b804eff5a3f5747ada4eaa22f1d49c01e52ddb7875b4b";

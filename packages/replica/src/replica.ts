@@ -455,6 +455,7 @@ class OpenReplica implements OpenedReplica {
       recovering: this.#instance?.consensus.status().recovering ?? [],
       epochStart: this.epoch.start,
       isOpening: this.#instance === undefined,
+      isOpenBesideUsers: this.census()?.isOpenBesideUsers === true,
       since: this.#statusHistory?.durations() ?? {},
       logTimeAheadMs: this.#instance?.consensus.aheadMs ?? 0,
       eventLoopLagMs: { p99: p99Ms, max: maxMs },

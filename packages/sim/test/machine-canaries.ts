@@ -11,6 +11,7 @@ import { expiringKeys, timers } from "../src/machine/exercises/deadlines.ts";
 import { elections, locks } from "../src/machine/exercises/leases.ts";
 import { limits } from "../src/machine/exercises/limits.ts";
 import { polls } from "../src/machine/exercises/polls.ts";
+import { tenants } from "../src/machine/exercises/tenants.ts";
 import { consumerGroup, numberedQueue, reliableQueue, WORKER_EXERCISES } from "../src/machine/exercises/workers.ts";
 import { machineWorkload } from "../src/machine/machine-workload.ts";
 import { listOf } from "../src/machine/words.ts";
@@ -54,7 +55,10 @@ function canary({ about, exercises: factories, faults, prepare, ...parts }: Part
 function redefine(name: string, change: (definition: TableEntry) => TableEntry["run"]): Prepare {
   return ({ commands }) => {
     const definition = commands.get(name.toLowerCase())!;
-    (commands as Map<string, TableEntry>).set(name.toLowerCase(), { ...definition, run: change(definition) });
+    (commands as unknown as Map<string, TableEntry>).set(name.toLowerCase(), {
+      ...definition,
+      run: change(definition),
+    });
   };
 }
 
@@ -332,6 +336,18 @@ export const MACHINE_CANARIES: readonly Canary[] = [
     verdict: "no-progress",
     report: /operations without a reply/,
     sabotage: () => replace(KeyWaiters.prototype, "wakeFor", () => undefined),
+  }),
+  canary({
+    name: "tenant-flushes-all",
+    about: "FLUSHALL of a tenant removes the keys of other users",
+    exercises: [registers, tenants],
+    report: /linearizable/,
+    prepare: redefine(
+      "FLUSHALL",
+      ({ run }) =>
+        (context, args) =>
+          context.state.visit(0, () => run(context, args)),
+    ),
   }),
   canary({
     name: "state-diverges",

@@ -7,10 +7,13 @@ import {
   type ByteString,
   type ChangeFailure,
   type ChangePage,
+  CommandError,
+  denialReply,
   type KeyChange,
   LAST_REVISION_QUERY,
   type LastRevision,
   lastRevisionIn,
+  type Permissions,
   type TableEntry,
 } from "@quorate/machine";
 import { ACCESS_REVOKED, type Access, type RunningReplica } from "@quorate/server";
@@ -65,6 +68,8 @@ interface Watcher {
   blockedAt: number | undefined;
   isQueued: boolean;
   stopObservingUser?: () => void;
+  /** A watch counts as a connection of its tenant. */
+  disconnect?: () => void;
 }
 
 export class ChangeFeed {
@@ -146,6 +151,13 @@ export class ChangeFeed {
       sink.end(this.#ended);
       return { resume() {}, stop() {} };
     }
+    try {
+      watcher.disconnect = this.#access.connect(user);
+    } catch (error) {
+      if (!(error instanceof CommandError)) throw error;
+      sink.end(unavailable(error.reply));
+      return { resume() {}, stop() {} };
+    }
     this.#watchers.add(watcher);
     watcher.stopObservingUser = this.#access.onRevoked(user, () =>
       this.#end(watcher, this.#refusal(user, filter) ?? { kind: "end", code: "not-allowed", message: ACCESS_REVOKED }),
@@ -185,6 +197,7 @@ export class ChangeFeed {
 
   #remove(watcher: Watcher): void {
     watcher.stopObservingUser?.();
+    watcher.disconnect?.();
     if (!this.#watchers.delete(watcher) || this.#watchers.size > 0) return;
     this.#removeCommitListener?.();
     clearInterval(this.#heartbeatTimer);
@@ -263,7 +276,8 @@ export class ChangeFeed {
       return false;
     }
     if (page.changes.length === 0) return false;
-    const changed = page.changes.filter((each) => matches(watcher.filter, each));
+    const permissions = this.#access.permissionsOf(watcher.user);
+    const changed = page.changes.filter((each) => isVisible(each, permissions) && matches(watcher.filter, each));
     const { changes, next } =
       watcher.filter.values === true
         ? this.#withValues(changed, page.next, watcher.user)
@@ -294,7 +308,7 @@ export class ChangeFeed {
   /** Undefined if the key has changed again: then its value is not that of this revision, and a later change has it. */
   #valueAfter(change: KeyChange, user: string): ChangedValue | undefined {
     if (concernsAllKeys(change)) return { type: "none", value: null };
-    const found = this.#replica.changes.value(change.name, user);
+    const found = this.#replica.changes.value(change.key, user);
     // The value is too large to read.
     if (found.kind === "failure") return { type: "other", value: null };
     return found.revision === change.revision ? { type: found.type, value: toJsonReply(found.value) } : undefined;
@@ -336,28 +350,36 @@ export class ChangeFeed {
   }
 
   /** Checked for every page, because the user may lose the permission during the watch. */
-  #refusal(user: string, { values = false }: ChangeFilter): ChangeStreamEnd | undefined {
+  #refusal(user: string, { key, values = false }: ChangeFilter): ChangeStreamEnd | undefined {
+    const isForeign =
+      key !== undefined && this.#access.permissionsOf(user)?.mayAccess(key, values ? "read" : "any") === false;
     const message =
       this.#access.refusal(user, this.#command) ??
-      (values ? this.#access.refusal(user, this.#valueCommand) : undefined);
+      (values ? this.#access.refusal(user, this.#valueCommand) : undefined) ??
+      (isForeign ? denialReply({ reason: "key", object: key }).text : undefined);
     return message === undefined ? undefined : { kind: "end", code: "not-allowed", message };
   }
 }
 
+/** A user sees the changes of database 0 or of its tenant, and of these only those of its keys. */
+function isVisible(change: KeyChange, permissions: Permissions | undefined): boolean {
+  if (change.database !== (permissions?.user.tenant ?? 0)) return false;
+  return concernsAllKeys(change) || permissions?.mayAccess(change.key, "any") !== false;
+}
+
 /** FLUSHALL and SWAPDB change all keys, and their events have no key. */
-function concernsAllKeys({ name, event }: KeyChange): boolean {
-  return name === "" && /^(flush|swap)/.test(event);
+function concernsAllKeys({ key, event }: KeyChange): boolean {
+  return key === "" && /^(flush|swap)/.test(event);
 }
 
 function matches({ key, prefix }: ChangeFilter, change: KeyChange): boolean {
   if (concernsAllKeys(change)) return true;
-  if (change.database !== 0) return false;
   if (key !== undefined) return change.key === key;
   return prefix === undefined || change.key.startsWith(prefix);
 }
 
-function toJsonChange({ revision, event, name, index, time }: KeyChange): Change {
-  return { revision, event, key: toJsonBytes(name), index, time };
+function toJsonChange({ revision, event, key, index, time }: KeyChange): Change {
+  return { revision, event, key: toJsonBytes(key), index, time };
 }
 
 function unavailable(message: string): ChangeStreamEnd {

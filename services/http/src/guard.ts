@@ -86,11 +86,12 @@ function withPort(authority: string, port: string): string {
 
 const quoted = (text: string): string => JSON.stringify(text.slice(0, 100));
 
-/** The user of the Authorization header; undefined if there is none and none is needed. */
+/** The user of the Authorization header; without one, that of clients that need not sign in. Undefined if there are no users. */
 export async function authenticate({ server, request }: Exchange): Promise<string | undefined> {
   const header = request.headers.authorization;
   if (header === undefined) {
-    if (server.access.open) return undefined;
+    const { anonymous } = server.access;
+    if (anonymous !== undefined) return anonymous || undefined;
     throw notSignedIn(server);
   }
   const [, scheme = "", credentials = ""] = /^(\S+) +(\S+) *$/.exec(header) ?? [];

@@ -42,6 +42,7 @@ const KINDS: Readonly<Record<string, Kind>> = {
   MISDIRECTED: { status: 421, slug: "misdirected", title: "The Host is not a name of this replica" },
   UPGRADEREQUIRED: { status: 426, slug: "upgrade-required", title: "This path accepts only WebSockets" },
   TOOMANYREQUESTS: { status: 429, slug: "too-many-requests", title: "Too many requests at once" },
+  QUOTA: { status: 429, slug: "quota", title: "The tenant has used up a quota" },
   HEADTOOLARGE: { status: 431, slug: "head-too-large", title: "The request headers are too large" },
   INTERNAL: { status: 500, slug: "internal", title: "Internal error" },
   NOQUORUM: { status: 503, slug: "no-quorum", title: "No quorum" },

@@ -225,7 +225,7 @@ export class ClientSocket implements MemoryUser {
 
   async #startWatch({ id, from, key, prefix, values }: WatchRequest, open: OpenWatch): Promise<void> {
     const { feed, limits } = this.#server;
-    const user = this.#connection.user ?? "";
+    const user = this.#connection.actor;
     const isOpen = (): boolean => this.#watches.get(id) === open;
     const send = (event: ChangeStreamEvent | ChangeStreamEnd): boolean => {
       this.#send({ id, kind: "watch", event });
@@ -237,7 +237,11 @@ export class ClientSocket implements MemoryUser {
       prefix: prefix === undefined ? undefined : utf8(prefix),
       values,
     };
-    const start = await feed.findStart(user, from, filter);
+    const refusal = this.#connection.signInRefusal;
+    const start: number | ChangeStreamEnd =
+      refusal === undefined
+        ? await feed.findStart(user, from, filter)
+        : { kind: "end", code: "not-allowed", message: refusal };
     if (!isOpen()) return;
     if (typeof start !== "number") {
       send(start);

@@ -153,20 +153,54 @@ const USERS: List = {
     ["State", "状态"],
     ["Allowed", "允许"],
     ["Denied", "拒绝"],
+    ["Rules", "规则"],
+    ["Tenant", "租户"],
   ],
   async load() {
     const names = (await run("USER.LIST")) as readonly string[];
     return await Promise.all(
       names.map(async (name) => {
-        const { allow, deny, state } = fieldsOf(await run("USER.GET", name));
+        const { allow, deny, nopass, rules, state, tenant } = fieldsOf(await run("USER.GET", name));
         const isOn = state === "on";
         const toggle: Action = {
           label: isOn ? ["Disable", "停用"] : ["Enable", "启用"],
           run: () => run("USER.SET", name, isOn ? "OFF" : "ON"),
         };
         const remove: Action = { label: ["Delete", "删除"], isDangerous: true, run: () => run("USER.DROP", name) };
-        const cells = [name, String(state), String(allow), String(deny)];
+        const [first = [], ...selectors] = (rules ?? []) as readonly (readonly string[])[];
+        const words = [
+          ...(nopass === 1 ? ["nopass"] : []),
+          ...first,
+          ...selectors.map((each) => `(${each.join(" ")})`),
+        ];
+        const cells = [name, String(state), String(allow), String(deny), words.join(" "), String(tenant ?? "")];
         return { id: name, cells, actions: [toggle, remove] };
+      }),
+    );
+  },
+};
+
+const TENANTS: List = {
+  title: ["Tenants", "租户"],
+  columns: [
+    ["Name", "名称"],
+    ["Keys", "键"],
+    ["Bytes", "字节"],
+    ["Connections to a replica", "每个副本的连接数"],
+    ["Steps a second", "每秒步数"],
+  ],
+  async load() {
+    const names = (await run("TENANT.LIST")) as readonly string[];
+    return await Promise.all(
+      names.map(async (name) => {
+        const fields = fieldsOf(await run("TENANT.GET", name));
+        const quota = (unit: string): string => String(fields[`${unit}-max`] || "∞");
+        const used = (unit: string): string => `${fields[unit]} / ${quota(unit)}`;
+        return {
+          id: name,
+          cells: [name, used("keys"), used("bytes"), quota("connections"), quota("steps")],
+          actions: [],
+        };
       }),
     );
   },
@@ -186,6 +220,7 @@ export function Administration() {
         <Entries key={list.title[0]} list={list} />
       ))}
       <NewUser />
+      <Entries list={TENANTS} />
       <Backup />
     </>
   );

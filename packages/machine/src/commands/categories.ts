@@ -2,9 +2,26 @@
 // `write`, the family, and the part of the name before the dot.
 //
 // Administrative commands are only in `admin`, so that permission to read and write does not include them.
-import { ALL_CATEGORIES } from "../state/users.ts";
 import type { CommandDefinition, CommandFamily } from "./command.ts";
 import type { CommandTable } from "./table.ts";
+
+/** Stands for every category. */
+const ALL_CATEGORIES = "all";
+
+interface Grants {
+  readonly allow: readonly string[];
+  readonly deny: readonly string[];
+}
+
+/** Whether the user may run a command of these categories: at least one is allowed and none is denied. */
+export function permits({ allow, deny }: Grants, categories: readonly string[]): boolean {
+  return covers(allow, categories) && !covers(deny, categories);
+}
+
+function covers(rules: readonly string[], categories: readonly string[]): boolean {
+  for (const rule of rules) if (rule === ALL_CATEGORIES || categories.includes(rule)) return true;
+  return false;
+}
 
 export function deriveCategories(
   { name, flags, categories: stated }: CommandDefinition,

@@ -1,6 +1,7 @@
 // Commands that read the change log.
 import type { ByteString } from "../bytes/byte-string.ts";
 import { array, bulk, integer, NULL, type Reply, replyBytes } from "../reply/reply.ts";
+import { databaseOf, databasePrefix, isTenant, tenantOfName, withoutTenant } from "../state/databases.ts";
 import type { KeyEntry, KeyType } from "../state/headers.ts";
 import { rangedInteger, word } from "./arguments.ts";
 import { ALL_KEYS, type CommandContext, type CommandFamily, FIRST_KEY, NO_KEYS } from "./command.ts";
@@ -10,6 +11,7 @@ import type { CommandTable, TableEntry } from "./table.ts";
 export const changeCommands: CommandFamily = {
   name: "changes",
   title: "Change log",
+  isForTenants: true,
   commands: [
     {
       name: "CHANGES.RANGE",
@@ -31,7 +33,7 @@ export const changeCommands: CommandFamily = {
       flags: ["readonly"],
       keys: NO_KEYS,
       summary:
-        "Returns changes from a revision on. The reply starts with the revision for the next call. Each change has a revision, event, key, commit index and log time. WITHEFFECTS adds `created`, `changed` or `removed`. The error is COMPACTED if the revision is no longer in the log, and GAP if it is in the future.",
+        "Returns changes from a revision on. The reply starts with the revision for the next call. Each change has a revision, event, key, commit index and log time. WITHEFFECTS adds `created`, `changed` or `removed`. The error is COMPACTED if the revision is no longer in the log, and GAP if it is in the future. Changes of other tenants, and of keys that the user may not access, count for COUNT, but are left out.",
       syntax: "CHANGES.READ revision [COUNT count] [WITHEFFECTS]",
       examples: [
         { run: "SET a 1", reply: "OK" },
@@ -42,7 +44,8 @@ export const changeCommands: CommandFamily = {
         },
         { run: "CHANGES.READ 9", reply: "(error) GAP the last revision is 1" },
       ],
-      run({ state }, [from, ...rest]) {
+      run(context, [from, ...rest]) {
+        const { state } = context;
         const revision = rangedInteger(from!, 1, 2 ** 48 - 1, errors.revisionNotPositive);
         const withEffects = word(rest.at(-1)) === "witheffects";
         if (withEffects) rest.pop();
@@ -54,7 +57,7 @@ export const changeCommands: CommandFamily = {
         const page = state.log.read(revision, limit);
         if (page.kind === "compacted") throw errors.compacted(page.first);
         if (page.kind === "gap") throw errors.revisionGap(page.last);
-        const changes = page.changes.map((change) =>
+        const changes = visibleChanges(context, page.changes).map((change) =>
           array([
             integer(change.revision),
             bulk(change.event),
@@ -145,6 +148,20 @@ export const changeCommands: CommandFamily = {
     },
   ],
 };
+
+/** The changes of the user's tenant and keys, with the names that the user knows. A replica reads all changes. */
+function visibleChanges<Change extends { readonly key: ByteString }>(
+  { keyFilter, level, state, user }: CommandContext,
+  changes: readonly Change[],
+): readonly Change[] {
+  if (user === "" || level < 2) return changes;
+  const tenant = isTenant(state.meta.database) ? state.meta.database : 0;
+  return changes.flatMap((change) => {
+    const key = change.key.slice(databasePrefix(databaseOf(change.key)).length);
+    const isVisible = tenantOfName(change.key) === tenant && (key === "" || keyFilter?.(key) !== false);
+    return isVisible ? [{ ...change, key: withoutTenant(change.key) }] : [];
+  });
+}
 
 const COUNT_MAX = 10_000;
 const VALUE_BYTES_MAX = 1024 * 1024;

@@ -19,6 +19,7 @@
 // 7. Extend the generator in `test/redis/<family>.ts`, so that the comparison with a real Redis covers the command.
 // 8. A new command, and each change of a result or a record, needs a feature level: see CONTRIBUTING.md.
 import type { CommitIndex, Level, MemberNumber, Millis } from "@quorate/core";
+import type { RuleFacts } from "../access/rule-facts.ts";
 import type { ByteString } from "../bytes/byte-string.ts";
 import type { LoggedCommand } from "../bytes/logged-command.ts";
 import type { Module, Records } from "../modules/module.ts";
@@ -126,6 +127,8 @@ export interface CommandDefinition {
   readonly subcommands?: readonly string[];
   /** Overrides the categories that follow from flags and family. */
   readonly categories?: readonly string[];
+  /** For the rules of users: what does not follow from the other fields. */
+  readonly rules?: RuleFacts;
   /**
    * Throws if the arguments are invalid in every state, for example for an unknown subcommand. Transactions call it
    * before queueing.
@@ -169,10 +172,15 @@ export interface CommandFamily {
   /** The category by which users are allowed or denied these commands. Default: the name. */
   readonly category?: string;
   readonly title: string;
+  /**
+   * The users of tenants may run its commands, except those with the flag `admin`. Set it only if the commands use no state but
+   * keys and `state.scoped`: all tenants would share the records of a module.
+   */
+  readonly isForTenants?: boolean;
   readonly commands: readonly CommandDefinition[];
 }
 
-/** A message of PUBLISH, or of SPUBLISH if it is sharded. */
+/** A message of PUBLISH, or of SPUBLISH if it is sharded. The channel of a tenant reaches the servers with its prefix. */
 export interface Message {
   readonly channel: ByteString;
   readonly message: ByteString;
@@ -232,6 +240,8 @@ export interface CommandContext {
   readonly cluster: string;
   /** Whether the command has the category `admin`, from its user or its panel. */
   readonly isAdministrator: boolean;
+  /** Tests whether the user may learn that a key exists. Undefined if the user may read all keys. */
+  readonly keyFilter: ((key: ByteString) => boolean) | undefined;
   readonly random: Random;
   /** All commands by lower-case name. */
   readonly commands: CommandTable;
@@ -257,8 +267,8 @@ export interface CommandContext {
   rehearse<T>(run: () => T): T;
   /** The command with this name, in any case. */
   find(name: ByteString): TableEntry | undefined;
-  /** Whether the user may run a command. `call` and `check` enforce it. */
-  permits(command: TableEntry): boolean;
+  /** Whether the user may run a command; with `words`, on their keys and channels. `call` and `check` enforce it. */
+  permits(command: TableEntry, words?: Arguments): boolean;
   /** The records of a module. */
   records(module: Pick<Module, "name">): Records;
   /** Sends a message to the subscribers, unless the command fails. */

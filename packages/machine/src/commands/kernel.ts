@@ -2,6 +2,7 @@
 import type { Module } from "../modules/module.ts";
 import { panelCommands } from "../polls/panel-commands.ts";
 import { pollCommands } from "../polls/poll-commands.ts";
+import { tenantCommands } from "../tenants/tenant-commands.ts";
 import { changeCommands } from "./changes.ts";
 import { evictionCommands } from "./eviction.ts";
 import { leaseCommands } from "./leases.ts";
@@ -31,6 +32,7 @@ export const kernelModule: Module = {
     changeCommands,
     sessionCommands,
     userCommands,
+    tenantCommands,
     memberCommands,
     levelCommands,
     partCommands,

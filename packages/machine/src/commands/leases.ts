@@ -138,6 +138,7 @@ function prolonged(lease: Lease, token: number, endsAt: Millis): Lease {
 export const leaseCommands: CommandFamily = {
   name: "lease",
   title: "Locks, elections, semaphores",
+  isForTenants: true,
   commands: [
     // The state machine checks the token when it applies the command. A holder that was paused past the end of its lease
     // cannot write.
@@ -147,6 +148,7 @@ export const leaseCommands: CommandFamily = {
       flags: ["write"],
       // FENCE only adds a condition. The permissions of the nested command are checked separately.
       categories: ["connection", "lease"],
+      rules: { keys: ["read"] },
       keys: FIRST_KEY,
       summary:
         "Runs a command if the fencing token still holds the lock, election or semaphore. Otherwise it returns a FENCED error.",

@@ -9,6 +9,7 @@ export const limitCommands: CommandFamily = {
   name: "limits",
   category: "limit",
   title: "Limits and counters",
+  isForTenants: true,
   commands: [
     {
       name: "COUNTER.ADD",

@@ -13,22 +13,24 @@ import {
   type Level,
   type Millis,
 } from "@quorate/core";
+import { accessErrors } from "../access/errors.ts";
+import { type Denial, denialReply, type Permissions } from "../access/permissions.ts";
 import { type ByteString, bytesOf, utf8 } from "../bytes/byte-string.ts";
 import type { LoggedCommand } from "../bytes/logged-command.ts";
 import type { Module, Records } from "../modules/module.ts";
 import { ModuleRecords } from "../modules/module-records.ts";
 import { copyOfReply, type ErrorReply, type Reply, replyBytes } from "../reply/reply.ts";
 import type { MachineConfig } from "../state/config.ts";
-import { databaseOf } from "../state/databases.ts";
+import { databaseOf, isTenant } from "../state/databases.ts";
 import { ReadCounts, useOrder } from "../state/key-uses.ts";
 import { DeadlinePassed, type Keyspace } from "../state/keyspace.ts";
 import { isPostponing, POSTPONED, postpone } from "../state/postponed.ts";
 import { isForeign } from "../state/sessions.ts";
 import type { Savepoint, State } from "../state/state.ts";
-import { permits } from "../state/users.ts";
 import { runSteps } from "../steps.ts";
 import { StoreFailure } from "../store/store.ts";
-import { categoriesIn } from "./categories.ts";
+import type { Tenant } from "../tenants/tenants.ts";
+import { categoriesIn, permits } from "./categories.ts";
 import {
   type Authority,
   arityFits,
@@ -382,17 +384,32 @@ export class Runner implements CommandContext {
     return this.#isInScript ? USER_AUTHORITY : this.#authority;
   }
 
-  permits(command: TableEntry): boolean {
-    return this.#allows(command.categories);
+  permits(command: TableEntry, words?: readonly ByteString[]): boolean {
+    return this.#denialOf(command, words) === undefined;
   }
 
   get isAdministrator(): boolean {
-    return this.#allows(["admin"]);
+    return this.#permissions?.isAdministrator !== false || this.#isGranted(["admin"]);
   }
 
-  #allows(categories: readonly string[], stated?: Authority): boolean {
-    if (this.user === "" || this.state.users.allows(this.user, categories)) return true;
-    const authority = stated ?? this.authority;
+  get keyFilter(): ((key: ByteString) => boolean) | undefined {
+    const permissions = this.#permissions;
+    if (permissions === undefined || permissions.readsAllKeys || this.level < 2) return undefined;
+    return (key) => permissions.mayAccess(key, "any", this.state.budget);
+  }
+
+  /** Undefined: all. */
+  get #permissions(): Permissions | undefined {
+    return this.user === "" ? undefined : this.state.users.permissionsOf(this.user);
+  }
+
+  #denialOf(command: TableEntry, words: readonly ByteString[] | undefined, authority?: Authority): Denial | undefined {
+    const denial = this.#permissions?.denialOf(command, words, this.state.budget);
+    return denial === undefined || this.#isGranted(command.categories, authority) ? undefined : denial;
+  }
+
+  /** The permissions of a panel cover all keys and channels. */
+  #isGranted(categories: readonly string[], authority = this.authority): boolean {
     return authority.kind === "panel" && permits(authority, categories);
   }
 
@@ -409,7 +426,8 @@ export class Runner implements CommandContext {
   publish(message: Message): void {
     // A script can make a long message from a short command. Messages stay in memory until the commit ends.
     this.state.budget.write(message.channel.length + message.message.length);
-    this.messages.push(message);
+    this.keys.checkName(message.channel);
+    this.messages.push({ ...message, channel: this.state.scoped.nameOf(message.channel) });
   }
 
   check(words: readonly ByteString[], authority?: Authority): void {
@@ -434,9 +452,13 @@ export class Runner implements CommandContext {
   }
 
   #attempt(located: readonly ByteString[], found?: TableEntry): Reply {
-    const database = databaseOf(located[0]);
-    const words = database === 0 ? located : located.slice(1);
-    const { budget, stepLimits } = this.state;
+    const { budget, stepLimits, tenants, users } = this.state;
+    const named = databaseOf(located[0]);
+    const stated = tenants.exists(named) ? named : 0;
+    const words = stated === 0 ? located : located.slice(1);
+    const tenant = this.user === "" ? undefined : tenants.at(users.tenantOf(this.user));
+    const database = tenant?.database ?? stated;
+    const { stepsUsed } = budget;
     found ??= this.find(words[0] ?? "");
     const limit = this.#query ? stepLimits.ofQuery(this.user) : stepLimits.ofCommand(this.user, found?.stepsMax);
     budget.beginCommand(words, limit);
@@ -445,6 +467,7 @@ export class Runner implements CommandContext {
     if (database !== 0) this.state.select(database);
     try {
       budget.step(words.length);
+      if (isTenant(database) && this.user !== "") this.#checkTenant(tenant, stated);
       return this.#run(this.#checked(words, found), words);
     } catch (error) {
       this.state.rollback(before);
@@ -455,7 +478,20 @@ export class Runner implements CommandContext {
       this.#isInScript = false;
       this.state.select(0);
       budget.endCommand();
+      if (tenant !== undefined) tenants.spend(tenant, budget.stepsUsed - stepsUsed, this.#tenantTime, this.#query);
     }
+  }
+
+  /** Only the users of a tenant reach its database, and they reach no other. Their commands need not state it. */
+  #checkTenant(tenant: Tenant | undefined, stated: number): void {
+    if (tenant === undefined || (stated !== 0 && stated !== tenant.database)) throw accessErrors.foreignDatabase();
+    if (this.state.tenants.readyAt(tenant, this.#query) > this.#tenantTime)
+      throw accessErrors.tenantSteps(tenant.steps);
+  }
+
+  /** Log time stands still while a cluster only reads. */
+  get #tenantTime(): Millis {
+    return this.#query ? this.now : this.time;
   }
 
   #run(command: CommandDefinition, words: readonly ByteString[]): Reply {
@@ -479,7 +515,7 @@ export class Runner implements CommandContext {
     const inner = this.innerReplyBytes;
     const { meta } = this.state;
     const { revision } = meta;
-    const reply = command.run(this, words.slice(1));
+    const reply = isTenant(meta.database) ? this.#runWithinQuotas(command, words) : command.run(this, words.slice(1));
     if (useOrder(meta) !== undefined) this.#countReads(command, words, revision);
     const bytes = replyBytes(reply, this.#replyBytesMax);
     // The reply of this command usually contains the replies of its nested commands. They are not counted twice.
@@ -488,6 +524,16 @@ export class Runner implements CommandContext {
       throw new OverBudget(errors.replyTooLarge.reply(this.#replyBytesMax));
     // The digest of the commit covers the replies.
     if (this.#depth === 0) this.state.budget.readBytes(bytes);
+    return reply;
+  }
+
+  #runWithinQuotas(command: CommandDefinition, words: readonly ByteString[]): Reply {
+    const { meta, tenants } = this.state;
+    const tenant = tenants.at(meta.database)!;
+    if (!command.flags.includes("write") || tenant.keys + tenant.bytes === 0) return command.run(this, words.slice(1));
+    const before = tenants.usageOf(tenant.database);
+    const reply = command.run(this, words.slice(1));
+    tenants.checkGrowth(tenant, before, command.flags.includes("grows") && command.runsScript !== true);
     return reply;
   }
 
@@ -513,8 +559,8 @@ export class Runner implements CommandContext {
     command.validate?.(words.slice(1));
     if (command.flags.includes("connection") || (this.#query && !command.flags.includes("readonly")))
       throw errors.notHere(command.name.toLowerCase());
-    if (!this.#allows(command.categories, authority))
-      throw this.#isInScript ? errors.scriptNotPermitted() : errors.noPermission(command.name.toLowerCase());
+    const denial = this.#denialOf(command, words, authority);
+    if (denial !== undefined) throw this.#isInScript ? scriptRefusal(denial) : new DeclaredError(denialReply(denial));
     return command;
   }
 
@@ -544,6 +590,11 @@ export class Runner implements CommandContext {
  */
 export const isStackOverflow = (error: unknown): boolean =>
   error instanceof RangeError && error.message.startsWith("Maximum call stack size exceeded");
+
+function scriptRefusal({ reason }: Denial): DeclaredError {
+  if (reason === "command") return errors.scriptNotPermitted();
+  return reason === "channel" ? accessErrors.scriptChannelNotPermitted() : accessErrors.scriptKeyNotPermitted();
+}
 
 /** Such a command has nothing to undo. Other reads may call commands that write. */
 const isPlainRead = (command: CommandDefinition | undefined): boolean =>

@@ -37,6 +37,7 @@ function outcomeReply(session: Session, sequence: number, outcome: Outcome | und
 export const sessionCommands: CommandFamily = {
   name: "session",
   title: "Sessions",
+  isForTenants: true,
   commands: [
     {
       name: "SESSION.CLOSE",

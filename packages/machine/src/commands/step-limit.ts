@@ -15,6 +15,7 @@ export function stepLimitArgument(arg: ByteString): number {
 export const stepLimitCommands: CommandFamily = {
   name: "steps",
   title: "Limit of steps",
+  isForTenants: true,
   commands: [
     {
       name: "STEPS.GET",
@@ -34,6 +35,7 @@ export const stepLimitCommands: CommandFamily = {
       name: "STEPS.SET",
       arity: 2,
       flags: ["write", "no-multi", "admin"],
+      rules: { alias: "config|set" },
       keys: NO_KEYS,
       summary:
         "Sets the steps that one command, script or transaction may use; 0 selects the default. A step takes about half a microsecond. `USER.SET` sets a lower limit for one user.",

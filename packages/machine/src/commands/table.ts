@@ -9,9 +9,13 @@ export interface TableEntry extends CommandDefinition {
   /** The name of the command's family. */
   readonly family: string;
   readonly categories: readonly string[];
+  readonly isForTenants: boolean;
 }
 
-export type CommandTable = ReadonlyMap<string, TableEntry>;
+export interface CommandTable extends ReadonlyMap<string, TableEntry> {
+  /** See `Module.serverCommands`. */
+  readonly ofServers: readonly string[];
+}
 
 /** The commands of these modules and of the kernel at a feature level. The keys of the table are in lower case. */
 export function commandTable(modules: readonly Module[], level: Level = LEVEL_MAX): CommandTable {
@@ -28,11 +32,13 @@ export function commandTable(modules: readonly Module[], level: Level = LEVEL_MA
         const [since, before] = [command.since ?? 1, table.has(name) ? (table.get(name)!.since ?? 1) : 0];
         invariant(since !== before, () => `two commands are named ${command.name}`);
         if (since > level || since < before) continue;
-        table.set(name, { ...command, family: family.name, categories: deriveCategories(command, family) });
+        const isForTenants = family.isForTenants === true && !command.flags.includes("admin");
+        const categories = deriveCategories(command, family);
+        table.set(name, { ...command, family: family.name, categories, isForTenants });
       }
     }
   }
-  return table;
+  return Object.assign(table, { ofServers: modules.flatMap(({ serverCommands = [] }) => serverCommands) });
 }
 
 /** The keys among the words of a command. */
@@ -50,6 +56,8 @@ export interface InnerCommand {
   readonly name: string;
   /** Undefined if the command is unknown. */
   readonly command: TableEntry | undefined;
+  /** With the name. */
+  readonly words: Arguments;
   /** 1 for commands directly inside the outermost one. */
   readonly depth: number;
   /** It may run with more permissions than the user has. */
@@ -71,11 +79,12 @@ export function commandsWithin(
     const { depth } = outer;
     const own = outer.command.within?.(outer.args) ?? [];
     const delegated = outer.command.delegates?.(outer.args) ?? [];
-    for (const [at, [word = "", ...args]] of own.concat(delegated).entries()) {
+    for (const [at, words] of own.concat(delegated).entries()) {
+      const [word = "", ...args] = words;
       const isDelegated = outer.isDelegated || at >= own.length;
       const name = word.toLowerCase();
       const command = commands.get(name);
-      found.push({ name, command, depth, isDelegated });
+      found.push({ name, command, words, depth, isDelegated });
       if (command !== undefined && depth <= NESTING_MAX) waiting.push({ command, args, depth: depth + 1, isDelegated });
     }
   }

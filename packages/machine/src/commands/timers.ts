@@ -18,6 +18,7 @@ function ownerOf(context: CommandContext, name: ByteString): string | undefined 
 /** Sets a timer. Checks its command now, so that the client gets the error. */
 function startTimer(context: CommandContext, name: ByteString, at: Millis, words: readonly ByteString[]): Reply {
   if (name === "" || name.length > context.config.keyBytesMax) throw errors.timerName(context.config.keyBytesMax);
+  context.keys.checkName(name);
   context.check(words);
   const { config, state, user } = context;
   if (ownerOf(context, name) !== user && state.quotas.count("timer", user) >= config.timersPerUserMax)
@@ -34,6 +35,7 @@ function startTimer(context: CommandContext, name: ByteString, at: Millis, words
 export const timerCommands: CommandFamily = {
   name: "timer",
   title: "Timers",
+  isForTenants: true,
   commands: [
     {
       name: "TIMER.AT",
@@ -80,9 +82,12 @@ export const timerCommands: CommandFamily = {
         { run: "TIMER.SET cleanup 60000 DEL cache", reply: "OK" },
         { run: "TIMER.GET cleanup", reply: '1) (integer) 60000\n2) 1) "DEL"\n   2) "cache"' },
       ],
-      run({ state, now }, [name]) {
+      run(context, [name]) {
+        const { now, state } = context;
         const timer = readTimer(state, name!);
         if (timer === undefined) return NULL;
+        // The command can contain any keys and values.
+        if (context.keyFilter !== undefined && timer.user !== context.user) throw errors.foreignTimer();
         const words = Array.from(timer.words, (word) => {
           state.budget.unpack();
           return word;

@@ -1,4 +1,5 @@
 // Transactions that are one command.
+import type { RuleFacts } from "../access/rule-facts.ts";
 import type { ByteString } from "../bytes/byte-string.ts";
 import { array, integer, NULL_ARRAY, type Reply } from "../reply/reply.ts";
 import { holds } from "../state/leases.ts";
@@ -50,6 +51,8 @@ function checkQueued(context: CommandContext, commands: readonly QueuedCommand[]
 const watchedKeys = (words: Arguments): readonly number[] =>
   Array.from({ length: Math.min(Number(words[1]) || 0, words.length) }, (_, at) => 2 + 2 * at);
 
+const EXEC_RULES: RuleFacts = { alias: "exec", categories: () => ["transaction", "slow"], keys: ["any"] };
+
 const queuedCommands = (args: Arguments): readonly QueuedCommand[] => queuedFrom(args, 1 + 2 * (Number(args[0]) || 0));
 
 function runQueued(context: CommandContext, args: Arguments): Reply {
@@ -74,11 +77,14 @@ export const transactionCommands: CommandFamily = {
   name: "transactions",
   category: "transaction",
   title: "Transactions in one command",
+  isForTenants: true,
   commands: [
     {
       name: "TXN",
       arity: -3,
       flags: ["write", "no-multi"],
+      // These are the keys of the conditions.
+      rules: { keys: ["read"] },
       keys: (words) => parse(words.slice(1), true).keyPositions.map((position) => position + 1),
       summary:
         "Runs the commands after THEN if all conditions are true, otherwise those after ELSE. Returns 1 or 0, and the replies. If a command fails, the whole transaction is undone.",
@@ -119,6 +125,7 @@ export const transactionCommands: CommandFamily = {
       flags: ["write", "no-multi"],
       // The permissions of the nested commands are checked separately.
       categories: ["connection", "transaction"],
+      rules: EXEC_RULES,
       keys: watchedKeys,
       summary:
         "Runs commands atomically if no watched key has changed since the given revision. Returns the replies, or null. A negative revision stands for a key that was missing. A command that fails does not undo the others.",
@@ -137,6 +144,7 @@ export const transactionCommands: CommandFamily = {
       arity: -2,
       flags: ["readonly", "no-multi"],
       categories: ["connection", "transaction"],
+      rules: EXEC_RULES,
       keys: watchedKeys,
       summary: "Like TXN.EXEC, for commands that only read.",
       syntax: "TXN.EXEC_RO watched [key revision ...] [words command [argument ...] ...]",

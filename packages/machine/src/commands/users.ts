@@ -1,26 +1,61 @@
 // User commands.
+import { LEVEL_MAX, type Level } from "@quorate/core";
+import { accessErrors } from "../access/errors.ts";
+import { Permissions } from "../access/permissions.ts";
+import { NO_RULES, rulesOf, withCommands } from "../access/rules.ts";
+import { isPasswordHash } from "../access/user.ts";
+import { CLOSED, checkRuleCount, DEFAULT_USER, OPEN, withRules } from "../access/user-rules.ts";
 import type { ByteString } from "../bytes/byte-string.ts";
 import { array, bulk, bulkOrNull, integer, NULL, OK } from "../reply/reply.ts";
-import type { State } from "../state/state.ts";
-import { permits, type StoredUser, USER_NAME } from "../state/users.ts";
+import { type StoredUser, USER_NAME } from "../state/users.ts";
+import { existingTenant } from "../tenants/tenant-commands.ts";
 import { word } from "./arguments.ts";
-import { type Arguments, type CommandFamily, NO_KEYS } from "./command.ts";
+import { type Arguments, type CommandContext, type CommandFamily, NO_KEYS } from "./command.ts";
 import { errors } from "./errors.ts";
 import { stepLimitArgument } from "./step-limit.ts";
 
 /** Throws if no user can sign in and administer users. Called after a change, which is then undone. */
-function checkAdministered(state: State): void {
-  const hasAdministrator = state.users
-    .list(state.config.usersMax)
-    .some((user) => user.enabled && user.passwords.length + user.tokens.length > 0 && permits(user, ["admin"]));
-  if (!hasAdministrator) throw errors.lastAdministrator();
+function checkAdministered({ commands, config, state }: CommandContext): void {
+  const administers = (user: StoredUser): boolean =>
+    (user.nopass || user.passwords.length + user.tokens.length > 0) &&
+    new Permissions(user).denialOf(commands.get("user.set")!) === undefined;
+  if (!state.users.list(config.usersMax).some(administers)) throw errors.lastAdministrator();
+}
+
+/** The user before a change; undefined if it is new. Throws if there is no room for a new one. */
+function userBefore({ config, state }: CommandContext, name: ByteString): StoredUser | undefined {
+  const before = state.users.read(name);
+  if (before === undefined && state.users.list(config.usersMax).length >= config.usersMax)
+    throw errors.tooManyUsers(config.usersMax);
+  return before;
+}
+
+/** USER.RULES. The first user leaves the cluster open, as in Redis: the user `default` keeps what all clients could do. */
+function setRules(context: CommandContext, [name = "", ...rules]: Arguments): void {
+  const { commands, state } = context;
+  const { users } = state;
+  checkUserName(name);
+  state.budget.step(RULE_STEPS * rules.length);
+  if (users.revision === 0) users.write({ ...newUser(DEFAULT_USER, 0), ...OPEN });
+  const user = withRules(userBefore(context, name) ?? { ...newUser(name, users.revision), ...CLOSED }, rules, commands);
+  checkSecretCount(user);
+  users.write(user);
+  checkAdministered(context);
+}
+
+/** A rule is compared with all earlier ones. */
+const RULE_STEPS = 15;
+
+function checkSecretCount({ passwords, tokens }: StoredUser): void {
+  if (passwords.length > SECRETS_MAX || tokens.length > SECRETS_MAX)
+    throw errors.tooManySecrets(SECRETS_MAX, SECRETS_MAX);
 }
 
 export type UserChange =
   | { readonly kind: "on" | "off" | "reset" | "nopasswords" | "notokens" }
   /** `at` is the position of the option among the words of the command. */
   | {
-      readonly kind: "password" | "hash" | "token" | "tokenhash" | "revoke" | "allow" | "deny" | "steps";
+      readonly kind: "password" | "hash" | "token" | "tokenhash" | "revoke" | "allow" | "deny" | "steps" | "tenant";
       readonly at: number;
       readonly value: ByteString;
     };
@@ -44,14 +79,14 @@ const SECRETS_MAX = 8;
  * Parses the words of USER.SET, including its name. Servers use it to find and hash plain secrets. The error texts
  * never contain a secret.
  */
-export function userChanges(words: Arguments): readonly UserChange[] {
+export function userChanges(words: Arguments, level: Level = LEVEL_MAX): readonly UserChange[] {
   checkUserName(words[1]!);
   const changes: UserChange[] = [];
   for (let at = 2; at < words.length; at++) {
     const kind = word(words[at]);
     const value = words[at + 1];
     if (ALONE.has(kind)) changes.push({ kind } as UserChange);
-    else if (!WITH_VALUE.has(kind)) throw errors.unknownUserOption(at + 1);
+    else if (!WITH_VALUE.has(kind) && !(kind === "tenant" && level >= 2)) throw errors.unknownUserOption(at + 1);
     else if (value === undefined) throw errors.userOptionValue(kind.toUpperCase());
     else {
       changes.push({ kind, at, value } as UserChange);
@@ -65,8 +100,12 @@ function checkUserName(name: ByteString): void {
   if (!USER_NAME.test(name)) throw errors.userName();
 }
 
-/** Applies changes in order. `categories` are the valid categories. */
-function changeUser(before: StoredUser, changes: readonly UserChange[], categories: ReadonlySet<string>): StoredUser {
+/** Applies changes in order. */
+function changeUser(
+  before: StoredUser,
+  changes: readonly UserChange[],
+  { categories, state }: CommandContext,
+): StoredUser {
   let user = before;
   for (const change of changes) {
     switch (change.kind) {
@@ -75,10 +114,10 @@ function changeUser(before: StoredUser, changes: readonly UserChange[], categori
         user = { ...user, enabled: change.kind === "on" };
         break;
       case "reset":
-        user = newUser(user.name, user.created);
+        user = { ...newUser(user.name, user.created), tenant: user.tenant };
         break;
       case "nopasswords":
-        user = { ...user, passwords: [] };
+        user = { ...user, nopass: false, passwords: [] };
         break;
       case "notokens":
         user = { ...user, tokens: [] };
@@ -87,9 +126,8 @@ function changeUser(before: StoredUser, changes: readonly UserChange[], categori
       case "token":
         throw errors.plainSecret();
       case "hash":
-        if (change.value.length > 512 || !/^[a-z0-9]+(?:\$[A-Za-z0-9_-]+)+$/.test(change.value))
-          throw errors.passwordHash();
-        user = { ...user, passwords: withOne(user.passwords, change.value) };
+        if (!isPasswordHash(change.value)) throw errors.passwordHash();
+        user = { ...user, nopass: false, passwords: withOne(user.passwords, change.value) };
         break;
       case "tokenhash":
         checkTokenHash(change.value);
@@ -106,16 +144,28 @@ function changeUser(before: StoredUser, changes: readonly UserChange[], categori
       case "steps":
         user = { ...user, stepsMax: stepLimitArgument(change.value) };
         break;
+      case "tenant":
+        user = { ...user, tenant: existingTenant(state, change.value).database };
+        break;
     }
   }
-  if (user.passwords.length > SECRETS_MAX || user.tokens.length > SECRETS_MAX)
-    throw errors.tooManySecrets(SECRETS_MAX, SECRETS_MAX);
+  checkSecretCount(user);
+  checkRuleCount(user);
   return user;
 }
 
 /** A new user cannot sign in, and may only run connection commands. */
 function newUser(name: ByteString, created: number): StoredUser {
-  return { name, enabled: true, passwords: [], tokens: [], allow: ["connection"], deny: [], stepsMax: 0, created };
+  return {
+    ...CLOSED,
+    name,
+    enabled: true,
+    allow: ["connection"],
+    selectors: [NO_RULES],
+    stepsMax: 0,
+    tenant: 0,
+    created,
+  };
 }
 
 function checkTokenHash(hash: ByteString): void {
@@ -129,6 +179,12 @@ function withCategory(
   categories: ReadonlySet<string>,
 ): StoredUser {
   if (!categories.has(category)) throw errors.unknownCategory([...categories].join(", "));
+  // Rules take precedence over ALLOW and DENY, so the change must be a later rule.
+  const first = user.selectors[0]!;
+  if (first.commands.length > 0) {
+    const commands = withCommands(first.commands, `${kind === "allow" ? "+" : "-"}@${category}`);
+    return { ...user, selectors: user.selectors.with(0, { ...first, commands }) };
+  }
   const other = kind === "allow" ? "deny" : "allow";
   return { ...user, [kind]: withOne(user[kind], category), [other]: without(user[other], category) };
 }
@@ -164,10 +220,12 @@ export const userCommands: CommandFamily = {
             "(error) ERR no user could administer users after this change; first give another user ALLOW all and a password or token",
         },
       ],
-      run({ state }, [name]) {
+      rules: { alias: "acl|deluser" },
+      run(context, [name]) {
+        const { state } = context;
         if (state.users.read(name!) === undefined) return integer(0);
         state.users.remove(name!);
-        checkAdministered(state);
+        checkAdministered(context);
         return integer(1);
       },
     },
@@ -177,7 +235,7 @@ export const userCommands: CommandFamily = {
       flags: ["readonly", "no-multi", "admin", "when-diverged"],
       keys: NO_KEYS,
       summary:
-        "Returns the state, password and token hashes, permissions and limit of steps of a user. Null if there is none.",
+        "Returns the state, password and token hashes, permissions, limit of steps, rules for each selector, and tenant of a user. Null if there is none.",
       syntax: "USER.GET name",
       examples: [
         { run: `USER.SET root HASH ${EXAMPLE_HASH} ALLOW all DENY dangerous`, reply: "OK" },
@@ -190,18 +248,30 @@ export const userCommands: CommandFamily = {
             ' 7) "allow"\n 8) 1) "all"\n    2) "connection"',
             ' 9) "deny"\n10) 1) "dangerous"',
             '11) "steps"\n12) (integer) 0',
+            '13) "nopass"\n14) (integer) 0',
+            '15) "rules"\n16) 1) 1) "~*"\n       2) "&*"',
+            '17) "tenant"\n18) (nil)',
           ].join("\n"),
         },
         { run: "USER.GET nobody", reply: "(nil)" },
       ],
-      run({ state }, [name]) {
+      rules: { alias: "acl|getuser" },
+      run({ level, state }, [name]) {
         const user = state.users.read(name!);
         if (user === undefined) return NULL;
         const lists = (["passwords", "tokens", "allow", "deny"] as const).map(
           (field) => [bulk(field), array(user[field].map(bulk))] as const,
         );
         const steps = [bulk("steps"), integer(user.stepsMax)] as const;
-        return { kind: "map", entries: [[bulk("state"), bulk(user.enabled ? "on" : "off")], ...lists, steps] };
+        const entries = [[bulk("state"), bulk(user.enabled ? "on" : "off")] as const, ...lists, steps];
+        if (level >= 2) {
+          entries.push(
+            [bulk("nopass"), integer(user.nopass ? 1 : 0)],
+            [bulk("rules"), array(user.selectors.map((selector) => array(rulesOf(selector).map(bulk))))],
+            [bulk("tenant"), bulkOrNull(state.tenants.at(user.tenant)?.name)],
+          );
+        }
+        return { kind: "map", entries };
       },
     },
     {
@@ -216,6 +286,7 @@ export const userCommands: CommandFamily = {
         { run: `USER.SET root HASH ${EXAMPLE_HASH} ALLOW all`, reply: "OK" },
         { run: "USER.LIST", reply: '1) "root"' },
       ],
+      rules: { alias: "acl|users" },
       run: ({ state, config }) => array(state.users.list(config.usersMax).map(({ name }) => bulk(name))),
     },
     {
@@ -249,14 +320,37 @@ export const userCommands: CommandFamily = {
       run: ({ state }) => integer(state.users.revision),
     },
     {
+      name: "USER.RULES",
+      since: 2,
+      arity: -2,
+      flags: ["write", "no-multi", "admin"],
+      rules: { alias: "acl|setuser" },
+      keys: NO_KEYS,
+      summary:
+        "Creates or changes a user with the rules of Redis; `ACL SETUSER` runs this command. A new user is disabled and may do nothing. If the cluster has no users yet, it stays open: the user `default` is created with all permissions and without a password.",
+      syntax: "USER.RULES name [rule ...]",
+      examples: [
+        { run: `USER.RULES web on #${EXAMPLE_HASH} ~cache:* %R~config:* &news +@read +set`, reply: "OK" },
+        {
+          run: "USER.RULES web +gte",
+          reply: "(error) ERR Error in ACL SETUSER modifier '+gte': Unknown command or category name in ACL",
+        },
+        { run: "USER.LIST", reply: '1) "default"\n2) "web"' },
+      ],
+      run(context, args) {
+        setRules(context, args);
+        return OK;
+      },
+    },
+    {
       name: "USER.SET",
       arity: -2,
       flags: ["write", "no-multi", "admin"],
       keys: NO_KEYS,
       summary:
-        "Creates or changes a user. Servers replace plain secrets by hashes before the command enters the log. DENY takes precedence over ALLOW. STEPS limits the work of each command of the user; 0 selects the limit of the cluster. A new user can only run connection commands. The first user must be allowed to administer users.",
+        "Creates or changes a user. Servers replace plain secrets by hashes before the command enters the log. DENY takes precedence over ALLOW. STEPS limits the work of each command of the user; 0 selects the limit of the cluster. TENANT puts a new user into a tenant. A new user can only run connection commands. The first user must be allowed to administer users.",
       syntax:
-        "USER.SET name [RESET] [ON | OFF] [NOPASSWORDS] [PASSWORD secret | HASH hash] ... [NOTOKENS] [TOKEN secret | TOKENHASH sha256] ... [REVOKE sha256] ... [ALLOW category] ... [DENY category] ... [STEPS limit]",
+        "USER.SET name [RESET] [ON | OFF] [NOPASSWORDS] [PASSWORD secret | HASH hash] ... [NOTOKENS] [TOKEN secret | TOKENHASH sha256] ... [REVOKE sha256] ... [ALLOW category] ... [DENY category] ... [STEPS limit] [TENANT tenant]",
       examples: [
         { run: `USER.SET root HASH ${EXAMPLE_HASH} ALLOW all`, reply: "OK" },
         { run: `USER.SET ann HASH ${EXAMPLE_HASH} ALLOW read ALLOW lock DENY dangerous`, reply: "OK" },
@@ -267,18 +361,19 @@ export const userCommands: CommandFamily = {
             "(error) ERR no user could administer users after this change; first give another user ALLOW all and a password or token",
         },
       ],
-      run({ state, config, categories }, args) {
-        const changes = userChanges(["", ...args]);
+      rules: { alias: "acl|setuser" },
+      run(context, args) {
+        const { level, state } = context;
+        const changes = userChanges(["", ...args], level);
         const name = args[0]!;
-        const before = state.users.read(name);
-        if (before === undefined && state.users.list(config.usersMax).length >= config.usersMax)
-          throw errors.tooManyUsers(config.usersMax);
-        const user = changeUser(before ?? newUser(name, state.users.revision), changes, categories);
+        const before = userBefore(context, name);
+        const user = changeUser(before ?? newUser(name, state.users.revision), changes, context);
+        if (before !== undefined && user.tenant !== before.tenant) throw accessErrors.tenantOfUser();
         for (const hash of user.tokens) {
           if ((state.users.ownerOf(hash) ?? name) !== name) throw errors.foreignToken();
         }
         state.users.write(user);
-        checkAdministered(state);
+        checkAdministered(context);
         return OK;
       },
     },

@@ -16,6 +16,8 @@ export interface Module {
   /** The prefix of its records. */
   readonly name: string;
   readonly families: readonly CommandFamily[];
+  /** The commands that the service's server answers itself, so that rules of users can name them: `select`, `client|kill`. */
+  readonly serverCommands?: readonly string[];
   /** Runs once for each deadline that log time has reached, before the commands of the commit. */
   onDeadline?(context: CommandContext, id: ByteString): void;
   /** Runs after the commands of a commit, if the commit used the records of this module before this hook's turn. */

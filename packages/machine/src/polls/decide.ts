@@ -7,6 +7,7 @@ import { OverBudget } from "../commands/command-error.ts";
 import { declaredReply, VERBATIM } from "../reply/error-words.ts";
 import { bulk, type ErrorReply, type Reply } from "../reply/reply.ts";
 import type { StepLimit } from "../state/budget.ts";
+import { tenantOfName, withoutTenant } from "../state/databases.ts";
 import { POSTPONED } from "../state/postponed.ts";
 import type { State } from "../state/state.ts";
 import { authorityOf } from "./authority.ts";
@@ -98,11 +99,17 @@ export function processPollDeadline(
 ): void {
   // The commands of an earlier deadline of this commit may have cancelled the vote.
   if (!state.deadlines.take({ kind: "v", ident, at })) return;
-  const poll = readPoll(state, readU48(ident, 0))!;
+  const database = tenantOfName(ident);
+  if (!state.tenants.exists(database)) return;
+  state.select(database);
+  const poll = readPoll(state, readU48(withoutTenant(ident), 0))!;
   if (poll.state !== "open") {
     removePoll(state, poll);
     return;
   }
   const verdict = poll.rule === "median" && poll.cast >= poll.threshold ? "approved" : "expired";
+  const { stepsUsed } = state.budget;
   runHook((context) => decide(context, poll, verdict));
+  const tenant = state.tenants.at(database);
+  if (tenant !== undefined) state.tenants.spend(tenant, state.budget.stepsUsed - stepsUsed, state.meta.time, false);
 }

@@ -35,9 +35,9 @@ export const numberIn = (record: ByteString | undefined): number =>
   record === undefined ? 0 : new Unpacker(record).varint();
 
 /** Adds to the number in a record, and returns the sum. A record with 0 is deleted. */
-export function addTo({ batch }: State, key: ByteString, amount: number): number {
-  const sum = numberIn(batch.get(key)) + amount;
-  if (sum > 0) batch.put(key, varint(sum));
-  else batch.delete(key);
+export function addTo({ scoped }: State, key: ByteString, amount: number): number {
+  const sum = numberIn(scoped.get(key)) + amount;
+  if (sum > 0) scoped.put(key, varint(sum));
+  else scoped.delete(key);
   return sum;
 }

@@ -88,6 +88,7 @@ const GRANT = { run: "PANEL.GRANT ops 1 THRESHOLD ALL OPENER ann ALLOW dangerous
 export const panelCommands: CommandFamily = {
   name: "panel",
   title: "Panels",
+  isForTenants: true,
   commands: [
     {
       name: "PANEL.DROP",

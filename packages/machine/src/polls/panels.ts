@@ -78,7 +78,7 @@ export function foundPanel(state: State, { name, voters, threshold, allow }: Sys
 }
 
 export function readPanel(state: State, name: ByteString): Panel | undefined {
-  const record = state.batch.get(PANELS + name);
+  const record = state.scoped.get(PANELS + name);
   return record === undefined ? undefined : unpackPanel(state, name, record);
 }
 
@@ -89,7 +89,7 @@ export function existingPanel(state: State, name: ByteString): Panel {
 }
 
 export function listPanels(state: State, after: ByteString, limit: number): readonly ByteString[] {
-  const page = state.batch.range({ from: `${PANELS}${after}\0`, to: endOf(PANELS), limit });
+  const page = state.scoped.range({ from: `${PANELS}${after}\0`, to: endOf(PANELS), limit });
   return page.map(([key]) => key.slice(PANELS.length));
 }
 
@@ -100,14 +100,14 @@ export function writePanel(state: State, panel: Omit<Panel, "revision">): number
   const before = readPanel(state, panel.name);
   if (before !== undefined) removePanel(state, before);
   const revision = addTo(state, counterKey("revision"), 1);
-  state.batch.put(PANELS + panel.name, packPanel({ ...panel, revision }));
+  state.scoped.put(PANELS + panel.name, packPanel({ ...panel, revision }));
   state.quotas.add("panel", panel.owner, 1);
   addTo(state, counterKey("panels"), 1);
   return revision;
 }
 
 export function removePanel(state: State, { name, owner, roster }: Panel): void {
-  state.batch.delete(PANELS + name);
+  state.scoped.delete(PANELS + name);
   state.quotas.add("panel", owner, -1);
   addTo(state, counterKey("panels"), -1);
   releaseRoster(state, roster);
@@ -121,7 +121,7 @@ export function createRoster(state: State, voters: readonly Voter[]): Roster {
     if (!USER_NAME.test(name) && !/^key:[0-9a-f]{64}$/.test(name)) throw pollErrors.voterName(shown(name));
     if (!Number.isInteger(weight) || weight < 1 || weight > WEIGHT_MAX) throw pollErrors.voterWeight(WEIGHT_MAX);
     if (weightIn(state, roster, name) > 0) throw pollErrors.voterTwice(name);
-    state.batch.put(votersPrefix(roster) + name, varint(weight));
+    state.scoped.put(votersPrefix(roster) + name, varint(weight));
     total += weight;
   }
   return { roster, voters: voters.length, total };
@@ -132,17 +132,17 @@ export function holdRoster(state: State, roster: number): void {
 }
 
 export function releaseRoster(state: State, roster: number): void {
-  if (addTo(state, rosterKey(roster), -1) === 0) state.garbage.add({ kind: "prefix", prefix: votersPrefix(roster) });
+  if (addTo(state, rosterKey(roster), -1) === 0) state.scoped.drop(votersPrefix(roster));
 }
 
 /** 0 if the roster has no such voter. */
 export const weightIn = (state: State, roster: number, voter: ByteString): number =>
-  numberIn(state.batch.get(votersPrefix(roster) + voter));
+  numberIn(state.scoped.get(votersPrefix(roster) + voter));
 
 /** In the order of their names. */
 export function votersOf(state: State, roster: number): readonly Voter[] {
   const prefix = votersPrefix(roster);
-  return state.batch
+  return state.scoped
     .range({ from: prefix, to: endOf(prefix), limit: VOTERS_MAX })
     .map(([key, record]) => ({ name: key.slice(prefix.length), weight: numberIn(record) }));
 }

@@ -41,6 +41,7 @@ const LAST_BALLOT = { run: "VOTE.CAST 1 bob yes", reply: "approved" };
 export const pollCommands: CommandFamily = {
   name: "vote",
   title: "Votes",
+  isForTenants: true,
   commands: [
     {
       name: "VOTE.BALLOTS",

@@ -19,7 +19,7 @@ export function countOpened({ author, config, state, user }: CommandContext, { i
     if (quotas.count("cluster vote", account) >= openVotesPerUserMax)
       throw pollErrors.tooManyVotes(openVotesPerUserMax);
     quotas.add("cluster vote", account, 1);
-    state.batch.put(accountKey(id), utf8(account));
+    state.scoped.put(accountKey(id), utf8(account));
     return;
   }
   if (quotas.count("open vote", user) >= openVotesPerUserMax) throw pollErrors.tooManyOpenVotes(openVotesPerUserMax);
@@ -32,8 +32,8 @@ export function countClosed({ quotas }: State, { panel }: Poll, opener: string):
   if (!isSystemPanel(panel)) quotas.add("open vote", opener, -1);
 }
 
-export function countRemoved({ batch, quotas }: State, { id }: Poll, opener: string): void {
-  const account = batch.get(accountKey(id));
+export function countRemoved({ quotas, scoped }: State, { id }: Poll, opener: string): void {
+  const account = scoped.get(accountKey(id));
   if (account === undefined) quotas.add("vote", opener, -1);
   else quotas.add("cluster vote", textOf(account) ?? "", -1);
 }

@@ -92,38 +92,41 @@ export function addPoll(state: State, poll: Poll, motion: Motion, digest: ByteSt
   const commands = [motion.onApproval, motion.onRejection].map(packCommands).join("");
   writePoll(state, poll);
   const place = varint(motion.database) + varint(motion.usersRevision);
-  state.batch.put(motionKey(id), sized(digest) + sized(motion.subject) + place + commands);
-  state.batch.put(OPEN_POLLS + u48(id), "");
+  const record = sized(digest) + sized(motion.subject) + place + commands;
+  state.scoped.put(motionKey(id), record);
+  state.tenants.countStored(record.length);
+  state.scoped.put(OPEN_POLLS + u48(id), "");
   setPollDeadline(state, id, deadline);
   holdRoster(state, roster);
   addTo(state, counterKey("open"), 1);
-  state.log.record("vote_opened", changeName(id), "changed");
+  state.log.record("vote_opened", state.scoped.nameOf(changeName(id)), "changed");
 }
 
 /** Ends an open vote, and keeps it for its time. */
 export function closePoll(state: State, poll: Poll, ending: Ending, start: Millis): void {
   const { id, deadline, keepMs } = poll;
   writePoll(state, { ...poll, state: ending });
-  state.batch.delete(OPEN_POLLS + u48(id));
-  state.deadlines.remove({ at: deadline, kind: "v", ident: u48(id) });
+  state.scoped.delete(OPEN_POLLS + u48(id));
+  state.deadlines.remove({ at: deadline, kind: "v", ident: state.scoped.nameOf(u48(id)) });
   setPollDeadline(state, id, start + keepMs);
   countClosed(state, poll, openerOf(poll));
   addTo(state, counterKey("open"), -1);
   addTo(state, counterKey(ending), 1);
-  state.log.record(`vote_${ending}`, changeName(id), "changed");
+  state.log.record(`vote_${ending}`, state.scoped.nameOf(changeName(id)), "changed");
 }
 
 /** Removes a vote that has ended. The garbage list deletes its ballots in steps. */
 export function removePoll(state: State, poll: Poll): void {
-  state.batch.delete(POLLS + u48(poll.id));
-  state.batch.delete(motionKey(poll.id));
-  state.garbage.add({ kind: "prefix", prefix: detailsPrefix(poll.id) });
+  state.scoped.delete(POLLS + u48(poll.id));
+  state.tenants.countStored(-state.scoped.peek(motionKey(poll.id))!.length);
+  state.scoped.delete(motionKey(poll.id));
+  state.scoped.drop(detailsPrefix(poll.id));
   releaseRoster(state, poll.roster);
   countRemoved(state, poll, openerOf(poll));
 }
 
 function setPollDeadline(state: State, id: number, at: Millis): void {
-  state.deadlines.add({ at, kind: "v", ident: u48(id) });
+  state.deadlines.add({ at, kind: "v", ident: state.scoped.nameOf(u48(id)) });
 }
 
 export function writePoll(state: State, poll: Poll): void {
@@ -132,11 +135,11 @@ export function writePoll(state: State, poll: Poll): void {
   const median = varint(poll.tolerated) + varint(poll.length);
   const times = u48(poll.deadline) + u48(poll.keepMs);
   const origin = varint(poll.roster) + varint(poll.revision) + sized(poll.panel) + poll.opener;
-  state.batch.put(POLLS + u48(poll.id), tally + rule + median + times + origin);
+  state.scoped.put(POLLS + u48(poll.id), tally + rule + median + times + origin);
 }
 
 export function readPoll(state: State, id: number): Poll | undefined {
-  const record = state.batch.get(POLLS + u48(id));
+  const record = state.scoped.get(POLLS + u48(id));
   if (record === undefined) return undefined;
   const from = new Unpacker(record);
   return {
@@ -161,12 +164,12 @@ export function readPoll(state: State, id: number): Poll | undefined {
 /** Up to `limit` votes with an id below `before`, newest first. */
 export function listPolls(state: State, onlyOpen: boolean, before: number, limit: number): readonly Poll[] {
   const prefix = onlyOpen ? OPEN_POLLS : POLLS;
-  const page = state.batch.range({ from: prefix, to: prefix + u48(before), reverse: true, limit });
+  const page = state.scoped.range({ from: prefix, to: prefix + u48(before), reverse: true, limit });
   return page.map(([key]) => readPoll(state, readU48(key, prefix.length))!);
 }
 
 function openMotion(state: State, id: number): Unpacker {
-  const record = state.batch.get(motionKey(id));
+  const record = state.scoped.get(motionKey(id));
   invariant(record !== undefined, "a vote has no subject");
   return new Unpacker(record);
 }
@@ -201,17 +204,17 @@ const packCommands = (commands: readonly Arguments[]): ByteString =>
   varint(commands.length) + commands.map(packList).join("");
 
 export function writeBallot(state: State, id: number, voter: ByteString, { weight, signature, value }: Ballot): void {
-  state.batch.put(ballotsPrefix(id) + voter, varint(weight) + sized(signature) + value);
+  state.scoped.put(ballotsPrefix(id) + voter, varint(weight) + sized(signature) + value);
 }
 
 export function readBallot(state: State, id: number, voter: ByteString): Ballot | undefined {
-  const record = state.batch.get(ballotsPrefix(id) + voter);
+  const record = state.scoped.get(ballotsPrefix(id) + voter);
   return record === undefined ? undefined : unpackBallot(record);
 }
 
 export function readBallots(state: State, id: number): readonly Ballot[] {
   const prefix = ballotsPrefix(id);
-  const page = state.batch.range({ from: prefix, to: endOf(prefix), limit: VOTERS_MAX });
+  const page = state.scoped.range({ from: prefix, to: endOf(prefix), limit: VOTERS_MAX });
   return page.map(([, record]) => unpackBallot(record));
 }
 
@@ -222,11 +225,11 @@ function unpackBallot(record: ByteString): Ballot {
 
 export function writeOutcome(state: State, id: number, { result, failure }: Outcome): void {
   const packed = packList(result === undefined ? [] : [result]) + (failure === undefined ? "" : packReply(failure));
-  state.batch.put(outcomeKey(id), packed);
+  state.scoped.put(outcomeKey(id), packed);
 }
 
 export function readOutcome(state: State, id: number): Outcome {
-  const from = new Unpacker(state.batch.get(outcomeKey(id)) ?? packList([]));
+  const from = new Unpacker(state.scoped.get(outcomeKey(id)) ?? packList([]));
   return { result: from.list()[0], failure: from.done ? undefined : unpackReply(from.rest()) };
 }
 
@@ -238,8 +241,8 @@ export interface PollCensus {
   readonly ended: Readonly<Record<string, number>>;
 }
 
-export function pollCensus({ batch }: State): PollCensus {
-  const count = (name: string): number => numberIn(batch.peek(counterKey(name)));
+export function pollCensus({ scoped }: State): PollCensus {
+  const count = (name: string): number => numberIn(scoped.peek(counterKey(name)));
   const ended = Object.fromEntries(STATES.slice(1).map((ending) => [ending, count(ending)]));
   return { panels: count("panels"), open: count("open"), ended };
 }

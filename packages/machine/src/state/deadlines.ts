@@ -7,7 +7,7 @@ import { endOf } from "./layout.ts";
 
 interface Deadline {
   readonly at: Millis;
-  /** `k`: key, `l`: lease, `p`: parts of a command, `t`: timer, `s`: session, `u`: module, `v`: vote. */
+  /** `k`: key, `l`: lease, `p`: parts of a command, `t`: timer, `s`: session, `u`: module, `v`: vote, `y`: removed tenant. */
   readonly kind: string;
   readonly ident: ByteString;
 }

@@ -108,9 +108,7 @@ function rank(sample: readonly Candidate[], policy: Policy, time: Millis): reado
 /** Adds the reads of a commit to the uses of their keys. */
 export function* applyReads(state: State, reads: ReadCounts): Generator<undefined, void> {
   for (const { database, key, count } of reads.take()) {
-    state.select(database);
-    state.keys.touch(key, count);
-    state.select(0);
+    if (state.tenants.exists(database)) state.visit(database, () => state.keys.touch(key, count));
     if (reads.size % TOUCHED_PER_STEP === 0) yield;
   }
 }

@@ -194,7 +194,7 @@ export class Headers {
   /** Changes to the headers of another database. */
   select(database: number, keyspace: number): void {
     this.#keyspace = keyspace;
-    this.#scope = database === 0 ? "" : String.fromCharCode(SCOPES + database);
+    this.#scope = database === 0 ? "" : String.fromCharCode(SCOPES + (database >>> 15), SCOPES + (database & 0x7fff));
     this.#last = undefined;
   }
 

@@ -9,6 +9,7 @@
 // The same applies to a hash whose fields have all expired. A key has one deadline: its expiry, or an earlier one of a field.
 
 import { invariant, type Millis } from "@quorate/core";
+import { accessErrors } from "../access/errors.ts";
 import type { ByteString } from "../bytes/byte-string.ts";
 import { readU48, U48_MAX, u48 } from "../bytes/packing.ts";
 import { wrongType } from "../commands/errors.ts";
@@ -18,7 +19,7 @@ import { pagesOf, SMALL_RECORD_BYTES } from "../store/store.ts";
 import type { Budget } from "./budget.ts";
 import type { ChangeLog } from "./change-log.ts";
 import { CountedIndex, hasRecords, type NodeStore, nodeKey, type TreeState } from "./counted-index.ts";
-import { databasePrefix } from "./databases.ts";
+import { databasePrefix, isReserved, isTenant } from "./databases.ts";
 import type { Deadlines } from "./deadlines.ts";
 import { FieldExpiries } from "./field-expiries.ts";
 import type { Garbage } from "./garbage.ts";
@@ -34,6 +35,7 @@ import {
 } from "./headers.ts";
 import { afterUses, useOrder } from "./key-uses.ts";
 import { endOf, generationPrefix, HEADER_KEY_PREFIX_BYTES, headerKey, keyspacePrefix, tombstoneKey } from "./layout.ts";
+import type { Levels } from "./levels.ts";
 import type { Meta } from "./meta.ts";
 
 /** The types of leases.ts. */
@@ -83,6 +85,7 @@ interface KeyspaceParts {
   readonly log: ChangeLog;
   readonly deadlines: Deadlines;
   readonly garbage: Garbage;
+  readonly levels: Levels;
 }
 
 /** A longer value is a record of its own. */
@@ -112,6 +115,7 @@ export class Keyspace {
   readonly #log: ChangeLog;
   readonly #deadlines: Deadlines;
   readonly #garbage: Garbage;
+  readonly #levels: Levels;
   /** The nodes of all collections. */
   readonly #nodes: NodeStore = {
     get: (key) => this.#batch.get(key),
@@ -124,7 +128,8 @@ export class Keyspace {
   /** The wall clock of a query; undefined while commits are applied. */
   wall: Millis | undefined;
 
-  constructor({ batch, budget, headers, meta, log, deadlines, garbage }: KeyspaceParts) {
+  constructor({ batch, budget, headers, meta, log, deadlines, garbage, levels }: KeyspaceParts) {
+    this.#levels = levels;
     this.#batch = batch;
     this.#budget = budget;
     this.#headers = headers;
@@ -228,6 +233,7 @@ export class Keyspace {
   /** Sets the content of a key and logs the change. The previous collection is deleted, unless it is the same one. */
   write(key: ByteString, now: Content, event: string): number {
     const before = this.#headers.get(key);
+    if (before === undefined) this.checkName(key);
     const revision = this.#log.record(event, this.#nameOf(key), before === undefined ? "created" : "changed");
     const { type, expireAt, trees } = now;
     const body = this.#place(now.body, before?.body);
@@ -242,6 +248,12 @@ export class Keyspace {
     const use = isUse ? afterUses(before?.use, this.#meta.time, 1) : before?.use;
     this.#headers.set(key, { type, revision, expireAt, body, trees, use });
     return revision;
+  }
+
+  /** Throws if the change log or a subscriber would take the name for that of a tenant. */
+  checkName(name: ByteString): void {
+    if (isReserved(name) && !isTenant(this.#meta.database) && this.#levels.sealed.level >= 2)
+      throw accessErrors.reservedName();
   }
 
   /** Counts reads of a key, if it exists. That is no change: the key keeps its revision, and no watch sees it. */
@@ -317,7 +329,7 @@ export class Keyspace {
   /** Removes all keys in constant time. */
   flush(): void {
     // Clients of the change log know this event as the end of all keys.
-    const event = this.#meta.database === 0 ? "flushall" : "flushdb";
+    const event = this.#meta.database === 0 || isTenant(this.#meta.database) ? "flushall" : "flushdb";
     this.#garbage.add({ kind: "keyspace", prefix: keyspacePrefix(this.#meta.keyspace) });
     this.#meta.keyspace = ++this.#meta.generation;
     this.#headers.use(this.#meta.keyspace);

@@ -31,6 +31,7 @@
 //   v ...                          panels and votes (polls/layout.ts)
 //   w                              the work that members have used of their allowances
 //   w s                            the scripts whose compilation a member has paid for
+//   y ...                          tenants, and their scripts, timers, panels and votes (tenants/tenants.ts)
 import { afterPrefix, type ByteString } from "../bytes/byte-string.ts";
 import { readU48, sized, u48 } from "../bytes/packing.ts";
 

@@ -6,6 +6,8 @@ import { LargeHashes } from "../digest/large-hashes.ts";
 import type { Batch, BatchSavepoint } from "../store/batch.ts";
 import { RecordCache } from "../store/record-cache.ts";
 import type { Store, Write } from "../store/store.ts";
+import { ScopedRecords } from "../tenants/scoped.ts";
+import { Tenants } from "../tenants/tenants.ts";
 import { Allowances } from "./allowances.ts";
 import { Budget } from "./budget.ts";
 import { ChangeLog } from "./change-log.ts";
@@ -57,6 +59,8 @@ export class State {
   readonly deadlines: Deadlines;
   readonly garbage: Garbage;
   readonly keys: Keyspace;
+  readonly tenants: Tenants;
+  readonly scoped: ScopedRecords;
   readonly quotas: Quotas;
   readonly sessions: Sessions;
   readonly users: Users;
@@ -100,13 +104,15 @@ export class State {
     this.log = new ChangeLog(this.batch, this.budget, this.meta, config);
     this.deadlines = new Deadlines(this.batch);
     this.garbage = new Garbage(this.batch, this.meta, (key, record) => this.keys.releaseFlushed(key, record));
+    this.levels = new Levels(this.batch, cluster.level ?? LEVEL_MAX);
     this.keys = new Keyspace(this);
-    this.quotas = new Quotas(this.batch);
+    this.tenants = new Tenants(this.batch, this.meta);
+    this.scoped = new ScopedRecords(this.batch, this.garbage, this.meta);
+    this.quotas = new Quotas(this.batch, this.scoped);
     this.sessions = new Sessions(this);
     this.users = new Users(this.batch);
     this.members = new Members(this.batch, cluster);
     this.isByzantine = this.members.roster.fault.byzantine > 0;
-    this.levels = new Levels(this.batch, cluster.level ?? LEVEL_MAX);
     this.scripts = new Scripts(this);
     this.parts = new Parts(this);
     this.receipts = new Receipts(this.batch);
@@ -167,6 +173,22 @@ export class State {
     databases.delete(database);
     Object.assign(meta, selected, { database, databases });
     this.headers.select(database, meta.keyspace);
+  }
+
+  /** Runs a function in another database. After an exception, undoing the command returns to the present one. */
+  visit<Result>(database: number, run: () => Result): Result {
+    const current = this.meta.database;
+    this.select(database);
+    const result = run();
+    this.select(current);
+    return result;
+  }
+
+  /** Removes the counts of a database that is empty and is not selected. */
+  forget(database: number): void {
+    const databases = new Map(this.meta.databases);
+    databases.delete(database);
+    this.meta.databases = databases;
   }
 
   /** Chooses the database with a keyspace. Of a keyspace that was flushed, nothing is left to choose. */

@@ -3,26 +3,15 @@
 //
 // Invariants: secrets are stored as hashes only, a token belongs to one user, and if there are users, at least one of
 // them can sign in and administer users.
+import { Permissions } from "../access/permissions.ts";
+import { NO_RULES, rulesOf, selectorOf } from "../access/rules.ts";
+import type { User } from "../access/user.ts";
+import { CLOSED, DEFAULT_USER, hasRules } from "../access/user-rules.ts";
 import { ByteMap } from "../bytes/byte-map.ts";
 import { type ByteString, utf8 } from "../bytes/byte-string.ts";
 import { packList, Unpacker, varint } from "../bytes/packing.ts";
 import type { Batch } from "../store/batch.ts";
 import { endOf } from "./layout.ts";
-
-export interface User {
-  readonly name: ByteString;
-  readonly enabled: boolean;
-  /** Salted hashes in the format of the servers. Each of them is valid. */
-  readonly passwords: readonly ByteString[];
-  /** SHA-256 of each token, in hex. Tokens are long and random, so they need no salt. */
-  readonly tokens: readonly ByteString[];
-  /** Command categories, or `all`. */
-  readonly allow: readonly ByteString[];
-  /** Denied categories. They take precedence over `allow`. */
-  readonly deny: readonly ByteString[];
-  /** The steps that one command may use, if the cluster allows more; 0: no limit of its own. */
-  readonly stepsMax: number;
-}
 
 export interface StoredUser extends User {
   /** The revision of the users just before this one was created. */
@@ -34,34 +23,26 @@ export const USER_NAME: RegExp = /^[A-Za-z0-9._@-]{1,64}$/;
 /** No user can have this name. */
 const DROPPED = "(dropped)";
 
-/** Stands for every category. */
-export const ALL_CATEGORIES = "all";
-
 const NAMES = "an";
 const TOKENS = "at";
 const REVISION = "ar";
 const NAMES_END = endOf(NAMES);
 
-/** Whether the user may run a command of these categories: at least one is allowed and none is denied. */
-export function permits({ allow, deny }: Pick<User, "allow" | "deny">, categories: readonly string[]): boolean {
-  return covers(allow, categories) && !covers(deny, categories);
-}
+const NO_PERMISSIONS = new Permissions({ ...CLOSED, name: DROPPED, stepsMax: 0, tenant: 0 });
 
-function covers(rules: readonly string[], categories: readonly string[]): boolean {
-  for (const rule of rules) if (rule === ALL_CATEGORIES || categories.includes(rule)) return true;
-  return false;
+interface Decoded {
+  readonly key: ByteString;
+  readonly record: ByteString;
+  readonly user: StoredUser;
+  readonly permissions: Permissions;
 }
 
 export class Users {
   readonly #batch: Batch;
-  /** For `allows`, by name. An entry is valid while its record is the current one. */
-  readonly #decoded = new ByteMap<{
-    readonly key: ByteString;
-    readonly record: ByteString;
-    readonly user: StoredUser;
-  }>();
-  /** The last result of `stepsMax`. */
-  readonly #last: { name: string | undefined; stepsMax: number } = { name: undefined, stepsMax: 0 };
+  /** By name. An entry is valid while its record is the current one. */
+  readonly #decoded = new ByteMap<Decoded>();
+  /** The last result of `#recall`. */
+  readonly #last: { name: string | undefined; user: StoredUser | undefined } = { name: undefined, user: undefined };
 
   constructor(batch: Batch) {
     this.#batch = batch;
@@ -79,13 +60,16 @@ export class Users {
   }
 
   /**
-   * Whether a user may run a command of these categories. Without users, all clients may. The check costs no steps, so a script
-   * has the same budget with every user.
+   * Undefined while there are no users: all clients may do everything. To look a user up costs no steps, so a script has the same
+   * budget with every user.
    */
-  allows(name: string, categories: readonly string[]): boolean {
-    const user = this.#peek(name);
-    if (user === undefined) return this.#batch.peek(REVISION) === undefined;
-    return user.enabled && permits(user, categories);
+  permissionsOf(name: string): Permissions | undefined {
+    return this.#decode(name)?.permissions ?? (this.#batch.peek(REVISION) === undefined ? undefined : NO_PERMISSIONS);
+  }
+
+  get isOpenBesideOthers(): boolean {
+    const user = this.#peek(DEFAULT_USER);
+    return user?.enabled === true && user.nopass && this.list(2).length > 1;
   }
 
   /**
@@ -96,23 +80,38 @@ export class Users {
     return (this.#peek(name)?.created ?? -1) >= revision ? DROPPED : name;
   }
 
-  /** Only between commands: undoing a change does not reset the remembered result. */
   stepsMax(name: string): number {
+    return this.#recall(name)?.stepsMax ?? 0;
+  }
+
+  tenantOf(name: string): number {
+    return this.#recall(name)?.tenant ?? 0;
+  }
+
+  /** Only between commands: undoing a change does not reset the remembered result. */
+  #recall(name: string): StoredUser | undefined {
     const last = this.#last;
     if (last.name !== name) {
       last.name = name;
-      last.stepsMax = this.#peek(name)?.stepsMax ?? 0;
+      last.user = this.#peek(name);
     }
-    return last.stepsMax;
+    return last.user;
   }
 
   #peek(name: string): StoredUser | undefined {
-    let known = this.#decoded.get(name);
+    return this.#decode(name)?.user;
+  }
+
+  #decode(name: string): Decoded | undefined {
+    const known = this.#decoded.get(name);
     const key = known?.key ?? NAMES + utf8(name);
     const record = this.#batch.peek(key);
     if (record === undefined) return undefined;
-    if (known?.record !== record) this.#decoded.set(name, (known = { key, record, user: unpackUser(name, record) }));
-    return known.user;
+    if (known?.record === record) return known;
+    const user = unpackUser(name, record);
+    const decoded = { key, record, user, permissions: new Permissions(user) };
+    this.#decoded.set(name, decoded);
+    return decoded;
   }
 
   /** Up to `limit` users, in order of name. */
@@ -150,22 +149,23 @@ export class Users {
   }
 }
 
-function packUser({ enabled, passwords, tokens, allow, deny, stepsMax, created }: StoredUser): ByteString {
+/** A user that needs no more than feature level 1 has the record of that level. */
+function packUser(user: StoredUser): ByteString {
+  const { enabled, passwords, tokens, allow, deny, stepsMax, created, nopass, selectors, tenant } = user;
   const lists = [passwords, tokens, allow, deny].map(packList).join("");
-  return varint(enabled ? 1 : 0) + lists + varint(stepsMax) + varint(created);
+  const record = varint(enabled ? 1 : 0) + lists + varint(stepsMax) + varint(created);
+  if (!nopass && tenant === 0 && !hasRules(user)) return record;
+  return record + varint(nopass ? 1 : 0) + varint(tenant) + selectors.map(rulesOf).map(packList).join("");
 }
 
 function unpackUser(name: ByteString, record: ByteString): StoredUser {
   const from = new Unpacker(record);
   const enabled = from.varint() === 1;
-  return {
-    name,
-    enabled,
-    passwords: from.list(),
-    tokens: from.list(),
-    allow: from.list(),
-    deny: from.list(),
-    stepsMax: from.varint(),
-    created: from.varint(),
-  };
+  const [passwords, tokens, allow, deny] = [from.list(), from.list(), from.list(), from.list()];
+  const user = { name, enabled, passwords, tokens, allow, deny, stepsMax: from.varint(), created: from.varint() };
+  if (from.done) return { ...user, nopass: false, tenant: 0, selectors: [NO_RULES] };
+  const [nopass, tenant] = [from.varint() === 1, from.varint()];
+  const selectors = [];
+  while (!from.done) selectors.push(selectorOf(from.list()));
+  return { ...user, nopass, tenant, selectors };
 }

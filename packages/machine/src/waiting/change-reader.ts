@@ -91,8 +91,8 @@ export class ChangeReader {
   }
 
   /** The change log stores no values. The value is null if the user may not read it. */
-  value(name: ByteString, user: string): KeyValue | ChangeFailure {
-    return decode(this.#state.readStale(["CHANGES.VALUES", name].map(bytesOf), user), ([found]) => {
+  value(key: ByteString, user: string): KeyValue | ChangeFailure {
+    return decode(this.#state.readStale(["CHANGES.VALUES", key].map(bytesOf), user), ([found]) => {
       const [revision, type, value] = itemsOf(found);
       return { kind: "value", revision: integerIn(revision), type: bytesIn(type), value: value! };
     });

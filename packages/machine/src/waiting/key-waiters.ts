@@ -17,7 +17,7 @@ import type { CommandDefinition } from "../commands/command.ts";
 import { CommandError } from "../commands/command-error.ts";
 import { keysOf } from "../commands/table.ts";
 import { errorReply, NULL_ARRAY, type Reply } from "../reply/reply.ts";
-import { databaseOf, databasePrefix, locatedWords } from "../state/databases.ts";
+import { databaseOf, databasePrefix, locatedWords, tenantPrefix } from "../state/databases.ts";
 import type { ChangeReader } from "./change-reader.ts";
 import type { ObservedState } from "./observed-state.ts";
 
@@ -88,7 +88,9 @@ export class KeyWaiter {
     this.#words = command.words;
     this.#keys = keysOf(command.command.waitsFor ?? command.command.keys, command.words);
     const event = command.command.waitsForEvent?.(command.words.slice(1));
-    this.names = event === undefined ? this.#keys.map((key) => databasePrefix(command.database) + key) : [event];
+    const { database } = command;
+    this.names =
+      event === undefined ? this.#keys.map((key) => databasePrefix(database) + key) : [tenantPrefix(database) + event];
   }
 
   /** Whether each entry of the change log with its name wakes the command, whatever the key with that name contains. */

@@ -82,6 +82,8 @@ describe("docs/operations.md", () => {
         sessions: 0,
         scripts: 0,
         polls: { panels: 0, open: 0, ended: { approved: 0 } },
+        tenants: [{ name: "shop", keys: 1, bytes: 66 }],
+        isOpenBesideUsers: false,
       }),
       transport,
       directory: tmpdir(),

@@ -19,6 +19,8 @@ export interface ExplainInput {
   readonly recovering?: readonly string[];
   /** The last commit of the epoch before. */
   readonly epochStart?: number;
+  /** The user `default` needs no password, and there are other users. */
+  readonly isOpenBesideUsers?: boolean;
   /** The replica still opens its log and its state. */
   readonly isOpening?: boolean;
   /** How long each condition has lasted, if known. */
@@ -64,7 +66,21 @@ function findInOwnCluster(input: ExplainInput): Finding[] {
   if (input.status.role === "observer") return [...findInObserver(input), ...explainSpace(input)];
   const outside = findOutsideEpoch(input);
   if (outside !== undefined) return [outside, ...explainSpace(input)];
-  return [findInReplica, findInMembers, findInLearners, findInSpares, findInLevel].flatMap((findIn) => findIn(input));
+  return [findInReplica, findInMembers, findInLearners, findInSpares, findInLevel, findInUsers].flatMap((findIn) =>
+    findIn(input),
+  );
+}
+
+function findInUsers({ isOpenBesideUsers }: ExplainInput): readonly Finding[] {
+  if (isOpenBesideUsers !== true) return [];
+  return [
+    {
+      severity: "warning",
+      what: "clients need not sign in, although the cluster has users: the user default has no password",
+      rule: "as in Redis, ACL SETUSER of another user does not lock out existing clients",
+      todo: "when all clients sign in, run ACL SETUSER default off as an administrator",
+    },
+  ];
 }
 
 function explainUnready({ status, notReadyBecause, since }: ExplainInput): Finding {

@@ -44,6 +44,8 @@ function metrics() {
       sessions: 3,
       scripts: 0,
       polls: { panels: 1, open: 4, ended: { expired: 5 } },
+      tenants: [{ name: "shop", keys: 1, bytes: 66 }],
+      isOpenBesideUsers: false,
     }),
     transport: facts,
     directory: DIRECTORY,

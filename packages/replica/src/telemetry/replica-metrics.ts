@@ -51,6 +51,15 @@ export function addStateMetrics({ counterOf, gauge }: Instruments, census: () =>
     },
     ["state"],
   );
+  for (const [unit, help] of [
+    ["keys", "Keys of a tenant."],
+    ["bytes", "Size of the keys, values, scripts, timers and votes of a tenant."],
+  ] as const) {
+    const read = (set: SetValue): void => {
+      for (const tenant of census()?.tenants ?? []) set(tenant[unit], { tenant: tenant.name });
+    };
+    gauge(`tenant_${unit}`, help, read, ["tenant"]);
+  }
 }
 
 export function addDiskMetrics({ gauge }: Instruments, directory: string): void {

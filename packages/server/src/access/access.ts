@@ -17,16 +17,18 @@ import {
   bytesOf,
   CommandError,
   commandsWithin,
+  DEFAULT_USER,
+  denialReply,
   type InnerCommand,
   NESTING_MAX,
   noPermission,
-  permits,
+  type Permissions,
   type TableEntry,
-  type User,
 } from "@quorate/machine";
 import type { RunningReplica, Words } from "../running-replica.ts";
 import { JobQueues } from "./job-queues.ts";
 import { Revocations } from "./revocations.ts";
+import { sealRules } from "./seal-rules.ts";
 import {
   DEFAULT_PASSWORD_COST,
   hashPassword,
@@ -39,8 +41,20 @@ import {
 import { hashesToCheck, UserDirectory } from "./user-directory.ts";
 
 export interface Access {
-  /** Clients need not sign in. This may change with any commit. */
+  /** There are no users, and every client may do everything. This may change with any commit. */
   readonly open: boolean;
+  /**
+   * The user of clients that have not signed in: "" while access is `open`, and `default` while that user needs no password.
+   * Undefined: clients must sign in.
+   */
+  readonly anonymous: string | undefined;
+  /** Undefined if the user does not exist. */
+  permissionsOf(user: string): Permissions | undefined;
+  /**
+   * Counts a connection for the user's tenant, and returns the function that ends it. Throws a `CommandError` if the tenant has
+   * too many.
+   */
+  connect(user: string): () => void;
   /**
    * Returns the user's name, or undefined if the secret is wrong. `secret` is a password or a token. Without `user`, it is a
    * token or the password of the user `default`. Rejects with a `CommandError` if it cannot be checked now.
@@ -48,13 +62,13 @@ export interface Access {
   signIn(user: string | undefined, secret: string): Promise<string | undefined>;
   /**
    * Why the user may not run the command, as an error reply (`NOPERM …`); undefined if the user may. The user of a client that
-   * has not signed in is "". Commands that run others, such as TXN, need `words`. Without them, only users who may run
-   * everything are allowed.
+   * has not signed in is "". Without `words`, keys and channels are not checked, and only users who may run everything may
+   * run commands that run others, such as TXN.
    */
   refusal(user: string, command: TableEntry, words?: Words): string | undefined;
   /**
    * Calls the listener after each commit in which the user is removed or disabled, or loses a permission or a secret. The user ""
-   * loses everything when the first user is created. The call precedes the delivery of the commit's messages and changes.
+   * has the permissions of `anonymous`. The call precedes the delivery of the commit's messages and changes.
    * Returns a function that removes the listener.
    */
   onRevoked(user: string, listener: () => void): () => void;
@@ -73,7 +87,6 @@ export interface AccessOptions {
   readonly passwordCost?: PasswordCost;
 }
 
-const DEFAULT_USER = "default";
 /**
  * User names share this many queues. Existing and unknown names share the same queues: otherwise a full queue would show whether a name
  * exists.
@@ -83,6 +96,10 @@ const HASHING_QUEUE = "hashing";
 const WAITING_MAX = 32;
 const REMEMBERED_MAX = 1024;
 const COMMAND_NAME_BYTES_MAX = 256;
+/** A longer command is checked by the machine only, which counts the work. */
+const CHECKED_WORDS_MAX = 1024;
+/** Longer than any key or channel. Of a value, the check needs nothing. */
+const CHECKED_BYTES_MAX = 2049;
 const LOADING = "LOADING this replica does not know its users yet; try again in a moment";
 const NOAUTH = "NOAUTH Authentication required.";
 
@@ -119,12 +136,34 @@ class ReplicatedAccess implements Access {
     return !this.#required && this.#isLoaded && this.#users.revision === 0;
   }
 
+  get anonymous(): string | undefined {
+    if (this.open) return "";
+    return this.#needsNoPassword(DEFAULT_USER) ? DEFAULT_USER : undefined;
+  }
+
+  #needsNoPassword(name: string): boolean {
+    const user = this.#required ? undefined : this.#users.find(name);
+    return user?.enabled === true && user.nopass;
+  }
+
+  permissionsOf(user: string): Permissions | undefined {
+    return user === "" ? undefined : this.#users.find(user)?.permissions;
+  }
+
+  connect(user: string): () => void {
+    const found = user === "" ? undefined : this.#users.find(user);
+    if (found?.tenantName === undefined) return () => {};
+    return this.#replica.connections.ofTenants.add(found.tenant, this.#users.connectionsMax(found.tenantName));
+  }
+
   async signIn(user: string | undefined, secret: string): Promise<string | undefined> {
     if (!this.#isLoaded) throw new CommandError(LOADING);
     if (Buffer.byteLength(secret) > SECRET_BYTES_MAX) return undefined;
     const tokenOwner = this.#users.ownerOf(tokenHash(secret));
     if (tokenOwner?.enabled === true && (user === undefined || user === tokenOwner.name)) return tokenOwner.name;
     const name = user ?? DEFAULT_USER;
+    // A wrong token must not sign in as `default`.
+    if (user !== undefined && this.#needsNoPassword(user)) return user;
     const mark = this.#keyedHash([name, secret]).toString("base64");
     if (this.#validMarks().has(mark)) {
       this.#remember(mark);
@@ -144,9 +183,10 @@ class ReplicatedAccess implements Access {
   refusal(user: string, command: TableEntry, words?: Words): string | undefined {
     if (this.open) return undefined;
     if (!this.#isLoaded) return LOADING;
-    const found = user === "" ? undefined : this.#users.find(user);
+    const name = user || this.anonymous;
+    const found = name === undefined ? undefined : this.#users.find(name);
     if (found?.enabled !== true) return NOAUTH;
-    return this.#refusalWithin(found, command, words);
+    return this.#refusalWithin(found.permissions, command, words);
   }
 
   onRevoked(user: string, listener: () => void): () => void {
@@ -155,10 +195,12 @@ class ReplicatedAccess implements Access {
 
   seal(words: Words, command = this.#replica.commands.get(nameOf(words[0]))): Words | Promise<Words> {
     if (command?.name === "USER.SET") return this.#hashSecrets(words);
+    if (command?.name === "USER.RULES") return this.#sealRules(words);
     if (command?.within === undefined) return words;
     // The machine refuses a nested USER.SET, too, but only after its plain secrets are in the log.
     for (const inner of this.#commandsWithin(command, words)) {
-      if (inner.name === "user.set") throw new CommandError("ERR 'user.set' cannot be run inside of another command");
+      if (inner.name === "user.set" || inner.name === "user.rules")
+        throw new CommandError(`ERR '${inner.name}' cannot be run inside of another command`);
     }
     return words;
   }
@@ -170,16 +212,26 @@ class ReplicatedAccess implements Access {
     return (await hashSecrets(words.map(byteString), hash)).map(bytesOf);
   }
 
-  #refusalWithin(user: User, command: TableEntry, words: Words | undefined): string | undefined {
-    const own = refusalOf(user, command.name, command.categories);
+  async #sealRules(words: Words): Promise<Words> {
+    const texts = words.map(byteString);
+    const sealed = await sealRules(texts, this.#users.find(texts[1] ?? "")?.passwords ?? [], {
+      hash: (password) => this.#runJob(HASHING_QUEUE, () => hashPassword(password, this.#passwordCost)),
+      find: (hashes, password) => this.#runJob(HASHING_QUEUE, () => findMatch(hashes, password)),
+    });
+    return sealed.map(bytesOf);
+  }
+
+  #refusalWithin(permissions: Permissions, command: TableEntry, words: Words | undefined): string | undefined {
+    const texts = words !== undefined && permissions.dependsOnArguments ? checkedWords(command, words) : undefined;
+    const own = refusalOf(permissions, command, texts);
     if (own !== undefined || command.within === undefined) return own;
-    if (words === undefined)
-      return permits(user, []) && user.deny.length === 0 ? undefined : noPermission(command.name);
+    if (words === undefined) return permissions.mayRunEverything ? undefined : noPermission(command.name);
     for (const inner of this.#commandsWithin(command, words)) {
       if (inner.depth > NESTING_MAX) return "ERR commands are nested too deeply";
       if (inner.isDelegated) continue;
       // The machine reports unknown commands.
-      const refused = inner.command && refusalOf(user, inner.name, inner.command.categories);
+      const checked = words.length > CHECKED_WORDS_MAX ? inner.words.slice(0, 2) : inner.words;
+      const refused = inner.command && refusalOf(permissions, inner.command, checked);
       if (refused !== undefined) return refused;
     }
     return undefined;
@@ -226,8 +278,21 @@ async function findMatch(hashes: readonly string[], password: string): Promise<s
   return undefined;
 }
 
-function refusalOf(user: User, name: string, categories: readonly string[]): string | undefined {
-  return permits(user, categories) ? undefined : noPermission(name);
+/** Only the server checks its own commands, so it reads all their words. */
+function checkedWords(command: TableEntry, words: Words): readonly string[] {
+  const isCut = words.length > CHECKED_WORDS_MAX && !command.flags.includes("connection");
+  return (isCut ? words.slice(0, 2) : words).map((word) =>
+    byteString(word.length > CHECKED_BYTES_MAX ? word.subarray(0, CHECKED_BYTES_MAX) : word),
+  );
+}
+
+function refusalOf(
+  permissions: Permissions,
+  command: TableEntry,
+  words: readonly string[] | undefined,
+): string | undefined {
+  const denial = permissions.denialOf(command, words);
+  return denial && denialReply(denial).text;
 }
 
 function nameOf(word: Uint8Array | undefined): string {

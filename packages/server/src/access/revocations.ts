@@ -1,5 +1,13 @@
 // Tells servers when a user loses access. A command is checked when it runs, but a subscription or a wait outlasts that check.
-import { ByteMap, type User } from "@quorate/machine";
+import {
+  ALL_CHANNELS_RULE,
+  ALL_KEYS_RULE,
+  ByteMap,
+  DEFAULT_USER,
+  OPEN_USER,
+  type Selector,
+  type User,
+} from "@quorate/machine";
 import type { RunningReplica } from "../running-replica.ts";
 import type { UserDirectory } from "./user-directory.ts";
 
@@ -31,7 +39,7 @@ export class Revocations {
   }
 
   #find(name: string): User | undefined {
-    return name === "" ? undefined : this.#users.find(name);
+    return this.#users.find(name || DEFAULT_USER);
   }
 
   #check(): void {
@@ -44,20 +52,40 @@ export class Revocations {
     for (const [name, observed] of [...this.#observed]) {
       const before = observed.user;
       observed.user = this.#find(name);
-      if (hasLost(before, observed.user)) for (const listener of [...observed.listeners]) listener();
+      const isClosed = name === "" && observed.user?.nopass !== true;
+      if (isClosed || hasLost(before ?? (name === "" ? EVERYTHING : undefined), observed.user))
+        for (const listener of [...observed.listeners]) listener();
     }
   }
 }
 
+const EVERYTHING: User = { ...OPEN_USER, name: DEFAULT_USER, stepsMax: 0, tenant: 0 };
+
+const isWithin = (part: readonly string[], whole: readonly string[]): boolean =>
+  part.every((each) => whole.includes(each));
+
+/** If it is in doubt whether the new rules cover the old ones, the user has lost a permission. */
 function hasLost(before: User | undefined, after: User | undefined): boolean {
   if (after?.enabled !== true) return true;
   if (before === undefined) return false;
-  const isWithin = (part: readonly string[], whole: readonly string[]): boolean =>
-    part.every((each) => whole.includes(each));
+  const mayRunAll = after.selectors[0]!.commands.join() === "+@all";
   return !(
-    isWithin(before.allow, after.allow) &&
-    isWithin(after.deny, before.deny) &&
-    isWithin(before.passwords, after.passwords) &&
-    isWithin(before.tokens, after.tokens)
+    (mayRunAll || (isWithin(before.allow, after.allow) && isWithin(after.deny, before.deny))) &&
+    (after.nopass || (!before.nopass && isWithin(before.passwords, after.passwords))) &&
+    isWithin(before.tokens, after.tokens) &&
+    before.tenant === after.tenant &&
+    before.selectors.every((selector, at) => covers(after.selectors[at], selector))
+  );
+}
+
+function covers(after: Selector | undefined, { channels, commands, keys }: Selector): boolean {
+  if (after === undefined) return false;
+  const isExtended = after.commands.every((rule, at) =>
+    at < commands.length ? rule === commands[at] : rule[0] === "+",
+  );
+  return (
+    (after.commands.join() === "+@all" || (isExtended && after.commands.length >= commands.length)) &&
+    (after.keys.includes(ALL_KEYS_RULE) || isWithin(keys, after.keys)) &&
+    (after.channels.includes(ALL_CHANNELS_RULE) || isWithin(channels, after.channels))
   );
 }

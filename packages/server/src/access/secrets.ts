@@ -4,7 +4,7 @@
 // A password hash is `scrypt$ln$r$p$salt$hash`, with ln = log2 of scrypt's cost N, and salt and hash in base64url. Each hash
 // contains its cost, so the default can change without invalidating old hashes.
 import { createHash, randomBytes, scrypt, timingSafeEqual } from "node:crypto";
-import { type ByteString, bytesOf, CommandError, type UserChange, userChanges } from "@quorate/machine";
+import { type ByteString, bytesOf, CommandError, SHA256, type UserChange, userChanges } from "@quorate/machine";
 
 /** Longer secrets are refused, because hashing them costs time. */
 export const SECRET_BYTES_MAX = 1024;
@@ -40,8 +40,8 @@ export async function hashSecrets(
   for (const change of changes) checkSecret(change);
   const hashed = [...words];
   for (const change of changes) {
-    if (change.kind === "password") hashed.splice(change.at, 2, "HASH", await hash(textOf(change.value)));
-    if (change.kind === "token") hashed.splice(change.at, 2, "TOKENHASH", tokenHash(textOf(change.value)));
+    if (change.kind === "password") hashed.splice(change.at, 2, "HASH", await hash(textOfSecret(change.value)));
+    if (change.kind === "token") hashed.splice(change.at, 2, "TOKENHASH", tokenHash(textOfSecret(change.value)));
   }
   return hashed;
 }
@@ -51,7 +51,7 @@ export function tokenHash(token: string): string {
 }
 
 /** The errors must not contain the secret. */
-function checkSecret(change: UserChange): void {
+export function checkSecret(change: UserChange): void {
   if (change.kind === "password" && change.value === "") throw new CommandError("ERR the password is empty");
   if ((change.kind === "password" || change.kind === "token") && change.value.length > SECRET_BYTES_MAX)
     throw new CommandError(`ERR the password or token is longer than ${SECRET_BYTES_MAX} bytes`);
@@ -64,7 +64,7 @@ function checkSecret(change: UserChange): void {
 }
 
 /** Clients send secrets as text. JSON would change other bytes. */
-function textOf(bytes: ByteString): string {
+export function textOfSecret(bytes: ByteString): string {
   try {
     return new TextDecoder("utf-8", { fatal: true }).decode(bytesOf(bytes));
   } catch {
@@ -81,6 +81,9 @@ export async function hashPassword(password: string, cost: PasswordCost = DEFAUL
 
 /** False for an invalid hash. Runs on the thread pool. */
 export async function passwordMatches(password: string, printed: string): Promise<boolean> {
+  // `ACL SETUSER name #hash` gives the unsalted hash of Redis.
+  if (/^sha256\$[0-9a-f]{64}$/.test(printed))
+    return timingSafeEqual(Buffer.from(SHA256 + tokenHash(password)), Buffer.from(printed));
   const parts = parse(printed);
   return parts !== undefined && timingSafeEqual(await derive(password, parts), parts.hash);
 }

@@ -1,6 +1,6 @@
 // The users in this replica's state. Users are cached until the state counts another change of users, so that a permission
 // check needs no query.
-import { bytesOf, type Reply, type User, utf8 } from "@quorate/machine";
+import { bytesOf, NO_RULES, Permissions, type Reply, selectorOf, type User, utf8 } from "@quorate/machine";
 import type { RunningReplica } from "../running-replica.ts";
 import { costOf, decoyOf } from "./secrets.ts";
 
@@ -8,9 +8,14 @@ const NAME_CHARACTERS_MAX = 64;
 /** Cached names, including unknown ones. */
 const CACHED_MAX = 4096;
 
+export interface KnownUser extends User {
+  readonly permissions: Permissions;
+  readonly tenantName: string | undefined;
+}
+
 export class UserDirectory {
   readonly #replica: RunningReplica;
-  readonly #users = new Map<string, User | undefined>();
+  readonly #users = new Map<string, KnownUser | undefined>();
   #revisionIndex = -1;
   #revision: number | undefined;
   #hashCounts: { readonly revision: number | undefined; readonly counts: ReadonlyMap<string, number> } | undefined;
@@ -33,11 +38,11 @@ export class UserDirectory {
   }
 
   /** Disabled users are found, too. */
-  find(name: string): User | undefined {
+  find(name: string): KnownUser | undefined {
     if (this.revision === undefined || name.length > NAME_CHARACTERS_MAX) return undefined;
     if (!this.#users.has(name)) {
       if (this.#users.size >= CACHED_MAX) this.#users.clear();
-      this.#users.set(name, userOf(name, this.#query("USER.GET", name)));
+      this.#users.set(name, this.#read(name));
     }
     return this.#users.get(name);
   }
@@ -58,6 +63,35 @@ export class UserDirectory {
   ownerOf(tokenHash: string): User | undefined {
     const reply = this.#query("USER.OF", tokenHash);
     return reply?.kind === "bulk" ? this.find(reply.value) : undefined;
+  }
+
+  /** The quota of a tenant's connections. It is not cached, because it changes without a change of users. */
+  connectionsMax(tenant: string): number {
+    return integerIn(fieldsIn(this.#query("TENANT.GET", tenant))?.get("connections-max"));
+  }
+
+  /** The fields from `nopass` on are missing at feature level 1. */
+  #read(name: string): KnownUser | undefined {
+    const fields = fieldsIn(this.#query("USER.GET", name));
+    if (fields === undefined) return undefined;
+    const rules = fields.get("rules");
+    const tenantName = textIn(fields.get("tenant")) || undefined;
+    const tenant =
+      tenantName === undefined ? 0 : integerIn(fieldsIn(this.#query("TENANT.GET", tenantName))?.get("database"));
+    if (tenantName !== undefined && tenant === 0) return undefined;
+    const user: User = {
+      name,
+      enabled: textIn(fields.get("state")) === "on",
+      passwords: textsIn(fields.get("passwords")),
+      tokens: textsIn(fields.get("tokens")),
+      allow: textsIn(fields.get("allow")),
+      deny: textsIn(fields.get("deny")),
+      stepsMax: integerIn(fields.get("steps")),
+      nopass: integerIn(fields.get("nopass")) === 1,
+      selectors: rules?.kind === "array" ? rules.items.map(textsIn).map(selectorOf) : [NO_RULES],
+      tenant,
+    };
+    return { ...user, permissions: new Permissions(user), tenantName };
   }
 
   #query(...words: readonly string[]): Reply | undefined {
@@ -98,24 +132,13 @@ function maxCounts(all: readonly ReadonlyMap<string, number>[]): ReadonlyMap<str
   return max;
 }
 
-function userOf(name: string, reply: Reply | undefined): User | undefined {
-  if (reply?.kind !== "map") return undefined;
-  const fields = new Map(reply.entries.map(([field, value]) => [textIn(field), value] as const));
-  const list = (field: string): readonly string[] => {
-    const value = fields.get(field);
-    return value?.kind === "array" ? value.items.map(textIn) : [];
-  };
-  const steps = fields.get("steps");
-  return {
-    name,
-    enabled: textIn(fields.get("state")) === "on",
-    passwords: list("passwords"),
-    tokens: list("tokens"),
-    allow: list("allow"),
-    deny: list("deny"),
-    stepsMax: steps?.kind === "integer" ? Number(steps.value) : 0,
-  };
+function fieldsIn(reply: Reply | undefined): ReadonlyMap<string, Reply> | undefined {
+  return reply?.kind === "map" ? new Map(reply.entries.map(([field, value]) => [textIn(field), value])) : undefined;
 }
+
+const textsIn = (reply: Reply | undefined): readonly string[] =>
+  reply?.kind === "array" ? reply.items.map(textIn) : [];
+const integerIn = (reply: Reply | undefined): number => (reply?.kind === "integer" ? Number(reply.value) : 0);
 
 function textIn(reply: Reply | undefined): string {
   return reply?.kind === "bulk" ? reply.value : "";

@@ -50,10 +50,8 @@ const NO_WORDS: Words = [];
 const ignore = (): void => {};
 
 export class Connection {
-  /** The signed-in user. */
-  user: string | undefined;
-  /** The database of the commands. */
-  database = 0;
+  /** The database that the client has selected. It does not count for the users of a tenant. */
+  selected = 0;
   /** Answer reads from the local state, which may be out of date. */
   stale = false;
   readonly #replica: RunningReplica;
@@ -61,6 +59,11 @@ export class Connection {
   readonly #limits: ConnectionLimits;
   readonly #audit: Audit | undefined;
   readonly #pipeline: Pipeline;
+  #user: string | undefined;
+  /** The tenant of the user at the sign-in. A later user of the same name in another tenant is not signed in. */
+  #tenant = 0;
+  /** The tenant for which the connection counts, and the function that ends that. */
+  #counted: { readonly tenant: number; end(): void } | undefined;
 
   constructor(options: ConnectionOptions) {
     const { replica, access, audit, limits = DEFAULT_CONNECTION_LIMITS, deadlineMs = DEFAULT_DEADLINE_MS } = options;
@@ -75,6 +78,44 @@ export class Connection {
     pipeline.handlers = replica.connections.handlerFactories.map((create) =>
       create({ access, connection: this, pipeline }),
     );
+  }
+
+  /** The signed-in user. */
+  get user(): string | undefined {
+    return this.#user;
+  }
+
+  set user(name: string | undefined) {
+    this.#user = name;
+    this.#tenant = this.#tenantOf(name);
+  }
+
+  /** The user of the commands: the signed-in one, or that of clients that need not sign in. Empty if there is none. */
+  get actor(): string {
+    return this.#user ?? this.#access.anonymous ?? "";
+  }
+
+  /** The database of the actor's tenant; 0 if it has none. */
+  get tenant(): number {
+    return this.#user === undefined ? this.#tenantOf(this.#access.anonymous) : this.#tenant;
+  }
+
+  /** The database of the commands. */
+  get database(): number {
+    return this.tenant || this.selected;
+  }
+
+  #tenantOf(name: string | undefined): number {
+    return name === undefined ? 0 : (this.#access.permissionsOf(name)?.user.tenant ?? 0);
+  }
+
+  /** Counts the connection for the tenant of this user. Throws a `CommandError` at its quota. */
+  #countFor(name: string): void {
+    const tenant = this.#tenantOf(name);
+    if (tenant === (this.#counted?.tenant ?? 0) || this.isClosed) return;
+    const end = this.#access.connect(name);
+    this.#counted?.end();
+    this.#counted = { tenant, end };
   }
 
   /** The handlers of the services, for a server that shows or controls the state of its own one. */
@@ -109,12 +150,20 @@ export class Connection {
 
   /** Whether the client has signed in, or does not need to. */
   get isAllowedIn(): boolean {
-    return this.user !== undefined || this.#access.open;
+    if (this.#user === undefined) return this.#access.anonymous !== undefined;
+    return (this.#access.permissionsOf(this.#user)?.user.tenant ?? this.#tenant) === this.#tenant;
   }
 
-  /** The error for clients that have not signed in (`NOAUTH …`), or for all clients while the users are not known (`LOADING …`). */
+  /**
+   * The error for clients that have not signed in (`NOAUTH …`) or whose tenant has too many connections (`QUOTA …`), or for all
+   * clients while the users are not known (`LOADING …`).
+   */
   get signInRefusal(): string | undefined {
-    if (this.isAllowedIn) return undefined;
+    if (this.isAllowedIn)
+      return this.tenant === (this.#counted?.tenant ?? 0)
+        ? undefined
+        : attempt(() => this.#countFor(this.actor))?.reply;
+    if (this.#user !== undefined) return NO_AUTH;
     const [anyCommand] = this.#replica.commands.values();
     return (anyCommand && this.#access.refusal("", anyCommand)) ?? NO_AUTH;
   }
@@ -146,18 +195,22 @@ export class Connection {
     this.#pipeline.add(new Entry(words, answer, NO_OPTIONS, make, options));
   }
 
-  /** Returns false if the secret is wrong. Rejects with a `CommandError` if it cannot be checked now. */
+  /** Returns false if the secret is wrong. Rejects with a `CommandError` if it cannot be checked now, or at a quota. */
   async signIn(user: string | undefined, secret: string): Promise<boolean> {
     const name = await this.#access.signIn(user, secret);
     if (name === undefined) this.#audit?.("a sign-in failed", { user });
-    else this.user = name;
+    else {
+      this.#countFor(name);
+      this.user = name;
+    }
     return name !== undefined;
   }
 
   /** Signs out, and discards all settings and the state of the handlers. Commands that were submitted continue. */
   reset(): void {
     this.user = undefined;
-    this.database = 0;
+    this.#countFor("");
+    this.selected = 0;
     this.stale = false;
     for (const handler of this.handlers) handler.reset();
   }
@@ -171,6 +224,7 @@ export class Connection {
 
   /** Answers all commands that have no answer yet, with an error. May be called twice. */
   close(): void {
+    this.#counted?.end();
     this.#pipeline.close();
   }
 
@@ -182,7 +236,7 @@ export class Connection {
     const pipeline = this.#pipeline;
     const { command, words } = entry;
     pipeline.startDeadline(entry);
-    entry.user = this.user ?? "";
+    entry.user = this.actor;
     const notSignedIn = this.signInRefusal;
     if (notSignedIn !== undefined) pipeline.refuse(entry, notSignedIn);
     else if (command === undefined) pipeline.refuse(entry, unknownCommand(words.map(byteString)).reply);

@@ -10,7 +10,15 @@
 // - If it is unknown whether a command was applied, and later ones were already submitted, the connection ends after the error.
 import { performance } from "node:perf_hooks";
 import type { BlockRef, CommitIndex } from "@quorate/core";
-import { bytesOf, CommandError, databasePrefix, payloadBytes, type Reply, type TableEntry } from "@quorate/machine";
+import {
+  bytesOf,
+  CommandError,
+  databasePrefix,
+  isTenant,
+  payloadBytes,
+  type Reply,
+  type TableEntry,
+} from "@quorate/machine";
 import { type Outcome, PAUSE_MS_MAX, type RunningReplica, type Words } from "../running-replica.ts";
 import type { Ending, Entry, Make } from "./entry.ts";
 import { indeterminateText, isPassing, neverSent, notInTime, readFailed, refusalText, spaceRefusal } from "./errors.ts";
@@ -271,7 +279,11 @@ export class Pipeline implements HandlerPipeline {
     entry.dueAt += partsMs;
     this.#replica.submit(
       {
-        words: this.#located(entry.words),
+        // A signature covers the words. The machine selects the database of a tenant by itself.
+        words:
+          clientSignature !== undefined && isTenant(this.#options.settings.database)
+            ? entry.words
+            : this.#located(entry.words),
         user: entry.user,
         notAfter: notAfter ?? this.#replica.now() + this.#options.deadlineMs + partsMs + GRACE_MS,
         origin: this,

@@ -1,6 +1,7 @@
 // The parts that all connections of a replica use. The replica owns one such object.
 import type { CommandTable, TableEntry } from "@quorate/machine";
 import { type Access, createAccess } from "../access/access.ts";
+import { TenantConnections } from "../access/tenant-connections.ts";
 import type { RunningReplica } from "../running-replica.ts";
 import type { ConnectionExtension } from "./extension.ts";
 import { NameTable } from "./names.ts";
@@ -9,6 +10,7 @@ import { WorkQueue } from "./work-queue.ts";
 export class SharedByConnections {
   /** For commands that the engine does not run: those of servers, and stale reads. */
   readonly work: WorkQueue = new WorkQueue();
+  readonly ofTenants: TenantConnections = new TenantConnections();
   readonly handlerFactories: readonly ReturnType<ConnectionExtension>[];
   /** Writes without an answer. */
   openWrites = 0;
@@ -38,6 +40,9 @@ export class SharedByConnections {
 function trusting(users: Access): Access {
   return {
     open: true,
+    anonymous: "",
+    permissionsOf: (user) => users.permissionsOf(user),
+    connect: () => () => {},
     signIn: (user, secret) => users.signIn(user, secret),
     refusal: () => undefined,
     onRevoked: (user, listener) => (user === "" ? () => {} : users.onRevoked(user, listener)),

@@ -65,7 +65,9 @@ export class TransactionCommands {
   take(pending: PendingCommand, command: TableEntry): boolean {
     if (!this.current.isOpen && !controlsTransaction(command)) return false;
     const { pipeline } = this.#context;
-    const refused = this.current.isOpen ? this.#roomRefusal(command, pending.words) : undefined;
+    const refused =
+      this.#permissionRefusal(pending, command) ??
+      (this.current.isOpen ? this.#roomRefusal(command, pending.words) : undefined);
     if (refused !== undefined) {
       pipeline.refuse(pending, refused);
       return true;
@@ -85,6 +87,15 @@ export class TransactionCommands {
     if (inTransaction === "refuse" || !connection.isAllowedIn) pipeline.refuse(pending, NOT_IN_TRANSACTION);
     else pipeline.answer(pending, this.current.takeLocal(pending.words, { kind: "make", make }));
     return true;
+  }
+
+  /** EXEC and DISCARD always end the transaction. EXEC is checked as the command that it submits. */
+  #permissionRefusal({ user, words }: PendingCommand, command: TableEntry): string | undefined {
+    const { access } = this.#context;
+    const hasRules = access.permissionsOf(user)?.dependsOnArguments === true;
+    return hasRules && (command.name === "MULTI" || command.name === "WATCH")
+      ? access.refusal(user, command, words)
+      : undefined;
   }
 
   #watch(pending: PendingCommand, keys: readonly ByteString[]): void {

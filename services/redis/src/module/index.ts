@@ -16,6 +16,7 @@ import { streamCommands } from "./commands/streams.ts";
 import { stringCommands } from "./commands/strings.ts";
 import { transactionCommands } from "./commands/transactions.ts";
 import { sortedSetCommands } from "./commands/zsets.ts";
+import { SERVER_CATEGORIES, withRuleFacts } from "./rule-facts.ts";
 
 export const redisModule: Module = {
   name: "redis",
@@ -34,5 +35,6 @@ export const redisModule: Module = {
     scriptCommands,
     connectionCommands,
     transactionCommands,
-  ],
+  ].map(withRuleFacts),
+  serverCommands: [...SERVER_CATEGORIES.keys()],
 };

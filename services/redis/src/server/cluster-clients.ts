@@ -25,6 +25,8 @@ export interface ClientFilter {
   localAddress?: ByteString | undefined;
   user?: ByteString | undefined;
   type?: string | undefined;
+  /** The database of a tenant. */
+  tenant?: number | undefined;
   /** Connected for at least so many seconds. */
   age?: number | undefined;
 }
@@ -50,6 +52,7 @@ const requestSchema = z.object({
       user: z.string(),
       type: z.string(),
       age: z.number(),
+      tenant: z.int(),
     })
     .partial(),
   from: z.int(),
@@ -66,8 +69,10 @@ export class ClusterClients {
     this.#server = server;
   }
 
-  /** Members without a link, and slow ones, are missing in the result. */
-  run(action: Action, filter: ClientFilter, call: CommandCall): Promise<Result> {
+  /** Members without a link, and slow ones, are missing in the result. A tenant reaches only its own clients. */
+  run(action: Action, wanted: ClientFilter, call: CommandCall): Promise<Result> {
+    const { tenant } = call.client.connection;
+    const filter = tenant === 0 ? wanted : { ...wanted, tenant };
     if (this.#waiting >= WAITING_MAX)
       throw new CommandError(`ERR ${WAITING_MAX} CLIENT commands wait for other replicas; retry`);
     this.#waiting++;
@@ -136,9 +141,10 @@ export class ClusterClients {
     return result;
   }
 
-  #matches(client: ClientView, { address, age, except, localAddress, type, user }: ClientFilter): boolean {
+  #matches(client: ClientView, { address, age, except, localAddress, tenant, type, user }: ClientFilter): boolean {
     return (
       client.id !== except &&
+      (tenant === undefined || tenant === client.connection.tenant) &&
       (age === undefined || performance.now() - client.connectedAt >= 1000 * age) &&
       (address === undefined || address === client.address) &&
       (localAddress === undefined || localAddress === client.localAddress) &&

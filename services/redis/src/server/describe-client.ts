@@ -37,7 +37,7 @@ export function describeClient(client: ClientView, server: ServerView, call?: Co
     age: Math.floor((now - client.connectedAt) / 1000),
     idle: Math.floor((now - client.activeAt) / 1000),
     flags: flagsOf(client, server),
-    db: connection.database,
+    db: connection.tenant === 0 ? connection.database : 0,
     sub: subscriptions.of(client, "channel").length,
     psub: subscriptions.of(client, "pattern").length,
     ssub: subscriptions.of(client, "shard").length,

@@ -2,7 +2,7 @@
 //
 // Without CONFIG SET notify-keyspace-events, they get all for which they subscribe by name, because a program may set the
 // parameter on another replica than the one that it subscribes to.
-import type { ByteString, KeyChange } from "@quorate/machine";
+import { type ByteString, isTenant, type KeyChange } from "@quorate/machine";
 
 const CLASSES: readonly (readonly [letter: string, events: RegExp])[] = [
   ["l", /^(l[a-z]+|rpush|rpop|sortstore)$/],
@@ -25,10 +25,11 @@ export function keyEventsOf(
   { database, event, isNew, key }: KeyChange,
   flags: string,
 ): readonly (readonly [ByteString, ByteString])[] {
+  const index = isTenant(database) ? 0 : database;
   const isWanted = !NOT_OF_REDIS.test(event) && (flags.includes("A") || flags.includes(classOf(event)));
   // As in Redis, `A` does not include `n`.
   return [...(isNew && flags.includes("n") ? ["new"] : []), ...(isWanted ? [event] : [])].flatMap((name) => [
-    ...(flags.includes("K") ? [[`__keyspace@${database}__:${key}`, name] as const] : []),
-    ...(flags.includes("E") ? [[`__keyevent@${database}__:${name}`, key] as const] : []),
+    ...(flags.includes("K") ? [[`__keyspace@${index}__:${key}`, name] as const] : []),
+    ...(flags.includes("E") ? [[`__keyevent@${index}__:${name}`, key] as const] : []),
   ]);
 }

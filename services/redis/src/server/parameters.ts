@@ -114,7 +114,7 @@ export interface ServerValues {
 function parametersOf(server: ServerValues): Readonly<Record<string, Parameter>> {
   const elsewhere = "it follows from the configuration of the replica";
   return {
-    "acllog-max-len": whole(128),
+    "acllog-max-len": whole(128, 0, 10_000),
     "active-expire-effort": whole(1, 1, 10),
     activedefrag: yesOrNo("no"),
     activerehashing: yesOrNo("yes"),
@@ -165,7 +165,7 @@ function parametersOf(server: ServerValues): Readonly<Record<string, Parameter>>
     "replica-read-only": yesOrNo("no"),
     "replica-serve-stale-data": yesOrNo("yes"),
     replicaof: fixed("", IMMUTABLE),
-    requirepass: fixed("", "manage users with USER.SET"),
+    requirepass: fixed("", "set it in a command of its own, or manage users with USER.SET"),
     save: SAVE_POINTS,
     "set-max-intset-entries": whole(512),
     "set-max-listpack-entries": whole(128),

@@ -12,12 +12,13 @@ import {
   byteString,
   bytesOf,
   CommandError,
+  DEFAULT_USER,
   joined,
   type Reply,
   type TableEntry,
+  tenantPrefix,
 } from "@quorate/machine";
 import {
-  type Access,
   type Answer,
   type Audit,
   auditTo,
@@ -42,7 +43,6 @@ import {
 } from "./server-command.ts";
 
 export interface ClientHost extends ServerView {
-  readonly access: Access;
   readonly router: Router;
   readonly pushes: WorkQueue;
   readonly log: Log;
@@ -77,6 +77,8 @@ const TURN_COMMANDS_FEW = 256;
 
 /** A command about the server can do much work for each word, and has no limit of steps. */
 const SERVER_WORDS_MAX = 2048;
+/** Of each word of a refused command. No key is longer. */
+const DENIED_BYTES_MAX = 2048;
 /** More bytes of messages go to the socket at once, so that the work queue measures the time to copy them. */
 const PUSHED_BYTES_MAX = 64 * 1024;
 
@@ -149,6 +151,8 @@ export class RedisClient implements ClientView {
   #postponed: Words | undefined;
   /** By the users that the client has signed in as: the function that stops observing the user. */
   readonly #observedUsers = new ByteMap<() => void>();
+  /** The tenant at the last command of the server. */
+  #tenant = 0;
   #turnCommands = 0;
   #accountedBytes = 0;
 
@@ -203,6 +207,10 @@ export class RedisClient implements ClientView {
   /** All memory that the client uses. */
   get bytes(): number {
     return this.#accountedBytes;
+  }
+
+  maySee(key: ByteString): boolean {
+    return this.#host.access.permissionsOf(this.connection.actor)?.mayAccess(key, "read") !== false;
   }
 
   push(text: ByteString): void {
@@ -338,9 +346,18 @@ export class RedisClient implements ClientView {
     const since = performance.now();
     return (reply, _, index) => {
       if (route !== undefined) this.#host.recordCall(this, route, { words, reply, since, hasRun: index > 0 });
+      if (reply.kind === "error" && route !== undefined) this.#recordDenial(route, words, reply.text);
       if (isAnswered) this.#reply(reply);
       tracked?.(reply, index);
     };
+  }
+
+  #recordDenial(route: Route, words: Words, error: ByteString): void {
+    if (!error.startsWith("NOPERM") || words.length > SERVER_WORDS_MAX) return;
+    const user = this.connection.actor;
+    const texts = words.map((word) => byteString(word.subarray(0, DENIED_BYTES_MAX)));
+    const denial = this.#host.access.permissionsOf(user)?.denialOf(route.permissionFor(texts.slice(1)), texts);
+    if (denial !== undefined) this.#host.recordDenial(this, { ...denial, user });
   }
 
   /** In RESP2, a client could not tell a reply from a message. */
@@ -353,10 +370,11 @@ export class RedisClient implements ClientView {
   /** Fills in the number of subscribers, which is not part of the replicated state. */
   #publish(words: Words, answer: Answer, command: TableEntry): void {
     const { subscriptions } = this.#host;
-    const finish = (reply: Reply): Reply =>
-      reply.kind === "integer"
-        ? { kind: "integer", value: subscriptions.counts.receivers(byteString(words[1]!), command.name === "SPUBLISH") }
-        : reply;
+    const finish = (reply: Reply): Reply => {
+      if (reply.kind !== "integer") return reply;
+      const channel = tenantPrefix(this.connection.tenant) + byteString(words[1]!);
+      return { kind: "integer", value: subscriptions.counts.receivers(channel, command.name === "SPUBLISH") };
+    };
     this.connection.run(words, answer, { finish }, command);
   }
 
@@ -369,7 +387,8 @@ export class RedisClient implements ClientView {
       !this.#isSubscribed &&
       connection.pendingCount === 0 &&
       !this.transaction.isOpen &&
-      connection.isAllowedIn
+      connection.signInRefusal === undefined &&
+      this.#host.access.refusal(connection.actor, route.permissionFor([])) === undefined
     ) {
       route.statistics.calls++;
       if (this.#replyMode.isAnswered()) this.#write(PONG);
@@ -397,7 +416,7 @@ export class RedisClient implements ClientView {
       server: this.#host,
       args,
       mayRun: (name) =>
-        this.#host.access.refusal(connection.user ?? "", this.#host.replica.commands.get(name)!) === undefined,
+        this.#host.access.refusal(connection.actor, this.#host.replica.commands.get(name)!) === undefined,
       onAnswered: (action) => {
         onAnswered = action;
       },
@@ -408,8 +427,9 @@ export class RedisClient implements ClientView {
     let hasRun = false;
     connection.local(
       () => {
-        const refusal = this.#refusalOf(route, command, args);
+        const refusal = this.#refusalOf(route, command, args, words);
         hasRun = refusal === undefined;
+        this.#leaveOtherTenant();
         this.#observeUser();
         return refusal ?? command.run(call);
       },
@@ -419,6 +439,7 @@ export class RedisClient implements ClientView {
           this.#isBlocked = false;
           this.#scheduleFlush();
         }
+        this.#leaveOtherTenant();
         this.#observeUser();
         onAnswered();
         if (isAnswered && reply !== PUSHED) this.#reply(reply);
@@ -426,6 +447,17 @@ export class RedisClient implements ClientView {
       command,
       words,
     );
+  }
+
+  /** Subscriptions and tracking outlast AUTH only within a tenant. */
+  #leaveOtherTenant(): void {
+    const { tenant } = this.connection;
+    if (tenant === this.#tenant) return;
+    const { monitors, subscriptions, tracking } = this.#host;
+    subscriptions.removeAll(this);
+    tracking.stop(this);
+    monitors.remove(this);
+    this.#tenant = tenant;
   }
 
   /** Whether the client gets data without a command for each. */
@@ -455,9 +487,16 @@ export class RedisClient implements ClientView {
   /** Runs the machine command that stands for a server command. Returns false if there is none. */
   #runTranslated(route: Route, command: ServerCommand, args: readonly ByteString[], words: Words): boolean {
     try {
-      const translated = command.translate?.(args);
+      const translated = command.translate?.(args, this.#host);
       if (translated === undefined) return false;
-      this.connection.run(translated.map(bytesOf), this.#answerTo(route, words));
+      const { connection } = this;
+      // As in Redis, the client that gives the user `default` a password can go on.
+      const finish = (reply: Reply): Reply => {
+        const isDefault = translated[0] === "USER.RULES" && translated[1] === DEFAULT_USER;
+        if (isDefault && reply.kind !== "error") connection.user ??= DEFAULT_USER;
+        return reply;
+      };
+      connection.run(translated.map(bytesOf), this.#answerTo(route, words), { finish });
     } catch (failure) {
       if (!(failure instanceof CommandError)) throw failure;
       this.connection.local(() => error(failure.reply), this.#answerTo(route, words), { inTransaction: "run" });
@@ -465,22 +504,19 @@ export class RedisClient implements ClientView {
     return true;
   }
 
-  #refusalOf(route: Route, command: ServerCommand, args: readonly ByteString[]): Reply | undefined {
+  #refusalOf(route: Route, command: ServerCommand, args: readonly ByteString[], words: Words): Reply | undefined {
     const { connection } = this;
     const count = args.length + 1;
     if (command.arity >= 0 ? count !== command.arity : count < -command.arity) return wrongArity(command.name);
     if (count > SERVER_WORDS_MAX && command.group !== "pubsub")
       return error(`ERR '${route.name}' may have at most ${SERVER_WORDS_MAX} words`);
-    const notSignedIn = command.isPublic === true ? undefined : connection.signInRefusal;
-    if (notSignedIn !== undefined) return error(notSignedIn);
-    const permission =
-      command.isAdmin?.(args) === true
-        ? route.adminPermission
-        : command.isRead?.(args) === true
-          ? route.readPermission
-          : undefined;
-    const refusal = permission && this.#host.access.refusal(connection.user ?? "", permission);
-    if (refusal !== undefined) return error(refusal);
+    if (command.isPublic === true) return undefined;
+    const refusal =
+      connection.signInRefusal ?? this.#host.access.refusal(connection.actor, route.permissionFor(args), words);
+    if (refusal !== undefined) {
+      this.#recordDenial(route, words, refusal);
+      return error(refusal);
+    }
     if (command.isAdmin?.(args) === true)
       this.#audit("an administrative command", { user: connection.user, command: command.name });
     return undefined;

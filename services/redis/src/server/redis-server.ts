@@ -22,6 +22,8 @@ import {
 } from "@quorate/server";
 import { ClientPause } from "./client-pause.ts";
 import { ClusterClients } from "./cluster-clients.ts";
+import { Denials, type Refused } from "./denials.ts";
+import { describeClient } from "./describe-client.ts";
 import { LatencyHistogram, LatencySpikes } from "./latency.ts";
 import { DEFAULT_REDIS_LIMITS, type RedisLimits } from "./limits.ts";
 import { readLimit } from "./memory-limit.ts";
@@ -153,6 +155,8 @@ class RedisServer implements ClientServer, ClientControls {
   }
 }
 
+const TENANT_PARAMETERS_MAX = 1024;
+
 /** The connected clients, and what they share. */
 class Clients implements ClientHost {
   readonly replica: RunningReplica;
@@ -178,6 +182,8 @@ class Clients implements ClientHost {
     client.kill();
   });
   readonly slowLog = new SlowLog();
+  readonly denials = new Denials();
+  readonly #ofTenants = new Map<number, Parameters>();
   readonly latencySpikes = new LatencySpikes();
   readonly pause = new ClientPause(() => this.#resumeAll());
   port = 0;
@@ -239,8 +245,19 @@ class Clients implements ClientHost {
     return this.#router;
   }
 
-  get isAccessOpen(): boolean {
-    return this.access.open;
+  parametersOf(tenant: number): Parameters {
+    if (tenant === 0) return this.parameters;
+    const parameters = this.#ofTenants.get(tenant) ?? this.#newParameters(() => {});
+    // Removed tenants must not fill the memory.
+    if (this.#ofTenants.size >= TENANT_PARAMETERS_MAX) this.#ofTenants.clear();
+    this.#ofTenants.set(tenant, parameters);
+    return parameters;
+  }
+
+  recordDenial(client: ClientView, refused: Pick<Refused, "reason" | "object" | "user">): void {
+    const context = client.transaction.isOpen ? "multi" : "toplevel";
+    const [line, now] = [describeClient(client, this).trimEnd(), Math.floor(this.replica.unixTime())];
+    this.denials.add({ ...refused, context }, line, now, this.parameters.number("acllog-max-len"));
   }
 
   begin(listen: Address): void {
@@ -266,17 +283,18 @@ class Clients implements ClientHost {
   }
 
   #createParameters(): Parameters {
+    const parameters = this.#newParameters(() => this.#apply(this.parameters));
+    this.#apply(parameters);
+    return parameters;
+  }
+
+  #newParameters(onSet: () => void): Parameters {
     const { clientsMax, idleMs, requestBytesMax } = this.limits;
     const { durability } = this.replica.status().replica;
     const { valueBytesMax } = this.replica.machineConfig;
     const idleSeconds = Math.floor(idleMs / 1000);
     const values = { port: this.port, clientsMax, requestBytesMax, valueBytesMax, idleSeconds, durability };
-    const parameters = new Parameters(values, {
-      replicated: (name) => readLimit(this.replica)[name],
-      onSet: () => this.#apply(this.parameters),
-    });
-    this.#apply(parameters);
-    return parameters;
+    return new Parameters(values, { replicated: (name) => readLimit(this.replica)[name], onSet });
   }
 
   #apply(parameters: Parameters): void {

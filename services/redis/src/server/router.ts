@@ -1,6 +1,7 @@
 // Finds the server or machine command of a name, and counts the calls.
-import type { CommandFlag, CommandTable, TableEntry } from "@quorate/machine";
+import type { ByteString, CommandTable, TableEntry } from "@quorate/machine";
 import { NameTable } from "@quorate/server";
+import { SERVER_CATEGORIES } from "../module/rule-facts.ts";
 import { acl } from "./commands/acl.ts";
 import { client } from "./commands/client.ts";
 import { command } from "./commands/command.ts";
@@ -31,9 +32,8 @@ export interface Route {
   /** What runs the command: one of the two. */
   readonly serverCommand: ServerCommand | undefined;
   readonly machineCommand: TableEntry | undefined;
-  /** Commands for which the user needs a permission, where the server command administers or reads the state. */
-  readonly adminPermission: TableEntry | undefined;
-  readonly readPermission: TableEntry | undefined;
+  /** The command for which the user needs a permission with these arguments. */
+  permissionFor(args: readonly ByteString[]): TableEntry;
   readonly statistics: CallStatistics;
 }
 
@@ -53,8 +53,7 @@ export function createRouter(commands: CommandTable, before?: Router): Router {
       name,
       serverCommand: undefined,
       machineCommand,
-      adminPermission: undefined,
-      readPermission: undefined,
+      permissionFor: () => machineCommand,
       statistics: newCallStatistics(),
     });
   for (const each of SERVER_COMMANDS.values()) routes.set(each.name.toLowerCase(), routeOf(each));
@@ -65,28 +64,44 @@ export function createRouter(commands: CommandTable, before?: Router): Router {
 }
 
 function routeOf(serverCommand: ServerCommand): Route {
+  const { isAdmin, isForTenants, isRead } = serverCommand;
+  const free = definitionOf(serverCommand, []);
+  const [read, admin] = [definitionOf(serverCommand, ["read"]), definitionOf(serverCommand, ["admin"])];
+  const ofCluster = { ...admin, isForTenants: false };
   return {
     name: serverCommand.name.toLowerCase(),
     serverCommand,
     machineCommand: undefined,
-    adminPermission:
-      serverCommand.isAdmin === undefined ? undefined : definitionOf(serverCommand, ["connection", "admin"], "admin"),
-    readPermission: serverCommand.isRead === undefined ? undefined : definitionOf(serverCommand, ["readonly"], "read"),
+    permissionFor(args) {
+      if (isAdmin?.(args) === true) return isForTenants?.(args) === true ? admin : ofCluster;
+      return isRead?.(args) === true ? read : free;
+    },
     statistics: newCallStatistics(),
   };
 }
 
+/** `categories` are those for ALLOW and DENY. */
 function definitionOf(
-  { name, arity, group, summary, syntax }: ServerCommand,
-  flags: readonly CommandFlag[],
-  category: string,
+  { name, arity, channels, group, summary, syntax }: ServerCommand,
+  categories: readonly string[],
 ): TableEntry {
+  const lower = name.toLowerCase();
+  const subcommands = [...SERVER_CATEGORIES.keys()].flatMap((each) =>
+    each.startsWith(`${lower}|`) ? [each.slice(lower.length + 1)] : [],
+  );
   return {
     name,
     arity,
-    flags,
+    flags: ["connection"],
     family: group,
-    categories: [category],
+    categories,
+    isForTenants: true,
+    ...(subcommands.length === 0 ? undefined : { subcommands }),
+    rules: {
+      categories: (derived, subcommand) =>
+        SERVER_CATEGORIES.get(`${lower}|${subcommand}`) ?? SERVER_CATEGORIES.get(lower) ?? derived,
+      ...(channels === undefined ? undefined : { channels }),
+    },
     keys: { first: 0, last: 0, step: 0 },
     summary,
     syntax,

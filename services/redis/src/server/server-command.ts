@@ -2,11 +2,12 @@
 // protocol. router.ts lists them.
 
 import type { ByteString, KeySpec, Reply } from "@quorate/machine";
-import type { Connection, LocalOptions, RunningReplica } from "@quorate/server";
+import type { Access, Connection, LocalOptions, RunningReplica } from "@quorate/server";
 import type { BlockingCommands } from "../connection/blocking.ts";
 import type { Transaction } from "../connection/transaction.ts";
 import type { ClientPause } from "./client-pause.ts";
 import type { ClusterClients } from "./cluster-clients.ts";
+import type { Denials, Refused } from "./denials.ts";
 import type { LatencyHistogram, LatencySpikes } from "./latency.ts";
 import type { RedisLimits } from "./limits.ts";
 import type { Monitors } from "./monitors.ts";
@@ -32,6 +33,10 @@ export interface ServerCommand extends LocalOptions {
   readonly keys?: KeySpec;
   /** Whether these arguments need the permission `admin`. */
   isAdmin?(args: readonly ByteString[]): boolean;
+  /** Whether the users of a tenant may run it, although it needs `admin`. It then concerns only their tenant. */
+  isForTenants?(args: readonly ByteString[]): boolean;
+  /** Its arguments are channels, or patterns of channels, for which the user needs a permission. */
+  readonly channels?: "all" | "patterns";
   /** Whether these arguments need the permission `read`. */
   isRead?(args: readonly ByteString[]): boolean;
   /** Clients may run it before they sign in. */
@@ -41,7 +46,7 @@ export interface ServerCommand extends LocalOptions {
   /** Requests behind it are not parsed before it is answered. */
   readonly blocksReading?: boolean;
   /** The words of a machine command that runs instead, with its permissions and its reply. Throws a `CommandError`. */
-  translate?(args: readonly ByteString[]): readonly ByteString[] | undefined;
+  translate?(args: readonly ByteString[], server: ServerView): readonly ByteString[] | undefined;
   run(call: CommandCall): Reply | Promise<Reply>;
 }
 
@@ -77,6 +82,8 @@ export interface ClientView {
   readonly unsentBytes: number;
   /** Gets no more messages. */
   readonly isEnding: boolean;
+  /** Whether the client may learn of a change of this key. */
+  maySee(key: ByteString): boolean;
   /** Sends a complete message that answers no command. */
   push(text: ByteString): void;
   /** Closes the connection when the replies so far are written. */
@@ -108,8 +115,12 @@ export interface ServerView {
   readonly routes: readonly Route[];
   /** By name in upper case. */
   readonly serverCommands: ReadonlyMap<string, ServerCommand>;
-  /** Clients need not sign in, because there are no users. */
-  readonly isAccessOpen: boolean;
+  readonly access: Access;
+  readonly denials: Denials;
+  /** The parameters that the clients of a tenant see and set. They have no effect. */
+  parametersOf(tenant: number): Parameters;
+  /** Adds an entry to ACL LOG. */
+  recordDenial(client: ClientView, refused: Pick<Refused, "reason" | "object" | "user">): void;
 }
 
 /** For INFO. */

@@ -2,8 +2,18 @@
 //
 // When a link comes up, both replicas report all their numbers, and from then on the changes. A replica forgets the numbers of a
 // member when its link ends. The member may be Byzantine, so the memory for its numbers is limited.
+// The names of a tenant have its prefix.
 import type { MemberNumber } from "@quorate/core";
-import { ByteMap, ByteSet, type ByteString, CommandError, globOf, PATTERN_BYTES_MAX } from "@quorate/machine";
+import {
+  ByteMap,
+  ByteSet,
+  type ByteString,
+  CommandError,
+  globOf,
+  PATTERN_BYTES_MAX,
+  tenantOfName,
+  withoutTenant,
+} from "@quorate/machine";
 import type { Peers, RunningReplica } from "@quorate/server";
 import { z } from "zod";
 import { SERVICE } from "./name.ts";
@@ -23,6 +33,15 @@ export const nameBytesMax = (kind: SubscriptionKind): number => (kind === "patte
 /** Memory of a subscription, roughly. A compiled pattern takes much more than its text. */
 export const bytesOfSubscription = (kind: SubscriptionKind, name: ByteString): number =>
   512 + name.length * (kind === "pattern" ? 256 : 8);
+
+/** A pattern matches only the channels of its own tenant. */
+export function matcherOf(
+  pattern: ByteString,
+  budget?: Parameters<typeof globOf>[1],
+): (channel: ByteString) => boolean {
+  const [tenant, matches] = [tenantOfName(pattern), globOf(withoutTenant(pattern), budget)];
+  return (channel) => tenantOfName(channel) === tenant && matches(withoutTenant(channel));
+}
 
 /** A report ends with the name that exceeds this size. */
 const REPORT_BYTES = 32 * 1024;
@@ -118,13 +137,13 @@ export class SubscriberCounts {
   }
 
   /** The names with subscribers that match a pattern. Throws a `CommandError` when the steps of this second are used. */
-  names(kind: SubscriptionKind, pattern = "*"): readonly ByteString[] {
+  names(kind: SubscriptionKind, tenant: number, pattern = "*"): readonly ByteString[] {
     const matches = globOf(pattern, this.#budget);
     const names = new ByteSet();
     for (const { topics } of this.#members()) {
       for (const name of topics[kind].keys()) {
         if (--this.#steps < 0) throw new CommandError("ERR too many comparisons with patterns in this second; retry");
-        if (matches(name)) names.add(name);
+        if (tenantOfName(name) === tenant && matches(withoutTenant(name))) names.add(withoutTenant(name));
       }
     }
     return [...names];
@@ -162,7 +181,7 @@ export class SubscriberCounts {
     const { counts } = member;
     for (const [kind, name, count] of report.counts) {
       const hasRoom = counts.bytes < this.#memberBytesMax() || counts.topics[kind].has(name);
-      if (hasRoom && name.length <= nameBytesMax(kind)) this.#store(counts, kind, name, count);
+      if (hasRoom && withoutTenant(name).length <= nameBytesMax(kind)) this.#store(counts, kind, name, count);
     }
   }
 
@@ -172,7 +191,7 @@ export class SubscriberCounts {
       if (topics.delete(name)) member.bytes -= bytesOfSubscription(kind, name);
     } else if (topics.has(name)) topics.get(name)!.count = count;
     else {
-      topics.set(name, { count, matches: kind === "pattern" ? globOf(name, this.#budget) : undefined });
+      topics.set(name, { count, matches: kind === "pattern" ? matcherOf(name, this.#budget) : undefined });
       member.bytes += bytesOfSubscription(kind, name);
     }
   }

@@ -1,14 +1,16 @@
 // Subscriptions of the clients of this server: channels, patterns and shard channels.
 //
-// Every replica delivers the messages of each commit to its own clients, so all clients see them in the same order.
+// Every replica delivers the messages of each commit to its own clients, so all clients see them in the same order. The channels and
+// patterns of a tenant have its prefix here, and its clients see them without.
 import {
   ByteMap,
   ByteSet,
   type ByteString,
   CommandError,
-  globOf,
   type KeyChange,
   type Message,
+  tenantPrefix,
+  withoutTenant,
 } from "@quorate/machine";
 import type { RunningReplica, WorkQueue } from "@quorate/server";
 import { keyEventsOf } from "./key-events.ts";
@@ -18,6 +20,7 @@ import {
   byKind,
   bytesOfSubscription,
   KINDS,
+  matcherOf,
   nameBytesMax,
   SubscriberCounts,
   type SubscriptionKind,
@@ -25,6 +28,8 @@ import {
 
 export interface Subscriber {
   readonly protocol: Protocol;
+  /** Whether the client may learn of a change of this key. */
+  maySee(key: ByteString): boolean;
   /** Sends a complete push message. */
   push(text: ByteString): void;
 }
@@ -73,12 +78,12 @@ export class Subscriptions {
 
   add(client: Subscriber, kind: SubscriptionKind, name: ByteString): void {
     if (this.#ofClient.get(client)?.[kind].has(name) === true) return;
-    if (name.length > nameBytesMax(kind))
+    if (withoutTenant(name).length > nameBytesMax(kind))
       throw new CommandError(`ERR a ${kind} may have at most ${nameBytesMax(kind)} bytes`);
     const bytes = bytesOfSubscription(kind, name);
     if (this.#bytes + bytes > this.#bytesMax)
       throw new CommandError(`ERR subscriptions exceed the limit of ${this.#bytesMax} bytes; use another replica`);
-    if (kind === "pattern" && !this.#matchers.has(name)) this.#matchers.set(name, globOf(name));
+    if (kind === "pattern" && !this.#matchers.has(name)) this.#matchers.set(name, matcherOf(name));
     let own = this.#ofClient.get(client);
     if (own === undefined) {
       own = byKind(() => new ByteSet());
@@ -89,7 +94,8 @@ export class Subscriptions {
     const clients = this.#topics[kind].get(name);
     if (clients === undefined) this.#topics[kind].set(name, new Set([client]));
     else clients.add(client);
-    if (kind !== "shard" && (name.startsWith(KEY_EVENTS) || this.#keyEvents !== undefined)) this.#listenToKeyEvents();
+    if (kind !== "shard" && (withoutTenant(name).startsWith(KEY_EVENTS) || this.#keyEvents !== undefined))
+      this.#listenToKeyEvents();
     this.counts.set(kind, name, clients?.size ?? 1);
   }
 
@@ -141,14 +147,15 @@ export class Subscriptions {
     }
   }
 
-  /** `beginning` is that of the patterns that count. */
-  *#deliver({ channel, isSharded, message }: Message, beginning = ""): Steps {
-    if (isSharded) return yield* send(this.#topics.shard.get(channel), ["smessage", channel, message]);
-    yield* send(this.#topics.channel.get(channel), ["message", channel, message]);
+  /** `beginning` is that of the patterns that count. `key` is the key that the message is about. */
+  *#deliver({ channel, isSharded, message }: Message, beginning = "", key?: ByteString): Steps {
+    const shown = withoutTenant(channel);
+    if (isSharded) return yield* send(this.#topics.shard.get(channel), ["smessage", shown, message]);
+    yield* send(this.#topics.channel.get(channel), ["message", shown, message], key);
     let comparisons = 0;
     for (const [pattern, matches] of this.#matchers) {
       if (pattern.startsWith(beginning) && matches(channel))
-        yield* send(this.#topics.pattern.get(pattern), ["pmessage", pattern, channel, message]);
+        yield* send(this.#topics.pattern.get(pattern), ["pmessage", withoutTenant(pattern), shown, message], key);
       comparisons += (pattern.length + 1) * (channel.length + 1);
       if (comparisons < STEP_SIZE) continue;
       comparisons = 0;
@@ -157,10 +164,13 @@ export class Subscriptions {
   }
 
   *#deliverKeyEvents(changes: readonly KeyChange[]): Steps {
-    const isChosen = this.#keyEvents !== undefined;
     for (const change of changes) {
-      for (const [channel, message] of keyEventsOf(change, this.#keyEvents ?? ALL_KEY_EVENTS))
-        yield* this.#deliver({ channel, message, isSharded: false }, isChosen ? "" : KEY_EVENTS);
+      const prefix = tenantPrefix(change.database);
+      // The parameter of the replica does not concern tenants.
+      const chosen = prefix === "" ? this.#keyEvents : undefined;
+      const beginning = chosen === undefined ? prefix + KEY_EVENTS : "";
+      for (const [channel, message] of keyEventsOf(change, chosen ?? ALL_KEY_EVENTS))
+        yield* this.#deliver({ channel: prefix + channel, message, isSharded: false }, beginning, change.key);
       yield;
     }
   }
@@ -182,11 +192,12 @@ export const bytesOfChanges = (changes: readonly KeyChange[]): number =>
   changes.reduce((sum, { name }) => sum + MESSAGE_BYTES + name.length, 0);
 
 /** Encodes the message once for all clients with the same protocol. */
-function* send(clients: ReadonlySet<Subscriber> | undefined, words: readonly ByteString[]): Steps {
+function* send(clients: ReadonlySet<Subscriber> | undefined, words: readonly ByteString[], key?: ByteString): Steps {
   if (clients === undefined) return;
   const texts: Partial<Record<Protocol, ByteString>> = {};
   let bytes = 0;
   for (const client of clients) {
+    if (key !== undefined && key !== "" && !client.maySee(key)) continue;
     const text = (texts[client.protocol] ??= writePush(words.map(bulk), client.protocol));
     client.push(text);
     bytes += text.length;

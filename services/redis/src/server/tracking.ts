@@ -1,15 +1,20 @@
 // CLIENT TRACKING: tells clients which keys of their local caches have changed.
 //
 // A client may cache a reply as soon as it has it. So a change during a read is reported after the reply, never before.
+// As in Redis, a key stands for that key in all databases. The keys of a tenant have its prefix here.
 import {
   ByteMap,
   ByteSet,
   type ByteString,
   byteString,
+  isReserved,
+  isTenant,
   type KeyChange,
   keysOf,
   type Reply,
   type TableEntry,
+  tenantPrefix,
+  withoutTenant,
 } from "@quorate/machine";
 import type { RunningReplica, Words, WorkQueue } from "@quorate/server";
 import { array, bulk, integer } from "./replies.ts";
@@ -36,6 +41,8 @@ export interface Tracker extends TrackingOptions {
 }
 
 interface ClientState extends Tracker {
+  /** The database of the tenant; 0: none. */
+  readonly tenant: number;
   /** Keys that the client has read since their last change. */
   readonly cached: ByteSet;
   /** Keys of unanswered reads, and how many read them. */
@@ -109,6 +116,7 @@ export class Tracking {
     this.#stopListening ??= this.#listen();
     const before = this.#states.get(client);
     const fresh = {
+      tenant: client.connection.tenant,
       cached: new ByteSet(),
       open: new ByteMap<number>(),
       late: new ByteSet(),
@@ -166,7 +174,11 @@ export class Tracking {
     if (state === undefined || command === undefined) return undefined;
     const isScript = SCRIPTS.test(command.name);
     const mayRead = isScript || command.flags.includes("readonly");
-    const keys = mayRead && isTracked(state) ? [...new ByteSet(keysOf(command.keys, words.map(byteString)))] : [];
+    const named = mayRead && isTracked(state) ? [...new ByteSet(keysOf(command.keys, words.map(byteString)))] : [];
+    const prefix = tenantPrefix(state.tenant);
+    const keys = named
+      .filter((key) => (prefix !== "" || !isReserved(key)) && client.maySee(key))
+      .map((key) => prefix + key);
     if (!client.transaction.isOpen || ENDS_TRANSACTION.has(command.name)) state.caching = undefined;
     for (const key of keys) this.#open(state, key);
     return (reply, index) => {
@@ -207,13 +219,17 @@ export class Tracking {
   }
 
   #receive(changes: readonly KeyChange[] | undefined, isOneCommand: boolean): void {
-    if (changes === undefined || changes.some(({ key }) => key === "")) this.#dropAll();
-    else {
-      const isOwn = (state: ClientState, { event, index }: KeyChange): boolean =>
-        state.noLoop && isOneCommand && state.writtenAt === index && !TIMED_EVENTS.has(event);
-      for (const change of changes) this.#invalidate(change.key, (state) => isOwn(state, change));
-      this.#host.pushes.add(this.#broadcast(changes, isOwn), bytesOfChanges(changes));
+    if (changes === undefined) {
+      this.#dropAll();
+      return;
     }
+    const emptied = new Set(changes.filter(({ key }) => key === "").map(tenantOf));
+    for (const tenant of emptied) this.#dropAll(tenant);
+    const others = emptied.size === 0 ? changes : changes.filter((change) => !emptied.has(tenantOf(change)));
+    const isOwn = (state: ClientState, { event, index }: KeyChange): boolean =>
+      state.noLoop && isOneCommand && state.writtenAt === index && !TIMED_EVENTS.has(event);
+    for (const change of others) this.#invalidate(trackedName(change), (state) => isOwn(state, change));
+    this.#host.pushes.add(this.#broadcast(others, isOwn), bytesOfChanges(others));
   }
 
   *#broadcast(
@@ -223,8 +239,14 @@ export class Tracking {
     for (const [client, state] of this.#states) {
       for (const prefix of state.prefixes ?? []) {
         if (!this.#states.has(client)) break;
-        const matching = changes.filter((change) => change.key.startsWith(prefix) && !isOwn(state, change));
-        if (matching.length > 0) this.#send(client, state, [...new ByteSet(matching.map(({ key }) => key))]);
+        const matching = changes.filter(
+          (change) =>
+            change.key.startsWith(prefix) &&
+            tenantOf(change) === state.tenant &&
+            !isOwn(state, change) &&
+            client.maySee(change.key),
+        );
+        if (matching.length > 0) this.#send(client, state, [...new ByteSet(matching.map(trackedName))]);
         yield;
       }
     }
@@ -249,11 +271,11 @@ export class Tracking {
     if (readers.size === 0) this.#readers.delete(key);
   }
 
-  #dropAll(): void {
-    this.#readers.clear();
-    this.#bytes = 0;
+  /** Without a tenant, the clients of all tenants drop their caches. */
+  #dropAll(tenant?: number): void {
     for (const [client, state] of this.#states) {
-      state.cached.clear();
+      if (tenant !== undefined && tenant !== state.tenant) continue;
+      for (const key of state.cached) this.#forget(client, key, this.#readers.get(key)!);
       for (const key of state.open.keys()) state.late.add(key);
       this.#send(client, state, undefined);
     }
@@ -268,9 +290,10 @@ export class Tracking {
 
   /** Undefined: all keys. */
   #send(client: ClientView, state: ClientState, keys: readonly ByteString[] | undefined): void {
-    const names: Reply = keys === undefined ? { kind: "null-array" } : array(keys.map(bulk));
+    const names: Reply =
+      keys === undefined ? { kind: "null-array" } : array(keys.map((key) => bulk(withoutTenant(key))));
     const target = state.redirect === 0 ? client : this.#host.clients.get(state.redirect);
-    if (target === undefined || target.isEnding) {
+    if (target === undefined || target.isEnding || target.connection.tenant !== state.tenant) {
       state.isBroken = true;
       if (client.protocol === 3)
         client.push(writePush([bulk("tracking-redir-broken"), integer(state.redirect)], client.protocol));
@@ -279,6 +302,9 @@ export class Tracking {
       target.push(writePush([bulk("message"), bulk(CHANNEL), names], target.protocol));
   }
 }
+
+const tenantOf = ({ database }: KeyChange): number => (isTenant(database) ? database : 0);
+const trackedName = ({ database, key }: KeyChange): ByteString => tenantPrefix(database) + key;
 
 function isTracked({ caching, mode, prefixes }: Tracker): boolean {
   if (prefixes !== undefined) return false;

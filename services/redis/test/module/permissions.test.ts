@@ -1,52 +1,12 @@
 // Every command on every path to it. The paths follow from the command table: a new command that runs others fails the first
-// test until it has an entry in `WRAPPERS`.
+// test until it has an entry in `WRAPPERS` of paths.ts.
 
-import { byteString, type CommandDefinition, commandTable, defineModule, type Reply, sha1 } from "@quorate/machine";
-import { redisModule } from "@quorate/redis/module";
+import { byteString, type CommandDefinition, type Reply } from "@quorate/machine";
 import { atScale, scaled } from "@quorate/test-kit";
 import { Driver, encoded, moduleOf } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 import { examplesOf } from "./hostile-commands.ts";
-import type { Words } from "./legal-commands.ts";
-
-const HASH = "scrypt$15$8$1$c2FsdHNhbHRzYWx0$aGFzaGhhc2hoYXNo";
-const SCRIPT = "return redis.call(unpack(ARGV))";
-const LIBRARY = `#!lua name=paths
-local function run(_, args) return redis.call(unpack(args)) end
-redis.register_function('write', run)
-redis.register_function{function_name = 'read', callback = run, flags = {'no-writes'}}`;
-
-const forward = defineModule({
-  name: "module",
-  commands: { call: (_, words, { call }) => call(...words) },
-});
-const COMMANDS = [...commandTable([redisModule]).values()];
-
-/** The words before those of the inner command, which has `count` words. */
-const WRAPPERS: Readonly<Record<string, (count: string) => Words>> = {
-  FENCE: () => ["lock", "1"],
-  "RECEIPT.RUN": () => ["tag"],
-  TXN: (count) => ["THEN", count],
-  "TXN.EXEC": (count) => ["0", count],
-  "TXN.EXEC_RO": (count) => ["0", count],
-  "TIMER.SET": () => ["timer", "1"],
-  "TIMER.AT": () => ["timer", "1"],
-  "VOTE.OPEN": (count) => ["panel", "subject", "1", "ELSE", count],
-  EVAL: () => [SCRIPT, "0"],
-  EVAL_RO: () => [SCRIPT, "0"],
-  EVALSHA: () => [sha1(SCRIPT), "0"],
-  EVALSHA_RO: () => [sha1(SCRIPT), "0"],
-  FCALL: () => ["write", "0"],
-  FCALL_RO: () => ["read", "0"],
-  "module.call": () => [],
-};
-const NAMES = Object.keys(WRAPPERS);
-
-function wrapped([name, ...path]: Words, words: Words): Words {
-  if (name === undefined) return words;
-  const inner = wrapped(path, words);
-  return [name, ...WRAPPERS[name]!(String(inner.length)), ...inner];
-}
+import { COMMANDS, ENTRANCES, forward, HASH, LIBRARY, NAMES, SCRIPT, send, wrapped } from "./paths.ts";
 
 /** A machine whose commands come from the user `ann` with these rules. */
 function withUser(rules: string, ...probes: readonly CommandDefinition[]): Driver {
@@ -62,32 +22,6 @@ function withUser(rules: string, ...probes: readonly CommandDefinition[]): Drive
     expect(driver.run(...words).kind).not.toBe("error");
   driver.user = "ann";
   return driver;
-}
-
-function commitInSession(driver: Driver, words: Words): void {
-  const [opened] = driver.apply([encoded(["SESSION.OPEN"])]);
-  const session = { id: opened?.kind === "bulk" ? opened.value : "", sequence: 1, acknowledgedUpTo: 0 };
-  driver.apply([encoded(words, { user: driver.user, session }), encoded(["SESSION.CLOSE", session.id])]);
-}
-
-/** The ways in which a command reaches the machine. */
-const ENTRANCES: Readonly<Record<string, (driver: Driver, words: Words) => unknown>> = {
-  log: (driver, words) => driver.commit([words]),
-  query: (driver, words) => driver.query(words),
-  database: (driver, words) => driver.commit([["\0\x01", ...words]]),
-  session: commitInSession,
-  parts: (driver, words) =>
-    driver.apply([encoded(["PART", "id", "0", "1", byteString(encoded(words, { user: driver.user }))])]),
-  multi: (driver, words) => [["MULTI"], words, ["EXEC"]].map((each) => driver.connection(each)),
-};
-
-/** Sends a command, and lets its timers run. */
-function send(driver: Driver, entrance: string, words: Words): void {
-  ENTRANCES[entrance]!(driver, words);
-  while (driver.nextDeadline !== undefined && driver.nextDeadline <= driver.time + 1) {
-    driver.time += 1;
-    driver.commit([]);
-  }
 }
 
 const textOf = (reply: Reply | { readonly deadline: number }): string => JSON.stringify(reply);

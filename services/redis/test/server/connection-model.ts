@@ -357,7 +357,7 @@ class Client {
   #select(): void {
     const database = this.#world.rng.integer(2);
     const select = (): Reply => {
-      this.connection.database = database;
+      this.connection.selected = database;
       return OK;
     };
     this.connection.local(select, this.#expect(`SELECT ${database}`), { inTransaction: "refuse" });

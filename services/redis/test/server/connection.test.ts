@@ -37,7 +37,7 @@ describe("a connection with transactions", () => {
     await texts(1);
     other.send("SET a 1");
     await other.texts(1);
-    connection.database = 1;
+    connection.selected = 1;
     send("WATCH b", "MULTI", "INCR b", "EXEC");
     expect(await texts(4)).toEqual(["OK", "OK", "QUEUED", "nil"]);
     send("WATCH b", "MULTI", "INCR b", "EXEC");

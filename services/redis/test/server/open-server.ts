@@ -23,6 +23,9 @@ export interface TestServerOptions extends Partial<Omit<RedisServerOptions, "rep
 /** Every client may do everything. */
 export const OPEN: Access = {
   open: true,
+  anonymous: "",
+  permissionsOf: () => undefined,
+  connect: () => () => {},
   signIn: async () => undefined,
   refusal: () => undefined,
   onRevoked: () => () => {},

@@ -6,12 +6,13 @@ import {
   bulk,
   type CommandContext,
   type CommandFamily,
-  DATABASES,
+  databaseAt,
   FIRST_KEY,
   globOf,
   integer,
   integerArgument,
   isLease,
+  isTenant,
   kernelErrors,
   NO_KEYS,
   NULL,
@@ -70,7 +71,8 @@ function flushDatabase({ keys }: CommandContext, args: Arguments): Reply {
 
 function flushAll({ keys, state }: CommandContext, args: Arguments): Reply {
   checkFlush(args);
-  for (const database of [...state.meta.databases.keys()]) inDatabase(state, database, () => keys.flush());
+  const others = isTenant(state.meta.database) ? [] : [...state.meta.databases.keys()];
+  for (const database of others) if (!isTenant(database)) state.visit(database, () => keys.flush());
   keys.flush();
   return OK;
 }
@@ -120,11 +122,11 @@ export const keyCommands: CommandFamily = {
       ],
       run({ keys, state }, [source, target, ...rest]) {
         const current = state.meta.database;
-        const { replace, database = current } = copyOptions(rest);
+        const { replace, database = current } = copyOptions(state, rest);
         if (source === target && database === current) throw errors.sameObject();
         const entry = keys.read(source!);
         if (entry === undefined) return integer(0);
-        return inDatabase(state, database, () => {
+        return state.visit(database, () => {
           if (!replace && keys.read(target!) !== undefined) return integer(0);
           if (isLease(entry)) throw wrongType();
           keys.write(target!, keys.duplicate(entry), "copy_to");
@@ -145,14 +147,14 @@ export const keyCommands: CommandFamily = {
         { run: "GET a", reply: "(nil)" },
       ],
       run({ keys, state }, [key, index]) {
-        const database = databaseArgument(index!);
+        const database = databaseArgument(state, index!);
         if (database === state.meta.database) throw errors.sameObject();
         const entry = keys.read(key!);
         if (entry === undefined) return integer(0);
         if (isLease(entry)) throw wrongType();
-        if (inDatabase(state, database, () => keys.read(key!)) !== undefined) return integer(0);
+        if (state.visit(database, () => keys.read(key!)) !== undefined) return integer(0);
         const content = keys.detach(key!, entry, "move_from");
-        inDatabase(state, database, () => keys.write(key!, content, "move_to"));
+        state.visit(database, () => keys.write(key!, content, "move_to"));
         return integer(1);
       },
     },
@@ -173,7 +175,7 @@ export const keyCommands: CommandFamily = {
       run({ state }, indexes) {
         const invalid = indexes.findIndex((index) => !/^-?\d{1,9}$/.test(index));
         if (invalid >= 0) throw invalid === 0 ? errors.firstDatabase() : errors.secondDatabase();
-        const [one, other] = indexes.map(databaseArgument) as [number, number];
+        const [one, other] = indexes.map((index) => databaseArgument(state, index)) as [number, number];
         if (one !== other) state.swap(one, other);
         return OK;
       },
@@ -300,11 +302,12 @@ export const keyCommands: CommandFamily = {
       ],
       run(context, [pattern]) {
         const matches = globOf(pattern!, context.state.budget);
+        const { keyFilter } = context;
         const found: Reply[] = [];
         let position = 0;
         do {
           const page = context.keys.scan(position, STEP);
-          for (const [key] of page.keys) if (matches(key)) found.push(bulk(key));
+          for (const [key] of page.keys) if (matches(key) && keyFilter?.(key) !== false) found.push(bulk(key));
           position = page.next;
         } while (position !== 0);
         return array(found);
@@ -461,9 +464,11 @@ export const keyCommands: CommandFamily = {
         const position = parseCursor(cursor!);
         const { matches, count, type } = parseScanOptions(context, rest);
         if (position > CURSOR_MAX) return array([bulk("0"), array([])]);
+        const { keyFilter } = context;
         const page = context.keys.scan(position, count);
         const found = page.keys.filter(
-          ([key, entry]) => matches(key) && (type === undefined || word(type) === entry.type),
+          ([key, entry]) =>
+            matches(key) && keyFilter?.(key) !== false && (type === undefined || word(type) === entry.type),
         );
         return array([bulk(String(page.next)), array(found.map(([key]) => bulk(key)))]);
       },
@@ -533,33 +538,26 @@ interface CopyOptions {
   readonly database?: number;
 }
 
-function copyOptions(args: Arguments): CopyOptions {
+function copyOptions(state: State, args: Arguments): CopyOptions {
   let options: CopyOptions = { replace: false };
   for (let at = 0; at < args.length; at++) {
     const option = word(args[at]);
     if (option === "replace") options = { ...options, replace: true };
-    else if (option === "db" && at + 1 < args.length) options = { ...options, database: databaseArgument(args[++at]!) };
+    else if (option === "db" && at + 1 < args.length)
+      options = { ...options, database: databaseArgument(state, args[++at]!) };
     else throw syntaxError();
   }
   return options;
 }
 
-function databaseArgument(arg: string): number {
+function databaseArgument(state: State, arg: string): number {
   const database = integerArgument(arg);
   if (database > INT_MAX || database < -INT_MAX - 1) {
     throw kernelErrors.notBetween(-INT_MAX - 1, INT_MAX);
   }
-  if (database < 0 || database >= DATABASES) throw errors.databaseRange();
-  return database;
-}
-
-function inDatabase<Result>(state: State, database: number, run: () => Result): Result {
-  const current = state.meta.database;
-  state.select(database);
-  // After an error, the whole command is undone.
-  const result = run();
-  state.select(current);
-  return result;
+  const selected = databaseAt(state.meta.database, database);
+  if (selected === undefined) throw errors.databaseRange();
+  return selected;
 }
 
 function parseConditions(args: Arguments): string[] {

@@ -14,7 +14,7 @@ import {
   type ByteString,
   type CommandContext,
   type CommandFlag,
-  DATABASES,
+  databaseAt,
   type ErrorReply,
   formatDouble,
   kernelErrors,
@@ -140,7 +140,10 @@ export function createRedisLibrary(
       if (name === undefined) throw new LibraryError(errors.callArgumentType.reply());
       const command = running().context.find(runtime.scanned(name));
       if (command === undefined) throw new LibraryError(errors.aclCheckCommand.reply());
-      return running().context.permits(command);
+      const { context } = running();
+      if (context.level < 2) return context.permits(command);
+      const words = args.map((arg) => runtime.scanned(runtime.toText(arg) ?? ""));
+      return charged(() => context.permits(command, words));
     },
   });
   table.isReadonly = true;
@@ -165,8 +168,9 @@ function run({ context, isReadonly }: RunningScript, words: readonly ByteString[
 function select({ state }: CommandContext, [, index, ...rest]: readonly ByteString[]): Reply {
   if (index === undefined || rest.length > 0) return errors.arityInScript.reply();
   if (!/^-?\d{1,10}$/.test(index)) return kernelErrors.notAnInteger.reply();
-  if (Number(index) < 0 || Number(index) >= DATABASES) return errors.databaseRange.reply();
-  state.select(Number(index));
+  const database = databaseAt(state.meta.database, Number(index));
+  if (database === undefined) return errors.databaseRange.reply();
+  state.select(database);
   return OK;
 }
 

@@ -1,16 +1,30 @@
-// ACL: the users of the cluster in the terms of Redis. SETUSER and DELUSER run as USER.SET and USER.DROP.
-//
-// There are no permissions by command, key or channel. A rule that would restrict these is refused, because a user would
-// otherwise get more permissions than the rule allows.
+// ACL: the users of the cluster in the terms of Redis. SETUSER and DELUSER run as USER.RULES and USER.DROP.
 import { randomBytes } from "node:crypto";
-import { type ByteString, bytesOf, CommandError, type Reply } from "@quorate/machine";
+import {
+  ALL_CHANNELS_RULE,
+  arityFits,
+  type ByteString,
+  bytesOf,
+  CommandError,
+  DEFAULT_USER,
+  OPEN_USER,
+  Permissions,
+  type Reply,
+  ruleCategories,
+  ruleNamesIn,
+  type Selector,
+  SHA256,
+  type User,
+} from "@quorate/machine";
+import { tryCall } from "@quorate/server";
 import {
   array,
   bulk,
-  EMPTY,
   error,
   help,
+  integer,
   map,
+  NOT_AN_INTEGER,
   NULL,
   OK,
   unknownSubcommand,
@@ -18,119 +32,125 @@ import {
   wrongArity,
 } from "../replies.ts";
 import type { CommandCall, ServerCommand, ServerView } from "../server-command.ts";
+import { setUserAtLevel1 } from "./acl-level-1.ts";
 
-export const DEFAULT_USER = "default";
+const OPEN = new Permissions({ ...OPEN_USER, name: DEFAULT_USER, stepsMax: 0, tenant: 0 });
 
-/** Rules without a parameter, as words of USER.SET. */
-const RULES: ReadonlyMap<string, readonly string[]> = new Map(
-  Object.entries({
-    on: ["ON"],
-    off: ["OFF"],
-    reset: ["RESET"],
-    resetpass: ["NOPASSWORDS"],
-    allcommands: ["ALLOW", "all"],
-    allkeys: [],
-    "~*": [],
-    "%rw~*": [],
-    allchannels: [],
-    "&*": [],
-    "sanitize-payload": [],
-    "skip-sanitize-payload": [],
-  }),
-);
-
-const refusal = (rule: ByteString, why: string): CommandError =>
-  new CommandError(`ERR Error in ACL SETUSER modifier '${rule.slice(0, 128)}': ${why}`);
-
-function wordsOfRule(rule: ByteString): readonly ByteString[] {
-  const words = RULES.get(rule.toLowerCase());
-  if (words !== undefined) return words;
-  if (rule.startsWith(">")) return ["PASSWORD", rule.slice(1)];
-  if (rule.startsWith("+@")) return ["ALLOW", rule.slice(2)];
-  if (rule.startsWith("-@") && rule.toLowerCase() !== "-@all") return ["DENY", rule.slice(2)];
-  // The text of a rule with a secret must not be in the error.
-  if (/^[<#!]/.test(rule))
-    throw refusal(rule[0]!, "give a new password with '>', or remove all of them with 'resetpass'");
-  if (/^(-@all|nocommands)$/i.test(rule)) throw refusal(rule, "use 'reset', which removes all permissions");
-  if (/^nopass$/i.test(rule)) throw refusal(rule, "every user needs a password or a token");
-  throw refusal(rule, "permissions are by category (+@read, -@dangerous), not by command, key or channel");
-}
-
-function setUser([name, ...rules]: readonly ByteString[]): readonly ByteString[] {
-  const allows = rules.find((rule) => /^(\+|allcommands$)/i.test(rule));
-  if (allows !== undefined && !rules.some((rule) => /^(allkeys|~\*|%rw~\*)$/i.test(rule)))
-    throw refusal(allows, "add 'allkeys', because there are no permissions by key");
-  return ["USER.SET", name!, ...rules.flatMap(wordsOfRule)];
-}
-
-function query({ replica }: ServerView, ...words: readonly string[]): Reply {
-  const outcome = replica.readStale(words.map(bytesOf));
-  if (outcome.kind !== "reply") throw new CommandError("NOQUORUM this replica cannot read its state; use another one");
-  return outcome.reply;
-}
-
-const texts = (reply: Reply | undefined): readonly ByteString[] =>
-  reply?.kind === "array" ? reply.items.flatMap((item) => (item.kind === "bulk" ? [item.value] : [])) : [];
-
-interface UserView {
-  readonly isOn: boolean;
-  readonly hasSecret: boolean;
-  readonly passwords: readonly ByteString[];
-  /** `+@read -@dangerous` */
-  readonly commands: string;
-}
+const permissionsOf = ({ access }: ServerView, name: ByteString): Permissions | undefined =>
+  name === DEFAULT_USER && access.open ? OPEN : access.permissionsOf(name);
 
 function userNames(server: ServerView): readonly ByteString[] {
-  const names = texts(query(server, "USER.LIST"));
-  return names.length === 0 && server.isAccessOpen ? [DEFAULT_USER] : names;
+  if (server.access.open) return [DEFAULT_USER];
+  const outcome = server.replica.readStale([bytesOf("USER.LIST")]);
+  if (outcome.kind !== "reply" || outcome.reply.kind !== "array")
+    throw new CommandError("NOQUORUM this replica cannot read its state; use another one");
+  return outcome.reply.items.flatMap((item) => (item.kind === "bulk" ? [item.value] : []));
 }
 
-function viewUser(server: ServerView, name: ByteString): UserView | undefined {
-  const reply = query(server, "USER.GET", name);
-  if (reply.kind !== "map") {
-    if (name !== DEFAULT_USER || !server.isAccessOpen) return undefined;
-    return { isOn: true, hasSecret: false, passwords: [], commands: "+@all" };
-  }
-  const fields = new Map(reply.entries.map(([key, value]) => [key.kind === "bulk" ? key.value : "", value] as const));
-  const [state] = [fields.get("state")];
-  const rules = [
-    ...texts(fields.get("allow")).map((category) => `+@${category}`),
-    ...texts(fields.get("deny")).map((category) => `-@${category}`),
-  ];
-  return {
-    isOn: state?.kind === "bulk" && state.value === "on",
-    hasSecret: true,
-    passwords: texts(fields.get("passwords")),
-    commands: rules.join(" "),
-  };
+/** The categories of ALLOW and DENY are shown as the first rules. */
+function selectorsOf({ allow, deny, selectors }: User): readonly Selector[] {
+  const granted = allow.includes("all") ? ["all"] : allow;
+  const before = [...granted.map((category) => `+@${category}`), ...deny.map((category) => `-@${category}`)];
+  const commands = [...before, ...selectors[0]!.commands];
+  const isComplete = commands[0]?.slice(1) === "@all";
+  return selectors.with(0, { ...selectors[0]!, commands: isComplete ? commands : ["-@all", ...commands] });
 }
 
-function describeUser(server: ServerView, name: ByteString): Reply {
-  const { commands, hasSecret, isOn, passwords } = viewUser(server, name)!;
-  const secrets = hasSecret ? passwords.map((hash) => `#${hash}`) : ["nopass"];
-  return bulk(["user", name, isOn ? "on" : "off", ...secrets, "~*", "&*", commands].join(" "));
+const flagsOf = ({ enabled, nopass }: User): readonly string[] => [
+  enabled ? "on" : "off",
+  ...(nopass ? ["nopass"] : []),
+];
+const hashesOf = ({ passwords }: User): readonly ByteString[] => passwords.map((hash) => hash.replace(SHA256, ""));
+
+function describeSelector({ channels, commands, keys }: Selector): ByteString {
+  return [...keys, ...(channels.includes(ALL_CHANNELS_RULE) ? [] : ["resetchannels"]), ...channels, ...commands].join(
+    " ",
+  );
 }
+
+function describeUser(user: User): Reply {
+  const [first, ...others] = selectorsOf(user).map(describeSelector);
+  const secrets = hashesOf(user).map((hash) => `#${hash}`);
+  return bulk(["user", user.name, ...flagsOf(user), ...secrets, first, ...others.map((each) => `(${each})`)].join(" "));
+}
+
+const fieldsOf = ({ channels, commands, keys }: Selector): Record<string, Reply> => ({
+  commands: bulk(commands.join(" ")),
+  keys: bulk(keys.join(" ")),
+  channels: bulk(channels.join(" ")),
+});
 
 function getUser(server: ServerView, name: ByteString): Reply {
-  const user = viewUser(server, name);
+  const user = permissionsOf(server, name)?.user;
   if (user === undefined) return NULL;
+  const [first, ...others] = selectorsOf(user).map(fieldsOf);
   return map({
-    flags: array([bulk(user.isOn ? "on" : "off"), ...(user.hasSecret ? [] : [bulk("nopass")])]),
-    passwords: array(user.passwords.map(bulk)),
-    commands: bulk(user.commands),
-    keys: bulk("~*"),
-    channels: bulk("&*"),
-    selectors: EMPTY,
+    flags: array(flagsOf(user).map(bulk)),
+    passwords: array(hashesOf(user).map(bulk)),
+    ...first,
+    selectors: array(others.map(map)),
   });
 }
 
-function listCategories({ replica }: ServerView, category: ByteString | undefined): Reply {
-  const commands = [...replica.commands];
-  if (category === undefined)
-    return array([...new Set(commands.flatMap(([, command]) => command.categories))].sort().map(bulk));
+function listUsers(server: ServerView): Reply {
+  const users = userNames(server).flatMap((name) => permissionsOf(server, name)?.user ?? []);
+  return array(users.map(describeUser));
+}
+
+const NOT_DEFAULT = "ERR The 'default' user cannot be removed";
+
+/** For several users. Each one is removed by a command of its own. */
+async function removeUsers({ client, server }: CommandCall, names: readonly ByteString[]): Promise<Reply> {
+  if (names.includes(DEFAULT_USER)) return error(NOT_DEFAULT);
+  const user = client.connection.actor;
+  let count = 0;
+  for (const name of names) {
+    const outcome = await tryCall<number>(server.replica, ["USER.DROP", bytesOf(name)], { user });
+    if (outcome.kind !== "committed") return error(`${outcome.error.code} ${outcome.error.message}; ${count} removed`);
+    count += outcome.value;
+  }
+  return integer(count);
+}
+
+function listCategories({ replica, routes }: ServerView, category: ByteString | undefined): Reply {
+  const categories = [...ruleNamesIn(replica.commands)].filter((name) => name.startsWith("@") && name !== "@all");
+  if (category === undefined) return array(categories.sort().map((name) => bulk(name.slice(1))));
   const wanted = category.toLowerCase();
-  const found = commands.filter(([, command]) => command.categories.includes(wanted)).map(([name]) => bulk(name));
-  return found.length === 0 ? error(`ERR Unknown category '${category.slice(0, 128)}'`) : array(found);
+  if (!categories.includes(`@${wanted}`)) return error(`ERR Unknown category '${category.slice(0, 128)}'`);
+  const found = routes.flatMap(({ name, permissionFor }) => {
+    const command = permissionFor([]);
+    const subcommands = (command.subcommands ?? [""]).filter((each) => ruleCategories(command, each).includes(wanted));
+    return subcommands.map((each) => bulk(each === "" ? name : `${name}|${each}`));
+  });
+  return array(found);
+}
+
+function dryRun({ server }: CommandCall, [name = "", ...words]: readonly ByteString[]): Reply {
+  const permissions = permissionsOf(server, name);
+  if (permissions === undefined) return error(`ERR User '${name.slice(0, 128)}' not found`);
+  const route = server.routes.find((each) => each.name === words[0]!.toLowerCase());
+  if (route === undefined) return error(`ERR Command '${words[0]!.slice(0, 128)}' not found`);
+  const translated = route.name === "memory" ? route.serverCommand?.translate?.(words.slice(1), server) : undefined;
+  const command =
+    translated === undefined ? route.permissionFor(words.slice(1)) : server.replica.commands.get(route.name)!;
+  if (!arityFits(command, words.length)) return wrongArity(route.name);
+  // As in Redis, the answer does not depend on whether the user is enabled.
+  const denial = new Permissions({ ...permissions.user, enabled: true }).denialOf(command, words);
+  if (denial === undefined || route.serverCommand?.isPublic === true) return OK;
+  const { object, reason } = denial;
+  if (reason === "all-keys") return bulk(`This user has no permissions to access all keys, which '${object}' needs`);
+  return bulk(`This user has no permissions to ${reason === "command" ? "run" : "access"} the '${object}' ${reason}`);
+}
+
+const LOG_ENTRIES = 10;
+
+function readLog({ denials, replica }: ServerView, option: ByteString | undefined): Reply {
+  if (option?.toLowerCase() === "reset") {
+    denials.reset();
+    return OK;
+  }
+  const count = option === undefined ? LOG_ENTRIES : wholeNumber(option);
+  return count === undefined ? NOT_AN_INTEGER : denials.newest(count, replica.unixTime());
 }
 
 const PASSWORD_BITS = 256;
@@ -154,18 +174,20 @@ const NO_FILE = error(
   "ERR This Redis instance is not configured to use an ACL file. Users are stored with the data of the cluster.",
 );
 
-type Subcommand = (call: CommandCall, args: readonly ByteString[]) => Reply;
+type Subcommand = (call: CommandCall, args: readonly ByteString[]) => Reply | Promise<Reply>;
 
 /** By name: the least and the highest number of arguments, and the implementation. */
 const SUBCOMMANDS: ReadonlyMap<string, readonly [min: number, max: number, run: Subcommand]> = new Map(
   Object.entries({
     whoami: [0, 0, ({ client }) => bulk(client.connection.user ?? DEFAULT_USER)],
     users: [0, 0, ({ server }) => array(userNames(server).map(bulk))],
-    list: [0, 0, ({ server }) => array(userNames(server).map((name) => describeUser(server, name)))],
+    list: [0, 0, ({ server }) => listUsers(server)],
+    deluser: [1, Infinity, removeUsers],
+    dryrun: [2, Infinity, dryRun],
     getuser: [1, 1, ({ server }, [name]) => getUser(server, name!)],
     cat: [0, 1, ({ server }, [category]) => listCategories(server, category)],
     genpass: [0, 1, (_, [bits]) => generatePassword(bits)],
-    log: [0, 1, (_, [option]) => (option?.toLowerCase() === "reset" ? OK : EMPTY)],
+    log: [0, 1, ({ server }, [option]) => readLog(server, option)],
     load: [0, 0, () => NO_FILE],
     save: [0, 0, () => NO_FILE],
     help: [
@@ -174,8 +196,10 @@ const SUBCOMMANDS: ReadonlyMap<string, readonly [min: number, max: number, run: 
       () =>
         help("ACL", {
           "SETUSER <name> <rule> ...":
-            "Create or change a user: on, off, ><password>, +@<category>, -@<category>, allkeys.",
-          "DELUSER <name>": "Remove a user.",
+            "Create or change a user: on, ><password>, +<command>, -@<category>, ~<keys>, &<channels>, (<selector>).",
+          "DELUSER <name> ...": "Remove users.",
+          "DRYRUN <name> <command> ...": "Tell whether a user may run a command.",
+          "LOG [<count> | RESET]": "Return the refused commands and sign-ins of this replica.",
           "USERS | LIST | GETUSER <name>": "Show users.",
           "CAT [<category>]": "Return the categories, or the commands of one.",
           "GENPASS [<bits>]": "Generate a password.",
@@ -193,23 +217,25 @@ export const acl: ServerCommand = {
   group: "server",
   summary: "Manages users with the rules of Redis. USER.SET has more options.",
   syntax: "ACL subcommand [argument ...]",
-  subcommands: ["setuser", "deluser", ...SUBCOMMANDS.keys()],
+  subcommands: ["setuser", ...SUBCOMMANDS.keys()],
   isAdmin: ([subcommand]) => !PUBLIC.has(subcommand?.toLowerCase() ?? ""),
-  translate([word, ...args]) {
+  translate([word, name, ...rules], { replica }) {
     const subcommand = word?.toLowerCase();
-    if (subcommand === "setuser" && args.length > 0) return setUser(args);
-    if (subcommand === "deluser" && args.length === 1) return ["USER.DROP", args[0]!];
-    return undefined;
+    if (name === undefined) return undefined;
+    if (subcommand === "deluser" && rules.length === 0 && name !== DEFAULT_USER) return ["USER.DROP", name];
+    if (subcommand !== "setuser") return undefined;
+    if (/[\0 ]/.test(name)) throw new CommandError("ERR Usernames can't contain spaces or null characters");
+    return replica.commands.has("user.rules") ? ["USER.RULES", name, ...rules] : setUserAtLevel1([name, ...rules]);
   },
   run(call) {
     const [word, ...args] = call.args;
     const subcommand = word!.toLowerCase();
     const found = SUBCOMMANDS.get(subcommand);
     if (found === undefined)
-      return subcommand === "setuser" || subcommand === "deluser"
-        ? wrongArity(`acl|${subcommand}`)
-        : unknownSubcommand("ACL", word!);
+      return subcommand === "setuser" ? wrongArity(`acl|${subcommand}`) : unknownSubcommand("ACL", word!);
     const [min, max, run] = found;
+    if (subcommand === "cat" && args.length > max)
+      return error(`ERR unknown subcommand or wrong number of arguments for '${word}'. Try ACL HELP.`);
     return args.length < min || args.length > max ? wrongArity(`acl|${subcommand}`) : run(call, args);
   },
 };

@@ -76,7 +76,9 @@ function killFilterOf({ client, server }: CommandCall, args: readonly ByteString
     else if (option === "type") filter.type = typeOf(value);
     else if (option === "maxage") filter.age = positiveNumber(value, "ERR maxage should be greater than 0");
     else if (option === "user") {
-      if (!isUser(server, value)) throw new CommandError(`ERR No such user '${value.slice(0, 128)}'`);
+      // A tenant must not learn which users exist.
+      if (client.connection.tenant === 0 && !isUser(server, value))
+        throw new CommandError(`ERR No such user '${value.slice(0, 128)}'`);
       filter.user = value;
     } else if (option === "skipme" && /^(yes|no)$/i.test(value))
       filter.except = value.toLowerCase() === "yes" ? client.id : undefined;
@@ -194,6 +196,7 @@ export const client: ServerCommand = {
   syntax: "CLIENT subcommand [argument ...]",
   subcommands: [...SUBCOMMANDS.keys()],
   isAdmin: ([subcommand]) => ADMIN_SUBCOMMANDS.has(subcommand?.toLowerCase() ?? ""),
+  isForTenants: ([subcommand]) => /^(list|kill|unblock)$/i.test(subcommand!),
   isRead: ([subcommand, mode]) => subcommand?.toLowerCase() === "tracking" && mode?.toLowerCase() === "on",
   run(call) {
     const [word, ...args] = call.args;

@@ -1,6 +1,6 @@
 // Commands about the connection: PING, AUTH, HELLO, QUIT, RESET, WAIT, READ.MODE and others.
 
-import { type ByteString, CommandError, DATABASES, type Reply, textOf } from "@quorate/machine";
+import { type ByteString, CommandError, DEFAULT_USER, databaseAt, type Reply, textOf } from "@quorate/machine";
 import { REDIS_VERSION } from "../../module/version.ts";
 import {
   array,
@@ -17,7 +17,6 @@ import {
   wrongArity,
 } from "../replies.ts";
 import type { ClientView, CommandCall, ServerCommand, ServerView } from "../server-command.ts";
-import { DEFAULT_USER } from "./acl.ts";
 import { nameRefusal } from "./client.ts";
 
 const ping: ServerCommand = {
@@ -87,15 +86,16 @@ const select: ServerCommand = {
   name: "SELECT",
   arity: 2,
   group: "connection",
-  summary: "Selects the database for the following commands. Locks, scripts and users are the same in all databases.",
+  summary:
+    "Selects the database for the following commands. Scripts and users are the same in all databases. A tenant has only database 0.",
   syntax: "SELECT index",
   when: "answered",
   inTransaction: "refuse",
   run({ args: [index], client }) {
     if (!/^-?\d{1,10}$/.test(index!)) return NOT_AN_INTEGER;
-    const database = Number(index);
-    if (database < 0 || database >= DATABASES) return error("ERR DB index is out of range");
-    client.connection.database = database;
+    if (databaseAt(client.connection.database, Number(index)) === undefined)
+      return error("ERR DB index is out of range");
+    client.connection.selected = Number(index);
     return OK;
   },
 };
@@ -193,8 +193,6 @@ const HELLO_FIRST = error(
   "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time",
 );
 
-/** In Redis, AUTH without a user name signs in as this user. */
-
 /** Returns an error reply, or undefined if the client is signed in. */
 async function signIn(
   client: ClientView,
@@ -210,10 +208,11 @@ async function signIn(
     if (failure instanceof CommandError) return error(failure.reply);
     throw failure;
   }
+  if (userText === undefined && server.access.anonymous !== undefined) return NO_PASSWORDS;
   // As in Redis: without users, every client is the default user, with any password.
-  if (!server.isAccessOpen) return WRONG_PASS;
-  if (userText === undefined) return NO_PASSWORDS;
-  return userText === DEFAULT_USER ? undefined : WRONG_PASS;
+  if (userText === DEFAULT_USER && server.access.open) return undefined;
+  server.recordDenial(client, { reason: "auth", object: "AUTH", user: user ?? DEFAULT_USER });
+  return WRONG_PASS;
 }
 
 const auth: ServerCommand = {

@@ -1,7 +1,7 @@
 // INFO: the sections and fields of Redis, and a section `quorate`. Fields of features that Quorate does not have contain what
 // an ordinary Redis server reports, because some programs refuse to work without them.
 
-import { bytesOf, DATABASES, locatedWords, utf8 } from "@quorate/machine";
+import { bytesOf, DATABASES, databaseAt, locatedWords, utf8 } from "@quorate/machine";
 import type { RunningReplica } from "@quorate/server";
 import { REDIS_VERSION } from "../../module/version.ts";
 import { readLimit } from "../memory-limit.ts";
@@ -158,13 +158,15 @@ const errorStats: Section = ({ statistics }) =>
 const cluster: Section = () => ({ cluster_enabled: 0 });
 
 /** The number of keys that expire is not counted. Users without the permission for DBSIZE get an empty section. */
-const keyspace: Section = ({ replica }, { mayRun }) => {
+const keyspace: Section = ({ replica }, { client, mayRun }) => {
   if (!mayRun("dbsize")) return {};
   const fields: Record<string, string> = {};
-  for (let database = 0; database < DATABASES; database++) {
+  for (let index = 0; index < DATABASES; index++) {
+    const database = databaseAt(client.connection.database, index);
+    if (database === undefined) break;
     const outcome = replica.readStale(locatedWords(database, ["DBSIZE"]).map(bytesOf));
     const keys = outcome.kind === "reply" && outcome.reply.kind === "integer" ? Number(outcome.reply.value) : 0;
-    if (keys > 0) fields[`db${database}`] = `keys=${keys},expires=0,avg_ttl=0`;
+    if (keys > 0) fields[`db${index}`] = `keys=${keys},expires=0,avg_ttl=0`;
   }
   return fields;
 };

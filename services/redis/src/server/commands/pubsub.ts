@@ -1,5 +1,5 @@
 // SUBSCRIBE, PUBSUB and their relatives. PUBLISH is a command of the machine.
-import { CommandError, type Reply } from "@quorate/machine";
+import { accessErrors, CommandError, isReserved, type Reply, tenantPrefix, withoutTenant } from "@quorate/machine";
 import { array, bulk, error, help, integer, NULL, unknownSubcommand, wrongArity } from "../replies.ts";
 import { writePush } from "../resp-writer.ts";
 import { type CommandCall, PUSHED, type ServerCommand } from "../server-command.ts";
@@ -13,11 +13,13 @@ function change({ args, client, server }: CommandCall, kind: SubscriptionKind, i
   const event = `${WORDS[kind]}${isNew ? "" : "un"}subscribe`;
   const confirm = (name: Reply): void =>
     client.push(writePush([bulk(event), name, integer(subscriptions.countOf(client, kind))], client.protocol));
-  const names = args.length > 0 || isNew ? args : subscriptions.of(client, kind);
+  const prefix = tenantPrefix(client.connection.tenant);
+  const names = args.length > 0 || isNew ? args : subscriptions.of(client, kind).map(withoutTenant);
   for (const name of names) {
     try {
-      if (isNew) subscriptions.add(client, kind, name);
-      else subscriptions.remove(client, kind, name);
+      if (prefix === "" && isReserved(name)) throw accessErrors.reservedName();
+      if (isNew) subscriptions.add(client, kind, prefix + name);
+      else subscriptions.remove(client, kind, prefix + name);
     } catch (refused) {
       if (refused instanceof CommandError) return error(refused.reply);
       throw refused;
@@ -45,6 +47,7 @@ function subscriptionCommands(kind: SubscriptionKind, argument: string): readonl
       summary: `Sends the client the messages of ${kind === "pattern" ? "all channels that match a pattern" : `a ${argument}`}.`,
       syntax: `${prefix}SUBSCRIBE ${argument} [${argument} ...]`,
       isRead: () => true,
+      channels: kind === "pattern" ? "patterns" : "all",
       run: (call) => change(call, kind, true),
     },
     {
@@ -65,7 +68,8 @@ const pubsub: ServerCommand = {
   summary: "Returns channels with subscribers, and their numbers, on all replicas.",
   syntax: "PUBSUB subcommand [argument ...]",
   isRead: () => true,
-  run({ args: [word, ...args], server: { subscriptions } }) {
+  run({ args: [word, ...args], client, server: { subscriptions } }) {
+    const { tenant } = client.connection;
     const subcommand = word!.toLowerCase();
     const kind = subcommand.startsWith("shard") ? "shard" : "channel";
     const { counts } = subscriptions;
@@ -73,14 +77,19 @@ const pubsub: ServerCommand = {
       case "channels":
       case "shardchannels": {
         if (args.length > 1) return wrongArity(`pubsub|${subcommand}`);
-        return array(counts.names(kind, args[0]).map(bulk));
+        return array(counts.names(kind, tenant, args[0]).map(bulk));
       }
       case "numsub":
       case "shardnumsub":
-        return array(args.flatMap((name) => [bulk(name), integer(counts.of(kind, name))]));
+        return array(
+          args.flatMap((name) => [
+            bulk(name),
+            integer(tenant === 0 && isReserved(name) ? 0 : counts.of(kind, tenantPrefix(tenant) + name)),
+          ]),
+        );
       case "numpat":
         if (args.length > 0) return wrongArity("pubsub|numpat");
-        return integer(counts.names("pattern").length);
+        return integer(counts.names("pattern", tenant).length);
       case "help":
         return help("PUBSUB", {
           "CHANNELS [<pattern>]": "Return the channels with subscribers.",

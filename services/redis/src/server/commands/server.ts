@@ -1,5 +1,5 @@
 // Commands about the server: CONFIG, SAVE, ROLE, SLOWLOG, LATENCY, MEMORY, CLUSTER, and those that are not supported.
-import type { ByteString, Reply } from "@quorate/machine";
+import { type ByteString, DEFAULT_USER, type Reply } from "@quorate/machine";
 import { readLimit, setLimit } from "../memory-limit.ts";
 import {
   array,
@@ -169,7 +169,8 @@ const latency: ServerCommand = {
 };
 
 /** The fields of Redis that have a meaning here, with the values of INFO. */
-function memoryStats({ replica, statistics }: ServerView): Reply {
+function memoryStats({ client, server: { replica, statistics } }: CommandCall): Reply {
+  if (client.connection.tenant !== 0) return error("NOPERM MEMORY STATS describes the data of all tenants; use DBSIZE");
   const { heapUsed, rss } = process.memoryUsage();
   return map({
     "peak.allocated": integer(rss),
@@ -199,7 +200,7 @@ const memory: ServerCommand = {
       case "purge":
         return OK;
       case "stats":
-        return args.length > 0 ? wrongArity("memory|stats") : memoryStats(call.server);
+        return args.length > 0 ? wrongArity("memory|stats") : memoryStats(call);
       case "malloc-stats":
         return text("The allocator has no statistics. See the metrics of the process.\n");
       case "help":
@@ -217,18 +218,19 @@ const memory: ServerCommand = {
 /** More than there are parameters. Bounds the work, because each pattern is matched with every name. */
 const PATTERNS_MAX = 32;
 
-function getConfig(server: ServerView, patterns: readonly string[]): Reply {
+function getConfig({ client, server }: CommandCall, patterns: readonly string[]): Reply {
   if (patterns.length > PATTERNS_MAX) return error(`ERR CONFIG GET takes at most ${PATTERNS_MAX} patterns`);
   const globs = patterns.map(nameGlob);
-  const found = server.parameters.names.filter((name) => globs.some((matches) => matches(name)));
-  return { kind: "map", entries: found.map((name) => [bulk(name), bulk(server.parameters.get(name))] as const) };
+  const parameters = server.parametersOf(client.connection.tenant);
+  const found = parameters.names.filter((name) => globs.some((matches) => matches(name)));
+  return { kind: "map", entries: found.map((name) => [bulk(name), bulk(parameters.get(name))] as const) };
 }
 
 function setConfig({ client, server }: CommandCall, args: readonly ByteString[]): Reply | Promise<Reply> {
   const pairs = Array.from({ length: args.length / 2 }, (_, at) => [args[2 * at]!, args[2 * at + 1]!] as const);
   return attempt(() => {
-    const replicated = server.parameters.set(pairs);
-    return replicated.size === 0 ? OK : setLimit(server.replica, replicated, client.connection.user ?? "");
+    const replicated = server.parametersOf(client.connection.tenant).set(pairs);
+    return replicated.size === 0 ? OK : setLimit(server.replica, replicated, client.connection.actor);
   });
 }
 
@@ -241,12 +243,19 @@ const config: ServerCommand = {
   syntax: "CONFIG subcommand [argument ...]",
   subcommands: ["get", "set", "resetstat", "rewrite", "help"],
   isAdmin: ([subcommand]) => subcommand?.toLowerCase() !== "get",
+  isForTenants: ([subcommand]) => subcommand?.toLowerCase() === "set",
+  translate(args, { replica }) {
+    const [subcommand, name, password] = args.map((arg, at) => (at < 2 ? arg.toLowerCase() : arg));
+    const isPassword = args.length === 3 && subcommand === "set" && name === "requirepass";
+    if (!isPassword || !replica.commands.has("user.rules")) return undefined;
+    return ["USER.RULES", DEFAULT_USER, "on", "resetpass", password === "" ? "nopass" : `>${password}`];
+  },
   run(call) {
     const { server } = call;
     const [word, ...args] = call.args;
     switch (word!.toLowerCase()) {
       case "get":
-        return args.length === 0 ? wrongArity("config|get") : getConfig(server, args);
+        return args.length === 0 ? wrongArity("config|get") : getConfig(call, args);
       case "set":
         if (args.length < 2 || args.length % 2 === 1) return wrongArity("config|set");
         return setConfig(call, args);

@@ -9,7 +9,7 @@ import type { TrackingOptions } from "../tracking.ts";
 const PREFIXES_MAX = 256;
 const PREFIX_BYTES_MAX = 16 * 1024;
 
-function optionsOf({ server }: CommandCall, words: readonly ByteString[]): TrackingOptions {
+function optionsOf({ client, server }: CommandCall, words: readonly ByteString[]): TrackingOptions {
   let redirect = 0;
   const prefixes: ByteString[] = [];
   const flags = new Set<string>();
@@ -26,7 +26,7 @@ function optionsOf({ server }: CommandCall, words: readonly ByteString[]): Track
         throw new CommandError(
           "ERR The client ID you want redirect to does not exist on this replica; connect both clients to one replica, or use RESP3",
         );
-      if (!server.clients.has(redirect))
+      if (server.clients.get(redirect)?.connection.tenant !== client.connection.tenant)
         throw new CommandError("ERR The client ID you want redirect to does not exist");
       at++;
     } else if (word === "prefix" && value !== undefined) {

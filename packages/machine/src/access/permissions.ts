@@ -1,0 +1,209 @@
+// Decides whether a user may run a command with its keys and channels. The machine and the servers use the same code.
+import type { ByteString } from "../bytes/byte-string.ts";
+import { permits } from "../commands/categories.ts";
+import type { Arguments } from "../commands/command.ts";
+import { errors } from "../commands/errors.ts";
+import { globOf } from "../commands/glob.ts";
+import { keysOf, type TableEntry } from "../commands/table.ts";
+import type { ErrorReply } from "../reply/reply.ts";
+import { accessErrors } from "./errors.ts";
+import { firstArgument, type KeyAccess, keyAccessOf, ruleCategories, subcommandOf } from "./rule-facts.ts";
+import { ALL_CHANNELS_RULE, type KeyPattern, keyPatternOf, type Selector } from "./rules.ts";
+import type { User } from "./user.ts";
+
+export interface Denial {
+  readonly reason: "command" | "key" | "all-keys" | "channel";
+  /** The key or the channel; otherwise the name of the command. */
+  readonly object: ByteString;
+}
+
+export function denialReply({ object, reason }: Denial): ErrorReply {
+  if (reason === "command") return errors.noPermission.reply(object);
+  if (reason === "all-keys") return accessErrors.noAllKeysPermission.reply(object);
+  return (reason === "key" ? accessErrors.noKeyPermission : accessErrors.noChannelPermission).reply();
+}
+
+/** Counts the work of long comparisons. */
+type Steps = { step(count: number): void };
+
+const COMPARISONS_PER_STEP = 64;
+const NO_WORDS: Arguments = [];
+
+export class Permissions {
+  readonly user: User;
+  /** Whether the keys and channels of a command can decide. */
+  readonly dependsOnArguments: boolean;
+  readonly #selectors: readonly CompiledSelector[];
+
+  constructor(user: User) {
+    this.user = user;
+    this.#selectors = user.selectors.map((selector) => new CompiledSelector(selector, user));
+    this.dependsOnArguments = this.#selectors.some((selector) => selector.dependsOnArguments);
+  }
+
+  /** Without `words`, only the command counts. Of several denials, the one that came furthest is returned. */
+  denialOf(command: TableEntry, words: Arguments = NO_WORDS, steps?: Steps): Denial | undefined {
+    const { enabled, tenant } = this.user;
+    let furthest: Progress | undefined;
+    if (enabled && (tenant === 0 || command.isForTenants)) {
+      for (const selector of this.#selectors) {
+        if (!selector.permitsCommand(command, words)) continue;
+        const progress = selector.checkArguments(command, words, steps);
+        if (progress === undefined) return undefined;
+        if (furthest === undefined || progress.at > furthest.at) furthest = progress;
+      }
+    }
+    return furthest ?? { reason: "command", object: this.#nameOf(command, words) };
+  }
+
+  /** Whether the user has the category `admin`. A rule for single commands does not count. */
+  get isAdministrator(): boolean {
+    const { enabled, tenant } = this.user;
+    return enabled && tenant === 0 && this.#selectors.some((selector) => selector.permitsAdministration);
+  }
+
+  get mayRunEverything(): boolean {
+    const { allow, deny, selectors, tenant } = this.user;
+    const { commands } = selectors[0]!;
+    const hasAll = commands.length > 0 ? commands.join() === "+@all" : allow.includes("all") && deny.length === 0;
+    return hasAll && tenant === 0;
+  }
+
+  /** Whether a selector has this permission for the key. */
+  mayAccess(key: ByteString, access: KeyAccess, steps?: Steps): boolean {
+    return this.#selectors.some((selector) => selector.permitsKey(key, access, steps));
+  }
+
+  get readsAllKeys(): boolean {
+    return this.#selectors.some((selector) => selector.permitsAllKeys("read"));
+  }
+
+  #nameOf(command: TableEntry, words: Arguments): string {
+    const name = command.name.toLowerCase();
+    if (this.user.selectors[0]!.commands.length === 0) return name;
+    const subcommand = subcommandOf(command, words);
+    return command.rules?.alias ?? (subcommand === "" ? name : `${name}|${subcommand}`);
+  }
+}
+
+/** `at` is the number of keys or channels that were permitted. */
+interface Progress extends Denial {
+  readonly at: number;
+}
+
+interface Matcher {
+  readonly matches: (name: ByteString) => boolean;
+  /** The length of the pattern, if a comparison may take longer than to read the name; otherwise 0. */
+  readonly globBytes: number;
+}
+
+function matcherOf(pattern: ByteString): Matcher {
+  const special = pattern.search(/[*?[\\]/);
+  if (special < 0) return { matches: (name) => name === pattern, globBytes: 0 };
+  const prefix = pattern.slice(0, special);
+  if (pattern === `${prefix}*`) return { matches: (name) => name.startsWith(prefix), globBytes: 0 };
+  return { matches: globOf(pattern), globBytes: pattern.length };
+}
+
+/** Counts the steps for comparing a name with all patterns. Few short patterns cost none. */
+function counterOf(matchers: readonly Matcher[]): (name: ByteString, steps: Steps | undefined) => void {
+  const globBytes = matchers.reduce((sum, matcher) => sum + matcher.globBytes, 0);
+  return (name, steps) => {
+    const count = Math.floor((4 * matchers.length + globBytes * name.length) / COMPARISONS_PER_STEP);
+    if (count > 0) steps?.step(count);
+  };
+}
+
+function grants({ reads, writes }: KeyPattern, access: KeyAccess): boolean {
+  return access === "any" || (access === "read" ? reads : access === "write" ? writes : reads && writes);
+}
+
+class CompiledSelector {
+  readonly dependsOnArguments: boolean;
+  readonly permitsAdministration: boolean;
+  readonly #selector: Selector;
+  readonly #user: User;
+  readonly #keys: readonly (KeyPattern & Matcher)[];
+  readonly #channels: readonly Matcher[];
+  readonly #countKey: ReturnType<typeof counterOf>;
+  readonly #countChannel: ReturnType<typeof counterOf>;
+  readonly #hasAllKeys: boolean;
+  /** The commands that a rule names with a first argument. */
+  readonly #withArgument: ReadonlySet<string>;
+  /** For the commands whose arguments do not count. */
+  readonly #decided = new WeakMap<TableEntry, boolean>();
+
+  constructor(selector: Selector, user: User) {
+    const { channels, commands, keys } = selector;
+    this.#selector = selector;
+    this.#user = user;
+    this.#keys = keys.map((rule) => keyPatternOf(rule)!).map((each) => ({ ...each, ...matcherOf(each.pattern) }));
+    this.#channels = channels.map((rule) => matcherOf(rule.slice(1)));
+    this.#countKey = counterOf(this.#keys);
+    this.#countChannel = counterOf(this.#channels);
+    this.#hasAllKeys = this.permitsAllKeys("both");
+    this.#withArgument = new Set(commands.flatMap((rule) => /^.(.*?)\|/.exec(rule)?.[1] ?? []));
+    this.dependsOnArguments = commands.length > 0 || !this.#hasAllKeys || !channels.includes(ALL_CHANNELS_RULE);
+    this.permitsAdministration = this.#lastRule(["@admin", "@dangerous", "@slow"]) ?? permits(user, ["admin"]);
+  }
+
+  permitsCommand(command: TableEntry, words: Arguments): boolean {
+    let isPermitted = this.#decided.get(command);
+    if (isPermitted !== undefined) return isPermitted;
+    const name = command.name.toLowerCase();
+    const { categories, rules, subcommands } = command;
+    const names = [name, ...ruleCategories(command, subcommandOf(command, words)).map((category) => `@${category}`)];
+    if (this.#withArgument.has(name)) names.push(`${name}|${firstArgument(words)}`);
+    if (rules?.alias !== undefined) names.push(rules.alias, rules.alias.split("|")[0]!);
+    // ALLOW and DENY do not restrict the commands of a server that have no category, such as PING.
+    isPermitted = this.#lastRule(names) ?? (categories.length === 0 || permits(this.#user, categories));
+    if (this.#selector.commands.length === 0 || (subcommands === undefined && !this.#withArgument.has(name)))
+      this.#decided.set(command, isPermitted);
+    return isPermitted;
+  }
+
+  /** Undefined if no rule has one of these names. */
+  #lastRule(names: readonly string[]): boolean | undefined {
+    const rule = this.#selector.commands.findLast((each) => each.slice(1) === "@all" || names.includes(each.slice(1)));
+    return rule === undefined ? undefined : rule[0] === "+";
+  }
+
+  checkArguments(command: TableEntry, words: Arguments, steps: Steps | undefined): Progress | undefined {
+    const { rules } = command;
+    if (rules?.channels !== undefined) return this.#checkChannels(rules.channels, words, steps);
+    if (this.#hasAllKeys || words.length === 0) return undefined;
+    const forAll = rules?.allKeys?.(words.slice(1));
+    if (forAll !== undefined && !this.permitsAllKeys(forAll))
+      return { reason: "all-keys", object: command.name.toLowerCase(), at: 0 };
+    const keys = keysOf(command.keys, words);
+    const accesses = keyAccessOf(command, words);
+    for (let at = 0; at < keys.length; at++) {
+      const access = accesses[Math.min(at, accesses.length - 1)]!;
+      if (!this.permitsKey(keys[at]!, access, steps)) return { reason: "key", object: keys[at]!, at };
+    }
+    return undefined;
+  }
+
+  permitsKey(key: ByteString, access: KeyAccess, steps: Steps | undefined): boolean {
+    this.#countKey(key, steps);
+    for (const pattern of this.#keys) if (grants(pattern, access) && pattern.matches(key)) return true;
+    return false;
+  }
+
+  permitsAllKeys(access: KeyAccess): boolean {
+    return this.#keys.some((each) => each.pattern === "*" && grants(each, access));
+  }
+
+  /** As in Redis, a subscription to a pattern needs a rule with the same pattern. */
+  #checkChannels(kind: "first" | "all" | "patterns", words: Arguments, steps: Steps | undefined): Progress | undefined {
+    const { channels } = this.#selector;
+    if (channels.includes(ALL_CHANNELS_RULE)) return undefined;
+    const names = words.slice(1, kind === "first" ? 2 : undefined);
+    const at = names.findIndex((name) => {
+      if (kind === "patterns") return !channels.includes(`&${name}`);
+      this.#countChannel(name, steps);
+      return !this.#channels.some(({ matches }) => matches(name));
+    });
+    return at < 0 ? undefined : { reason: "channel", object: names[at]!, at };
+  }
+}

@@ -1,0 +1,126 @@
+// Changes a user by the rules of Redis's ACL SETUSER.
+import type { ByteString } from "../bytes/byte-string.ts";
+import type { Arguments } from "../commands/command.ts";
+import { errors, shown } from "../commands/errors.ts";
+import type { CommandTable } from "../commands/table.ts";
+import { accessErrors } from "./errors.ts";
+import { NO_RULES, NOTHING, rulesOf, type Selector, withRule } from "./rules.ts";
+import { isPasswordHash, type User } from "./user.ts";
+
+const RULES_MAX = 512;
+const SELECTORS_MAX = 16;
+
+/** Clients that have not signed in act as this user, if it needs no password. */
+export const DEFAULT_USER = "default";
+
+type Rules = Pick<User, "enabled" | "nopass" | "passwords" | "tokens" | "allow" | "deny" | "selectors">;
+
+/** A new user, and one after `reset`. */
+export const CLOSED: Rules = {
+  enabled: false,
+  nopass: false,
+  passwords: [],
+  tokens: [],
+  allow: [],
+  deny: [],
+  selectors: [NOTHING],
+};
+
+/** What all clients may do while there are no users. */
+export const OPEN: Rules = {
+  ...CLOSED,
+  enabled: true,
+  nopass: true,
+  selectors: [{ ...NO_RULES, commands: ["+@all"] }],
+};
+
+export function withRules<Changed extends User>(before: Changed, words: Arguments, table: CommandTable): Changed {
+  if (words.length > 2 * RULES_MAX) throw accessErrors.tooManyRules(RULES_MAX, SELECTORS_MAX);
+  let user = before;
+  for (const rule of joinSelectors(words)) {
+    user = { ...user, ...changeOf(user, rule, table) };
+    checkRuleCount(user);
+  }
+  return user;
+}
+
+export function checkRuleCount({ selectors }: User): void {
+  const count = selectors.reduce(
+    (sum, { channels, commands, keys }) => sum + channels.length + commands.length + keys.length,
+    0,
+  );
+  if (selectors.length > 1 + SELECTORS_MAX || count > RULES_MAX)
+    throw accessErrors.tooManyRules(RULES_MAX, SELECTORS_MAX);
+}
+
+/** A selector can be one word, or the words from `(` to `)`. */
+function joinSelectors(words: Arguments): readonly ByteString[] {
+  const rules: ByteString[] = [];
+  for (let at = 0; at < words.length; at++) {
+    const first = at;
+    if (words[at]!.startsWith("(")) while (at < words.length && !words[at]!.endsWith(")")) at++;
+    if (at === words.length) throw accessErrors.ruleParenthesis(shown(words[first]!));
+    rules.push(words.slice(first, at + 1).join(" "));
+  }
+  return rules;
+}
+
+/** Changes without a parameter. */
+const CHANGES: ReadonlyMap<string, Partial<Rules>> = new Map<string, Partial<Rules>>([
+  ["on", { enabled: true }],
+  ["off", { enabled: false }],
+  ["nopass", { nopass: true, passwords: [] }],
+  ["resetpass", { nopass: false, passwords: [] }],
+  ["reset", CLOSED],
+  // RESTORE always checks its payload.
+  ["sanitize-payload", {}],
+  ["skip-sanitize-payload", {}],
+]);
+
+function changeOf({ passwords, selectors }: User, rule: ByteString, table: CommandTable): Partial<Rules> {
+  const lower = shown(rule).toLowerCase();
+  const change = CHANGES.get(lower);
+  if (change !== undefined) return change;
+  if (lower === "clearselectors") return { selectors: selectors.slice(0, 1) };
+  switch (rule[0]) {
+    case ">":
+    case "<":
+      throw errors.plainSecret();
+    case "#":
+      return { nopass: false, passwords: [...new Set([...passwords, hashIn(rule)])].sort() };
+    case "!":
+      if (!passwords.includes(hashIn(rule))) throw accessErrors.ruleNoSuchPassword("!");
+      return { passwords: passwords.filter((hash) => hash !== hashIn(rule)) };
+    case "(":
+      return { selectors: [...selectors, selectorIn(rule, table)] };
+    default: {
+      const first = withRule(selectors[0]!, rule, table, shown(rule));
+      const isComplete = first.commands[0]?.slice(1) === "@all";
+      return { selectors: selectors.with(0, first), ...(isComplete ? { allow: [], deny: [] } : undefined) };
+    }
+  }
+}
+
+/** The text of an error must not contain the hash. */
+function hashIn(rule: ByteString): ByteString {
+  const text = rule.slice(1);
+  const hash = /^[0-9a-f]{64}$/.test(text) ? SHA256 + text : text;
+  if (!isPasswordHash(hash)) throw accessErrors.ruleHash(rule[0]!);
+  return hash;
+}
+
+/** Before the hash of Redis, which has no salt. */
+export const SHA256 = "sha256$";
+
+function selectorIn(rule: ByteString, table: CommandTable): Selector {
+  const words = rule.slice(1, -1).split(" ", 2 * RULES_MAX + 1);
+  if (words.length > 2 * RULES_MAX) throw accessErrors.tooManyRules(RULES_MAX, SELECTORS_MAX);
+  return words.reduce(
+    (selector, word) => (word === "" ? selector : withRule(selector, word, table, shown(rule))),
+    NOTHING,
+  );
+}
+
+/** Whether the user has other permissions than those of ALLOW and DENY. */
+export const hasRules = ({ selectors }: Pick<User, "selectors">): boolean =>
+  selectors.length > 1 || rulesOf(selectors[0]!).join(" ") !== rulesOf(NO_RULES).join(" ");

@@ -1,0 +1,165 @@
+// Tenants. A tenant has one database, whose number no other tenant ever gets. Its scripts, timers, panels and votes are records
+// behind its own prefix (scoped.ts).
+//
+//   y c                 number of the tenants that were created
+//   y n name            database of a tenant
+//   y d database        name and quotas
+//   y r database ...    records of the tenant
+import type { Millis } from "@quorate/core";
+import { accessErrors } from "../access/errors.ts";
+import type { ByteString } from "../bytes/byte-string.ts";
+import { Unpacker, u48, varint } from "../bytes/packing.ts";
+import { DATABASES, type Database, isTenant, TENANT_DATABASE_MAX } from "../state/databases.ts";
+import { endOf } from "../state/layout.ts";
+import type { Meta } from "../state/meta.ts";
+import type { Batch } from "../store/batch.ts";
+
+export const QUOTAS = ["keys", "bytes", "connections", "steps"] as const;
+
+/** 0: no quota. `steps` are those of a second. `connections` count on each replica. */
+export type TenantQuotas = Readonly<Record<(typeof QUOTAS)[number], number>>;
+
+export interface Tenant extends TenantQuotas {
+  readonly name: ByteString;
+  readonly database: number;
+}
+
+export interface Usage {
+  readonly keys: number;
+  readonly bytes: number;
+}
+
+/** Each command of a tenant copies the table of the databases in use. */
+export const TENANTS_MAX = 256;
+/** A tenant can save the steps of so much time. */
+const SAVED_MS = 1000;
+/** Commands that do not count as adding data, such as XREADGROUP, may exceed the quota of bytes up to this factor. */
+const BYTES_TOLERANCE = 2;
+
+const CREATED = "yc";
+const NAMES = "yn";
+const tenantKey = (database: number): ByteString => `yd${u48(database)}`;
+export const recordsPrefix = (database: number): ByteString => `yr${u48(database)}`;
+/** The size of the tenant's scripts, timers and votes. */
+const storedKey = (database: number): ByteString => `${recordsPrefix(database)}!`;
+/** The log time, in microseconds, at which the tenant has all its steps again. */
+const stepsKey = (database: number): ByteString => `${recordsPrefix(database)}w`;
+
+/** To look a tenant up costs no steps, so a command has the same budget for every user. */
+export class Tenants {
+  readonly #batch: Batch;
+  readonly #meta: Meta;
+  /** By database. An entry is valid while its record is the current one. */
+  readonly #decoded = new Map<
+    number,
+    { readonly key: ByteString; readonly record: ByteString; readonly tenant: Tenant }
+  >();
+  /** As `stepsKey`, for the reads that this replica answers without the log. */
+  readonly #readsFullAt = new Map<number, number>();
+
+  constructor(batch: Batch, meta: Meta) {
+    this.#batch = batch;
+    this.#meta = meta;
+  }
+
+  at(database: number): Tenant | undefined {
+    if (!isTenant(database)) return undefined;
+    let known = this.#decoded.get(database);
+    const key = known?.key ?? tenantKey(database);
+    const record = this.#batch.peek(key);
+    if (record === undefined) return undefined;
+    if (known?.record !== record)
+      this.#decoded.set(database, (known = { key, record, tenant: unpack(database, record) }));
+    return known.tenant;
+  }
+
+  /** Whether commands can use the database. */
+  exists(database: number): boolean {
+    return !isTenant(database) || this.at(database) !== undefined;
+  }
+
+  named(name: ByteString): Tenant | undefined {
+    return this.at(numberIn(this.#batch.get(NAMES + name)));
+  }
+
+  /** In order of name. */
+  list(): readonly Tenant[] {
+    const page = this.#batch.range({ from: NAMES, to: endOf(NAMES), limit: TENANTS_MAX });
+    return page.map(([, record]) => this.at(numberIn(record))!);
+  }
+
+  create(name: ByteString): Tenant {
+    const created = numberIn(this.#batch.get(CREATED));
+    const database = DATABASES + created;
+    if (this.list().length >= TENANTS_MAX || database > TENANT_DATABASE_MAX)
+      throw accessErrors.tooManyTenants(TENANTS_MAX);
+    this.#batch.put(CREATED, varint(created + 1));
+    this.#batch.put(NAMES + name, varint(database));
+    return { name, database, keys: 0, bytes: 0, connections: 0, steps: 0 };
+  }
+
+  write(tenant: Tenant): void {
+    this.#batch.put(tenantKey(tenant.database), QUOTAS.map((quota) => varint(tenant[quota])).join("") + tenant.name);
+  }
+
+  remove({ database, name }: Tenant): void {
+    this.#batch.delete(NAMES + name);
+    this.#batch.delete(tenantKey(database));
+    this.#decoded.delete(database);
+    this.#readsFullAt.delete(database);
+  }
+
+  usageOf(database: number): Usage {
+    const meta = this.#meta;
+    const counts: Database | undefined = database === meta.database ? meta : meta.databases.get(database);
+    const stored = numberIn(this.#batch.peek(storedKey(database)));
+    return { keys: counts?.keyCount ?? 0, bytes: (counts?.dataBytes ?? 0) + stored };
+  }
+
+  /** Counts bytes besides keys and values, if the current database is that of a tenant. */
+  countStored(bytes: number): void {
+    const { database } = this.#meta;
+    if (!isTenant(database) || bytes === 0) return;
+    const key = storedKey(database);
+    this.#batch.put(key, varint(numberIn(this.#batch.peek(key)) + bytes));
+  }
+
+  /** Throws if a command has added keys or bytes beyond a quota. A tenant above its quota can still remove data. */
+  checkGrowth(tenant: Tenant, before: Usage, addsData: boolean): void {
+    const { bytes, keys } = this.usageOf(tenant.database);
+    if (tenant.keys !== 0 && keys > Math.max(tenant.keys, before.keys)) throw accessErrors.tenantKeys(tenant.keys);
+    const bytesMax = addsData ? tenant.bytes : BYTES_TOLERANCE * tenant.bytes;
+    if (bytesMax !== 0 && bytes > Math.max(bytesMax, before.bytes)) throw accessErrors.tenantBytes(tenant.bytes);
+  }
+
+  /** The time from which the tenant has steps again. */
+  readyAt({ database, steps }: Tenant, isQuery: boolean): Millis {
+    return steps === 0 ? 0 : Math.ceil(this.#fullAt(database, isQuery) / 1000) - SAVED_MS;
+  }
+
+  /** Counts the steps of a command afterwards, also if it was undone. */
+  spend({ database, steps }: Tenant, used: number, time: Millis, isQuery: boolean): void {
+    if (steps === 0) return;
+    const fullAt = Math.max(this.#fullAt(database, isQuery), Math.ceil(1000 * time)) + Math.ceil((1e6 * used) / steps);
+    if (isQuery) this.#readsFullAt.set(database, fullAt);
+    else this.#batch.set(stepsKey(database), varint(Math.min(fullAt, Number.MAX_SAFE_INTEGER)));
+  }
+
+  /** A new quota of steps must not inherit the debt of a lower one. */
+  forgive({ database }: Tenant): void {
+    this.#batch.delete(stepsKey(database));
+    this.#readsFullAt.delete(database);
+  }
+
+  #fullAt(database: number, isQuery: boolean): number {
+    return isQuery ? (this.#readsFullAt.get(database) ?? 0) : numberIn(this.#batch.peek(stepsKey(database)));
+  }
+}
+
+const numberIn = (record: ByteString | undefined): number => (record === undefined ? 0 : new Unpacker(record).varint());
+
+function unpack(database: number, record: ByteString): Tenant {
+  const from = new Unpacker(record);
+  const [keys, bytes, connections, steps] = [from.varint(), from.varint(), from.varint(), from.varint()];
+  return { database, keys, bytes, connections, steps, name: from.rest() };
+}

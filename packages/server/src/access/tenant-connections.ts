@@ -1,0 +1,25 @@
+// Counts the connections of each tenant on this replica, over all its servers.
+import { CommandError } from "@quorate/machine";
+
+export class TenantConnections {
+  /** By the database of the tenant. */
+  readonly #counts = new Map<number, number>();
+
+  /** Returns the function that ends the connection. Throws a `CommandError` at the quota; 0: there is none. */
+  add(database: number, quota: number): () => void {
+    const count = this.#counts.get(database) ?? 0;
+    if (quota !== 0 && count >= quota)
+      throw new CommandError(
+        `QUOTA the tenant may have ${quota} connections to each replica; close one, or raise CONNECTIONS with TENANT.SET`,
+      );
+    this.#counts.set(database, count + 1);
+    let isOpen = true;
+    return () => {
+      if (!isOpen) return;
+      isOpen = false;
+      const left = this.#counts.get(database)! - 1;
+      if (left > 0) this.#counts.set(database, left);
+      else this.#counts.delete(database);
+    };
+  }
+}

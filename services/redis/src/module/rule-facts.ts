@@ -1,0 +1,130 @@
+// What the rules of Redis's ACL see of its commands, where that does not follow from the definitions.
+// `test/server/acl.all.test.ts` compares all of it with a real server.
+import { type Arguments, type CommandFamily, type KeyAccess, type RuleFacts, word } from "@quorate/machine";
+
+const wordsOf = (text: string): readonly string[] => text.split(" ");
+
+/** For the keys in order. Other reads need `read`, and other writes `both`. */
+const KEY_ACCESS: readonly (readonly [names: string, access: readonly KeyAccess[]])[] = [
+  ["EXISTS HEXISTS HLEN HSTRLEN LLEN MEMORY OBJECT SCARD SISMEMBER STRLEN TOUCH TYPE WATCH XLEN ZCARD", ["any"]],
+  ["APPEND DEL EXPIRE EXPIREAT MSET MSETNX PERSIST PEXPIRE PEXPIREAT PSETEX RESTORE SETEX SETNX SETRANGE", ["write"]],
+  ["HDEL HEXPIRE HEXPIREAT HMSET HPERSIST HPEXPIRE HPEXPIREAT HSET HSETNX UNLINK GEOADD PFADD SADD SREM", ["write"]],
+  ["LINSERT LPUSH LPUSHX LREM LSET LTRIM RPUSH RPUSHX XACK XADD XAUTOCLAIM XCLAIM XDEL XGROUP XSETID XTRIM", ["write"]],
+  ["ZADD ZREM ZREMRANGEBYLEX ZREMRANGEBYRANK ZREMRANGEBYSCORE", ["write"]],
+  ["XREADGROUP", ["read"]],
+  ["COPY GEORADIUS GEORADIUSBYMEMBER SORT", ["read", "write"]],
+  ["PFMERGE", ["both", "read"]],
+  ["BLMOVE BRPOPLPUSH LMOVE RENAME RENAMENX RPOPLPUSH SMOVE", ["both", "write"]],
+  ["BITOP GEOSEARCHSTORE SDIFFSTORE SINTERSTORE SUNIONSTORE", ["write", "read"]],
+  ["ZDIFFSTORE ZINTERSTORE ZRANGESTORE ZUNIONSTORE", ["write", "read"]],
+];
+
+const has = (args: Arguments, ...options: readonly string[]): boolean =>
+  args.some((arg) => options.includes(word(arg)));
+
+const without = (categories: readonly string[], ...names: readonly string[]): readonly string[] =>
+  categories.filter((category) => !names.includes(category));
+
+const isDangerous: RuleFacts["categories"] = (derived) => [...derived, "dangerous"];
+const isSlow: RuleFacts["categories"] = (derived) => [...without(derived, "fast"), "slow"];
+const ofSort: RuleFacts = {
+  categories: (derived) => [...without(derived, "keyspace"), "set", "sortedset", "list", "dangerous"],
+  allKeys: (args) =>
+    args.some((arg, at) => at > 1 && arg.includes("*") && has([args[at - 1]!], "by", "get")) ? "read" : undefined,
+};
+
+/** In Redis, these commands ignore the key patterns of a user. Here they need the permission for all keys. */
+const ON_ALL_KEYS: Readonly<Record<string, RuleFacts>> = {
+  FLUSHALL: { allKeys: () => "write" },
+  FLUSHDB: { allKeys: () => "write" },
+  RANDOMKEY: { allKeys: () => "read" },
+  SWAPDB: { allKeys: () => "both" },
+};
+
+const OTHERS: Readonly<Record<string, RuleFacts>> = {
+  ...ON_ALL_KEYS,
+  BITFIELD: { keys: (args) => [has(args.slice(1), "set", "incrby") ? "both" : "read"] },
+  EXEC: { categories: () => ["transaction", "slow"] },
+  FUNCTION: {
+    categories: (derived, subcommand) =>
+      wordsOf("delete flush load restore").includes(subcommand) ? derived : without(derived, "write"),
+  },
+  LINDEX: { categories: isSlow },
+  LSET: { categories: isSlow },
+  MEMORY: { categories: (derived) => without(derived, "keyspace") },
+  PUBLISH: { channels: "first" },
+  RESTORE: { categories: isDangerous },
+  SET: { keys: (args) => [has(args.slice(2), "get") ? "both" : "write"] },
+  SORT: ofSort,
+  SORT_RO: ofSort,
+  SPUBLISH: { channels: "first" },
+};
+
+/** The commands of these families are neither in `read` nor in `write`. */
+const NEITHER: ReadonlySet<string> = new Set(["connection", "pubsub", "scripting"]);
+
+function factsOf(name: string, family: string): RuleFacts {
+  const keys = KEY_ACCESS.find(([names]) => wordsOf(names).includes(name))?.[1];
+  return {
+    ...(keys === undefined ? undefined : { keys }),
+    ...(NEITHER.has(family) ? { categories: (derived) => without(derived, "read", "write") } : undefined),
+    ...(family === "transactions" ? { categories: () => ["transaction", "fast"] } : undefined),
+    ...OTHERS[name],
+  };
+}
+
+/** The commands of Redis use only keys and scripts, so tenants may run them. */
+export const withRuleFacts = (family: CommandFamily): CommandFamily => ({
+  ...family,
+  isForTenants: true,
+  commands: family.commands.map((command) => ({ ...command, rules: factsOf(command.name, family.name) })),
+});
+
+const sub = (command: string, subcommands: string): string =>
+  wordsOf(subcommands)
+    .map((each) => `${command}|${each}`)
+    .join(" ");
+
+/** The commands that the server answers itself, by their categories. */
+const OF_SERVER: readonly (readonly [categories: string, ...names: string[]])[] = [
+  ["fast connection", "asking auth echo hello ping quit read.mode readonly readwrite reset select"],
+  ["fast", "time"],
+  ["slow blocking connection", "wait waitaof"],
+  ["slow dangerous", "info"],
+  [
+    "slow connection",
+    sub("client", "caching getname getredir help id info no-touch reply setinfo setname tracking trackinginfo"),
+    "command",
+    sub("command", "count docs getkeys getkeysandflags help info list"),
+  ],
+  [
+    "slow pubsub",
+    "psubscribe punsubscribe ssubscribe subscribe sunsubscribe unsubscribe",
+    sub("pubsub", "channels numpat numsub shardchannels shardnumsub"),
+  ],
+  [
+    "slow",
+    "cluster cluster|help config|help latency|help pubsub|help sentinel slowlog|help",
+    sub("acl", "cat genpass help whoami"),
+    sub("memory", "doctor help malloc-stats purge stats"),
+  ],
+  ["slow read", "memory|usage"],
+  ["fast admin dangerous", "lastsave role"],
+  ["slow admin dangerous connection", sub("client", "kill list no-evict pause unblock unpause")],
+  [
+    "slow admin dangerous",
+    "bgrewriteaof bgsave debug failover module monitor psync replconf replicaof save shutdown slaveof sync",
+    sub("acl", "deluser dryrun getuser list load log save setuser users"),
+    sub("config", "get resetstat rewrite set"),
+    sub("latency", "doctor graph histogram history latest reset"),
+    sub("slowlog", "get len reset"),
+  ],
+  ["slow keyspace write dangerous", "migrate"],
+];
+
+/** By the name of a command, or by `command|subcommand`. */
+export const SERVER_CATEGORIES: ReadonlyMap<string, readonly string[]> = new Map(
+  OF_SERVER.flatMap(([categories, ...names]) =>
+    names.flatMap(wordsOf).map((name) => [name, wordsOf(categories)] as const),
+  ),
+);

@@ -1,0 +1,279 @@
+// Rules beside a real Redis, the user `default`, and what tenants and restricted users learn without a command.
+import { RespClient, SEED, waitUntil } from "@quorate/test-kit";
+import { createTestAccess } from "@quorate/test-kit/access";
+import fc from "fast-check";
+import { describe, expect, it } from "vitest";
+import { SERVER_CATEGORIES } from "../../src/module/rule-facts.ts";
+import { SERVER_COMMANDS } from "../../src/server/router.ts";
+import { hasReference, RedisServer } from "../module/compare/redis-server.ts";
+import { examplesOf } from "../module/hostile-commands.ts";
+import { COMMANDS } from "../module/paths.ts";
+import { openTestServer } from "./open-server.ts";
+
+const say = (client: RespClient, line: string): Promise<string> => client.run(...line.split(" "));
+
+async function open(lines: readonly string[], required = false) {
+  const { connect, replica } = await openTestServer({ makeAccess: (solo) => createTestAccess(solo, { required }) });
+  const root = await connect();
+  for (const line of lines) expect(await say(root, line), line).toBe("OK");
+  const as = async (user: string): Promise<RespClient> => {
+    const client = await connect();
+    expect(await say(client, `HELLO 3 AUTH ${user} secret`)).not.toMatch(/^-/);
+    return client;
+  };
+  return { as, connect, replica, root };
+}
+
+describe.skipIf(!hasReference())("ACL DRYRUN beside Redis 7.4", () => {
+  /** They need the permission for all keys here; SORT with patterns fails in Redis only when it runs. */
+  const STRICTER = /^(FLUSHALL|FLUSHDB|RANDOMKEY|SWAPDB|SORT .* (BY|GET) )/;
+
+  async function differences(
+    real: RespClient,
+    own: RespClient,
+    rules: readonly string[],
+    lines: readonly (readonly string[])[],
+  ) {
+    for (const client of [real, own])
+      expect(await client.run("ACL", "SETUSER", "u", "reset", ...rules), rules.join(" ")).toBe("OK");
+    const found: string[] = [];
+    for (const words of lines) for (const client of [real, own]) client.send(["ACL", "DRYRUN", "u", ...words]);
+    for (const words of lines) {
+      const [expected, actual] = [await real.reply(), await own.reply()];
+      if (!expected.startsWith("-ERR") && (expected === "OK") !== (actual === "OK"))
+        found.push(`${rules.join(" ")}: ${words.join(" ").slice(0, 60)}: ${actual}`);
+    }
+    return found;
+  }
+
+  it("permits the same commands for each category, each access to keys, and random rules", async () => {
+    const server = await RedisServer.start();
+    const [real, { root: own }] = [await RespClient.connect(server.port), await open([])];
+    const examples = COMMANDS.filter(({ name }) => !name.includes(".")).flatMap((command) =>
+      examplesOf(command).filter((words) => words[0] === command.name && !STRICTER.test(words.join(" "))),
+    );
+    const ofServer = [...SERVER_CATEGORIES.keys()].flatMap((name) =>
+      [[], ["a"], ["a", "b"], ["a", "b", "c"]].map((args) => [...name.split("|"), ...args]),
+    );
+    const lines = [...examples, ...ofServer];
+    const categories =
+      "keyspace read write set sortedset list hash string bitmap hyperloglog geo stream pubsub admin fast slow blocking dangerous connection transaction scripting".split(
+        " ",
+      );
+    const rule = fc.oneof(
+      fc
+        .tuple(
+          fc.constantFrom("+", "-"),
+          fc.constantFrom(
+            ...categories.map((each) => `@${each}`),
+            "get",
+            "set",
+            "client",
+            "client|id",
+            "config|set",
+            "xgroup",
+            "script|load",
+          ),
+        )
+        .map((parts) => parts.join("")),
+      fc.constantFrom("~a*", "%R~[b-m]*", "%W~?", "%R~*s*", "%W~*e*", "&news", "&a*"),
+    );
+    const selector = fc.array(rule, { maxLength: 8 });
+    const users = fc.tuple(fc.constantFrom("+@all", "-@all"), selector, fc.array(selector, { maxLength: 2 }));
+    const ruleSets = [
+      ...categories.map((category) => ["~*", "&*", `+@${category}`]),
+      ...["%R~*", "%W~*", "resetkeys"].map((keys) => ["+@all", keys]),
+      ...[..."abcdefghijklmnopqrstuvwxyz"].map((letter) => ["+@all", `%R~${letter}*`, `%W~[^${letter}]*`]),
+      ...fc
+        .sample(users, { numRuns: 20, seed: SEED })
+        .map(([all, first, others]) => [all, ...first, ...others.map((each) => `(${each.join(" ")})`)]),
+    ];
+    const found: string[] = [];
+    for (const rules of ruleSets) found.push(...(await differences(real, own, rules, lines)));
+    await server.stop();
+    expect(found.slice(0, 60)).toEqual([]);
+  });
+});
+
+describe("rules", () => {
+  it("know each command of the server with its subcommands", () => {
+    const names = [...SERVER_COMMANDS.values()].flatMap(({ name, subcommands = [] }) =>
+      SERVER_CATEGORIES.has(name.toLowerCase())
+        ? []
+        : subcommands.length > 0
+          ? subcommands.map((each) => `${name}|${each}`)
+          : [name],
+    );
+    const known = [...SERVER_CATEGORIES.keys()].flatMap((name) => [name, name.split("|")[0]]);
+    expect(names.filter((name) => !known.includes(name.toLowerCase()))).toEqual([]);
+  });
+
+  it("cover the commands of Quorate that do the same as those of Redis", async () => {
+    const { as } = await open([
+      "ACL SETUSER ann on >secret ~* +@all -acl -config",
+      "ACL SETUSER bob on >secret ~* +@all -@dangerous",
+    ]);
+    for (const client of [await as("ann"), await as("bob")])
+      for (const line of [
+        "USER.SET eve ALLOW all",
+        "USER.RULES eve +@all",
+        "USER.DROP default",
+        "USER.GET default",
+        "EVICTION.SET 1 noeviction",
+      ])
+        expect(await say(client, line)).toMatch(/^-NOPERM/);
+  });
+
+  it("keep one hash for a password that is set again, and never log a plain one", async () => {
+    const { replica, root } = await open([]);
+    const submitted: string[] = [];
+    const submit = replica.submit.bind(replica);
+    replica.submit = (submission, answer) => {
+      submitted.push(Buffer.concat(submission.words).toString());
+      submit(submission, answer);
+    };
+    for (let time = 0; time < 12; time++) expect(await say(root, "ACL SETUSER ann on >classified")).toBe("OK");
+    for (const line of ["ACL SETUSER ann <classified", "CONFIG SET requirepass classified"])
+      expect(await say(root, line)).toBe("OK");
+    await root.run("ACL", "SETUSER", "ann", "(+get >classified)");
+    await say(root, "TXN THEN 3 USER.RULES ann >classified");
+    expect(submitted.join()).not.toContain("classified");
+  });
+
+  it("hide the other keys in SCAN, notifications and tracking", async () => {
+    const { as, root } = await open(["ACL SETUSER ann on >secret ~own:* &* +@all -@admin"]);
+    const ann = await as("ann");
+    for (const line of ["PSUBSCRIBE __key*", "CLIENT TRACKING ON BCAST"]) await say(ann, line);
+    const reader = await as("ann");
+    for (const line of ["CLIENT TRACKING ON", "GET classified"]) await say(reader, line);
+    await say(root, "MSET classified 1 own:a 1");
+    for (const client of [ann, reader])
+      for (const words of [["KEYS", "*"], ["SCAN", "0"], ["CHANGES.READ", "1"], ["QUIT"]]) client.send(words);
+    const [heard, read] = [await ann.end(), await reader.end()];
+    expect(heard).toMatch(/__keyspace@0__:own:a/);
+    expect(heard + read).not.toContain("classified");
+  });
+});
+
+describe("the user default", () => {
+  it("keeps a cluster open beside other users, until it gets a password, and opens it again", async () => {
+    const { connect, replica, root } = await open(["ACL SETUSER ann on >secret ~* +get"]);
+    const [old, subscriber] = [await connect(), await connect()];
+    await say(subscriber, "SUBSCRIBE news");
+    expect([await say(old, "SET a 1"), replica.census()?.isOpenBesideUsers]).toEqual(["OK", true]);
+    expect(await say(root, "ACL SETUSER default >secret")).toBe("OK");
+    expect(await say(old, "GET a")).toMatch(/^-NOAUTH/);
+    await subscriber.end();
+    expect(replica.census()?.isOpenBesideUsers).toBe(false);
+    expect(await say(root, "ACL SETUSER default nopass -set")).toBe("OK");
+    expect([await say(old, "EXISTS a"), await say(old, "SET a 2")]).toEqual([":1", expect.stringMatching(/^-NOPERM/)]);
+  });
+
+  it("is not created by USER.SET, nor by a later ACL SETUSER", async () => {
+    const { connect } = await open([
+      "USER.SET root PASSWORD secret ALLOW all",
+      "AUTH root secret",
+      "ACL SETUSER ann on nopass",
+    ]);
+    expect(await say(await connect(), "PING")).toMatch(/^-NOAUTH/);
+  });
+
+  it("and other users without a password are refused where sign-in is required", async () => {
+    const { connect, replica } = await open([], true);
+    const words = ["USER.RULES", "ann", "on", "nopass", "+@all"].map((word) => Buffer.from(word));
+    await new Promise((resolve) => replica.submit({ words, user: "", notAfter: replica.now() + 10_000 }, resolve));
+    const client = await connect();
+    expect(await say(client, "PING")).toMatch(/^-NOAUTH/);
+    for (const line of ["AUTH ann x", "AUTH default x", "AUTH x"])
+      expect(await say(client, line)).toMatch(/^-WRONGPASS/);
+  });
+});
+
+describe("the clients of a tenant", () => {
+  const TENANTS = [
+    ...["USER.SET root PASSWORD secret ALLOW all", "AUTH root secret", "TENANT.SET shop", "TENANT.SET blog"],
+    ...["USER.SET ann PASSWORD secret ALLOW all TENANT shop", "USER.SET bob PASSWORD secret ALLOW all TENANT blog"],
+  ];
+
+  it("get only its messages, notifications and invalidations, and see only its clients", async () => {
+    const { as } = await open(TENANTS);
+    const users = ["ann", "bob", "root"];
+    const listeners = await Promise.all(users.map(as));
+    for (const [at, client] of listeners.entries())
+      for (const line of [
+        `CLIENT SETNAME of-${users[at]}`,
+        `SUBSCRIBE of-${users[at]}`,
+        "SUBSCRIBE news",
+        "SSUBSCRIBE news",
+        "PSUBSCRIBE *",
+        "PSUBSCRIBE __key*",
+        "CLIENT TRACKING ON BCAST",
+      ])
+        await say(client, line);
+    for (const user of users) {
+      const client = await as(user);
+      expect(await say(client, `PUBLISH news of-${user}`)).toBe(":2");
+      for (const line of [`SPUBLISH news of-${user}`, `SET of-${user} 1`]) await say(client, line);
+    }
+    for (const [at, client] of listeners.entries()) {
+      for (const words of [["PUBSUB", "CHANNELS"], ["KEYS", "*"], ...(at < 2 ? [["CLIENT", "LIST"]] : []), ["QUIT"]])
+        client.send(words);
+      const heard = await client.end();
+      expect(new Set(heard.match(/of-[a-z]+/g))).toEqual(new Set([`of-${users[at]}`]));
+      for (const word of ["smessage", "invalidate", "__keyspace@0__:of-"]) expect(heard).toContain(word);
+      expect(heard).not.toContain("tenant");
+    }
+  });
+
+  it("wait for its keys and its votes", async () => {
+    const { as, root } = await open(TENANTS);
+    const [ann, popper, waiter] = [await as("ann"), await as("ann"), await as("ann")];
+    for (const line of ["PANEL.SET ops VOTERS ann", "VOTE.OPEN ops subject 60000"]) await say(ann, line);
+    popper.send(["BLPOP", "jobs", "0"]);
+    waiter.send(["VOTE.WAIT", "1", "0"]);
+    await waitUntil(async () => (await say(root, "INFO clients")).includes("blocked_clients:2"));
+    for (const [client, job] of [
+      [root, "foreign"],
+      [await as("bob"), "foreign"],
+      [ann, "own"],
+    ] as const)
+      await say(client, `RPUSH jobs ${job}`);
+    await say(ann, "VOTE.CAST 1 ann yes");
+    expect([await popper.reply(), await waiter.reply()]).toEqual([
+      expect.stringContaining("own"),
+      expect.stringContaining("approved"),
+    ]);
+  });
+
+  it("change neither the replica nor the clients of others", async () => {
+    const { as, root } = await open(TENANTS);
+    const [ann, bob] = [await as("ann"), await as("bob")];
+    const id = (await say(bob, "CLIENT ID")).slice(1);
+    expect([await say(ann, `CLIENT KILL ID ${id}`), await say(ann, "CONFIG SET slowlog-max-len 7")]).toEqual([
+      ":0",
+      "OK",
+    ]);
+    expect(await say(root, "CONFIG GET slowlog-max-len")).toContain("128");
+    for (const line of [
+      "MONITOR",
+      "SLOWLOG GET",
+      "CLIENT PAUSE 1",
+      "ACL LIST",
+      "CONFIG SET maxmemory 1",
+      "CONFIG SET requirepass x",
+      "SELECT 1",
+      `CLIENT TRACKING ON REDIRECT ${id}`,
+    ])
+      expect(await say(ann, line), line).toMatch(/^-(NOPERM|ERR)/);
+  });
+
+  it("are limited in number, and lose their sign-in if their user is created again in another tenant", async () => {
+    const { as, connect, root } = await open([...TENANTS, "TENANT.SET shop CONNECTIONS 1"]);
+    const [first, second] = [await as("ann"), await connect()];
+    expect(await say(second, "AUTH ann secret")).toMatch(/^-QUOTA the tenant may have 1 connections/);
+    await say(first, "RESET");
+    expect(await say(second, "AUTH ann secret")).toBe("OK");
+    for (const line of ["USER.DROP ann", "USER.SET ann PASSWORD secret ALLOW all TENANT blog"]) await say(root, line);
+    expect(await say(second, "DBSIZE")).toMatch(/^-NOAUTH/);
+  });
+});
