@@ -26,6 +26,8 @@ describe("a genesis", () => {
       { ...genesis, clusterId: "11".repeat(16) },
       { ...genesis, formatVersion: 9 },
       { ...genesis, level: 2 },
+      { ...genesis, users: [["ann", "ON"]] },
+      { ...genesis, users: [["ann"], ["ON"]] },
       { ...genesis, members: rest },
       { ...genesis, members: [{ ...first!, name: "other" }, ...rest] },
       { ...genesis, members: [{ ...first!, stake: 2 }, ...rest] },

@@ -35,6 +35,12 @@ export function operatorsVote<Word>(subject: string, words: readonly Word[]): re
 /** Size of `Genesis.services` as JSON. */
 export const SERVICES_BYTES_MAX: number = 8 * 1024 * 1024;
 
+/** The arguments of one `USER.SET` for each user. The genesis is public, so they contain no secret. */
+export type FirstUsers = readonly (readonly string[])[];
+
+/** The feature level that a genesis with users needs. */
+export const FIRST_USERS_LEVEL = 2;
+
 export interface Genesis {
   /** Random, chosen when the cluster is created. 16 bytes as hex. */
   readonly clusterId: string;
@@ -50,6 +56,8 @@ export interface Genesis {
   readonly initialState?: string | undefined;
   /** The data that services start with, as JSON values by the name of the service. */
   readonly services?: Readonly<Record<string, unknown>> | undefined;
+  /** The first commit creates them. No client is served before it. */
+  readonly users?: FirstUsers | undefined;
 }
 
 /** Separates this hash from those of other inputs. */
@@ -87,6 +95,8 @@ export function encodeGenesis(genesis: Genesis): Uint8Array {
   for (const limit of LIMITS) writer.varint(genesis.limits[limit]);
   if (genesis.initialState !== undefined) writer.hex(genesis.initialState);
   if (genesis.services !== undefined) writer.sized(encodeUtf8(JSON.stringify(genesis.services)));
+  // A JSON array, so it differs from the data of the services.
+  if (genesis.users !== undefined) writer.sized(encodeUtf8(JSON.stringify(genesis.users)));
   return writer.finish();
 }
 

@@ -93,6 +93,8 @@ export {
 export { isRegion, oneWayDelayMs, REGIONS, type RegionName } from "./committee/regions.ts";
 export { type CryptoTask, ProofError, ReceiptVerifier, type Verification } from "./committee/verifier.ts";
 export {
+  FIRST_USERS_LEVEL,
+  type FirstUsers,
   FORMAT_VERSION,
   type Genesis,
   genesisHash,

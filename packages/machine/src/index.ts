@@ -11,6 +11,7 @@ export {
 } from "./bytes/byte-string.ts";
 export { readU48, sized, U48_MAX, Unpacker, u48, varint } from "./bytes/packing.ts";
 export { sha1 } from "./bytes/sha1.ts";
+export { checkFirstUsers } from "./check-first-users.ts";
 export {
   doubleArgument,
   INT64_MAX,

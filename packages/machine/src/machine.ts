@@ -31,6 +31,7 @@ import { readU48 } from "./bytes/packing.ts";
 import type { Message, ScriptObserver } from "./commands/command.ts";
 import { errors } from "./commands/errors.ts";
 import { takeReport } from "./commands/eviction.ts";
+import { createFirstUsers } from "./commands/first-users.ts";
 import { Random } from "./commands/random.ts";
 import { isStackOverflow, Runner, type VerifyClient } from "./commands/runner.ts";
 import { type CommandTable, commandTable } from "./commands/table.ts";
@@ -203,10 +204,10 @@ export class Machine {
     return this.#state.digests.digest(this.#index);
   }
 
-  /** Log time at which deadlines, garbage, keys over the limit or another digester need a commit. If that time has come: the next millisecond. */
+  /** Log time at which deadlines, garbage, keys over the limit, another digester or the first users need a commit. If that time has come: the next millisecond. */
   get nextDeadline(): Millis | undefined {
     const { deadlines, garbage, meta } = this.#state;
-    if (isEvicting(meta) || this.#state.isChangingDigester) return meta.time + 1;
+    if (isEvicting(meta) || this.#state.isChangingDigester || this.awaitsFirstUsers) return meta.time + 1;
     const next = Math.min(deadlines.next, garbage.dueAt);
     return next === Number.POSITIVE_INFINITY ? undefined : Math.max(next, meta.time + 1);
   }
@@ -233,6 +234,11 @@ export class Machine {
   /** The hash chain of receipts. During a commit, it includes the commands that have run. */
   get chain(): Chain {
     return this.#state.receipts;
+  }
+
+  /** The genesis has users, and the commit that creates them is not complete. No client can sign in to cause that commit. */
+  get awaitsFirstUsers(): boolean {
+    return this.#index === 0 && this.#options.cluster?.users !== undefined;
   }
 
   /** Number of changes of users. */
@@ -264,7 +270,10 @@ export class Machine {
     const isFlushDue = context.index % COMMITS_MAX === 0 || isDigestDue(state.meta.time, context.time);
     state.meta.time = context.time;
     runner.beginCommit(context, groups.at(-1)?.aheadMs ?? 0);
-    if (context.index === 1) foundFirstOperators(state);
+    if (context.index === 1) {
+      foundFirstOperators(state);
+      createFirstUsers(runner);
+    }
     if (context.endsEpoch === true) state.members.beginEpoch(context.index, state.members.roster);
     const { deadlinesPerCommit, deadlinesPerCommand, reclaimPerCommit, reclaimPerCommand } = this.config;
     const { garbageNext } = state.meta;

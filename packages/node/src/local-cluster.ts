@@ -43,6 +43,8 @@ export interface LocalClusterOptions
   readonly limits?: Partial<Limits>;
   /** The data that services start with, such as `{ ledger: { chainId: 1337 } }`. */
   readonly services?: Genesis["services"];
+  /** The first users: the arguments of one `USER.SET` for each, with hashes instead of secrets. */
+  readonly users?: Genesis["users"];
   /** Opens the servers of each replica. */
   readonly openServers?: (replica: RunningReplica) => ReturnType<NonNullable<ReplicaOptions["openServers"]>>;
   /** Wraps the transport of each replica, for example to record messages. */
@@ -104,6 +106,7 @@ export async function createLocalCluster(options: LocalClusterOptions = {}): Pro
     fault: { crash, byzantine },
     limits: options.limits,
     services: options.services,
+    users: options.users,
   });
   const isTemporary = options.directory === undefined;
   const directory = options.directory ?? (await mkdtemp(join(tmpdir(), "quorate-")));

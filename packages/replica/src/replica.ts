@@ -27,6 +27,7 @@ import {
   ChangeReader,
   type Cluster,
   type CommandTable,
+  checkFirstUsers,
   commandTable,
   configOf,
   type MachineConfig,
@@ -208,6 +209,7 @@ class OpenReplica implements OpenedReplica {
     this.#cluster = clusterOf({ genesis, genesisHash: this.genesisHash });
     this.#keys = new KeyRing({ genesisHash: this.genesisHash, privateKey, nextKey, log });
     checkLevel(genesis.level);
+    checkFirstUsers(this.#cluster, modules);
     checkHeap(genesis.limits);
     this.genesis = genesis;
     this.machineConfig = configOf(genesis.limits);
@@ -360,7 +362,7 @@ class OpenReplica implements OpenedReplica {
   /** A replica that lost its disk passes through old states, from before the first user or with revoked secrets. */
   get #knowsUsers(): boolean {
     const instance = this.#instance;
-    if (instance === undefined) return false;
+    if (instance === undefined || instance.machine.awaitsFirstUsers) return false;
     return instance === this.#confirmed || (instance.machine.index > 0 && !this.#hasLostLog);
   }
 

@@ -9,6 +9,7 @@ import {
   type CommitIndex,
   type Composition,
   type Epoch,
+  type FirstUsers,
   firstEpoch,
   type LearnerMember,
   type Level,
@@ -36,6 +37,7 @@ export interface Cluster {
   readonly id: string;
   readonly first: Epoch;
   readonly operators?: Operators | undefined;
+  readonly users?: FirstUsers | undefined;
   /** The first feature level. Default: the highest of this build. */
   readonly level?: Level;
   /** Checks an Ed25519 signature. All replicas must get the same result. */

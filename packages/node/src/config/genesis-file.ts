@@ -8,6 +8,7 @@ import {
   createCommittee,
   DEFAULT_LIMITS,
   FORMAT_VERSION,
+  firstEpoch,
   fromHex,
   type Genesis,
   LEVEL_MAX,
@@ -15,11 +16,12 @@ import {
   type Limits,
   toHex,
 } from "@quorate/core";
+import { checkFirstUsers } from "@quorate/machine";
 import { z } from "zod";
-import { checkServices } from "../services.ts";
+import { checkServices, SERVICES } from "../services.ts";
 import { type ConfigProblem, ConfigProblems } from "./problem.ts";
 
-/** Creates the genesis of a new cluster. Throws a `ConfigurationError` if the fault bounds are impossible. */
+/** Creates the genesis of a new cluster. Throws a `ConfigurationError` if the fault bounds are impossible, or a user is invalid. */
 export function newGenesis(
   {
     members,
@@ -27,7 +29,10 @@ export function newGenesis(
     operators,
     limits: chosen,
     services,
-  }: Pick<Genesis, "members" | "fault" | "operators" | "services"> & { readonly limits?: Partial<Limits> | undefined },
+    users,
+  }: Pick<Genesis, "members" | "fault" | "operators" | "services" | "users"> & {
+    readonly limits?: Partial<Limits> | undefined;
+  },
   /** The backup with which the cluster starts. */
   backup?: { readonly hash: string; readonly level: Level },
 ): Genesis {
@@ -36,7 +41,7 @@ export function newGenesis(
   const limits = { ...DEFAULT_LIMITS, ...chosen };
   checkLimits(limits);
   checkServices({ services });
-  return {
+  const genesis: Genesis = {
     clusterId: toHex(randomBytes(16)),
     formatVersion: FORMAT_VERSION,
     level: backup?.level ?? LEVEL_MAX,
@@ -46,7 +51,11 @@ export function newGenesis(
     limits,
     ...(backup === undefined ? {} : { initialState: backup.hash }),
     ...(services === undefined ? {} : { services }),
+    ...(users === undefined ? {} : { users }),
   };
+  const modules = SERVICES.flatMap(({ module }) => module ?? []);
+  checkFirstUsers({ ...genesis, id: "", first: firstEpoch(genesis), verify: () => false }, modules);
+  return genesis;
 }
 
 const OPERATORS_MAX = 100;
@@ -93,6 +102,7 @@ const SCHEMA = z.strictObject({
     .regex(/^[0-9a-f]{64}$/, { error: "give 32 bytes as hex" })
     .optional(),
   services: z.record(z.string(), z.unknown()).optional(),
+  users: z.array(z.array(z.string())).optional(),
   members: z.array(
     z.strictObject({
       name: z.string(),

@@ -47,6 +47,7 @@ export interface NewClusterOptions {
   /** Size of the largest value; default: 8 MiB. */
   readonly valueMib?: number | undefined;
   readonly services?: Genesis["services"];
+  readonly users?: Genesis["users"];
   /** The content to start with. */
   readonly backup?: { readonly path: string; readonly hash: string; readonly level: number } | undefined;
 }
@@ -69,7 +70,7 @@ export async function makeCluster(options: NewClusterOptions): Promise<Genesis> 
   }
   const limits = valueMib === undefined ? {} : { valueBytesMax: valueMib * 2 ** 20 };
   const genesis = newGenesis(
-    { ...committee, operators: options.operators, limits, services: options.services },
+    { ...committee, operators: options.operators, limits, services: options.services, users: options.users },
     options.backup,
   );
   for (const member of keyed) await writeMember(member, genesis, options);

@@ -63,7 +63,9 @@ export async function writeSuccessor(member: Member, survivor: Survivor, directo
   );
   await step(KEY_FILE, (path) => viaDraft(path, (draft) => writePrivateKey(draft, privateKey)));
   const members = [{ name: config.member, stake: 1, publicKey: publicKeyOf(privateKey) }];
-  const made = newGenesis({ members, fault: { crash: 0, byzantine: 0 }, limits, services }, { ...facts, hash });
+  // After the first commit, the state has the users. Those of the genesis would bring back revoked secrets.
+  const users = survivor.machine.awaitsFirstUsers ? member.genesis.users : undefined;
+  const made = newGenesis({ members, fault: { crash: 0, byzantine: 0 }, limits, services, users }, { ...facts, hash });
   const path = await step(GENESIS_FILE, (path) => writeWholeFile(path, printGenesis(made)));
   const genesis = readGenesis(await readFile(path, "utf8"), path);
   await step(join("data", "meta.json"), (meta) => makeDataDirectory(dirname(meta), genesis));

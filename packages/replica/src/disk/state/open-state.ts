@@ -82,8 +82,8 @@ export async function openState(
 }
 
 export function clusterOf({ genesis, genesisHash }: Pick<InstanceOptions, "genesis" | "genesisHash">): Cluster {
-  const { level, operators } = genesis;
-  return { id: toHex(genesisHash), first: firstEpoch(genesis), operators, level, verify: verifySignature };
+  const { level, operators, users } = genesis;
+  return { id: toHex(genesisHash), first: firstEpoch(genesis), operators, users, level, verify: verifySignature };
 }
 
 export function digestersOf({ fault }: Genesis): { readonly digester: Digester; readonly otherDigester: Digester } {

@@ -1,0 +1,40 @@
+// Checks the users of a genesis. The first commit cannot report an error, and a cluster without users would be open.
+import { ConfigurationError, FIRST_USERS_LEVEL, LEVEL_MAX } from "@quorate/core";
+import { createFirstUsers } from "./commands/first-users.ts";
+import { Runner } from "./commands/runner.ts";
+import { commandTable } from "./commands/table.ts";
+import { fastDigester } from "./digest/digester.ts";
+import { Digests } from "./digest/digests.ts";
+import type { Module } from "./modules/module.ts";
+import { DEFAULT_CONFIG } from "./state/config.ts";
+import type { Cluster } from "./state/members.ts";
+import { State } from "./state/state.ts";
+import { USER_NAME } from "./state/users.ts";
+import { MemoryStore } from "./store/memory-store.ts";
+
+const FIRST_USERS_MAX = 64;
+const CACHE_BYTES = 1024 * 1024;
+
+/** Creates the users in an empty state. Throws a `ConfigurationError` if that fails. The error contains no secret. */
+export function checkFirstUsers(cluster: Cluster, modules: readonly Module[]): void {
+  const { level = LEVEL_MAX, users } = cluster;
+  if (users === undefined) return;
+  if (level < FIRST_USERS_LEVEL)
+    throw new ConfigurationError(`a cluster with feature level ${level} cannot start with users`, [
+      "leave them out, and create them with USER.SET",
+    ]);
+  if (users.length === 0 || users.length > FIRST_USERS_MAX)
+    throw new ConfigurationError(`the genesis has ${users.length} users`, [`name 1 to ${FIRST_USERS_MAX}`]);
+  const store = new MemoryStore();
+  const digests = new Digests(store, [fastDigester, fastDigester]);
+  const state = new State(store, digests, DEFAULT_CONFIG, CACHE_BYTES, cluster);
+  const runner = new Runner(commandTable(modules, level), state, undefined);
+  runner.beginCommit({ index: 1, time: 0, chainDigest: "" }, 0);
+  for (const [at, reply] of createFirstUsers(runner).entries()) {
+    if (reply.kind !== "error") continue;
+    const name = users[at]![0] ?? "";
+    throw new ConfigurationError(`the first user ${USER_NAME.test(name) ? name : at + 1} is invalid (${reply.text})`, [
+      "give the arguments of USER.SET, with hashes instead of secrets, and an administrator first",
+    ]);
+  }
+}
