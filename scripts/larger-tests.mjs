@@ -12,6 +12,7 @@ export const SLOW = [
   "bench/",
   "packages/node/test/cli/backup.all.test.ts",
   "packages/node/test/cli/import.all.test.ts",
+  "packages/node/test/cli/tls-page.all.test.ts",
   "packages/node/test/client/values.test.ts",
   "packages/node/test/cluster/client-memory.all.test.ts",
   "packages/node/test/cluster/legal-commands.all.test.ts",

@@ -136,7 +136,7 @@ export { PARTS_MAX } from "./state/parts.ts";
 export { POSTPONED, RESUME } from "./state/postponed.ts";
 export { State } from "./state/state.ts";
 export { STEP_LIMIT_MAX, STEP_LIMIT_MIN } from "./state/step-limits.ts";
-export { permits, type User } from "./state/users.ts";
+export { permits, USER_NAME, type User } from "./state/users.ts";
 export { Batch } from "./store/batch.ts";
 export { MemoryStore } from "./store/memory-store.ts";
 export {

@@ -1,5 +1,6 @@
 // Opens a replica. These modules and their libraries load slowly, so the verbs that run no replica do not import them.
 
+export { type Certified, issueCertificate, makeAuthority, type Subject } from "./crypto/authority.ts";
 export { openSurvivor, type Survivor } from "./disk/survivor.ts";
 export { fetchEnds, keepEnds } from "./members/first-ends.ts";
 export {

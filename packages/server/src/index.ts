@@ -1,8 +1,18 @@
 export { type Access, createAccess } from "./access/access.ts";
+export { tokenHash } from "./access/secrets.ts";
 export { type Address, isLoopback, parseAddress, printAddress } from "./address.ts";
 export { type Audit, auditTo } from "./audit.ts";
 export { CallError, type CallOutcome, call, type TryCallOptions, tryCall, type Value, type Word } from "./call.ts";
-export { certificateProblem, type ServerTls, showCertificate, validUntil } from "./certificates.ts";
+export {
+  authorityProblem,
+  certificateProblem,
+  isOwnAuthority,
+  type ServerTls,
+  showCertificate,
+  tlsOptions,
+  validUntil,
+} from "./certificates.ts";
+export { clientCertificate, readClientCertificates } from "./client-certificates.ts";
 export {
   Connection,
   type ConnectionLimits,
@@ -17,6 +27,7 @@ export { NameTable } from "./connection/names.ts";
 export { SharedByConnections } from "./connection/shared.ts";
 export { WorkQueue } from "./connection/work-queue.ts";
 export { failureOf, splitError } from "./failure.ts";
+export { fetchWith } from "./fetch-with.ts";
 export {
   type Counter,
   countRefusals,

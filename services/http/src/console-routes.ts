@@ -15,7 +15,7 @@ export function getFigures(exchange: Exchange): void {
 
 /** Asks the other replicas with the credentials of this request, so that users see what they may see there. */
 export async function getCluster(exchange: Exchange): Promise<void> {
-  const { replica, urls } = exchange.server;
+  const { fetchOther, replica, urls } = exchange.server;
   const after = Math.max(exchange.queryWhole("after", 0) ?? 0, Date.now() - OTHERS_HISTORY_MS);
   const authorization = exchange.header("authorization");
   const headers = authorization === undefined ? {} : { authorization };
@@ -27,7 +27,7 @@ export async function getCluster(exchange: Exchange): Promise<void> {
     const signal = AbortSignal.timeout(ANSWER_WITHIN_MS);
     try {
       const url = `${base}/v1/figures?after=${after}`;
-      const response = await fetch(url, { headers, signal, redirect: "error" });
+      const response = await fetchOther(url, { headers, signal, redirect: "error" });
       if (!response.ok) return { name, figures: null, problem: `it answered with status ${response.status}` };
       return { name, figures: (await response.json()) as FiguresReport, problem: null };
     } catch (error) {

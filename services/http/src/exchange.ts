@@ -33,6 +33,8 @@ export interface ServerContext {
   readonly feed: ChangeFeed;
   readonly instruments: Instruments;
   readonly urls: MemberUrls;
+  /** Sends a request to the HTTP server of another replica. */
+  readonly fetchOther: typeof fetch;
   readonly consoleDirectory: string | undefined;
   /** All servers of the replica. */
   readonly servers: readonly ClientServer[];

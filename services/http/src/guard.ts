@@ -6,8 +6,8 @@
 import type { IncomingMessage } from "node:http";
 import { isIPv4 } from "node:net";
 import { CommandError } from "@quorate/machine";
-import { splitError } from "@quorate/server";
-import type { Exchange, ServerContext } from "./exchange.ts";
+import { clientCertificate, splitError } from "@quorate/server";
+import type { Exchange } from "./exchange.ts";
 import { type HttpProblem, problem, WRONG_SECRET } from "./problem.ts";
 
 export interface GuardOptions {
@@ -86,12 +86,23 @@ function withPort(authority: string, port: string): string {
 
 const quoted = (text: string): string => JSON.stringify(text.slice(0, 100));
 
-/** The user of the Authorization header; undefined if there is none and none is needed. */
-export async function authenticate({ server, request }: Exchange): Promise<string | undefined> {
+/** The user of the client's certificate, if that user may sign in. */
+export function certifiedUser({ server, request }: Exchange): string | undefined {
+  const certificate = clientCertificate(request.socket);
+  return certificate?.kind === "valid" && server.access.acceptsCertificate(certificate.user)
+    ? certificate.user
+    : undefined;
+}
+
+/** The user of the Authorization header, or else of the certificate; undefined if there is none and none is needed. */
+export async function authenticate(exchange: Exchange): Promise<string | undefined> {
+  const { server, request } = exchange;
   const header = request.headers.authorization;
   if (header === undefined) {
+    const certified = certifiedUser(exchange);
+    if (certified !== undefined) return certified;
     if (server.access.open) return undefined;
-    throw notSignedIn(server);
+    throw notSignedIn(exchange);
   }
   const [, scheme = "", credentials = ""] = /^(\S+) +(\S+) *$/.exec(header) ?? [];
   const [user, secret] = /^bearer$/i.test(scheme) ? [undefined, credentials] : basicCredentials(scheme, credentials);
@@ -105,10 +116,14 @@ export async function authenticate({ server, request }: Exchange): Promise<strin
 }
 
 /** A replica that has not loaded its users answers LOADING: credentials would not help. */
-function notSignedIn({ access, replica }: ServerContext): HttpProblem {
+function notSignedIn({ server: { access, replica }, request }: Exchange): HttpProblem {
   const { code, message } = splitError(access.refusal("", replica.commands.get("get")!) ?? "NOAUTH");
   if (code !== "NOAUTH") return problem(code, message);
-  return problem("NOAUTH", "send Authorization: Bearer TOKEN, or Basic with user name and password");
+  const todo = "send Authorization: Bearer TOKEN, or Basic with user name and password";
+  const certificate = clientCertificate(request.socket);
+  if (certificate === undefined) return problem("NOAUTH", todo);
+  const why = certificate.kind === "invalid" ? certificate.why : `${quoted(certificate.user)} is no enabled user`;
+  return problem("NOAUTH", `the client certificate was refused (${why}); use another one, or ${todo}`);
 }
 
 function basicCredentials(scheme: string, credentials: string): readonly [user: string, secret: string] {

@@ -10,18 +10,22 @@ import type { Duplex } from "node:stream";
 import {
   type ClientServer,
   type Counter,
+  fetchWith,
+  isOwnAuthority,
   type Listen,
   type Log,
   listenAt,
   type Route,
+  readClientCertificates,
   type ServerHost,
   type ServerTls,
   showCertificate,
+  tlsOptions,
 } from "@quorate/server";
 import { WebSocketServer } from "ws";
 import { ChangeFeed } from "./change-feed.ts";
 import { ClientGone, Exchange, type FaultControls, hasBody, type ServerContext } from "./exchange.ts";
-import { authenticate, Guard } from "./guard.ts";
+import { authenticate, certifiedUser, Guard } from "./guard.ts";
 import { Admission, ClientMemory, Connections, DEFAULT_HTTP_LIMITS, type HttpLimits } from "./limits.ts";
 import { MemberUrls } from "./member-urls.ts";
 import { badRequest, HttpProblem, noSuchPath, problem, RefusalLog } from "./problem.ts";
@@ -72,6 +76,7 @@ class HttpServer implements ClientServer {
   /** The routes of other services, by path. */
   readonly #routes: ReadonlyMap<string, Route>;
   readonly #sockets = new Set<ClientSocket | RouteClient>();
+  #fetchOther: typeof fetch;
   #pinging: NodeJS.Timeout | undefined;
   #closing: Promise<void> | undefined;
 
@@ -105,6 +110,7 @@ class HttpServer implements ClientServer {
       "code",
     ]);
     this.#log = log;
+    this.#fetchOther = fetchForOthers(tls);
     const feed = new ChangeFeed({ replica, access, limits: this.#limits });
     instruments.gauge("watchers", "Open watches over HTTP and WebSocket.", (set) => set(feed.count));
     instruments.gauge("watch_lag_revisions", "Revisions by which the slowest watch is behind.", (set) =>
@@ -118,6 +124,7 @@ class HttpServer implements ClientServer {
       log,
       instruments,
       urls: new MemberUrls({ replica, others, scheme: tls === undefined ? "http" : "https", hostName: hosts[0] }),
+      fetchOther: (url, init) => this.#fetchOther(url, init),
       servers,
       consoleDirectory,
       faults,
@@ -142,7 +149,8 @@ class HttpServer implements ClientServer {
     this.#server =
       tls === undefined
         ? createServer(serverOptions)
-        : createTlsServer({ ...serverOptions, handshakeTimeout: headTimeoutMs, ...tls });
+        : createTlsServer({ ...serverOptions, handshakeTimeout: headTimeoutMs, ...tlsOptions(tls) });
+    readClientCertificates(this.#server);
     this.#upgrades = new WebSocketServer({
       noServer: true,
       clientTracking: false,
@@ -157,6 +165,7 @@ class HttpServer implements ClientServer {
 
   renewCertificate(tls: ServerTls): void {
     showCertificate(this.#server, {}, tls);
+    this.#fetchOther = fetchForOthers(tls);
   }
 
   async open({ host, port }: Listen): Promise<void> {
@@ -332,7 +341,7 @@ class HttpServer implements ClientServer {
         );
       // Browsers cannot send this header with a WebSocket; at `/v1/ws`, they sign in by a message.
       const signsInLater = served === undefined && request.headers.authorization === undefined;
-      const user = signsInLater ? undefined : await this.#authenticate(exchange);
+      const user = signsInLater ? certifiedUser(exchange) : await this.#authenticate(exchange);
       this.#connections.begin(socket);
       exchange.response.detachSocket(socket);
       socket.setTimeout(0);
@@ -399,6 +408,11 @@ class HttpServer implements ClientServer {
       "Access-Control-Max-Age": "600",
     };
   }
+}
+
+/** The other replicas are expected to have the authority of this one. */
+function fetchForOthers(tls: ServerTls | undefined): typeof fetch {
+  return tls !== undefined && isOwnAuthority(tls) ? fetchWith({ ca: tls.ca }) : (url, init) => fetch(url, init);
 }
 
 function isForSockets({ headers }: IncomingMessage): boolean {

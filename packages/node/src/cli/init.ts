@@ -5,8 +5,10 @@ import { type Command, Option } from "@commander-js/extra-typings";
 import { checkLevel, defaultCrash, STAKE_TOTAL_MAX, totalStake } from "@quorate/core";
 import { checkBackup } from "@quorate/replica";
 import { isLoopback, parseAddress, printAddress } from "@quorate/server";
+import { AUTHORITY_FILES, isHost, type SecureOptions, TOKEN_FILE } from "../config/credentials.ts";
 import {
   CONFIG_FILE,
+  listenHost,
   localServers,
   makeCluster,
   type NewClusterOptions,
@@ -15,6 +17,7 @@ import {
 } from "../config/new-cluster.ts";
 import { isMemberName } from "../config/settings.ts";
 import { SERVERS } from "../services.ts";
+import { hostName, userName } from "./certificate.ts";
 import { UsageError } from "./exit-code.ts";
 import type { Context } from "./io.ts";
 import { servicesWithLedger } from "./ledger-option.ts";
@@ -40,14 +43,21 @@ Files:
     key.pem             private key, mode 600: keep it secret
     data/               data directory; start never creates one, so that a lost disk is noticed
 
-  Nothing is overwritten. Servers listen on 127.0.0.1 of each machine: ${SERVERS.map(({ localPort, title }) => `${title} at ${localPort + 1}`).join(", ")}.
+  With --secure also:
+  DIR/admin.token       the secret of the administrator, mode 600; the genesis has only its hash
+  DIR/ca.crt            the authority that clients must trust; not secret
+  DIR/ca.key            its key, mode 600: it issues certificates for any replica and user
+  DIR/NAME/tls.crt      the certificate of the member's servers, with tls.key and ca.crt
+
+  Nothing is overwritten. Servers listen on 127.0.0.1, or with --secure on all addresses: ${SERVERS.map(({ localPort, title }) => `${title} at ${localPort + 1}`).join(", ")}.
   Further members on the same host get the following ports, in order.
 
 --json prints one object:
   { clusterId, directory, members: [{ name, stake, config, peer, ${SERVER_NAMES.join(", ")} }] }
+  With --secure, it also has { admin, tokenFile, caFile }.
 
 Examples:
-  quorate init --members a=10.0.0.1:9001,b=10.0.0.2:9001,c=10.0.0.3:9001 --dir cluster
+  quorate init --members a=10.0.0.1:9001,b=10.0.0.2:9001,c=10.0.0.3:9001 --dir cluster --secure
   quorate start --config cluster/a/${CONFIG_FILE}`,
     )
     .action(async ({ ledger, ...options }) =>
@@ -66,6 +76,7 @@ export function addRestore(program: Command, context: Context): void {
       `
 The new cluster has the keys, users, locks, sessions, ledger and feature level of the backup, and new members and keys of
 members. Its folder of each member also contains the backup, which the member reads at its first start.
+With --secure, the new administrator replaces a user of the same name in the backup.
 See quorate init --help for the options and the files.
 
 Example:
@@ -83,6 +94,9 @@ function withClusterOptions<Args extends unknown[]>(command: Command<Args>) {
   return command
     .requiredOption("--members <a=HOST:PORT,...>", "name and peer address of each member", list(text))
     .requiredOption("--dir <dir>", "where to write; must be new or empty", text)
+    .option("--secure", "create an administrator and certificates, and let the servers listen on all addresses")
+    .option("--admin <name>", "with --secure: the name of the administrator (default: admin)", userName)
+    .option("--hosts <name,...>", "with --secure: further names of all members, as of a load balancer", list(hostName))
     .option("--crash <stake>", "stake that may crash (default: the most that --byzantine allows)", wholeStake)
     .option("--byzantine <stake>", "stake that may be Byzantine", wholeStake, 0)
     .option("--operators <key,...>", "with --byzantine: the keys whose vote changes the members", list(operatorKey))
@@ -105,7 +119,8 @@ async function createCluster(
   content: Pick<NewClusterOptions, "backup" | "services">,
 ): Promise<void> {
   const directory = resolve(dir);
-  const members = readMembers(words, stakes);
+  const secure = secureOptions(options);
+  const members = readMembers(words, secure !== undefined, stakes);
   const crash = options.crash ?? defaultCrash(totalStake(members.map(({ stake }) => stake)), byzantine);
   const fault = { crash, byzantine };
   const { clusterId } = await makeCluster({
@@ -114,6 +129,7 @@ async function createCluster(
     fault,
     operators: operatorsOf(options),
     durability,
+    secure,
     valueMib: options.valueMib,
     ...content,
   });
@@ -124,8 +140,13 @@ async function createCluster(
     ...printServers({ servers }),
     config: `${directory}/${name}/${CONFIG_FILE}`,
   }));
+  const files = secure && {
+    admin: secure.admin,
+    tokenFile: `${directory}/${TOKEN_FILE}`,
+    caFile: `${directory}/${AUTHORITY_FILES}.crt`,
+  };
   if (json) {
-    context.stdout(`${JSON.stringify({ clusterId, directory, members: written })}\n`);
+    context.stdout(`${JSON.stringify({ clusterId, directory, members: written, ...files })}\n`);
     return;
   }
   const lines = [
@@ -144,14 +165,45 @@ async function createCluster(
     ...members.map(({ name }) => `  ${directory}/${name}`),
     "Then start each member:",
     `  quorate start --config ${CONFIG_FILE}`,
+    ...(files === undefined ? [] : connectLines(members[0]!, directory, files)),
     "",
   ];
   context.stdout(lines.join("\n"));
 }
 
+function secureOptions({
+  admin,
+  hosts,
+  secure,
+}: Pick<ClusterOptions, "admin" | "hosts" | "secure">): SecureOptions | undefined {
+  if (secure) return { admin: admin ?? "admin", hosts: hosts ?? [] };
+  if (admin !== undefined || hosts !== undefined) throw new UsageError("--admin and --hosts need --secure; add it");
+  return undefined;
+}
+
+function connectLines(
+  { peer: { host }, servers }: NewMember,
+  directory: string,
+  { admin, caFile, tokenFile }: Readonly<Record<"admin" | "caFile" | "tokenFile", string>>,
+): readonly string[] {
+  const word = (path: string): string => (/^[\w./-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`);
+  const url = `https://${printAddress({ host, port: servers["http"]!.port })}`;
+  return [
+    `When a quorum runs, connect as the administrator ${admin}:`,
+    `  export QUORATE_URL=${word(url)} QUORATE_CACERT=${word(caFile)} QUORATE_TOKEN="$(cat ${word(tokenFile)})"`,
+    "  quorate status",
+    `  REDISCLI_AUTH="$QUORATE_TOKEN" redis-cli --tls --cacert "$QUORATE_CACERT" -h ${host} -p ${servers["redis"]!.port} PING`,
+    `Keep ${TOKEN_FILE} and ${AUTHORITY_FILES}.key of ${directory} secret: each gives full access. No member needs them.`,
+  ];
+}
+
 const wholeStake = wholeNumber(0, STAKE_TOTAL_MAX);
 
-function readMembers(words: readonly string[], stakes: readonly number[] = words.map(() => 1)): readonly NewMember[] {
+function readMembers(
+  words: readonly string[],
+  isSecure: boolean,
+  stakes: readonly number[] = words.map(() => 1),
+): readonly NewMember[] {
   if (stakes.length !== words.length) {
     throw new UsageError(`--stakes has ${stakes.length} values for ${words.length} members: give one for each`);
   }
@@ -159,7 +211,7 @@ function readMembers(words: readonly string[], stakes: readonly number[] = words
   return words.map((word, index) => {
     const [, name = "", address = ""] = /^([^=]*)=(.*)$/.exec(word) ?? [];
     const peer = parseAddress(address);
-    if (!isMemberName(name) || peer === undefined || peer.port === 0) {
+    if (!isMemberName(name) || peer === undefined || peer.port === 0 || (isSecure && !isHost(peer.host))) {
       throw new UsageError(
         `--members takes name=host:port for each, as in a=10.0.0.1:9001, not ${JSON.stringify(word)}`,
       );
@@ -168,6 +220,11 @@ function readMembers(words: readonly string[], stakes: readonly number[] = words
     const host = isLoopback(peer.host) ? "localhost" : peer.host;
     hosts.push(host);
     const number = hosts.filter((other) => other === host).length;
-    return { name, stake: stakes[index]!, peer, servers: localServers(number) };
+    return {
+      name,
+      stake: stakes[index]!,
+      peer,
+      servers: localServers(number, isSecure ? listenHost(peer.host) : undefined),
+    };
   });
 }

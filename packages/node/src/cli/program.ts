@@ -2,6 +2,7 @@
 import { Command, CommanderError } from "@commander-js/extra-typings";
 import { readVersion } from "@quorate/replica";
 import { addBackup } from "./backup.ts";
+import { addCertificate } from "./certificate.ts";
 import { EXIT, EXIT_MEANINGS, errorCode, exitCodeOf, UsageError } from "./exit-code.ts";
 import { addImport } from "./import.ts";
 import { addInit, addRestore } from "./init.ts";
@@ -14,6 +15,7 @@ import { addMember } from "./member.ts";
 import { addPlan } from "./plan.ts";
 import { addRecover } from "./recover.ts";
 import { addCall, addExplain, addStatus } from "./remote-commands.ts";
+import { addTlsOptions } from "./remote-tls.ts";
 import { addStart } from "./start.ts";
 import { columns } from "./text.ts";
 import { addVote } from "./vote.ts";
@@ -64,6 +66,7 @@ export function createProgram(context: Context): Command {
     addMember,
     addJoin,
     addKey,
+    addCertificate,
     addLevel,
     addBackup,
     addRestore,
@@ -72,6 +75,7 @@ export function createProgram(context: Context): Command {
     addPlan,
   ])
     add(program, context);
+  addTlsOptions(program);
   return program;
 }
 

@@ -7,6 +7,7 @@ import type { ReadableStream } from "node:stream/web";
 import type { Problem } from "@quorate/client/api";
 import { UsageError } from "./exit-code.ts";
 import type { Context } from "./io.ts";
+import { certificateRemedy, fetchFor, type RemoteTlsOptions } from "./remote-tls.ts";
 
 export const LOCAL_URLS: readonly string[] = Array.from(
   { length: 9 },
@@ -35,7 +36,7 @@ export class RemoteError extends Error {
   }
 }
 
-export interface RemoteOptions {
+export interface RemoteOptions extends RemoteTlsOptions {
   readonly url?: string | undefined;
   readonly user?: string | undefined;
   readonly token?: string | undefined;
@@ -60,10 +61,12 @@ export function credentialsOf(options: RemoteOptions, env: Context["env"]): Omit
 export class Remote {
   readonly #urls: readonly string[];
   readonly #isNamed: boolean;
+  readonly #send: typeof fetch;
   readonly #headers: Readonly<Record<string, string>>;
 
   constructor(options: RemoteOptions, env: Context["env"]) {
     const url = options.url ?? (env["QUORATE_URL"] || undefined);
+    this.#send = fetchFor(options, env);
     this.#isNamed = url !== undefined;
     this.#urls = url === undefined ? LOCAL_URLS : [readUrl(url)];
     const { user, token } = credentialsOf(options, env);
@@ -113,9 +116,12 @@ export class Remote {
       try {
         const headers = { ...this.#headers, ...init.headers };
         const signal = AbortSignal.timeout(timeoutMs);
-        return { response: await fetch(`${url}${path}`, { ...init, headers, signal, redirect: "error" }), url };
+        return { response: await this.#send(`${url}${path}`, { ...init, headers, signal, redirect: "error" }), url };
       } catch (error) {
         if (error instanceof RemoteError) throw error;
+        const remedy = certificateRemedy(causeCode(error));
+        if (remedy !== undefined)
+          throw new RemoteError("unavailable", `cannot trust ${url}${reasonOf(error)}; ${remedy}`, error);
         if (!NOT_CONNECTED.has(causeCode(error))) throw noResponse(url, error, init.method === "GET");
         refusal ??= error;
       }

@@ -29,6 +29,8 @@ Signals:
   SIGINT again      exit 130 at once
   SIGHUP            reload the configuration: log.level and the servers' certificates apply; in a terminal: stop
 
+  Certificates also reload by themselves, about two seconds after their files have changed.
+
 Exit codes:
   ${EXIT.ok} stopped by a signal, or removed from the cluster; ${EXIT.configuration} configuration or version;
   ${EXIT.corruption} corruption, or the state differs from a majority's;

@@ -13,6 +13,8 @@ export function checkConfig(config: ReplicaConfig, where: (key: string) => strin
       const [given, missing] = tls.key === "" ? ["certificate", "key"] : ["key", "certificate"];
       report(`${name}.tls.${given}`, `${name}.tls.${missing} is missing: set both, or neither`);
     }
+    if (tls?.certificate === "" && tls.key === "")
+      report(`${name}.tls.ca`, `client certificates need TLS: set ${name}.tls.certificate and ${name}.tls.key`);
     if (isLoopback(listen.host) || config.insecure) continue;
     const remedies = [
       ...(tls === undefined ? [`set ${name}.tls.certificate and ${name}.tls.key`] : []),

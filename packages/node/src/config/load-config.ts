@@ -15,6 +15,7 @@ import { CONFIG_SCHEMA, flagOf, keysAt, SETTINGS, variableOf } from "./settings.
 export interface TlsFiles {
   readonly certificate: string;
   readonly key: string;
+  readonly ca?: string | undefined;
 }
 
 export interface ServerConfig {
@@ -78,7 +79,15 @@ interface SourcedValue {
 
 const CONFIG_VARIABLE = "QUORATE_CONFIG";
 /** Variables of the `quorate` command that are not settings. */
-const OTHER_VARIABLES: readonly string[] = [CONFIG_VARIABLE, "QUORATE_URL", "QUORATE_TOKEN", "QUORATE_USER"];
+const OTHER_VARIABLES: readonly string[] = [
+  CONFIG_VARIABLE,
+  "QUORATE_URL",
+  "QUORATE_TOKEN",
+  "QUORATE_USER",
+  "QUORATE_CACERT",
+  "QUORATE_CERT",
+  "QUORATE_CERT_KEY",
+];
 /** Variables that Kubernetes sets in every container if a service is called quorate or quorate-something. */
 const SERVICE_LINK = /_(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT|PORT_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)$/;
 
@@ -216,9 +225,10 @@ function assemble(data: unknown, pathOf: (setting: Setting) => string | undefine
   const path = (key: string) => pathOf(SETTINGS.find((setting) => setting.key === key)!);
   const tls = (server: string): TlsFiles | undefined => {
     const [certificate, key] = [path(`${server}.tls.certificate`), path(`${server}.tls.key`)];
-    // `checkConfig` refuses a pair with one empty half.
-    if (certificate === undefined && key === undefined) return undefined;
-    return { certificate: certificate ?? "", key: key ?? "" };
+    const ca = path(`${server}.tls.ca`);
+    // `checkConfig` refuses a pair with an empty half.
+    if (certificate === undefined && key === undefined && ca === undefined) return undefined;
+    return { certificate: certificate ?? "", key: key ?? "", ...(ca === undefined ? {} : { ca }) };
   };
   const servers = new Map<string, ServerConfig>();
   for (const { name, settings = [] } of SERVERS) {

@@ -3,6 +3,7 @@
 //
 // Replicas never create a data directory themselves: one that lost its disk would start a second history.
 import { copyFile, mkdir, readdir, writeFile } from "node:fs/promises";
+import { isIPv6 } from "node:net";
 import { join } from "node:path";
 import { type CommitteeOptions, createCommittee, type FaultBounds, type Genesis, genesisHash } from "@quorate/core";
 import {
@@ -15,6 +16,7 @@ import {
 } from "@quorate/replica";
 import { type Address, isLoopback, printAddress } from "@quorate/server";
 import { SERVERS } from "../services.ts";
+import { AUTHORITY_FILES, makeCredentials, SERVER_FILES, type SecureOptions } from "./credentials.ts";
 import { newGenesis, printGenesis } from "./genesis-file.ts";
 import { ConfigProblems } from "./problem.ts";
 
@@ -27,11 +29,15 @@ export interface NewMember {
   readonly servers: Readonly<Record<string, Address>>;
 }
 
-/** The address of each server on loopback: its local port plus `offset`. */
-export function localServers(offset: number): NewMember["servers"] {
-  return Object.fromEntries(
-    SERVERS.map(({ localPort, name }) => [name, { host: "127.0.0.1", port: localPort + offset }]),
-  );
+/** The address of each server: its local port plus `offset`. */
+export function localServers(offset: number, host = "127.0.0.1"): NewMember["servers"] {
+  return Object.fromEntries(SERVERS.map(({ localPort, name }) => [name, { host, port: localPort + offset }]));
+}
+
+/** Where a member with this address listens. Its own host name may not resolve on its machine. */
+export function listenHost(host: string): string {
+  if (isLoopback(host)) return host;
+  return isIPv6(host) ? "::" : "0.0.0.0";
 }
 
 export function printServers({ servers }: Pick<NewMember, "servers">): Readonly<Record<string, string>> {
@@ -48,6 +54,8 @@ export interface NewClusterOptions {
   readonly valueMib?: number | undefined;
   readonly services?: Genesis["services"];
   readonly users?: Genesis["users"];
+  /** Creates an administrator and certificates. */
+  readonly secure?: SecureOptions | undefined;
   /** The content to start with. */
   readonly backup?: { readonly path: string; readonly hash: string; readonly level: number } | undefined;
 }
@@ -69,11 +77,15 @@ export async function makeCluster(options: NewClusterOptions): Promise<Genesis> 
     throw new ConfigProblems([{ key: "", where: directory, what }]);
   }
   const limits = valueMib === undefined ? {} : { valueBytesMax: valueMib * 2 ** 20 };
+  const credentials = options.secure && (await makeCredentials(options.secure));
+  const users = credentials ? [...credentials.users, ...(options.users ?? [])] : options.users;
   const genesis = newGenesis(
-    { ...committee, operators: options.operators, limits, services: options.services, users: options.users },
+    { ...committee, operators: options.operators, limits, services: options.services, users },
     options.backup,
   );
   for (const member of keyed) await writeMember(member, genesis, options);
+  for (const { name, peer } of members) await credentials?.writeMember(join(directory, name), peer.host);
+  await credentials?.write(directory);
   await writeFile(join(directory, GENESIS_FILE), printGenesis(genesis), { flag: "wx" });
   return genesis;
 }
@@ -87,14 +99,16 @@ export const INITIAL_STATE_FILE = "initial-state";
 async function writeMember(
   member: NewMember & { readonly key: KeyPair },
   genesis: Genesis,
-  { backup, directory, members, durability }: NewClusterOptions,
+  { backup, directory, members, durability, secure }: NewClusterOptions,
 ): Promise<void> {
   const folder = join(directory, member.name);
   await mkdir(folder, { mode: 0o700 });
   if (backup !== undefined) await copyFile(backup.path, join(folder, INITIAL_STATE_FILE));
   await writePrivateKey(join(folder, KEY_FILE), member.key.privateKey);
   await writeFile(join(folder, GENESIS_FILE), printGenesis(genesis), { flag: "wx" });
-  await writeFile(join(folder, CONFIG_FILE), printConfigFile(member, { members, durability, genesis }), { flag: "wx" });
+  await writeFile(join(folder, CONFIG_FILE), printConfigFile(member, { members, durability, genesis, secure }), {
+    flag: "wx",
+  });
   await makeDataDirectory(join(folder, "data"), genesis);
 }
 
@@ -110,14 +124,20 @@ interface ConfigFileOptions {
   readonly members: readonly NewMember[];
   readonly durability: Durability;
   readonly genesis: Genesis;
+  readonly secure: SecureOptions | undefined;
 }
 
-function printConfigFile(member: NewMember, { members, durability, genesis }: ConfigFileOptions): string {
+function printConfigFile(member: NewMember, { members, durability, genesis, secure }: ConfigFileOptions): string {
   const { peer } = member;
-  // The member's own host name may not resolve on its machine. Peers must prove their key on every interface.
-  const listen = isLoopback(peer.host) ? peer : { host: "0.0.0.0", port: peer.port };
+  // Peers must prove their key on every interface.
+  const listen = { host: listenHost(peer.host), port: peer.port };
+  const more = (server: string): string => {
+    if (secure === undefined) return "";
+    const tls = `  tls:\n    certificate: ${SERVER_FILES}.crt\n    key: ${SERVER_FILES}.key\n    ca: ${AUTHORITY_FILES}.crt\n`;
+    return server === "http" ? `${tls}  hosts: [${[peer.host, ...secure.hosts].map(quote).join(", ")}]\n` : tls;
+  };
   const servers = Object.entries(printServers(member)).map(
-    ([name, address]) => `\n${name}:\n  listen: ${quote(address)}\n`,
+    ([name, address]) => `\n${name}:\n  listen: ${quote(address)}\n${more(name)}`,
   );
   return `# Member ${member.name} of cluster ${genesis.clusterId}. docs/configuration.md lists all settings.
 # Environment variables override this file, and flags override both.
@@ -126,7 +146,7 @@ genesis: ${GENESIS_FILE}
 key: ${KEY_FILE}
 data: data
 durability: ${durability}
-
+${secure === undefined ? "" : "access: users\n"}
 peers:
   listen: ${quote(printAddress(listen))}
   addresses:

@@ -3,7 +3,7 @@ import type { KeyObject } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { equalBytes, type Genesis } from "@quorate/core";
 import { KeyError, publicKeyOf, readPrivateKey } from "@quorate/replica";
-import { certificateProblem, type ServerTls } from "@quorate/server";
+import { authorityProblem, certificateProblem, type ServerTls } from "@quorate/server";
 import { readGenesis } from "./genesis-file.ts";
 import type { LoadedConfig, TlsFiles } from "./load-config.ts";
 import { type ConfigProblem, ConfigProblems } from "./problem.ts";
@@ -32,9 +32,13 @@ export async function readReplicaFiles({ config, settings }: LoadedConfig): Prom
   const readPair = async (server: string, files: TlsFiles): Promise<ServerTls | undefined> => {
     const certificate = await read(`${server}.tls.certificate`, files.certificate);
     const key = await read(`${server}.tls.key`, files.key);
+    const ca = files.ca && (await read(`${server}.tls.ca`, files.ca));
+    const invalid = ca === undefined ? undefined : authorityProblem(ca);
+    if (invalid !== undefined)
+      problem(`${server}.tls.ca`, `${files.ca} cannot be used (${invalid}); provide certificates as PEM`);
     if (certificate === undefined || key === undefined) return undefined;
     const why = certificateProblem({ cert: certificate, key });
-    if (why === undefined) return { cert: certificate, key };
+    if (why === undefined) return { cert: certificate, key, ca };
     const what = `${files.certificate} and ${files.key} cannot be used together (${why})`;
     problem(`${server}.tls.certificate`, `${what}; provide a certificate chain and its private key, both as PEM`);
     return undefined;

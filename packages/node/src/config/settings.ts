@@ -144,6 +144,13 @@ function settingsOf({ clients, name, settings = [], title }: NamedServer): reado
       schema: text("the path of a private key"),
       path: true,
     },
+    {
+      key: "tls.ca",
+      help: "authorities whose client certificates sign in as the user of their common name, PEM",
+      value: "FILE",
+      schema: text("the path of a certificate"),
+      path: true,
+    },
     ...settings,
   ];
   return own.map((setting) => ({ ...setting, key: `${name}.${setting.key}` }));

@@ -22,11 +22,7 @@ const COMMON_NAME = "2.5.4.3";
 /** A self-signed certificate of an Ed25519 key, in PEM. */
 export function makeCertificate(privateKey: KeyObject): string {
   const algorithm = new AlgorithmIdentifier({ algorithm: ED25519 });
-  const name = new Name([
-    new RelativeDistinguishedName([
-      new AttributeTypeAndValue({ type: COMMON_NAME, value: new AttributeValue({ utf8String: "quorate" }) }),
-    ]),
-  ]);
+  const name = commonName("quorate");
   const content = new TBSCertificate({
     version: Version.v3,
     serialNumber: Uint8Array.of(1).buffer,
@@ -40,11 +36,20 @@ export function makeCertificate(privateKey: KeyObject): string {
       subjectPublicKey: publicKeyOf(privateKey).slice().buffer,
     }),
   });
-  const signature = sign(null, new Uint8Array(AsnConvert.serialize(content)), privateKey);
+  return signedCertificate(content, (bytes) => sign(null, bytes, privateKey));
+}
+
+export function commonName(utf8String: string): Name {
+  const value = new AttributeValue({ utf8String });
+  return new Name([new RelativeDistinguishedName([new AttributeTypeAndValue({ type: COMMON_NAME, value })])]);
+}
+
+/** In PEM. */
+export function signedCertificate(content: TBSCertificate, signatureOf: (bytes: Uint8Array) => Uint8Array): string {
   const certificate = new Certificate({
     tbsCertificate: content,
-    signatureAlgorithm: algorithm,
-    signatureValue: Uint8Array.from(signature).buffer,
+    signatureAlgorithm: content.signature,
+    signatureValue: Uint8Array.from(signatureOf(new Uint8Array(AsnConvert.serialize(content)))).buffer,
   });
   return new X509Certificate(new Uint8Array(AsnConvert.serialize(certificate))).toString();
 }

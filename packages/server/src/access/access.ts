@@ -63,6 +63,8 @@ export interface Access {
    * rejects with, a `CommandError` if the command might contain a secret that cannot be found. `command` saves a look-up.
    */
   seal(words: Words, command?: TableEntry): Words | Promise<Words>;
+  /** Whether a valid client certificate with this name signs in now. */
+  acceptsCertificate(user: string): boolean;
 }
 
 export interface AccessOptions {
@@ -147,6 +149,10 @@ class ReplicatedAccess implements Access {
     const found = user === "" ? undefined : this.#users.find(user);
     if (found?.enabled !== true) return NOAUTH;
     return this.#refusalWithin(found, command, words);
+  }
+
+  acceptsCertificate(user: string): boolean {
+    return this.#users.find(user)?.enabled === true;
   }
 
   onRevoked(user: string, listener: () => void): () => void {

@@ -42,5 +42,6 @@ function trusting(users: Access): Access {
     refusal: () => undefined,
     onRevoked: (user, listener) => (user === "" ? () => {} : users.onRevoked(user, listener)),
     seal: (words) => users.seal(words),
+    acceptsCertificate: (user) => users.acceptsCertificate(user),
   };
 }

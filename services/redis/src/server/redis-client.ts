@@ -22,6 +22,7 @@ import {
   type Audit,
   auditTo,
   Connection,
+  clientCertificate,
   type Log,
   onInput,
   type Words,
@@ -128,6 +129,8 @@ export class RedisClient implements ClientView {
   readonly #host: ClientHost;
   readonly #audit: Audit;
   readonly #parser: RequestParser;
+  /** The user of a valid client certificate. */
+  readonly #certified: string | undefined;
   /** Replies that were not written to the socket yet. */
   #out = "";
   #isFlushScheduled = false;
@@ -164,6 +167,9 @@ export class RedisClient implements ClientView {
     this.#parser = new RequestParser(host.limits);
     const { replica, access, limits, deadlineMs } = host;
     this.#audit = auditTo(host.log, { server: "redis", client: this.id, address: this.address });
+    const certificate = clientCertificate(socket);
+    if (certificate?.kind === "invalid") this.#audit("a sign-in failed", { certificate: certificate.why });
+    this.#certified = certificate?.kind === "valid" ? certificate.user : undefined;
     this.connection = new Connection({
       replica,
       access,
@@ -254,10 +260,18 @@ export class RedisClient implements ClientView {
     this.#accountMemory();
   }
 
+  /** Before each command, because the replica may learn of the user after the handshake, and RESET signs out. */
+  #signInByCertificate(user: string): void {
+    if (this.connection.user !== undefined || !this.#host.access.acceptsCertificate(user)) return;
+    this.connection.user = user;
+    this.#parser.isTrusted = true;
+  }
+
   /** Runs received requests while the limits allow it, and pauses the socket otherwise. */
   #process(): void {
     this.#parser.isTrusted = this.connection.isAllowedIn;
     while (this.#hasCapacity()) {
+      if (this.#certified !== undefined) this.#signInByCertificate(this.#certified);
       const words = this.#postponed ?? this.#parser.next();
       this.#postponed = undefined;
       if (words === undefined) {

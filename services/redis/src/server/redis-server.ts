@@ -15,9 +15,11 @@ import {
   listenAt,
   printAddress,
   type RunningReplica,
+  readClientCertificates,
   type ServerHost,
   type ServerTls,
   showCertificate,
+  tlsOptions,
   WorkQueue,
 } from "@quorate/server";
 import { ClientPause } from "./client-pause.ts";
@@ -68,7 +70,8 @@ export async function startRedisServer(options: RedisServerOptions): Promise<Cli
   const server =
     options.tls === undefined
       ? createServer(socketOptions, accept)
-      : createTlsServer({ handshakeTimeout: HANDSHAKE_MS, ...options.tls, ...socketOptions }, accept);
+      : createTlsServer({ handshakeTimeout: HANDSHAKE_MS, ...tlsOptions(options.tls), ...socketOptions }, accept);
+  readClientCertificates(server);
   server.maxConnections = limits.clientsMax + EXTRA_CONNECTIONS;
   server.on("tlsClientError", () => clients.countRefusal("handshake"));
   await listenAt({ ...options.listen, backlog: BACKLOG }, server, SERVICE);

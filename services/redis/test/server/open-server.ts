@@ -23,6 +23,7 @@ export interface TestServerOptions extends Partial<Omit<RedisServerOptions, "rep
 /** Every client may do everything. */
 export const OPEN: Access = {
   open: true,
+  acceptsCertificate: () => false,
   signIn: async () => undefined,
   refusal: () => undefined,
   onRevoked: () => () => {},

@@ -9,6 +9,7 @@ import type { ReplicaFiles } from "../../config/replica-files.ts";
 import { createReplica, type DeployedReplica } from "../../create-replica.ts";
 import type { HostEvent, Io } from "../io.ts";
 import { LocalFaults } from "../local/faults.ts";
+import { watchCertificates } from "./certificate-watch.ts";
 
 export interface ReplicaOptions {
   readonly config: ReplicaConfig;
@@ -56,18 +57,25 @@ export async function runReplica({ reload, ...options }: RunOptions, io: Io): Pr
 
   const faults = io.host && new LocalFaults(io.host);
   const opening = openReplica({ ...options, log, faults });
+  let endWatch: (() => void) | undefined;
+  const watch = (replica: DeployedReplica, { servers }: ReplicaConfig, certificates: ReplicaFiles["tls"]): void => {
+    endWatch?.();
+    const renew = (server: string, tls: ServerTls): void => replica.renewCertificates({ [server]: tls });
+    endWatch = watchCertificates({ servers, certificates, renew, log });
+  };
   let reloading = Promise.resolve();
   on("SIGHUP", () => {
     if (io.host?.interactive === true) return stop("SIGHUP");
     reloading = reloading.then(async () => {
       // If the replica does not open, `await opening` below reports why.
       const replica = await opening.catch(() => undefined);
-      if (replica !== undefined) await applyReload({ reload, replica, files, log });
+      if (replica !== undefined) await applyReload({ reload, replica, files, log, watch });
     });
   });
 
   try {
     const replica = await opening;
+    watch(replica, config, files.tls);
     if (config.durability !== "fsync") {
       const { durability } = config;
       log.warn({ durability }, "this durability can lose acknowledged commands; see docs/operations.md");
@@ -102,6 +110,8 @@ export async function runReplica({ reload, ...options }: RunOptions, io: Io): Pr
     log.info({}, "stopped");
   } finally {
     for (const remove of listeners) remove?.();
+    await reloading;
+    endWatch?.();
   }
 }
 
@@ -168,10 +178,12 @@ interface ReloadOptions extends Pick<RunOptions, "reload"> {
   /** The files that the replica was started with. */
   readonly files: ReplicaFiles;
   readonly log: Logger;
+  /** Watches the files of this configuration from now on. */
+  watch(replica: DeployedReplica, config: ReplicaConfig, certificates: ReplicaFiles["tls"]): void;
 }
 
 /** Applies log.level and the servers' certificates. If anything in the new configuration is invalid, nothing changes. */
-async function applyReload({ reload, replica, files: initial, log }: ReloadOptions): Promise<void> {
+async function applyReload({ reload, replica, files: initial, log, watch }: ReloadOptions): Promise<void> {
   try {
     const { config, files } = await reload();
     const certificates: Record<string, ServerTls> = {};
@@ -183,6 +195,7 @@ async function applyReload({ reload, replica, files: initial, log }: ReloadOptio
       expiry[server] = validUntil(tls);
     }
     replica.renewCertificates(certificates);
+    watch(replica, config, new Map(Object.entries(certificates)));
     const { level } = config.log;
     log.setLevel(level);
     log.info({ level, certificates: expiry }, "configuration reloaded; other settings apply after a restart");

@@ -3,6 +3,7 @@ import { connect, IndeterminateError, QuorateError } from "@quorate/client";
 import { type Votes, votesOf } from "@quorate/client/votes";
 import type { Context } from "../io.ts";
 import { credentialsOf, LOCAL_URLS, RemoteError, type RemoteOptions, readUrl } from "../remote.ts";
+import { fetchFor } from "../remote-tls.ts";
 
 const CODES: Readonly<Record<string, RemoteError["code"]>> = {
   USAGE: "usage",
@@ -25,7 +26,7 @@ export async function withVotes<T>(
   const urls = (options.url ?? (env["QUORATE_URL"] || undefined))?.split(",").map(readUrl) ?? LOCAL_URLS;
   const { user, token } = credentialsOf(options, env);
   const credentials = token === undefined ? {} : user === undefined ? { token } : { user, password: token };
-  const client = connect(urls, credentials);
+  const client = connect(urls, { ...credentials, fetch: fetchFor(options, env) });
   try {
     return await use(votesOf(client));
   } catch (error) {

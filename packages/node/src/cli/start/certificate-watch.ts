@@ -1,0 +1,82 @@
+// Gives the servers their certificates again when the files change.
+//
+// It compares contents, because events of the file system miss exchanged symbolic links, as Kubernetes makes them. A change
+// applies when two checks in a row have read the same. If the files are invalid, the server keeps its certificate.
+import { readFile } from "node:fs/promises";
+import { type Log, type ServerTls, validUntil } from "@quorate/server";
+import type { ReplicaConfig, TlsFiles } from "../../config/load-config.ts";
+
+const CHECK_MS = 1000;
+const DAY_MS = 86_400_000;
+const WARNING_DAYS = 30;
+
+export interface CertificateWatchOptions {
+  readonly servers: ReplicaConfig["servers"];
+  /** What the servers use now, by their names. */
+  readonly certificates: ReadonlyMap<string, ServerTls>;
+  /** Throws if the certificate is invalid. */
+  renew(server: string, tls: ServerTls): void;
+  readonly log: Log;
+}
+
+/** Returns a function that ends the watch. */
+export function watchCertificates(options: CertificateWatchOptions): () => void {
+  const ends = [...options.certificates].map(([server, tls]) => watchServer(server, tls, options));
+  return () => {
+    for (const end of ends) end();
+  };
+}
+
+function watchServer(server: string, first: ServerTls, { log, renew, servers }: CertificateWatchOptions): () => void {
+  const files = servers.get(server)!.tls!;
+  let until = validUntil(first);
+  /** The content that was last applied or refused. */
+  let handled = contentOf(first);
+  let previous = handled;
+  let warnAt = 0;
+  let isEnded = false;
+
+  const apply = (found: ServerTls | Error): void => {
+    try {
+      if (found instanceof Error) throw found;
+      const next = validUntil(found);
+      if (Date.parse(next) < Date.now()) throw new Error(`the certificate has expired on ${next}`);
+      renew(server, found);
+      [until, warnAt] = [next, 0];
+      log.info({ server, validUntil: until }, "certificate reloaded");
+    } catch (error) {
+      const fields = { server, ...files, error: (error as Error).message };
+      log.error(fields, "the changed files cannot be used; the server keeps its certificate");
+    }
+  };
+  const check = async (): Promise<void> => {
+    const found = await read(files).catch((error: Error) => error);
+    if (isEnded) return;
+    const content = found instanceof Error ? found.message : contentOf(found);
+    if (content === previous && content !== handled) {
+      handled = content;
+      apply(found);
+    }
+    previous = content;
+    if (Date.now() >= Math.max(warnAt, Date.parse(until) - WARNING_DAYS * DAY_MS)) {
+      warnAt = Date.now() + DAY_MS;
+      log.warn({ server, validUntil: until }, "the certificate expires soon, or has expired; replace its files");
+    }
+    timer = setTimeout(check, CHECK_MS).unref();
+  };
+  let timer = setTimeout(check, CHECK_MS).unref();
+  return () => {
+    isEnded = true;
+    clearTimeout(timer);
+  };
+}
+
+const contentOf = ({ ca, cert, key }: ServerTls): string => JSON.stringify([cert, key, ca]);
+
+async function read({ ca, certificate, key }: TlsFiles): Promise<ServerTls> {
+  return {
+    cert: await readFile(certificate, "utf8"),
+    key: await readFile(key, "utf8"),
+    ca: ca === undefined ? undefined : await readFile(ca, "utf8"),
+  };
+}

@@ -1,0 +1,70 @@
+// The credentials of a cluster that is closed from its start: the token of the first administrator, an authority, and certificates.
+// The token and the key of the authority never enter the folder of a member.
+import { randomBytes } from "node:crypto";
+import { writeFile } from "node:fs/promises";
+import { isIP } from "node:net";
+import { join } from "node:path";
+import type { FirstUsers } from "@quorate/core";
+import type { Certified } from "@quorate/replica/open";
+import { tokenHash } from "@quorate/server";
+
+export const TOKEN_FILE = "admin.token";
+/** The names of pairs of files, NAME.crt and NAME.key. Kubernetes uses the same ones. */
+export const AUTHORITY_FILES = "ca";
+export const SERVER_FILES = "tls";
+
+const AUTHORITY_DAYS = 3650;
+/** Apple's systems refuse server certificates that are valid for longer. */
+export const CERTIFICATE_DAYS = 820;
+const LOOPBACK_HOSTS = ["localhost", "127.0.0.1", "::1"];
+
+export interface SecureOptions {
+  /** The name of the first administrator. */
+  readonly admin: string;
+  /** Names of all replicas besides their own, such as that of a load balancer. */
+  readonly hosts: readonly string[];
+}
+
+export interface Credentials {
+  readonly users: FirstUsers;
+  /** Writes the token and the authority. */
+  write(directory: string): Promise<void>;
+  /** Writes the certificate of a member's servers, and that of the authority. */
+  writeMember(folder: string, host: string): Promise<void>;
+}
+
+export async function makeCredentials({ admin, hosts }: SecureOptions): Promise<Credentials> {
+  const { issueCertificate, makeAuthority } = await import("@quorate/replica/open");
+  const token = randomBytes(32).toString("hex");
+  // Clients that trust several clusters find the authority by its name.
+  const authority = makeAuthority(`Quorate authority ${randomBytes(4).toString("hex")}`, AUTHORITY_DAYS);
+  return {
+    // A backup may have a user of this name.
+    users: [[admin, "RESET", "TOKENHASH", tokenHash(token), "ALLOW", "all"]],
+    async write(directory) {
+      await writeFile(join(directory, TOKEN_FILE), `${token}\n`, { flag: "wx", mode: 0o600 });
+      await writeCertified(join(directory, AUTHORITY_FILES), authority);
+    },
+    async writeMember(folder, host) {
+      const subject = { kind: "server", hosts: withLoopback([host, ...hosts]) } as const;
+      await writeCertified(join(folder, SERVER_FILES), issueCertificate(authority, subject, CERTIFICATE_DAYS));
+      await writeFile(join(folder, `${AUTHORITY_FILES}.crt`), authority.cert, { flag: "wx" });
+    },
+  };
+}
+
+/** Commands and health checks on the machine of a replica use a loopback name. */
+export const withLoopback = (hosts: readonly string[]): readonly string[] => [
+  ...new Set([...hosts, ...LOOPBACK_HOSTS]),
+];
+
+/** Writes `${path}.crt` and `${path}.key`. Overwrites nothing. */
+export async function writeCertified(path: string, { cert, key }: Certified): Promise<void> {
+  await writeFile(`${path}.key`, key, { flag: "wx", mode: 0o600 });
+  await writeFile(`${path}.crt`, cert, { flag: "wx" });
+}
+
+/** Whether a certificate can name this host. */
+export function isHost(host: string): boolean {
+  return (isIP(host) !== 0 && !host.includes("%")) || /^(?=.{1,253}$)[\w-]+(\.[\w-]+)*$/.test(host);
+}
