@@ -17,6 +17,7 @@ export {
 } from "./bytes/byte-string.ts";
 export { readU48, sized, U48_MAX, Unpacker, u48, varint } from "./bytes/packing.ts";
 export { sha1 } from "./bytes/sha1.ts";
+export { checkFirstUsers } from "./check-first-users.ts";
 export {
   doubleArgument,
   INT64_MAX,
@@ -47,6 +48,7 @@ export {
   countedKeys,
   FIRST_KEY,
   type KeySpec,
+  keysOf,
   type Message,
   NESTING_MAX,
   NO_KEYS,
@@ -84,7 +86,6 @@ export {
   commandsWithin,
   commandTable,
   type InnerCommand,
-  keysOf,
   mayGrow,
   type TableEntry,
 } from "./commands/table.ts";
@@ -152,6 +153,7 @@ export { PARTS_MAX } from "./state/parts.ts";
 export { POSTPONED, RESUME } from "./state/postponed.ts";
 export { State } from "./state/state.ts";
 export { STEP_LIMIT_MAX, STEP_LIMIT_MIN } from "./state/step-limits.ts";
+export { USER_NAME } from "./state/users.ts";
 export { Batch } from "./store/batch.ts";
 export { MemoryStore } from "./store/memory-store.ts";
 export {

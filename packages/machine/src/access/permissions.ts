@@ -2,9 +2,10 @@
 import type { ByteString } from "../bytes/byte-string.ts";
 import { permits } from "../commands/categories.ts";
 import type { Arguments } from "../commands/command.ts";
+import { keysOf } from "../commands/command.ts";
 import { errors } from "../commands/errors.ts";
 import { globOf } from "../commands/glob.ts";
-import { keysOf, type TableEntry } from "../commands/table.ts";
+import type { TableEntry } from "../commands/table.ts";
 import type { ErrorReply } from "../reply/reply.ts";
 import { accessErrors } from "./errors.ts";
 import { firstArgument, type KeyAccess, keyAccessOf, ruleCategories, subcommandOf } from "./rule-facts.ts";

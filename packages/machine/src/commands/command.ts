@@ -94,6 +94,16 @@ export function countedKeys(at: number, ...fixed: readonly number[]): KeySpec {
   };
 }
 
+/** The keys among the words of a command. */
+export function keysOf(spec: KeySpec, words: Arguments): readonly string[] {
+  if (typeof spec === "function") return spec(words).flatMap((position) => words[position] ?? []);
+  const keys: string[] = [];
+  if (spec.first === 0) return keys;
+  const last = spec.last < 0 ? words.length + spec.last : Math.min(spec.last, words.length - 1);
+  for (let position = spec.first; position <= last; position += spec.step) keys.push(words[position]!);
+  return keys;
+}
+
 export interface CommandExample {
   /** The command line in redis-cli. */
   readonly run: string;

@@ -36,6 +36,7 @@ import {
   arityFits,
   type CommandContext,
   type CommandDefinition,
+  keysOf,
   type Message,
   NESTING_MAX,
   type ScriptObserver,
@@ -45,7 +46,7 @@ import {
 import { DeclaredError, OverBudget } from "./command-error.ts";
 import { errors, unknownCommand, wrongArity } from "./errors.ts";
 import { Random } from "./random.ts";
-import { type CommandTable, keysOf, type TableEntry } from "./table.ts";
+import type { CommandTable, TableEntry } from "./table.ts";
 import { runOrAbort } from "./transactions.ts";
 
 /** Whether the signature of a message is valid for a client's public key. */

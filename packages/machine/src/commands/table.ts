@@ -2,7 +2,7 @@
 import { invariant, LEVEL_MAX, type Level } from "@quorate/core";
 import { MODULE_NAME, type Module } from "../modules/module.ts";
 import { deriveCategories } from "./categories.ts";
-import { type Arguments, type CommandDefinition, type KeySpec, NESTING_MAX } from "./command.ts";
+import { type Arguments, type CommandDefinition, NESTING_MAX } from "./command.ts";
 import { kernelModule } from "./kernel.ts";
 
 export interface TableEntry extends CommandDefinition {
@@ -39,16 +39,6 @@ export function commandTable(modules: readonly Module[], level: Level = LEVEL_MA
     }
   }
   return Object.assign(table, { ofServers: modules.flatMap(({ serverCommands = [] }) => serverCommands) });
-}
-
-/** The keys among the words of a command. */
-export function keysOf(spec: KeySpec, words: Arguments): readonly string[] {
-  if (typeof spec === "function") return spec(words).flatMap((position) => words[position] ?? []);
-  const keys: string[] = [];
-  if (spec.first === 0) return keys;
-  const last = spec.last < 0 ? words.length + spec.last : Math.min(spec.last, words.length - 1);
-  for (let position = spec.first; position <= last; position += spec.step) keys.push(words[position]!);
-  return keys;
 }
 
 export interface InnerCommand {

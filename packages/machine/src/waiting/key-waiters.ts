@@ -14,8 +14,9 @@ import type { Millis } from "@quorate/core";
 import { ByteMap, ByteSet } from "../bytes/byte-map.ts";
 import { type ByteString, byteString, bytesOf } from "../bytes/byte-string.ts";
 import type { CommandDefinition } from "../commands/command.ts";
+import { keysOf } from "../commands/command.ts";
 import { CommandError } from "../commands/command-error.ts";
-import { keysOf } from "../commands/table.ts";
+
 import { errorReply, NULL_ARRAY, type Reply } from "../reply/reply.ts";
 import { databaseOf, databasePrefix, locatedWords, tenantPrefix } from "../state/databases.ts";
 import type { ChangeReader } from "./change-reader.ts";

@@ -77,6 +77,8 @@ export interface Access {
    * rejects with, a `CommandError` if the command might contain a secret that cannot be found. `command` saves a look-up.
    */
   seal(words: Words, command?: TableEntry): Words | Promise<Words>;
+  /** Whether a valid client certificate with this name signs in now. */
+  acceptsCertificate(user: string): boolean;
 }
 
 export interface AccessOptions {
@@ -187,6 +189,10 @@ class ReplicatedAccess implements Access {
     const found = name === undefined ? undefined : this.#users.find(name);
     if (found?.enabled !== true) return NOAUTH;
     return this.#refusalWithin(found.permissions, command, words);
+  }
+
+  acceptsCertificate(user: string): boolean {
+    return this.#users.find(user)?.enabled === true;
   }
 
   onRevoked(user: string, listener: () => void): () => void {

@@ -26,6 +26,7 @@ export const OPEN: Access = {
   anonymous: "",
   permissionsOf: () => undefined,
   connect: () => () => {},
+  acceptsCertificate: () => false,
   signIn: async () => undefined,
   refusal: () => undefined,
   onRevoked: () => () => {},

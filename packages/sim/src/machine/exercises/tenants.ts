@@ -14,7 +14,7 @@ export function tenants(context: ExerciseContext): Exercise {
   let exists = false;
 
   function commandOf({ rng }: MachineClient): Words {
-    const key = `k${rng.integer(2 * KEYS_MAX)}`;
+    const key = `r${rng.integer(2 * KEYS_MAX)}`;
     if (rng.chance(0.05)) return ["FLUSHALL"];
     return rng.pick([
       ["SET", key, "tenant", "PX", 300],
@@ -27,7 +27,8 @@ export function tenants(context: ExerciseContext): Exercise {
     exists ||= (yield* client.command(["TENANT.SET", "club", "KEYS", KEYS_MAX])).kind === "reply";
     if (!exists) return;
     const result = yield* client.command([TENANT, ...commandOf(client)], { expects: ["OOM"] });
-    if (result.kind === "reply") counts[errorCode(result.reply) === "OOM" ? "refused by a quota" : "writes of a tenant"]++;
+    if (result.kind === "reply")
+      counts[errorCode(result.reply) === "OOM" ? "refused by a quota" : "writes of a tenant"]++;
     const size = yield* client.read([TENANT, "DBSIZE"]);
     if (size.kind === "reply") checkSize(numberOf(size.reply), context);
   }
