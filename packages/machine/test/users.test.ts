@@ -134,7 +134,7 @@ describe("categories", () => {
 
   it("include every command, and `admin` exactly the administrative ones", () => {
     const administrative =
-      /^USER\.|^SESSION\.(LIST|END)$|^(EVICTION|STEPS)\.SET$|^PANEL\.(GRANT|REVOKE)$|^EVICTION\.TOUCH$|^(MEMBER|LEVEL)\.|^PART$|^RESUME$/;
+      /^(USER|TENANT)\.|^SESSION\.(LIST|END)$|^(EVICTION|STEPS)\.SET$|^PANEL\.(GRANT|REVOKE)$|^EVICTION\.TOUCH$|^(MEMBER|LEVEL)\.|^PART$|^RESUME$/;
     for (const command of table.values()) {
       const categories = command.categories;
       expect(categories.length, command.name).toBeGreaterThan(0);

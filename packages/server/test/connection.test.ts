@@ -86,6 +86,7 @@ describe("Connection", () => {
     const access: Access = {
       ...OPEN,
       open: false,
+      anonymous: undefined,
       signIn: async (_, secret) => (secret === "right" ? "ann" : undefined),
     };
     const replica = createSoloReplica();

@@ -66,7 +66,10 @@ const REASONS = Object.keys({
 } satisfies Record<RefusalReason, true>) as RefusalReason[];
 
 describe("docs/redis.md", () => {
-  it.skipIf(!has("redis-cli")).for([["itself", page, 12], ["docs/tenants.md", tenantsPage, 5]] as const)("shows what the examples print in %s", async ([, text, least]) => {
+  it.skipIf(!has("redis-cli")).for([
+    ["itself", page, 12],
+    ["docs/tenants.md", tenantsPage, 5],
+  ] as const)("shows what the examples print in %s", async ([, text, least]) => {
     const [ports, examples] = [await openCluster(), consoleExamples(text)];
     expect(examples.length).toBeGreaterThan(least);
     for (const { line, output } of examples) {

@@ -5,8 +5,8 @@ import { describe, expect, it } from "vitest";
 import { openTestServer } from "./open-server.ts";
 
 describe("ACL", () => {
-  it("creates, shows and removes users", async () => {
-    const { connect } = await openTestServer({ makeAccess: createTestAccess });
+  it("creates, shows and removes users at feature level 1", async () => {
+    const { connect } = await openTestServer({ makeAccess: createTestAccess, solo: { level: 1 } });
     const open = await connect();
     expect(await open.run("ACL", "LIST")).toBe('["user default on nopass ~* &* +@all"]');
     expect(await open.run("ACL", "SETUSER", "root", "on", ">r00t-secret", "allkeys", "+@all", "+@admin")).toBe("OK");
@@ -20,7 +20,7 @@ describe("ACL", () => {
     expect([set, users]).toEqual([expect.stringMatching(/^-NOPERM/), expect.stringMatching(/^-NOPERM/)]);
     expect(await root.run("ACL", "USERS")).toBe('["ann" "root"]');
     expect(await root.run("ACL", "GETUSER", "ann")).toMatch(
-      /^\["flags" \["on"\] "passwords" \[".+"\] "commands" "\+@connection \+@read -@dangerous" "keys" "~\*"/,
+      /^\["flags" \["on"\] "passwords" \[".+"\] "commands" "-@all \+@connection \+@read -@dangerous" "keys" "~\*"/,
     );
     expect(await root.run("ACL", "DELUSER", "ann")).toBe(":1");
     expect(await root.run("ACL", "GETUSER", "ann")).toBe("nil");
@@ -29,13 +29,13 @@ describe("ACL", () => {
 
   it.each([
     [["+@read"], /add 'allkeys'/],
-    [["~*", "+get"], /by category/],
+    [["~*", "+get"], /feature level 2/],
     [["~cache:*", "+@read"], /add 'allkeys'/],
-    [["~*", "~cache:*"], /by category/],
+    [["~*", "~cache:*"], /feature level 2/],
     [["-@all"], /use 'reset'/],
-    [["nopass"], /needs a password/],
-  ])("refuses the rules %j, which would permit more than they say", async (rules, reason) => {
-    const { connect } = await openTestServer({ makeAccess: createTestAccess });
+    [["nopass"], /feature level 2/],
+  ])("refuses the rules %j at feature level 1, where they would permit more than they say", async (rules, reason) => {
+    const { connect } = await openTestServer({ makeAccess: createTestAccess, solo: { level: 1 } });
     const client = await connect();
     expect(await client.run("ACL", "SETUSER", "ann", ">ann-secret", ...rules)).toMatch(reason);
     expect(await client.run("USER.LIST")).toBe("[]");
