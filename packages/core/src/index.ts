@@ -128,3 +128,4 @@ export {
   SIGNATURE_BYTES,
 } from "./ports.ts";
 export { isRejection, printRejection, type Rejection } from "./rejection.ts";
+export { GUARD_LEVEL, signInStatement, userCommandStatement } from "./user-statements.ts";

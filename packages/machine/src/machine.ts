@@ -14,6 +14,7 @@ import {
   checkLevel,
   DEFAULT_LIMITS,
   type Digest,
+  type EpochMember,
   invariant,
   isDigestDue,
   isRejection,
@@ -96,6 +97,10 @@ export interface Census {
   readonly sessions: number;
   readonly scripts: number;
   readonly polls: PollCensus;
+  /** Undefined unless the cluster is guarded. The commands that this process has refused, by their author. */
+  readonly refusedCommands?: ReadonlyMap<string, number> | undefined;
+  /** Empty in crash mode. By member: the log time until its allowances let a command start. */
+  readonly allowanceWaitMs?: ReadonlyMap<string, Millis>;
 }
 
 /** Opens the machine with the state in `store`. Throws a `LevelError` if the build lacks the level of the state. */
@@ -218,7 +223,9 @@ export class Machine {
   }
 
   get census(): Census {
-    const { meta } = this.#state;
+    const { allowances, guard, isByzantine, members, meta } = this.#state;
+    const waitOf = ({ name, number }: EpochMember) =>
+      [name, Math.max(0, allowances.readyAt(number) - meta.time)] as const;
     const databases = [meta, ...meta.databases.values()];
     const sum = (field: "keyCount" | "leaseCount"): number =>
       databases.reduce((count, database) => count + database[field], 0);
@@ -228,6 +235,8 @@ export class Machine {
       sessions: meta.sessionCount,
       scripts: meta.scriptCount,
       polls: pollCensus(this.#state),
+      refusedCommands: guard.isOn ? guard.refused : undefined,
+      allowanceWaitMs: new Map(isByzantine ? members.roster.members.map(waitOf) : []),
     };
   }
 
@@ -269,6 +278,7 @@ export class Machine {
     // The digest would write the changes without a pause.
     const isFlushDue = context.index % COMMITS_MAX === 0 || isDigestDue(state.meta.time, context.time);
     state.meta.time = context.time;
+    state.budget.countsGrowth = state.guard.isNeeded;
     runner.beginCommit(context, groups.at(-1)?.aheadMs ?? 0);
     if (context.index === 1) {
       foundFirstOperators(state);
@@ -289,11 +299,15 @@ export class Machine {
       replies.push(answers);
       for (const envelope of group.payload) {
         const command = decodeLogged(envelope);
+        const { grownBytes } = state.budget;
         answers.push(
           isRejection(command)
             ? errors.invalidCommand.reply(printRejection(command))
             : runner.runLogged(command, group),
         );
+        // A postponed command costs nothing: its author has to submit it again.
+        if (state.budget.countsGrowth && answers.at(-1) !== POSTPONED)
+          state.allowances.spendBytes(group.author, Math.max(envelope.length, state.budget.grownBytes - grownBytes));
         yield;
       }
     }
@@ -457,10 +471,11 @@ function* processDeadlines(
     // A hook knows which member has caused its work.
     const isOfNoMember = kind === "t" || kind === "v";
     if (isOfNoMember && state.allowances.readyAt(NO_MEMBER) > state.meta.time) continue;
-    const { stepsUsed } = state.budget;
+    const { grownBytes, stepsUsed } = state.budget;
     if (kind === "k" || kind === "l") state.selectKeyspace(readU48(ident, 0));
     const fieldWorkMax = fieldWork < 2 * budget ? Math.max(1, budget - fieldWork) : 0;
     if (kind === "k") fieldWork += state.keys.expireDue(ident, at, fieldWorkMax);
+    else if (kind === "o") state.deadlines.remove({ kind, ident, at });
     else if (kind === "p") state.parts.remove(ident);
     else if (kind === "s") state.sessions.processDeadline(ident, at);
     else if (kind === "l") processLeaseDeadline(state, ident, at);
@@ -471,7 +486,10 @@ function* processDeadlines(
       const [module, id] = ownerOfDeadline(modules, ident);
       runner.runHook((context) => module.onDeadline?.(context, id));
     }
-    if (isOfNoMember) state.allowances.spend(NO_MEMBER, state.budget.stepsUsed - stepsUsed);
+    if (isOfNoMember) {
+      state.allowances.spend(NO_MEMBER, state.budget.stepsUsed - stepsUsed);
+      state.allowances.spendBytes(NO_MEMBER, state.budget.grownBytes - grownBytes);
+    }
     state.select(0);
     yield;
   }

@@ -2,6 +2,7 @@
 import type { Module } from "../modules/module.ts";
 import { panelCommands } from "../polls/panel-commands.ts";
 import { pollCommands } from "../polls/poll-commands.ts";
+import { allowanceCommands } from "./allowances.ts";
 import { changeCommands } from "./changes.ts";
 import { evictionCommands } from "./eviction.ts";
 import { leaseCommands } from "./leases.ts";
@@ -28,6 +29,7 @@ export const kernelModule: Module = {
     limitCommands,
     evictionCommands,
     stepLimitCommands,
+    allowanceCommands,
     changeCommands,
     sessionCommands,
     userCommands,

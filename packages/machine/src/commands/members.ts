@@ -8,6 +8,7 @@ import {
   type EpochMember,
   equalBytes,
   fromHex,
+  GUARD_LEVEL,
   lowersTolerance,
   MEMBERS_MAX,
   type Millis,
@@ -32,6 +33,7 @@ import { rangedInteger, word } from "./arguments.ts";
 import { type Arguments, type CommandContext, type CommandFamily, NO_KEYS } from "./command.ts";
 import { type DeclaredErrors, declareErrors } from "./command-error.ts";
 import { shown, syntaxError } from "./errors.ts";
+import { checkMayEnterByzantineMode } from "./guard.ts";
 import { checkNoObserver, feedersOf, presentObservers, removeObserver } from "./observers.ts";
 
 const WORDS = {
@@ -128,7 +130,7 @@ function checkNewKey({ learners, members, observers }: Roster, key: Uint8Array):
   if (owner !== undefined) throw errors.memberKeyInUse(utf8(owner.name));
 }
 
-/** One Byzantine member can write any command as any user, so permissions prove nothing in Byzantine mode. */
+/** In Byzantine mode, no single user may change the members, not even one with a key. */
 function authorize(context: CommandContext): Roster {
   const { state } = context;
   if (state.isByzantine && !isApprovedBy(context, OPERATORS_PANEL))
@@ -252,6 +254,9 @@ function promote(context: CommandContext, [name, directory, signature]: Argument
   hexBytes(directory!, "directory", DIRECTORY_BYTES);
   checkSignature(members.cluster, "learner", learner.publicKey, ["ready", name!, directory!], signature!);
   members.update({ learners: learners.filter((other) => other !== learner) });
+  const namesake = members.roster.members.find((member) => member.name === name && member.number === learner.replaces);
+  if (namesake !== undefined && context.level >= GUARD_LEVEL)
+    context.state.guard.passSeat(namesake.number, learner.number);
   return beginEpoch(context, promotionOf({ ...learner, directory: directory! }), learner.isForced);
 }
 
@@ -353,6 +358,7 @@ function setFaults(context: CommandContext, [crash, byzantine, ...rest]: Argumen
   if (isEntering && keyword === undefined) throw errors.memberOperatorsMissing();
   if (!isEntering && keyword !== undefined) throw errors.memberOperatorsNotNow();
   changed(roster, change, isForced);
+  if (isEntering) checkMayEnterByzantineMode(context);
   const digester = isByzantine === state.members.cluster.first.fault.byzantine > 0 ? 0 : 1;
   const isPrepared = !isEntering || (state.digests.digester === digester && !state.digests.isMoving);
   const found = (): void => foundOperators(state, keys, thresholdArgument(threshold!));

@@ -15,19 +15,22 @@ const partNumber = (word: ByteString): number => (/^[0-9]{1,9}$/.test(word) ? Nu
 
 /** Stores a part. Returns the whole command after its last part. */
 function takePart(
-  { config, isAdministrator, state: { budget, parts } }: CommandContext,
+  { author, config, isAdministrator, state: { budget, guard, parts } }: CommandContext,
   args: Arguments,
 ): Reply | LoggedCommand {
-  const [id = "", numberWord = "", countWord = "", bytes] = args;
+  const [name = "", numberWord = "", countWord = "", bytes] = args;
   const [number, count] = [partNumber(numberWord), partNumber(countWord)];
   if (bytes === undefined || args.length > 4) return wrongArity(PART).declared;
   // The whole command names its own user.
   if (!isAdministrator) return errors.noPermission.reply(PART.toLowerCase());
-  if (id.length > PART_ID_BYTES_MAX || !(number < count && count <= PARTS_MAX))
+  if (name.length > PART_ID_BYTES_MAX || !(number < count && count <= PARTS_MAX))
     return errors.invalidPart.reply(PART_ID_BYTES_MAX, PARTS_MAX);
   // Once the parts are taken, the author cannot submit only the last one again.
   if (number + 1 === count && budget.isSpent) return POSTPONED;
-  if (!parts.add({ id, number, bytes })) return errors.tooManyParts.reply();
+  // Otherwise a member could put its own bytes into the command of another member, or take all space.
+  const owner = guard.isOn ? String(author) : "";
+  const id = owner === "" ? name : `${owner.padEnd(PART_ID_BYTES_MAX)} ${name}`;
+  if (!parts.add({ id, number, bytes, owner })) return errors.tooManyParts.reply();
   if (number + 1 < count) return OK;
   const whole = parts.take(id, count);
   if (whole !== undefined && whole.length > config.commandBytesMax)

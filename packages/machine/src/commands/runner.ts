@@ -28,6 +28,7 @@ import type { Savepoint, State } from "../state/state.ts";
 import { permits } from "../state/users.ts";
 import { runSteps } from "../steps.ts";
 import { StoreFailure } from "../store/store.ts";
+import { admit, recordUse, SIGNATURE_STEPS } from "./admission.ts";
 import { categoriesIn } from "./categories.ts";
 import {
   type Authority,
@@ -42,6 +43,7 @@ import {
 } from "./command.ts";
 import { DeclaredError, OverBudget } from "./command-error.ts";
 import { errors, unknownCommand, wrongArity } from "./errors.ts";
+import { guardErrors, isVotedUserChange } from "./guard.ts";
 import { Random } from "./random.ts";
 import { type CommandTable, keysOf, type TableEntry } from "./table.ts";
 import { runOrAbort } from "./transactions.ts";
@@ -163,12 +165,12 @@ export class Runner implements CommandContext {
     const name = command.words[0] ?? "";
     const found = databaseOf(name) === 0 ? this.find(name) : undefined;
     const isWaiting = isPostponing(meta, author) || allowances.readyAt(author) > this.time;
-    if (isWaiting && found?.flags.includes("overtakes") !== true) {
+    if (isWaiting && !(found?.flags.includes("overtakes") === true && allowances.takeOvertake(author, found.name))) {
       postpone(meta, author);
       return POSTPONED;
     }
     if (found?.flags.includes("changes-no-keys") !== true) this.commandCount++;
-    const reply = found?.unwrap === undefined ? this.#answer(command, found) : this.#unwrap(found, command);
+    const reply = this.#admitted(command, found, found);
     if (reply === POSTPONED) postpone(meta, author);
     const bytes = replyBytes(reply, this.#replyBytesMax);
     // Without steps, no command has run: the reply is one that a session has kept.
@@ -185,6 +187,21 @@ export class Runner implements CommandContext {
     return reply;
   }
 
+  /** Runs the command if its author may speak for its user. `carrier` may contain another command. */
+  #admitted(command: LoggedCommand, found: TableEntry | undefined, carrier?: TableEntry): Reply {
+    const { state } = this;
+    const isChecked = state.isByzantine || command.clientSignature !== undefined;
+    const admission = isChecked ? admit(state, this.author, command, found) : "unsigned";
+    if (typeof admission !== "string") return admission;
+    if (carrier?.unwrap !== undefined) return this.#unwrap(carrier, command);
+    if (admission === "unsigned") return this.#answer(command, found, false);
+    // The author states the timestamp. It must not prolong the deadlines that the user has signed.
+    this.start = this.now = Math.max(this.time, Math.min(this.start, command.notAfter));
+    const reply = this.#answer(command, found, true);
+    if (reply !== POSTPONED) recordUse(state, command);
+    return reply;
+  }
+
   #unwrap(carrier: TableEntry, { notAfter, words }: LoggedCommand): Reply {
     this.state.mark();
     const inner = carrier.unwrap!(this, words.slice(1));
@@ -194,10 +211,10 @@ export class Runner implements CommandContext {
     const isExtended = notAfter > inner.notAfter && inner.clientSignature === undefined;
     const command = isExtended ? { ...inner, notAfter } : inner;
     // The parts are gone, so the command must not be postponed.
-    return this.state.budget.apart(() => this.#answer(command));
+    return this.state.budget.apart(() => this.#admitted(command, undefined));
   }
 
-  #answer(command: LoggedCommand, found?: TableEntry): Reply {
+  #answer(command: LoggedCommand, found: TableEntry | undefined, isSignedByUser: boolean): Reply {
     const isLate = command.notAfter < this.time;
     if (command.session === undefined)
       return isLate ? errors.commandExpired.reply() : this.#attempt(command.words, found);
@@ -205,7 +222,7 @@ export class Runner implements CommandContext {
     // The session's records are written outside the command, so undoing the command does not undo them.
     this.state.mark();
     return (
-      this.#checkSession(command) ??
+      this.#checkSession(command, isSignedByUser) ??
       this.state.sessions.run(command.session, this.start, isLate, this.#replyBytesMax, run)
     );
   }
@@ -310,7 +327,10 @@ export class Runner implements CommandContext {
     try {
       if (this.#depth > NESTING_MAX) throw errors.nestedTooDeeply();
       const command = this.#checked(words, found);
-      if (command.flags.includes("no-multi") && !(takesTransaction && command.categories.includes("transaction")))
+      if (
+        !this.#isNestable(command, this.authority) &&
+        !(takesTransaction && command.categories.includes("transaction"))
+      )
         throw errors.notNestable(command.name.toLowerCase());
       if (wasInScript && (command.runsScript === true || command.flags.includes("no-script")))
         throw errors.notFromScript();
@@ -391,9 +411,16 @@ export class Runner implements CommandContext {
   }
 
   #allows(categories: readonly string[], stated?: Authority): boolean {
-    if (this.user === "" || this.state.users.allows(this.user, categories)) return true;
+    if (this.user === "" || (this.state.users.allows(this.user, categories) && !this.#isBarred(categories)))
+      return true;
     const authority = stated ?? this.authority;
     return authority.kind === "panel" && permits(authority, categories);
+  }
+
+  /** In a guarded cluster, only key users administer. */
+  #isBarred(categories: readonly string[]): boolean {
+    const { guard, isByzantine } = this.state;
+    return isByzantine && categories.includes("admin") && guard.isBarredFromAdministration(this.user);
   }
 
   useScript(source: ByteString, idOf: (source: ByteString) => ByteString): void {
@@ -414,18 +441,23 @@ export class Runner implements CommandContext {
 
   check(words: readonly ByteString[], authority?: Authority): void {
     const command = this.#checked(words, undefined, authority);
-    if (command.flags.includes("no-multi")) throw errors.notNestable(command.name.toLowerCase());
+    if (!this.#isNestable(command, authority ?? this.authority)) throw errors.notNestable(command.name.toLowerCase());
+  }
+
+  #isNestable({ flags, name }: TableEntry, authority: Authority): boolean {
+    return !flags.includes("no-multi") || isVotedUserChange(this, name, authority);
   }
 
   /**
    * The error if the user does not own the session, or if the session is bound to a client key and the command has no
-   * valid signature.
+   * valid signature. The key of its user can sign instead.
    */
-  #checkSession(command: LoggedCommand): Reply | undefined {
+  #checkSession(command: LoggedCommand, isSignedByUser: boolean): Reply | undefined {
     const session = this.state.sessions.read(utf8(command.session!.id));
     if (session !== undefined && isForeign(session, command.user)) return errors.foreignSession.reply();
     const key = session?.clientKey ?? "";
-    if (key === "") return undefined;
+    if (key === "" || isSignedByUser) return undefined;
+    if (this.state.guard.isNeeded) this.state.allowances.spend(this.author, SIGNATURE_STEPS);
     const { clientSignature, words } = command;
     const unsigned = { ...command, words: words.map(bytesOf), clientSignature: undefined };
     const signed =
@@ -513,8 +545,10 @@ export class Runner implements CommandContext {
     command.validate?.(words.slice(1));
     if (command.flags.includes("connection") || (this.#query && !command.flags.includes("readonly")))
       throw errors.notHere(command.name.toLowerCase());
-    if (!this.#allows(command.categories, authority))
+    if (!this.#allows(command.categories, authority)) {
+      if (this.#isBarred(command.categories)) throw guardErrors.guardAdministration(command.name.toLowerCase());
       throw this.#isInScript ? errors.scriptNotPermitted() : errors.noPermission(command.name.toLowerCase());
+    }
     return command;
   }
 

@@ -50,6 +50,7 @@ export interface InnerCommand {
   readonly name: string;
   /** Undefined if the command is unknown. */
   readonly command: TableEntry | undefined;
+  readonly args: Arguments;
   /** 1 for commands directly inside the outermost one. */
   readonly depth: number;
   /** It may run with more permissions than the user has. */
@@ -75,7 +76,7 @@ export function commandsWithin(
       const isDelegated = outer.isDelegated || at >= own.length;
       const name = word.toLowerCase();
       const command = commands.get(name);
-      found.push({ name, command, depth, isDelegated });
+      found.push({ name, command, args, depth, isDelegated });
       if (command !== undefined && depth <= NESTING_MAX) waiting.push({ command, args, depth: depth + 1, isDelegated });
     }
   }

@@ -1,31 +1,45 @@
 // User commands.
+import { GUARD_LEVEL, LEVEL_MAX } from "@quorate/core";
 import type { ByteString } from "../bytes/byte-string.ts";
 import { array, bulk, bulkOrNull, integer, NULL, OK } from "../reply/reply.ts";
-import type { State } from "../state/state.ts";
 import { permits, type StoredUser, USER_NAME } from "../state/users.ts";
 import { word } from "./arguments.ts";
-import { type Arguments, type CommandFamily, NO_KEYS } from "./command.ts";
+import { type Arguments, type CommandContext, type CommandFamily, NO_KEYS } from "./command.ts";
 import { errors } from "./errors.ts";
+import { changeTrust, hasKey, removeTrust, TRUST_OPTIONS, trustFields, updateGuard, userGuarded } from "./guard.ts";
 import { stepLimitArgument } from "./step-limit.ts";
 
 /** Throws if no user can sign in and administer users. Called after a change, which is then undone. */
-function checkAdministered(state: State): void {
-  const hasAdministrator = state.users
-    .list(state.config.usersMax)
-    .some((user) => user.enabled && user.passwords.length + user.tokens.length > 0 && permits(user, ["admin"]));
-  if (!hasAdministrator) throw errors.lastAdministrator();
+function checkAdministered(context: CommandContext): void {
+  const { state } = context;
+  const users = state.users.list(state.config.usersMax);
+  const canSignIn = (user: StoredUser): boolean =>
+    user.passwords.length + user.tokens.length > 0 || hasKey(state, user);
+  updateGuard(context, users);
+  if (!users.some((user) => user.enabled && canSignIn(user) && permits(user, ["admin"])))
+    throw errors.lastAdministrator();
 }
 
 export type UserChange =
-  | { readonly kind: "on" | "off" | "reset" | "nopasswords" | "notokens" }
+  | { readonly kind: "on" | "off" | "reset" | "nopasswords" | "notokens" | "nokeys" | "nomembers" }
   /** `at` is the position of the option among the words of the command. */
   | {
-      readonly kind: "password" | "hash" | "token" | "tokenhash" | "revoke" | "allow" | "deny" | "steps";
+      readonly kind:
+        | "password"
+        | "hash"
+        | "token"
+        | "tokenhash"
+        | "revoke"
+        | "allow"
+        | "deny"
+        | "steps"
+        | "key"
+        | "member";
       readonly at: number;
       readonly value: ByteString;
     };
 
-const ALONE: ReadonlySet<string> = new Set(["on", "off", "reset", "nopasswords", "notokens"]);
+const ALONE: ReadonlySet<string> = new Set(["on", "off", "reset", "nopasswords", "notokens", "nokeys", "nomembers"]);
 const WITH_VALUE: ReadonlySet<string> = new Set([
   "password",
   "hash",
@@ -35,6 +49,8 @@ const WITH_VALUE: ReadonlySet<string> = new Set([
   "allow",
   "deny",
   "steps",
+  "key",
+  "member",
 ]);
 
 /** Limit for passwords and for tokens of a user. A sign-in may have to check all of them. */
@@ -44,12 +60,13 @@ const SECRETS_MAX = 8;
  * Parses the words of USER.SET, including its name. Servers use it to find and hash plain secrets. The error texts
  * never contain a secret.
  */
-export function userChanges(words: Arguments): readonly UserChange[] {
+export function userChanges(words: Arguments, level: number = LEVEL_MAX): readonly UserChange[] {
   checkUserName(words[1]!);
   const changes: UserChange[] = [];
   for (let at = 2; at < words.length; at++) {
     const kind = word(words[at]);
     const value = words[at + 1];
+    if (level < GUARD_LEVEL && TRUST_OPTIONS.has(kind)) throw errors.unknownUserOption(at + 1);
     if (ALONE.has(kind)) changes.push({ kind } as UserChange);
     else if (!WITH_VALUE.has(kind)) throw errors.unknownUserOption(at + 1);
     else if (value === undefined) throw errors.userOptionValue(kind.toUpperCase());
@@ -164,10 +181,12 @@ export const userCommands: CommandFamily = {
             "(error) ERR no user could administer users after this change; first give another user ALLOW all and a password or token",
         },
       ],
-      run({ state }, [name]) {
+      run(context, [name]) {
+        const { state } = context;
         if (state.users.read(name!) === undefined) return integer(0);
         state.users.remove(name!);
-        checkAdministered(state);
+        removeTrust(state, name!);
+        checkAdministered(context);
         return integer(1);
       },
     },
@@ -177,7 +196,7 @@ export const userCommands: CommandFamily = {
       flags: ["readonly", "no-multi", "admin", "when-diverged"],
       keys: NO_KEYS,
       summary:
-        "Returns the state, password and token hashes, permissions and limit of steps of a user. Null if there is none.",
+        "Returns the state, password and token hashes, permissions and limit of steps of a user, and its keys or members if it has any. Null if there is none.",
       syntax: "USER.GET name",
       examples: [
         { run: `USER.SET root HASH ${EXAMPLE_HASH} ALLOW all DENY dangerous`, reply: "OK" },
@@ -201,9 +220,13 @@ export const userCommands: CommandFamily = {
           (field) => [bulk(field), array(user[field].map(bulk))] as const,
         );
         const steps = [bulk("steps"), integer(user.stepsMax)] as const;
-        return { kind: "map", entries: [[bulk("state"), bulk(user.enabled ? "on" : "off")], ...lists, steps] };
+        return {
+          kind: "map",
+          entries: [[bulk("state"), bulk(user.enabled ? "on" : "off")], ...lists, steps, ...trustFields(state, name!)],
+        };
       },
     },
+    userGuarded,
     {
       name: "USER.LIST",
       arity: 1,
@@ -254,9 +277,9 @@ export const userCommands: CommandFamily = {
       flags: ["write", "no-multi", "admin"],
       keys: NO_KEYS,
       summary:
-        "Creates or changes a user. Servers replace plain secrets by hashes before the command enters the log. DENY takes precedence over ALLOW. STEPS limits the work of each command of the user; 0 selects the limit of the cluster. A new user can only run connection commands. The first user must be allowed to administer users.",
+        "Creates or changes a user. Servers replace plain secrets by hashes before the command enters the log. DENY takes precedence over ALLOW. STEPS limits the work of each command of the user; 0 selects the limit of the cluster. KEY adds an Ed25519 key, and MEMBER binds the user to a member; both need level 2. A new user can only run connection commands. The first user must be allowed to administer users.",
       syntax:
-        "USER.SET name [RESET] [ON | OFF] [NOPASSWORDS] [PASSWORD secret | HASH hash] ... [NOTOKENS] [TOKEN secret | TOKENHASH sha256] ... [REVOKE sha256] ... [ALLOW category] ... [DENY category] ... [STEPS limit]",
+        "USER.SET name [RESET] [ON | OFF] [NOPASSWORDS] [PASSWORD secret | HASH hash] ... [NOTOKENS] [TOKEN secret | TOKENHASH sha256] ... [REVOKE sha256] ... [ALLOW category] ... [DENY category] ... [STEPS limit] [NOKEYS] [KEY public-key] ... [NOMEMBERS] [MEMBER name] ...",
       examples: [
         { run: `USER.SET root HASH ${EXAMPLE_HASH} ALLOW all`, reply: "OK" },
         { run: `USER.SET ann HASH ${EXAMPLE_HASH} ALLOW read ALLOW lock DENY dangerous`, reply: "OK" },
@@ -267,8 +290,9 @@ export const userCommands: CommandFamily = {
             "(error) ERR no user could administer users after this change; first give another user ALLOW all and a password or token",
         },
       ],
-      run({ state, config, categories }, args) {
-        const changes = userChanges(["", ...args]);
+      run(context, args) {
+        const { state, config, categories, level } = context;
+        const changes = userChanges(["", ...args], level);
         const name = args[0]!;
         const before = state.users.read(name);
         if (before === undefined && state.users.list(config.usersMax).length >= config.usersMax)
@@ -277,8 +301,9 @@ export const userCommands: CommandFamily = {
         for (const hash of user.tokens) {
           if ((state.users.ownerOf(hash) ?? name) !== name) throw errors.foreignToken();
         }
+        changeTrust(state, name, changes);
         state.users.write(user);
-        checkAdministered(state);
+        checkAdministered(context);
         return OK;
       },
     },

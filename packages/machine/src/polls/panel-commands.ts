@@ -4,6 +4,7 @@ import type { ByteString } from "../bytes/byte-string.ts";
 import { afterArgument, integerArgument, LISTED_MAX, word } from "../commands/arguments.ts";
 import { type Arguments, type CommandContext, type CommandFamily, NO_KEYS } from "../commands/command.ts";
 import { errors, syntaxError } from "../commands/errors.ts";
+import { checkMayGivePermissions } from "../commands/guard.ts";
 import { array, bulk, integer, NULL } from "../reply/reply.ts";
 import { USER_NAME } from "../state/users.ts";
 import { checkMayChange, checkMayGrant } from "./authority.ts";
@@ -160,6 +161,7 @@ export const panelCommands: CommandFamily = {
         const grant = grantArguments(context, args);
         const panel = existingPanel(context.state, name!);
         checkMayGrant(context, panel);
+        checkMayGivePermissions(context);
         if (integerArgument(revision!) !== panel.revision) throw pollErrors.panelRevision(panel.revision);
         return integer(writePanel(context.state, { ...panel, grant }));
       },

@@ -1,6 +1,6 @@
-// In Byzantine mode, each member may use its stake's share of `stepsPerSecond`. Otherwise one member could keep all replicas busy
-// with legal commands. A command starts only while its author has steps left, and is postponed otherwise. Its steps are counted
-// afterwards, so the allowance can become negative.
+// In Byzantine mode, each member may use its stake's share of `stepsPerSecond` and of `bytesPerSecond`. Otherwise one member could
+// keep all replicas busy, or fill their disks, with legal commands. A command starts only while its author has steps and bytes left,
+// and is postponed otherwise. Its work is counted afterwards, so an allowance can become negative.
 //
 // Work of no present member shares one more allowance: timers, the deadlines of votes, and what a removed member has left behind.
 import type { Composition, MemberNumber, Millis } from "@quorate/core";
@@ -9,9 +9,11 @@ import { Unpacker, varint } from "../bytes/packing.ts";
 import type { Batch } from "../store/batch.ts";
 import { COMPILED_BYTES_MAX, COMPILED_MAX } from "./budget.ts";
 import type { MachineConfig } from "./config.ts";
-import { ALLOWANCES_KEY, PAID_SCRIPTS_KEY } from "./layout.ts";
+import type { Guard } from "./guard.ts";
+import { ALLOWANCES_KEY, BYTE_ALLOWANCES_KEY, BYTE_RATE_KEY, PAID_SCRIPTS_KEY } from "./layout.ts";
 import type { Members } from "./members.ts";
 import type { Meta } from "./meta.ts";
+import { RESUME } from "./postponed.ts";
 
 /** The author of work that no block contains. */
 export const NO_MEMBER: MemberNumber = -1;
@@ -20,46 +22,136 @@ const SHARE_OF_NO_MEMBER = 1 / 4;
 const SAVED_MS = 1000;
 /** Not counted of each command. To postpone a plain command takes about as long as to run it. */
 const FREE_STEPS = 100;
+/** A member can save the bytes of so many of the largest commands. Such a command counts as parts, and again as records. */
+const SAVED_COMMANDS = 3;
+/** Counted for each command besides its bytes. It bounds the number of commands whose steps are free. */
+const COMMAND_BYTES = 256;
+/** Reports of one member that may overtake its postponed commands in one commit. Each needs the check of a signature. */
+const OVERTAKES_MAX = 8;
 
 interface AllowanceParts {
   readonly batch: Batch;
   readonly config: MachineConfig;
+  readonly guard: Guard;
   readonly members: Members;
   readonly meta: Meta;
+}
+
+/** What the members have used of one resource. No undo changes it. */
+class Use {
+  /** By member: the log time, in microseconds, at which its allowance is full again. */
+  readonly #fullAt = new Map<MemberNumber, number>();
+  readonly #state: AllowanceParts;
+  readonly #key: ByteString;
+  #hasChanged = false;
+
+  constructor(state: AllowanceParts, key: ByteString) {
+    this.#state = state;
+    this.#key = key;
+    for (const from = new Unpacker(state.batch.peek(key) ?? ""); !from.done; )
+      this.#fullAt.set(from.varint() - 1, from.varint());
+  }
+
+  fullAt(payer: MemberNumber): Millis {
+    return Math.ceil((this.#fullAt.get(payer) ?? 0) / 1000);
+  }
+
+  add(payer: MemberNumber, amount: number, perSecond: number): void {
+    const from = Math.max(this.#fullAt.get(payer) ?? 0, 1000 * this.#state.meta.time);
+    this.#fullAt.set(payer, Math.min(Number.MAX_SAFE_INTEGER, from + Math.ceil((1e6 * amount) / perSecond)));
+    this.#hasChanged = true;
+  }
+
+  /** Keeps the used amount at another rate. Without one, the use ends. */
+  convert(payer: MemberNumber, before: number, after: number | undefined): void {
+    const owed = (this.#fullAt.get(payer) ?? 0) - 1000 * this.#state.meta.time;
+    if (owed <= 0 || before === after) return;
+    this.#fullAt.delete(payer);
+    this.add(payer, (owed * before) / 1e6, after ?? Number.POSITIVE_INFINITY);
+  }
+
+  seal(): void {
+    if (!this.#hasChanged) return;
+    this.#hasChanged = false;
+    const { batch, meta } = this.#state;
+    for (const [member, fullAt] of this.#fullAt) if (fullAt <= 1000 * meta.time) this.#fullAt.delete(member);
+    const entries = [...this.#fullAt].map(([member, fullAt]) => varint(member + 1) + varint(fullAt));
+    batch.set(this.#key, entries.join(""));
+  }
+}
+
+/** For a second of log time. */
+interface Rates {
+  readonly steps: number;
+  readonly bytes: number;
 }
 
 export class Allowances {
   /** The steps a second of the member with the least stake. */
   lowestRate = 0;
   readonly #state: AllowanceParts;
-  /** The members at the start of the commit. */
+  /** The members and the setting at the start of the commit. */
   #committee: Composition | undefined;
-  /** Steps a second, by member. Empty in crash mode. */
-  readonly #rates = new Map<MemberNumber, number>();
-  /** By member: the log time, in microseconds, at which its allowance is full again. No undo changes it. */
-  readonly #fullAt = new Map<MemberNumber, number>();
-  #hasChanged = false;
+  #bytesPerSecond = 0;
+  /** By member. Empty in crash mode. */
+  #rates = new Map<MemberNumber, Rates>();
+  readonly #steps: Use;
+  readonly #bytes: Use;
+  /** In this commit, by member. */
+  readonly #overtakes = new Map<MemberNumber, number>();
 
   constructor(state: AllowanceParts) {
     this.#state = state;
-    for (const from = new Unpacker(state.batch.peek(ALLOWANCES_KEY) ?? ""); !from.done; )
-      this.#fullAt.set(from.varint() - 1, from.varint());
+    this.#steps = new Use(state, ALLOWANCES_KEY);
+    this.#bytes = new Use(state, BYTE_ALLOWANCES_KEY);
     this.#readRates();
   }
 
-  /** The log time from which the member has steps again. */
+  /** Of all members together. */
+  get bytesPerSecond(): number {
+    const record = this.#state.batch.peek(BYTE_RATE_KEY);
+    return record === undefined ? this.#state.config.bytesPerSecond : new Unpacker(record).varint();
+  }
+
+  setBytesPerSecond(bytes: number): void {
+    this.#state.batch.put(BYTE_RATE_KEY, varint(bytes));
+  }
+
+  /** The log time from which the member has steps and bytes again. */
   readyAt(author: MemberNumber): Millis {
     if (this.#rates.size === 0) return 0;
-    return Math.ceil((this.#fullAt.get(this.#payerFor(author)) ?? 0) / 1000) - SAVED_MS;
+    const payer = this.#payerFor(author);
+    return Math.max(this.#steps.fullAt(payer) - SAVED_MS, this.#bytesReadyAt(payer));
+  }
+
+  #bytesReadyAt(payer: MemberNumber): Millis {
+    const savedBytes = SAVED_COMMANDS * this.#state.config.commandBytesMax;
+    const savedMs = Math.max(SAVED_MS, Math.floor((1000 * savedBytes) / this.#rates.get(payer)!.bytes));
+    return this.#bytes.fullAt(payer) - savedMs;
   }
 
   /** Counts the steps of one command. */
   spend(author: MemberNumber, steps: number): void {
     if (steps <= FREE_STEPS || this.#rates.size === 0) return;
     const payer = this.#payerFor(author);
-    const from = Math.max(this.#fullAt.get(payer) ?? 0, 1000 * this.#state.meta.time);
-    this.#fullAt.set(payer, from + Math.ceil((1e6 * (steps - FREE_STEPS)) / this.#rates.get(payer)!));
-    this.#hasChanged = true;
+    this.#steps.add(payer, steps - FREE_STEPS, this.#rates.get(payer)!.steps);
+  }
+
+  /** Counts the bytes of one command: its size in the log, or the growth of the state if that is larger. */
+  spendBytes(author: MemberNumber, bytes: number): void {
+    if (!this.#state.guard.isNeeded) return;
+    const payer = this.#payerFor(author);
+    // Only `RESUME` and reports run then. If they counted, a small allowance would never recover.
+    if (this.#bytesReadyAt(payer) > this.#state.meta.time) return;
+    this.#bytes.add(payer, COMMAND_BYTES + bytes, this.#rates.get(payer)!.bytes);
+  }
+
+  /** Whether a command with the flag `overtakes` may run while the other commands of its author wait. */
+  takeOvertake(author: MemberNumber, name: string): boolean {
+    if (name === RESUME || !this.#state.guard.isNeeded) return true;
+    const count = (this.#overtakes.get(author) ?? 0) + 1;
+    this.#overtakes.set(author, count);
+    return count <= OVERTAKES_MAX;
   }
 
   /**
@@ -76,31 +168,38 @@ export class Allowances {
     this.spend(author, bytes);
   }
 
-  /** Ends a commit. A change of the members counts from the next one on. */
+  /** Ends a commit. A change of the members or of the setting counts from the next one on. */
   seal(): void {
-    this.#readRates();
-    if (!this.#hasChanged) return;
-    this.#hasChanged = false;
-    const { batch, meta } = this.#state;
-    for (const [member, fullAt] of this.#fullAt) if (fullAt <= 1000 * meta.time) this.#fullAt.delete(member);
-    const entries = [...this.#fullAt].map(([member, fullAt]) => varint(member + 1) + varint(fullAt));
-    batch.set(ALLOWANCES_KEY, entries.join(""));
+    const before = this.#rates;
+    if (this.#readRates())
+      for (const [payer, { bytes }] of before) this.#bytes.convert(payer, bytes, this.#rates.get(payer)?.bytes);
+    this.#steps.seal();
+    this.#bytes.seal();
+    if (this.#overtakes.size > 0) this.#overtakes.clear();
   }
 
   #payerFor(author: MemberNumber): MemberNumber {
     return this.#rates.has(author) ? author : NO_MEMBER;
   }
 
-  #readRates(): void {
+  /** Returns whether they may have changed. */
+  #readRates(): boolean {
     const { config, members } = this.#state;
     const { roster } = members;
-    if (roster === this.#committee) return;
+    const bytesPerSecond = roster.fault.byzantine === 0 ? 0 : this.bytesPerSecond;
+    if (roster === this.#committee && bytesPerSecond === this.#bytesPerSecond) return false;
     this.#committee = roster;
-    this.#rates.clear();
-    if (roster.fault.byzantine === 0) return;
+    this.#bytesPerSecond = bytesPerSecond;
+    this.#rates = new Map();
+    if (roster.fault.byzantine === 0) return true;
     const total = roster.members.reduce((sum, { stake }) => sum + stake, 0);
-    for (const { number, stake } of roster.members) this.#rates.set(number, (config.stepsPerSecond * stake) / total);
-    this.lowestRate = Math.min(...this.#rates.values());
-    this.#rates.set(NO_MEMBER, config.stepsPerSecond * SHARE_OF_NO_MEMBER);
+    const ratesOf = (stake: number, of: number): Rates => ({
+      steps: (config.stepsPerSecond * stake) / of,
+      bytes: (bytesPerSecond * stake) / of,
+    });
+    for (const { number, stake } of roster.members) this.#rates.set(number, ratesOf(stake, total));
+    this.lowestRate = Math.min(...[...this.#rates.values()].map(({ steps }) => steps));
+    this.#rates.set(NO_MEMBER, ratesOf(SHARE_OF_NO_MEMBER, 1));
+    return true;
   }
 }

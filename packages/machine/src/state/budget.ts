@@ -73,6 +73,9 @@ export class Budget {
   onLong: (() => void) | undefined;
   /** The steps of all commands and queries that this process has ended. Only a difference is the same on all replicas. */
   stepsUsed = 0;
+  /** The same for the bytes by which records have grown, also if that was undone. Only complete while `countsGrowth`. */
+  grownBytes = 0;
+  countsGrowth = false;
   readonly #config: MachineConfig;
   /** Of the current commit or query. */
   #shared: Allowance;

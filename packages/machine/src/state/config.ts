@@ -31,6 +31,8 @@ export interface MachineConfig {
   readonly stepsPerCommit: number;
   /** In Byzantine mode: work of the commands of all members in a second of log time. Each member has its stake's share. */
   readonly stepsPerSecond: number;
+  /** The same for the bytes of their commands and records, unless `ALLOWANCE.SET` has set it. */
+  readonly bytesPerSecond: number;
   /** Memory of the records that one command writes, and of the small ones that it reads. */
   readonly recordBytesPerCommand: number;
   /** The same for the commands of one commit, besides its large command. */
@@ -86,6 +88,7 @@ export const DEFAULT_CONFIG: MachineConfig = {
   stepsPerQuery: 5_000_000,
   stepsPerCommit: 1_000_000,
   stepsPerSecond: 2_000_000,
+  bytesPerSecond: 32 * 1024 * 1024,
   recordBytesPerCommand: 160 * 1024 * 1024,
   writtenBytesPerCommit: 16 * 1024 * 1024,
   readBytesPerCommit: 64 * 1024 * 1024,

@@ -7,7 +7,7 @@ import { endOf } from "./layout.ts";
 
 interface Deadline {
   readonly at: Millis;
-  /** `k`: key, `l`: lease, `p`: parts of a command, `t`: timer, `s`: session, `u`: module, `v`: vote. */
+  /** `k`: key, `l`: lease, `o`: used signature, `p`: parts of a command, `t`: timer, `s`: session, `u`: module, `v`: vote. */
   readonly kind: string;
   readonly ident: ByteString;
 }
@@ -51,9 +51,13 @@ export class Deadlines {
     if (deadline.at === this.#next) this.#next = undefined;
   }
 
+  has(deadline: Deadline): boolean {
+    return this.#batch.get(keyOf(deadline)) !== undefined;
+  }
+
   /** Removes a deadline. Returns false if the list does not contain it. */
   take(deadline: Deadline): boolean {
-    if (this.#batch.get(keyOf(deadline)) === undefined) return false;
+    if (!this.has(deadline)) return false;
     this.remove(deadline);
     return true;
   }

@@ -141,6 +141,7 @@ export class Headers {
     this.#budget.write(key.length + bytes, this.undo.isRewrite(header));
     this.undo.add(header, header.entry);
     const growth = bytes - contentBytes(header.entry);
+    if (this.#budget.countsGrowth) this.#budget.grownBytes += Math.max(0, growth + (header.entry ? 0 : key.length));
     this.#youngBytes += growth;
     this.changedBytes += header.isChanged ? growth : key.length + bytes;
     this.#replace(header, entry);

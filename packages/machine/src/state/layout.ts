@@ -16,6 +16,9 @@
 //   a n name                       user
 //   a t hash                       user of a token
 //   a r                            number of changes of users
+//   a k name                       keys of a user, or the members to which it is bound (guard.ts)
+//   a s member cluster             seat of a member that has replaced one of its name
+//   a g                            present while an administrator has a key
 //   b                              the feature level, and the levels of members and observers (levels.ts)
 //   c                              the committee, learners and invitations (members.ts)
 //   h ...                          the hash chain of receipts (receipts.ts)
@@ -27,15 +30,19 @@
 //   p id                           when the parts of a large command expire
 //   p id number                    part of a large command
 //   f f name                       the library of a function
-//   q kind user                    number of the user's sessions, timers, panels or votes
+//   q kind user                    number of the user's sessions, timers, panels or votes; bytes of a member's parts
 //   v ...                          panels and votes (polls/layout.ts)
 //   w                              the work that members have used of their allowances
+//   w b                            the same for bytes
+//   w r                            the bytes that all members may write in a second
 //   w s                            the scripts whose compilation a member has paid for
 import { afterPrefix, type ByteString } from "../bytes/byte-string.ts";
 import { readU48, sized, u48 } from "../bytes/packing.ts";
 
 export const META_KEY = "m";
 export const ALLOWANCES_KEY = "w";
+export const BYTE_ALLOWANCES_KEY = "wb";
+export const BYTE_RATE_KEY = "wr";
 export const PAID_SCRIPTS_KEY = "ws";
 /** The first byte of the records of headers. */
 export const HEADER = "k";

@@ -40,6 +40,8 @@ export class LimitedBatch extends Batch {
 
   override put(key: ByteString, value: ByteString): void {
     this.#budget.write(key.length + value.length, value.length <= SMALL_RECORD_BYTES && this.undo.isRewrite(key));
+    if (this.#budget.countsGrowth)
+      this.#budget.grownBytes += Math.max(0, value.length - (this.peek(key)?.length ?? -key.length));
     super.put(key, value);
   }
 

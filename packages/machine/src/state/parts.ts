@@ -10,12 +10,14 @@ import type { MachineConfig } from "./config.ts";
 import type { Deadlines } from "./deadlines.ts";
 import { endOf, partsPrefix } from "./layout.ts";
 import type { Meta } from "./meta.ts";
+import type { Quotas } from "./quotas.ts";
 
 interface PartsState {
   readonly batch: Batch;
   readonly config: MachineConfig;
   readonly deadlines: Deadlines;
   readonly meta: Meta;
+  readonly quotas: Quotas;
 }
 
 export interface Part {
@@ -24,8 +26,11 @@ export interface Part {
   /** From 0, and below `PARTS_MAX`. */
   readonly number: number;
   readonly bytes: ByteString;
+  /** Whose space it uses. Empty: that of all members. */
+  readonly owner: string;
 }
 
+const DEADLINE_BYTES = 6;
 const KEPT_MS = 60_000;
 /** Parts of one command. */
 export const PARTS_MAX = 4096;
@@ -43,20 +48,26 @@ export class Parts {
   }
 
   /** Returns false if there is no space for it. The first part that arrives sets the deadline, also if it is not part 0. */
-  add({ id, number, bytes }: Part): boolean {
-    const { batch, config, deadlines, meta } = this.#state;
+  add({ id, number, bytes, owner }: Part): boolean {
+    const { batch, config, deadlines, meta, quotas } = this.#state;
     const prefix = partsPrefix(id);
     const key = prefix + u48(number);
     const growth = sizeOf(bytes) - sizeOf(batch.get(key));
-    if (meta.partBytes + growth > config.partBytesMax) return false;
+    const used = owner === "" ? meta.partBytes : quotas.count("bytes of parts", owner);
+    if (used + growth > config.partBytesMax) return false;
     if (batch.get(prefix) === undefined) {
       const at = meta.time + KEPT_MS;
-      batch.put(prefix, u48(at));
+      batch.put(prefix, u48(at) + owner);
       deadlines.add({ at, kind: "p", ident: id });
     }
     batch.put(key, bytes);
-    meta.partBytes += growth;
+    this.#count(owner, growth);
     return true;
+  }
+
+  #count(owner: string, bytes: number): void {
+    if (owner === "") this.#state.meta.partBytes += bytes;
+    else this.#state.quotas.add("bytes of parts", owner, bytes);
   }
 
   /** All parts of a command in order. They are removed. Undefined unless they have the numbers from 0 to `count` - 1. */
@@ -68,7 +79,7 @@ export class Parts {
 
   /** Removes the parts of a command and their deadline. Returns the records of the parts. */
   remove(id: ByteString): readonly Entry[] {
-    const { batch, deadlines, meta } = this.#state;
+    const { batch, deadlines } = this.#state;
     const prefix = partsPrefix(id);
     const [head, ...parts] = batch.range({ from: prefix, to: endOf(prefix), limit: PARTS_MAX + 1 });
     if (head === undefined) return [];
@@ -76,7 +87,7 @@ export class Parts {
     batch.delete(prefix);
     for (const [key, bytes] of parts) {
       batch.delete(key);
-      meta.partBytes -= sizeOf(bytes);
+      this.#count(head[1].slice(DEADLINE_BYTES), -sizeOf(bytes));
     }
     return parts;
   }

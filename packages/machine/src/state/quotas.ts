@@ -4,7 +4,7 @@ import { Unpacker, varint } from "../bytes/packing.ts";
 import type { Batch } from "../store/batch.ts";
 
 /** The first letter is the code in records. */
-export type Counted = "session" | "timer" | "panel" | "vote" | "open vote" | "cluster vote";
+export type Counted = "session" | "timer" | "panel" | "vote" | "open vote" | "cluster vote" | "bytes of parts";
 
 export class Quotas {
   readonly #batch: Batch;
@@ -18,7 +18,7 @@ export class Quotas {
     return record === undefined ? 0 : new Unpacker(record).varint();
   }
 
-  add(kind: Counted, user: string, by: 1 | -1): void {
+  add(kind: Counted, user: string, by: number): void {
     const count = this.count(kind, user) + by;
     if (count > 0) this.#batch.put(keyOf(kind, user), varint(count));
     else this.#batch.delete(keyOf(kind, user));

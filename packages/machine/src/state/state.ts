@@ -13,6 +13,7 @@ import type { MachineConfig } from "./config.ts";
 import { type Database, databaseFields, newDatabase } from "./databases.ts";
 import { Deadlines } from "./deadlines.ts";
 import { Garbage } from "./garbage.ts";
+import { Guard } from "./guard.ts";
 import { Headers } from "./headers.ts";
 import { Keyspace } from "./keyspace.ts";
 import { HEADER, META_KEY } from "./layout.ts";
@@ -62,6 +63,7 @@ export class State {
   readonly users: Users;
   readonly members: Members;
   readonly levels: Levels;
+  readonly guard: Guard;
   readonly scripts: Scripts;
   readonly parts: Parts;
   readonly receipts: Receipts;
@@ -107,6 +109,7 @@ export class State {
     this.members = new Members(this.batch, cluster);
     this.isByzantine = this.members.roster.fault.byzantine > 0;
     this.levels = new Levels(this.batch, cluster.level ?? LEVEL_MAX);
+    this.guard = new Guard(this);
     this.scripts = new Scripts(this);
     this.parts = new Parts(this);
     this.receipts = new Receipts(this.batch);

@@ -73,7 +73,7 @@ export function processTimerDeadline(state: State, run: RunTimer, name: ByteStri
   state.batch.delete(`i${name}`);
   state.quotas.add("timer", timer.user, -1);
   const words = [...timer.words];
-  const reply = run(words, state.users.nameSince(timer.user, timer.usersRevision));
+  const reply = run(words, state.guard.nameSince(timer.user, timer.usersRevision));
   // Afterwards: a command that never gets the whole allowance would be postponed for good.
   state.budget.readOutside(payloadBytes(words));
   if (reply === POSTPONED) {

@@ -32,7 +32,7 @@ export interface StoredUser extends User {
 export const USER_NAME: RegExp = /^[A-Za-z0-9._@-]{1,64}$/;
 
 /** No user can have this name. */
-const DROPPED = "(dropped)";
+export const DROPPED = "(dropped)";
 
 /** Stands for every category. */
 export const ALL_CATEGORIES = "all";

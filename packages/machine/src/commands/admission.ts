@@ -1,0 +1,105 @@
+// Decides whether the author of a block may speak for the user of a command. A refused command changes nothing, not even its session.
+//
+// In a guarded cluster:
+// - The command of a key user needs that user's signature, and counts once.
+// - The command of another user needs an author to which that user is bound.
+// - Without a user, a member can write only the commands that replicas write for themselves.
+//
+// Before a cluster in Byzantine mode is guarded, only a vote of the operators changes its users.
+import { encodeCommand, fromHex, GUARD_LEVEL, type MemberNumber, userCommandStatement } from "@quorate/core";
+import { byteString, bytesOf } from "../bytes/byte-string.ts";
+import type { LoggedCommand } from "../bytes/logged-command.ts";
+import type { ErrorReply } from "../reply/reply.ts";
+import { databaseOf } from "../state/databases.ts";
+import type { State } from "../state/state.ts";
+import { guardErrors as errors, USER_CHANGES, voteNeeded } from "./guard.ts";
+import type { TableEntry } from "./table.ts";
+
+/** Each of them changes only what concerns its author, or checks a signature in its words. WATCH reads `CHANGES.RANGE`. */
+const OF_REPLICAS: ReadonlySet<string> = new Set([
+  "CHANGES.RANGE",
+  "EVICTION.TOUCH",
+  "LEVEL.SUPPORT",
+  "MEMBER.DEAD",
+  "MEMBER.DIRECTORY",
+  "MEMBER.JOIN",
+  "MEMBER.READY",
+  "PART",
+  "RESUME",
+]);
+
+export const SIGNATURE_STEPS = 300;
+/** Deadlines have 48 bits. */
+const NOT_AFTER_MAX = 2 ** 47;
+
+/** `signed`: a key of the command's user has signed it. */
+export type Admission = "signed" | "unsigned" | ErrorReply;
+
+/** `found` is the command in database 0. */
+export function admit(
+  state: State,
+  author: MemberNumber,
+  command: LoggedCommand,
+  found: TableEntry | undefined,
+): Admission {
+  if (state.levels.sealed.level < GUARD_LEVEL) return "unsigned";
+  const { guard } = state;
+  if (!guard.isOn) return admitUnguarded(state, author, command, found);
+  const admission = admitGuarded(state, author, command, found);
+  if (typeof admission === "string") return admission;
+  const name = state.members.roster.members.find(({ number }) => number === author)?.name;
+  if (name !== undefined) guard.refused.set(name, (guard.refused.get(name) ?? 0) + 1);
+  return admission;
+}
+
+function admitGuarded(state: State, author: MemberNumber, command: LoggedCommand, found?: TableEntry): Admission {
+  const { session, user } = command;
+  if (user === "")
+    return session === undefined && OF_REPLICAS.has(found?.name ?? "") ? "unsigned" : errors.guardNoUser.reply();
+  // The command inside would run outside of the session, and nothing would record the use of the signature.
+  if (found?.unwrap !== undefined) return errors.guardPart.reply();
+  const { bindings, keys } = state.guard.trustOf(user);
+  if (keys.length > 0)
+    return isSigned(state, author, command) ? unlessUsed(state, command) : errors.guardSignature.reply();
+  const seat = state.guard.seatOf(author);
+  if (!bindings.some((binding) => binding.seat === seat)) return errors.guardUnbound.reply();
+  return "unsigned";
+}
+
+/** Signatures count once here too. Otherwise a member could repeat them as soon as the cluster is guarded. */
+function admitUnguarded(state: State, author: MemberNumber, command: LoggedCommand, found?: TableEntry): Admission {
+  const { words } = command;
+  const name = found?.name ?? words[databaseOf(words[0]) === 0 ? 0 : 1]?.toUpperCase() ?? "";
+  if (state.isByzantine && USER_CHANGES.has(name)) return voteNeeded(state).reply();
+  return isSigned(state, author, command) ? unlessUsed(state, command) : "unsigned";
+}
+
+function isSigned(state: State, author: MemberNumber, command: LoggedCommand): boolean {
+  const { clientSignature, notAfter, user, words } = command;
+  if (clientSignature === undefined || notAfter > NOT_AFTER_MAX) return false;
+  const { keys } = state.guard.trustOf(user);
+  if (keys.length === 0) return false;
+  const { cluster } = state.members;
+  const unsigned = encodeCommand({ ...command, words: words.map(bytesOf), clientSignature: undefined });
+  const statement = userCommandStatement(cluster.id, unsigned);
+  return keys.some((key) => {
+    state.allowances.spend(author, SIGNATURE_STEPS);
+    return cluster.verify(fromHex(key), statement, clientSignature);
+  });
+}
+
+/** A session applies each number once. Without one, a deadline remembers the signature until the command has expired. */
+const useOf = ({ clientSignature, notAfter }: LoggedCommand) => ({
+  at: notAfter + 1,
+  kind: "o",
+  ident: byteString(clientSignature!),
+});
+
+function unlessUsed({ deadlines }: State, command: LoggedCommand): Admission {
+  return command.session === undefined && deadlines.has(useOf(command)) ? errors.guardRepeated.reply() : "signed";
+}
+
+/** Call it after a signed command has run, also if it has failed. */
+export function recordUse({ deadlines, meta }: State, command: LoggedCommand): void {
+  if (command.session === undefined && command.notAfter >= meta.time) deadlines.add(useOf(command));
+}

@@ -1,0 +1,131 @@
+// The keys of users, and the members to which users are bound. `commands/admission.ts` enforces both.
+//
+// A cluster is guarded if it is in Byzantine mode and has an administrator with a key. Only leaving Byzantine mode ends that.
+//
+// A binding names a seat. The seat of a member is its number, or the seat of the member of the same name that it has replaced. So a
+// member that only takes the name of a removed one gets none of its users.
+import { GUARD_LEVEL, type MemberNumber } from "@quorate/core";
+import { type ByteString, utf8 } from "../bytes/byte-string.ts";
+import { packList, sized, Unpacker, varint } from "../bytes/packing.ts";
+import type { Batch } from "../store/batch.ts";
+import type { Levels } from "./levels.ts";
+import type { Members } from "./members.ts";
+import { DROPPED, type Users } from "./users.ts";
+
+export interface Binding {
+  readonly name: ByteString;
+  readonly seat: number;
+}
+
+/** A user has keys or bindings, never both. */
+export interface Trust {
+  /** Ed25519 public keys, in hex. */
+  readonly keys: readonly ByteString[];
+  /** The revision of the users just before the user got its first key. */
+  readonly keysSince: number;
+  readonly bindings: readonly Binding[];
+}
+
+export const NO_TRUST: Trust = { keys: [], keysSince: 0, bindings: [] };
+
+interface GuardParts {
+  readonly batch: Batch;
+  readonly isByzantine: boolean;
+  readonly levels: Levels;
+  readonly members: Members;
+  readonly users: Users;
+}
+
+const TRUST = "ak";
+const SEAT = "as";
+const KEY_ADMINISTRATOR = "ag";
+
+export class Guard {
+  /** The commands that this process has refused, by the name of their author. */
+  readonly refused: Map<string, number> = new Map();
+  readonly #state: GuardParts;
+  /** Valid while its record is the current one. */
+  #decoded: { readonly record: ByteString; readonly trust: Trust } | undefined;
+
+  constructor(state: GuardParts) {
+    this.#state = state;
+  }
+
+  /** Byzantine mode, at a level that has key users. */
+  get isNeeded(): boolean {
+    return this.#state.isByzantine && this.#state.levels.sealed.level >= GUARD_LEVEL;
+  }
+
+  /** It counts from the command on that has created the administrator, so no member can act for that user in between. */
+  get isOn(): boolean {
+    return this.isNeeded && this.#state.batch.peek(KEY_ADMINISTRATOR) !== undefined;
+  }
+
+  /** Costs no steps, because the record has a small limit. */
+  trustOf(user: string): Trust {
+    const record = this.#state.batch.peek(TRUST + utf8(user));
+    if (record === undefined) return NO_TRUST;
+    if (this.#decoded?.record !== record) this.#decoded = { record, trust: this.#unpack(record) };
+    return this.#decoded.trust;
+  }
+
+  setTrust(user: ByteString, { bindings, keys, keysSince }: Trust): void {
+    const { batch, members } = this.#state;
+    const bound = bindings.map(({ name, seat }) => sized(name) + varint(seat)).join("");
+    if (keys.length + bindings.length > 0)
+      batch.put(TRUST + user, sized(members.cluster.id) + packList(keys) + varint(keysSince) + bound);
+    else if (batch.peek(TRUST + user) !== undefined) batch.delete(TRUST + user);
+  }
+
+  setKeyAdministrator(exists: boolean): void {
+    const { batch, users } = this.#state;
+    if (exists === (batch.peek(KEY_ADMINISTRATOR) !== undefined)) return;
+    if (exists) batch.put(KEY_ADMINISTRATOR, varint(users.revision - 1));
+    else batch.delete(KEY_ADMINISTRATOR);
+  }
+
+  /** Whether the user must not use the category `admin`, although its permissions may include it. */
+  isBarredFromAdministration(user: string): boolean {
+    return this.isOn && this.trustOf(user).keys.length === 0;
+  }
+
+  /**
+   * As `Users.nameSince`. Before the cluster was guarded, a member could store a command without a user, or for a later key user.
+   * Such a command has no permission.
+   */
+  nameSince(user: string, revision: number): string {
+    const { batch, users } = this.#state;
+    if (!this.isOn) return users.nameSince(user, revision);
+    const { keys, keysSince } = this.trustOf(user);
+    const guardedSince = new Unpacker(batch.peek(KEY_ADMINISTRATOR)!).varint();
+    const isUnproven = user === "" || (keys.length > 0 && revision <= Math.max(keysSince, guardedSince));
+    return isUnproven ? DROPPED : users.nameSince(user, revision);
+  }
+
+  seatOf(member: MemberNumber): number {
+    const record = this.#state.batch.peek(this.#seatKey(member));
+    return record === undefined ? member : new Unpacker(record).varint();
+  }
+
+  passSeat(from: MemberNumber, to: MemberNumber): void {
+    this.#state.batch.put(this.#seatKey(to), varint(this.seatOf(from)));
+  }
+
+  #seatKey(member: MemberNumber): ByteString {
+    return SEAT + varint(member) + this.#state.members.cluster.id;
+  }
+
+  /** In the backup of another cluster, the numbers mean other members. There, a binding counts for the first member of its name. */
+  #unpack(record: ByteString): Trust {
+    const { first, id } = this.#state.members.cluster;
+    const from = new Unpacker(record);
+    const [cluster, keys, keysSince] = [from.sized(), from.list(), from.varint()];
+    const bindings: Binding[] = [];
+    while (!from.done) {
+      const [name, stored] = [from.sized(), from.varint()];
+      const seat = cluster === id ? stored : first.members.find((member) => member.name === name)?.number;
+      if (seat !== undefined) bindings.push({ name, seat });
+    }
+    return { keys, keysSince, bindings };
+  }
+}

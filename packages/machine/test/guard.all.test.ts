@@ -1,0 +1,360 @@
+// The member r4 is Byzantine: it logs any command as any user, and repeats the commands of others.
+import { createHash } from "node:crypto";
+import { type Command, concatBytes, encodeCommand, equalBytes, toHex, userCommandStatement } from "@quorate/core";
+import { clusterOf, type DriveOptions, type Driver, encoded, splitLine } from "@quorate/test-kit/driver";
+import { describe, expect, it } from "vitest";
+import {
+  byteString,
+  bytesOf,
+  type Cluster,
+  databasePrefix,
+  fastDigester,
+  MemoryStore,
+  POSTPONED,
+  printReply,
+} from "../src/index.ts";
+import { restoreAsNew } from "../src/machine-snapshot.ts";
+import { Key, VoteDriver } from "./polls/fixtures.ts";
+
+const HASH = "scrypt$15$8$1$c2FsdHNhbHRzYWx0$aGFzaGhhc2hoYXNo";
+const [R1, R2, EVIL] = [0, 1, 3];
+const keyOf = (byte: number): Uint8Array => new Uint8Array(32).fill(byte);
+const hex = (byte: number): string => toHex(keyOf(byte));
+const [ADMIN_KEY, APP_KEY] = [101, 102];
+const operator = new Key(1);
+const OPERATOR = operator.voter.slice(4);
+
+const sign = (key: Uint8Array, message: Uint8Array): Uint8Array =>
+  new Uint8Array(createHash("sha512").update(key).update(message).digest());
+
+const four = clusterOf(4, 1);
+const OPEN: Cluster = {
+  ...four,
+  operators: { keys: [OPERATOR], threshold: 1 },
+  // The keys of members keep the simple signatures of the test kit.
+  verify: (key, message, signature) =>
+    key[0]! > 100 ? equalBytes(signature, sign(key, message)) : four.verify(key, message, signature),
+};
+const USERS = [
+  `admin KEY ${hex(ADMIN_KEY)} ALLOW all`,
+  `app KEY ${hex(APP_KEY)} ALLOW read ALLOW write`,
+  `ann HASH ${HASH} MEMBER r1 ALLOW all`,
+  `eve HASH ${HASH} MEMBER r4 ALLOW read ALLOW write DENY dangerous`,
+];
+const GUARDED: Cluster = { ...OPEN, users: USERS.map(splitLine) };
+
+class Members extends VoteDriver {
+  readonly #cluster: string;
+  #signatures = 0;
+
+  constructor(cluster = GUARDED, options: DriveOptions = {}) {
+    super({ cluster, ...options });
+    this.#cluster = cluster.id;
+  }
+
+  log(author: number, ...payload: Uint8Array[]): string {
+    this.author = author;
+    return this.apply(payload)
+      .map((reply) => printReply(reply))
+      .join("\n");
+  }
+
+  by(author: number, user: string, line: string, fields: Partial<Command> = {}): string {
+    return this.log(author, encoded(splitLine(line), { user, ...fields }));
+  }
+
+  signed(user: string, key: number, line: string, fields: Partial<Command> = {}): Command {
+    const notAfter = this.time + 60_000 + this.#signatures++;
+    const command = {
+      words: splitLine(line).map(bytesOf),
+      user,
+      notAfter,
+      session: undefined,
+      clientSignature: undefined,
+      ...fields,
+    };
+    const statement = userCommandStatement(this.#cluster, encodeCommand(command));
+    return { ...command, clientSignature: sign(keyOf(key), statement) };
+  }
+
+  admin(line: string): string {
+    return this.log(R2, encodeCommand(this.signed("admin", ADMIN_KEY, line)));
+  }
+
+  /** Returns the state of the vote, or the error. */
+  vote(run: (line: string) => string, ...lines: string[]): string {
+    const commands = lines.map((line) => `${splitLine(line).length} ${line}`).join(" ");
+    const opened = run(`VOTE.OPEN system:operators change 60000 THEN ${commands}`);
+    const id = Number(opened.replace("(integer) ", ""));
+    return Number.isNaN(id) ? opened : run(operator.ballot(this, id, "yes"));
+  }
+
+  read(line: string): string {
+    return printReply(this.query(splitLine(line)) as never);
+  }
+
+  join(name: string, byte: number, rest = ""): void {
+    const twice = (of: number): string => hex(of).repeat(2);
+    expect(this.vote((line) => this.admin(line), `MEMBER.INVITE ${name} ${hex(90)} ${rest} FORCE`)).toBe("approved");
+    this.by(R2, "", `MEMBER.JOIN ${name} ${hex(byte)} host:1 ${twice(90)} ${twice(byte)}`);
+    expect(this.by(R2, "", `MEMBER.READY ${name} ${"d1".repeat(16)} ${twice(byte)}`)).toMatch(/integer/);
+  }
+}
+
+/** The records besides counters, digests and allowances. */
+const content = (driver: Driver): unknown => driver.entries().filter(([key]) => !/^[!mw]/.test(key));
+
+describe("a Byzantine member", () => {
+  it("changes nothing with any example of any command, without a user or as a user of others", () => {
+    const driver = new Members();
+    driver.by(R1, "ann", "SET a 1");
+    const before = content(driver);
+    const lines = [...driver.machine.commands.values()].flatMap(({ examples }) =>
+      examples.map(({ run }) => splitLine(run)),
+    );
+    const own = lines.filter(([name]) => name !== "PART");
+    for (const user of ["", "admin", "app", "ann", "ghost"]) {
+      driver.time += 10_000;
+      const replies = driver.log(EVIL, ...own.map((words) => encoded(words, { user })));
+      expect(replies).not.toContain("POSTPONED");
+    }
+    expect(content(driver)).toEqual(before);
+    expect(driver.machine.census.refusedCommands?.get("r4")).toBeGreaterThan(4 * own.length);
+  });
+
+  it("has the permissions of its own users, and never administers", () => {
+    const driver = new Members();
+    expect(driver.by(EVIL, "eve", "SET a 1")).toBe("OK");
+    expect(driver.by(EVIL, "eve", "FLUSHALL")).toMatch(/NOPERM/);
+    const end = "SESSION.END 1";
+    for (const line of [`USER.SET mallory KEY ${hex(103)} ALLOW all`, `TXN THEN 2 ${end}`, `TIMER.SET t 1 ${end}`])
+      expect(driver.by(R1, "ann", line)).toMatch(/only a user with a key or a vote/);
+    expect(driver.by(R1, "ann", `EVAL "return redis.call('SESSION.END', '1')" 0`)).toMatch(/error/);
+    expect(driver.admin(`USER.SET default KEY ${hex(103)}`)).toMatch(/cannot have a key/);
+    expect(driver.admin("MEMBER.REMOVE r1 FORCE")).toMatch(/only a vote of the operators/);
+  });
+
+  it("cannot use up the number of a session with a forged command", () => {
+    const driver = new Members();
+    const session = { id: JSON.parse(driver.by(R1, "ann", "SESSION.OPEN")), sequence: 1, acknowledgedUpTo: 0 };
+    for (const user of ["ann", "eve", ""]) {
+      expect(driver.by(EVIL, user, "SET a forged", { session })).toMatch(/NOPERM/);
+      expect(driver.by(EVIL, user, `SESSION.RESOLVE ${session.id} 1`)).toMatch(/NOPERM/);
+    }
+    expect(driver.by(R1, "ann", "INCR a", { session })).toBe("(integer) 1");
+  });
+
+  it("cannot hide a command in parts, change the parts of another member, or take their space", () => {
+    const driver = new Members(GUARDED, { config: { partBytesMax: 2000 } });
+    const part = (author: number, id: string, at: number, count: number, bytes: string): string =>
+      driver.log(author, encoded(["PART", id, String(at), String(count), bytes]));
+    const inner = (user: string, value: string): string => byteString(encoded(["SET", "a", value], { user }));
+    for (const user of ["", "ann", "admin"]) expect(part(EVIL, "x", 0, 1, inner(user, "evil"))).toMatch(/NOPERM/);
+    expect(part(EVIL, "big", 0, 2, "x".repeat(1300))).toBe("OK");
+    expect(part(R1, "y", 0, 3, inner("ann", "good").slice(0, -4))).toBe("OK");
+    expect(part(R1, "y", 1, 3, "good")).toBe("OK");
+    expect(part(EVIL, "y", 1, 3, "evil")).toBe("OK");
+    expect(part(EVIL, "more", 0, 2, "x")).toMatch(/error/);
+    expect([part(R1, "y", 2, 3, ""), driver.read("GET a")]).toEqual(["OK", '"good"']);
+    driver.pass(61_000);
+    expect(driver.entries().filter(([key]) => /^(p|qb)/.test(key))).toEqual([]);
+  });
+});
+
+describe("a signed command", () => {
+  it("counts once, through any member, also if it has failed, after a restart, and for a new user of the name", () => {
+    const store = new MemoryStore();
+    const first = new Members(GUARDED, { store });
+    const [incr, failing] = ["INCR n", "RENAME missing other"].map((line) =>
+      encodeCommand(first.signed("app", APP_KEY, line)),
+    );
+    expect(first.log(EVIL, incr!, failing!)).toMatch(/^\(integer\) 1\n\(error\) ERR no such key/);
+    first.machine.flush();
+    const driver = new Members(GUARDED, { store, time: first.time + 1000 });
+    for (const line of ["SET missing 1", "USER.DROP app", `USER.SET ${USERS[1]}`])
+      expect(driver.admin(line)).not.toMatch(/error/);
+    for (const bytes of [incr!, failing!]) expect(driver.log(EVIL, bytes)).toMatch(/has run before/);
+    expect(driver.log(EVIL, encoded(["PART", "p", "0", "1", byteString(incr!)]))).toMatch(/has run before/);
+    driver.pass(120_000);
+    expect(driver.log(EVIL, incr!)).toMatch(/REJECTED/);
+    expect([driver.read("GET n"), driver.entries().filter(([key]) => key[0] === "x")]).toEqual(['"1"', []]);
+  });
+
+  it("counts for no other words, database, session, time, user, key or cluster", () => {
+    const driver = new Members();
+    driver.admin(`USER.SET twin KEY ${hex(APP_KEY)} ALLOW all`);
+    const open = (): string => JSON.parse(driver.log(R1, encodeCommand(driver.signed("app", APP_KEY, "SESSION.OPEN"))));
+    const session = { id: open(), sequence: 1, acknowledgedUpTo: 0 };
+    const command = driver.signed("app", APP_KEY, "INCR n", { session });
+    const changes: Partial<Command>[] = [
+      { words: ["INCR", "m"].map(bytesOf) },
+      { words: [bytesOf(databasePrefix(1)), ...command.words] },
+      { session: undefined },
+      { session: { ...session, id: open() } },
+      { session: { ...session, sequence: 2 } },
+      { notAfter: command.notAfter + 1 },
+      { user: "twin" },
+      { clientSignature: undefined },
+      driver.signed("app", ADMIN_KEY, "INCR n", { session }),
+      new Members({ ...GUARDED, id: "c2" }).signed("app", APP_KEY, "INCR n", { session }),
+    ];
+    for (const change of changes)
+      expect(driver.log(EVIL, encodeCommand({ ...command, ...change }))).toMatch(/no valid signature/);
+    for (const author of [R1, EVIL]) expect(driver.log(author, encodeCommand(command))).toBe("(integer) 1");
+    driver.admin(`USER.SET app NOKEYS KEY ${hex(103)}`);
+    expect(driver.log(R1, encodeCommand(driver.signed("app", APP_KEY, "INCR n")))).toMatch(/no valid signature/);
+  });
+
+  it("can be sent again after it was postponed, and its author cannot prolong its deadlines", () => {
+    const driver = new Members();
+    const command = encodeCommand(driver.signed("app", APP_KEY, "SET a 1 PX 1000"));
+    driver.by(EVIL, "eve", 'EVAL "for i = 1, 1e9 do end" 0');
+    expect(driver.apply([command])).toEqual([POSTPONED]);
+    driver.time += 10_000;
+    expect(printReply(driver.apply([command], driver.time + 1e9)[0]!)).toBe("OK");
+    driver.pass(52_000);
+    expect(driver.read("EXISTS a")).toBe("(integer) 0");
+  });
+});
+
+describe("a binding", () => {
+  it("passes to a successor of the same name, and not to a later member of that name", () => {
+    const driver = new Members();
+    driver.join("r1", 11, "REPLACE r1");
+    expect(driver.by(4, "ann", "SET a 1")).toBe("OK");
+    driver.join("r5", 12);
+    expect(driver.vote((line) => driver.admin(line), "MEMBER.REMOVE r1 FORCE")).toBe("approved");
+    driver.join("r1", 13);
+    for (const author of [5, 6]) expect(driver.by(author, "ann", "SET a 2")).toMatch(/not bound/);
+    expect(driver.read("USER.GET ann")).not.toContain("members");
+    driver.admin("USER.SET ann MEMBER r1");
+    expect(driver.by(6, "ann", "SET a 2")).toBe("OK");
+  });
+
+  it("counts by name in a restored cluster, and ends with its user", () => {
+    const source = new Members();
+    source.commit([]);
+    const names = ["r4", "r2", "r3", "r1"];
+    const members = four.first.members.map((member, at) => ({ ...member, name: names[at]! }));
+    const store = new MemoryStore();
+    restoreAsNew(store, fastDigester, source.snapshot().pieces);
+    const driver = new Members({ ...OPEN, id: "c2", first: { ...four.first, members } }, { store });
+    expect([driver.by(3, "ann", "SET a 1"), driver.by(0, "ann", "SET a 1")]).toEqual([
+      "OK",
+      expect.stringMatching(/not bound/),
+    ]);
+    for (const line of ["USER.DROP ann", "USER.SET ann ALLOW all"]) driver.admin(line);
+    expect(driver.by(3, "ann", "SET a 1")).toMatch(/not bound/);
+  });
+});
+
+describe("the guard", () => {
+  const FIRST = `USER.SET ${USERS[0]}`;
+
+  it("begins in an open cluster only by a vote, and voids what a member has stored before", () => {
+    const driver = new Members(OPEN);
+    const run = (line: string): string => driver.by(EVIL, "", line);
+    run("PANEL.SET p VOTERS eve");
+    for (const line of [FIRST, "PANEL.GRANT p 2 THRESHOLD 1 OPENER * ALLOW all"])
+      expect(run(line)).toMatch(/only a vote/);
+    expect(driver.log(EVIL, encoded([databasePrefix(1), ...splitLine(FIRST)]))).toMatch(/only a vote/);
+    expect(run(`VOTE.OPEN p s 1000 THEN 6 ${FIRST}`)).toMatch(/error/);
+    for (const user of ["", "admin"]) {
+      expect(driver.by(EVIL, user, `TIMER.SET t${user} 1000 SET planted 1`)).not.toMatch(/error/);
+      expect(driver.by(EVIL, user, "VOTE.OPEN p s 1000 ELSE 3 SET planted 1")).toMatch(/integer/);
+    }
+    expect(driver.vote(run, FIRST)).toBe("approved");
+    driver.admin("TIMER.SET own 1000 SET signed 1");
+    driver.pass(2000);
+    expect(["USER.GUARDED", "EXISTS planted", "EXISTS signed"].map((line) => driver.read(line))).toEqual([
+      "(integer) 1",
+      "(integer) 0",
+      "(integer) 1",
+    ]);
+    expect(new Members({ ...OPEN, operators: undefined }).cli(FIRST)).toMatch(/quorate init --secure/);
+  });
+
+  it("cannot be ended by a change of users, and the operators can replace a lost key", () => {
+    const driver = new Members();
+    for (const line of ["USER.DROP admin", "USER.SET admin OFF", `USER.SET admin NOKEYS HASH ${HASH}`])
+      expect(driver.admin(line)).toMatch(/an administrator needs a key/);
+    expect(driver.admin("USER.SET admin MEMBER r1")).toMatch(/not both/);
+    expect(driver.vote((line) => driver.by(EVIL, "eve", line), `USER.SET admin NOKEYS KEY ${hex(103)}`)).toBe(
+      "approved",
+    );
+    expect(driver.admin("USER.LIST")).toMatch(/no valid signature/);
+  });
+
+  it("keeps the password users of level 1 until a vote has bound them all", () => {
+    const driver = new Members({ ...OPEN, level: 1 });
+    const run = (line: string): string => driver.by(R1, "root", line);
+    expect(driver.cli(FIRST)).toMatch(/error/);
+    driver.cli(`USER.SET root HASH ${HASH} ALLOW all`);
+    for (let at = 0; at < 4; at++)
+      driver.by(at, "", `LEVEL.SUPPORT 2 ${toHex(concatBytes([keyOf(at + 1), keyOf(at + 1)]))}`);
+    expect(driver.vote(run, "LEVEL.RAISE 2")).toBe("approved");
+    expect([run("SET a 1"), run(FIRST)]).toEqual(["OK", expect.stringMatching(/only a vote/)]);
+    expect(driver.vote(run, FIRST)).toBe("failed");
+    expect(driver.read("VOTE.GET 2")).toContain("root could sign in nowhere");
+    expect(driver.vote(run, "USER.SET root MEMBER r1", FIRST)).toBe("approved");
+    expect([run("SET a 2"), driver.by(EVIL, "root", "SET a 3")]).toEqual(["OK", expect.stringMatching(/not bound/)]);
+  });
+
+  it("must be prepared before a cluster with users enters Byzantine mode, and signatures of crash mode stay used", () => {
+    const driver = new Members({ ...OPEN, operators: undefined, first: clusterOf(4).first });
+    const enter = (): string => driver.cli(`MEMBER.FAULTS 0 1 FORCE OPERATORS 1 ${OPERATOR}`);
+    driver.cli(`USER.SET root HASH ${HASH} ALLOW all`);
+    expect(enter()).toMatch(/an administrator needs a key/);
+    driver.cli(FIRST);
+    expect(enter()).toMatch(/root could sign in nowhere/);
+    driver.cli("USER.SET root MEMBER r1");
+    const early = encodeCommand(driver.signed("admin", ADMIN_KEY, "INCR n"));
+    expect([driver.log(R1, early), driver.by(EVIL, "root", "INCR n")]).toEqual(["(integer) 1", "(integer) 2"]);
+    while (enter() === "PREPARING") driver.time++;
+    expect([driver.read("USER.GUARDED"), driver.log(EVIL, early)]).toEqual([
+      "(integer) 1",
+      expect.stringMatching(/has run before/),
+    ]);
+  });
+});
+
+describe("the allowance of bytes", () => {
+  const config = { bytesPerSecond: 400_000, commandBytesMax: 10_000 };
+
+  /** r4 sends the command every 40 ms for ten seconds, and r1 a plain one. Returns how often that of r4 ran. */
+  function flood(driver: Members, lineAt: (at: number) => string): number {
+    let runs = 0;
+    for (let at = 0; at < 250; at++, driver.time += 40) {
+      if (
+        !driver
+          .log(EVIL, encoded(["RESUME"]), encoded(splitLine(lineAt(at)), { user: "eve" }))
+          .includes(printReply(POSTPONED))
+      )
+        runs++;
+      expect(driver.by(R1, "ann", "INCR n")).toMatch(/integer/);
+    }
+    return runs;
+  }
+
+  it.each([
+    ["the log", () => `EXISTS ${"k ".repeat(10)}${"x".repeat(1000).concat(" ").repeat(50)}`],
+    ["the state", (at: number) => `SETRANGE k${at} 50000 x`],
+  ])("limits what one member adds to %s to its share, and one saved second", (_, lineAt) => {
+    expect(flood(new Members(GUARDED, { config }), lineAt)).toBe(22);
+  });
+
+  it("follows ALLOWANCE.SET, and does not exist at level 1", () => {
+    const driver = new Members(GUARDED, { config });
+    driver.by(EVIL, "eve", "SETRANGE k 900000 x");
+    expect([driver.admin("ALLOWANCE.SET 40000000"), driver.by(EVIL, "eve", "SET a 1")]).toEqual(["OK", "OK"]);
+    const old = new Members({ ...OPEN, level: 1 }, { config });
+    expect([old.cli("SETRANGE k 900000 x"), old.cli("SET a 1")]).toEqual(["(integer) 900001", "OK"]);
+  });
+
+  it("lets only a few reports of a waiting member overtake", () => {
+    const driver = new Members(GUARDED, { config });
+    driver.by(EVIL, "eve", "SETRANGE k 900000 x");
+    const replies = driver.apply(new Array(100).fill(encoded(["LEVEL.SUPPORT", "2", "00".repeat(64)])));
+    expect(replies.filter((reply) => reply !== POSTPONED)).toHaveLength(8);
+  });
+});
