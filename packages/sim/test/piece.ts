@@ -2,6 +2,7 @@
 import type { Canary } from "./canary.ts";
 import { ENGINE_CANARIES } from "./engine-canaries.ts";
 import { EPOCH_CANARIES } from "./epoch-canaries.ts";
+import { GUARD_CANARIES } from "./guard-canaries.ts";
 import { LEVEL_CANARIES } from "./level-canaries.ts";
 import { MACHINE_CANARIES } from "./machine-canaries.ts";
 import { RARE_PATH_CANARIES } from "./rare-path-canaries.ts";
@@ -15,4 +16,5 @@ export const CANARIES: readonly Canary[] = [
   ...EPOCH_CANARIES,
   ...LEVEL_CANARIES,
   ...MACHINE_CANARIES,
+  ...GUARD_CANARIES,
 ];

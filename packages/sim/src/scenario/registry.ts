@@ -4,6 +4,7 @@ import { BYZANTINE } from "./named/byzantine.ts";
 import { DURABILITY } from "./named/durability.ts";
 import { EPOCHS } from "./named/epochs.ts";
 import { EXPIRY } from "./named/expiry.ts";
+import { forgedUsers } from "./named/forged-users.ts";
 import { hastyChanges } from "./named/hasty-changes.ts";
 import { IDLE } from "./named/idle.ts";
 import { LINKS_AND_CLOCKS } from "./named/links-and-clocks.ts";
@@ -37,6 +38,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...RECEIPTS,
   ...BYZANTINE,
   ...ATTACKS,
+  forgedUsers,
   ...MACHINE,
 ];
 

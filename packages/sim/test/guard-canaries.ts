@@ -1,0 +1,21 @@
+// Broken rules of a guarded cluster.
+import { Deadlines, Guard } from "@quorate/machine/internals";
+import { forgedUsers } from "../src/scenario/named/forged-users.ts";
+import { type Canary, replace } from "./canary.ts";
+
+export const GUARD_CANARIES: readonly Canary[] = [
+  {
+    name: "binding-ignored",
+    about: "every member can speak for the users of the first member",
+    scenario: () => forgedUsers,
+    sabotage: () => replace(Guard.prototype, "seatOf", () => 0),
+    report: /forged/,
+  },
+  {
+    name: "signature-reused",
+    about: "the state forgets which signed commands have run",
+    scenario: () => forgedUsers,
+    sabotage: () => replace(Deadlines.prototype, "has", () => false),
+    report: /ran twice/,
+  },
+];
