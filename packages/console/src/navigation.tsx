@@ -1,5 +1,5 @@
 import { useEffect, useRef } from "preact/hooks";
-import { authorization, signOut } from "./cluster/api.ts";
+import { authorization, signingFetch, signOut } from "./cluster/api.ts";
 import { conditions, isWebsite, status } from "./cluster/live.ts";
 import { language, type Theme, t, theme } from "./preferences.ts";
 import { linkTo, page } from "./route.ts";
@@ -55,7 +55,7 @@ export function Navigation() {
         >
           {SYMBOLS[theme.value]} {themes[theme.value]}
         </button>
-        {authorization.value !== "" && (
+        {(authorization.value !== "" || signingFetch.value !== undefined) && (
           <button type="button" onClick={signOut}>
             {t("Sign out", "退出登录")}
           </button>

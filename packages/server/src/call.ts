@@ -50,7 +50,7 @@ export interface TryCallOptions {
   readonly bytes?: boolean;
   /**
    * User name for the log and for modules. In a cluster with users, the command has this user's permissions. Default: no
-   * user, and all permissions.
+   * user, and all permissions. In a guarded cluster, a write needs a user that is bound to this member.
    */
   readonly user?: string;
   /** Applies the command once, however often it is sent. `SESSION.OPEN` creates a session. */

@@ -1,4 +1,6 @@
 export { type Access, createAccess } from "./access/access.ts";
+export { forwardingRefusal, isGuarded, userOfSignIn } from "./access/guarded.ts";
+export { hashPassword, hashSecrets } from "./access/secrets.ts";
 export { type Address, isLoopback, parseAddress, printAddress } from "./address.ts";
 export { type Audit, auditTo } from "./audit.ts";
 export { CallError, type CallOutcome, call, type TryCallOptions, tryCall, type Value, type Word } from "./call.ts";

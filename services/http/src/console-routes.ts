@@ -1,7 +1,9 @@
 // Routes for the console: figures of this replica and of the others, and the list of commands.
 import type { ClusterReport, CommandSummary, FiguresReport } from "@quorate/client/api";
 import type { EpochMember } from "@quorate/core";
+import { isGuarded } from "@quorate/server";
 import type { Exchange } from "./exchange.ts";
+import { isKeySignIn } from "./guard.ts";
 import { badRequest, noSuchPath, problem } from "./problem.ts";
 import { faultRequest } from "./schemas.ts";
 
@@ -18,10 +20,13 @@ export async function getCluster(exchange: Exchange): Promise<void> {
   const { replica, urls } = exchange.server;
   const after = Math.max(exchange.queryWhole("after", 0) ?? 0, Date.now() - OTHERS_HISTORY_MS);
   const authorization = exchange.header("authorization");
+  // With the password of a user of this member, another member could act as that user.
+  const isKept = !isKeySignIn(exchange.request) && isGuarded(replica);
   const headers = authorization === undefined ? {} : { authorization };
   const ask = async (member: EpochMember): Promise<ClusterReport["replicas"][number]> => {
     const { name } = member;
     if (name === replica.name) return { name, figures: ownFigures(exchange), problem: null };
+    if (isKept) return { name, figures: null, problem: "a password stays at this replica; sign in with a key" };
     const base = await urls.of(member);
     if (base === undefined) return { name, figures: null, problem: "no address in http.others" };
     const signal = AbortSignal.timeout(ANSWER_WITHIN_MS);

@@ -6,7 +6,7 @@
 import type { IncomingMessage } from "node:http";
 import { isIPv4 } from "node:net";
 import { CommandError } from "@quorate/machine";
-import { splitError } from "@quorate/server";
+import { isGuarded, splitError, userOfSignIn } from "@quorate/server";
 import type { Exchange, ServerContext } from "./exchange.ts";
 import { type HttpProblem, problem, WRONG_SECRET } from "./problem.ts";
 
@@ -94,14 +94,34 @@ export async function authenticate({ server, request }: Exchange): Promise<strin
     throw notSignedIn(server);
   }
   const [, scheme = "", credentials = ""] = /^(\S+) +(\S+) *$/.exec(header) ?? [];
-  const [user, secret] = /^bearer$/i.test(scheme) ? [undefined, credentials] : basicCredentials(scheme, credentials);
-  const name = await server.access.signIn(user, secret).catch((error: unknown) => {
+  const signIn = async (): Promise<string | undefined> => {
+    if (!isKeySignIn(request)) {
+      const [user, secret] = /^bearer$/i.test(scheme)
+        ? [undefined, credentials]
+        : basicCredentials(scheme, credentials);
+      return await server.access.signIn(user, secret);
+    }
+    if (server.replica.usersRevision === undefined) throw notSignedIn(server);
+    return userOfSignIn(server.replica, credentials);
+  };
+  const name = await signIn().catch((error: unknown) => {
     if (!(error instanceof CommandError)) throw error;
     const { code, message } = splitError(error.reply);
     throw problem(code, message);
   });
   if (name === undefined) throw problem("WRONGPASS", WRONG_SECRET);
   return name;
+}
+
+export const isKeySignIn = ({ headers }: IncomingMessage): boolean => /^key /i.test(headers.authorization ?? "");
+
+/** For actions that no signed command covers. Another member may have seen the signed sign-in, and can repeat it. */
+export function refuseKeySignIn({ request, server }: Exchange): void {
+  if (isKeySignIn(request) && isGuarded(server.replica))
+    throw problem(
+      "NOPERM",
+      `this needs an administrator of this replica; sign in as a password user that is bound to ${server.replica.name}`,
+    );
 }
 
 /** A replica that has not loaded its users answers LOADING: credentials would not help. */

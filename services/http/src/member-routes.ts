@@ -1,8 +1,9 @@
 // `/v1/members`: lists the members, plans changes, and runs them as `MEMBER.*` commands with the user's permissions.
 import type { MemberChange, MemberChanged, MemberChangeRequest, MembersReport } from "@quorate/client/api";
 import { OPERATORS_PANEL, operatorsVote, toHex } from "@quorate/core";
-import { hashOfEnds, newSeed, printAddress, printJoinToken, tokenKeyOf } from "@quorate/server";
+import { hashOfEnds, isGuarded, newSeed, printAddress, printJoinToken, tokenKeyOf } from "@quorate/server";
 import type { Exchange, ServerContext } from "./exchange.ts";
+import { isKeySignIn } from "./guard.ts";
 import { planChange, stageOf, usualStake } from "./member-plan.ts";
 import { memberChange, memberChangeRequest } from "./member-schemas.ts";
 import { badRequest, problem } from "./problem.ts";
@@ -68,6 +69,16 @@ export async function postChange(exchange: Exchange): Promise<void> {
   const { invitation, words } = isJoining
     ? invite(exchange, roster, request)
     : { invitation: null, words: wordsOf(request) };
+  if (roster.fault.byzantine > 0 && hasOperators(exchange) && isKeySignIn(exchange.request)) {
+    const command = [...words, ...forced].map(String);
+    return exchange.sendJson(200, {
+      plan,
+      epoch: roster.epoch,
+      vote: null,
+      command,
+      invitation,
+    } satisfies MemberChanged);
+  }
   const { result, vote } = await change(exchange, roster, `${request.kind} ${request.name}`, [...words, ...forced]);
   if (invitation !== null && isJoining && request.start === true)
     exchange.server.faults?.join(invitation.name, invitation.token);
@@ -128,6 +139,9 @@ function invite(
   if (start && name !== nextLocalName(exchange.server, roster))
     throw badRequest("start works only in a cluster of quorate local, and with the nextLocalName of GET /v1/members");
   if (start && request.tokenKey !== undefined) throw badRequest("start needs the whole token; give no tokenKey");
+  // A Byzantine replica could join with a token that it has made, and would have two seats.
+  if (!start && request.tokenKey === undefined && isGuarded(replica))
+    throw badRequest("in a guarded cluster, no replica may see the token; give tokenKey, or use quorate member");
   const rank = ({ name, number }: Roster["members"][number]) =>
     roster.failed.has(number) ? 2 : name === replaced ? 1 : 0;
   const addresses = roster.members

@@ -68,6 +68,7 @@ export const memberChanged: z.ZodType<MemberChanged> = z.strictObject({
   plan: memberPlan,
   epoch: whole,
   vote: whole.nullable(),
+  command: z.array(z.string()).optional(),
   invitation: z.strictObject({ name: z.string(), token: z.string(), expiresAt: whole }).nullable(),
 });
 

@@ -1,6 +1,6 @@
 // `/v1/receipts` and `/v1/ends`: the proofs that a client checks with the genesis alone.
 import type { EndsReport, ReceiptReport } from "@quorate/client/api";
-import { encodeReceipt } from "@quorate/core";
+import { encodeReceipt, toHex } from "@quorate/core";
 import { bytesOf } from "@quorate/machine";
 import type { Exchange } from "./exchange.ts";
 import { problem } from "./problem.ts";
@@ -29,5 +29,10 @@ export async function getReceipt(exchange: Exchange): Promise<void> {
 export function getEnds(exchange: Exchange): void {
   const { replica } = exchange.server;
   const ends = replica.endsFrom(exchange.queryWhole("from", 0) ?? 0).slice(0, ENDS_MAX);
-  exchange.sendJson(200, { epoch: replica.epoch.epoch, ends: ends.map(base64) } satisfies EndsReport);
+  exchange.sendJson(200, {
+    epoch: replica.epoch.epoch,
+    ends: ends.map(base64),
+    genesis: toHex(replica.genesisHash),
+    logTime: Math.floor(replica.now()),
+  } satisfies EndsReport);
 }

@@ -5,6 +5,7 @@
 import { once } from "node:events";
 import { setImmediate } from "node:timers/promises";
 import type { Exchange } from "./exchange.ts";
+import { refuseKeySignIn } from "./guard.ts";
 import { problem } from "./problem.ts";
 
 const ALIVE_WITHIN_MS = 5000;
@@ -67,6 +68,7 @@ export function getClients(exchange: Exchange): void {
 
 export function deleteClient(exchange: Exchange): void {
   checkAdministrator(exchange);
+  refuseKeySignIn(exchange);
   const disconnected = exchange.server.servers.some(({ clients }) =>
     clients?.disconnect(Number(exchange.params["client"])),
   );

@@ -556,11 +556,15 @@ export function openApiDocument(version: string): JsonObject {
         "The API of one replica; all replicas are equal. Errors are RFC 9457 problems. The field outcome is rejected if " +
         "nothing was applied, and indeterminate if that is unknown.",
     },
-    security: [{}, { token: [] }, { password: [] }],
+    security: [{}, { token: [] }, { password: [] }, { key: [] }],
     paths,
     components: {
       schemas: jsonSchemas(),
-      securitySchemes: { token: { type: "http", scheme: "bearer" }, password: { type: "http", scheme: "basic" } },
+      securitySchemes: {
+        token: { type: "http", scheme: "bearer" },
+        password: { type: "http", scheme: "basic" },
+        key: { type: "http", scheme: "key" },
+      },
     },
   };
 }

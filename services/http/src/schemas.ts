@@ -514,7 +514,12 @@ export const SCHEMAS: Readonly<Record<SchemaName, z.ZodType>> = {
   CommandsBody: commandsBody,
   CommandsRequest: commandsRequest,
   CommandsResponse: commandsResponse,
-  EndsReport: z.strictObject({ epoch: z.int().min(0), ends: z.array(z.base64()) }) satisfies z.ZodType<EndsReport>,
+  EndsReport: z.strictObject({
+    epoch: z.int().min(0),
+    ends: z.array(z.base64()),
+    genesis: z.string(),
+    logTime: z.int().min(0),
+  }) satisfies z.ZodType<EndsReport>,
   ExplainReport: explainReport,
   FaultRequest: faultRequest,
   FiguresReport: figuresReport,

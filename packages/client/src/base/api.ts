@@ -353,6 +353,8 @@ export interface MemberChanged {
   readonly epoch: number;
   /** In Byzantine mode: the vote of the operators. The change happens when they approve it. */
   readonly vote: number | null;
+  /** Instead of `vote`, for a key user: the command of the change. The client signs and opens the vote on it. */
+  readonly command?: readonly string[] | undefined;
   /** For `add` and `replace`. `token` is the secret for `quorate join`; `expiresAt` is in Unix milliseconds. */
   readonly invitation: { readonly name: string; readonly token: string; readonly expiresAt: number } | null;
 }
@@ -573,6 +575,9 @@ export interface EndsReport {
   readonly epoch: number;
   /** In base64. */
   readonly ends: readonly string[];
+  /** The hash of the genesis in hex, and the log time. A key user needs them to sign. */
+  readonly genesis: string;
+  readonly logTime: number;
 }
 
 export interface ObserverReport {

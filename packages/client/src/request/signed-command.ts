@@ -37,7 +37,7 @@ export async function createSigner(): Promise<Signer> {
 export interface SignedFields {
   readonly words: readonly Word[];
   readonly notAfter: number;
-  readonly session: string;
+  readonly session: string | undefined;
   readonly seq: number;
   readonly ack: number;
   readonly user: string;
@@ -55,7 +55,7 @@ export async function signedRequest(
 }
 
 export function signedBytes({ words, notAfter, session, seq, ack, user }: SignedFields): Uint8Array {
-  const bytes: number[] = [VERSION | HAS_SESSION | (user === "" ? 0 : HAS_USER)];
+  const bytes: number[] = [VERSION | (session ? HAS_SESSION : 0) | (user === "" ? 0 : HAS_USER)];
   const varint = (value: number): void => {
     for (; value >= 0x80; value = Math.floor(value / 0x80)) bytes.push((value % 0x80) | 0x80);
     bytes.push(value);
@@ -66,9 +66,11 @@ export function signedBytes({ words, notAfter, session, seq, ack, user }: Signed
     for (const byte of content) bytes.push(byte);
   };
   varint(notAfter);
-  sized(session);
-  varint(seq);
-  varint(ack);
+  if (session) {
+    sized(session);
+    varint(seq);
+    varint(ack);
+  }
   if (user !== "") sized(user);
   varint(words.length);
   for (const word of words) sized(word);

@@ -16,7 +16,8 @@ export interface VoterKey {
 type Key = Parameters<typeof globalThis.crypto.subtle.sign>[1];
 type Buffer = Uint8Array<ArrayBuffer>;
 
-const toHex = (bytes: Uint8Array): string => Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
+export const toHex = (bytes: Uint8Array): string =>
+  Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
 
 /** Makes a new key. `pem` is its private part, for `importVoterKey`. */
 export async function generateVoterKey(): Promise<VoterKey & { readonly pem: string }> {

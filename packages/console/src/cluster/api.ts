@@ -9,11 +9,14 @@ import type {
   JsonWord,
   Problem,
 } from "@quorate/client/api";
+import { importUserKey, keyUser } from "@quorate/client/keys";
 
 const STORED = "quorate.authorization";
 
 /** The value of the Authorization header; empty without one. */
 export const authorization = signal(sessionStorage.getItem(STORED) ?? "");
+/** Signs the requests of a key user. The key stays in the memory of the page, so a reload ends the sign-in. */
+export const signingFetch = signal<typeof fetch | undefined>(undefined);
 /** The replica refused a request because it has no valid credentials. */
 export const isSignInNeeded = signal(false);
 
@@ -44,7 +47,7 @@ async function send(path: string, body?: object, stop?: AbortSignal, method?: "D
   const headers = new Headers();
   if (authorization.peek() !== "") headers.set("Authorization", authorization.peek());
   if (body !== undefined) headers.set("Content-Type", "application/json");
-  const response = await fetch(path, {
+  const response = await (signingFetch.peek() ?? fetch)(new URL(path, document.baseURI), {
     method: method ?? (body === undefined ? "GET" : "POST"),
     headers,
     // With credentials, the browser would ask for a password itself.
@@ -64,14 +67,14 @@ export async function run(...words: readonly JsonWord[]): Promise<JsonReply> {
   return reply;
 }
 
-/** Runs the commands atomically if the conditions hold. Returns whether they did. */
+/** Runs the commands atomically if the conditions of TXN hold. Returns whether they did. */
 export async function runIf(
-  conditions: readonly object[],
+  conditions: readonly JsonWord[],
   ...commands: readonly (readonly JsonWord[])[]
 ): Promise<boolean> {
-  // biome-ignore lint/suspicious/noThenProperty: the field is a list of commands, not a function.
-  const { held } = await request<{ held: boolean }>("v1/txn", { compare: conditions, then: commands });
-  return held;
+  const then = commands.flatMap((words) => [words.length, ...words]);
+  const reply = await run("TXN", ...(conditions.length > 0 ? ["IF", ...conditions] : []), "THEN", ...then);
+  return (reply as readonly JsonReply[])[0] === 1;
 }
 
 export async function signIn(user: string, secret: string): Promise<void> {
@@ -85,6 +88,19 @@ export async function signIn(user: string, secret: string): Promise<void> {
     throw error;
   }
   sessionStorage.setItem(STORED, value);
+  isSignInNeeded.value = false;
+}
+
+/** `pem` is the private key. It never leaves the page. */
+export async function signInWithKey(user: string, pem: string): Promise<void> {
+  if (!isSecureContext) throw new Error("browsers sign only in pages from HTTPS or localhost");
+  signingFetch.value = keyUser({ user, key: await importUserKey(pem) }).fetch;
+  try {
+    await request("v1/status");
+  } catch (error) {
+    signingFetch.value = undefined;
+    throw error;
+  }
   isSignInNeeded.value = false;
 }
 

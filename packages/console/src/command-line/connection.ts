@@ -1,6 +1,6 @@
 // A WebSocket for the command line. One connection runs all commands in order, so MULTI, EXEC and WATCH work.
 import type { Answer, SocketRequest, SocketResponse } from "@quorate/client/api";
-import { authorization } from "../cluster/api.ts";
+import { authorization, request, signingFetch } from "../cluster/api.ts";
 import type { Word } from "./words.ts";
 
 type Request = SocketRequest extends infer One ? (One extends SocketRequest ? Omit<One, "id"> : never) : never;
@@ -11,6 +11,9 @@ export class Connection {
   readonly #waiting = new Map<number, (answer: Answer) => void>();
 
   async run(words: readonly Word[]): Promise<Answer> {
+    // Each signed command is a request of its own, so a key user needs TXN instead of MULTI.
+    if (signingFetch.peek() !== undefined)
+      return (await request<{ answers: readonly Answer[] }>("v1/commands", { commands: [{ words }] })).answers[0]!;
     if (this.#socket?.readyState !== WebSocket.OPEN) await this.#open();
     return await this.#send({ kind: "command", words });
   }

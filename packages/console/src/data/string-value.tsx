@@ -42,7 +42,7 @@ export function StringValue({ attempt, name, revision }: StringValueProps) {
     attempt(async () => {
       const isStillCompact = json?.isCompact === true && isFormatted.value;
       const saved = isStillCompact ? (formatJson(draft.value!)?.compact ?? draft.value!) : draft.value!;
-      const held = await runIf([{ kind: "value", key: name, is: "=", value: text! }], ["SET", name, saved, "KEEPTTL"]);
+      const held = await runIf(["VALUE", name, "=", text!], ["SET", name, saved, "KEEPTTL"]);
       if (!held)
         throw new Error(
           t("the value has changed meanwhile; discard your edit to see it", "值已被更改；放弃编辑以查看新值"),

@@ -1,13 +1,15 @@
 // Locks, sessions, timers, users and backups. The replica decides what the signed-in user may see and do.
 import { useSignal } from "@preact/signals";
 import type { ClientsReport, JsonReply, JsonWord } from "@quorate/client/api";
+import { toHex } from "@quorate/core";
 import { useEffect } from "preact/hooks";
-import { download, remove, request, run } from "../cluster/api.ts";
+import { download, remove, request, run, signingFetch } from "../cluster/api.ts";
 import { LEASES } from "../data/lease.tsx";
 import { duration, milliseconds, timeOfDay } from "../format.ts";
 import { t } from "../preferences.ts";
 import { linkTo } from "../route.ts";
 
+const TOKEN_CHARACTERS_MIN = 32;
 const REFRESH_MS = 5_000;
 /** Leases are found with SCAN, which visits all keys. */
 const SCAN_STEPS_MAX = 20;
@@ -153,19 +155,23 @@ const USERS: List = {
     ["State", "状态"],
     ["Allowed", "允许"],
     ["Denied", "拒绝"],
+    ["Keys or members", "密钥或成员"],
   ],
   async load() {
     const names = (await run("USER.LIST")) as readonly string[];
     return await Promise.all(
       names.map(async (name) => {
-        const { allow, deny, state } = fieldsOf(await run("USER.GET", name));
+        const { allow, deny, keys, members = "", state } = fieldsOf(await run("USER.GET", name));
+        const trust = Array.isArray(keys)
+          ? keys.map((key) => `${String(key).slice(0, 8)}…`).join(", ")
+          : String(members);
         const isOn = state === "on";
         const toggle: Action = {
           label: isOn ? ["Disable", "停用"] : ["Enable", "启用"],
           run: () => run("USER.SET", name, isOn ? "OFF" : "ON"),
         };
         const remove: Action = { label: ["Delete", "删除"], isDangerous: true, run: () => run("USER.DROP", name) };
-        const cells = [name, String(state), String(allow), String(deny)];
+        const cells = [name, String(state), String(allow), String(deny), trust];
         return { id: name, cells, actions: [toggle, remove] };
       }),
     );
@@ -260,15 +266,25 @@ function Entries({ list }: { readonly list: List }) {
   );
 }
 
+/** A replica cannot hash the secret of a signed command, and browsers lack the hash of passwords. So the user gets a token. */
+async function tokenWords(token: string, members: string): Promise<readonly string[]> {
+  if (token.length < TOKEN_CHARACTERS_MIN) throw new Error("give a random token: openssl rand -hex 32");
+  const hash = new Uint8Array(await crypto.subtle.digest("SHA-256", new TextEncoder().encode(token)));
+  return ["TOKENHASH", toHex(hash), ...wordsIn(members).flatMap((member) => ["MEMBER", member])];
+}
+
+const wordsIn = (text: string): readonly string[] => text.split(/[\s,]+/).filter((word) => word !== "");
+
 function NewUser() {
-  const fields = useSignal({ name: "", password: "", allow: "read write" });
+  const fields = useSignal({ name: "", password: "", allow: "read write", members: "" });
+  const isSigned = signingFetch.value !== undefined;
   const problem = useSignal("");
   const submit = async (event: Event) => {
     event.preventDefault();
-    const { allow, name, password } = fields.value;
-    const categories = allow.split(/[\s,]+/).filter((word) => word !== "");
+    const { allow, members, name, password } = fields.value;
     try {
-      await run("USER.SET", name, "PASSWORD", password, ...categories.flatMap((category) => ["ALLOW", category]));
+      const secret = isSigned ? await tokenWords(password, members) : ["PASSWORD", password];
+      await run("USER.SET", name, ...secret, ...wordsIn(allow).flatMap((category) => ["ALLOW", category]));
       fields.value = { ...fields.value, name: "", password: "" };
       problem.value = "";
     } catch (error) {
@@ -289,13 +305,19 @@ function NewUser() {
         <input {...bound("name")} />
       </label>
       <label>
-        {t("Password", "密码")}
+        {isSigned ? t("Token", "令牌") : t("Password", "密码")}
         <input type="password" {...bound("password")} />
       </label>
       <label>
         {t("Allowed categories", "允许的类别")}
         <input {...bound("allow")} />
       </label>
+      {isSigned && (
+        <label>
+          {t("Members", "成员")}
+          <input {...bound("members")} />
+        </label>
+      )}
       <button type="submit">{t("Create", "创建")}</button>
       {problem.value !== "" && (
         <p class="problem" role="alert">

@@ -4,7 +4,7 @@
 import { useSignal } from "@preact/signals";
 import type { JsonWord, VoteWith } from "@quorate/client/api";
 import type { ComponentChildren } from "preact";
-import { remove, request } from "../cluster/api.ts";
+import { request, run } from "../cluster/api.ts";
 import { t } from "../preferences.ts";
 import { useRefreshed } from "./refreshed.ts";
 
@@ -60,13 +60,17 @@ export function Details({ id, header, onChange }: DetailsProps) {
       {header(vote)}
       <Terms vote={vote} />
       {isOpen && (
-        <BallotForm vote={vote} voters={voters} cast={(ballot) => void act(request(`${path}/ballots`, ballot))} />
+        <BallotForm
+          vote={vote}
+          voters={voters}
+          cast={({ voter, value }) => void act(run("VOTE.CAST", id, voter, value))}
+        />
       )}
       {alert}
       <BallotTable {...voters} />
       {mayCancel && (
         <footer>
-          <button type="button" class="danger" onClick={() => void act(remove(path))}>
+          <button type="button" class="danger" onClick={() => void act(run("VOTE.CANCEL", id))}>
             {t("Cancel the vote", "取消表决")}
           </button>
         </footer>

@@ -3,6 +3,7 @@ import { decodeCommand, isRejection } from "@quorate/core";
 import type { Forwarded } from "@quorate/engine";
 import { byteString, bytesOf, databaseOf, PART, packReply, unpackReply } from "@quorate/machine";
 import {
+  forwardingRefusal,
   OUT_OF_SPACE,
   type Outcome,
   type RunningReplica,
@@ -18,13 +19,23 @@ const UNKNOWN: Outcome = {
   why: "this observer got no result for the command that it forwarded",
 };
 
-const NO_SPACE: Outcome = { kind: "reply", reply: { kind: "error", text: OUT_OF_SPACE }, index: 0, block: undefined };
+const failed = (text: string): Outcome => ({
+  kind: "reply",
+  reply: { kind: "error", text },
+  index: 0,
+  block: undefined,
+});
 
 /** Runs the command of an observer like that of an own client. */
 export function execute(replica: RunningReplica, bytes: Uint8Array, answer: (result: Forwarded) => void): void {
   const command = decodeCommand(bytes);
-  if (isRejection(command)) answer({ kind: "refused" });
-  else if (replica.pressure !== "none" && addsData(replica, command.words)) answer(forwardedOf(NO_SPACE));
+  if (isRejection(command)) {
+    answer({ kind: "refused" });
+    return;
+  }
+  const isShort = replica.pressure !== "none" && addsData(replica, command.words);
+  const refusal = isShort ? OUT_OF_SPACE : forwardingRefusal(replica, command);
+  if (refusal !== undefined) answer(forwardedOf(failed(refusal)));
   else replica.submit(command as Submission, (outcome) => answer(forwardedOf(outcome)));
 }
 

@@ -43,6 +43,27 @@ export function addStateMetrics({ counterOf, gauge }: Instruments, census: () =>
   count("sessions", "Open client sessions.", ({ sessions }) => sessions);
   count("panels", "Panels of voters.", ({ polls }) => polls.panels);
   count("votes_open", "Open votes.", ({ polls }) => polls.open);
+  count(
+    "guarded",
+    "1 if every replica checks that a member may speak for the user of a command.",
+    ({ refusedCommands }) => Number(refusedCommands !== undefined),
+  );
+  counterOf(
+    "unauthorized_commands_total",
+    "Commands that a member has written for a user that it may not speak for.",
+    (set) => {
+      for (const [member, commands] of census()?.refusedCommands ?? []) set(commands, { member });
+    },
+    ["member"],
+  );
+  gauge(
+    "allowance_wait_seconds",
+    "In Byzantine mode: how long the commands of a member wait for its allowance of steps or bytes.",
+    (set) => {
+      for (const [member, ms] of census()?.allowanceWaitMs ?? []) set(ms / 1000, { member });
+    },
+    ["member"],
+  );
   counterOf(
     "votes_ended_total",
     "Votes that have ended in the whole cluster, by their state.",

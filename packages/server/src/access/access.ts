@@ -25,12 +25,14 @@ import {
   type User,
 } from "@quorate/machine";
 import type { RunningReplica, Words } from "../running-replica.ts";
+import { checkBound } from "./guarded.ts";
 import { JobQueues } from "./job-queues.ts";
 import { Revocations } from "./revocations.ts";
 import {
   DEFAULT_PASSWORD_COST,
   hashPassword,
   hashSecrets,
+  hasPlainSecret,
   type PasswordCost,
   passwordMatches,
   SECRET_BYTES_MAX,
@@ -120,6 +122,12 @@ class ReplicatedAccess implements Access {
   }
 
   async signIn(user: string | undefined, secret: string): Promise<string | undefined> {
+    const name = await this.#ownerOf(user, secret);
+    if (name !== undefined) checkBound(this.#replica, name);
+    return name;
+  }
+
+  async #ownerOf(user: string | undefined, secret: string): Promise<string | undefined> {
     if (!this.#isLoaded) throw new CommandError(LOADING);
     if (Buffer.byteLength(secret) > SECRET_BYTES_MAX) return undefined;
     const tokenOwner = this.#users.ownerOf(tokenHash(secret));
@@ -158,7 +166,10 @@ class ReplicatedAccess implements Access {
     if (command?.within === undefined) return words;
     // The machine refuses a nested USER.SET, too, but only after its plain secrets are in the log.
     for (const inner of this.#commandsWithin(command, words)) {
-      if (inner.name === "user.set") throw new CommandError("ERR 'user.set' cannot be run inside of another command");
+      if (inner.name === "user.set" && (!inner.isDelegated || hasPlainSecret(inner.args)))
+        throw new CommandError(
+          "ERR 'user.set' cannot be run inside of another command, except in a vote, with HASH instead of PASSWORD",
+        );
     }
     return words;
   }

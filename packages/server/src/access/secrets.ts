@@ -46,6 +46,11 @@ export async function hashSecrets(
   return hashed;
 }
 
+/** Whether the arguments of USER.SET contain a password or a token. Throws a `CommandError` if they are invalid. */
+export function hasPlainSecret(args: readonly ByteString[]): boolean {
+  return userChanges(["", args[0] ?? "", ...args.slice(1)]).some(({ kind }) => kind === "password" || kind === "token");
+}
+
 export function tokenHash(token: string): string {
   return createHash("sha256").update(token, "utf8").digest("hex");
 }

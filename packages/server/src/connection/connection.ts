@@ -9,6 +9,7 @@ import { getHeapStatistics } from "node:v8";
 import type { CommitIndex } from "@quorate/core";
 import { arityFits, byteString, CommandError, type TableEntry, unknownCommand, wrongArity } from "@quorate/machine";
 import type { Access } from "../access/access.ts";
+import { hasPlainSecret } from "../access/secrets.ts";
 import type { Audit } from "../audit.ts";
 import type { RunningReplica, Words } from "../running-replica.ts";
 import { type Answer, Entry, type LocalOptions, type Make, type RunOptions } from "./entry.ts";
@@ -201,7 +202,10 @@ export class Connection {
     }
     if (command.flags.includes("admin") && command.flags.includes("write"))
       this.#audit?.("an administrative command", { user: this.user, command: command.name });
-    const sealing = attempt(() => this.#access.seal(entry.words, command));
+    const sealing = attempt(() => {
+      if (entry.options.clientSignature !== undefined) checkSignable(command, entry.words);
+      return this.#access.seal(entry.words, command);
+    });
     if (sealing instanceof Promise) {
       this.#pipeline.await(entry, sealing, (sealed) => {
         entry.words = sealed;
@@ -225,6 +229,12 @@ export class Connection {
     if (options.when === "answered") pipeline.afterEarlier(entry, () => pipeline.make(entry, make));
     else pipeline.make(entry, make);
   }
+}
+
+/** A hash in place of the secret would invalidate the signature. */
+function checkSignable({ name }: TableEntry, words: Words): void {
+  if (name === "USER.SET" && hasPlainSecret(words.slice(1).map(byteString)))
+    throw new CommandError("ERR a signed command cannot contain a secret; send HASH or TOKENHASH, or use quorate call");
 }
 
 function attempt<T>(run: () => T): T | CommandError {

@@ -1,0 +1,117 @@
+// A `fetch` that acts as a key user: it signs in, and signs each command. docs/byzantine-access.md specifies the signed bytes.
+import type { CommandRequest, CommandsRequest, EndsReport, JsonWord } from "../base/api.ts";
+import { fromBase64, toBase64, toBytes, type Word } from "../base/command.ts";
+import { QuorateError } from "../base/errors.ts";
+import { signedBytes } from "../request/signed-command.ts";
+import { toHex } from "../votes/signature.ts";
+import type { UserKey } from "./user-key.ts";
+
+export interface KeyUserOptions {
+  readonly user: string;
+  readonly key: Pick<UserKey, "sign">;
+  /**
+   * The hash of the cluster's genesis, in hex. Signatures count only in that cluster. Default: each replica is asked. Give it if
+   * the key belongs to users of several clusters.
+   */
+  readonly cluster?: string | undefined;
+  /** Sends the requests. Default: the global `fetch`. */
+  readonly fetch?: typeof fetch | undefined;
+}
+
+/** What a replica has told about its cluster, and the sign-in for that cluster. */
+interface Contact {
+  readonly cluster: string;
+  /** Log time minus the local clock, if log time has jumped. */
+  readonly aheadMs: number;
+  readonly authorization: string;
+  readonly renewAt: number;
+}
+
+/** How long a sign-in or a command is valid. The clocks of client and cluster may differ by nearly as much. */
+const VALID_MS = 300_000;
+const RENEW_MS = 60_000;
+/** Equal commands with equal times would have one signature, and count once. So the times have a random part. */
+const SPREAD_MS = 60_000;
+
+/** Returns the options for `connect`. */
+export function keyUser(options: KeyUserOptions): { readonly user: string; readonly fetch: typeof fetch } {
+  const signer = new RequestSigner(options);
+  return { user: options.user, fetch: (url, init = {}) => signer.send(String(url), init) };
+}
+
+class RequestSigner {
+  readonly #options: KeyUserOptions;
+  readonly #fetch: typeof fetch;
+  /** By the URL of the replica. */
+  readonly #contacts = new Map<string, Contact>();
+  readonly #spreadMs = Math.floor(Math.random() * SPREAD_MS);
+  #lastTime = 0;
+
+  constructor(options: KeyUserOptions) {
+    if (!/^[\w.@-]{1,64}$/.test(options.user)) throw new QuorateError("USAGE", "a key needs the name of its user");
+    this.#options = options;
+    this.#fetch = (...args) => (options.fetch ?? globalThis.fetch)(...args);
+  }
+
+  async send(url: string, init: RequestInit): Promise<Response> {
+    const [, base, path = ""] = /^(.*?)(\/v1\/.*|\/eth|\/metrics)$/.exec(url) ?? [];
+    if (base === undefined) return await this.#fetch(url, init);
+    const contact = await this.#contact(base, init);
+    if (!("authorization" in contact)) return contact;
+    const headers = { ...Object.fromEntries(new Headers(init.headers)), authorization: contact.authorization };
+    const post = async (request: CommandRequest | CommandsRequest): Promise<Response> => {
+      const sign = (command: CommandRequest) => this.#signed(command, contact);
+      const body =
+        "commands" in request ? { commands: await Promise.all(request.commands.map(sign)) } : await sign(request);
+      return await this.#fetch(`${base}/v1/commands`, { ...init, headers, body: JSON.stringify(body) });
+    };
+    if (init.method === "POST" && path === "/v1/commands") return await post(JSON.parse(String(init.body)));
+    const [, operation, session = "", seq = ""] = /^(\/v1\/ops\/([^/]+)\/(\d+))\/resolve$/.exec(path) ?? [];
+    if (operation === undefined) return await this.#fetch(url, { ...init, headers });
+    // On this route, the replica would compose the command, without a signature.
+    await (await post({ words: ["SESSION.RESOLVE", decodeURIComponent(session), seq] })).arrayBuffer();
+    const { body: _, ...read } = init;
+    return await this.#fetch(base + operation, { ...read, method: "GET", headers });
+  }
+
+  /** Returns the response of a replica that does not name its cluster. */
+  async #contact(base: string, { signal = null }: RequestInit): Promise<Contact | Response> {
+    const known = this.#contacts.get(base);
+    if (known !== undefined && Date.now() < known.renewAt) return known;
+    const response = await this.#fetch(`${base}/v1/ends?from=${2 ** 32}`, { signal, redirect: "error" });
+    if (!response.ok) return response;
+    const report = (await response.json()) as EndsReport;
+    const { user, key, cluster = String(report.genesis) } = this.#options;
+    if (!/^[0-9a-f]{64}$/.test(cluster)) throw new Error("the hash of the genesis is missing or invalid");
+    const now = Date.now();
+    const signature = await key.sign(toBytes(`quorate sign-in 1 ${cluster} ${user} ${now + VALID_MS}`));
+    const contact = {
+      cluster,
+      aheadMs: Math.max(0, Math.round((report.logTime - now) / RENEW_MS) * RENEW_MS) || 0,
+      authorization: `Key ${user}:${now + VALID_MS}:${toHex(signature)}`,
+      renewAt: now + RENEW_MS,
+    };
+    this.#contacts.set(base, contact);
+    return contact;
+  }
+
+  async #signed({ withinMs, ...request }: CommandRequest, { aheadMs, cluster }: Contact): Promise<CommandRequest> {
+    const { key, user } = this.#options;
+    const { session, seq = 0, ack = 0 } = request;
+    const time = session === undefined ? this.#uniqueTime() : Date.now();
+    const { notAfter = time + aheadMs + (withinMs ?? 0) + VALID_MS } = request;
+    const command = signedBytes({ words: request.words.map(wordOf), notAfter, session, seq, ack, user });
+    const head = toBytes(`quorate command 1 ${cluster} `);
+    const statement = new Uint8Array(head.length + command.length);
+    statement.set(head);
+    statement.set(command, head.length);
+    return { ...request, notAfter, signature: toBase64(await key.sign(statement)) };
+  }
+
+  #uniqueTime(): number {
+    this.#lastTime = Math.max(this.#lastTime + 1, Date.now() + this.#spreadMs);
+    return this.#lastTime;
+  }
+}
+
+const wordOf = (word: JsonWord): Word => (typeof word === "object" ? fromBase64(word.base64) : word);
