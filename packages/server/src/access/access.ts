@@ -25,7 +25,7 @@ import {
   type User,
 } from "@quorate/machine";
 import type { RunningReplica, Words } from "../running-replica.ts";
-import { checkBound } from "./guarded.ts";
+import { signInRefusal } from "./guarded.ts";
 import { JobQueues } from "./job-queues.ts";
 import { Revocations } from "./revocations.ts";
 import {
@@ -65,6 +65,8 @@ export interface Access {
    * rejects with, a `CommandError` if the command might contain a secret that cannot be found. `command` saves a look-up.
    */
   seal(words: Words, command?: TableEntry): Words | Promise<Words>;
+  /** Whether a valid client certificate with this name signs in now. */
+  acceptsCertificate(user: string): boolean;
 }
 
 export interface AccessOptions {
@@ -123,7 +125,8 @@ class ReplicatedAccess implements Access {
 
   async signIn(user: string | undefined, secret: string): Promise<string | undefined> {
     const name = await this.#ownerOf(user, secret);
-    if (name !== undefined) checkBound(this.#replica, name);
+    const refused = name && signInRefusal(this.#replica, name);
+    if (refused) throw new CommandError(refused);
     return name;
   }
 
@@ -155,6 +158,10 @@ class ReplicatedAccess implements Access {
     const found = user === "" ? undefined : this.#users.find(user);
     if (found?.enabled !== true) return NOAUTH;
     return this.#refusalWithin(found, command, words);
+  }
+
+  acceptsCertificate(user: string): boolean {
+    return this.#users.find(user)?.enabled === true && signInRefusal(this.#replica, user) === undefined;
   }
 
   onRevoked(user: string, listener: () => void): () => void {

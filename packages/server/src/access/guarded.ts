@@ -31,17 +31,15 @@ export function isGuarded(replica: RunningReplica): boolean {
   return reply?.kind === "integer" && reply.value === 1;
 }
 
-/** Call it after a password or a token was found correct. Throws a `CommandError` if the user cannot use this replica. */
-export function checkBound(replica: RunningReplica, user: string): void {
-  if (!isGuarded(replica)) return;
+/** Why a user with a correct password, token or certificate cannot use this replica, as an error reply. */
+export function signInRefusal(replica: RunningReplica, user: string): string | undefined {
+  if (!isGuarded(replica)) return undefined;
   if (fieldOf(replica, user, "keys").length > 0)
-    throw new CommandError(`NOPERM '${user}' has a key, and signs in only with it; use the HTTP API with that key`);
+    return `NOPERM '${user}' has a key, and signs in only with it; use the HTTP API with that key`;
   const members = fieldOf(replica, user, "members");
-  if (members.includes(replica.name)) return;
+  if (members.includes(replica.name)) return undefined;
   const others = members.length === 0 ? "" : `sign in at ${members.join(" or ")}, or `;
-  throw new CommandError(
-    `NOPERM '${user}' is not bound to ${replica.name}; ${others}ask an administrator for USER.SET ${user} MEMBER ${replica.name}`,
-  );
+  return `NOPERM '${user}' is not bound to ${replica.name}; ${others}ask an administrator for USER.SET ${user} MEMBER ${replica.name}`;
 }
 
 /**
