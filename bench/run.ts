@@ -14,6 +14,7 @@
 //   npm run bench -- medium            only the writes of 100 KiB
 //   npm run bench -- version PATH      small and large commands beside another version; PATH is its bundled command
 //   npm run bench -- byzantine         writes with and without Byzantine tolerance, three runs
+//   npm run bench -- flood             writes of three members of a guarded cluster while the fourth one floods, three runs
 //   npm run bench -- ledger            ERC-20 transfers through JSON-RPC beside SET and CometBFT, also with a killed replica
 //   npm run bench -- five              writes of five replicas beside three, three runs
 //   npm run bench -- killed            writes of three replicas before and after one is killed, three runs
@@ -27,6 +28,7 @@
 //   npm run bench -- endurance         CPU, memory and disk during an hour of load (`endurance 10`: ten minutes)
 import { benchEndurance } from "./cluster/endurance.ts";
 import { benchFailover, benchPauses, benchPeer } from "./cluster/failover.ts";
+import { benchFlood } from "./cluster/flood.ts";
 import { benchLostDisk } from "./cluster/lost-disk.ts";
 import { benchMemberChanges } from "./cluster/member-changes.ts";
 import { benchStart } from "./cluster/start.ts";
@@ -76,6 +78,7 @@ const sections: Readonly<Record<string, (argument: string | undefined) => Promis
   medium: async () => table(await benchMediumValues()),
   version: async (otherEntry) => table(await benchVersions(otherEntry)),
   byzantine: async (runs) => table(await benchByzantine(Number(runs ?? COMPARE_RUNS))),
+  flood: async (runs) => table(await benchFlood(Number(runs ?? COMPARE_RUNS))),
   ledger: async () => table(await (await import("./compare/ledger.ts")).benchLedger()),
   five: async (runs) => table(await benchFive(Number(runs ?? COMPARE_RUNS))),
   killed: async (runs) => table(await benchKilled(Number(runs ?? COMPARE_RUNS))),

@@ -1,6 +1,5 @@
 export { Digests } from "./digest/digests.ts";
 export { errorWords } from "./reply/error-words.ts";
-export { Deadlines } from "./state/deadlines.ts";
 export { Guard } from "./state/guard.ts";
 export { META_KEY } from "./state/layout.ts";
 export { Levels } from "./state/levels.ts";

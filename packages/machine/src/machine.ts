@@ -475,7 +475,7 @@ function* processDeadlines(
     if (kind === "k" || kind === "l") state.selectKeyspace(readU48(ident, 0));
     const fieldWorkMax = fieldWork < 2 * budget ? Math.max(1, budget - fieldWork) : 0;
     if (kind === "k") fieldWork += state.keys.expireDue(ident, at, fieldWorkMax);
-    else if (kind === "o") state.deadlines.remove({ kind, ident, at });
+    else if (kind === "o") state.guard.processDeadline(ident, at);
     else if (kind === "p") state.parts.remove(ident);
     else if (kind === "s") state.sessions.processDeadline(ident, at);
     else if (kind === "l") processLeaseDeadline(state, ident, at);

@@ -173,11 +173,17 @@ describe("a signed command", () => {
     const driver = new Members(GUARDED, { store, time: first.time + 1000 });
     for (const line of ["SET missing 1", "USER.DROP app", `USER.SET ${USERS[1]}`])
       expect(driver.admin(line)).not.toMatch(/error/);
-    for (const bytes of [incr!, failing!]) expect(driver.log(EVIL, bytes)).toMatch(/has run before/);
-    expect(driver.log(EVIL, encoded(["PART", "p", "0", "1", byteString(incr!)]))).toMatch(/has run before/);
+    expect(driver.log(R1, incr!, failing!)).toBe("(integer) 1\n(error) ERR no such key");
+    const long = encodeCommand(driver.signed("app", APP_KEY, "GETDEL long"));
+    driver.admin("SETRANGE long 2000 x");
+    expect([driver.log(EVIL, long).length > 2000, driver.log(R1, long)]).toEqual([
+      true,
+      expect.stringMatching(/INDETERMINATE/),
+    ]);
+    expect(driver.log(EVIL, encoded(["PART", "p", "0", "1", byteString(incr!)]))).toBe("(integer) 1");
     driver.pass(120_000);
     expect(driver.log(EVIL, incr!)).toMatch(/REJECTED/);
-    expect([driver.read("GET n"), driver.entries().filter(([key]) => key[0] === "x")]).toEqual(['"1"', []]);
+    expect([driver.read("GET n"), driver.entries().filter(([key]) => /^(x|ao)/.test(key))]).toEqual(['"1"', []]);
   });
 
   it("counts for no other words, database, session, time, user, key or cluster", () => {
@@ -311,10 +317,7 @@ describe("the guard", () => {
     const early = encodeCommand(driver.signed("admin", ADMIN_KEY, "INCR n"));
     expect([driver.log(R1, early), driver.by(EVIL, "root", "INCR n")]).toEqual(["(integer) 1", "(integer) 2"]);
     while (enter() === "PREPARING") driver.time++;
-    expect([driver.read("USER.GUARDED"), driver.log(EVIL, early)]).toEqual([
-      "(integer) 1",
-      expect.stringMatching(/has run before/),
-    ]);
+    expect([driver.read("USER.GUARDED"), driver.log(EVIL, early)]).toEqual(["(integer) 1", "(integer) 1"]);
   });
 });
 

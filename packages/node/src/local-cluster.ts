@@ -45,6 +45,8 @@ export interface LocalClusterOptions
   readonly services?: Genesis["services"];
   /** The first users: the arguments of one `USER.SET` for each, with hashes instead of secrets. */
   readonly users?: Genesis["users"];
+  /** In Byzantine mode: the keys whose vote changes the members. */
+  readonly operators?: Genesis["operators"];
   /** Opens the servers of each replica. */
   readonly openServers?: (replica: RunningReplica) => ReturnType<NonNullable<ReplicaOptions["openServers"]>>;
   /** Wraps the transport of each replica, for example to record messages. */
@@ -107,6 +109,7 @@ export async function createLocalCluster(options: LocalClusterOptions = {}): Pro
     limits: options.limits,
     services: options.services,
     users: options.users,
+    operators: options.operators,
   });
   const isTemporary = options.directory === undefined;
   const directory = options.directory ?? (await mkdtemp(join(tmpdir(), "quorate-")));

@@ -457,6 +457,7 @@ class OpenReplica implements OpenedReplica {
       recovering: this.#instance?.consensus.status().recovering ?? [],
       epochStart: this.epoch.start,
       isOpening: this.#instance === undefined,
+      hasUnguardedUsers: (this.usersRevision ?? 0) > 0 && this.census()?.refusedCommands === undefined,
       since: this.#statusHistory?.durations() ?? {},
       logTimeAheadMs: this.#instance?.consensus.aheadMs ?? 0,
       eventLoopLagMs: { p99: p99Ms, max: maxMs },

@@ -11,6 +11,8 @@ export type Failure = Exclude<Answer, { readonly outcome: "committed" }>;
 export function failureOf(text: string, ending: Ending, isNumbered: boolean): Failure {
   const { code, message } = splitError(text);
   if (ending === "indeterminate") return { outcome: "indeterminate", code: "INDETERMINATE", message };
+  // The machine says so about a signed command that has run before, if it has not kept the reply.
+  if (code === "INDETERMINATE") return { outcome: "indeterminate", code, message };
   if (isNumbered && (code === "NOSESSION" || code === "STALE"))
     return { outcome: "indeterminate", code: "INDETERMINATE", message: `${code} ${message}` };
   return { outcome: "rejected", code, message };

@@ -1,5 +1,5 @@
 // Broken rules of a guarded cluster.
-import { Deadlines, Guard } from "@quorate/machine/internals";
+import { Guard } from "@quorate/machine/internals";
 import { forgedUsers } from "../src/scenario/named/forged-users.ts";
 import { type Canary, replace } from "./canary.ts";
 
@@ -15,7 +15,7 @@ export const GUARD_CANARIES: readonly Canary[] = [
     name: "signature-reused",
     about: "the state forgets which signed commands have run",
     scenario: () => forgedUsers,
-    sabotage: () => replace(Deadlines.prototype, "has", () => false),
+    sabotage: () => replace(Guard.prototype, "replyOf", () => undefined),
     report: /ran twice/,
   },
 ];

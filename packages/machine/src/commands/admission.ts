@@ -9,7 +9,7 @@
 import { encodeCommand, fromHex, GUARD_LEVEL, type MemberNumber, userCommandStatement } from "@quorate/core";
 import { byteString, bytesOf } from "../bytes/byte-string.ts";
 import type { LoggedCommand } from "../bytes/logged-command.ts";
-import type { ErrorReply } from "../reply/reply.ts";
+import { type Reply, replyBytes } from "../reply/reply.ts";
 import { databaseOf } from "../state/databases.ts";
 import type { State } from "../state/state.ts";
 import { guardErrors as errors, USER_CHANGES, voteNeeded } from "./guard.ts";
@@ -29,11 +29,12 @@ const OF_REPLICAS: ReadonlySet<string> = new Set([
 ]);
 
 export const SIGNATURE_STEPS = 300;
+const KEPT_BYTES_MAX = 1024;
 /** Deadlines have 48 bits. */
 const NOT_AFTER_MAX = 2 ** 47;
 
-/** `signed`: a key of the command's user has signed it. */
-export type Admission = "signed" | "unsigned" | ErrorReply;
+/** `signed`: a key of the command's user has signed it. A reply: the command does not run. */
+export type Admission = "signed" | "unsigned" | Reply;
 
 /** `found` is the command in database 0. */
 export function admit(
@@ -46,7 +47,8 @@ export function admit(
   const { guard } = state;
   if (!guard.isOn) return admitUnguarded(state, author, command, found);
   const admission = admitGuarded(state, author, command, found);
-  if (typeof admission === "string") return admission;
+  if (admission === "signed") return unlessUsed(state, command);
+  if (admission === "unsigned") return admission;
   const name = state.members.roster.members.find(({ number }) => number === author)?.name;
   if (name !== undefined) guard.refused.set(name, (guard.refused.get(name) ?? 0) + 1);
   return admission;
@@ -59,8 +61,7 @@ function admitGuarded(state: State, author: MemberNumber, command: LoggedCommand
   // The command inside would run outside of the session, and nothing would record the use of the signature.
   if (found?.unwrap !== undefined) return errors.guardPart.reply();
   const { bindings, keys } = state.guard.trustOf(user);
-  if (keys.length > 0)
-    return isSigned(state, author, command) ? unlessUsed(state, command) : errors.guardSignature.reply();
+  if (keys.length > 0) return isSigned(state, author, command) ? "signed" : errors.guardSignature.reply();
   const seat = state.guard.seatOf(author);
   if (!bindings.some((binding) => binding.seat === seat)) return errors.guardUnbound.reply();
   return "unsigned";
@@ -88,18 +89,21 @@ function isSigned(state: State, author: MemberNumber, command: LoggedCommand): b
   });
 }
 
-/** A session applies each number once. Without one, a deadline remembers the signature until the command has expired. */
-const useOf = ({ clientSignature, notAfter }: LoggedCommand) => ({
-  at: notAfter + 1,
-  kind: "o",
-  ident: byteString(clientSignature!),
-});
-
-function unlessUsed({ deadlines }: State, command: LoggedCommand): Admission {
-  return command.session === undefined && deadlines.has(useOf(command)) ? errors.guardRepeated.reply() : "signed";
+/**
+ * A session applies each number once. Without one, the state keeps the reply: another member may have copied the command from the
+ * block of the client's replica, and may have run it first.
+ */
+function unlessUsed({ guard }: State, { clientSignature, session }: LoggedCommand): Admission {
+  return (session === undefined ? guard.replyOf(byteString(clientSignature!)) : undefined) ?? "signed";
 }
 
 /** Call it after a signed command has run, also if it has failed. */
-export function recordUse({ deadlines, meta }: State, command: LoggedCommand): void {
-  if (command.session === undefined && command.notAfter >= meta.time) deadlines.add(useOf(command));
+export function recordUse(
+  { guard, meta }: State,
+  { clientSignature, notAfter, session }: LoggedCommand,
+  reply: Reply,
+): void {
+  if (session !== undefined || notAfter < meta.time) return;
+  const isShort = replyBytes(reply, KEPT_BYTES_MAX) <= KEPT_BYTES_MAX;
+  guard.keepReply(byteString(clientSignature!), isShort ? reply : errors.guardRepeated.reply(), notAfter);
 }

@@ -17,7 +17,7 @@ const WORDS = {
   guardPart: "NOPERM only replicas write parts; send the large command as it is",
   guardSignature:
     "NOPERM the command has no valid signature of its user for this cluster; send it with a client that has the user's key",
-  guardRepeated: "NOPERM the signed command has run before; sign it again to repeat it",
+  guardRepeated: "INDETERMINATE the signed command has run before, and its reply was too long to keep; read its result",
   guardUnbound:
     "NOPERM the user is not bound to the member that has written the command; use another replica, or ask an administrator for USER.SET name MEMBER member",
   guardAdministration: "NOPERM in a guarded cluster, only a user with a key or a vote can run '{0}'",

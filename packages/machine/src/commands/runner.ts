@@ -198,7 +198,7 @@ export class Runner implements CommandContext {
     // The author states the timestamp. It must not prolong the deadlines that the user has signed.
     this.start = this.now = Math.max(this.time, Math.min(this.start, command.notAfter));
     const reply = this.#answer(command, found, true);
-    if (reply !== POSTPONED) recordUse(state, command);
+    if (reply !== POSTPONED) recordUse(state, command, reply);
     return reply;
   }
 

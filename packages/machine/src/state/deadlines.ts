@@ -51,13 +51,9 @@ export class Deadlines {
     if (deadline.at === this.#next) this.#next = undefined;
   }
 
-  has(deadline: Deadline): boolean {
-    return this.#batch.get(keyOf(deadline)) !== undefined;
-  }
-
   /** Removes a deadline. Returns false if the list does not contain it. */
   take(deadline: Deadline): boolean {
-    if (!this.has(deadline)) return false;
+    if (this.#batch.get(keyOf(deadline)) === undefined) return false;
     this.remove(deadline);
     return true;
   }

@@ -4,10 +4,13 @@
 //
 // A binding names a seat. The seat of a member is its number, or the seat of the member of the same name that it has replaced. So a
 // member that only takes the name of a removed one gets none of its users.
-import { GUARD_LEVEL, type MemberNumber } from "@quorate/core";
+import { GUARD_LEVEL, type MemberNumber, type Millis } from "@quorate/core";
 import { type ByteString, utf8 } from "../bytes/byte-string.ts";
 import { packList, sized, Unpacker, varint } from "../bytes/packing.ts";
+import { packReply, unpackReply } from "../reply/pack-reply.ts";
+import type { Reply } from "../reply/reply.ts";
 import type { Batch } from "../store/batch.ts";
+import type { Deadlines } from "./deadlines.ts";
 import type { Levels } from "./levels.ts";
 import type { Members } from "./members.ts";
 import { DROPPED, type Users } from "./users.ts";
@@ -30,6 +33,7 @@ export const NO_TRUST: Trust = { keys: [], keysSince: 0, bindings: [] };
 
 interface GuardParts {
   readonly batch: Batch;
+  readonly deadlines: Deadlines;
   readonly isByzantine: boolean;
   readonly levels: Levels;
   readonly members: Members;
@@ -37,6 +41,7 @@ interface GuardParts {
 }
 
 const TRUST = "ak";
+const USED = "ao";
 const SEAT = "as";
 const KEY_ADMINISTRATOR = "ag";
 
@@ -100,6 +105,22 @@ export class Guard {
     const guardedSince = new Unpacker(batch.peek(KEY_ADMINISTRATOR)!).varint();
     const isUnproven = user === "" || (keys.length > 0 && revision <= Math.max(keysSince, guardedSince));
     return isUnproven ? DROPPED : users.nameSince(user, revision);
+  }
+
+  /** Undefined unless a command with this signature has run. */
+  replyOf(signature: ByteString): Reply | undefined {
+    const record = this.#state.batch.peek(USED + signature);
+    return record === undefined ? undefined : unpackReply(record);
+  }
+
+  keepReply(signature: ByteString, reply: Reply, notAfter: Millis): void {
+    this.#state.batch.put(USED + signature, packReply(reply));
+    this.#state.deadlines.add({ at: notAfter + 1, kind: "o", ident: signature });
+  }
+
+  processDeadline(signature: ByteString, at: Millis): void {
+    this.#state.batch.delete(USED + signature);
+    this.#state.deadlines.remove({ at, kind: "o", ident: signature });
   }
 
   seatOf(member: MemberNumber): number {

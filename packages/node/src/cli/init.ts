@@ -5,7 +5,7 @@ import { type Command, Option } from "@commander-js/extra-typings";
 import { checkLevel, defaultCrash, STAKE_TOTAL_MAX, totalStake } from "@quorate/core";
 import { checkBackup } from "@quorate/replica";
 import { isLoopback, parseAddress, printAddress } from "@quorate/server";
-import { AUTHORITY_FILES, isHost, type SecureOptions, TOKEN_FILE } from "../config/credentials.ts";
+import { ADMIN_KEY_FILE, AUTHORITY_FILES, isHost, type SecureOptions, TOKEN_FILE } from "../config/credentials.ts";
 import {
   CONFIG_FILE,
   listenHost,
@@ -45,6 +45,7 @@ Files:
 
   With --secure also:
   DIR/admin.token       the secret of the administrator, mode 600; the genesis has only its hash
+  DIR/admin.key         with --byzantine instead: the key of the administrator, mode 600; see docs/byzantine-access.md
   DIR/ca.crt            the authority that clients must trust; not secret
   DIR/ca.key            its key, mode 600: it issues certificates for any replica and user
   DIR/NAME/tls.crt      the certificate of the member's servers, with tls.key and ca.crt
@@ -54,7 +55,7 @@ Files:
 
 --json prints one object:
   { clusterId, directory, members: [{ name, stake, config, peer, ${SERVER_NAMES.join(", ")} }] }
-  With --secure, it also has { admin, tokenFile, caFile }.
+  With --secure, it also has { admin, tokenFile, caFile }, with --byzantine keyFile instead of tokenFile.
 
 Examples:
   quorate init --members a=10.0.0.1:9001,b=10.0.0.2:9001,c=10.0.0.3:9001 --dir cluster --secure
@@ -142,7 +143,7 @@ async function createCluster(
   }));
   const files = secure && {
     admin: secure.admin,
-    tokenFile: `${directory}/${TOKEN_FILE}`,
+    ...(byzantine > 0 ? { keyFile: `${directory}/${ADMIN_KEY_FILE}` } : { tokenFile: `${directory}/${TOKEN_FILE}` }),
     caFile: `${directory}/${AUTHORITY_FILES}.crt`,
   };
   if (json) {
@@ -182,12 +183,24 @@ function secureOptions({
 }
 
 function connectLines(
-  { peer: { host }, servers }: NewMember,
+  { name, peer: { host }, servers }: NewMember,
   directory: string,
-  { admin, caFile, tokenFile }: Readonly<Record<"admin" | "caFile" | "tokenFile", string>>,
+  {
+    admin,
+    caFile,
+    keyFile,
+    tokenFile = "",
+  }: Readonly<Record<"admin" | "caFile", string> & { keyFile?: string; tokenFile?: string }>,
 ): readonly string[] {
   const word = (path: string): string => (/^[\w./-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`);
   const url = `https://${printAddress({ host, port: servers["http"]!.port })}`;
+  if (keyFile !== undefined)
+    return [
+      `When a quorum runs, connect as the administrator ${admin}, and give each member a user for its Redis programs:`,
+      `  export QUORATE_URL=${word(url)} QUORATE_CACERT=${word(caFile)} QUORATE_USER=${admin} QUORATE_USER_KEY=${word(keyFile)}`,
+      `  quorate call USER.SET ${name}-app MEMBER ${name} PASSWORD SECRET ALLOW read ALLOW write DENY dangerous`,
+      `Keep ${ADMIN_KEY_FILE} and ${AUTHORITY_FILES}.key of ${directory} secret, and give them to no member.`,
+    ];
   return [
     `When a quorum runs, connect as the administrator ${admin}:`,
     `  export QUORATE_URL=${word(url)} QUORATE_CACERT=${word(caFile)} QUORATE_TOKEN="$(cat ${word(tokenFile)})"`,

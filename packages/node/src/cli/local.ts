@@ -1,4 +1,5 @@
 // `quorate local`: runs a whole cluster on this machine.
+
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
@@ -6,6 +7,7 @@ import { type Command, Option } from "@commander-js/extra-typings";
 import { MEMBERS_MAX } from "@quorate/core";
 import { createLogger, type Logger } from "@quorate/replica";
 import { printAddress, type RunningReplica } from "@quorate/server";
+import { ADMIN_KEY_FILE } from "../config/credentials.ts";
 import { loadConfig } from "../config/load-config.ts";
 import { printServers } from "../config/new-cluster.ts";
 import { readReplicaFiles } from "../config/replica-files.ts";
@@ -56,6 +58,7 @@ export function addLocal(program: Command, context: Context): void {
       "add a ledger for Ethereum's tools; the defaults become 4 replicas, 1 Byzantine (default file: ten funded test accounts)",
       text,
     )
+    .option("--admin", "close the cluster: create the user admin, with the key DIR/admin.key")
     .option("--value-mib <MiB>", VALUE_MIB_HELP, valueMib)
     .option("--port-offset <n>", "add this to every port, for a second cluster", wholeNumber(0, PORT_OFFSET_MAX))
     .addOption(new Option("--no-restart", "do not restart a replica whose process ended").conflicts("inProcess"))
@@ -139,6 +142,14 @@ function printCluster({ directory, genesis, isExisting }: LocalClusterFiles, tex
       genesis,
       members.map(({ servers }) => `http://${printAddress(servers["http"]!)}`),
     ),
+    ...(genesis.users === undefined
+      ? []
+      : [
+          "  The cluster is closed. Sign as admin, and create a user for Redis programs:",
+          `    export QUORATE_USER_KEY=${join(directory, ADMIN_KEY_FILE)}`,
+          `    ${command} call${target} USER.SET app MEMBER ${first.name} PASSWORD SECRET ALLOW read ALLOW write`,
+          "",
+        ]),
     "  Try:",
     ...columns([
       [`  redis-cli -p ${redis.port} SET a 1`, `then: redis-cli -p ${lastRedis.port} GET a`],

@@ -8,7 +8,7 @@ import type {
   MembersReport,
   Problem,
 } from "@quorate/client/api";
-import { STAKE_TOTAL_MAX } from "@quorate/core";
+import { operatorsVote, STAKE_TOTAL_MAX } from "@quorate/core";
 import { newSeed, parseAddress, parseJoinToken, printJoinToken, tokenKeyOf } from "@quorate/server";
 import { EXIT, UsageError } from "./exit-code.ts";
 import { type Context, commandName } from "./io.ts";
@@ -102,12 +102,33 @@ Examples:
   verb("cancel", "cancel the token of a new member, or remove a learner or a spare")
     .argument("<name>", "name of the new member", text)
     .action(async (name, options) => {
-      const response = await new Remote(options, context.env).delete(`/v1/members/joining/${encodeURIComponent(name)}`);
-      const body = bodyOf<{ readonly vote?: number }>(response);
+      const body = await cancel(new Remote(options, context.env), name);
       const done = `${name} cannot become a member any more. If it runs, stop it.`;
       const line = body.vote === undefined ? done : printVote(body.vote, commandName(context.env));
       context.stdout(`${options.json ? JSON.stringify(body) : line}\n`);
     });
+}
+
+async function cancel(remote: Remote, name: string): Promise<{ readonly vote?: number }> {
+  if (remote.signs && bodyOf<MembersReport>(await remote.get("/v1/members")).fault.byzantine > 0)
+    return { vote: await openVote(remote, `cancel ${name}`, ["MEMBER.CANCEL", name]) };
+  return bodyOf(await remote.delete(`/v1/members/joining/${encodeURIComponent(name)}`));
+}
+
+async function openVote(remote: Remote, subject: string, command: readonly string[]): Promise<number> {
+  const response = await remote.post("/v1/commands", { words: operatorsVote(subject, command) });
+  return bodyOf<{ readonly reply: number }>(response).reply;
+}
+
+/** The replica has composed the command. The key must not sign another change, or the token of that replica. */
+function checkCommand({ kind, name, tokenKey }: MemberChangeRequest, command: readonly string[]): void {
+  const isSame =
+    tokenKey === undefined
+      ? command[0] === `MEMBER.${kind.toUpperCase()}` &&
+        command[1] === name &&
+        !command.some((word) => /^key$/i.test(word) && word !== name)
+      : command[0] === "MEMBER.INVITE" && command[2] === tokenKey;
+  if (!isSame) throw new RemoteError("failed", "the replica proposed another change; ask another one");
 }
 
 function changeOf(
@@ -143,8 +164,11 @@ async function change(wanted: MemberChange, options: Options, context: Context):
   const seed = newSeed();
   const own = wanted.kind === "remove" || wanted.kind === "set" ? {} : { tokenKey: tokenKeyOf(seed) };
   const request: MemberChangeRequest = { ...wanted, ...lifetime, ...own, force: options.force === true };
-  const answer = bodyOf<MemberChanged>(await new Remote(options, context.env).post("/v1/members", request));
-  const changed = { ...answer, ...own, invitation: answer.invitation && withSeed(answer.invitation, seed) };
+  const remote = new Remote(options, context.env);
+  const { command, ...answer } = bodyOf<MemberChanged>(await remote.post("/v1/members", request));
+  if (command !== undefined) checkCommand(request, command);
+  const vote = command === undefined ? answer.vote : await openVote(remote, `${wanted.kind} ${wanted.name}`, command);
+  const changed = { ...answer, vote, ...own, invitation: answer.invitation && withSeed(answer.invitation, seed) };
   context.stdout(
     options.json ? `${JSON.stringify(changed)}\n` : printChanged(request, changed, commandName(context.env)),
   );

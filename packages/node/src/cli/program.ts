@@ -18,6 +18,7 @@ import { addCall, addExplain, addStatus } from "./remote-commands.ts";
 import { addTlsOptions } from "./remote-tls.ts";
 import { addStart } from "./start.ts";
 import { columns } from "./text.ts";
+import { addUser, addUserKeyOptions } from "./user.ts";
 import { addVote } from "./vote.ts";
 
 /** Runs the command line and resolves to the exit code. Never rejects. */
@@ -62,6 +63,7 @@ export function createProgram(context: Context): Command {
     addStatus,
     addExplain,
     addCall,
+    addUser,
     addVote,
     addMember,
     addJoin,
@@ -76,6 +78,7 @@ export function createProgram(context: Context): Command {
   ])
     add(program, context);
   addTlsOptions(program);
+  addUserKeyOptions(program);
   return program;
 }
 

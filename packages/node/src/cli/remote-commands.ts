@@ -17,9 +17,10 @@ import type { Context } from "./io.ts";
 import { JSON_HELP } from "./options.ts";
 import { problemError, Remote } from "./remote.ts";
 import { columns } from "./text.ts";
+import { withHashedSecrets } from "./user.ts";
 
 export const URL_HELP = "HTTP API of a replica (QUORATE_URL; default: the local cluster, ports 8001 to 8009)";
-export const USER_HELP = "user name, if --token is a password (QUORATE_USER)";
+export const USER_HELP = "user name, for a password or a key (QUORATE_USER)";
 export const TOKEN_HELP = "token or password; other users of the machine can see flags, so prefer QUORATE_TOKEN";
 
 export function withRemoteOptions<Args extends unknown[]>(
@@ -210,8 +211,10 @@ Examples:
   QUORATE_TOKEN=… quorate call --url https://db.example:8001 GET a`,
     )
     .action(async (words, options) => {
-      const request: CommandRequest = { words, ...(options.stale ? { stale: true } : {}) };
-      const response = await new Remote(options, context.env).post("/v1/commands", request);
+      const remote = new Remote(options, context.env);
+      const sent = remote.signs ? await withHashedSecrets(words) : words;
+      const request: CommandRequest = { words: sent, ...(options.stale ? { stale: true } : {}) };
+      const response = await remote.post("/v1/commands", request);
       const answer = readAnswer(response.body);
       if (answer === undefined) throw problemError(response);
       if (options.json) context.stdout(`${JSON.stringify(answer)}\n`);

@@ -8,6 +8,7 @@ import type { Problem } from "@quorate/client/api";
 import { UsageError } from "./exit-code.ts";
 import type { Context } from "./io.ts";
 import { certificateRemedy, fetchFor, type RemoteTlsOptions } from "./remote-tls.ts";
+import { keyUserOf, signing, type UserKeyOptions } from "./user.ts";
 
 export const LOCAL_URLS: readonly string[] = Array.from(
   { length: 9 },
@@ -36,10 +37,8 @@ export class RemoteError extends Error {
   }
 }
 
-export interface RemoteOptions extends RemoteTlsOptions {
+export interface RemoteOptions extends RemoteTlsOptions, UserKeyOptions {
   readonly url?: string | undefined;
-  readonly user?: string | undefined;
-  readonly token?: string | undefined;
 }
 
 export interface RemoteResponse {
@@ -51,6 +50,8 @@ export interface RemoteResponse {
 
 /** From the flags, or from the environment. */
 export function credentialsOf(options: RemoteOptions, env: Context["env"]): Omit<RemoteOptions, "url"> {
+  const keyUser = keyUserOf(options, env);
+  if (keyUser !== undefined) return { user: keyUser.user };
   const user = options.user ?? (env["QUORATE_USER"] || undefined);
   const token = options.token ?? (env["QUORATE_TOKEN"] || undefined);
   if (token === undefined && user !== undefined)
@@ -59,6 +60,8 @@ export function credentialsOf(options: RemoteOptions, env: Context["env"]): Omit
 }
 
 export class Remote {
+  /** It acts as a key user. */
+  readonly signs: boolean;
   readonly #urls: readonly string[];
   readonly #isNamed: boolean;
   readonly #send: typeof fetch;
@@ -66,7 +69,8 @@ export class Remote {
 
   constructor(options: RemoteOptions, env: Context["env"]) {
     const url = options.url ?? (env["QUORATE_URL"] || undefined);
-    this.#send = fetchFor(options, env);
+    this.#send = signing(fetchFor(options, env), options, env);
+    this.signs = keyUserOf(options, env) !== undefined;
     this.#isNamed = url !== undefined;
     this.#urls = url === undefined ? LOCAL_URLS : [readUrl(url)];
     const { user, token } = credentialsOf(options, env);

@@ -8,6 +8,7 @@ import type { Context } from "./io.ts";
 import { JSON_HELP, text, wholeNumber } from "./options.ts";
 import { credentialsOf, RemoteError } from "./remote.ts";
 import { TOKEN_HELP, USER_HELP } from "./remote-commands.ts";
+import { withHashedSecrets } from "./user.ts";
 import { withVotes } from "./vote/connect.ts";
 import { printBallots, printVote, printVotes, toJson } from "./vote/print.ts";
 
@@ -126,8 +127,11 @@ function addOpen(vote: Command, context: Context): void {
           ? ({ rule: agree ? "agree" : "approve" } as const)
           : ({ rule: "median", tolerated, length } as const);
       const terms = { panel, subject, durationMs: options.for, threshold: options.threshold, keepMs: options.keep };
+      const hashed = await Promise.all(
+        onApproval.map(async ({ words }) => ({ words: await withHashedSecrets(words) })),
+      );
       const id = await withVotes(options, context, (votes) =>
-        votes.open({ ...terms, ...rule, onApproval, onRejection }),
+        votes.open({ ...terms, ...rule, onApproval: hashed, onRejection }),
       );
       answer(context, options, { id }, String(id));
     });

@@ -4,11 +4,14 @@ import { randomBytes } from "node:crypto";
 import { writeFile } from "node:fs/promises";
 import { isIP } from "node:net";
 import { join } from "node:path";
-import type { FirstUsers } from "@quorate/core";
+import { type FirstUsers, toHex } from "@quorate/core";
+import { type KeyPair, makeKeyPair, writePrivateKey } from "@quorate/replica";
 import type { Certified } from "@quorate/replica/open";
 import { tokenHash } from "@quorate/server";
 
 export const TOKEN_FILE = "admin.token";
+/** In Byzantine mode, the first administrator has a key instead of a token. */
+export const ADMIN_KEY_FILE = "admin.key";
 /** The names of pairs of files, NAME.crt and NAME.key. Kubernetes uses the same ones. */
 export const AUTHORITY_FILES = "ca";
 export const SERVER_FILES = "tls";
@@ -27,22 +30,34 @@ export interface SecureOptions {
 
 export interface Credentials {
   readonly users: FirstUsers;
-  /** Writes the token and the authority. */
+  /** Writes the token or the key, and the authority. */
   write(directory: string): Promise<void>;
   /** Writes the certificate of a member's servers, and that of the authority. */
   writeMember(folder: string, host: string): Promise<void>;
 }
 
-export async function makeCredentials({ admin, hosts }: SecureOptions): Promise<Credentials> {
+/** The arguments of USER.SET. */
+export const keyAdministrator = (name: string, { publicKey }: KeyPair): readonly string[] => [
+  name,
+  "RESET",
+  "KEY",
+  toHex(publicKey),
+  "ALLOW",
+  "all",
+];
+
+export async function makeCredentials({ admin, hosts }: SecureOptions, isByzantine: boolean): Promise<Credentials> {
   const { issueCertificate, makeAuthority } = await import("@quorate/replica/open");
   const token = randomBytes(32).toString("hex");
+  const key = isByzantine ? makeKeyPair() : undefined;
   // Clients that trust several clusters find the authority by its name.
   const authority = makeAuthority(`Quorate authority ${randomBytes(4).toString("hex")}`, AUTHORITY_DAYS);
   return {
     // A backup may have a user of this name.
-    users: [[admin, "RESET", "TOKENHASH", tokenHash(token), "ALLOW", "all"]],
+    users: [key ? keyAdministrator(admin, key) : [admin, "RESET", "TOKENHASH", tokenHash(token), "ALLOW", "all"]],
     async write(directory) {
-      await writeFile(join(directory, TOKEN_FILE), `${token}\n`, { flag: "wx", mode: 0o600 });
+      if (key) await writePrivateKey(join(directory, ADMIN_KEY_FILE), key.privateKey);
+      else await writeFile(join(directory, TOKEN_FILE), `${token}\n`, { flag: "wx", mode: 0o600 });
       await writeCertified(join(directory, AUTHORITY_FILES), authority);
     },
     async writeMember(folder, host) {

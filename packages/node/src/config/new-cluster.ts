@@ -77,7 +77,7 @@ export async function makeCluster(options: NewClusterOptions): Promise<Genesis> 
     throw new ConfigProblems([{ key: "", where: directory, what }]);
   }
   const limits = valueMib === undefined ? {} : { valueBytesMax: valueMib * 2 ** 20 };
-  const credentials = options.secure && (await makeCredentials(options.secure));
+  const credentials = options.secure && (await makeCredentials(options.secure, options.fault.byzantine > 0));
   const users = credentials ? [...credentials.users, ...(options.users ?? [])] : options.users;
   const genesis = newGenesis(
     { ...committee, operators: options.operators, limits, services: options.services, users },

@@ -4,6 +4,7 @@
 // finding comes first, and each finding says what to do.
 import type { ExplainReport, Finding, StatusReport } from "@quorate/client/api";
 import { findInLearners, findInSpares, findOutsideEpoch, findSuccessor } from "./explain-change.ts";
+import { findInGuard } from "./explain-guard.ts";
 import { findInLevel } from "./explain-level.ts";
 import { findInMembers } from "./explain-members.ts";
 import { findInObserver } from "./explain-observer.ts";
@@ -19,6 +20,8 @@ export interface ExplainInput {
   readonly recovering?: readonly string[];
   /** The last commit of the epoch before. */
   readonly epochStart?: number;
+  /** The cluster has users, and is not guarded. */
+  readonly hasUnguardedUsers?: boolean;
   /** The replica still opens its log and its state. */
   readonly isOpening?: boolean;
   /** How long each condition has lasted, if known. */
@@ -64,7 +67,9 @@ function findInOwnCluster(input: ExplainInput): Finding[] {
   if (input.status.role === "observer") return [...findInObserver(input), ...explainSpace(input)];
   const outside = findOutsideEpoch(input);
   if (outside !== undefined) return [outside, ...explainSpace(input)];
-  return [findInReplica, findInMembers, findInLearners, findInSpares, findInLevel].flatMap((findIn) => findIn(input));
+  return [findInReplica, findInMembers, findInLearners, findInSpares, findInLevel, findInGuard].flatMap((findIn) =>
+    findIn(input),
+  );
 }
 
 function explainUnready({ status, notReadyBecause, since }: ExplainInput): Finding {

@@ -4,9 +4,10 @@ import { existsSync, writeFileSync } from "node:fs";
 import { readdir, readFile } from "node:fs/promises";
 import { createServer } from "node:net";
 import { join } from "node:path";
-import { defaultCrash, type Genesis } from "@quorate/core";
-import type { Durability } from "@quorate/replica";
+import { defaultCrash, type Genesis, toHex } from "@quorate/core";
+import { type Durability, makeKeyPair, writePrivateKey } from "@quorate/replica";
 import { type Address, printAddress } from "@quorate/server";
+import { ADMIN_KEY_FILE, keyAdministrator } from "../../config/credentials.ts";
 import { readGenesis } from "../../config/genesis-file.ts";
 import { CONFIG_FILE, GENESIS_FILE, localServers, makeCluster, type NewMember } from "../../config/new-cluster.ts";
 import { type ConfigProblem, ConfigProblems } from "../../config/problem.ts";
@@ -41,6 +42,8 @@ export interface LocalClusterRequest {
   readonly durability?: Durability | undefined;
   readonly valueMib?: number | undefined;
   readonly services?: Genesis["services"];
+  /** Creates an administrator with a key. In Byzantine mode, that key is also the operator. */
+  readonly admin?: boolean | undefined;
   readonly portOffset?: number | undefined;
 }
 
@@ -115,7 +118,7 @@ export function flagsOf(
   return flags;
 }
 
-function createCluster(request: LocalClusterRequest): Promise<Genesis> {
+async function createCluster(request: LocalClusterRequest): Promise<Genesis> {
   const { directory, durability = "fsync", portOffset = 0, valueMib, services } = request;
   // The members of a ledger usually do not trust each other.
   const hasLedger = services?.["ledger"] !== undefined;
@@ -124,7 +127,13 @@ function createCluster(request: LocalClusterRequest): Promise<Genesis> {
     return { name: `r${index + 1}`, stake: 1, ...portsOf(index, portOffset) };
   });
   const fault = { byzantine, crash: request.crash ?? defaultCrash(replicas, byzantine) };
-  return makeCluster({ directory, members, fault, durability, valueMib, services });
+  const options = { directory, members, fault, durability, valueMib, services };
+  if (request.admin !== true) return await makeCluster(options);
+  const key = makeKeyPair();
+  const operators = byzantine > 0 ? { keys: [toHex(key.publicKey)], threshold: 1 } : undefined;
+  const genesis = await makeCluster({ ...options, operators, users: [keyAdministrator("admin", key)] });
+  await writePrivateKey(join(directory, ADMIN_KEY_FILE), key.privateKey);
+  return genesis;
 }
 
 function portsOf(index: number, offset: number): Pick<NewMember, "peer" | "servers"> {
@@ -136,7 +145,7 @@ function portsOf(index: number, offset: number): Pick<NewMember, "peer" | "serve
 
 /** The flags that created the cluster stay valid after its members have changed. */
 function checkRequest(
-  { members, fault, limits, services }: Genesis,
+  { members, fault, limits, services, users }: Genesis,
   count: number,
   { directory, ...request }: LocalClusterRequest,
 ): void {
@@ -144,6 +153,7 @@ function checkRequest(
     ["replicas", request.replicas, request.replicas === members.length ? members.length : count],
     ["byzantine", request.byzantine, fault.byzantine],
     ["crash", request.crash, fault.crash],
+    ["admin", request.admin, users !== undefined],
     ["value-mib", request.valueMib, limits.valueBytesMax / 2 ** 20],
   ] as const;
   const problems = flags.flatMap(([key, requested, existing]): ConfigProblem[] => {

@@ -4,6 +4,7 @@ import { type Votes, votesOf } from "@quorate/client/votes";
 import type { Context } from "../io.ts";
 import { credentialsOf, LOCAL_URLS, RemoteError, type RemoteOptions, readUrl } from "../remote.ts";
 import { fetchFor } from "../remote-tls.ts";
+import { signing } from "../user.ts";
 
 const CODES: Readonly<Record<string, RemoteError["code"]>> = {
   USAGE: "usage",
@@ -25,12 +26,20 @@ export async function withVotes<T>(
 ): Promise<T> {
   const urls = (options.url ?? (env["QUORATE_URL"] || undefined))?.split(",").map(readUrl) ?? LOCAL_URLS;
   const { user, token } = credentialsOf(options, env);
-  const credentials = token === undefined ? {} : user === undefined ? { token } : { user, password: token };
-  const client = connect(urls, { ...credentials, fetch: fetchFor(options, env) });
+  const secret = token === undefined ? {} : user === undefined ? { token } : { password: token };
+  const credentials = user === undefined ? secret : { ...secret, user };
+  const client = connect(urls, { ...credentials, fetch: signing(fetchFor(options, env), options, env) });
   try {
     return await use(votesOf(client));
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
+    // The replicas accepted the client when it opened its session.
+    if (error instanceof IndeterminateError && /NOAUTH|is not bound to/.test(error.message))
+      throw new RemoteError(
+        "indeterminate",
+        "the replicas now refuse this client, so the ballot has probably changed the users; check with quorate vote show, as one of the new users",
+        error,
+      );
     const code = error instanceof IndeterminateError ? "indeterminate" : (CODES[error.code] ?? "failed");
     throw new RemoteError(code, error.message, error);
   } finally {

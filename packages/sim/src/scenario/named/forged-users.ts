@@ -3,7 +3,7 @@
 import { type Command, encodeCommand, type MemberNumber, toHex, userCommandStatement } from "@quorate/core";
 import { databasePrefix, type Reply } from "@quorate/machine";
 import { machineWorkload } from "../../machine/machine-workload.ts";
-import { listOf, replyValue, type Words, wordsOf } from "../../machine/words.ts";
+import { listOf, type Words, wordsOf } from "../../machine/words.ts";
 import type { Rng } from "../../rng.ts";
 import type { ScenarioRun } from "../../run/scenario-run.ts";
 import { DEFAULT_WORKLOAD, type Workload } from "../../workload/workload.ts";
@@ -82,8 +82,7 @@ class Users {
     const command = user === "app" ? signed(unsigned, APP_KEY) : unsigned;
     this.#seen.push(command);
     this.#submit(user === "app" ? this.#rng.pick(HONEST) : 0, command, (reply) => {
-      // The forger may have been faster with the same command.
-      sent.isAcknowledged = reply?.kind === "integer" || String(replyValue(reply)).includes("has run before");
+      sent.isAcknowledged = reply?.kind === "integer";
       if (sent.isAcknowledged) this.#count(this.#isFlooding ? "writes during the flood" : "writes before the flood");
       run.after(1, () => this.#write(user));
     });

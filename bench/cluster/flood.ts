@@ -1,0 +1,123 @@
+// The writes of three members of a guarded cluster, while the clients of the fourth one send as much work as it accepts.
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout } from "node:timers/promises";
+import { connect } from "@quorate/client";
+import { importUserKey, keyUser } from "@quorate/client/keys";
+import { tokenHash } from "@quorate/server";
+import { endScope, freeOffset, RespClient, startProcess, temporaryDirectory, waitUntil } from "@quorate/test-kit";
+import { quorateCommand } from "@quorate/test-kit/process-cluster";
+
+const MEMBERS = 4;
+const HONEST_CONNECTIONS = 48;
+const FLOOD_CONNECTIONS = 8;
+const WINDOW_MS = 5000;
+/** The flood first uses what its member has saved. */
+const SAVED_MS = 8000;
+const RATIO_MIN = 0.5;
+
+type Commands = readonly (readonly string[])[];
+
+/** What one connection sends before it reads the replies. */
+const FLOODS: Readonly<Record<string, Commands>> = {
+  "long scripts": [["EVAL", "for i = 1, 1e9 do end", "0"]],
+  "short scripts": new Array(16).fill(["EVAL", "for i = 1, 1e4 do end", "0"]),
+  "values of 100 KiB": new Array(4).fill(["SET", "flood", "x".repeat(100 * 1024)]),
+  "small writes": new Array(1000).fill(["SET", "flood", "x"]),
+};
+
+export async function benchFlood(runs: number): Promise<object[]> {
+  try {
+    const signIn = await startGuarded();
+    const honest = await Promise.all(Array.from({ length: HONEST_CONNECTIONS }, (_, at) => signIn(at % (MEMBERS - 1))));
+    await writeRate(honest);
+    const rows: object[] = [];
+    for (const [flood, commands] of Object.entries(FLOODS)) {
+      const pairs: { alone: number; beside: number; ratio: number }[] = [];
+      for (let run = 0; run < runs; run++) {
+        const alone = await writeRate(honest);
+        const flooding = await Promise.all(Array.from({ length: FLOOD_CONNECTIONS }, () => signIn(MEMBERS - 1)));
+        const stop = repeat(flooding, commands, () => undefined);
+        await setTimeout(SAVED_MS);
+        const beside = await writeRate(honest);
+        await stop();
+        pairs.push({ alone, beside, ratio: beside / alone });
+      }
+      const { alone, beside, ratio } = pairs.toSorted((left, right) => left.ratio - right.ratio)[runs >> 1]!;
+      if (ratio < RATIO_MIN) process.exitCode = 1;
+      rows.push({ flood, "writes/s without": alone, "writes/s beside it": beside, ratio: ratio.toFixed(2) });
+    }
+    return rows;
+  } finally {
+    await endScope();
+  }
+}
+
+/** Each member gets a user. Returns a function that connects as the user of a member. */
+async function startGuarded(): Promise<(member: number) => Promise<RespClient>> {
+  const [directory, offset] = [join(temporaryDirectory("flood"), "cluster"), await freeOffset(MEMBERS)];
+  const flags = ["--replicas", MEMBERS, "--byzantine", 1, "--admin", "--dir", directory, "--port-offset", offset];
+  const local = startProcess([...(await quorateCommand()), "local", ...flags.map(String)], {
+    stdio: ["ignore", "pipe", "inherit"],
+  });
+  let output = "";
+  local.stdout!.on("data", (text) => (output += text));
+  await waitUntil(
+    () => output.includes("Ctrl-C"),
+    () => output,
+  );
+  const key = await importUserKey(readFileSync(join(directory, "admin.key"), "utf8"));
+  const urls = Array.from({ length: MEMBERS }, (_, at) => `http://127.0.0.1:${8001 + offset + at}`);
+  const admin = connect(urls, keyUser({ user: "admin", key }));
+  const tokenOf = (member: number): string => String(member).repeat(32);
+  for (let at = 0; at < MEMBERS; at++)
+    await admin.command(
+      "USER.SET",
+      `user${at}`,
+      "MEMBER",
+      `r${at + 1}`,
+      "TOKENHASH",
+      tokenHash(tokenOf(at)),
+      "ALLOW",
+      "all",
+    );
+  await admin.close();
+  return async (member) => {
+    const client = await RespClient.connect(7001 + offset + member);
+    await waitUntil(
+      async () => (await client.run("AUTH", tokenOf(member))) === "OK",
+      () => "the sign-in fails",
+    );
+    return client;
+  };
+}
+
+/** Returns a function that ends the load. */
+function repeat(
+  clients: readonly RespClient[],
+  commands: Commands,
+  onReply: (reply: string) => void,
+): () => Promise<unknown> {
+  let isOver = false;
+  const loops = clients.map(async (client) => {
+    while (!isOver) {
+      client.send(...commands);
+      for (const reply of await client.replies(commands.length)) onReply(reply);
+    }
+  });
+  // A replica closes a connection whose commands have timed out.
+  const ended = Promise.allSettled(loops);
+  return () => {
+    isOver = true;
+    return ended;
+  };
+}
+
+async function writeRate(clients: readonly RespClient[]): Promise<number> {
+  let writes = 0;
+  const stop = repeat(clients, [["SET", "key", "value"]], (reply) => (writes += Number(reply === "OK")));
+  await setTimeout(WINDOW_MS);
+  const rate = Math.round((1000 * writes) / WINDOW_MS);
+  await stop();
+  return rate;
+}
