@@ -458,6 +458,7 @@ class OpenReplica implements OpenedReplica {
       epochStart: this.epoch.start,
       isOpening: this.#instance === undefined,
       isOpenBesideUsers: this.census()?.isOpenBesideUsers === true,
+      hasUnguardedUsers: (this.usersRevision ?? 0) > 0 && this.census()?.refusedCommands === undefined,
       since: this.#statusHistory?.durations() ?? {},
       logTimeAheadMs: this.#instance?.consensus.aheadMs ?? 0,
       eventLoopLagMs: { p99: p99Ms, max: maxMs },

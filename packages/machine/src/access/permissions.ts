@@ -5,7 +5,7 @@ import type { Arguments } from "../commands/command.ts";
 import { keysOf } from "../commands/command.ts";
 import { errors } from "../commands/errors.ts";
 import { globOf } from "../commands/glob.ts";
-import type { TableEntry } from "../commands/table.ts";
+import type { CommandTable, TableEntry } from "../commands/table.ts";
 import type { ErrorReply } from "../reply/reply.ts";
 import { accessErrors } from "./errors.ts";
 import { firstArgument, type KeyAccess, keyAccessOf, ruleCategories, subcommandOf } from "./rule-facts.ts";
@@ -208,3 +208,6 @@ class CompiledSelector {
     return at < 0 ? undefined : { reason: "channel", object: names[at]!, at };
   }
 }
+
+export const mayChangeUsers = (user: User, commands: CommandTable): boolean =>
+  new Permissions(user).denialOf(commands.get("user.set")!) === undefined;

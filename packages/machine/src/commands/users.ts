@@ -1,7 +1,7 @@
 // User commands.
-import { LEVEL_MAX, type Level } from "@quorate/core";
+import { GUARD_LEVEL, LEVEL_MAX, type Level } from "@quorate/core";
 import { accessErrors } from "../access/errors.ts";
-import { Permissions } from "../access/permissions.ts";
+import { mayChangeUsers } from "../access/permissions.ts";
 import { NO_RULES, rulesOf, withCommands } from "../access/rules.ts";
 import { isPasswordHash } from "../access/user.ts";
 import { CLOSED, checkRuleCount, DEFAULT_USER, OPEN, withRules } from "../access/user-rules.ts";
@@ -12,14 +12,19 @@ import { existingTenant } from "../tenants/tenant-commands.ts";
 import { word } from "./arguments.ts";
 import { type Arguments, type CommandContext, type CommandFamily, NO_KEYS } from "./command.ts";
 import { errors } from "./errors.ts";
+import { changeTrust, hasKey, removeTrust, TRUST_OPTIONS, trustFields, updateGuard, userGuarded } from "./guard.ts";
 import { stepLimitArgument } from "./step-limit.ts";
 
 /** Throws if no user can sign in and administer users. Called after a change, which is then undone. */
-function checkAdministered({ commands, config, state }: CommandContext): void {
+function checkAdministered(context: CommandContext): void {
+  const { commands, config, state } = context;
+  const users = state.users.list(config.usersMax);
+  const canSignIn = (user: StoredUser): boolean =>
+    user.nopass || user.passwords.length + user.tokens.length > 0 || hasKey(state, user);
+  updateGuard(context, users);
   const administers = (user: StoredUser): boolean =>
-    (user.nopass || user.passwords.length + user.tokens.length > 0) &&
-    new Permissions(user).denialOf(commands.get("user.set")!) === undefined;
-  if (!state.users.list(config.usersMax).some(administers)) throw errors.lastAdministrator();
+    canSignIn(user) && !state.guard.isBarredFromAdministration(user.name) && mayChangeUsers(user, commands);
+  if (!users.some(administers)) throw errors.lastAdministrator();
 }
 
 /** The user before a change; undefined if it is new. Throws if there is no room for a new one. */
@@ -39,6 +44,7 @@ function setRules(context: CommandContext, [name = "", ...rules]: Arguments): vo
   if (users.revision === 0) users.write({ ...newUser(DEFAULT_USER, 0), ...OPEN });
   const user = withRules(userBefore(context, name) ?? { ...newUser(name, users.revision), ...CLOSED }, rules, commands);
   checkSecretCount(user);
+  if (rules.some((rule) => word(rule) === "reset")) removeTrust(state, name);
   users.write(user);
   checkAdministered(context);
 }
@@ -52,15 +58,26 @@ function checkSecretCount({ passwords, tokens }: StoredUser): void {
 }
 
 export type UserChange =
-  | { readonly kind: "on" | "off" | "reset" | "nopasswords" | "notokens" }
+  | { readonly kind: "on" | "off" | "reset" | "nopasswords" | "notokens" | "nokeys" | "nomembers" }
   /** `at` is the position of the option among the words of the command. */
   | {
-      readonly kind: "password" | "hash" | "token" | "tokenhash" | "revoke" | "allow" | "deny" | "steps" | "tenant";
+      readonly kind:
+        | "password"
+        | "hash"
+        | "token"
+        | "tokenhash"
+        | "revoke"
+        | "allow"
+        | "deny"
+        | "steps"
+        | "key"
+        | "member"
+        | "tenant";
       readonly at: number;
       readonly value: ByteString;
     };
 
-const ALONE: ReadonlySet<string> = new Set(["on", "off", "reset", "nopasswords", "notokens"]);
+const ALONE: ReadonlySet<string> = new Set(["on", "off", "reset", "nopasswords", "notokens", "nokeys", "nomembers"]);
 const WITH_VALUE: ReadonlySet<string> = new Set([
   "password",
   "hash",
@@ -70,6 +87,8 @@ const WITH_VALUE: ReadonlySet<string> = new Set([
   "allow",
   "deny",
   "steps",
+  "key",
+  "member",
 ]);
 
 /** Limit for passwords and for tokens of a user. A sign-in may have to check all of them. */
@@ -85,6 +104,7 @@ export function userChanges(words: Arguments, level: Level = LEVEL_MAX): readonl
   for (let at = 2; at < words.length; at++) {
     const kind = word(words[at]);
     const value = words[at + 1];
+    if (level < GUARD_LEVEL && TRUST_OPTIONS.has(kind)) throw errors.unknownUserOption(at + 1);
     if (ALONE.has(kind)) changes.push({ kind } as UserChange);
     else if (!WITH_VALUE.has(kind) && !(kind === "tenant" && level >= 2)) throw errors.unknownUserOption(at + 1);
     else if (value === undefined) throw errors.userOptionValue(kind.toUpperCase());
@@ -225,6 +245,7 @@ export const userCommands: CommandFamily = {
         const { state } = context;
         if (state.users.read(name!) === undefined) return integer(0);
         state.users.remove(name!);
+        removeTrust(state, name!);
         checkAdministered(context);
         return integer(1);
       },
@@ -235,7 +256,7 @@ export const userCommands: CommandFamily = {
       flags: ["readonly", "no-multi", "admin", "when-diverged"],
       keys: NO_KEYS,
       summary:
-        "Returns the state, password and token hashes, permissions, limit of steps, rules for each selector, and tenant of a user. Null if there is none.",
+        "Returns the state, password and token hashes, permissions, limit of steps, rules for each selector, and tenant of a user, and its keys or members if it has any. Null if there is none.",
       syntax: "USER.GET name",
       examples: [
         { run: `USER.SET root HASH ${EXAMPLE_HASH} ALLOW all DENY dangerous`, reply: "OK" },
@@ -271,9 +292,10 @@ export const userCommands: CommandFamily = {
             [bulk("tenant"), bulkOrNull(state.tenants.at(user.tenant)?.name)],
           );
         }
-        return { kind: "map", entries };
+        return { kind: "map", entries: [...entries, ...trustFields(state, name!)] };
       },
     },
+    userGuarded,
     {
       name: "USER.LIST",
       arity: 1,
@@ -348,9 +370,9 @@ export const userCommands: CommandFamily = {
       flags: ["write", "no-multi", "admin"],
       keys: NO_KEYS,
       summary:
-        "Creates or changes a user. Servers replace plain secrets by hashes before the command enters the log. DENY takes precedence over ALLOW. STEPS limits the work of each command of the user; 0 selects the limit of the cluster. TENANT puts a new user into a tenant. A new user can only run connection commands. The first user must be allowed to administer users.",
+        "Creates or changes a user. Servers replace plain secrets by hashes before the command enters the log. DENY takes precedence over ALLOW. STEPS limits the work of each command of the user; 0 selects the limit of the cluster. KEY adds an Ed25519 key, and MEMBER binds the user to a member. TENANT puts a new user into a tenant. These three need level 2. A new user can only run connection commands. The first user must be allowed to administer users.",
       syntax:
-        "USER.SET name [RESET] [ON | OFF] [NOPASSWORDS] [PASSWORD secret | HASH hash] ... [NOTOKENS] [TOKEN secret | TOKENHASH sha256] ... [REVOKE sha256] ... [ALLOW category] ... [DENY category] ... [STEPS limit] [TENANT tenant]",
+        "USER.SET name [RESET] [ON | OFF] [NOPASSWORDS] [PASSWORD secret | HASH hash] ... [NOTOKENS] [TOKEN secret | TOKENHASH sha256] ... [REVOKE sha256] ... [ALLOW category] ... [DENY category] ... [STEPS limit] [NOKEYS] [KEY public-key] ... [NOMEMBERS] [MEMBER name] ... [TENANT tenant]",
       examples: [
         { run: `USER.SET root HASH ${EXAMPLE_HASH} ALLOW all`, reply: "OK" },
         { run: `USER.SET ann HASH ${EXAMPLE_HASH} ALLOW read ALLOW lock DENY dangerous`, reply: "OK" },
@@ -372,6 +394,7 @@ export const userCommands: CommandFamily = {
         for (const hash of user.tokens) {
           if ((state.users.ownerOf(hash) ?? name) !== name) throw errors.foreignToken();
         }
+        changeTrust(state, name, changes);
         state.users.write(user);
         checkAdministered(context);
         return OK;

@@ -7,7 +7,10 @@ import { endOf } from "./layout.ts";
 
 interface Deadline {
   readonly at: Millis;
-  /** `k`: key, `l`: lease, `p`: parts of a command, `t`: timer, `s`: session, `u`: module, `v`: vote, `y`: removed tenant. */
+  /**
+   * `k`: key, `l`: lease, `o`: used signature, `p`: parts of a command, `t`: timer, `s`: session, `u`: module, `v`: vote,
+   * `y`: removed tenant.
+   */
   readonly kind: string;
   readonly ident: ByteString;
 }

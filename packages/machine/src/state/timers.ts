@@ -96,7 +96,7 @@ export function processTimerDeadline(state: State, run: RunTimer, ident: ByteStr
   }
   const words = [...timer.words];
   state.select(0);
-  const reply = run(words, state.users.nameSince(timer.user, timer.usersRevision));
+  const reply = run(words, state.guard.nameSince(timer.user, timer.usersRevision));
   // Afterwards: a command that never gets the whole allowance would be postponed for good.
   state.budget.readOutside(payloadBytes(words));
   if (reply === POSTPONED) {

@@ -21,7 +21,7 @@ export interface StoredUser extends User {
 export const USER_NAME: RegExp = /^[A-Za-z0-9._@-]{1,64}$/;
 
 /** No user can have this name. */
-const DROPPED = "(dropped)";
+export const DROPPED = "(dropped)";
 
 const NAMES = "an";
 const TOKENS = "at";

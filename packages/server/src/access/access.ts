@@ -12,6 +12,7 @@
 // - Nothing is allowed while the replica does not know its users.
 import { createHmac, randomBytes } from "node:crypto";
 import { availableParallelism } from "node:os";
+import type { Epoch } from "@quorate/core";
 import {
   byteString,
   bytesOf,
@@ -26,6 +27,7 @@ import {
   type TableEntry,
 } from "@quorate/machine";
 import type { RunningReplica, Words } from "../running-replica.ts";
+import { signInRefusal } from "./guarded.ts";
 import { JobQueues } from "./job-queues.ts";
 import { Revocations } from "./revocations.ts";
 import { sealRules } from "./seal-rules.ts";
@@ -33,6 +35,7 @@ import {
   DEFAULT_PASSWORD_COST,
   hashPassword,
   hashSecrets,
+  hasPlainSecret,
   type PasswordCost,
   passwordMatches,
   SECRET_BYTES_MAX,
@@ -103,6 +106,7 @@ const CHECKED_WORDS_MAX = 1024;
 /** Longer than any key or channel. Of a value, the check needs nothing. */
 const CHECKED_BYTES_MAX = 2049;
 const LOADING = "LOADING this replica does not know its users yet; try again in a moment";
+const DEFAULT_BARRED = "NOPERM in Byzantine mode, the user default never administers; sign in as an administrator";
 const NOAUTH = "NOAUTH Authentication required.";
 
 export function createAccess(replica: RunningReplica, options: AccessOptions = {}): Access {
@@ -121,6 +125,7 @@ class ReplicatedAccess implements Access {
   /** Keyed hashes of user names with correct passwords, least recently used first. Valid for `#rememberedRevision`. */
   readonly #remembered = new Set<string>();
   #rememberedRevision: number | undefined;
+  #binding: { readonly epoch: Epoch; readonly revision: number | undefined; readonly isBound: boolean } | undefined;
 
   constructor(
     replica: RunningReplica,
@@ -140,7 +145,16 @@ class ReplicatedAccess implements Access {
 
   get anonymous(): string | undefined {
     if (this.open) return "";
-    return this.#needsNoPassword(DEFAULT_USER) ? DEFAULT_USER : undefined;
+    return this.#needsNoPassword(DEFAULT_USER) && this.#isDefaultBound ? DEFAULT_USER : undefined;
+  }
+
+  /** In a guarded cluster, `default` is bound to members like any password user. Each command asks, so the answer is kept. */
+  get #isDefaultBound(): boolean {
+    const [{ epoch }, { revision }] = [this.#replica, this.#users];
+    if (epoch.fault.byzantine === 0) return true;
+    if (this.#binding?.epoch !== epoch || this.#binding.revision !== revision)
+      this.#binding = { epoch, revision, isBound: signInRefusal(this.#replica, DEFAULT_USER) === undefined };
+    return this.#binding.isBound;
   }
 
   #needsNoPassword(name: string): boolean {
@@ -159,6 +173,13 @@ class ReplicatedAccess implements Access {
   }
 
   async signIn(user: string | undefined, secret: string): Promise<string | undefined> {
+    const name = await this.#ownerOf(user, secret);
+    const refused = name && signInRefusal(this.#replica, name);
+    if (refused) throw new CommandError(refused);
+    return name;
+  }
+
+  async #ownerOf(user: string | undefined, secret: string): Promise<string | undefined> {
     if (!this.#isLoaded) throw new CommandError(LOADING);
     if (Buffer.byteLength(secret) > SECRET_BYTES_MAX) return undefined;
     const tokenOwner = this.#users.ownerOf(tokenHash(secret));
@@ -188,11 +209,17 @@ class ReplicatedAccess implements Access {
     const name = user || this.anonymous;
     const found = name === undefined ? undefined : this.#users.find(name);
     if (found?.enabled !== true) return NOAUTH;
+    if (name === DEFAULT_USER && command.categories.includes("admin") && this.#barsDefault) return DEFAULT_BARRED;
     return this.#refusalWithin(found.permissions, command, words);
   }
 
+  /** The table of commands shows whether the cluster has feature level 2. */
+  get #barsDefault(): boolean {
+    return this.#replica.epoch.fault.byzantine > 0 && this.#replica.commands.has("user.guarded");
+  }
+
   acceptsCertificate(user: string): boolean {
-    return this.#users.find(user)?.enabled === true;
+    return this.#users.find(user)?.enabled === true && signInRefusal(this.#replica, user) === undefined;
   }
 
   onRevoked(user: string, listener: () => void): () => void {
@@ -205,8 +232,11 @@ class ReplicatedAccess implements Access {
     if (command?.within === undefined) return words;
     // The machine refuses a nested USER.SET, too, but only after its plain secrets are in the log.
     for (const inner of this.#commandsWithin(command, words)) {
-      if (inner.name === "user.set" || inner.name === "user.rules")
-        throw new CommandError(`ERR '${inner.name}' cannot be run inside of another command`);
+      const isUserChange = inner.name === "user.set" || inner.name === "user.rules";
+      if (isUserChange && (!inner.isDelegated || hasPlainSecret(inner.words)))
+        throw new CommandError(
+          `ERR '${inner.name}' cannot be run inside of another command, except in a vote, with a hash instead of a password`,
+        );
     }
     return words;
   }

@@ -46,6 +46,12 @@ export async function hashSecrets(
   return hashed;
 }
 
+/** Whether the words of USER.SET or USER.RULES contain a password or a token. Throws a `CommandError` if they are invalid. */
+export function hasPlainSecret([command = "", name = "", ...args]: readonly ByteString[]): boolean {
+  if (command.toUpperCase() === "USER.RULES") return args.some((rule) => /(^\(?| )[<>]/.test(rule));
+  return userChanges([command, name, ...args]).some(({ kind }) => kind === "password" || kind === "token");
+}
+
 export function tokenHash(token: string): string {
   return createHash("sha256").update(token, "utf8").digest("hex");
 }
