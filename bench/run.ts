@@ -14,6 +14,7 @@
 //   npm run bench -- medium            only the writes of 100 KiB
 //   npm run bench -- version PATH      small and large commands beside another version; PATH is its bundled command
 //   npm run bench -- byzantine         writes with and without Byzantine tolerance, three runs
+//   npm run bench -- encryption        writes with and without encryption at rest, five pairs of runs (`encryption 1`: one pair)
 //   npm run bench -- ledger            ERC-20 transfers through JSON-RPC beside SET and CometBFT, also with a killed replica
 //   npm run bench -- five              writes of five replicas beside three, three runs
 //   npm run bench -- killed            writes of three replicas before and after one is killed, three runs
@@ -33,6 +34,7 @@ import { benchStart } from "./cluster/start.ts";
 import { benchVotes } from "./cluster/votes.ts";
 import { benchByzantine, benchFive, benchKilled } from "./compare/committees.ts";
 import { benchCompare } from "./compare/compare.ts";
+import { benchEncryption } from "./compare/encryption.ts";
 import { benchJobs } from "./compare/jobs.ts";
 import { benchLargeValues } from "./compare/large-values.ts";
 import { benchMediumValues } from "./compare/medium-values.ts";
@@ -46,6 +48,7 @@ import { benchStorage } from "./micro/storage.ts";
 const MILLION = 1_000_000;
 const FAILOVER_RUNS = 5;
 const COMPARE_RUNS = 3;
+const ENCRYPTION_PAIRS = 5;
 const HOUR_MIN = 60;
 const LARGE_MIB = 2048;
 const VALUE_MIB = 8;
@@ -76,6 +79,7 @@ const sections: Readonly<Record<string, (argument: string | undefined) => Promis
   medium: async () => table(await benchMediumValues()),
   version: async (otherEntry) => table(await benchVersions(otherEntry)),
   byzantine: async (runs) => table(await benchByzantine(Number(runs ?? COMPARE_RUNS))),
+  encryption: async (pairs) => table(await benchEncryption(Number(pairs ?? ENCRYPTION_PAIRS))),
   ledger: async () => table(await (await import("./compare/ledger.ts")).benchLedger()),
   five: async (runs) => table(await benchFive(Number(runs ?? COMPARE_RUNS))),
   killed: async (runs) => table(await benchKilled(Number(runs ?? COMPARE_RUNS))),

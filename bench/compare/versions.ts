@@ -11,9 +11,9 @@ import { writeAll } from "./medium-values.ts";
 const PAIRS = 7;
 const MEASURED_MS = 3_000;
 
-type Run = (system: System, pair: number) => Promise<{ readonly cpu: number; readonly perSecond: number }>;
+export type Run = (system: System, pair: number) => Promise<{ readonly cpu: number; readonly perSecond: number }>;
 
-const small =
+export const small =
   (operation: "read" | "write", connections: number): Run =>
   (system, pair) =>
     measure(system, { connections, pipeline: 1, operation }, MEASURED_MS, pair);
@@ -48,7 +48,7 @@ export async function benchVersions(otherEntry: string | undefined): Promise<obj
 }
 
 /** Each version makes its own files, because their formats may differ. */
-async function start(entry: string): Promise<System> {
+export async function start(entry: string, flags: readonly string[] = []): Promise<System> {
   const network = await onLoopback(3);
   const listening = (index: number): readonly string[] =>
     (["redis", "http"] as const).flatMap((name) => [`--${name}-listen`, printAddress(network.members[index]![name])]);
@@ -61,6 +61,7 @@ async function start(entry: string): Promise<System> {
       "--config",
       join(folder, "quorate.yaml"),
       ...listening(index),
+      ...flags,
     ],
     ready: "message",
   });
@@ -71,10 +72,15 @@ async function start(entry: string): Promise<System> {
   return { name: "redis", network, members };
 }
 
-async function compare([own, other]: readonly System[], run: Run): Promise<object> {
+export async function compare(
+  [own, other]: readonly System[],
+  run: Run,
+  otherTitle = "of the other version",
+  count: number = PAIRS,
+): Promise<object> {
   const pairs = [];
   // The versions take turns to run first, so that neither always pays for the order.
-  for (let pair = 0; pair <= PAIRS; pair++) {
+  for (let pair = 0; pair <= count; pair++) {
     const early = pair % 2 === 1 ? await run(other!, pair) : undefined;
     pairs.push([await run(own!, pair), early ?? (await run(other!, pair))] as const);
   }
@@ -82,7 +88,7 @@ async function compare([own, other]: readonly System[], run: Run): Promise<objec
   const counted = pairs.slice(1);
   return {
     "CPU µs/command": Math.round(medianOf(counted.map(([a]) => a.cpu))),
-    "of the other version": Math.round(medianOf(counted.map(([, b]) => b.cpu))),
+    [otherTitle]: Math.round(medianOf(counted.map(([, b]) => b.cpu))),
     "ratio of CPU": medianOf(counted.map(([a, b]) => a.cpu / b.cpu)).toFixed(2),
     "ratio of rates": medianOf(counted.map(([a, b]) => a.perSecond / b.perSecond)).toFixed(2),
   };

@@ -4,6 +4,7 @@ export {
   type ByteString,
   byteString,
   bytesOf,
+  compareByteStrings,
   joined,
   textOf,
   utf8,
@@ -140,6 +141,7 @@ export { Batch } from "./store/batch.ts";
 export { MemoryStore } from "./store/memory-store.ts";
 export {
   type Entry,
+  pagesOf,
   type Range,
   STORE_KEY_BYTES_MAX,
   type Store,

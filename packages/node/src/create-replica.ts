@@ -6,6 +6,7 @@ import { createDataDirectory, createNodeCrypto, limitLines, type Transport } fro
 import {
   createMetrics,
   createTlsTransport,
+  type OpenedReplica,
   type ReplicaOptions as OpenOptions,
   openReplica,
   peersByName,
@@ -26,6 +27,7 @@ export interface ReplicaOptions
       | "directory"
       | "initialState"
       | "durability"
+      | "encryptionKeys"
       | "rebuild"
       | "log"
       | "skip"
@@ -43,7 +45,7 @@ export interface ReplicaOptions
   readonly servers?: ServersOptions;
 }
 
-export interface DeployedReplica extends RunningReplica {
+export interface DeployedReplica extends RunningReplica, Pick<OpenedReplica, "rotateEncryptionKey"> {
   /**
    * Replaces the certificates of servers, by server name. Existing connections continue. Throws if a server does not
    * exist or does not use TLS, or if a certificate is invalid; that server keeps its old one.

@@ -1,6 +1,7 @@
 // The files of a replica: keys, data directories, backups, logs. To run a replica, import `@quorate/replica/open`.
 export { type Backup, backupBytes, checkBackup, openBackup } from "./backup/backup-file.ts";
 export { type BackupScheduleOptions, scheduleBackups } from "./backup/backup-schedule.ts";
+export { backupKeyId, checkEncryptedBackup, encryptDownload, reencryptBackup } from "./backup/encrypted-backup.ts";
 export {
   KeyError,
   type KeyErrorCode,
@@ -12,11 +13,14 @@ export {
 } from "./crypto/keys.ts";
 export { createNodeCrypto } from "./crypto/node-crypto.ts";
 export { createDataDirectory, type Durability, statePaths } from "./disk/log/data-directory.ts";
+export { readCipher } from "./disk/log/directory-keys.ts";
 export { type KillableFiles, killableFiles } from "./disk/log/killable-files.ts";
 export { nodeFiles } from "./disk/log/node-files.ts";
 export { StorageError, type StorageErrorCode } from "./disk/log/storage-error.ts";
 export { SUPERSEDED_FILE, successorOf } from "./disk/log/superseded.ts";
 export { bestState, openStopped, type StoppedState, verifyStates } from "./disk/state/stopped-states.ts";
+export type { Cipher } from "./encryption/cipher.ts";
+export { type EncryptionKeys, makeEncryptionKey, parseEncryptionKeys } from "./encryption/encryption-key.ts";
 export type { NextKey } from "./members/key-ring.ts";
 export { nextKeyFile, nextKeyPath } from "./members/next-key-file.ts";
 export { joinWords, type NewKey, rotationWords } from "./members/signed-words.ts";

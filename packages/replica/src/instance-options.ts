@@ -7,6 +7,7 @@ import type { Log, SpacePressure } from "@quorate/server";
 import type { Clock } from "./clock.ts";
 import type { Durability } from "./disk/log/data-directory.ts";
 import type { Files } from "./disk/log/files.ts";
+import type { EncryptionKeys } from "./encryption/encryption-key.ts";
 import type { KeyRing } from "./members/key-ring.ts";
 import type { Place } from "./members/place.ts";
 import type { ReplicaObserver } from "./telemetry/observer.ts";
@@ -20,6 +21,7 @@ export interface InstanceOptions {
   readonly name: string;
   readonly keys: KeyRing;
   readonly directory: string;
+  readonly encryptionKeys: EncryptionKeys | undefined;
   readonly initialState: string | undefined;
   readonly durability: Durability;
   /** If the log is corrupt, recover from the other members instead of throwing. */
@@ -30,6 +32,8 @@ export interface InstanceOptions {
   readonly skip: ReadonlySet<CommitIndex>;
   /** Called when no other process can use the directory any more, and before anything is read. */
   readonly onLocked: () => Promise<void>;
+  /** Called when the directory is open, and before the state is. */
+  readonly onDirectory: () => Promise<void> | undefined;
   readonly modules: readonly Module[];
   readonly createTransport: (boot: number) => Transport;
   readonly clock: Clock;

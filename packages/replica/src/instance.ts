@@ -41,6 +41,7 @@ async function open(options: InstanceOptions, distrust: string | undefined): Pro
     durability,
     genesisHash,
     clusterId: genesis.clusterId,
+    encryptionKeys: options.encryptionKeys,
     rebuild,
     onLocked,
     onPressure,
@@ -59,9 +60,13 @@ async function open(options: InstanceOptions, distrust: string | undefined): Pro
     else options.onFailure(failure);
   };
   try {
+    await options.onDirectory();
     if (data.start.kind === "amnesia") {
       log.warn({ why: data.start.why }, "this replica starts without its data");
-      await removeSuperseded(await statePaths(nodeFiles, directory, data.incarnation), options);
+      await removeSuperseded(await statePaths(nodeFiles, directory, data.incarnation), {
+        ...options,
+        cipher: data.cipher,
+      });
     }
     state = await openState(data, trial, options, (index) => consensus?.flushed(index));
     const { consensusOptions, start } = await prepareConsensus(options, data, state);

@@ -58,6 +58,8 @@ import type { Durability } from "./disk/log/data-directory.ts";
 import type { Files } from "./disk/log/files.ts";
 import { StorageError } from "./disk/log/storage-error.ts";
 import { clusterOf } from "./disk/state/open-state.ts";
+import type { EncryptionKeys } from "./encryption/encryption-key.ts";
+import { ReplicaEncryption } from "./encryption/replica-encryption.ts";
 import { type Instance, openInstance } from "./instance.ts";
 import type { InstanceOptions } from "./instance-options.ts";
 import { isLarge, submitInParts } from "./large-commands.ts";
@@ -86,6 +88,8 @@ export interface ReplicaOptions {
   /** Created by `newDataDirectory` or `quorate init`. A replica with an empty directory recovers from the others. */
   readonly directory: string;
   readonly durability?: Durability;
+  /** The first key encrypts the data directory and backups. A directory without encryption gets it during the start. */
+  readonly encryptionKeys?: EncryptionKeys | undefined;
   /** The backup whose content the cluster starts with, if the genesis has one. */
   readonly initialState?: string | undefined;
   /** If the log is corrupt or the state has diverged, recover from the other members instead of throwing. */
@@ -111,6 +115,8 @@ export interface ReplicaOptions {
 }
 
 export interface OpenedReplica extends RunningReplica {
+  /** Moves to the first key. The present key must be among the others; afterwards only older backups need it. */
+  rotateEncryptionKey(keys: EncryptionKeys): Promise<void>;
   /** Stops without closing anything, as if the process was killed. The files must be killed first. */
   abandon(): Promise<void>;
 }
@@ -165,6 +171,7 @@ class OpenReplica implements OpenedReplica {
   readonly #options: ReplicaOptions;
   readonly #cluster: Cluster;
   readonly #keys: KeyRing;
+  readonly #encryption: ReplicaEncryption | undefined;
   readonly #clock: Clock;
   readonly #log: Log;
   readonly #began: Millis;
@@ -207,6 +214,8 @@ class OpenReplica implements OpenedReplica {
     checkName(member, this.#place);
     this.#cluster = clusterOf({ genesis, genesisHash: this.genesisHash });
     this.#keys = new KeyRing({ genesisHash: this.genesisHash, privateKey, nextKey, log });
+    const initialState = genesis.initialState && options.initialState;
+    this.#encryption = options.encryptionKeys && new ReplicaEncryption(options.encryptionKeys, initialState, log);
     checkLevel(genesis.level);
     checkHeap(genesis.limits);
     this.genesis = genesis;
@@ -408,7 +417,15 @@ class OpenReplica implements OpenedReplica {
     const isEmpty = machine.index === 0 && this.genesis.initialState === undefined;
     // Scheduled backups of such a state would displace the good ones.
     const snapshot = isEmpty || !this.#knowsUsers || mode !== "normal" ? undefined : consensus.snapshot();
-    return snapshot && openBackup(snapshot, this.genesis);
+    return snapshot && openBackup(snapshot, this.genesis, this.#encryption?.keys);
+  }
+
+  async rotateEncryptionKey(keys: EncryptionKeys): Promise<void> {
+    if (this.#encryption === undefined)
+      throw new StorageError("configuration", "this replica has started without encryption; restart it with the key");
+    await this.#beginning;
+    if (this.#instance === undefined) throw new StorageError("storage-failed", "the replica has stopped");
+    await this.#encryption.rotate(keys, this.#instance.data, this.#options.directory);
   }
 
   census(): Census | undefined {
@@ -435,6 +452,7 @@ class OpenReplica implements OpenedReplica {
       name: this.name,
       durability: this.#options.durability ?? "fsync",
       pressure: this.#pressure,
+      encryption: this.#encryption?.report(this.#instance?.data),
       uptimeMs: this.#clock.monotonic() - this.#began,
       isReady: this.ready().ready,
       servers: this.#servers.map(({ address, connections, name }) => ({ address, connections, name })),
@@ -556,12 +574,14 @@ class OpenReplica implements OpenedReplica {
       name: this.name,
       keys: this.#keys,
       directory,
+      encryptionKeys: this.#encryption?.keys,
       initialState: this.#options.initialState,
       durability,
       rebuild: this.#options.rebuild === true || distrust !== undefined,
       distrust,
       skip: new Set(this.#options.skip),
       onLocked: () => this.#openServers(),
+      onDirectory: () => this.#encryption?.begin(),
       modules: this.#options.modules,
       createTransport: (boot) => this.peers.share(createTransport(boot)),
       clock: this.#clock,

@@ -333,6 +333,7 @@ export const statusReport: z.ZodType<StatusReport> = z.strictObject({
     logBytes: whole,
     flushedIndex: whole,
     pressure: z.enum(["none", "soft", "hard"]),
+    encryption: z.strictObject({ key: z.string(), remaining: z.array(z.string()) }).optional(),
   }),
   servers: z.array(z.strictObject({ name: z.string(), address: z.string(), connections: whole })),
   members: z.array(member),

@@ -243,6 +243,15 @@ export interface StatusReport {
     readonly logBytes: number;
     readonly flushedIndex: number;
     readonly pressure: "none" | "soft" | "hard";
+    /** Missing without encryption at rest. */
+    readonly encryption?:
+      | {
+          /** The id of the key that opens the data directory. */
+          readonly key: string;
+          /** Files and folders that may hold plain text, or need an earlier key. */
+          readonly remaining: readonly string[];
+        }
+      | undefined;
   };
   readonly servers: readonly { readonly name: string; readonly address: string; readonly connections: number }[];
   readonly members: readonly MemberReport[];

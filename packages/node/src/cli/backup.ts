@@ -1,18 +1,22 @@
 // `quorate backup`: copies the state of a running cluster, or of a stopped replica, into a file.
-import { createWriteStream, existsSync } from "node:fs";
+import { createWriteStream, existsSync, statSync } from "node:fs";
 import { rename, rm } from "node:fs/promises";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import type { Command } from "@commander-js/extra-typings";
 import { genesisHash } from "@quorate/core";
 import {
-  type Backup,
+  backupKeyId,
   bestState,
   checkBackup,
+  checkEncryptedBackup,
   createNodeCrypto,
+  type EncryptionKeys,
+  encryptDownload,
   nodeFiles,
   openBackup,
   openStopped,
+  readCipher,
   type StoppedState,
   StorageError,
   statePaths,
@@ -20,6 +24,7 @@ import {
 } from "@quorate/replica";
 import { loadConfig } from "../config/load-config.ts";
 import { readReplicaFiles } from "../config/replica-files.ts";
+import { keysOf, withKeyOptions, withoutSettings } from "./encryption.ts";
 import { UsageError } from "./exit-code.ts";
 import type { Context } from "./io.ts";
 import { text } from "./options.ts";
@@ -29,8 +34,7 @@ import { TOKEN_HELP, URL_HELP, USER_HELP } from "./remote-commands.ts";
 const PROGRESS_MS = 1000;
 
 export function addBackup(program: Command, context: Context): void {
-  program
-    .command("backup")
+  withKeyOptions(program.command("backup"))
     .description("copy all data of a running cluster into a file")
     .argument("<file>", "where to write; must not exist", text)
     .argument("[other]", "after the word verify: the file to check", text)
@@ -47,26 +51,33 @@ make one. quorate restore creates a cluster from it.
 With --config, the command verifies each state in the data directory, and copies the one with the highest commit.
 Writes of the last seconds before the replica stopped can be missing; quorate recover also reads the block log.
 
+A replica with encryption at rest encrypts its backups with its key. The key of an option encrypts any other backup.
+Without the key, verify checks only that an encrypted file is complete.
+
 Examples:
   quorate backup monday.backup
   quorate backup verify monday.backup
   quorate backup --config a/quorate.yaml last-copy.backup`,
     )
     .action(async (file, other, options) => {
+      let keys = await keysOf(options, context);
       if (file === "verify" && other !== undefined) {
-        print(other, await checkBackup(other), context);
+        context.stdout(`${other}: ${await check(other, keys)}\n`);
         return;
       }
       if (other !== undefined) throw new UsageError(`backup takes one file, not also ${JSON.stringify(other)}`);
       if (existsSync(file)) throw new UsageError(`${file} exists; name another file`);
       const partial = `${file}.partial`;
       try {
-        if (options.config === undefined)
-          await write(await new Remote(options, context.env).download("/v1/backup"), partial, context);
-        else await copyStopped(options.config, partial, context);
-        const backup = await checkBackup(partial);
+        if (options.config === undefined) {
+          const bytes = await new Remote(options, context.env).download("/v1/backup");
+          await write(keys === undefined ? bytes : Readable.from(encryptDownload(bytes, keys[0])), partial, context);
+        } else keys = await copyStopped(options.config, keys, partial, context);
+        // The replica may have used another key than the given ones.
+        const id = backupKeyId(partial);
+        const description = await check(partial, keys?.some((key) => key.id === id) ? keys : undefined);
         await rename(partial, file);
-        print(file, backup, context);
+        context.stdout(`${file}: ${description}\n`);
       } catch (error) {
         await rm(partial, { force: true });
         throw error;
@@ -87,13 +98,33 @@ async function write(source: Readable, path: string, context: Context): Promise<
   }
 }
 
-async function copyStopped(configFile: string, path: string, context: Context): Promise<void> {
-  const loaded = await loadConfig({ file: configFile, env: {}, flags: new Map(), directory: process.cwd() });
-  const { genesis } = await readReplicaFiles(loaded);
+/** Returns the keys that it has used: the given ones, or those of the configuration. */
+async function copyStopped(
+  file: string,
+  given: EncryptionKeys | undefined,
+  path: string,
+  context: Context,
+): Promise<EncryptionKeys | undefined> {
+  const loaded = await loadConfig({
+    file,
+    env: withoutSettings(context.env),
+    flags: new Map(),
+    directory: process.cwd(),
+  });
+  const { genesis, encryptionKeys = given } = await readReplicaFiles(
+    given ? { ...loaded, config: { ...loaded.config, encryption: [] } } : loaded,
+  );
   const directory = loaded.config.data;
+  const hash = genesisHash(genesis, createNodeCrypto({ publicKeys: [] }));
+  const cipher = await readCipher(nodeFiles, {
+    directory,
+    encryptionKeys,
+    genesisHash: hash,
+    clusterId: genesis.clusterId,
+  });
   const unlock = await nodeFiles.lock(directory);
   try {
-    const cluster = { genesis, genesisHash: genesisHash(genesis, createNodeCrypto({ publicKeys: [] })) };
+    const cluster = { genesis, genesisHash: hash, cipher };
     const states = await verifyStates(await statePaths(nodeFiles, directory), cluster);
     for (const state of states) context.stderr(`${state.path}: ${describeState(state)}\n`);
     const best = bestState(states);
@@ -102,9 +133,10 @@ async function copyStopped(configFile: string, path: string, context: Context): 
       throw new StorageError(code, `${directory} contains no usable data; run the command on another member`);
     }
     const { machine, store } = await openStopped(best.path, cluster);
-    const backup = openBackup(machine.snapshot(), genesis);
+    const backup = openBackup(machine.snapshot(), genesis, encryptionKeys);
     try {
       await write(Readable.from(backup.bytes), path, context);
+      return encryptionKeys;
     } finally {
       backup.close();
       await store.close();
@@ -119,7 +151,13 @@ function describeState(state: StoppedState): string {
   return state.kind === "empty" ? "empty" : `not usable: ${state.error.message}`;
 }
 
-function print(path: string, { bytes, facts }: Backup, context: Context): void {
-  const size = `${(bytes / 2 ** 20).toFixed(1)} MiB`;
-  context.stdout(`${path}: ${size}, commit ${facts.index} of cluster ${facts.cluster}, ${facts.time}\n`);
+/** Checks a backup, and describes it. */
+async function check(path: string, keys: EncryptionKeys | undefined): Promise<string> {
+  const size = `${(statSync(path).size / 2 ** 20).toFixed(1)} MiB`;
+  const id = backupKeyId(path);
+  const encryption = id === undefined ? "" : `, encrypted with the key ${id}`;
+  if (id !== undefined) await checkEncryptedBackup(path);
+  if (id !== undefined && keys === undefined) return `${size}${encryption}; complete, but not decrypted`;
+  const { facts } = await checkBackup(path, keys);
+  return `${size}, commit ${facts.index} of cluster ${facts.cluster}, ${facts.time}${encryption}`;
 }

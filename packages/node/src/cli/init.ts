@@ -5,6 +5,7 @@ import { type Command, Option } from "@commander-js/extra-typings";
 import { checkLevel, defaultCrash, STAKE_TOTAL_MAX, totalStake } from "@quorate/core";
 import { checkBackup } from "@quorate/replica";
 import { isLoopback, parseAddress, printAddress } from "@quorate/server";
+import { readEncryptionKeys } from "../config/encryption-keys.ts";
 import {
   CONFIG_FILE,
   localServers,
@@ -15,6 +16,7 @@ import {
 } from "../config/new-cluster.ts";
 import { isMemberName } from "../config/settings.ts";
 import { SERVERS } from "../services.ts";
+import { keySourceOf, withKeyOptions } from "./encryption.ts";
 import { UsageError } from "./exit-code.ts";
 import type { Context } from "./io.ts";
 import { servicesWithLedger } from "./ledger-option.ts";
@@ -60,22 +62,31 @@ export function addRestore(program: Command, context: Context): void {
     .command("restore")
     .description("create a new cluster with the content of a backup")
     .argument("<file>", "a file that quorate backup wrote", text);
-  withClusterOptions(command)
+  withKeyOptions(withClusterOptions(command))
     .addHelpText(
       "after",
       `
 The new cluster has the keys, users, locks, sessions, ledger and feature level of the backup, and new members and keys of
 members. Its folder of each member also contains the backup, which the member reads at its first start.
+An encrypted backup needs its key. Each member then gets that option as a setting, and encrypts its data.
 See quorate init --help for the options and the files.
 
 Example:
   quorate restore monday.backup --members a=10.0.0.1:9001,b=10.0.0.2:9001,c=10.0.0.3:9001 --dir cluster`,
     )
     .action(async (path, options) => {
-      const { bytes, facts, hash } = await checkBackup(path);
+      const encryption = keySourceOf(options, context);
+      const { bytes, facts, hash } = await checkBackup(
+        path,
+        encryption && (await readEncryptionKeys(encryption, context.env)),
+      );
       checkLevel(facts.level);
       context.stderr(`${path}: ${(bytes / 2 ** 20).toFixed(1)} MiB of ${facts.time}\n`);
-      await createCluster(options, context, { backup: { path, hash, level: facts.level }, services: facts.services });
+      await createCluster(options, context, {
+        backup: { path, hash, level: facts.level },
+        services: facts.services,
+        encryption,
+      });
     });
 }
 
@@ -102,7 +113,7 @@ type ClusterOptions = ReturnType<ReturnType<typeof withClusterOptions>["opts"]>;
 async function createCluster(
   { members: words, stakes, byzantine, durability, dir, json, ...options }: ClusterOptions,
   context: Context,
-  content: Pick<NewClusterOptions, "backup" | "services">,
+  content: Pick<NewClusterOptions, "backup" | "encryption" | "services">,
 ): Promise<void> {
   const directory = resolve(dir);
   const members = readMembers(words, stakes);

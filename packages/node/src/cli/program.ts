@@ -2,6 +2,7 @@
 import { Command, CommanderError } from "@commander-js/extra-typings";
 import { readVersion } from "@quorate/replica";
 import { addBackup } from "./backup.ts";
+import { addEncryption } from "./encryption.ts";
 import { EXIT, EXIT_MEANINGS, errorCode, exitCodeOf, UsageError } from "./exit-code.ts";
 import { addImport } from "./import.ts";
 import { addInit, addRestore } from "./init.ts";
@@ -68,6 +69,7 @@ export function createProgram(context: Context): Command {
     addBackup,
     addRestore,
     addRecover,
+    addEncryption,
     addImport,
     addPlan,
   ])

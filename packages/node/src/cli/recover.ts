@@ -2,10 +2,12 @@
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import type { Command } from "@commander-js/extra-typings";
-import { nodeFiles, StorageError } from "@quorate/replica";
+import { genesisHash } from "@quorate/core";
+import { createNodeCrypto, nodeFiles, readCipher, StorageError } from "@quorate/replica";
 import { loadConfig } from "../config/load-config.ts";
 import { CONFIG_FILE } from "../config/new-cluster.ts";
 import { readReplicaFiles } from "../config/replica-files.ts";
+import { withoutSettings } from "./encryption.ts";
 import { EXIT } from "./exit-code.ts";
 import { type Context, commandName } from "./io.ts";
 import { JSON_HELP, text } from "./options.ts";
@@ -85,7 +87,8 @@ async function apply(member: Member, options: ApplyOptions, context: Context): P
       await writeSuccessor(member, survivor, directory);
     });
   }
-  const { genesis } = await readReplicaFiles(await loadConfig({ file: config, env: {}, flags: new Map(), directory }));
+  const env = withoutSettings(context.env);
+  const { genesis } = await readReplicaFiles(await loadConfig({ file: config, env, flags: new Map(), directory }));
   const quorate = commandName(context.env);
   const lines = [
     `${directory} is the only member of the new cluster ${genesis.clusterId}. Start it, and add members:`,
@@ -107,6 +110,12 @@ async function withMember(
   const { data } = loaded.config;
   if (!existsSync(data))
     throw new StorageError("configuration", `${data} does not exist; run the command on another member`);
+  const { encryptionKeys, genesis } = files;
+  const cluster = {
+    clusterId: genesis.clusterId,
+    genesisHash: genesisHash(genesis, createNodeCrypto({ publicKeys: [] })),
+  };
+  const cipher = await readCipher(nodeFiles, { ...cluster, directory: data, encryptionKeys });
   const unlock = await nodeFiles.lock(data);
-  await use({ ...loaded, ...files }).finally(unlock);
+  await use({ ...loaded, ...files, cipher }).finally(unlock);
 }

@@ -50,7 +50,8 @@ Exit codes:
     replica { name, index, uptimeSeconds, incarnation, durability },
     mode, ready, quorum { reachable, needed, reached },
     round, ownRound, undecidedRound, commitIndex, appliedIndex, logTime,
-    storage { logBytes, flushedIndex, pressure }, servers: [{ name, address, connections }],
+    storage { logBytes, flushedIndex, pressure, encryption { key, remaining } },
+    servers: [{ name, address, connections }],
     members: [{ name, index, stake, self, up, recovers, round, silentMs, rttMs, clockOffsetMs,
       ownsSlots, isIgnored, equivocations }],
     observers, feeders: [{ name, number, self, up }], ageMs }
@@ -94,6 +95,7 @@ function printStatus(report: StatusReport, url: string): string {
       ["commit", `${report.appliedIndex} applied, ${report.commitIndex} decided, ${storage.flushedIndex} on disk`],
       ["round", `${report.round}; decided below ${report.undecidedRound}`],
       ["log", `${(storage.logBytes / 2 ** 20).toFixed(0)} MiB, durability ${replica.durability}${pressure}`],
+      ...(storage.encryption === undefined ? [] : [["encryption", `key ${storage.encryption.key}`]]),
       ["uptime", printDuration(replica.uptimeSeconds * 1000)],
       ...report.servers.map(({ name, address, connections }) => [name, `${address}, ${connections} connections`]),
     ]),

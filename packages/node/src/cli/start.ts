@@ -27,7 +27,7 @@ Configuration:
 Signals:
   SIGTERM, SIGINT   accept no new commands, answer pending ones, close the log, exit 0
   SIGINT again      exit 130 at once
-  SIGHUP            reload the configuration: log.level and the servers' certificates apply; in a terminal: stop
+  SIGHUP            reload the configuration: log.level, encryption keys and certificates apply; in a terminal: stop
 
 Exit codes:
   ${EXIT.ok} stopped by a signal, or removed from the cluster; ${EXIT.configuration} configuration or version;

@@ -34,9 +34,14 @@ export function checkConfig(config: ReplicaConfig, where: (key: string) => strin
     if (earlier !== undefined)
       report(key, `${printAddress(address)} is the port of ${earlier[0]}; choose another port`);
   }
-  const path = relative(config.data, config.key);
-  if (path === "" || !(path.startsWith("..") || isAbsolute(path))) {
-    report("key", `${config.key} is inside the data directory; move it, so that copies of the data do not contain it`);
+  const [source, second] = config.encryption;
+  if (second !== undefined)
+    report(`encryption.${second.kind}`, `encryption.${source!.kind} is set too; keep one of them`);
+  const secrets = { key: config.key, ...(source?.kind === "file" && { "encryption.file": source.value }) };
+  for (const [key, file] of Object.entries(secrets)) {
+    const path = relative(config.data, file);
+    if (path === "" || !(path.startsWith("..") || isAbsolute(path)))
+      report(key, `${file} is inside the data directory; move it, so that copies of the data do not contain it`);
   }
   return problems;
 }

@@ -8,6 +8,7 @@ import { isMap, isNode, LineCounter, parseDocument } from "yaml";
 import type { z } from "zod";
 import { SERVERS } from "../services.ts";
 import { checkConfig } from "./check-config.ts";
+import { type KeySource, keySources } from "./encryption-keys.ts";
 import { nearest } from "./nearest.ts";
 import { type ConfigProblem, ConfigProblems } from "./problem.ts";
 import { CONFIG_SCHEMA, flagOf, keysAt, SETTINGS, variableOf } from "./settings.ts";
@@ -40,6 +41,8 @@ export interface ReplicaConfig {
   /** `users`: clients must sign in. */
   readonly access: "open" | "users";
   readonly insecure: boolean;
+  /** At most one. */
+  readonly encryption: readonly KeySource[];
   readonly backup: BackupScheduleOptions | undefined;
   readonly log: { readonly level: LogLevel };
 }
@@ -67,6 +70,8 @@ export interface LoadedConfig {
   readonly settings: readonly EffectiveSetting[];
   /** The absolute paths of the settings that name a file or a folder, by key. */
   readonly paths: ReadonlyMap<string, string | undefined>;
+  /** The source of the encryption keys may need it. */
+  readonly env: ConfigSources["env"];
 }
 
 interface SourcedValue {
@@ -124,7 +129,12 @@ export async function loadConfig(sources: ConfigSources): Promise<LoadedConfig> 
     origin: sourced.get(setting.key)?.origin ?? "default",
   }));
   const named = SETTINGS.filter(({ path }) => path === true);
-  return { config, settings, paths: new Map(named.map((one) => [one.key, pathOf(one, sourced.get(one.key), base)])) };
+  return {
+    config,
+    env,
+    settings,
+    paths: new Map(named.map((one) => [one.key, pathOf(one, sourced.get(one.key), base)])),
+  };
 }
 
 async function readText(path: string, name: string): Promise<string> {
@@ -207,6 +217,7 @@ interface Parsed {
   readonly skip?: readonly number[];
   readonly access?: "open" | "users";
   readonly insecure?: boolean;
+  readonly encryption?: { readonly variable?: string; readonly command?: string };
   readonly backup?: { readonly hours?: number; readonly keep?: number };
   readonly log?: { readonly level?: LogLevel };
 }
@@ -244,6 +255,7 @@ function assemble(data: unknown, pathOf: (setting: Setting) => string | undefine
     skip: parsed.skip ?? [],
     access: parsed.access ?? "open",
     insecure: parsed.insecure ?? false,
+    encryption: keySources((kind) => (kind === "file" ? path("encryption.file") : parsed.encryption?.[kind])),
     backup: backupDirectory === undefined ? undefined : { directory: backupDirectory, everyHours: hours, keep },
     log: { level: parsed.log?.level ?? "info" },
   };

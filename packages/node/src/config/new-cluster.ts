@@ -2,7 +2,7 @@
 // has it is complete.
 //
 // Replicas never create a data directory themselves: one that lost its disk would start a second history.
-import { copyFile, mkdir, readdir, writeFile } from "node:fs/promises";
+import { appendFile, copyFile, mkdir, readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type CommitteeOptions, createCommittee, type FaultBounds, type Genesis, genesisHash } from "@quorate/core";
 import {
@@ -15,6 +15,7 @@ import {
 } from "@quorate/replica";
 import { type Address, isLoopback, printAddress } from "@quorate/server";
 import { SERVERS } from "../services.ts";
+import type { KeySource } from "./encryption-keys.ts";
 import { newGenesis, printGenesis } from "./genesis-file.ts";
 import { ConfigProblems } from "./problem.ts";
 
@@ -47,6 +48,8 @@ export interface NewClusterOptions {
   /** Size of the largest value; default: 8 MiB. */
   readonly valueMib?: number | undefined;
   readonly services?: Genesis["services"];
+  /** Where each member finds its encryption keys. */
+  readonly encryption?: KeySource | undefined;
   /** The content to start with. */
   readonly backup?: { readonly path: string; readonly hash: string; readonly level: number } | undefined;
 }
@@ -86,7 +89,7 @@ export const INITIAL_STATE_FILE = "initial-state";
 async function writeMember(
   member: NewMember & { readonly key: KeyPair },
   genesis: Genesis,
-  { backup, directory, members, durability }: NewClusterOptions,
+  { backup, directory, encryption, members, durability }: NewClusterOptions,
 ): Promise<void> {
   const folder = join(directory, member.name);
   await mkdir(folder, { mode: 0o700 });
@@ -94,6 +97,8 @@ async function writeMember(
   await writePrivateKey(join(folder, KEY_FILE), member.key.privateKey);
   await writeFile(join(folder, GENESIS_FILE), printGenesis(genesis), { flag: "wx" });
   await writeFile(join(folder, CONFIG_FILE), printConfigFile(member, { members, durability, genesis }), { flag: "wx" });
+  if (encryption !== undefined)
+    await appendFile(join(folder, CONFIG_FILE), `\nencryption:\n  ${encryption.kind}: ${quote(encryption.value)}\n`);
   await makeDataDirectory(join(folder, "data"), genesis);
 }
 

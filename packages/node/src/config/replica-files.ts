@@ -2,8 +2,9 @@
 import type { KeyObject } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { equalBytes, type Genesis } from "@quorate/core";
-import { KeyError, publicKeyOf, readPrivateKey } from "@quorate/replica";
+import { type EncryptionKeys, KeyError, publicKeyOf, readPrivateKey, StorageError } from "@quorate/replica";
 import { certificateProblem, type ServerTls } from "@quorate/server";
+import { readEncryptionKeys } from "./encryption-keys.ts";
 import { readGenesis } from "./genesis-file.ts";
 import type { LoadedConfig, TlsFiles } from "./load-config.ts";
 import { type ConfigProblem, ConfigProblems } from "./problem.ts";
@@ -11,12 +12,13 @@ import { type ConfigProblem, ConfigProblems } from "./problem.ts";
 export interface ReplicaFiles {
   readonly genesis: Genesis;
   readonly privateKey: KeyObject;
+  readonly encryptionKeys?: EncryptionKeys | undefined;
   /** For the servers that use TLS, by name. */
   readonly tls: ReadonlyMap<string, ServerTls>;
 }
 
 /** Throws `ConfigProblems` with every problem. */
-export async function readReplicaFiles({ config, settings }: LoadedConfig): Promise<ReplicaFiles> {
+export async function readReplicaFiles({ config, env, settings }: LoadedConfig): Promise<ReplicaFiles> {
   const problems: ConfigProblem[] = [];
   const origin = (key: string) => settings.find((one) => one.key === key)?.origin ?? "";
   const problem = (key: string, what: string) => void problems.push({ key, where: origin(key), what });
@@ -48,13 +50,21 @@ export async function readReplicaFiles({ config, settings }: LoadedConfig): Prom
     return undefined;
   });
   if (genesis !== undefined && privateKey !== undefined) checkMember(genesis, privateKey);
+  const [source] = config.encryption;
+  const encryptionKeys =
+    source &&
+    (await readEncryptionKeys(source, env).catch((error: unknown) => {
+      if (!(error instanceof StorageError)) throw error;
+      problem(`encryption.${source.kind}`, error.message);
+      return undefined;
+    }));
   const tls = new Map<string, ServerTls>();
   for (const [name, server] of config.servers) {
     const pair = server.tls && (await readPair(name, server.tls));
     if (pair !== undefined) tls.set(name, pair);
   }
   if (problems.length > 0 || genesis === undefined || privateKey === undefined) throw new ConfigProblems(problems);
-  return { genesis, privateKey, tls };
+  return { genesis, privateKey, encryptionKeys, tls };
 
   /** Members, names and keys change, so only a key of the genesis tells whose replica this is. */
   function checkMember({ members }: Genesis, key: KeyObject): void {

@@ -90,6 +90,27 @@ export const SETTINGS: readonly Setting[] = [
     default: "false",
   },
   {
+    key: "encryption.file",
+    help: "file with the keys that encrypt data and backups, outside the data directory",
+    value: "FILE",
+    schema: text("the path of a file with keys"),
+    path: true,
+  },
+  {
+    key: "encryption.variable",
+    help: "instead, the variable with these keys",
+    value: "NAME",
+    schema: z.string({ error: "give the name of a variable" }).regex(/^(?!QUORATE_)[A-Z_][A-Z0-9_]{0,62}$/i, {
+      error: "give the name of a variable, not its value; the name must not begin with QUORATE_",
+    }),
+  },
+  {
+    key: "encryption.command",
+    help: "instead, the shell command that prints these keys",
+    value: "COMMAND",
+    schema: text("a command"),
+  },
+  {
     key: "backup.directory",
     help: "folder for backups that the replica makes by itself; none if it is not set",
     value: "DIR",

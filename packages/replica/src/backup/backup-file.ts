@@ -1,16 +1,15 @@
 // Files with a backup: a line of JSON that describes it, the pieces of the state, each behind its length, and a SHA-256 hash of
 // all that.
-import { createHash, type Hash } from "node:crypto";
-import { closeSync, openSync, readSync } from "node:fs";
-import { type FileHandle, open } from "node:fs/promises";
-import { type CommitIndex, type Genesis, type Level, type MachineSnapshot, SERVICES_BYTES_MAX } from "@quorate/core";
+import { createHash } from "node:crypto";
+import { stat } from "node:fs/promises";
+import type { CommitIndex, Genesis, Level, MachineSnapshot } from "@quorate/core";
 import type { OpenBackup } from "@quorate/server";
-import { StorageError } from "../disk/log/storage-error.ts";
+import type { EncryptionKeys } from "../encryption/encryption-key.ts";
+import { ByteReader } from "./byte-reader.ts";
+import { encryptBackup, plainChunks } from "./encrypted-backup.ts";
+import { checkHash, corrupt, frameOf, HEAD_BYTES_MAX, LENGTH_BYTES, parseHead, takeFrame } from "./framing.ts";
 
 const FORMAT = "quorate-backup-4";
-const LENGTH_BYTES = 4;
-const HASH_BYTES = 32;
-const HEAD_BYTES_MAX = 4096 + SERVICES_BYTES_MAX;
 
 export interface BackupFacts {
   readonly cluster: string;
@@ -24,14 +23,15 @@ export interface BackupFacts {
   readonly level: Level;
 }
 
-/** Closing the backup closes the snapshot. */
+/** The first key encrypts the bytes. Closing the backup closes the snapshot. */
 export function openBackup(
   snapshot: MachineSnapshot,
   { clusterId: cluster, services }: Pick<Genesis, "clusterId" | "services">,
+  keys?: EncryptionKeys,
 ): OpenBackup {
   const { index } = snapshot;
   const bytes = backupBytes(snapshot, { cluster, index, time: new Date().toISOString(), services });
-  return { index, bytes, close: () => snapshot.close() };
+  return { index, bytes: keys === undefined ? bytes : encryptBackup(bytes, keys[0]), close: () => snapshot.close() };
 }
 
 /** The bytes of a backup. Reads the snapshot piece by piece. */
@@ -42,89 +42,40 @@ export function* backupBytes(snapshot: MachineSnapshot, facts: Omit<BackupFacts,
     return bytes;
   };
   yield hashed(Buffer.from(`${JSON.stringify({ format: FORMAT, ...facts, level: snapshot.level })}\n`));
-  for (const piece of snapshot.pieces) yield hashed(Buffer.concat([lengthOf(piece.length), piece]));
-  yield hashed(lengthOf(0));
+  for (const piece of snapshot.pieces) yield hashed(frameOf(piece));
+  yield hashed(frameOf(new Uint8Array(0)));
   yield hash.digest();
-}
-
-function lengthOf(bytes: number): Buffer {
-  const length = Buffer.alloc(LENGTH_BYTES);
-  length.writeUInt32BE(bytes);
-  return length;
 }
 
 export interface Backup {
   readonly facts: BackupFacts;
-  /** SHA-256 of the file, as hex. */
+  /** SHA-256 of the content without encryption, as hex. */
   readonly hash: string;
   readonly bytes: number;
 }
 
-/** Reads a whole backup and checks it. Throws a `StorageError` if it is incomplete, corrupt or empty. */
-export async function checkBackup(path: string): Promise<Backup> {
-  const file = await open(path, "r");
+/** Reads a whole backup and checks it. Throws a `StorageError` if it is incomplete, corrupt or empty, or if its key is missing. */
+export async function checkBackup(path: string, keys?: EncryptionKeys): Promise<Backup> {
+  const reader = new ByteReader(plainChunks(path, keys));
   try {
-    const { size } = await file.stat();
-    const hash = createHash("sha256");
-    const head = await readHead(file, path);
-    const end = size - HASH_BYTES;
-    await hashRange(file, hash, end);
-    const expected = Buffer.alloc(HASH_BYTES);
-    await file.read(expected, 0, HASH_BYTES, Math.max(0, end));
-    if (end <= 0 || !hash.digest().equals(expected)) throw corrupt(path, "it is incomplete or was changed");
-    if (end === head.end + LENGTH_BYTES) throw corrupt(path, "it contains no data");
-    return { facts: head.facts, hash: expected.toString("hex"), bytes: size };
+    const line = reader.takeLine(HEAD_BYTES_MAX);
+    const { format, ...facts } = parseHead(line);
+    if (format !== FORMAT) throw corrupt(path, "it does not begin as a backup of this version does");
+    const { bytes, hash } = await checkHash(line, reader, path);
+    if (bytes === LENGTH_BYTES) throw corrupt(path, "it contains no data");
+    return { facts: facts as unknown as BackupFacts, hash, bytes: (await stat(path)).size };
   } finally {
-    await file.close();
+    reader.close();
   }
-}
-
-async function hashRange(file: FileHandle, hash: Hash, end: number): Promise<void> {
-  const buffer = Buffer.alloc(1024 * 1024);
-  for (let at = 0; at < end; ) {
-    const { bytesRead } = await file.read(buffer, 0, Math.min(buffer.length, end - at), at);
-    if (bytesRead === 0) return;
-    hash.update(buffer.subarray(0, bytesRead));
-    at += bytesRead;
-  }
-}
-
-async function readHead(
-  file: FileHandle,
-  path: string,
-): Promise<{ readonly facts: BackupFacts; readonly end: number }> {
-  const buffer = Buffer.alloc(HEAD_BYTES_MAX);
-  const { bytesRead } = await file.read(buffer, 0, HEAD_BYTES_MAX, 0);
-  const end = buffer.subarray(0, bytesRead).indexOf("\n");
-  try {
-    const { format, ...facts } = JSON.parse(buffer.toString("utf8", 0, end));
-    if (format === FORMAT) return { facts, end: end + 1 };
-  } catch {}
-  throw corrupt(path, "it does not begin as a backup of this version does");
 }
 
 /** The pieces of a backup that was checked. */
-export function* backupPieces(path: string): Generator<Uint8Array> {
-  const file = openSync(path, "r");
+export function* backupPieces(path: string, keys?: EncryptionKeys): Generator<Uint8Array> {
+  const reader = new ByteReader(plainChunks(path, keys));
   try {
-    const read = (length: number, at: number): Buffer => {
-      const bytes = Buffer.alloc(length);
-      if (readSync(file, bytes, 0, length, at) < length) throw corrupt(path, "it is incomplete");
-      return bytes;
-    };
-    const head = Buffer.alloc(HEAD_BYTES_MAX);
-    readSync(file, head, 0, HEAD_BYTES_MAX, 0);
-    for (let at = head.indexOf("\n") + 1; ; ) {
-      const length = read(LENGTH_BYTES, at).readUInt32BE();
-      if (length === 0) return;
-      yield read(length, at + LENGTH_BYTES);
-      at += LENGTH_BYTES + length;
-    }
+    reader.takeLine(HEAD_BYTES_MAX);
+    for (let piece = takeFrame(reader, path); piece.length > 0; piece = takeFrame(reader, path)) yield piece;
   } finally {
-    closeSync(file);
+    reader.close();
   }
-}
-
-function corrupt(path: string, why: string): StorageError {
-  return new StorageError("corruption", `${path} cannot be used as a backup: ${why}`);
 }

@@ -112,10 +112,10 @@ export async function replayStopped(
 async function readLog(
   path: string,
   incarnation: number,
-  { genesis: { clusterId }, genesisHash }: Cluster,
+  { cipher, genesis: { clusterId }, genesisHash }: Cluster,
   problems: string[],
 ): Promise<readonly LogRecord[]> {
-  const { damage, segments, spares } = await scanLog(nodeFiles, path, { genesisHash, clusterId, incarnation });
+  const { damage, segments, spares } = await scanLog(nodeFiles, path, { genesisHash, clusterId, incarnation, cipher });
   // The advice in the message is for a replica that has peers.
   if (damage !== undefined) problems.push(damage.message.replace(/; [^;]*$/, ""));
   const records: LogRecord[] = [];

@@ -4,6 +4,7 @@
 // finding comes first, and each finding says what to do.
 import type { ExplainReport, Finding, StatusReport } from "@quorate/client/api";
 import { findInLearners, findInSpares, findOutsideEpoch, findSuccessor } from "./explain-change.ts";
+import { findInEncryption } from "./explain-encryption.ts";
 import { findInLevel } from "./explain-level.ts";
 import { findInMembers } from "./explain-members.ts";
 import { findInObserver } from "./explain-observer.ts";
@@ -43,7 +44,7 @@ const ORDER: Readonly<Record<Finding["severity"], number>> = { critical: 0, warn
 
 export function explainReport(input: ExplainInput): ExplainReport {
   // The mode and the links mean nothing before the data are read.
-  const found = input.isOpening === true ? [] : find(input);
+  const found = input.isOpening === true ? [] : [...find(input), ...findInEncryption(input)];
   const { status } = input;
   const shouldServe = status.role !== "spare";
   if (shouldServe && !status.ready && !found.some(({ severity }) => severity === "critical"))

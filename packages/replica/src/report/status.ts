@@ -16,6 +16,7 @@ export interface StatusOptions {
   readonly name: string;
   readonly durability: StatusReport["replica"]["durability"];
   readonly pressure: StatusReport["storage"]["pressure"];
+  readonly encryption: StatusReport["storage"]["encryption"];
   readonly uptimeMs: number;
   readonly isReady: boolean;
   readonly servers: StatusReport["servers"];
@@ -86,6 +87,7 @@ export function statusReport(options: StatusOptions): StatusReport {
       logBytes: instance?.data.blockLog?.bytes ?? 0,
       flushedIndex: instance?.store.flushedIndex ?? 0,
       pressure,
+      ...(options.encryption && { encryption: options.encryption }),
     },
     servers,
     members: epoch.members.map(({ name, number, stake }, index) => ({

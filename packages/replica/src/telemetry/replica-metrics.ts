@@ -166,6 +166,11 @@ export function addStatusMetrics({ counterOf, gauge }: Instruments, status: () =
     set(status().storage.logBytes),
   );
   gauge(
+    "encrypted",
+    "1 if the data directory is encrypted, and no file may hold plain text or need an earlier key.",
+    (set) => set(Number(status().storage.encryption?.remaining.length === 0)),
+  );
+  gauge(
     "disk_pressure",
     "1 for the current level. At soft, servers refuse commands that add data. At hard, the replica stops.",
     (set) => {

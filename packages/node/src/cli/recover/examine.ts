@@ -2,7 +2,7 @@
 import { readFile } from "node:fs/promises";
 import { createCommittee, type EpochMember, genesisHash } from "@quorate/core";
 import { presentObservers } from "@quorate/machine";
-import { createNodeCrypto, nodeFiles, successorOf } from "@quorate/replica";
+import { type Cipher, createNodeCrypto, nodeFiles, successorOf } from "@quorate/replica";
 import { isAnswering, openSurvivor, type Survivor } from "@quorate/replica/open";
 import { parseAddress, printAddress } from "@quorate/server";
 import type { LoadedConfig } from "../../config/load-config.ts";
@@ -12,7 +12,9 @@ import { UsageError } from "../exit-code.ts";
 import { makePlan, type Plan, SHARED_PLAN, type SurvivorReport } from "./plan.ts";
 
 /** The stopped member on this machine. */
-export interface Member extends LoadedConfig, ReplicaFiles {}
+export interface Member extends LoadedConfig, ReplicaFiles {
+  readonly cipher: Cipher | undefined;
+}
 
 const ANSWER_MS = 3_000;
 
@@ -22,12 +24,12 @@ export async function examine(
   reports: readonly string[],
   use: (plan: Plan, survivor: Survivor) => Promise<void> | void,
 ): Promise<void> {
-  const { config, genesis } = member;
+  const { cipher, config, genesis } = member;
   const others = await Promise.all(reports.map((path) => readReport(path, genesis.clusterId)));
   const hash = genesisHash(genesis, createNodeCrypto({ publicKeys: [] }));
   const { data: directory, skip } = config;
   const modules = await allModules(genesis);
-  const survivor = await openSurvivor({ directory, genesis, genesisHash: hash, modules, skip });
+  const survivor = await openSurvivor({ directory, genesis, genesisHash: hash, modules, skip, cipher });
   try {
     const { decided, epoch, isCurrent, isDiverged, machine, problems, undecided } = survivor;
     const members = await Promise.all(

@@ -60,6 +60,7 @@ export async function writeSuccessor(member: Member, survivor: Survivor, directo
   await nodeFiles.syncDirectory(dirname(directory));
   const { facts, hash } = await checkBackup(
     await step(INITIAL_STATE_FILE, (path) => writeBackup(path, member, survivor)),
+    member.encryptionKeys,
   );
   await step(KEY_FILE, (path) => viaDraft(path, (draft) => writePrivateKey(draft, privateKey)));
   const members = [{ name: config.member, stake: 1, publicKey: publicKeyOf(privateKey) }];
@@ -70,8 +71,8 @@ export async function writeSuccessor(member: Member, survivor: Survivor, directo
   await step(CONFIG_FILE, (path) => writeWholeFile(path, printConfig(member, survivor, genesis.clusterId)));
 }
 
-async function writeBackup(path: string, { genesis }: Member, { machine }: Survivor): Promise<void> {
-  const backup = openBackup(machine.snapshot(), genesis);
+async function writeBackup(path: string, { encryptionKeys, genesis }: Member, { machine }: Survivor): Promise<void> {
+  const backup = openBackup(machine.snapshot(), genesis, encryptionKeys);
   await viaDraft(path, (draft) =>
     pipeline(backup.bytes, createWriteStream(draft, { mode: 0o600, flush: true })),
   ).finally(() => backup.close());

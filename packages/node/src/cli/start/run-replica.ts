@@ -153,6 +153,7 @@ export function openReplica({
     directory: data,
     initialState: join(dirname(config.genesis), INITIAL_STATE_FILE),
     durability,
+    encryptionKeys: files.encryptionKeys,
     rebuild,
     skip,
     listen: peers.listen,
@@ -170,7 +171,7 @@ interface ReloadOptions extends Pick<RunOptions, "reload"> {
   readonly log: Logger;
 }
 
-/** Applies log.level and the servers' certificates. If anything in the new configuration is invalid, nothing changes. */
+/** Applies log.level, the encryption keys and the servers' certificates. If anything in the new configuration is invalid, nothing changes. */
 async function applyReload({ reload, replica, files: initial, log }: ReloadOptions): Promise<void> {
   try {
     const { config, files } = await reload();
@@ -182,6 +183,8 @@ async function applyReload({ reload, replica, files: initial, log }: ReloadOptio
       certificates[server] = tls;
       expiry[server] = validUntil(tls);
     }
+    if (files.encryptionKeys !== undefined && initial.encryptionKeys !== undefined)
+      await replica.rotateEncryptionKey(files.encryptionKeys);
     replica.renewCertificates(certificates);
     const { level } = config.log;
     log.setLevel(level);

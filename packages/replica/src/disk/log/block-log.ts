@@ -8,6 +8,7 @@
 import { performance } from "node:perf_hooks";
 import { invariant, type Round } from "@quorate/core";
 import type { SpacePressure } from "@quorate/server";
+import { CIPHER_BYTES } from "../../encryption/cipher.ts";
 import { ENTRY_HEADER_BYTES, type Entry, type EntryKind, type LogRecord, SEQUENCE_MAX, writeEntry } from "./entry.ts";
 import type { LogScan } from "./scan.ts";
 import { CLOSING_BYTES, SEGMENT_HEADER_BYTES, type Segment } from "./segment.ts";
@@ -51,6 +52,8 @@ const SLOW_DEVICE_MS = 10_000;
 
 export class BlockLog {
   readonly #options: BlockLogOptions;
+  /** What a record needs in a segment besides its bytes. */
+  readonly #overhead: number;
   readonly #spares: Spares;
   readonly #segments: Segment[];
   #staging: Buffer = Buffer.allocUnsafeSlow(STAGING_BYTES);
@@ -89,6 +92,8 @@ export class BlockLog {
     }
     for (const path of scan.discarded) await options.files.remove(path);
     if (scan.discarded.length > 0) await options.files.syncDirectory(options.directory);
+    const isUniform = [...scan.segments, ...scan.spares].every(({ cipher }) => cipher === options.identity.cipher);
+    invariant(isUniform, "only a part of the log is encrypted");
     const log = new BlockLog(scan, options);
     await log.#writeInstance();
     return log;
@@ -96,6 +101,7 @@ export class BlockLog {
 
   private constructor(scan: LogScan, options: BlockLogOptions) {
     this.#options = options;
+    this.#overhead = ENTRY_HEADER_BYTES + (options.identity.cipher === undefined ? 0 : CIPHER_BYTES);
     this.#segments = [...scan.segments];
     this.#appended = scan.sequence;
     this.#durable = scan.sequence;
@@ -131,7 +137,7 @@ export class BlockLog {
   /** Size limit of a record. */
   get recordBytesMax(): number {
     const instance = ENTRY_HEADER_BYTES + this.#options.instance.length;
-    return this.#options.segmentBytes - SEGMENT_HEADER_BYTES - instance - CLOSING_BYTES - ENTRY_HEADER_BYTES;
+    return this.#options.segmentBytes - SEGMENT_HEADER_BYTES - instance - CLOSING_BYTES - this.#overhead;
   }
 
   append(records: readonly LogRecord[]): void {
@@ -166,7 +172,7 @@ export class BlockLog {
     if (this.#current !== undefined || this.#next !== undefined) return false;
     if (this.#pending.length === 0) return true;
     let bytes = 0;
-    for (const record of this.#pending) bytes += ENTRY_HEADER_BYTES + record.bytes.length;
+    for (const record of this.#pending) bytes += this.#overhead + record.bytes.length;
     const isSynced = this.#options.durability === "fsync";
     const startedAt = performance.now();
     if (!this.#fits(bytes)) return false;
@@ -290,7 +296,7 @@ export class BlockLog {
     let staged = 0;
     let count = 0;
     for (const { bytes, round, sequence } of this.#writing) {
-      const size = ENTRY_HEADER_BYTES + bytes.length;
+      const size = this.#overhead + bytes.length;
       if (!this.#fits(staged + size)) break;
       if (staged + size > this.#staging.length) {
         if (staged > 0) this.#put(this.#staging.subarray(0, staged));
@@ -302,7 +308,7 @@ export class BlockLog {
         kind: "record",
         round,
         sequence,
-        bytes,
+        bytes: segment.cipher?.encrypt("record", sequence, bytes) ?? bytes,
         durable: this.#durable,
       });
       count += 1;

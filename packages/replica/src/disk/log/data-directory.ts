@@ -16,7 +16,11 @@ import { readFileSync } from "node:fs";
 import { uptime } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import type { SpacePressure } from "@quorate/server";
+import { Cipher } from "../../encryption/cipher.ts";
+import { type EncryptionKeys, findKey } from "../../encryption/encryption-key.ts";
 import { BlockLog } from "./block-log.ts";
+import { cipherOf, type KeyedDirectory, readCipher, useFirstKey } from "./directory-keys.ts";
+import { encryptLog, hasPlainFiles } from "./encrypt-log.ts";
 import { EndFile } from "./end-file.ts";
 import type { Files } from "./files.ts";
 import { checkLevelFile } from "./level-file.ts";
@@ -29,8 +33,7 @@ import { checkNotSuperseded } from "./superseded.ts";
 /** How far a write reaches before it is acknowledged: device, operating system or process. */
 export type Durability = "fsync" | "os" | "memory";
 
-export interface DataDirectoryOptions extends ClusterIdentity {
-  readonly directory: string;
+export interface DataDirectoryOptions extends KeyedDirectory {
   readonly durability: Durability;
   /** If the log is corrupt, recover from the peers instead of throwing. */
   readonly rebuild?: boolean;
@@ -78,6 +81,12 @@ export interface DataDirectory {
   readonly id: string;
   readonly ends: EndFile;
   readonly statePath: string;
+  /** Undefined without encryption. */
+  readonly cipher: Cipher | undefined;
+  /** The id of the key that opens the directory. */
+  readonly keyId: string | undefined;
+  /** Moves an encrypted directory to the first key. Its present key must be among the others. */
+  rotateKey(keys: EncryptionKeys): Promise<void>;
   /** Folders from before a recovery, which this replica does not use. */
   readonly earlier: readonly string[];
   /** Removes them. Call it when the replica has recovered. */
@@ -119,6 +128,8 @@ export async function openDataDirectory(options: DataDirectoryOptions): Promise<
   const { directory, files = nodeFiles } = options;
   checkLevelFile(directory);
   await checkNotSuperseded(files, directory);
+  // Even the lock changes files.
+  await readCipher(files, options);
   await makeDurably(files, directory);
   const unlock = await files.lock(directory);
   try {
@@ -142,10 +153,11 @@ async function open(
   const found = await readMeta(files, directory, options);
   if (found === undefined) await checkNoData(files, directory);
   let meta: Meta = found ?? { incarnation: 0, born: "amnesia", id: "", begun: false };
+  const cipher = cipherOf(found, options) ?? (options.encryptionKeys && new Cipher([]));
   let scan: LogScan | undefined;
   let start: FoundStart = { kind: "amnesia", why: "the data directory was empty" };
   if (found !== undefined) {
-    scan = await scanLog(files, logOf(meta), { genesisHash, clusterId, incarnation: meta.incarnation });
+    scan = await scanLog(files, logOf(meta), { genesisHash, clusterId, incarnation: meta.incarnation, cipher });
     start =
       options.distrust === undefined
         ? determineStart(scan, meta, { bootId, durability, rebuild: options.rebuild === true })
@@ -155,17 +167,22 @@ async function open(
     closeAll(scan);
     const logs = await foldersBefore(files, directory, meta.incarnation + 1, "log");
     const id = randomBytes(ID_BYTES).toString("hex");
-    meta = { incarnation: meta.incarnation + 1, born: "amnesia", id, begun: false };
+    meta = { ...meta, incarnation: meta.incarnation + 1, born: "amnesia", id, begun: false };
     await writeMeta(files, directory, options, meta);
     // Later logs are those of recoveries that did not finish.
     for (const path of logs.slice(1)) await files.remove(path);
     scan = undefined;
   }
-  const identity = { genesisHash, clusterId, incarnation: meta.incarnation };
+  if (cipher !== undefined) meta = await useFirstKey(files, options, meta, cipher);
+  const identity = { genesisHash, clusterId, incarnation: meta.incarnation, cipher };
   const logDirectory = logOf(meta);
   await files.makeDirectory(logDirectory);
   await files.syncDirectory(directory);
   scan ??= await scanLog(files, logDirectory, identity);
+  if (cipher !== undefined && hasPlainFiles(scan)) {
+    await encryptLog(files, logDirectory, identity, scan).finally(() => closeAll(scan));
+    scan = await scanLog(files, logDirectory, identity);
+  }
   const blockLog = await BlockLog.begin(scan, {
     ...DEFAULT_LOG_TUNING,
     ...options.tuning,
@@ -176,7 +193,7 @@ async function open(
     instance: encodeInstance({ durability, bootId }),
     onPressure,
   });
-  if (!meta.begun) await writeMeta(files, directory, options, { ...meta, begun: true });
+  if (!meta.begun) await writeMeta(files, directory, options, (meta = { ...meta, begun: true }));
   const earlier = await foldersBefore(files, directory, meta.incarnation);
   // With durability `memory`, it only records that the log was lost.
   if (durability === "memory") await blockLog.close();
@@ -186,6 +203,7 @@ async function open(
   });
   const statePath = join(directory, `state-${meta.incarnation}`);
   let closing: Promise<void> | undefined;
+  let rotating: Promise<unknown> = Promise.resolve();
   return {
     start,
     blockLog: durability === "memory" ? undefined : blockLog,
@@ -193,6 +211,19 @@ async function open(
     id: meta.id,
     ends,
     statePath,
+    cipher,
+    get keyId() {
+      return meta.encryption?.key;
+    },
+    rotateKey(encryptionKeys) {
+      const rotation = rotating.then(async () => {
+        if (closing !== undefined) throw new StorageError("storage-failed", `${directory} is closed`);
+        findKey(encryptionKeys, meta.encryption!.key, directory);
+        meta = await useFirstKey(files, { ...options, encryptionKeys }, meta, cipher!);
+      });
+      rotating = rotation.catch(() => undefined);
+      return rotation;
+    },
     earlier,
     async removeEarlier() {
       for (const path of earlier.splice(0)) await files.remove(path);
@@ -207,7 +238,7 @@ async function open(
     },
     close() {
       ends.close();
-      closing ??= blockLog.close().finally(unlock);
+      closing ??= blockLog.close().finally(() => rotating.then(unlock));
       return closing;
     },
   };

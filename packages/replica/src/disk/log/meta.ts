@@ -5,6 +5,7 @@
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
 import { FORMAT_VERSION, toHex } from "@quorate/core";
+import type { StoredKeys } from "../../encryption/data-keys.ts";
 import { type Files, readAll } from "./files.ts";
 import { StorageError } from "./storage-error.ts";
 
@@ -21,7 +22,12 @@ export interface Meta {
   readonly id: string;
   /** Whether the log was opened before. */
   readonly begun: boolean;
+  /** Durable before anything is encrypted. */
+  readonly encryption?: StoredKeys | undefined;
 }
+
+/** Builds without encryption refuse this format. */
+export const encryptedVersion = (version: number): string => `${version} with encryption`;
 
 const NAME = "meta.json";
 const TEMPORARY_NAME = "meta.tmp";
@@ -35,7 +41,8 @@ export async function readMeta(files: Files, directory: string, cluster: Cluster
   file.close();
   const { sum, ...content } = parse(bytes.toString("utf8"), path);
   if (sum !== sumOf(content)) throw corrupt(path);
-  if (content["formatVersion"] !== FORMAT_VERSION) {
+  const encryption = content["encryption"] as StoredKeys | undefined;
+  if (content["formatVersion"] !== formatOf(encryption)) {
     const found = String(content["formatVersion"]);
     throw new StorageError("version", `${path} has format ${found}, but this program reads ${FORMAT_VERSION}`);
   }
@@ -50,12 +57,13 @@ export async function readMeta(files: Files, directory: string, cluster: Cluster
     born: content["born"] === "fresh" ? "fresh" : "amnesia",
     id: String(content["id"]),
     begun: content["begun"] === true,
+    ...(encryption && { encryption }),
   };
 }
 
 export async function writeMeta(files: Files, directory: string, cluster: ClusterIdentity, meta: Meta): Promise<void> {
   const content = {
-    formatVersion: FORMAT_VERSION,
+    formatVersion: formatOf(meta.encryption),
     clusterId: cluster.clusterId,
     genesisHash: toHex(cluster.genesisHash),
     ...meta,
@@ -69,6 +77,10 @@ export async function writeMeta(files: Files, directory: string, cluster: Cluste
   }
   await files.rename(join(directory, TEMPORARY_NAME), join(directory, NAME));
   await files.syncDirectory(directory);
+}
+
+function formatOf(encryption: StoredKeys | undefined): number | string {
+  return encryption === undefined ? FORMAT_VERSION : encryptedVersion(FORMAT_VERSION);
 }
 
 function parse(text: string, path: string): Record<string, unknown> {

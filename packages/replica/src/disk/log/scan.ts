@@ -59,7 +59,7 @@ export async function scanLog(files: Files, directory: string, identity: LogIden
         }
         previous = number;
         if (scanner.discards(path, content, header === "corrupt")) file.close();
-        else scanner.read(new Segment(number, path, file, content), content);
+        else scanner.read(new Segment(number, path, file, content, identity), content);
       }
     }
     return scanner.finish();

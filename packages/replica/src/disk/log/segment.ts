@@ -3,6 +3,7 @@
 import { randomBytes } from "node:crypto";
 import { crc32 } from "node:zlib";
 import { FORMAT_VERSION, fromHex, type Round } from "@quorate/core";
+import type { Cipher } from "../../encryption/cipher.ts";
 import { ENTRY_HEADER_BYTES, type LogRecord, readEntryHeader, readPayload } from "./entry.ts";
 import type { OpenFile } from "./files.ts";
 import { StorageError } from "./storage-error.ts";
@@ -15,14 +16,20 @@ export interface LogIdentity {
   readonly clusterId: string;
   /** Number of logs that this data directory has had, from 1. A lost log is replaced by a new one. */
   readonly incarnation: number;
+  /** Encrypts the records of new segments. Segments without encryption remain readable. */
+  readonly cipher?: Cipher | undefined;
 }
 
 export const SEGMENT_HEADER_BYTES = 128;
 const MAGIC = Buffer.from("quorate\n", "latin1");
 const REBUILD = "start the replica with --rebuild to recover from its peers";
+const ENCRYPTED_AT = 80;
 const SUM_AT = SEGMENT_HEADER_BYTES - 4;
 
-/** Layout: 0 magic, 8 version, 12 number, 16 incarnation, 24 cluster id, 40 genesis hash, 72 nonce, 124 checksum. */
+/**
+ * Layout: 0 magic, 8 version, 12 number, 16 incarnation, 24 cluster id, 40 genesis hash, 72 nonce, 80 whether the records are
+ * encrypted, 124 checksum.
+ */
 export function encodeSegmentHeader(identity: LogIdentity, number: number): Buffer {
   const header = Buffer.alloc(SEGMENT_HEADER_BYTES);
   header.set(MAGIC, 0);
@@ -33,9 +40,13 @@ export function encodeSegmentHeader(identity: LogIdentity, number: number): Buff
   header.set(identity.genesisHash, 40);
   // Unpredictable, so that no payload of a client can look like an entry of this segment.
   header.set(randomBytes(8), 72);
+  header[ENCRYPTED_AT] = Number(identity.cipher !== undefined);
   header.writeUInt32LE(crc32(header.subarray(0, SUM_AT)), SUM_AT);
   return header;
 }
+
+/** The initial value of the checksums of entries: the checksum of the header. */
+export const saltOf = (header: Buffer): number => header.readUInt32LE(SUM_AT);
 
 export type HeaderState = "valid" | "corrupt" | "stale";
 
@@ -56,6 +67,11 @@ export function checkSegmentHeader(bytes: Buffer, identity: LogIdentity, number:
   if (incarnation > identity.incarnation) {
     throw new StorageError("configuration", `${path} is newer than meta.json; restore the newest meta.json`);
   }
+  if (bytes[ENCRYPTED_AT] === 1 && identity.cipher === undefined)
+    throw new StorageError(
+      "configuration",
+      `${path} is encrypted, but meta.json has no keys; restore the newest meta.json`,
+    );
   return bytes.readUInt32LE(12) === number ? "valid" : "corrupt";
 }
 
@@ -73,8 +89,9 @@ export class Segment {
   readonly path: string;
   readonly file: OpenFile;
   readonly bytes: number;
-  /** Initial value of the checksums of entries: the checksum of the header. */
   readonly salt: number;
+  /** Undefined if the records are not encrypted. */
+  readonly cipher: Cipher | undefined;
   /** Sequence before the first record. */
   base = 0;
   /** Offset of the next entry. */
@@ -86,12 +103,13 @@ export class Segment {
   #readers = 0;
   #retired = false;
 
-  constructor(number: number, path: string, file: OpenFile, header: Buffer) {
+  constructor(number: number, path: string, file: OpenFile, header: Buffer, { cipher }: LogIdentity) {
     this.number = number;
     this.path = path;
     this.file = file;
     this.bytes = file.size;
-    this.salt = header.readUInt32LE(SUM_AT);
+    this.salt = saltOf(header);
+    this.cipher = header[ENCRYPTED_AT] === 1 ? cipher : undefined;
   }
 
   /** Sequence of the newest record; `base` if there is none. */
@@ -117,7 +135,8 @@ export class Segment {
     for (let sequence = from; sequence <= to; sequence++) {
       const offset = this.offsetOf(sequence) - start;
       const header = readEntryHeader(bytes, offset, this.salt);
-      const payload = header === undefined ? undefined : readPayload(bytes, offset, this.salt, header);
+      const stored = header === undefined ? undefined : readPayload(bytes, offset, this.salt, header);
+      const payload = stored && this.cipher !== undefined ? this.cipher.decrypt("record", sequence, stored) : stored;
       if (header === undefined || payload === undefined || header.sequence !== sequence) {
         throw this.corruption(sequence, offset + start);
       }

@@ -21,7 +21,7 @@ export interface SpareOptions {
   readonly keepFreeBytes: number;
 }
 
-const MAKING_NAME = "making.tmp";
+export const MAKING_NAME = "making.tmp";
 const CHUNK = Buffer.alloc(256 * 1024);
 /** Small syncs, so that a log write never waits for a long one. */
 const SYNC_EVERY_BYTES = 1024 * 1024;
@@ -184,11 +184,11 @@ export class Spares {
 
   /** Gives the prepared file its name. */
   async #add(header: Buffer): Promise<void> {
-    const { directory, files } = this.#options;
+    const { directory, files, identity } = this.#options;
     const path = join(directory, segmentName(this.#next));
     await files.rename(this.#making, path);
     await files.syncDirectory(directory);
-    this.#ready.push(new Segment(this.#next, path, await files.open(path), header));
+    this.#ready.push(new Segment(this.#next, path, await files.open(path), header, identity));
     this.#next += 1;
     this.#full = undefined;
   }

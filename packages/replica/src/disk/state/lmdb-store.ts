@@ -8,7 +8,6 @@
 import { closeSync, fsyncSync, mkdirSync, openSync, renameSync, rmSync, statSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { performance } from "node:perf_hooks";
-import { setImmediate } from "node:timers/promises";
 import { crc32 } from "node:zlib";
 import { type CommitIndex, invariant, toHex } from "@quorate/core";
 import {
@@ -17,20 +16,26 @@ import {
   type Entry,
   type Range,
   type Store,
+  type StoreReader,
   type StoreReplacement,
   type StoreSnapshot,
   type Write,
 } from "@quorate/machine";
 import { type Database, open, type RootDatabase, type Transaction, TransactionFlags } from "lmdb";
+import type { Cipher } from "../../encryption/cipher.ts";
+import { encryptedVersion } from "../log/meta.ts";
 import { StorageError } from "../log/storage-error.ts";
-import { type Content, ContentReader, reading } from "./content-reader.ts";
+import { type Content, reading } from "./content-reader.ts";
 import { KeyFilter } from "./key-filter.ts";
-import { corruptRecord, RECORD_ENCODING, RecordArena, seal } from "./stored-record.ts";
+import { encryptedFormat, entryCount, plainFormat, type RecordFormat } from "./record-format.ts";
+import { corruptRecord, RECORD_ENCODING } from "./stored-record.ts";
 
 export interface LmdbStoreOptions {
   /** A folder that nothing else uses. */
   readonly path: string;
   readonly genesisHash: Uint8Array;
+  /** Encrypts a new state. An existing state keeps its format. */
+  readonly cipher?: Cipher | undefined;
   /** Called when the state of a commit is durable. */
   readonly onFlushed?: (index: CommitIndex) => void;
   /** Called when a flush fails. Nothing is flushed after that. */
@@ -80,11 +85,16 @@ export async function compactState(path: string, bytesMin: number = COMPACTED_BY
     await root.close();
   }
   await listFreePages(copy);
+  replaceStateFile(path, copy);
+}
+
+/** Replaces the state in `path` atomically by the closed one in `copy`, and removes that folder. */
+export function replaceStateFile(path: string, copy: string): void {
   const made = join(copy, "data.mdb");
   const handle = openSync(made, "r+");
   fsyncSync(handle);
   closeSync(handle);
-  renameSync(made, file);
+  renameSync(made, join(path, "data.mdb"));
   rmSync(copy, { recursive: true });
 }
 
@@ -107,8 +117,6 @@ function contentsOf(root: RootDatabase): Contents {
 
 /** Entries of the table `meta` carry a checksum, as records do. */
 const withSum = (entry: object): object => ({ ...entry, sum: crc32(JSON.stringify(entry)) });
-
-const recordCount = (content: Content): number => (content.getStats() as { readonly entryCount: number }).entryCount;
 
 interface PageCounts {
   readonly treeBranchPageCount: number;
@@ -136,6 +144,7 @@ type Table = Database<unknown, string>;
 type Contents = Readonly<Record<Current["content"], Content>>;
 
 const FORMAT_VERSION = 11;
+const ENCRYPTED_VERSION = encryptedVersion(FORMAT_VERSION);
 const PAGE_BYTES = 4096;
 /** A restart reads the log from the last flush on. More frequent flushes write the same pages again and delay the log. */
 const FLUSH_EVERY_MS = 5000;
@@ -150,8 +159,6 @@ const IDLE_SHARE = 0.1;
 const RESTORE_BYTES = 1024 * 1024;
 /** A flush of more takes several transactions. After each one there is room for more commits in memory. */
 const TRANSACTION_BYTES = 8 * 1024 * 1024;
-/** Records that one turn of the event loop prepares for a flush. */
-const SLICE = 500;
 const SCRUB_BYTES = 1024 * 1024;
 /** Keys that one step of `checkKeys` reads. */
 const KEYS_PER_STEP = 10_000;
@@ -160,11 +167,12 @@ const randomShare = (): number => SHARE_MIN + (1 - SHARE_MIN) * Math.random();
 
 export class LmdbStore implements Store {
   collect: () => void = () => undefined;
+  readonly isEncrypted: boolean;
   readonly #root: RootDatabase;
   readonly #meta: Table;
   readonly #contents: Contents;
   readonly #options: LmdbStoreOptions;
-  readonly #arena = new RecordArena();
+  readonly #format: RecordFormat;
   #current: Current;
   /** The database that a restart would use. After a restore, this is the old one until the new one is released. */
   #durable: Current["content"];
@@ -175,7 +183,7 @@ export class LmdbStore implements Store {
   #waiting: WaitingCommit[] = [];
   #overlay: Batch;
   #waitingBytes = 0;
-  #reader: ContentReader;
+  #reader: StoreReader;
   /** Has the keys of the waiting commits, and the keys of the file that `scrub` has verified. */
   #filter: KeyFilter;
   /** Databases that are being emptied. */
@@ -206,10 +214,13 @@ export class LmdbStore implements Store {
     this.#options = options;
     this.#meta = metaOf(root);
     this.#contents = contentsOf(root);
-    this.#current = this.#readCurrent();
+    const cipher = this.#readIdentity();
+    this.isEncrypted = cipher !== undefined;
+    this.#format = cipher === undefined ? plainFormat() : encryptedFormat(cipher);
+    this.#current = this.#readMeta("current") as Current;
     this.#durable = this.#current.content;
     this.#index = this.#flushed = this.#current.index;
-    this.#reader = new ContentReader(this.#contents[this.#current.content]);
+    this.#reader = this.#format.reader(this.#contents[this.#current.content]);
     this.#filter = this.#newFilter();
     this.#overlay = this.#replay();
     // Removes databases of unfinished restores.
@@ -306,7 +317,7 @@ export class LmdbStore implements Store {
   }
 
   snapshot(): StoreSnapshot {
-    return new LmdbSnapshot(this.#index, this.#contents[this.#current.content], this.#waiting);
+    return new LmdbSnapshot(this.#index, this.#format, this.#contents[this.#current.content], this.#waiting);
   }
 
   /**
@@ -318,7 +329,7 @@ export class LmdbStore implements Store {
     const page = this.#reader.range({ from, limit, bytesMax: SCRUB_BYTES });
     let bytes = 0;
     for (const [key, value] of page) {
-      if (!reading(() => content.doesExist(key))) throw corruptRecord(key);
+      this.#format.checkFound(content, key);
       bytes += value.length;
     }
     const next = page.length === limit || bytes >= SCRUB_BYTES ? `${page.at(-1)![0]}\0` : undefined;
@@ -342,7 +353,7 @@ export class LmdbStore implements Store {
       last = key;
       if (++count % KEYS_PER_STEP === 0) yield;
     }
-    const expected = recordCount(content);
+    const expected = entryCount(content);
     if (count !== expected) throw new StorageError("corruption", `the state has ${count} of ${expected} records`);
   }
 
@@ -358,17 +369,10 @@ export class LmdbStore implements Store {
     if (content.getKeysCount({ limit: 1 }) > 0) content.clearSync();
     let waiting: Entry[] = [];
     let waitingBytes = 0;
-    let highest = "";
     const filter = new KeyFilter(0);
+    const fill = this.#format.filler(content);
     const write = (): void => {
-      this.#root.transactionSync(() => {
-        for (const [key, value] of waiting) {
-          // Snapshots are in order. Without this option LMDB leaves half of each page empty.
-          const append = key > highest;
-          if (append) highest = key;
-          content.putSync(key, seal(key, value), { append });
-        }
-      }, TransactionFlags.ABORTABLE);
+      this.#root.transactionSync(() => fill(waiting), TransactionFlags.ABORTABLE);
       waiting = [];
       waitingBytes = 0;
     };
@@ -388,7 +392,7 @@ export class LmdbStore implements Store {
         this.#waiting = [];
         this.#waitingBytes = 0;
         this.#index = index;
-        this.#reader = new ContentReader(content);
+        this.#reader = this.#format.reader(content);
         this.#filter = filter;
         this.#overlay = this.#replay();
         this.#plan();
@@ -447,9 +451,10 @@ export class LmdbStore implements Store {
     if ((statSync(file, { throwIfNoEntry: false })?.size ?? bytes) < bytes) truncateSync(file, bytes);
   }
 
-  /** Initializes a new state, and checks the identity of an existing one. */
-  #readCurrent(): Current {
-    const own = { formatVersion: FORMAT_VERSION, genesisHash: toHex(this.#options.genesisHash) };
+  /** Initializes a new state, and checks the identity of an existing one. Returns its cipher, if it is encrypted. */
+  #readIdentity(): Cipher | undefined {
+    const { cipher, genesisHash, path } = this.#options;
+    const own = { formatVersion: cipher ? ENCRYPTED_VERSION : FORMAT_VERSION, genesisHash: toHex(genesisHash) };
     const isEmpty = (table: Table | Content): boolean => [...table.getKeys({ limit: 1 })].length === 0;
     if ([this.#meta, ...Object.values(this.#contents)].every(isEmpty))
       this.#root.transactionSync(() => {
@@ -457,7 +462,13 @@ export class LmdbStore implements Store {
         this.#meta.putSync("current", withSum({ content: "a", index: 0 } satisfies Current));
       });
     const found = this.#readMeta("identity") as typeof own;
-    if (found.formatVersion !== own.formatVersion) {
+    const isEncrypted = found.formatVersion === ENCRYPTED_VERSION;
+    if (isEncrypted && cipher === undefined)
+      throw new StorageError(
+        "configuration",
+        `${path} is encrypted, but meta.json has no keys; restore the newest meta.json`,
+      );
+    if (!isEncrypted && found.formatVersion !== FORMAT_VERSION) {
       throw new StorageError(
         "version",
         `${this.#options.path} has state format ${found.formatVersion}, but this program reads ${FORMAT_VERSION}`,
@@ -469,7 +480,7 @@ export class LmdbStore implements Store {
         `${this.#options.path} holds the state of another cluster; check the path`,
       );
     }
-    return this.#readMeta("current") as Current;
+    return isEncrypted ? cipher : undefined;
   }
 
   #readMeta(name: string): object {
@@ -479,7 +490,7 @@ export class LmdbStore implements Store {
   }
 
   #newFilter(): KeyFilter {
-    const filter = new KeyFilter(recordCount(this.#contents[this.#current.content]));
+    const filter = new KeyFilter(this.#format.count(this.#contents[this.#current.content]));
     for (const { writes } of this.#waiting) addKeys(filter, writes);
     return filter;
   }
@@ -532,8 +543,11 @@ export class LmdbStore implements Store {
     const commits = this.#waiting.slice(0, this.#flushable());
     const index = commits.at(-1)?.index ?? current.index;
     try {
-      const records = await recordsOf(commits, this.#arena);
       const content = this.#contents[current.content];
+      const records = await this.#format.changes(
+        content,
+        commits.map(({ writes }) => writes),
+      );
       // One transaction, written by a thread of LMDB.
       await this.#root.batch(() => {
         for (const [key, record] of records) {
@@ -602,16 +616,16 @@ export class LmdbStore implements Store {
 class LmdbSnapshot implements StoreSnapshot {
   readonly index: CommitIndex;
   readonly #transaction: Transaction;
-  readonly #reader: ContentReader;
+  readonly #reader: StoreReader;
   readonly #waiting: readonly WaitingCommit[];
   #overlay: Batch | undefined;
   #open = true;
 
-  constructor(index: CommitIndex, content: Content, waiting: readonly WaitingCommit[]) {
+  constructor(index: CommitIndex, format: RecordFormat, content: Content, waiting: readonly WaitingCommit[]) {
     this.index = index;
     content.resetReadTxn();
     this.#transaction = content.useReadTransaction();
-    this.#reader = new ContentReader(content, this.#transaction);
+    this.#reader = format.reader(content, this.#transaction);
     this.#waiting = [...waiting];
   }
 
@@ -647,20 +661,4 @@ function addKeys(filter: KeyFilter, writes: readonly Write[]): void {
 
 function applyWrites(overlay: Batch, { writes }: WaitingCommit): void {
   for (const [key, value] of writes) overlay.set(key, value);
-}
-
-/** The writes of commits in order, as they are stored. Other work goes on meanwhile. The result is valid until the next call. */
-async function recordsOf(
-  commits: readonly WaitingCommit[],
-  arena: RecordArena,
-): Promise<readonly [ByteString, Buffer | undefined][]> {
-  const records: [ByteString, Buffer | undefined][] = [];
-  arena.reset();
-  for (const { writes } of commits) {
-    for (const [key, value] of writes) {
-      records.push([key, value === undefined ? undefined : seal(key, value, arena.allocate)]);
-      if (records.length % SLICE === 0) await setImmediate();
-    }
-  }
-  return records;
 }

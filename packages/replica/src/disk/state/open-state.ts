@@ -23,6 +23,7 @@ import { verifyClient } from "../../crypto/verify-client.ts";
 import type { InstanceOptions } from "../../instance-options.ts";
 import type { DataDirectory } from "../log/data-directory.ts";
 import { StorageError } from "../log/storage-error.ts";
+import { encryptState } from "./encrypt-state.ts";
 import { compactState, LmdbStore } from "./lmdb-store.ts";
 import type { StateTrial } from "./state-trial.ts";
 
@@ -58,9 +59,13 @@ export async function openState(
       options.log.warn({ cause }, "cannot shrink the state file"),
     );
     store = openStore(data, options, flushed);
+    await checkKeys(store, data.statePath);
+    if (data.cipher !== undefined && !store.isEncrypted) {
+      await encrypt(store, data, options);
+      store = openStore(data, options, flushed);
+    }
     // Segments of the log are removed when the state holds what they brought.
     await data.syncState();
-    await checkKeys(store, data.statePath);
     const digesters = digestersOf(genesis);
     // A later member takes a snapshot of another member instead.
     const isFounder = genesis.members.some(({ publicKey }) => options.keys.owns(publicKey));
@@ -81,6 +86,17 @@ export async function openState(
   }
 }
 
+async function encrypt(
+  store: LmdbStore,
+  { cipher, statePath: path }: DataDirectory,
+  options: InstanceOptions,
+): Promise<void> {
+  options.log.warn({ path, bytes: store.usedBytes }, "the state is not encrypted; encrypting it");
+  await encryptState(store, { path, cipher, genesisHash: options.genesisHash }).catch((error: unknown) => {
+    throw error instanceof StorageError && error.code === "corruption" ? unreadable(path, error) : error;
+  });
+}
+
 export function clusterOf({ genesis, genesisHash }: Pick<InstanceOptions, "genesis" | "genesisHash">): Cluster {
   const { level, operators } = genesis;
   return { id: toHex(genesisHash), first: firstEpoch(genesis), operators, level, verify: verifySignature };
@@ -95,14 +111,14 @@ export function digestersOf({ fault }: Genesis): { readonly digester: Digester; 
 
 /** The cluster began with the content of a backup, and this replica has no state yet. */
 async function fillState(store: LmdbStore, digester: Digester, options: InstanceOptions): Promise<void> {
-  const { genesis, initialState: path } = options;
+  const { encryptionKeys, genesis, initialState: path } = options;
   const todo = "copy the file that quorate restore wrote beside genesis.json";
   if (path === undefined || !existsSync(path))
     throw new StorageError("configuration", `this cluster starts with a backup, which is missing: ${todo}`);
-  const { hash } = await checkBackup(path);
+  const { hash } = await checkBackup(path, encryptionKeys);
   if (hash !== genesis.initialState)
     throw new StorageError("configuration", `${path} is not the backup that this cluster starts with: ${todo}`);
-  restoreAsNew(store, digester, backupPieces(path));
+  restoreAsNew(store, digester, backupPieces(path, encryptionKeys));
   store.keepRestored();
 }
 
@@ -115,6 +131,7 @@ function openStore(
     return LmdbStore.open({
       path: data.statePath,
       genesisHash,
+      cipher: data.cipher,
       onFlushed: flushed,
       onFailure: (error) => onFailure(error instanceof Error ? error : new Error(String(error))),
     });

@@ -4,6 +4,7 @@ import { rm } from "node:fs/promises";
 import { type CommitIndex, type Genesis, LevelError } from "@quorate/core";
 import { configOf, createMachine, type Machine, type Module, type Store } from "@quorate/machine";
 import { verifyClient } from "../../crypto/verify-client.ts";
+import type { Cipher } from "../../encryption/cipher.ts";
 import { StorageError } from "../log/storage-error.ts";
 import { LmdbStore } from "./lmdb-store.ts";
 import { clusterOf, digestersOf, type OpenedState, StateLost, verifyState } from "./open-state.ts";
@@ -14,6 +15,8 @@ export interface Cluster {
   readonly genesisHash: Uint8Array;
   /** Needed to apply commits. */
   readonly modules?: readonly Module[];
+  /** Needed if the data directory is encrypted. */
+  readonly cipher?: Cipher | undefined;
 }
 
 export type StoppedState = { readonly path: string } & (
@@ -58,7 +61,7 @@ export function bestState(states: readonly StoppedState[]): StoppedState | undef
 
 /** Opens a state that was verified. Close its store. */
 export async function openStopped(path: string, cluster: Cluster): Promise<OpenedState> {
-  const store = LmdbStore.open({ path, genesisHash: cluster.genesisHash });
+  const store = LmdbStore.open({ path, genesisHash: cluster.genesisHash, cipher: cluster.cipher });
   try {
     return { store, machine: machineOf(store, cluster) };
   } catch (error) {

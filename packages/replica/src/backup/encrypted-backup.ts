@@ -1,0 +1,142 @@
+// Encrypts the bytes of a backup with the secret stream of libsodium, which detects changed, moved and missing frames.
+//
+// The first line names the key. The first frame is the header of the stream. The hash at the end lets a program without the key
+// check that a copy is complete.
+import { createHash } from "node:crypto";
+import { createWriteStream } from "node:fs";
+import { rename, rm } from "node:fs/promises";
+import { dirname } from "node:path";
+import { pipeline } from "node:stream/promises";
+import { nodeFiles } from "../disk/log/node-files.ts";
+import { type EncryptionKey, type EncryptionKeys, findKey } from "../encryption/encryption-key.ts";
+import { sodium } from "../encryption/sodium.ts";
+import { ByteReader, fileChunks } from "./byte-reader.ts";
+import { changed, checkHash, frameOf, HASH_BYTES, parseHead, takeFrame } from "./framing.ts";
+
+const FORMAT = "quorate-encrypted-backup-1";
+const HEAD_BYTES_MAX = 256;
+const FRAME_BYTES = 1024 * 1024;
+
+class Encryptor {
+  /** The first bytes of the file. */
+  readonly start: Buffer;
+  readonly #hash = createHash("sha256");
+  readonly #state = Buffer.alloc(sodium().crypto_secretstream_xchacha20poly1305_STATEBYTES);
+
+  constructor(key: EncryptionKey) {
+    const header = Buffer.alloc(sodium().crypto_secretstream_xchacha20poly1305_HEADERBYTES);
+    sodium().crypto_secretstream_xchacha20poly1305_init_push(this.#state, header, key.derive("backup"));
+    this.start = Buffer.concat([Buffer.from(`${JSON.stringify({ format: FORMAT, key: key.id })}\n`), frameOf(header)]);
+    this.#hash.update(this.start);
+  }
+
+  *push(bytes: Uint8Array): Generator<Buffer> {
+    const tag = sodium().crypto_secretstream_xchacha20poly1305_TAG_MESSAGE;
+    for (let at = 0; at < bytes.length; at += FRAME_BYTES) yield this.#frame(bytes.subarray(at, at + FRAME_BYTES), tag);
+  }
+
+  end(): Buffer {
+    const last = this.#frame(Buffer.alloc(0), sodium().crypto_secretstream_xchacha20poly1305_TAG_FINAL);
+    return Buffer.concat([last, this.#hash.digest()]);
+  }
+
+  #frame(plain: Uint8Array, tag: number): Buffer {
+    const message = Buffer.allocUnsafe(plain.length + sodium().crypto_secretstream_xchacha20poly1305_ABYTES);
+    sodium().crypto_secretstream_xchacha20poly1305_push(this.#state, message, plain, null, tag);
+    const frame = frameOf(message);
+    this.#hash.update(frame);
+    return frame;
+  }
+}
+
+export function* encryptBackup(bytes: Iterable<Uint8Array>, key: EncryptionKey): Generator<Uint8Array> {
+  const encryptor = new Encryptor(key);
+  yield encryptor.start;
+  for (const chunk of bytes) yield* encryptor.push(chunk);
+  yield encryptor.end();
+}
+
+/** Encrypts a download, unless its replica has done that. */
+export async function* encryptDownload(
+  bytes: AsyncIterable<Uint8Array>,
+  key: EncryptionKey,
+): AsyncGenerator<Uint8Array> {
+  let start: Buffer | undefined = Buffer.alloc(0);
+  let encryptor: Encryptor | undefined;
+  for await (let chunk of bytes) {
+    if (start !== undefined) {
+      chunk = start = Buffer.concat([start, chunk]);
+      if (!start.includes("\n") && start.length < HEAD_BYTES_MAX) continue;
+      if (keyIdIn(start) === undefined) yield (encryptor = new Encryptor(key)).start;
+      start = undefined;
+    }
+    yield* encryptor?.push(chunk) ?? [chunk];
+  }
+  if (encryptor !== undefined) yield encryptor.end();
+}
+
+function keyIdIn(start: Buffer): string | undefined {
+  const { format, key } = parseHead(start.subarray(0, start.indexOf("\n") + 1));
+  return format === FORMAT ? String(key) : undefined;
+}
+
+/** The id of the key; undefined if the file is not an encrypted backup. */
+export function backupKeyId(path: string): string | undefined {
+  const [start] = fileChunks(path);
+  return start && keyIdIn(start.subarray(0, HEAD_BYTES_MAX));
+}
+
+/** Checks without the key that an encrypted backup is complete. */
+export async function checkEncryptedBackup(path: string): Promise<void> {
+  const reader = new ByteReader(fileChunks(path));
+  await checkHash(Buffer.alloc(0), reader, path).finally(() => reader.close());
+}
+
+/** The bytes of a backup, decrypted if they are encrypted. */
+export function plainChunks(path: string, keys: EncryptionKeys | undefined): Generator<Buffer, void> {
+  const id = backupKeyId(path);
+  return id === undefined ? fileChunks(path) : decrypted(path, findKey(keys, id, path));
+}
+
+function* decrypted(path: string, key: EncryptionKey): Generator<Buffer, void> {
+  const library = sodium();
+  const added = library.crypto_secretstream_xchacha20poly1305_ABYTES;
+  const [state, tag] = [Buffer.alloc(library.crypto_secretstream_xchacha20poly1305_STATEBYTES), Buffer.alloc(1)];
+  const authentic = <Result>(decrypt: () => Result): Result => {
+    try {
+      return decrypt();
+    } catch {
+      throw changed(path);
+    }
+  };
+  const reader = new ByteReader(fileChunks(path));
+  try {
+    reader.takeLine(HEAD_BYTES_MAX);
+    const header = takeFrame(reader, path, HEAD_BYTES_MAX);
+    authentic(() => library.crypto_secretstream_xchacha20poly1305_init_pull(state, header, key.derive("backup")));
+    while (tag[0] !== library.crypto_secretstream_xchacha20poly1305_TAG_FINAL) {
+      const message = takeFrame(reader, path, FRAME_BYTES + added);
+      const plain = Buffer.allocUnsafe(Math.max(0, message.length - added));
+      authentic(() => library.crypto_secretstream_xchacha20poly1305_pull(state, plain, tag, message, null));
+      yield plain;
+    }
+    if (reader.take(HASH_BYTES + 1).length !== HASH_BYTES) throw changed(path);
+  } finally {
+    reader.close();
+  }
+}
+
+/** Replaces a backup atomically by one that the first key encrypts. Returns false if it has that key already. */
+export async function reencryptBackup(path: string, keys: EncryptionKeys): Promise<boolean> {
+  if (backupKeyId(path) === keys[0].id) return false;
+  const partial = `${path}.partial`;
+  try {
+    const bytes = encryptBackup(plainChunks(path, keys), keys[0]);
+    await pipeline(bytes, createWriteStream(partial, { mode: 0o600, flush: true }));
+    await rename(partial, path);
+    await nodeFiles.syncDirectory(dirname(path));
+    return true;
+  } finally {
+    await rm(partial, { force: true });
+  }
+}

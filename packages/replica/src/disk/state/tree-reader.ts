@@ -1,0 +1,119 @@
+// Reads an encrypted state: a B+ tree whose nodes are encrypted values of LMDB. LMDB sees only their ids.
+//
+// A node never changes: its successor gets a new id. Each node is authenticated together with its id, and its parent names that id.
+// So a reader notices each node that is missing, changed, moved or old.
+import type { ByteString, Entry, Range, StoreReader } from "@quorate/machine";
+import type { Transaction } from "lmdb";
+import type { Cipher } from "../../encryption/cipher.ts";
+import { StorageError } from "../log/storage-error.ts";
+import { type Content, reading } from "./content-reader.ts";
+import { ID_BYTES, NODE_BYTES, TreeNode } from "./tree-node.ts";
+
+/** The record with this id is the head. No node has it. */
+export const HEAD_ID = 0;
+/** These take 20 MiB, and lead to about a GiB of leaves. */
+const INNER_NODES_MAX = 4096;
+
+export interface Head {
+  /** `HEAD_ID` if the tree is empty. */
+  readonly root: number;
+  readonly nextId: number;
+  readonly records: number;
+}
+
+export function packHead({ nextId, records, root }: Head): Buffer {
+  const bytes = Buffer.alloc(3 * ID_BYTES);
+  for (const [at, number] of [root, nextId, records].entries()) bytes.writeUIntBE(number, at * ID_BYTES, ID_BYTES);
+  return bytes;
+}
+
+export function keyOfId(id: number): ByteString {
+  const high = Math.floor(id / 2 ** 32);
+  return String.fromCharCode(high >>> 8, high & 0xff, id >>> 24, (id >>> 16) & 0xff, (id >>> 8) & 0xff, id & 0xff);
+}
+
+export class TreeReader implements StoreReader {
+  readonly #content: Content;
+  readonly #cipher: Cipher;
+  readonly #options: { readonly transaction: Transaction } | undefined;
+  readonly #inner = new Map<number, TreeNode>();
+  readonly #room = Buffer.allocUnsafeSlow(NODE_BYTES);
+
+  constructor(content: Content, cipher: Cipher, transaction?: Transaction) {
+    this.#content = content;
+    this.#cipher = cipher;
+    this.#options = transaction === undefined ? undefined : { transaction };
+  }
+
+  /** Not kept, because LMDB shows a flush before the store learns of its end. */
+  get head(): Head {
+    const message = this.#message(HEAD_ID);
+    const isNew =
+      message === undefined && reading(() => this.#content.getKeysCount({ ...this.#options, limit: 1 })) === 0;
+    if (isNew) return { root: HEAD_ID, nextId: HEAD_ID + 1, records: 0 };
+    const bytes = this.#decrypt(HEAD_ID, message, this.#room);
+    const number = (at: number): number => bytes.readUIntBE(at * ID_BYTES, ID_BYTES);
+    return { root: number(0), nextId: number(1), records: number(2) };
+  }
+
+  /** A leaf is valid until the next call, or the next use of `head`. */
+  node(id: number): TreeNode {
+    const known = this.#inner.get(id);
+    if (known !== undefined) return known;
+    const bytes = this.#decrypt(id, this.#message(id), this.#room);
+    if (bytes[0] === 0) return new TreeNode(bytes);
+    if (this.#inner.size === INNER_NODES_MAX) this.#inner.clear();
+    // A buffer of the pool would keep its neighbours in memory.
+    const node = new TreeNode(Buffer.alloc(bytes.length, bytes));
+    this.#inner.set(id, node);
+    return node;
+  }
+
+  get(key: ByteString): ByteString | undefined {
+    const { root } = this.head;
+    if (root === HEAD_ID) return undefined;
+    let node = this.node(root);
+    while (node.height > 0) node = this.node(node.link(node.childFor(key))!);
+    const entry = node.search(key);
+    return node.has(entry, key) ? this.#value(node, entry) : undefined;
+  }
+
+  range({ from, to, reverse = false, limit, bytesMax = Number.POSITIVE_INFINITY }: Range): Entry[] {
+    const found: Entry[] = [];
+    let bytes = 0;
+    /** Returns false at a limit. */
+    const visit = (node: TreeNode): boolean => {
+      const first = node.height === 0 ? node.search(from) : node.childFor(from);
+      const end = to === undefined ? node.count : node.search(to);
+      for (let step = 0; step < end - first; step++) {
+        const entry = reverse ? end - 1 - step : first + step;
+        if (node.height > 0) {
+          if (!visit(this.node(node.link(entry)!))) return false;
+          continue;
+        }
+        const value = this.#value(node, entry);
+        found.push([node.key(entry), value]);
+        if ((bytes += value.length) >= bytesMax || found.length === limit) return false;
+      }
+      return true;
+    };
+    const { root } = this.head;
+    if (root !== HEAD_ID) visit(this.node(root));
+    return found;
+  }
+
+  #value(leaf: TreeNode, entry: number): ByteString {
+    const id = leaf.link(entry);
+    return id === undefined ? leaf.value(entry) : this.#decrypt(id, this.#message(id)).toString("latin1");
+  }
+
+  #message(id: number): Buffer | undefined {
+    return reading(() => this.#content.get(keyOfId(id), this.#options));
+  }
+
+  #decrypt(id: number, message: Buffer | undefined, room?: Buffer): Buffer {
+    const bytes = message && this.#cipher.decrypt("node", id, message, room);
+    if (bytes !== undefined) return bytes;
+    throw new StorageError("corruption", `the node ${id} of the state is ${message ? "corrupt" : "missing"}`);
+  }
+}

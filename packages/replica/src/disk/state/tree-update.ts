@@ -1,0 +1,142 @@
+// Computes the changes of LMDB for writes to an encrypted tree. Each node on the path to a written key is replaced once.
+import { type ByteString, compareByteStrings, type Write } from "@quorate/machine";
+import type { Cipher } from "../../encryption/cipher.ts";
+import type { Change } from "./record-format.ts";
+import { NODE_BYTES, NodeBuilder, type TreeNode } from "./tree-node.ts";
+import { HEAD_ID, keyOfId, packHead, type TreeReader } from "./tree-reader.ts";
+
+/** A longer value is encrypted alone, so that writes of its neighbours do not copy it. */
+const INLINE_BYTES_MAX = 2048;
+/** A smaller node takes up the entries of the next one. */
+const NODE_BYTES_MIN = NODE_BYTES / 4;
+/** Work between two pauses, in writes that find their place. */
+const SLICE = 2000;
+const NODE_WORK = 20;
+const BYTES_PER_WORK = 512;
+
+/** A later write of a key replaces an earlier one. The reader must show the same state until the end. */
+export function updateTree(reader: TreeReader, cipher: Cipher, writes: Write[]): Generator<undefined, Change[]> {
+  return new TreeUpdate(reader, cipher).run(writes);
+}
+
+class TreeUpdate {
+  readonly #reader: TreeReader;
+  readonly #cipher: Cipher;
+  /** By height. */
+  readonly #builders: NodeBuilder[] = [];
+  readonly #removed: Change[] = [];
+  readonly #added: Change[] = [];
+  #nextId = 0;
+  #records = 0;
+  #work = 0;
+
+  constructor(reader: TreeReader, cipher: Cipher) {
+    this.#reader = reader;
+    this.#cipher = cipher;
+  }
+
+  *run(writes: Write[]): Generator<undefined, Change[]> {
+    if (writes.length === 0) return [];
+    const { nextId, records, root } = this.#reader.head;
+    [this.#nextId, this.#records] = [nextId, records];
+    const node = root === HEAD_ID ? undefined : this.#take(root);
+    const height = node?.height ?? 0;
+    yield* this.#rewrite(node, writes);
+    const head = { root: this.#finish(height), nextId: this.#nextId, records: this.#records };
+    this.#put(HEAD_ID, packHead(head));
+    return this.#removed.concat(this.#added);
+  }
+
+  /** Returns the root. */
+  #finish(oldHeight: number): number {
+    for (let height = oldHeight; ; height++) {
+      const builder = this.#builder(height);
+      if (builder.size === 0) return HEAD_ID;
+      const only = height === 0 ? undefined : builder.onlyLink;
+      if (only !== undefined) return only;
+      this.#drain(height);
+    }
+  }
+
+  /** Adds the new entries of the node to the builder of its height. */
+  #rewrite(node: TreeNode | undefined, writes: Write[]): Generator<undefined, void> {
+    return node === undefined || node.height === 0 ? this.#rewriteLeaf(node, writes) : this.#rewriteInner(node, writes);
+  }
+
+  *#rewriteInner(node: TreeNode, writes: readonly Write[]): Generator<undefined, void> {
+    const shares = new Array<Write[] | undefined>(node.count);
+    for (const write of writes) {
+      (shares[node.childFor(write[0])] ??= []).push(write);
+      if (this.#isPauseDue(1)) yield;
+    }
+    const [own, below] = [this.#builder(node.height), this.#builder(node.height - 1)];
+    let kept = 0;
+    for (let entry = 0; entry < node.count; entry++) {
+      if (shares[entry] === undefined && below.size === 0) continue;
+      own.copy(node, kept, entry);
+      kept = entry + 1;
+      yield* this.#rewrite(this.#take(node.link(entry)!), shares[entry] ?? []);
+      if (below.size >= NODE_BYTES_MIN || kept === node.count) this.#drain(node.height - 1);
+      if (this.#isPauseDue(NODE_WORK)) yield;
+    }
+    own.copy(node, kept, node.count);
+  }
+
+  *#rewriteLeaf(leaf: TreeNode | undefined, writes: Write[]): Generator<undefined, void> {
+    const builder = this.#builder(0);
+    // The sort is stable.
+    writes.sort((left, right) => compareByteStrings(left[0], right[0]));
+    let kept = 0;
+    for (let at = 0; at < writes.length; at++) {
+      const [key, value] = writes[at]!;
+      if (key === writes[at + 1]?.[0]) continue;
+      if (leaf !== undefined) {
+        const entry = leaf.search(key, kept);
+        builder.copy(leaf, kept, entry);
+        kept = entry;
+        if (leaf.has(entry, key)) this.#removeRecord(leaf, kept++);
+      }
+      if (value !== undefined) this.#addRecord(key, value);
+      if (this.#isPauseDue(1 + (value?.length ?? 0) / BYTES_PER_WORK)) yield;
+    }
+    if (leaf !== undefined) builder.copy(leaf, kept, leaf.count);
+  }
+
+  #addRecord(key: ByteString, value: ByteString): void {
+    this.#records += 1;
+    if (value.length <= INLINE_BYTES_MAX) this.#builder(0).add(key, value);
+    else this.#builder(0).addLink(key, this.#put(this.#nextId++, Buffer.from(value, "latin1")));
+  }
+
+  #removeRecord(leaf: TreeNode, entry: number): void {
+    this.#records -= 1;
+    const id = leaf.link(entry);
+    if (id !== undefined) this.#removed.push([keyOfId(id), undefined]);
+  }
+
+  #take(id: number): TreeNode {
+    this.#removed.push([keyOfId(id), undefined]);
+    return this.#reader.node(id);
+  }
+
+  #drain(height: number): void {
+    const parent = this.#builder(height + 1);
+    this.#builder(height).drain((firstKey, node) => parent.addLink(firstKey, this.#put(this.#nextId++, node)));
+  }
+
+  #put(id: number, bytes: Buffer): number {
+    this.#added.push([keyOfId(id), this.#cipher.encrypt("node", id, bytes)]);
+    return id;
+  }
+
+  #builder(height: number): NodeBuilder {
+    return (this.#builders[height] ??= new NodeBuilder(height));
+  }
+
+  #isPauseDue(work: number): boolean {
+    this.#work += work;
+    if (this.#work < SLICE) return false;
+    this.#work = 0;
+    return true;
+  }
+}

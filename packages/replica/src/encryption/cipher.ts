@@ -1,0 +1,72 @@
+// Encrypts the records of the log and the nodes of the state with XChaCha20-Poly1305:
+//
+//   0  number of the data key    2  nonce    26  encrypted bytes, then the tag
+//
+// Each nonce has 192 random bits. So no crash, copied directory or recycled segment repeats a nonce.
+import { randomFillSync } from "node:crypto";
+import { sodium } from "./sodium.ts";
+
+const NONCE_AT = 2;
+const NONCE_BYTES = 24;
+const TEXT_AT = NONCE_AT + NONCE_BYTES;
+const TAG_BYTES = 16;
+/** Added to each message. */
+export const CIPHER_BYTES: number = TEXT_AT + TAG_BYTES;
+export const DATA_KEYS_MAX: number = 2 ** 16;
+
+/** A message is valid only for its use and its number. The index of a use is its code. */
+const USES = ["data keys", "record", "node"] as const;
+type Use = (typeof USES)[number];
+
+/** To ask for random bytes takes longer than to encrypt a short message. */
+const nonces = Buffer.allocUnsafeSlow(256 * NONCE_BYTES);
+let noncesUsed = nonces.length;
+const place = Buffer.alloc(7);
+
+function placeOf(use: Use, number: number): Buffer {
+  place[0] = USES.indexOf(use);
+  place.writeUIntLE(number, 1, 6);
+  return place;
+}
+
+export class Cipher {
+  /** Oldest first. The last key encrypts. */
+  keys: readonly Uint8Array[];
+
+  constructor(keys: readonly Uint8Array[]) {
+    this.keys = keys;
+  }
+
+  encrypt(use: Use, number: number, plain: Uint8Array): Buffer {
+    if (noncesUsed === nonces.length) {
+      randomFillSync(nonces);
+      noncesUsed = 0;
+    }
+    const nonce = nonces.subarray(noncesUsed, (noncesUsed += NONCE_BYTES));
+    const message = Buffer.allocUnsafe(CIPHER_BYTES + plain.length);
+    message.writeUInt16LE(this.keys.length - 1);
+    message.set(nonce, NONCE_AT);
+    const [text, key] = [message.subarray(TEXT_AT), this.keys.at(-1)!];
+    sodium().crypto_aead_xchacha20poly1305_ietf_encrypt(text, plain, placeOf(use, number), null, nonce, key);
+    return message;
+  }
+
+  /** Undefined if the message was changed or moved. The result is in `room` if it fits. */
+  decrypt(use: Use, number: number, message: Buffer, room?: Buffer): Buffer | undefined {
+    const length = message.length - CIPHER_BYTES;
+    const key = length < 0 ? undefined : this.keys[message.readUInt16LE(0)];
+    if (key === undefined) return undefined;
+    const plain = room !== undefined && length <= room.length ? room.subarray(0, length) : Buffer.allocUnsafe(length);
+    const [nonce, text] = [message.subarray(NONCE_AT, TEXT_AT), message.subarray(TEXT_AT)];
+    // Outside of the `try`: a library that does not load is no corruption.
+    const library = sodium();
+    try {
+      library.crypto_aead_xchacha20poly1305_ietf_decrypt(plain, null, text, placeOf(use, number), nonce, key);
+      return plain;
+    } catch (error) {
+      // The stack has overflowed.
+      if (error instanceof RangeError) throw error;
+      return undefined;
+    }
+  }
+}

@@ -1,0 +1,54 @@
+// The keys that the operator supplies. They encrypt the data keys of a directory, and backups.
+import { hkdfSync, randomBytes } from "node:crypto";
+import { StorageError } from "../disk/log/storage-error.ts";
+
+export const KEY_BYTES = 32;
+const ID_BYTES = 8;
+const KEY_TEXT = /^(?:[0-9a-fA-F]{64}|[A-Za-z0-9+/]{43}=)$/;
+
+export class EncryptionKey {
+  /** Names the key in files and messages. It tells nothing about the key. */
+  readonly id: string;
+  readonly #secret: Uint8Array;
+
+  constructor(secret: Uint8Array) {
+    this.#secret = secret;
+    this.id = this.derive("id").toString("hex", 0, ID_BYTES);
+  }
+
+  /** Each purpose has a key of its own. */
+  derive(purpose: "id" | "data keys" | "backup"): Buffer {
+    return Buffer.from(hkdfSync("sha256", this.#secret, "", `quorate ${purpose} 1`, KEY_BYTES));
+  }
+}
+
+/** The first key encrypts. The others only decrypt what they have encrypted earlier. */
+export type EncryptionKeys = readonly [EncryptionKey, ...EncryptionKey[]];
+
+/** A new key, as `parseEncryptionKeys` reads it. */
+export const makeEncryptionKey = (): string => randomBytes(KEY_BYTES).toString("hex");
+
+/** Reads one key from each line, as hex or base64. `source` names the text in errors, which never quote it. */
+export function parseEncryptionKeys(text: string, source = "the text"): EncryptionKeys {
+  const todo = "write one key on each line, as 64 hex digits or 32 bytes in base64; quorate encryption key makes one";
+  const [first, ...rest] = text.split("\n").flatMap((untrimmed, at) => {
+    const line = untrimmed.trim();
+    if (line === "" || line.startsWith("#")) return [];
+    if (!KEY_TEXT.test(line))
+      throw new StorageError("configuration", `line ${at + 1} of ${source} is no encryption key; ${todo}`);
+    return new EncryptionKey(Buffer.from(line, line.endsWith("=") ? "base64" : "hex"));
+  });
+  if (first === undefined) throw new StorageError("configuration", `${source} has no encryption key; ${todo}`);
+  return [first, ...rest];
+}
+
+/** The key with which `path` is encrypted. Its absence is a problem of the configuration, and never corruption. */
+export function findKey(keys: EncryptionKeys | undefined, id: string, path: string): EncryptionKey {
+  const key = keys?.find((one) => one.id === id);
+  if (key !== undefined) return key;
+  const problem =
+    keys === undefined
+      ? "and no key is given; set encryption.file, encryption.variable or encryption.command"
+      : `which is not among the given keys (${keys.map((one) => one.id).join(", ")}); add a line with that key`;
+  throw new StorageError("configuration", `${path} is encrypted with the key ${id}, ${problem}`);
+}

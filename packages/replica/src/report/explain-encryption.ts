@@ -1,0 +1,20 @@
+// The finding about files that the present encryption key does not protect.
+import type { Finding } from "@quorate/client/api";
+import type { ExplainInput } from "./explain.ts";
+
+export function findInEncryption({ status }: ExplainInput): readonly Finding[] {
+  const { remaining = [] } = status.storage.encryption ?? {};
+  if (remaining.length === 0) return [];
+  // Folders from before a recovery go by themselves.
+  const isRecovery = remaining.every((name) => /^(?:log|state)-\d+$/.test(name));
+  return [
+    {
+      severity: isRecovery ? "note" : "warning",
+      members: [status.replica.name],
+      what: `files of ${status.replica.name} may hold plain text, or need an earlier encryption key: ${remaining.join(", ")}`,
+      todo: isRecovery
+        ? "wait: the replica deletes them when its recovered state is on disk"
+        : "keep the earlier key, correct the cause that the replica has logged, and send it SIGHUP",
+    },
+  ];
+}
