@@ -29,6 +29,17 @@ function placeOf(use: Use, number: number): Buffer {
   return place;
 }
 
+export type Allocate = (length: number) => Buffer;
+
+const SCRATCH_BYTES = 1024 * 1024;
+let scratchBytes: Buffer | undefined;
+
+/** Memory that is valid until the next call. A new buffer for each message would make V8 collect the whole heap often. */
+export function scratch(length: number): Buffer {
+  if (length > SCRATCH_BYTES) return Buffer.allocUnsafe(length);
+  return (scratchBytes ??= Buffer.allocUnsafeSlow(SCRATCH_BYTES)).subarray(0, length);
+}
+
 export class Cipher {
   /** Oldest first. The last key encrypts. */
   keys: readonly Uint8Array[];
@@ -37,13 +48,13 @@ export class Cipher {
     this.keys = keys;
   }
 
-  encrypt(use: Use, number: number, plain: Uint8Array): Buffer {
+  encrypt(use: Use, number: number, plain: Uint8Array, allocate: Allocate = Buffer.allocUnsafe): Buffer {
     if (noncesUsed === nonces.length) {
       randomFillSync(nonces);
       noncesUsed = 0;
     }
     const nonce = nonces.subarray(noncesUsed, (noncesUsed += NONCE_BYTES));
-    const message = Buffer.allocUnsafe(CIPHER_BYTES + plain.length);
+    const message = allocate(CIPHER_BYTES + plain.length);
     message.writeUInt16LE(this.keys.length - 1);
     message.set(nonce, NONCE_AT);
     const [text, key] = [message.subarray(TEXT_AT), this.keys.at(-1)!];
@@ -51,13 +62,13 @@ export class Cipher {
     return message;
   }
 
-  /** Undefined if the message was changed or moved. The result is in `room` if it fits. */
-  decrypt(use: Use, number: number, message: Buffer, room?: Buffer): Buffer | undefined {
+  /** Undefined if the message was changed or moved. */
+  decrypt(use: Use, number: number, message: Buffer, allocate: Allocate = Buffer.allocUnsafe): Buffer | undefined {
     const length = message.length - CIPHER_BYTES;
     const key = length < 0 ? undefined : this.keys[message.readUInt16LE(0)];
     if (key === undefined) return undefined;
-    const plain = room !== undefined && length <= room.length ? room.subarray(0, length) : Buffer.allocUnsafe(length);
-    const [nonce, text] = [message.subarray(NONCE_AT, TEXT_AT), message.subarray(TEXT_AT)];
+    const plain = allocate(length);
+    const [nonce, text] = [message.subarray(NONCE_AT, TEXT_AT), message.subarray(TEXT_AT, message.length)];
     // Outside of the `try`: a library that does not load is no corruption.
     const library = sodium();
     try {

@@ -8,7 +8,7 @@
 import { performance } from "node:perf_hooks";
 import { invariant, type Round } from "@quorate/core";
 import type { SpacePressure } from "@quorate/server";
-import { CIPHER_BYTES } from "../../encryption/cipher.ts";
+import { CIPHER_BYTES, scratch } from "../../encryption/cipher.ts";
 import { ENTRY_HEADER_BYTES, type Entry, type EntryKind, type LogRecord, SEQUENCE_MAX, writeEntry } from "./entry.ts";
 import type { LogScan } from "./scan.ts";
 import { CLOSING_BYTES, SEGMENT_HEADER_BYTES, type Segment } from "./segment.ts";
@@ -308,7 +308,7 @@ export class BlockLog {
         kind: "record",
         round,
         sequence,
-        bytes: segment.cipher?.encrypt("record", sequence, bytes) ?? bytes,
+        bytes: segment.cipher?.encrypt("record", sequence, bytes, scratch) ?? bytes,
         durable: this.#durable,
       });
       count += 1;

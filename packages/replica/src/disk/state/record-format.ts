@@ -24,12 +24,13 @@ export interface RecordFormat {
 
 /** Records that one turn of the event loop prepares for a flush. */
 const SLICE = 500;
+const MIB = 1024 * 1024;
 
 export const entryCount = (content: Content): number =>
   (content.getStats() as { readonly entryCount: number }).entryCount;
 
 export function plainFormat(): RecordFormat {
-  const arena = new RecordArena();
+  const arena = new RecordArena(16 * MIB, 4096);
   return {
     reader: (content, transaction) => new ContentReader(content, transaction),
     count: entryCount,
@@ -62,16 +63,19 @@ export function plainFormat(): RecordFormat {
 }
 
 export function encryptedFormat(cipher: Cipher): RecordFormat {
+  // Each scattered write replaces a whole node.
+  const arena = new RecordArena(64 * MIB, 0);
   return {
     reader: (content, transaction) => new TreeReader(content, cipher, transaction),
     count: (content) => new TreeReader(content, cipher).head.records,
     // Ranges and searches find a node in the same way.
     checkFound: () => undefined,
     async changes(content, commits) {
+      arena.reset();
       content.resetReadTxn();
       const transaction = content.useReadTransaction();
       try {
-        const steps = updateTree(new TreeReader(content, cipher, transaction), cipher, commits.flat());
+        const steps = updateTree(new TreeReader(content, cipher, transaction), cipher, commits.flat(), arena.allocate);
         for (let step = steps.next(); ; step = steps.next()) {
           if (step.done === true) return step.value;
           await setImmediate();
@@ -81,7 +85,7 @@ export function encryptedFormat(cipher: Cipher): RecordFormat {
       }
     },
     filler: (content) => (entries) => {
-      const steps = updateTree(new TreeReader(content, cipher), cipher, entries);
+      const steps = updateTree(new TreeReader(content, cipher), cipher, entries, Buffer.allocUnsafe);
       let step = steps.next();
       while (step.done !== true) step = steps.next();
       for (const [key, stored] of step.value) {

@@ -31,18 +31,22 @@ export function hashKey(key: ByteString): number {
   return seed >>> 0;
 }
 
-const ARENA_BYTES = 16 * 1024 * 1024;
-/** Shorter buffers come from the pool of Node.js. */
-const ARENA_RECORD_BYTES_MIN = 4096;
-
-/** Memory for the large records of one flush. To allocate each of them would make V8 collect the whole heap often. */
+/** Memory for the records of one flush. To allocate each of them would make V8 collect the whole heap often. */
 export class RecordArena {
+  readonly #size: number;
+  readonly #recordBytesMin: number;
   #bytes: Buffer | undefined;
   #used = 0;
 
+  /** Shorter records than `recordBytesMin` come from the pool of Node.js. */
+  constructor(size: number, recordBytesMin: number) {
+    this.#size = size;
+    this.#recordBytesMin = recordBytesMin;
+  }
+
   readonly allocate = (length: number): Buffer => {
-    if (length < ARENA_RECORD_BYTES_MIN || this.#used + length > ARENA_BYTES) return Buffer.allocUnsafe(length);
-    this.#bytes ??= Buffer.allocUnsafeSlow(ARENA_BYTES);
+    if (length < this.#recordBytesMin || this.#used + length > this.#size) return Buffer.allocUnsafe(length);
+    this.#bytes ??= Buffer.allocUnsafeSlow(this.#size);
     this.#used += length;
     return this.#bytes.subarray(this.#used - length, this.#used);
   };

@@ -4,7 +4,7 @@
 // So a reader notices each node that is missing, changed, moved or old.
 import type { ByteString, Entry, Range, StoreReader } from "@quorate/machine";
 import type { Transaction } from "lmdb";
-import type { Cipher } from "../../encryption/cipher.ts";
+import { type Allocate, type Cipher, scratch } from "../../encryption/cipher.ts";
 import { StorageError } from "../log/storage-error.ts";
 import { type Content, reading } from "./content-reader.ts";
 import { ID_BYTES, NODE_BYTES, TreeNode } from "./tree-node.ts";
@@ -13,6 +13,11 @@ import { ID_BYTES, NODE_BYTES, TreeNode } from "./tree-node.ts";
 export const HEAD_ID = 0;
 /** These take 20 MiB, and lead to about a GiB of leaves. */
 const INNER_NODES_MAX = 4096;
+
+/** The declarations of `lmdb` lack the options. */
+interface FastContent {
+  getBinaryFast(key: ByteString, options?: object): Buffer | undefined;
+}
 
 export interface Head {
   /** `HEAD_ID` if the tree is empty. */
@@ -38,6 +43,9 @@ export class TreeReader implements StoreReader {
   readonly #options: { readonly transaction: Transaction } | undefined;
   readonly #inner = new Map<number, TreeNode>();
   readonly #room = Buffer.allocUnsafeSlow(NODE_BYTES);
+  readonly #inRoom: Allocate = (length) =>
+    length > NODE_BYTES ? Buffer.allocUnsafe(length) : this.#room.subarray(0, length);
+  #last: { readonly stored: string | undefined; readonly head: Head } | undefined;
 
   constructor(content: Content, cipher: Cipher, transaction?: Transaction) {
     this.#content = content;
@@ -45,22 +53,25 @@ export class TreeReader implements StoreReader {
     this.#options = transaction === undefined ? undefined : { transaction };
   }
 
-  /** Not kept, because LMDB shows a flush before the store learns of its end. */
+  /** Read each time, because LMDB shows a flush before the store learns of its end. */
   get head(): Head {
     const message = this.#message(HEAD_ID);
-    const isNew =
-      message === undefined && reading(() => this.#content.getKeysCount({ ...this.#options, limit: 1 })) === 0;
-    if (isNew) return { root: HEAD_ID, nextId: HEAD_ID + 1, records: 0 };
-    const bytes = this.#decrypt(HEAD_ID, message, this.#room);
-    const number = (at: number): number => bytes.readUIntBE(at * ID_BYTES, ID_BYTES);
-    return { root: number(0), nextId: number(1), records: number(2) };
+    if (message === undefined && reading(() => this.#content.getKeysCount({ ...this.#options, limit: 1 })) === 0)
+      return { root: HEAD_ID, nextId: HEAD_ID + 1, records: 0 };
+    const stored = message?.toString("latin1", 0, message.length);
+    if (this.#last === undefined || this.#last.stored !== stored) {
+      const bytes = this.#decrypt(HEAD_ID, message, scratch);
+      const number = (at: number): number => bytes.readUIntBE(at * ID_BYTES, ID_BYTES);
+      this.#last = { stored, head: { root: number(0), nextId: number(1), records: number(2) } };
+    }
+    return this.#last.head;
   }
 
-  /** A leaf is valid until the next call, or the next use of `head`. */
+  /** A leaf is valid until the next call. */
   node(id: number): TreeNode {
     const known = this.#inner.get(id);
     if (known !== undefined) return known;
-    const bytes = this.#decrypt(id, this.#message(id), this.#room);
+    const bytes = this.#decrypt(id, this.#message(id), this.#inRoom);
     if (bytes[0] === 0) return new TreeNode(bytes);
     if (this.#inner.size === INNER_NODES_MAX) this.#inner.clear();
     // A buffer of the pool would keep its neighbours in memory.
@@ -104,15 +115,16 @@ export class TreeReader implements StoreReader {
 
   #value(leaf: TreeNode, entry: number): ByteString {
     const id = leaf.link(entry);
-    return id === undefined ? leaf.value(entry) : this.#decrypt(id, this.#message(id)).toString("latin1");
+    return id === undefined ? leaf.value(entry) : this.#decrypt(id, this.#message(id), scratch).toString("latin1");
   }
 
+  /** Valid until the next read of LMDB. Its field `length` counts, not the size of its memory. */
   #message(id: number): Buffer | undefined {
-    return reading(() => this.#content.get(keyOfId(id), this.#options));
+    return reading(() => (this.#content as FastContent).getBinaryFast(keyOfId(id), this.#options));
   }
 
-  #decrypt(id: number, message: Buffer | undefined, room?: Buffer): Buffer {
-    const bytes = message && this.#cipher.decrypt("node", id, message, room);
+  #decrypt(id: number, message: Buffer | undefined, allocate: Allocate): Buffer {
+    const bytes = message && this.#cipher.decrypt("node", id, message, allocate);
     if (bytes !== undefined) return bytes;
     throw new StorageError("corruption", `the node ${id} of the state is ${message ? "corrupt" : "missing"}`);
   }

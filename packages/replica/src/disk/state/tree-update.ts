@@ -1,6 +1,6 @@
 // Computes the changes of LMDB for writes to an encrypted tree. Each node on the path to a written key is replaced once.
 import { type ByteString, compareByteStrings, type Write } from "@quorate/machine";
-import type { Cipher } from "../../encryption/cipher.ts";
+import { type Allocate, type Cipher, scratch } from "../../encryption/cipher.ts";
 import type { Change } from "./record-format.ts";
 import { NODE_BYTES, NodeBuilder, type TreeNode } from "./tree-node.ts";
 import { HEAD_ID, keyOfId, packHead, type TreeReader } from "./tree-reader.ts";
@@ -15,13 +15,19 @@ const NODE_WORK = 20;
 const BYTES_PER_WORK = 512;
 
 /** A later write of a key replaces an earlier one. The reader must show the same state until the end. */
-export function updateTree(reader: TreeReader, cipher: Cipher, writes: Write[]): Generator<undefined, Change[]> {
-  return new TreeUpdate(reader, cipher).run(writes);
+export function updateTree(
+  reader: TreeReader,
+  cipher: Cipher,
+  writes: Write[],
+  allocate: Allocate,
+): Generator<undefined, Change[]> {
+  return new TreeUpdate(reader, cipher, allocate).run(writes);
 }
 
 class TreeUpdate {
   readonly #reader: TreeReader;
   readonly #cipher: Cipher;
+  readonly #allocate: Allocate;
   /** By height. */
   readonly #builders: NodeBuilder[] = [];
   readonly #removed: Change[] = [];
@@ -30,7 +36,8 @@ class TreeUpdate {
   #records = 0;
   #work = 0;
 
-  constructor(reader: TreeReader, cipher: Cipher) {
+  constructor(reader: TreeReader, cipher: Cipher, allocate: Allocate) {
+    this.#allocate = allocate;
     this.#reader = reader;
     this.#cipher = cipher;
   }
@@ -105,7 +112,11 @@ class TreeUpdate {
   #addRecord(key: ByteString, value: ByteString): void {
     this.#records += 1;
     if (value.length <= INLINE_BYTES_MAX) this.#builder(0).add(key, value);
-    else this.#builder(0).addLink(key, this.#put(this.#nextId++, Buffer.from(value, "latin1")));
+    else {
+      const bytes = scratch(value.length);
+      bytes.write(value, "latin1");
+      this.#builder(0).addLink(key, this.#put(this.#nextId++, bytes));
+    }
   }
 
   #removeRecord(leaf: TreeNode, entry: number): void {
@@ -125,7 +136,7 @@ class TreeUpdate {
   }
 
   #put(id: number, bytes: Buffer): number {
-    this.#added.push([keyOfId(id), this.#cipher.encrypt("node", id, bytes)]);
+    this.#added.push([keyOfId(id), this.#cipher.encrypt("node", id, bytes, this.#allocate)]);
     return id;
   }
 
