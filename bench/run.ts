@@ -16,6 +16,7 @@
 //   npm run bench -- permissions       writes of a user with key patterns, and of a tenant, beside a cluster without users
 //   npm run bench -- byzantine         writes with and without Byzantine tolerance, three runs
 //   npm run bench -- flood             writes of three members of a guarded cluster while the fourth one floods, three runs
+//   npm run bench -- encryption        writes with and without encryption at rest, five pairs of runs (`encryption 1`: one pair)
 //   npm run bench -- ledger            ERC-20 transfers through JSON-RPC beside SET and CometBFT, also with a killed replica
 //   npm run bench -- five              writes of five replicas beside three, three runs
 //   npm run bench -- killed            writes of three replicas before and after one is killed, three runs
@@ -36,6 +37,7 @@ import { benchStart } from "./cluster/start.ts";
 import { benchVotes } from "./cluster/votes.ts";
 import { benchByzantine, benchFive, benchKilled } from "./compare/committees.ts";
 import { benchCompare } from "./compare/compare.ts";
+import { benchEncryption } from "./compare/encryption.ts";
 import { benchJobs } from "./compare/jobs.ts";
 import { benchLargeValues } from "./compare/large-values.ts";
 import { benchMediumValues } from "./compare/medium-values.ts";
@@ -50,6 +52,7 @@ import { benchStorage } from "./micro/storage.ts";
 const MILLION = 1_000_000;
 const FAILOVER_RUNS = 5;
 const COMPARE_RUNS = 3;
+const ENCRYPTION_PAIRS = 5;
 const HOUR_MIN = 60;
 const LARGE_MIB = 2048;
 const VALUE_MIB = 8;
@@ -82,6 +85,7 @@ const sections: Readonly<Record<string, (argument: string | undefined) => Promis
   permissions: async () => table(await benchPermissions()),
   byzantine: async (runs) => table(await benchByzantine(Number(runs ?? COMPARE_RUNS))),
   flood: async (runs) => table(await benchFlood(Number(runs ?? COMPARE_RUNS))),
+  encryption: async (pairs) => table(await benchEncryption(Number(pairs ?? ENCRYPTION_PAIRS))),
   ledger: async () => table(await (await import("./compare/ledger.ts")).benchLedger()),
   five: async (runs) => table(await benchFive(Number(runs ?? COMPARE_RUNS))),
   killed: async (runs) => table(await benchKilled(Number(runs ?? COMPARE_RUNS))),

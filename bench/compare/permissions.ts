@@ -32,7 +32,7 @@ export async function benchPermissions(): Promise<object[]> {
         await run(systems.at(-1)!, setup);
         await warmUp(systems.at(-1)!);
       }
-      rows.push({ user, ...(await compare(systems, small("write", 64))) });
+      rows.push({ user, ...(await compare(systems, small("write", 64), "without users")) });
     } finally {
       await Promise.all(systems.map(({ members }) => members.close()));
     }

@@ -1,12 +1,12 @@
 // The options of USER.SET for keys and members, and the rules that keep a cluster guarded.
 import { GUARD_LEVEL, OPERATORS_PANEL, PUBLIC_KEY_BYTES } from "@quorate/core";
+import { mayChangeUsers } from "../access/permissions.ts";
 import type { ByteString } from "../bytes/byte-string.ts";
 import { readPanel } from "../polls/panels.ts";
 import { array, bulk, integer, type Reply } from "../reply/reply.ts";
 import { type Binding, NO_TRUST, type Trust } from "../state/guard.ts";
 import type { State } from "../state/state.ts";
 import type { StoredUser } from "../state/users.ts";
-import { mayChangeUsers } from "../access/permissions.ts";
 import { type Authority, type CommandContext, type CommandDefinition, NO_KEYS } from "./command.ts";
 import { type DeclaredErrors, declareErrors } from "./command-error.ts";
 import { shown } from "./errors.ts";
@@ -41,7 +41,13 @@ export const guardErrors: DeclaredErrors<typeof WORDS> = declareErrors("kernel",
 /** A signature does not name its key, so a check may try all of them. */
 const KEYS_MAX = 4;
 
-export const USER_CHANGES: ReadonlySet<string> = new Set(["TENANT.DROP", "TENANT.SET", "USER.DROP", "USER.RULES", "USER.SET"]);
+export const USER_CHANGES: ReadonlySet<string> = new Set([
+  "TENANT.DROP",
+  "TENANT.SET",
+  "USER.DROP",
+  "USER.RULES",
+  "USER.SET",
+]);
 /** The options of USER.SET that this file applies. */
 export const TRUST_OPTIONS: ReadonlySet<string> = new Set(["key", "member", "nokeys", "nomembers"]);
 
