@@ -361,3 +361,46 @@ describe("the allowance of bytes", () => {
     expect(replies.filter((reply) => reply !== POSTPONED)).toHaveLength(8);
   });
 });
+
+describe("rules and tenants in Byzantine mode", () => {
+  it("keep a member from the keys and tenants that its own users lack", () => {
+    const driver = new Members();
+    for (const line of [
+      "TENANT.SET shop",
+      "USER.SET web MEMBER r1 ALLOW all TENANT shop",
+      "USER.RULES eve resetkeys ~eve:*",
+    ])
+      expect(driver.admin(line)).toBe("OK");
+    expect([driver.by(R1, "web", "SET a 1"), driver.by(EVIL, "eve", "SET eve:a 1")]).toEqual(["OK", "OK"]);
+    const before = content(driver);
+    for (const user of ["", "eve", "web", "default"])
+      for (const place of [[], [databasePrefix(16)]])
+        for (const line of ["SET a 2", "FLUSHALL", "USER.RULES eve allkeys", "TENANT.DROP shop"])
+          expect(driver.log(EVIL, encoded([...place, ...splitLine(line)], { user }))).toContain("NOPERM");
+    expect(content(driver)).toEqual(before);
+  });
+
+  it("put the signed command of a tenant's key user into its database, and let WATCH work there", () => {
+    const driver = new Members();
+    for (const line of ["TENANT.SET shop", `USER.SET till KEY ${hex(103)} ALLOW all TENANT shop`]) driver.admin(line);
+    expect(driver.log(EVIL, encodeCommand(driver.signed("till", 103, "SET a 1")))).toBe("OK");
+    expect([driver.read("DBSIZE"), driver.machine.census.tenants[0]!.keys]).toEqual(["(integer) 0", 1]);
+    expect(driver.log(R1, encoded([databasePrefix(16), "CHANGES.RANGE"]))).not.toContain("NOPERM");
+  });
+
+  it("bind the user default, and never let it administer", () => {
+    const driver = new Members();
+    for (const line of ["USER.RULES default on nopass ~* +@all", "USER.SET default MEMBER r1"]) driver.admin(line);
+    expect(driver.by(R1, "default", "SET a 1")).toBe("OK");
+    expect(driver.by(EVIL, "default", "SET a 2")).toContain("not bound");
+    expect(driver.by(R1, "default", "USER.RULES ann +@all")).toContain("only a user with a key");
+  });
+
+  it("need a vote before the cluster is guarded, and cannot take the last key administrator its permission", () => {
+    const open = new Members(OPEN);
+    for (const line of ["USER.RULES eve on nopass +@all", "TENANT.SET shop"])
+      expect(open.by(EVIL, "", line)).toContain("only a vote");
+    for (const rule of ["-acl", "reset"])
+      expect(new Members().admin(`USER.RULES admin ${rule}`)).toContain("needs a key");
+  });
+});
