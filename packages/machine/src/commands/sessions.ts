@@ -160,7 +160,7 @@ export const sessionCommands: CommandFamily = {
         if (state.meta.sessionCount >= config.sessionsMax) throw errors.tooManySessions(config.sessionsMax);
         if (user !== "" && state.quotas.count("session", user) >= config.sessionsPerUserMax)
           throw errors.tooManyUserSessions(config.sessionsPerUserMax);
-        // The random part makes the name secret: it gives access to the replies of the session.
+        // The random part makes the name secret: it gives access to a session without a user.
         const id = `${index}.${++state.meta.sequence}.${random.below(2 ** 48).toString(36)}`;
         state.sessions.open(id, { timeoutMs, user, clientKey: key }, start);
         return bulk(id);
@@ -182,6 +182,9 @@ export const sessionCommands: CommandFamily = {
         const sequence = sequenceArgument(number!);
         const session = context.state.sessions.read(id!);
         if (session === undefined) throw errors.noSession();
+        // The replies can contain keys that only the user of the session may read.
+        if (context.level >= 2 && context.user !== "" && isForeign(session, context.user))
+          throw errors.foreignSession();
         return outcomeReply(session, sequence, readOutcome(context, id!, sequence));
       },
     },

@@ -148,4 +148,19 @@ describe("an intruder", () => {
         "NOPERM",
       );
   });
+
+  it.each(Object.entries(CASES).slice(1))("reads no kept reply with the name of a session, as %s", (_, chosen) => {
+    const driver = prepare(chosen, COMMANDS[0]!, []);
+    driver.user = "victim";
+    const id = printReply(driver.run("SESSION.OPEN")).slice(1, -1);
+    const session = { id, sequence: 1, acknowledgedUpTo: 0 };
+    driver.apply([encoded(["ECHO", "classified"], { user: "victim", session })]);
+    expect(driver.cli(`SESSION.OUTCOME ${id} 1`)).toContain("classified");
+    driver.user = "intruder";
+    const replies = COMMANDS.filter(({ family }) => family === "session").map(({ name }) =>
+      driver.cli(`${name} ${id} 1`),
+    );
+    const [repeated] = driver.apply([encoded(["PING"], { user: "intruder", session })]);
+    expect(replies.join() + printReply(repeated!)).not.toContain("classified");
+  });
 });
