@@ -391,6 +391,7 @@ export class Keyspace {
 
   /** The revision at which a missing key was removed; 0 if the change log no longer covers it. */
   removedAt(key: ByteString): number {
+    this.checkName(key);
     const tombstone = this.#batch.get(tombstoneKey(this.#nameOf(key)));
     const { flushRevision, swapRevision } = this.#meta;
     return Math.max(tombstone === undefined ? 0 : readU48(tombstone, 0), flushRevision, swapRevision);
@@ -398,6 +399,7 @@ export class Keyspace {
 
   /** Whether the key has changed after a revision. Returns true if the change log no longer covers the revision. */
   changedSince(key: ByteString, revision: number, wasMissing = false): boolean {
+    this.checkName(key);
     if (this.#meta.swapRevision > revision) return true;
     const entry = this.read(key);
     // A hash that is due has lost fields, although its revision does not show it yet.

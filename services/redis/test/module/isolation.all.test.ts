@@ -1,7 +1,16 @@
 // An intruder runs every command, directly and through every wrapper, on two machines. On one of them, a victim has run the
 // examples of that command before. The intruder has read nothing if its replies are equal on both, and has changed nothing if the
 // victim sees the same state as before.
-import { locatedWords, type Module, printReply, type Reply, type TableEntry, tenantOfName } from "@quorate/machine";
+import {
+  keysOf,
+  locatedWords,
+  type Module,
+  printReply,
+  type Reply,
+  type TableEntry,
+  tenantOfName,
+  tenantPrefix,
+} from "@quorate/machine";
 import { Driver, encoded, moduleOf } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 import { examplesOf } from "./hostile-commands.ts";
@@ -162,5 +171,23 @@ describe("an intruder", () => {
     );
     const [repeated] = driver.apply([encoded(["PING"], { user: "intruder", session })]);
     expect(replies.join() + printReply(repeated!)).not.toContain("classified");
+  });
+
+  it("learns nothing about a key of a tenant from its name with the prefix", () => {
+    const [busy, idle] = ["a", "z"].map((key) => {
+      const driver = prepare(CASES["a user without a tenant"]!, COMMANDS[0]!, []);
+      driver.user = "victim";
+      for (const line of [`SET ${key} 1`, `DEL ${key}`]) driver.cli(line);
+      driver.user = "intruder";
+      return driver;
+    }) as [Driver, Driver];
+    for (const command of COMMANDS) {
+      const examples = [...examplesOf(command), ["TXN.EXEC_RO", "1", "a", "3"]];
+      for (const example of examples.filter(([name]) => name === command.name)) {
+        const keys = keysOf(command.keys, example);
+        const words = example.map((word) => (keys.includes(word) ? `${tenantPrefix(16)}a` : word));
+        if (keys.length > 0) expect(busy.run(...words), example.join(" ")).toEqual(idle.run(...words));
+      }
+    }
   });
 });
