@@ -16,9 +16,8 @@ import { type ByteString, byteString, bytesOf } from "../bytes/byte-string.ts";
 import type { CommandDefinition } from "../commands/command.ts";
 import { keysOf } from "../commands/command.ts";
 import { CommandError } from "../commands/command-error.ts";
-
 import { errorReply, NULL_ARRAY, type Reply } from "../reply/reply.ts";
-import { databaseOf, databasePrefix, locatedWords, tenantPrefix } from "../state/databases.ts";
+import { databaseOf, databasePrefix, isReserved, locatedWords, tenantPrefix } from "../state/databases.ts";
 import type { ChangeReader } from "./change-reader.ts";
 import type { ObservedState } from "./observed-state.ts";
 
@@ -90,8 +89,10 @@ export class KeyWaiter {
     this.#keys = keysOf(command.command.waitsFor ?? command.command.keys, command.words);
     const event = command.command.waitsForEvent?.(command.words.slice(1));
     const { database } = command;
+    // No key has a reserved name. A command that waited for one would be woken instead of those of a tenant.
+    const keys = database === 0 ? this.#keys.filter((key) => !isReserved(key)) : this.#keys;
     this.names =
-      event === undefined ? this.#keys.map((key) => databasePrefix(database) + key) : [tenantPrefix(database) + event];
+      event === undefined ? keys.map((key) => databasePrefix(database) + key) : [tenantPrefix(database) + event];
   }
 
   /** Whether each entry of the change log with its name wakes the command, whatever the key with that name contains. */

@@ -1,4 +1,5 @@
 // Rules beside a real Redis, the user `default`, and what tenants and restricted users learn without a command.
+import { tenantPrefix } from "@quorate/machine";
 import { RespClient, SEED, waitUntil } from "@quorate/test-kit";
 import { createTestAccess } from "@quorate/test-kit/access";
 import fc from "fast-check";
@@ -243,6 +244,17 @@ describe("the clients of a tenant", () => {
       expect.stringContaining("own"),
       expect.stringContaining("approved"),
     ]);
+  });
+
+  it("are woken although another user waits for the name of their key with its prefix", async () => {
+    const { as, root } = await open(TENANTS);
+    const [intruder, popper] = [await as("root"), await as("ann")];
+    for (const [at, client] of [intruder, popper].entries()) {
+      client.send(["BLPOP", at === 0 ? `${tenantPrefix(16)}jobs` : "jobs", "0"]);
+      await waitUntil(async () => (await say(root, "INFO clients")).includes(`blocked_clients:${at + 1}`));
+    }
+    await say(await as("ann"), "RPUSH jobs own");
+    expect(await popper.reply()).toContain("own");
   });
 
   it("change neither the replica nor the clients of others", async () => {
