@@ -133,6 +133,7 @@ describe("a quota", () => {
     const driver = withTenant("BYTES 3000");
     const text = "x".repeat(7000);
     driver.cli("PANEL.SET ops VOTERS ann");
+    const ofPanel = bytesOf(driver);
     for (const line of [
       `SET a ${text}`,
       `SCRIPT LOAD --${text}`,
@@ -140,7 +141,7 @@ describe("a quota", () => {
       `VOTE.OPEN ops s 1 THEN 2 ECHO ${text}`,
     ])
       expect(driver.cli(line)).toContain("OOM the tenant may store 3000 bytes");
-    expect(bytesOf(driver)).toBe(0);
+    expect(bytesOf(driver)).toBe(ofPanel);
     for (const line of [
       "SET a 1",
       'EVAL "return 1" 0',
@@ -152,7 +153,7 @@ describe("a quota", () => {
       driver.cli(line);
       expect(bytesOf(driver), line).toBeGreaterThan(before);
     }
-    for (const line of ["SCRIPT FLUSH", "FUNCTION FLUSH"]) driver.cli(line);
+    for (const line of ["SCRIPT FLUSH", "FUNCTION FLUSH", "PANEL.DROP ops"]) driver.cli(line);
     pass(driver, 100);
     expect(bytesOf(driver)).toBe(0);
   });

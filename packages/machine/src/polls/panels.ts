@@ -113,6 +113,9 @@ export function removePanel(state: State, { name, owner, roster }: Panel): void 
   releaseRoster(state, roster);
 }
 
+/** A panel with its name and its counters takes as much as so many short records. */
+const PANEL_RECORDS = 8;
+
 export function createRoster(state: State, voters: readonly Voter[]): Roster {
   if (voters.length === 0 || voters.length > VOTERS_MAX) throw pollErrors.voterCount(VOTERS_MAX);
   const roster = addTo(state, counterKey("roster"), 1);
@@ -124,6 +127,8 @@ export function createRoster(state: State, voters: readonly Voter[]): Roster {
     state.scoped.put(votersPrefix(roster) + name, varint(weight));
     total += weight;
   }
+  const bytes = voters.reduce((sum, { name }) => sum + name.length, 0);
+  state.scoped.count(votersPrefix(roster), PANEL_RECORDS + voters.length, bytes);
   return { roster, voters: voters.length, total };
 }
 

@@ -86,6 +86,9 @@ export const openerOf = ({ opener }: Poll): string => textOf(opener) ?? "";
 
 export const nextPollId = (state: State): number => addTo(state, counterKey("id"), 1);
 
+/** A vote with its tally and its deadline takes as much as so many short records. */
+const POLL_RECORDS = 8;
+
 /** `digest` is the hash of the terms that signatures cover. */
 export function addPoll(state: State, poll: Poll, motion: Motion, digest: ByteString): void {
   const { id, deadline, roster } = poll;
@@ -94,7 +97,7 @@ export function addPoll(state: State, poll: Poll, motion: Motion, digest: ByteSt
   const place = varint(motion.database) + varint(motion.usersRevision);
   const record = sized(digest) + sized(motion.subject) + place + commands;
   state.scoped.put(motionKey(id), record);
-  state.tenants.countStored(record.length);
+  state.scoped.count(detailsPrefix(id), POLL_RECORDS, record.length);
   state.scoped.put(OPEN_POLLS + u48(id), "");
   setPollDeadline(state, id, deadline);
   holdRoster(state, roster);
@@ -118,7 +121,6 @@ export function closePoll(state: State, poll: Poll, ending: Ending, start: Milli
 /** Removes a vote that has ended. The garbage list deletes its ballots in steps. */
 export function removePoll(state: State, poll: Poll): void {
   state.scoped.delete(POLLS + u48(poll.id));
-  state.tenants.countStored(-state.scoped.peek(motionKey(poll.id))!.length);
   state.scoped.delete(motionKey(poll.id));
   state.scoped.drop(detailsPrefix(poll.id));
   releaseRoster(state, poll.roster);
@@ -205,6 +207,7 @@ const packCommands = (commands: readonly Arguments[]): ByteString =>
 
 export function writeBallot(state: State, id: number, voter: ByteString, { weight, signature, value }: Ballot): void {
   state.scoped.put(ballotsPrefix(id) + voter, varint(weight) + sized(signature) + value);
+  state.scoped.count(detailsPrefix(id), 2, voter.length + signature.length + value.length);
 }
 
 export function readBallot(state: State, id: number, voter: ByteString): Ballot | undefined {
@@ -226,6 +229,7 @@ function unpackBallot(record: ByteString): Ballot {
 export function writeOutcome(state: State, id: number, { result, failure }: Outcome): void {
   const packed = packList(result === undefined ? [] : [result]) + (failure === undefined ? "" : packReply(failure));
   state.scoped.put(outcomeKey(id), packed);
+  state.scoped.count(detailsPrefix(id), 1, packed.length);
 }
 
 export function readOutcome(state: State, id: number): Outcome {

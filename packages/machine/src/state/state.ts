@@ -107,7 +107,7 @@ export class State {
     this.levels = new Levels(this.batch, cluster.level ?? LEVEL_MAX);
     this.keys = new Keyspace(this);
     this.tenants = new Tenants(this.batch, this.meta);
-    this.scoped = new ScopedRecords(this.batch, this.garbage, this.meta);
+    this.scoped = new ScopedRecords(this.batch, this.garbage, this.meta, this.tenants);
     this.quotas = new Quotas(this.batch, this.scoped);
     this.sessions = new Sessions(this);
     this.users = new Users(this.batch);

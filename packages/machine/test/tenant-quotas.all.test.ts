@@ -1,0 +1,51 @@
+// Tenants that try to exceed their quotas.
+import { type DriveOptions, Driver } from "@quorate/test-kit/driver";
+import { describe, expect, it } from "vitest";
+
+/** The commands come from `ann` of the tenant `shop`. */
+function withTenant(quotas: string, options?: DriveOptions): Driver {
+  const driver = new Driver(options);
+  for (const line of [`TENANT.SET shop ${quotas}`, "USER.RULES root", "USER.SET ann ALLOW all TENANT shop"])
+    expect(driver.cli(line)).toBe("OK");
+  driver.user = "ann";
+  return driver;
+}
+
+function pass(driver: Driver, ms: number): void {
+  const until = driver.time + ms;
+  while ((driver.nextDeadline ?? Infinity) <= until) {
+    driver.time = driver.nextDeadline!;
+    driver.commit([]);
+  }
+  driver.time = until;
+}
+
+const sizeOf = (driver: Driver): number =>
+  driver.entries().reduce((sum, [key, record]) => sum + key.length + record.length, 0);
+
+describe("a quota of bytes", () => {
+  const QUOTA = 20_000;
+  const voters = Array.from({ length: 100 }, (_, at) => String(at).padStart(64, "v"));
+  const FILLINGS: Readonly<Record<string, (at: number) => readonly (readonly string[])[]>> = {
+    panels: (at) => [["PANEL.SET", `p${at}`, "VOTERS", ...voters]],
+    "the voters that votes keep": () => [
+      ["PANEL.SET", "p", "VOTERS", ...voters],
+      ["VOTE.OPEN", "p", "s", "9"],
+    ],
+    ballots: (at) => [
+      ["PANEL.SET", "p", "VOTERS", "ann"],
+      ["VOTE.OPEN", "p", "s", "9", "AGREE"],
+      ["VOTE.CAST", String(at + 1), "ann", "x".repeat(4096)],
+    ],
+  };
+
+  it.each(Object.entries(FILLINGS))("bounds %s, and releases them", (_, filling) => {
+    const driver = withTenant(`BYTES ${QUOTA}`);
+    for (let at = 0; at < 30; at++) driver.commit(filling(at));
+    expect(sizeOf(driver)).toBeGreaterThan(QUOTA / 2);
+    expect(sizeOf(driver)).toBeLessThan(3 * QUOTA);
+    driver.commit([["SCRIPT", "FLUSH"], ...["", ...Array(30).keys()].map((at) => ["PANEL.DROP", `p${at}`])]);
+    pass(driver, 2 * 24 * 3_600_000);
+    expect(driver.machine.census.tenants[0]!.bytes).toBe(0);
+  });
+});
