@@ -32,6 +32,7 @@ describe("a quota of bytes", () => {
       ["PANEL.SET", "p", "VOTERS", ...voters],
       ["VOTE.OPEN", "p", "s", "9"],
     ],
+    "the scripts of EVAL_RO": (at) => [["EVAL_RO", `return ${at} --${"x".repeat(5000)}`, "0"]],
     ballots: (at) => [
       ["PANEL.SET", "p", "VOTERS", "ann"],
       ["VOTE.OPEN", "p", "s", "9", "AGREE"],

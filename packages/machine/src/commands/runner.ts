@@ -531,7 +531,9 @@ export class Runner implements CommandContext {
   #runWithinQuotas(command: CommandDefinition, words: readonly ByteString[]): Reply {
     const { meta, tenants } = this.state;
     const tenant = tenants.at(meta.database)!;
-    if (!command.flags.includes("write") || tenant.keys + tenant.bytes === 0) return command.run(this, words.slice(1));
+    // EVAL_RO keeps its script if it comes through the log.
+    const mayStore = command.flags.includes("write") || (command.runsScript === true && !this.#query);
+    if (!mayStore || tenant.keys + tenant.bytes === 0) return command.run(this, words.slice(1));
     const before = tenants.usageOf(tenant.database);
     const reply = command.run(this, words.slice(1));
     tenants.checkGrowth(tenant, before, command.flags.includes("grows") && command.runsScript !== true);
