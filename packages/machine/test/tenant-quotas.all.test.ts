@@ -49,4 +49,9 @@ describe("a quota of bytes", () => {
     pass(driver, 2 * 24 * 3_600_000);
     expect(driver.machine.census.tenants[0]!.bytes).toBe(0);
   });
+
+  it("is not exceeded by the key of a session", () => {
+    const driver = withTenant(`BYTES ${QUOTA}`, { verifyClient: () => true });
+    expect(driver.run("SESSION.OPEN", "KEY", "x".repeat(3 * QUOTA)).kind).toBe("error");
+  });
 });

@@ -145,7 +145,7 @@ export const sessionCommands: CommandFamily = {
       summary: "Opens a session and returns its name. Each numbered command of a session is applied at most once.",
       syntax: "SESSION.OPEN [TIMEOUT milliseconds] [KEY public-key]",
       examples: [{ run: "SESSION.OPEN TIMEOUT 60000", reply: '"1.1.lb4raig19"' }],
-      run({ state, index, start, config, user, random, bindsClients }, args) {
+      run({ state, index, start, config, user, random, bindsClients, level }, args) {
         let timeoutMs = config.sessionTimeoutMs;
         let key = "";
         for (let at = 0; at < args.length; at += 2) {
@@ -157,6 +157,7 @@ export const sessionCommands: CommandFamily = {
           else throw syntaxError();
         }
         if (key !== "" && !bindsClients) throw errors.clientKeysUnsupported();
+        if (key.length > config.keyBytesMax && level >= 2) throw errors.keyTooLong(config.keyBytesMax);
         if (state.meta.sessionCount >= config.sessionsMax) throw errors.tooManySessions(config.sessionsMax);
         if (user !== "" && state.quotas.count("session", user) >= config.sessionsPerUserMax)
           throw errors.tooManyUserSessions(config.sessionsPerUserMax);
