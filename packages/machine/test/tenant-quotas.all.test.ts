@@ -55,3 +55,22 @@ describe("a quota of bytes", () => {
     expect(driver.run("SESSION.OPEN", "KEY", "x".repeat(3 * QUOTA)).kind).toBe("error");
   });
 });
+
+describe("a quota of steps", () => {
+  /** Takes the steps of several seconds. */
+  const LOOP = "for i = 1, 10000 do end";
+
+  it("serves a tenant whose clients repeat their refused commands", () => {
+    const driver = withTenant("STEPS 1000");
+    let served = 0;
+    for (let second = 0; second < 10; second++, driver.time += 1000)
+      served = driver.commit(Array(600).fill(["SET", "a", "1"])).filter(({ kind }) => kind !== "error").length;
+    expect(served).toBeGreaterThan(10);
+  });
+
+  it("serves the first write after an idle period, when log time is behind", () => {
+    const driver = withTenant("STEPS 1000");
+    driver.run("EVAL", LOOP, "0");
+    expect(driver.commit([["INCR", "a"]], driver.time + 600_000)).toMatchObject([{ kind: "integer" }]);
+  });
+});

@@ -466,9 +466,11 @@ export class Runner implements CommandContext {
     const before = this.#beginCommand();
     const messages = this.messages.length;
     if (database !== 0) this.state.select(database);
+    // After an idle period, log time is behind the timestamp of the command.
+    const hasSteps = tenant === undefined || tenants.readyAt(tenant, this.#query) <= this.now;
     try {
       budget.step(words.length);
-      if (isTenant(database) && this.user !== "") this.#checkTenant(tenant, stated);
+      if (isTenant(database) && this.user !== "") checkTenant(tenant, stated, hasSteps);
       return this.#run(this.#checked(words, found), words);
     } catch (error) {
       this.state.rollback(before);
@@ -479,15 +481,10 @@ export class Runner implements CommandContext {
       this.#isInScript = false;
       this.state.select(0);
       budget.endCommand();
-      if (tenant !== undefined) tenants.spend(tenant, budget.stepsUsed - stepsUsed, this.#tenantTime, this.#query);
+      // If refused commands counted, clients that repeat them would keep their tenant without steps.
+      if (tenant !== undefined && hasSteps)
+        tenants.spend(tenant, budget.stepsUsed - stepsUsed, this.#tenantTime, this.#query);
     }
-  }
-
-  /** Only the users of a tenant reach its database, and they reach no other. Their commands need not state it. */
-  #checkTenant(tenant: Tenant | undefined, stated: number): void {
-    if (tenant === undefined || (stated !== 0 && stated !== tenant.database)) throw accessErrors.foreignDatabase();
-    if (this.state.tenants.readyAt(tenant, this.#query) > this.#tenantTime)
-      throw accessErrors.tenantSteps(tenant.steps);
   }
 
   /** Log time stands still while a cluster only reads. */
@@ -593,6 +590,12 @@ export class Runner implements CommandContext {
  */
 export const isStackOverflow = (error: unknown): boolean =>
   error instanceof RangeError && error.message.startsWith("Maximum call stack size exceeded");
+
+/** Only the users of a tenant reach its database, and they reach no other. Their commands need not state it. */
+function checkTenant(tenant: Tenant | undefined, stated: number, hasSteps: boolean): void {
+  if (tenant === undefined || (stated !== 0 && stated !== tenant.database)) throw accessErrors.foreignDatabase();
+  if (!hasSteps) throw accessErrors.tenantSteps(tenant.steps);
+}
 
 function scriptRefusal({ reason }: Denial): DeclaredError {
   if (reason === "command") return errors.scriptNotPermitted();
