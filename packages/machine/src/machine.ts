@@ -56,6 +56,7 @@ import { State } from "./state/state.ts";
 import { processTimerDeadline } from "./state/timers.ts";
 import { runSteps } from "./steps.ts";
 import { type Store, StoreFailure } from "./store/store.ts";
+import { dueDeadlines } from "./tenants/late.ts";
 import { processTenantDeadline } from "./tenants/remove.ts";
 import type { Usage } from "./tenants/tenants.ts";
 
@@ -459,7 +460,7 @@ function* processDeadlines(
 ): Generator<undefined, void> {
   state.mark();
   let fieldWork = 0;
-  for (const { kind, ident, at } of state.deadlines.due(state.meta.time, budget)) {
+  for (const { kind, ident, at } of dueDeadlines(state, budget)) {
     // Timers, hooks and votes run commands.
     if ((kind === "t" || kind === "u" || kind === "v") && (!runsCommands || state.budget.isSpent)) continue;
     // A hook knows which member has caused its work.

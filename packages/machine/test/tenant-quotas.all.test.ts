@@ -1,6 +1,7 @@
 // Tenants that try to exceed their quotas.
 import { type DriveOptions, Driver } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
+import { tenantPrefix } from "../src/index.ts";
 
 /** The commands come from `ann` of the tenant `shop`. */
 function withTenant(quotas: string, options?: DriveOptions): Driver {
@@ -72,5 +73,52 @@ describe("a quota of steps", () => {
     const driver = withTenant("STEPS 1000");
     driver.run("EVAL", LOOP, "0");
     expect(driver.commit([["INCR", "a"]], driver.time + 600_000)).toMatchObject([{ kind: "integer" }]);
+  });
+
+  it("keeps the order of late timers, and writes none of them again", () => {
+    const driver = withTenant("STEPS 1000");
+    const timers = ["d", "c", "b", "a"].map((name, at) => [
+      "TIMER.SET",
+      name,
+      String(10 + at),
+      "APPEND",
+      "order",
+      name,
+    ]);
+    driver.commit([...timers, ["EVAL", LOOP, "0"]]);
+    const records = (): unknown => driver.entries().filter(([, record]) => record.includes("APPEND"));
+    const before = records();
+    pass(driver, 100);
+    expect(records()).toEqual(before);
+    driver.user = "";
+    driver.run(tenantPrefix(16), "TIMER.CANCEL", "c");
+    driver.user = "ann";
+    pass(driver, 100_000);
+    expect([driver.cli("GET order"), driver.nextDeadline]).toEqual(['"dba"', undefined]);
+  });
+
+  it("bounds the commands of votes that expire and open the next one", () => {
+    const driver = withTenant("STEPS 1000");
+    const script = `${LOOP} redis.call('incr', 'n') redis.call('vote.open', 'p', 's', 1, 'ELSE', 4, 'EVAL', ARGV[1], 0, ARGV[1])`;
+    driver.cli("PANEL.SET p VOTERS ann");
+    driver.run("VOTE.OPEN", "p", "s", "1", "ELSE", "4", "EVAL", script, "0", script);
+    pass(driver, 50);
+    expect(driver.query(["GET", "n"])).toMatchObject({ value: "1" });
+    driver.user = "default";
+    driver.cli("TENANT.SET shop STEPS 1001");
+    driver.user = "ann";
+    pass(driver, 1000);
+    expect(driver.query(["GET", "n"])).toMatchObject({ value: "2" });
+  });
+
+  it("leaves no late deadline behind when the tenant is removed", () => {
+    const driver = withTenant("STEPS 1000");
+    for (const line of ["PANEL.SET p VOTERS ann", "VOTE.OPEN p s 5", "TIMER.SET t 5 PING", `EVAL "${LOOP}" 0`])
+      driver.cli(line);
+    pass(driver, 10);
+    driver.user = "default";
+    for (const line of ["USER.DROP ann", "TENANT.DROP shop"]) expect(driver.cli(line)).toBe("(integer) 1");
+    pass(driver, 2000);
+    expect(driver.entries().filter(([key]) => /^(x|yr)/.test(key))).toEqual([]);
   });
 });

@@ -3,16 +3,33 @@ import type { Millis } from "@quorate/core";
 import type { ByteString } from "../bytes/byte-string.ts";
 import { readU48, u48 } from "../bytes/packing.ts";
 import type { Batch } from "../store/batch.ts";
+import { recordsPrefix } from "../tenants/tenants.ts";
+import { tenantOfName } from "./databases.ts";
 import { endOf } from "./layout.ts";
 
-interface Deadline {
+export interface Deadline {
   readonly at: Millis;
-  /** `k`: key, `l`: lease, `p`: parts of a command, `t`: timer, `s`: session, `u`: module, `v`: vote, `y`: removed tenant. */
+  /** `k`: key, `l`: lease, `p`: parts of a command, `t`: timer, `s`: session, `u`: module, `v`: vote, `w`: late deadlines of a tenant, `y`: removed tenant. */
   readonly kind: string;
   readonly ident: ByteString;
 }
 
 const keyOf = ({ at, kind, ident }: Deadline): ByteString => `x${u48(at)}${kind}${ident}`;
+
+export const latePrefix = (database: number): ByteString => `${recordsPrefix(database)}x`;
+
+/** The key of a deadline while it is late (tenants/late.ts); undefined if it cannot be late. */
+export function lateKeyOf({ at, kind, ident }: Deadline): ByteString | undefined {
+  const database = kind === "t" || kind === "v" ? tenantOfName(ident) : 0;
+  return database === 0 ? undefined : latePrefix(database) + u48(at) + kind + ident;
+}
+
+/** From a key without its prefix. */
+export const lateDeadlineOf = (key: ByteString): Deadline => ({
+  at: readU48(key, 0),
+  kind: key[6]!,
+  ident: key.slice(7),
+});
 
 const END = endOf("x");
 /** Deadlines that one read of the list brings into memory, and the most that stay there. */
@@ -48,6 +65,8 @@ export class Deadlines {
     const key = keyOf(deadline);
     this.#batch.delete(key);
     this.#earliest.delete(key);
+    const late = lateKeyOf(deadline);
+    if (late !== undefined && this.#batch.peek(late) !== undefined) this.#batch.delete(late);
     if (deadline.at === this.#next) this.#next = undefined;
   }
 

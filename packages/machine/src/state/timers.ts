@@ -88,12 +88,6 @@ export function processTimerDeadline(state: State, run: RunTimer, ident: ByteStr
   state.deadlines.remove({ at, kind: "t", ident });
   if (timer === undefined || timer.at !== at) return;
   removeRecord(state, name, timer);
-  // The timer of a tenant without steps is late. It must not fail.
-  const readyAt = tenant === undefined ? 0 : state.tenants.readyAt(tenant, false);
-  if (readyAt > state.meta.time) {
-    setTimer(state, name, { ...timer, at: readyAt });
-    return;
-  }
   const words = [...timer.words];
   state.select(0);
   const reply = run(words, state.users.nameSince(timer.user, timer.usersRevision));
