@@ -22,6 +22,7 @@ const WORDS = {
     "ERR Error in ACL SETUSER modifier '{0}': The password you are trying to remove from the user does not exist",
   ruleParenthesis: "ERR Unmatched parenthesis in acl selector starting at '{0}'.",
   tooManyRules: "ERR a user has at most {0} rules and {1} selectors; use wider patterns, or categories",
+  patternsTooLong: "ERR the patterns of a user have at most {0} bytes together; use shorter or wider ones",
 
   tenantName: "ERR a tenant name must have 1 to 64 letters, digits, '.', '_', '@' and '-'",
   noTenant: "ERR there is no tenant '{0}'; create it with TENANT.SET",

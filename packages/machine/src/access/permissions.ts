@@ -9,7 +9,7 @@ import type { TableEntry } from "../commands/table.ts";
 import type { ErrorReply } from "../reply/reply.ts";
 import { accessErrors } from "./errors.ts";
 import { firstArgument, type KeyAccess, keyAccessOf, ruleCategories, subcommandOf } from "./rule-facts.ts";
-import { ALL_CHANNELS_RULE, type KeyPattern, keyPatternOf, type Selector } from "./rules.ts";
+import { ALL_CHANNELS_RULE, ALL_KEYS_RULE, type KeyPattern, keyPatternOf, type Selector } from "./rules.ts";
 import type { User } from "./user.ts";
 
 export interface Denial {
@@ -119,15 +119,27 @@ function grants({ reads, writes }: KeyPattern, access: KeyAccess): boolean {
   return access === "any" || (access === "read" ? reads : access === "write" ? writes : reads && writes);
 }
 
+interface Patterns {
+  readonly keys: readonly (KeyPattern & Matcher)[];
+  readonly channels: readonly Matcher[];
+  readonly countKey: ReturnType<typeof counterOf>;
+  readonly countChannel: ReturnType<typeof counterOf>;
+}
+
+function patternsOf(selector: Selector): Patterns {
+  const keys = selector.keys
+    .map((rule) => keyPatternOf(rule)!)
+    .map((each) => ({ ...each, ...matcherOf(each.pattern) }));
+  const channels = selector.channels.map((rule) => matcherOf(rule.slice(1)));
+  return { keys, channels, countKey: counterOf(keys), countChannel: counterOf(channels) };
+}
+
 class CompiledSelector {
   readonly dependsOnArguments: boolean;
   readonly permitsAdministration: boolean;
   readonly #selector: Selector;
   readonly #user: User;
-  readonly #keys: readonly (KeyPattern & Matcher)[];
-  readonly #channels: readonly Matcher[];
-  readonly #countKey: ReturnType<typeof counterOf>;
-  readonly #countChannel: ReturnType<typeof counterOf>;
+  #compiled: Patterns | undefined;
   readonly #hasAllKeys: boolean;
   /** The commands that a rule names with a first argument. */
   readonly #withArgument: ReadonlySet<string>;
@@ -138,14 +150,16 @@ class CompiledSelector {
     const { channels, commands, keys } = selector;
     this.#selector = selector;
     this.#user = user;
-    this.#keys = keys.map((rule) => keyPatternOf(rule)!).map((each) => ({ ...each, ...matcherOf(each.pattern) }));
-    this.#channels = channels.map((rule) => matcherOf(rule.slice(1)));
-    this.#countKey = counterOf(this.#keys);
-    this.#countChannel = counterOf(this.#channels);
-    this.#hasAllKeys = this.permitsAllKeys("both");
+    this.#hasAllKeys = keys.includes(ALL_KEYS_RULE);
     this.#withArgument = new Set(commands.flatMap((rule) => /^.(.*?)\|/.exec(rule)?.[1] ?? []));
     this.dependsOnArguments = commands.length > 0 || !this.#hasAllKeys || !channels.includes(ALL_CHANNELS_RULE);
     this.permitsAdministration = this.#lastRule(["@admin", "@dangerous", "@slow"]) ?? permits(user, ["admin"]);
+  }
+
+  /** Compiled at the first use, because each change of users looks at all of them. */
+  get #patterns(): Patterns {
+    this.#compiled ??= patternsOf(this.#selector);
+    return this.#compiled;
   }
 
   permitsCommand(command: TableEntry, words: Arguments): boolean {
@@ -186,13 +200,14 @@ class CompiledSelector {
   }
 
   permitsKey(key: ByteString, access: KeyAccess, steps: Steps | undefined): boolean {
-    this.#countKey(key, steps);
-    for (const pattern of this.#keys) if (grants(pattern, access) && pattern.matches(key)) return true;
+    const { countKey, keys } = this.#patterns;
+    countKey(key, steps);
+    for (const pattern of keys) if (grants(pattern, access) && pattern.matches(key)) return true;
     return false;
   }
 
   permitsAllKeys(access: KeyAccess): boolean {
-    return this.#keys.some((each) => each.pattern === "*" && grants(each, access));
+    return this.#patterns.keys.some((each) => each.pattern === "*" && grants(each, access));
   }
 
   /** As in Redis, a subscription to a pattern needs a rule with the same pattern. */
@@ -202,8 +217,8 @@ class CompiledSelector {
     const names = words.slice(1, kind === "first" ? 2 : undefined);
     const at = names.findIndex((name) => {
       if (kind === "patterns") return !channels.includes(`&${name}`);
-      this.#countChannel(name, steps);
-      return !this.#channels.some(({ matches }) => matches(name));
+      this.#patterns.countChannel(name, steps);
+      return !this.#patterns.channels.some(({ matches }) => matches(name));
     });
     return at < 0 ? undefined : { reason: "channel", object: names[at]!, at };
   }

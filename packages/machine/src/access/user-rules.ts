@@ -9,6 +9,8 @@ import { isPasswordHash, type User } from "./user.ts";
 
 const RULES_MAX = 512;
 const SELECTORS_MAX = 16;
+/** Of all patterns of a user. One command must be able to read all users. */
+const PATTERNS_BYTES_MAX = 32 * 1024;
 
 /** Clients that have not signed in act as this user, if it needs no password. */
 export const DEFAULT_USER = "default";
@@ -41,6 +43,8 @@ export function withRules<Changed extends User>(before: Changed, words: Argument
     user = { ...user, ...changeOf(user, rule, table) };
     checkRuleCount(user);
   }
+  const patterns = user.selectors.flatMap(({ channels, keys }) => [...keys, ...channels]);
+  if (patterns.join("").length > PATTERNS_BYTES_MAX) throw accessErrors.patternsTooLong(PATTERNS_BYTES_MAX);
   return user;
 }
 

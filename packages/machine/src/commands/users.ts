@@ -15,17 +15,19 @@ import { errors } from "./errors.ts";
 import { stepLimitArgument } from "./step-limit.ts";
 
 /** Throws if no user can sign in and administer users. Called after a change, which is then undone. */
-function checkAdministered({ commands, config, state }: CommandContext): void {
+function checkAdministered({ commands, config, level, state }: CommandContext, before: StoredUser | undefined): void {
   const administers = (user: StoredUser): boolean =>
     (user.nopass || user.passwords.length + user.tokens.length > 0) &&
     new Permissions(user).denialOf(commands.get("user.set")!) === undefined;
+  // To read all users takes long. The first user, or an administrator, may have been the only one.
+  if (level >= 2 && state.users.revision > 1 && (before === undefined || !administers(before))) return;
   if (!state.users.list(config.usersMax).some(administers)) throw errors.lastAdministrator();
 }
 
 /** The user before a change; undefined if it is new. Throws if there is no room for a new one. */
 function userBefore({ config, state }: CommandContext, name: ByteString): StoredUser | undefined {
   const before = state.users.read(name);
-  if (before === undefined && state.users.list(config.usersMax).length >= config.usersMax)
+  if (before === undefined && state.users.names(config.usersMax).length >= config.usersMax)
     throw errors.tooManyUsers(config.usersMax);
   return before;
 }
@@ -37,10 +39,11 @@ function setRules(context: CommandContext, [name = "", ...rules]: Arguments): vo
   checkUserName(name);
   state.budget.step(RULE_STEPS * rules.length);
   if (users.revision === 0) users.write({ ...newUser(DEFAULT_USER, 0), ...OPEN });
-  const user = withRules(userBefore(context, name) ?? { ...newUser(name, users.revision), ...CLOSED }, rules, commands);
+  const before = userBefore(context, name);
+  const user = withRules(before ?? { ...newUser(name, users.revision), ...CLOSED }, rules, commands);
   checkSecretCount(user);
   users.write(user);
-  checkAdministered(context);
+  checkAdministered(context, before);
 }
 
 /** A rule is compared with all earlier ones. */
@@ -223,9 +226,10 @@ export const userCommands: CommandFamily = {
       rules: { alias: "acl|deluser" },
       run(context, [name]) {
         const { state } = context;
-        if (state.users.read(name!) === undefined) return integer(0);
+        const before = state.users.read(name!);
+        if (before === undefined) return integer(0);
         state.users.remove(name!);
-        checkAdministered(context);
+        checkAdministered(context, before);
         return integer(1);
       },
     },
@@ -287,7 +291,7 @@ export const userCommands: CommandFamily = {
         { run: "USER.LIST", reply: '1) "root"' },
       ],
       rules: { alias: "acl|users" },
-      run: ({ state, config }) => array(state.users.list(config.usersMax).map(({ name }) => bulk(name))),
+      run: ({ state, config }) => array(state.users.names(config.usersMax).map(bulk)),
     },
     {
       name: "USER.OF",
@@ -373,7 +377,7 @@ export const userCommands: CommandFamily = {
           if ((state.users.ownerOf(hash) ?? name) !== name) throw errors.foreignToken();
         }
         state.users.write(user);
-        checkAdministered(context);
+        checkAdministered(context, before);
         return OK;
       },
     },

@@ -120,6 +120,10 @@ export class Users {
     return page.map(([key, record]) => unpackUser(key.slice(NAMES.length), record));
   }
 
+  names(limit: number): readonly ByteString[] {
+    return this.#batch.range({ from: NAMES, to: NAMES_END, limit }).map(([key]) => key.slice(NAMES.length));
+  }
+
   /** The user with this token hash. */
   ownerOf(tokenHash: ByteString): ByteString | undefined {
     return this.#batch.get(TOKENS + tokenHash);
