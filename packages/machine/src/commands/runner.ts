@@ -390,7 +390,10 @@ export class Runner implements CommandContext {
   }
 
   get isAdministrator(): boolean {
-    return this.#permissions?.isAdministrator !== false || this.#isGranted(["admin"]);
+    const permissions = this.#permissions;
+    if (permissions === undefined || this.#isGranted(["admin"])) return true;
+    // An administrator can act as any user. Rules such as `+@all -acl` must not allow that.
+    return permissions.isAdministrator && permissions.denialOf(this.find("user.set")!) === undefined;
   }
 
   get keyFilter(): ((key: ByteString) => boolean) | undefined {

@@ -143,6 +143,7 @@ export const panelCommands: CommandFamily = {
       name: "PANEL.GRANT",
       arity: -9,
       flags: ["write", "admin"],
+      rules: { alias: "acl|setuser" },
       keys: NO_KEYS,
       summary:
         "Gives a panel permissions for the commands that it approves, if it still has this revision. Replaces an earlier grant, and returns the new revision. The panel then changes only by its own vote.",

@@ -2,6 +2,7 @@
 // examples of that command before. The intruder has read nothing if its replies are equal on both, and has changed nothing if the
 // victim sees the same state as before.
 import {
+  byteString,
   keysOf,
   locatedWords,
   type Module,
@@ -189,5 +190,17 @@ describe("an intruder", () => {
         if (keys.length > 0) expect(busy.run(...words), example.join(" ")).toEqual(idle.run(...words));
       }
     }
+  });
+
+  it("gets no other keys through commands that act for others, if it may not change users", () => {
+    const driver = prepare({ rules: () => "resetkeys ~lock -acl" }, COMMANDS[0]!, []);
+    driver.cli("RECEIPT.RUN tag SET a classified");
+    driver.user = "intruder";
+    for (const words of [
+      ["PART", "id", "0", "1", byteString(encoded(["GET", "a"]))],
+      ["PANEL.GRANT", "panel", "1", "THRESHOLD", "1", "OPENER", "intruder", "ALLOW", "all"],
+      ["RECEIPT.ENTRY", "1"],
+    ])
+      expect(printReply(driver.run(...words)), words[0]).toContain("NOPERM");
   });
 });
