@@ -203,4 +203,13 @@ describe("an intruder", () => {
     ])
       expect(printReply(driver.run(...words)), words[0]).toContain("NOPERM");
   });
+
+  it("selects in a script only the databases that its rules permit", () => {
+    const driver = prepare({ rules: () => "-select +select|2" }, COMMANDS[0]!, []);
+    driver.user = "intruder";
+    expect(["1", "2"].map((index) => driver.run("EVAL", SCRIPT, "0", "SELECT", index).kind)).toEqual([
+      "error",
+      "simple",
+    ]);
+  });
 });

@@ -18,11 +18,14 @@ import {
   type ErrorReply,
   formatDouble,
   kernelErrors,
+  NO_KEYS,
   OK,
   type Reply,
   sha1,
+  type TableEntry,
 } from "@quorate/machine";
 import { errors } from "../errors.ts";
+import { SERVER_CATEGORIES } from "../rule-facts.ts";
 import { REDIS_VERSION, REDIS_VERSION_NUM } from "../version.ts";
 import { type Protocol, toLua } from "./convert.ts";
 
@@ -164,9 +167,27 @@ function run({ context, isReadonly }: RunningScript, words: readonly ByteString[
   return context.call(words, command);
 }
 
+/** What the rules of a user see of SELECT. The machine has no such command. */
+const SELECT: TableEntry = {
+  name: "SELECT",
+  arity: 2,
+  flags: ["connection"],
+  family: "connection",
+  categories: [],
+  isForTenants: true,
+  rules: { categories: () => SERVER_CATEGORIES.get("select")! },
+  keys: NO_KEYS,
+  summary: "",
+  syntax: "",
+  examples: [],
+  run: () => OK,
+};
+
 /** For the rest of the script. */
-function select({ state }: CommandContext, [, index, ...rest]: readonly ByteString[]): Reply {
+function select(context: CommandContext, words: readonly ByteString[]): Reply {
+  const [{ state }, [, index, ...rest]] = [context, words];
   if (index === undefined || rest.length > 0) return errors.arityInScript.reply();
+  if (!context.permits(SELECT, words)) return kernelErrors.scriptNotPermitted.reply();
   if (!/^-?\d{1,10}$/.test(index)) return kernelErrors.notAnInteger.reply();
   const database = databaseAt(state.meta.database, Number(index));
   if (database === undefined) return errors.databaseRange.reply();
