@@ -284,9 +284,10 @@ async function findMatch(hashes: readonly string[], password: string): Promise<s
   return undefined;
 }
 
-/** Only the server checks its own commands, so it reads all their words. */
+/** Only the server checks its own commands, and those that wait before they run. So it reads all their words. */
 function checkedWords(command: TableEntry, words: Words): readonly string[] {
-  const isCut = words.length > CHECKED_WORDS_MAX && !command.flags.includes("connection");
+  const isCut =
+    words.length > CHECKED_WORDS_MAX && !command.flags.includes("connection") && command.blocks === undefined;
   return (isCut ? words.slice(0, 2) : words).map((word) =>
     byteString(word.length > CHECKED_BYTES_MAX ? word.subarray(0, CHECKED_BYTES_MAX) : word),
   );

@@ -141,6 +141,12 @@ describe("rules", () => {
     expect(submitted.join()).not.toContain("classified");
   });
 
+  it("do not show whether another key exists by a long command that waits", async () => {
+    const { as } = await open(["ACL SETUSER ann on >secret ~own +@all"]);
+    const keys = ["own", ...Array<string>(1100).fill("foreign")];
+    expect(await (await as("ann")).run("BLPOP", ...keys, "0.05")).toContain("NOPERM");
+  });
+
   it("hide the other keys in SCAN, notifications and tracking", async () => {
     const { as, root } = await open(["ACL SETUSER ann on >secret ~own:* &* +@all -@admin"]);
     const ann = await as("ann");
