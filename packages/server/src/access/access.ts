@@ -102,6 +102,7 @@ const COMMAND_NAME_BYTES_MAX = 256;
 const CHECKED_WORDS_MAX = 1024;
 /** Longer than any key or channel. Of a value, the check needs nothing. */
 const CHECKED_BYTES_MAX = 2049;
+const WITH_SECRETS: ReadonlySet<string> = new Set(["acl", "auth", "config", "hello", "user.rules", "user.set"]);
 const LOADING = "LOADING this replica does not know its users yet; try again in a moment";
 const NOAUTH = "NOAUTH Authentication required.";
 
@@ -205,7 +206,7 @@ class ReplicatedAccess implements Access {
     if (command?.within === undefined) return words;
     // The machine refuses a nested USER.SET, too, but only after its plain secrets are in the log.
     for (const inner of this.#commandsWithin(command, words)) {
-      if (inner.name === "user.set" || inner.name === "user.rules")
+      if (WITH_SECRETS.has(inner.name))
         throw new CommandError(`ERR '${inner.name}' cannot be run inside of another command`);
     }
     return words;

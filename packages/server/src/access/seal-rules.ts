@@ -2,7 +2,7 @@
 //
 // Hashes have a random salt. So a password is compared with the hashes that the user has: programs that set the same password at
 // each start must not add a hash each time.
-import { accessErrors, type ByteString, CommandError, SHA256 } from "@quorate/machine";
+import { accessErrors, type ByteString, CommandError, kernelErrors, SHA256 } from "@quorate/machine";
 import { checkSecret, isPasswordHash, textOfSecret } from "./secrets.ts";
 
 /** Each one takes as long as a sign-in. */
@@ -23,8 +23,9 @@ export async function sealRules(
   const rules = words.slice(2);
   if (rules.filter((rule) => /^[<>]/.test(rule)).length > PASSWORDS_MAX)
     throw new CommandError(`ERR a command may contain at most ${PASSWORDS_MAX} passwords`);
-  // The machine refuses a password inside a selector, but only after it is in the log.
-  if (rules.some((rule) => /^\((?:[^ ]* )*[<>]/.test(rule.slice(0, RULE_BYTES_MAX)) || rule.length > RULE_BYTES_MAX))
+  // The machine refuses a password as the name, in a selector or among quoted rules, but only after it is in the log.
+  if (/[<>]/.test(words[1] ?? "")) throw kernelErrors.userName();
+  if (rules.some((rule) => rule.length > RULE_BYTES_MAX || (!/^[<>]/.test(rule) && /(^\(|[ \t\n])[<>]/.test(rule))))
     throw accessErrors.ruleSyntax("(");
   const hashes = [...known];
   const sealed = words.slice(0, 2);

@@ -137,7 +137,15 @@ describe("rules", () => {
     for (const line of ["ACL SETUSER ann <classified", "CONFIG SET requirepass classified"])
       expect(await say(root, line)).toBe("OK");
     await root.run("ACL", "SETUSER", "ann", "(+get >classified)");
-    await say(root, "TXN THEN 3 USER.RULES ann >classified");
+    await root.run("ACL", "SETUSER", "ann", "on >classified ~*");
+    await root.run("ACL", "SETUSER", "ann", "(+get", "+set >classified)");
+    for (const line of [
+      "ACL SETUSER >classified",
+      "TXN THEN 3 USER.RULES ann >classified",
+      "TXN THEN 4 ACL SETUSER ann >classified",
+      "TIMER.SET rotation 1000 CONFIG SET requirepass classified",
+    ])
+      expect(await say(root, line)).toContain("ERR");
     expect(submitted.join()).not.toContain("classified");
   });
 
