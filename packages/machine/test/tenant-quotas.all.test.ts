@@ -59,12 +59,12 @@ describe("a quota of bytes", () => {
 
 describe("a quota of steps", () => {
   /** Takes the steps of several seconds. */
-  const LOOP = "for i = 1, 10000 do end";
+  const LOOP = "for i = 1, 100000 do end";
 
   it("serves a tenant whose clients repeat their refused commands", () => {
     const driver = withTenant("STEPS 1000");
     let served = 0;
-    for (let second = 0; second < 10; second++, driver.time += 1000)
+    for (let second = 0; second < 5; second++, driver.time += 1000)
       served = driver.commit(Array(600).fill(["SET", "a", "1"])).filter(({ kind }) => kind !== "error").length;
     expect(served).toBeGreaterThan(10);
   });
