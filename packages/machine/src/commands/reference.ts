@@ -2,13 +2,20 @@
 import type { CommandDefinition, CommandFamily } from "./command.ts";
 
 /** The page for these families. `head` is its title and introduction. */
-export function commandReference(head: string, families: readonly CommandFamily[]): string {
+export function commandReference(head: string, all: readonly CommandFamily[]): string {
+  const families = all.map((family) => ({ ...family, commands: newest(family.commands) }));
   const index = families.map(({ title, commands }) => {
     const names = commands.map(({ name }) => `[${name}](#${anchor(name)})`).sort();
     return `- **${title}** (${commands.length}): ${names.join(", ")}`;
   });
   return `${[head, index.join("\n"), ...families.map(section)].join("\n\n")}\n`;
 }
+
+/** Leaves out the definitions that a higher feature level replaces. */
+const newest = (commands: readonly CommandDefinition[]): readonly CommandDefinition[] =>
+  commands.filter(
+    ({ name, since = 1 }) => !commands.some((other) => other.name === name && (other.since ?? 1) > since),
+  );
 
 function section({ title, commands }: CommandFamily): string {
   const sorted = commands.toSorted((left, right) => (left.name < right.name ? -1 : 1));

@@ -1,0 +1,79 @@
+// Rules see only the keys that a command names. So it must use no other key.
+import { keysOf, OPEN_USER, Permissions, type State, type TableEntry } from "@quorate/machine";
+import { Driver, FEW_STEPS, moduleOf } from "@quorate/test-kit/driver";
+import { describe, expect, it } from "vitest";
+import { examplesOf, optionsOf } from "./hostile-commands.ts";
+import type { Words } from "./legal-commands.ts";
+import { COMMANDS } from "./paths.ts";
+
+/** The example, with each option as one of its words, and with each option twice at its end. */
+function variantsOf(example: Words, command: TableEntry): readonly Words[] {
+  if (typeof command.keys !== "function" && command.rules?.allKeys === undefined) return [example];
+  const options = [...new Set(optionsOf(command))];
+  const replaced = [...options, "0", "2", "+1", "00000001"].flatMap((word) =>
+    example.slice(1).map((_, at) => example.with(at + 1, word)),
+  );
+  const appended = options.flatMap((one) => options.map((other) => [...example, one, other, other, "foreign*"]));
+  const repeated = options.flatMap((one) => options.map((other) => [...example, one, "foreign*", other, "second"]));
+  return [example, ...replaced, ...(command.syntax.includes("STORE ") ? [...appended, ...repeated] : [])];
+}
+
+/** The keys that the variants of a command use, although a user without them may run it. */
+function unchecked(command: TableEntry): readonly string[] {
+  let state: State | undefined;
+  const probe: TableEntry = { ...COMMANDS.find(({ name }) => name === "DBSIZE")!, name: "PROBE" };
+  const run: TableEntry["run"] = (context) => {
+    state = context.state;
+    return { kind: "null" };
+  };
+  const modules = [moduleOf({ name: "probe", title: "", commands: [{ ...probe, run }] })];
+  const driver = new Driver({ config: FEW_STEPS, modules });
+  driver.run("PROBE");
+  const { keys } = state!;
+  const used = new Set<string>();
+  for (const method of ["read", "write", "remove", "removedAt"] as const) {
+    const original = keys[method].bind(keys) as (...args: unknown[]) => never;
+    keys[method] = (key: string, ...args: unknown[]) => {
+      used.add(key);
+      return original(key, ...args);
+    };
+  }
+  const found: string[] = [];
+  for (const example of examplesOf(command)) {
+    for (const words of example[0] === command.name ? variantsOf(example, command) : [example]) {
+      used.clear();
+      driver.run(...words);
+      if (words[0] !== command.name) continue;
+      const named = keysOf(command.keys, words);
+      const selectors = [{ commands: ["+@all"], keys: named.map((key) => `~${key}`), channels: [] }];
+      const permissions = new Permissions({ ...OPEN_USER, name: "ann", stepsMax: 0, tenant: 0, selectors });
+      const others = [...used].filter((key) => !named.includes(key));
+      if (others.length > 0 && permissions.denialOf(command, words) === undefined)
+        found.push(`${words.join(" ")}: ${others}`);
+    }
+  }
+  return found.slice(0, 3);
+}
+
+describe("a command", () => {
+  it("uses only the keys that the rules check", () => {
+    const plain = COMMANDS.filter(({ keys, runsScript, within }) => {
+      const hasKeys = typeof keys === "function" || keys.first > 0;
+      return hasKeys && runsScript !== true && within === undefined;
+    });
+    expect(plain.flatMap(unchecked)).toEqual([]);
+  });
+
+  it("reads no other stream as a consumer with the name of an option", () => {
+    const driver = new Driver();
+    for (const line of ["XADD other 1-1 a b", "XGROUP CREATE other g 0", "USER.RULES ann on ~stream* +@all"])
+      driver.cli(line);
+    driver.user = "ann";
+    expect(driver.cli("XREADGROUP GROUP g streams streams other >")).toContain("NOPERM");
+  });
+
+  it("is noticed if it names too few keys", () => {
+    const command = COMMANDS.find(({ name }) => name === "RENAME")!;
+    expect(unchecked({ ...command, keys: { first: 1, last: 1, step: 1 } })).not.toEqual([]);
+  });
+});
