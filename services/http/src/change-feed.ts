@@ -282,12 +282,16 @@ export class ChangeFeed {
       watcher.filter.values === true
         ? this.#withValues(changed, page.next, watcher.user)
         : { changes: changed.map(toJsonChange), next: page.next };
+    if (next === watcher.next) {
+      this.#end(watcher, unavailable("the tenant has no steps left to read the values; resume later"));
+      return false;
+    }
     watcher.next = next;
     if (changes.length > 0) this.#send(watcher, { kind: "changes", changes, next });
     return watcher.next < this.#head;
   }
 
-  /** Leaves out the changes of keys that have changed again. */
+  /** Leaves out the changes of keys that have changed again. Stops before a value for which the tenant has no steps. */
   #withValues(
     changed: readonly KeyChange[],
     next: number,
@@ -297,6 +301,7 @@ export class ChangeFeed {
     let bytes = 0;
     for (const change of changed) {
       const found = this.#valueAfter(change, user);
+      if (found === "no-steps") return { changes, next: change.revision };
       if (found === undefined) continue;
       changes.push({ ...toJsonChange(change), ...found });
       bytes += JSON.stringify(found.value).length;
@@ -306,9 +311,10 @@ export class ChangeFeed {
   }
 
   /** Undefined if the key has changed again: then its value is not that of this revision, and a later change has it. */
-  #valueAfter(change: KeyChange, user: string): ChangedValue | undefined {
+  #valueAfter(change: KeyChange, user: string): ChangedValue | "no-steps" | undefined {
     if (concernsAllKeys(change)) return { type: "none", value: null };
     const found = this.#replica.changes.value(change.key, user);
+    if (found.kind === "no-steps") return found.kind;
     // The value is too large to read.
     if (found.kind === "failure") return { type: "other", value: null };
     return found.revision === change.revision ? { type: found.type, value: toJsonReply(found.value) } : undefined;

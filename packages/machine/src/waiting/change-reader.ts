@@ -91,8 +91,11 @@ export class ChangeReader {
   }
 
   /** The change log stores no values. The value is null if the user may not read it. */
-  value(key: ByteString, user: string): KeyValue | ChangeFailure {
-    return decode(this.#state.readStale(["CHANGES.VALUES", key].map(bytesOf), user), ([found]) => {
+  value(key: ByteString, user: string): KeyValue | ChangeFailure | { readonly kind: "no-steps" } {
+    const outcome = this.#state.readStale(["CHANGES.VALUES", key].map(bytesOf), user);
+    if (outcome.kind === "reply" && outcome.reply.kind === "error" && outcome.reply.text.startsWith("QUOTA"))
+      return { kind: "no-steps" };
+    return decode(outcome, ([found]) => {
       const [revision, type, value] = itemsOf(found);
       return { kind: "value", revision: integerIn(revision), type: bytesIn(type), value: value! };
     });
