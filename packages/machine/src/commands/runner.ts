@@ -410,7 +410,11 @@ export class Runner implements CommandContext {
   }
 
   get isAdministrator(): boolean {
-    return (this.#permissions?.isAdministrator !== false && !this.#isBarred(["admin"])) || this.#isGranted(["admin"]);
+    const permissions = this.#permissions;
+    if (permissions === undefined || this.#isGranted(["admin"])) return true;
+    if (this.#isBarred(["admin"])) return false;
+    // An administrator can act as any user. Rules such as `+@all -acl` must not allow that.
+    return permissions.isAdministrator && permissions.denialOf(this.find("user.set")!) === undefined;
   }
 
   get keyFilter(): ((key: ByteString) => boolean) | undefined {
@@ -501,9 +505,11 @@ export class Runner implements CommandContext {
     const before = this.#beginCommand();
     const messages = this.messages.length;
     if (database !== 0) this.state.select(database);
+    // After an idle period, log time is behind the timestamp of the command.
+    const hasSteps = tenant === undefined || tenants.readyAt(tenant, this.#query) <= this.now;
     try {
       budget.step(words.length);
-      if (isTenant(database) && this.user !== "") this.#checkTenant(tenant, stated);
+      if (isTenant(database) && this.user !== "") checkTenant(tenant, stated, hasSteps);
       return this.#run(this.#checked(words, found), words);
     } catch (error) {
       this.state.rollback(before);
@@ -514,15 +520,10 @@ export class Runner implements CommandContext {
       this.#isInScript = false;
       this.state.select(0);
       budget.endCommand();
-      if (tenant !== undefined) tenants.spend(tenant, budget.stepsUsed - stepsUsed, this.#tenantTime, this.#query);
+      // If refused commands counted, clients that repeat them would keep their tenant without steps.
+      if (tenant !== undefined && hasSteps)
+        tenants.spend(tenant, budget.stepsUsed - stepsUsed, this.#tenantTime, this.#query);
     }
-  }
-
-  /** Only the users of a tenant reach its database, and they reach no other. Their commands need not state it. */
-  #checkTenant(tenant: Tenant | undefined, stated: number): void {
-    if (tenant === undefined || (stated !== 0 && stated !== tenant.database)) throw accessErrors.foreignDatabase();
-    if (this.state.tenants.readyAt(tenant, this.#query) > this.#tenantTime)
-      throw accessErrors.tenantSteps(tenant.steps);
   }
 
   /** Log time stands still while a cluster only reads. */
@@ -566,7 +567,9 @@ export class Runner implements CommandContext {
   #runWithinQuotas(command: CommandDefinition, words: readonly ByteString[]): Reply {
     const { meta, tenants } = this.state;
     const tenant = tenants.at(meta.database)!;
-    if (!command.flags.includes("write") || tenant.keys + tenant.bytes === 0) return command.run(this, words.slice(1));
+    // EVAL_RO keeps its script if it comes through the log.
+    const mayStore = command.flags.includes("write") || (command.runsScript === true && !this.#query);
+    if (!mayStore || tenant.keys + tenant.bytes === 0) return command.run(this, words.slice(1));
     const before = tenants.usageOf(tenant.database);
     const reply = command.run(this, words.slice(1));
     tenants.checkGrowth(tenant, before, command.flags.includes("grows") && command.runsScript !== true);
@@ -628,6 +631,12 @@ export class Runner implements CommandContext {
  */
 export const isStackOverflow = (error: unknown): boolean =>
   error instanceof RangeError && error.message.startsWith("Maximum call stack size exceeded");
+
+/** Only the users of a tenant reach its database, and they reach no other. Their commands need not state it. */
+function checkTenant(tenant: Tenant | undefined, stated: number, hasSteps: boolean): void {
+  if (tenant === undefined || (stated !== 0 && stated !== tenant.database)) throw accessErrors.foreignDatabase();
+  if (!hasSteps) throw accessErrors.tenantSteps(tenant.steps);
+}
 
 function scriptRefusal({ reason }: Denial): DeclaredError {
   if (reason === "command") return errors.scriptNotPermitted();

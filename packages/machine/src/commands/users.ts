@@ -16,8 +16,11 @@ import { changeTrust, hasKey, removeTrust, TRUST_OPTIONS, trustFields, updateGua
 import { stepLimitArgument } from "./step-limit.ts";
 
 /** Throws if no user can sign in and administer users. Called after a change, which is then undone. */
-function checkAdministered(context: CommandContext): void {
-  const { commands, config, state } = context;
+function checkAdministered(context: CommandContext, ...versions: readonly (StoredUser | undefined)[]): void {
+  const { commands, config, level, state } = context;
+  // To read all users takes long. Only the first user, or one that administers before or after the change, can matter.
+  const matters = versions.some((user) => user !== undefined && mayChangeUsers(user, commands));
+  if (level >= 2 && state.users.revision > 1 && !matters) return;
   const users = state.users.list(config.usersMax);
   const canSignIn = (user: StoredUser): boolean =>
     user.nopass || user.passwords.length + user.tokens.length > 0 || hasKey(state, user);
@@ -30,7 +33,7 @@ function checkAdministered(context: CommandContext): void {
 /** The user before a change; undefined if it is new. Throws if there is no room for a new one. */
 function userBefore({ config, state }: CommandContext, name: ByteString): StoredUser | undefined {
   const before = state.users.read(name);
-  if (before === undefined && state.users.list(config.usersMax).length >= config.usersMax)
+  if (before === undefined && state.users.names(config.usersMax).length >= config.usersMax)
     throw errors.tooManyUsers(config.usersMax);
   return before;
 }
@@ -42,11 +45,12 @@ function setRules(context: CommandContext, [name = "", ...rules]: Arguments): vo
   checkUserName(name);
   state.budget.step(RULE_STEPS * rules.length);
   if (users.revision === 0) users.write({ ...newUser(DEFAULT_USER, 0), ...OPEN });
-  const user = withRules(userBefore(context, name) ?? { ...newUser(name, users.revision), ...CLOSED }, rules, commands);
+  const before = userBefore(context, name);
+  const user = withRules(before ?? { ...newUser(name, users.revision), ...CLOSED }, rules, commands);
   checkSecretCount(user);
   if (rules.some((rule) => word(rule) === "reset")) removeTrust(state, name);
   users.write(user);
-  checkAdministered(context);
+  checkAdministered(context, before, user);
 }
 
 /** A rule is compared with all earlier ones. */
@@ -243,10 +247,11 @@ export const userCommands: CommandFamily = {
       rules: { alias: "acl|deluser" },
       run(context, [name]) {
         const { state } = context;
-        if (state.users.read(name!) === undefined) return integer(0);
+        const before = state.users.read(name!);
+        if (before === undefined) return integer(0);
         state.users.remove(name!);
         removeTrust(state, name!);
-        checkAdministered(context);
+        checkAdministered(context, before);
         return integer(1);
       },
     },
@@ -309,7 +314,7 @@ export const userCommands: CommandFamily = {
         { run: "USER.LIST", reply: '1) "root"' },
       ],
       rules: { alias: "acl|users" },
-      run: ({ state, config }) => array(state.users.list(config.usersMax).map(({ name }) => bulk(name))),
+      run: ({ state, config }) => array(state.users.names(config.usersMax).map(bulk)),
     },
     {
       name: "USER.OF",
@@ -396,7 +401,7 @@ export const userCommands: CommandFamily = {
         }
         changeTrust(state, name, changes);
         state.users.write(user);
-        checkAdministered(context);
+        checkAdministered(context, before, user);
         return OK;
       },
     },

@@ -105,6 +105,7 @@ const COMMAND_NAME_BYTES_MAX = 256;
 const CHECKED_WORDS_MAX = 1024;
 /** Longer than any key or channel. Of a value, the check needs nothing. */
 const CHECKED_BYTES_MAX = 2049;
+const WITH_SECRETS: ReadonlySet<string> = new Set(["acl", "auth", "config", "hello", "user.rules", "user.set"]);
 const LOADING = "LOADING this replica does not know its users yet; try again in a moment";
 const DEFAULT_BARRED = "NOPERM in Byzantine mode, the user default never administers; sign in as an administrator";
 const NOAUTH = "NOAUTH Authentication required.";
@@ -237,6 +238,8 @@ class ReplicatedAccess implements Access {
         throw new CommandError(
           `ERR '${inner.name}' cannot be run inside of another command, except in a vote, with a hash instead of a password`,
         );
+      if (!isUserChange && WITH_SECRETS.has(inner.name))
+        throw new CommandError(`ERR '${inner.name}' cannot be run inside of another command`);
     }
     return words;
   }
@@ -314,9 +317,10 @@ async function findMatch(hashes: readonly string[], password: string): Promise<s
   return undefined;
 }
 
-/** Only the server checks its own commands, so it reads all their words. */
+/** Only the server checks its own commands, and those that wait before they run. So it reads all their words. */
 function checkedWords(command: TableEntry, words: Words): readonly string[] {
-  const isCut = words.length > CHECKED_WORDS_MAX && !command.flags.includes("connection");
+  const isCut =
+    words.length > CHECKED_WORDS_MAX && !command.flags.includes("connection") && command.blocks === undefined;
   return (isCut ? words.slice(0, 2) : words).map((word) =>
     byteString(word.length > CHECKED_BYTES_MAX ? word.subarray(0, CHECKED_BYTES_MAX) : word),
   );

@@ -1,7 +1,17 @@
 // An intruder runs every command, directly and through every wrapper, on two machines. On one of them, a victim has run the
 // examples of that command before. The intruder has read nothing if its replies are equal on both, and has changed nothing if the
 // victim sees the same state as before.
-import { locatedWords, type Module, printReply, type Reply, type TableEntry, tenantOfName } from "@quorate/machine";
+import {
+  byteString,
+  keysOf,
+  locatedWords,
+  type Module,
+  printReply,
+  type Reply,
+  type TableEntry,
+  tenantOfName,
+  tenantPrefix,
+} from "@quorate/machine";
 import { Driver, encoded, moduleOf } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 import { examplesOf } from "./hostile-commands.ts";
@@ -147,5 +157,59 @@ describe("an intruder", () => {
       expect(printReply(driver.apply([encoded(locatedWords(16, ["SET", "a", "1"]), { user })])[0]!)).toContain(
         "NOPERM",
       );
+  });
+
+  it.each(Object.entries(CASES).slice(1))("reads no kept reply with the name of a session, as %s", (_, chosen) => {
+    const driver = prepare(chosen, COMMANDS[0]!, []);
+    driver.user = "victim";
+    const id = printReply(driver.run("SESSION.OPEN")).slice(1, -1);
+    const session = { id, sequence: 1, acknowledgedUpTo: 0 };
+    driver.apply([encoded(["ECHO", "classified"], { user: "victim", session })]);
+    expect(driver.cli(`SESSION.OUTCOME ${id} 1`)).toContain("classified");
+    driver.user = "intruder";
+    const replies = COMMANDS.filter(({ family }) => family === "session").map(({ name }) =>
+      driver.cli(`${name} ${id} 1`),
+    );
+    const [repeated] = driver.apply([encoded(["PING"], { user: "intruder", session })]);
+    expect(replies.join() + printReply(repeated!)).not.toContain("classified");
+  });
+
+  it("learns nothing about a key of a tenant from its name with the prefix", () => {
+    const [busy, idle] = ["a", "z"].map((key) => {
+      const driver = prepare(CASES["a user without a tenant"]!, COMMANDS[0]!, []);
+      driver.user = "victim";
+      for (const line of [`SET ${key} 1`, `DEL ${key}`]) driver.cli(line);
+      driver.user = "intruder";
+      return driver;
+    }) as [Driver, Driver];
+    for (const command of COMMANDS) {
+      const examples = [...examplesOf(command), ["TXN.EXEC_RO", "1", "a", "3"]];
+      for (const example of examples.filter(([name]) => name === command.name)) {
+        const keys = keysOf(command.keys, example);
+        const words = example.map((word) => (keys.includes(word) ? `${tenantPrefix(16)}a` : word));
+        if (keys.length > 0) expect(busy.run(...words), example.join(" ")).toEqual(idle.run(...words));
+      }
+    }
+  });
+
+  it("gets no other keys through commands that act for others, if it may not change users", () => {
+    const driver = prepare({ rules: () => "resetkeys ~lock -acl" }, COMMANDS[0]!, []);
+    driver.cli("RECEIPT.RUN tag SET a classified");
+    driver.user = "intruder";
+    for (const words of [
+      ["PART", "id", "0", "1", byteString(encoded(["GET", "a"]))],
+      ["PANEL.GRANT", "panel", "1", "THRESHOLD", "1", "OPENER", "intruder", "ALLOW", "all"],
+      ["RECEIPT.ENTRY", "1"],
+    ])
+      expect(printReply(driver.run(...words)), words[0]).toContain("NOPERM");
+  });
+
+  it("selects in a script only the databases that its rules permit", () => {
+    const driver = prepare({ rules: () => "-select +select|2" }, COMMANDS[0]!, []);
+    driver.user = "intruder";
+    expect(["1", "2"].map((index) => driver.run("EVAL", SCRIPT, "0", "SELECT", index).kind)).toEqual([
+      "error",
+      "simple",
+    ]);
   });
 });

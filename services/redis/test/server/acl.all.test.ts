@@ -1,4 +1,5 @@
 // Rules beside a real Redis, the user `default`, and what tenants and restricted users learn without a command.
+import { tenantPrefix } from "@quorate/machine";
 import { RespClient, SEED, waitUntil } from "@quorate/test-kit";
 import { createTestAccess } from "@quorate/test-kit/access";
 import fc from "fast-check";
@@ -136,8 +137,22 @@ describe("rules", () => {
     for (const line of ["ACL SETUSER ann <classified", "CONFIG SET requirepass classified"])
       expect(await say(root, line)).toBe("OK");
     await root.run("ACL", "SETUSER", "ann", "(+get >classified)");
-    await say(root, "TXN THEN 3 USER.RULES ann >classified");
+    await root.run("ACL", "SETUSER", "ann", "on >classified ~*");
+    await root.run("ACL", "SETUSER", "ann", "(+get", "+set >classified)");
+    for (const line of [
+      "ACL SETUSER >classified",
+      "TXN THEN 3 USER.RULES ann >classified",
+      "TXN THEN 4 ACL SETUSER ann >classified",
+      "TIMER.SET rotation 1000 CONFIG SET requirepass classified",
+    ])
+      expect(await say(root, line)).toContain("ERR");
     expect(submitted.join()).not.toContain("classified");
+  });
+
+  it("do not show whether another key exists by a long command that waits", async () => {
+    const { as } = await open(["ACL SETUSER ann on >secret ~own +@all"]);
+    const keys = ["own", ...Array<string>(1100).fill("foreign")];
+    expect(await (await as("ann")).run("BLPOP", ...keys, "0.05")).toContain("NOPERM");
   });
 
   it("hide the other keys in SCAN, notifications and tracking", async () => {
@@ -243,6 +258,17 @@ describe("the clients of a tenant", () => {
       expect.stringContaining("own"),
       expect.stringContaining("approved"),
     ]);
+  });
+
+  it("are woken although another user waits for the name of their key with its prefix", async () => {
+    const { as, root } = await open(TENANTS);
+    const [intruder, popper] = [await as("root"), await as("ann")];
+    for (const [at, client] of [intruder, popper].entries()) {
+      client.send(["BLPOP", at === 0 ? `${tenantPrefix(16)}jobs` : "jobs", "0"]);
+      await waitUntil(async () => (await say(root, "INFO clients")).includes(`blocked_clients:${at + 1}`));
+    }
+    await say(await as("ann"), "RPUSH jobs own");
+    expect(await popper.reply()).toContain("own");
   });
 
   it("change neither the replica nor the clients of others", async () => {
