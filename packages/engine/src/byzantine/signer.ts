@@ -8,6 +8,7 @@ import type { Block } from "../dag/block.ts";
 import { hasMember } from "../dag/mask.ts";
 import { FETCH, type Message, REFUSAL, SIGNATURE } from "../messages.ts";
 import type { Log } from "../ports.ts";
+import { blockCommandsMax } from "../propose/submissions.ts";
 import { type ClusterClock, STAMP_AHEAD_MS_MAX } from "../time/cluster-clock.ts";
 import { type BlockSignature, keyOf, SIGNED_TOGETHER_MAX, type Signatures } from "./signatures.ts";
 
@@ -86,7 +87,8 @@ export class Signer {
 
   /** Takes a proposal. Repeats the signature if the block is signed, and refuses a block that can never be signed. */
   proposed(block: Block, now: Millis): void {
-    let isValid = true;
+    // No allowance covers the time to decode and postpone a command. The size of a block alone would allow 65,536 of them.
+    let isValid = block.commands <= blockCommandsMax(this.#core.committee.members.length);
     block.forEachLate(this.#core.committee.members.length, (round) => {
       if (!this.#core.isInReach(block.round, round)) isValid = false;
     });

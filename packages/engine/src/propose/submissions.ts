@@ -14,6 +14,9 @@ const MEASURED_MS = 200;
 /** Limit for the commands of all members in one round, so that no commit blocks a replica for long. */
 const ROUND_COMMANDS_MAX = 6000;
 
+/** In Byzantine mode, members sign no block with more commands. So a higher limit needs a feature level. */
+export const blockCommandsMax = (members: number): number => Math.ceil(ROUND_COMMANDS_MAX / members);
+
 /** The commands of one future block. */
 export interface Payload {
   readonly buffer: Uint8Array;
@@ -73,7 +76,7 @@ export class Submissions<T extends Ticket> implements CommandWriter<T>, PayloadS
     this.#added = added;
     this.bytesMax = rules.payloadBytesMax - COMMAND_OVERHEAD;
     this.#waitingBytesMax = this.#limit = tuning.waitingBytesMax;
-    this.#commandsMax = Math.ceil(ROUND_COMMANDS_MAX / members);
+    this.#commandsMax = blockCommandsMax(members);
     this.#start = headerBytesMax(members);
     this.#end = this.#start;
     this.buffer = allocateBytes(this.#start + BUFFER_BYTES_MIN);
