@@ -10,6 +10,7 @@ const HAS_MORE = /\batScale\("all"\)/;
 /** Slow files that only `npm run test:all` runs. */
 export const SLOW = [
   "bench/",
+  "packages/console/test/browser/keys.all.test.ts",
   "packages/node/test/cli/backup.all.test.ts",
   "packages/node/test/cli/import.all.test.ts",
   "packages/node/test/cli/tls-page.all.test.ts",

@@ -17,13 +17,15 @@ import { SIGNATURE } from "../src/messages.ts";
 import { committeeOf } from "./committee.ts";
 
 /** A first block of member 3, without signatures. */
-function firstBlock(time: number): Uint8Array {
+function firstBlock(time: number, commands = 0): Uint8Array {
   const same = makeMask(4);
   addMember(same, 3);
   const bytes = new Uint8Array(headerBytesMax(4));
-  const header = { author: 3, epoch: 0, round: 1, previous: 0, time, commands: 0, recovered: false, tick: true };
+  const header = { author: 3, epoch: 0, round: 1, previous: 0, time, commands, recovered: false, tick: true };
   const masks = { strong: makeMask(4), same, late: [] };
-  return bytes.subarray(writeHeader(bytes, bytes.length, { ...header, ...masks, previousDigest: NO_DIGEST }, 4));
+  const start = writeHeader(bytes, bytes.length, { ...header, ...masks, previousDigest: NO_DIGEST }, 4);
+  // Each command is empty.
+  return concatBytes([bytes.subarray(start), new Uint8Array(4 * commands)]);
 }
 
 /** What members 0 and 1 make of it when member 3 sends them the block with these signatures. */
@@ -58,6 +60,19 @@ it("a block with one signature several times is malformed, and does not count", 
 
 it("a block without signatures is a proposal, and does not count", () => {
   expect(receive([])).toEqual({ isIgnored: false, round: 0 });
+});
+
+it.each([
+  [1500, true],
+  [1501, false],
+])("a proposal with %i commands gets signatures: %s", (commands, isSigned) => {
+  const world = new World({ seed: 1, committee: committeeOf(4, 0, 1) });
+  world.events.runUntil(50);
+  world.replicas[3]!.crash();
+  const honest = world.replicas.slice(0, 3);
+  for (const replica of honest) replica.receive(3, withSignatures(firstBlock(1, commands), new Uint8Array(0)));
+  world.events.runUntil(100);
+  expect(honest[0]!.runtime!.status().members[3]!.round).toBe(isSigned ? 1 : 0);
 });
 
 it("a member with false signatures is ignored, and the others certify their blocks", () => {

@@ -142,7 +142,8 @@ function notSignedIn({ server: { access, replica }, request }: Exchange): HttpPr
   const todo = "send Authorization: Bearer TOKEN, or Basic with user name and password";
   const certificate = clientCertificate(request.socket);
   if (certificate === undefined) return problem("NOAUTH", todo);
-  const why = certificate.kind === "invalid" ? certificate.why : `${quoted(certificate.user)} is no enabled user of this replica`;
+  const why =
+    certificate.kind === "invalid" ? certificate.why : `${quoted(certificate.user)} is no enabled user of this replica`;
   return problem("NOAUTH", `the client certificate was refused (${why}); use another one, or ${todo}`);
 }
 

@@ -41,7 +41,7 @@ export function SignIn() {
         />
       </label>
       <label>
-        {t("Or the user's key file", "或该用户的密钥文件")}
+        {t("Or a key file", "或密钥文件")}
         <input type="file" onChange={(event) => (key.value = event.currentTarget.files?.[0])} />
         <small>
           {t(

@@ -22,9 +22,9 @@ export class LocalCluster {
     this.#offset = offset;
   }
 
-  static async start(replicas: number, byzantine = 0): Promise<LocalCluster> {
+  static async start(replicas: number, byzantine = 0, more: readonly string[] = []): Promise<LocalCluster> {
     const offset = await freeOffset(replicas + 1);
-    const flags = ["--replicas", String(replicas), "--port-offset", String(offset), "--json"];
+    const flags = ["--replicas", String(replicas), "--port-offset", String(offset), "--json", ...more];
     if (byzantine > 0) flags.push("--byzantine", String(byzantine));
     const child = startProcess([...(await quorateCommand()), "local", ...flags], {
       stdio: ["ignore", "pipe", "inherit"],

@@ -1,0 +1,35 @@
+// The console of a guarded cluster, in Chromium.
+import { join } from "node:path";
+import { temporaryDirectory } from "@quorate/test-kit";
+import { expect, it } from "vitest";
+import { findChromium } from "../../../client/test/browser/chromium.ts";
+import { ConsolePage, LocalCluster, openBrowser } from "./open-console.ts";
+
+const chromium = findChromium();
+
+it.skipIf(chromium === undefined)("a key user signs in with its file, and creates a user of one member", async () => {
+  const directory = temporaryDirectory("guarded");
+  const [cluster, browser] = await Promise.all([
+    LocalCluster.start(4, 1, ["--admin", "--in-process", "--dir", directory]),
+    openBrowser(chromium!),
+  ]);
+  const console = await ConsolePage.open(browser, cluster.url(1));
+  const { page } = console;
+  await console.go("");
+  await page.getByLabel("User").fill("admin");
+  await page.getByLabel("Or a key file").setInputFiles(join(directory, "admin.key"));
+  await page.getByRole("button", { name: "Sign in" }).click();
+  await page.getByRole("heading", { name: "All 4 replicas are healthy" }).waitFor();
+  await page.getByRole("link", { name: "Administration" }).click();
+  const token = "t".repeat(32);
+  await page.getByLabel("New user").fill("shop");
+  await page.getByLabel("Token").fill(token);
+  await page.getByRole("textbox", { name: "Members" }).fill("r2");
+  await page.getByRole("button", { name: "Create" }).click();
+  await page.getByRole("row", { name: /^shop .* r2/ }).waitFor();
+  await expect.poll(() => cluster.redis(2, "AUTH", token)).toBe("OK");
+  expect(await cluster.redis(1, "AUTH", token)).toContain("not bound to r1");
+  await console.close();
+  // The browser logs each refused request.
+  expect(console.problems.filter((text) => !text.includes("status of 401"))).toEqual([]);
+});
