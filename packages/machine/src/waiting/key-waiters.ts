@@ -36,6 +36,8 @@ export interface WaitingCommand {
   readonly database: number;
   /** The number of the command in a session. */
   readonly session: { readonly id: string; readonly sequence: number } | undefined;
+  /** A write with the signature of its client. Its first reply is final, like that of a numbered command. */
+  readonly isSignedWrite?: boolean;
   /**
    * Submits the command. `KeyWaiter.receive` gets its reply. `isLocal`: the command is a read, and the state of this replica is
    * new enough for it, because an earlier attempt saw all writes before the command.
@@ -106,7 +108,7 @@ export class KeyWaiter {
   }
 
   get isNumbered(): boolean {
-    return this.#command.session !== undefined;
+    return this.#command.session !== undefined || this.#command.isSignedWrite === true;
   }
 
   /** Whether the command takes no element. */

@@ -4,13 +4,20 @@ import { join } from "node:path";
 import { cmd, connect } from "@quorate/client";
 import { generateUserKey, importUserKey, keyUser } from "@quorate/client/keys";
 import { importVoterKey, signBallot, votesOf } from "@quorate/client/votes";
-import { type Command, encodeCommand } from "@quorate/core";
-import { byteString, bytesOf, printReply, unpackReply } from "@quorate/machine";
-import { type RunningReplica, type Submission, tokenHash, tryCall } from "@quorate/server";
+import type { Command } from "@quorate/core";
+import { bytesOf, printReply } from "@quorate/machine";
+import {
+  Connection,
+  type ConnectionHandler,
+  forwardingRefusal,
+  type RunningReplica,
+  type Submission,
+  tokenHash,
+  tryCall,
+} from "@quorate/server";
 import { atEnd, freeOffset, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { splitLine } from "@quorate/test-kit/driver";
 import { expect, it, vi } from "vitest";
-import { execute } from "../../../replica/src/ports/forwarding.ts";
 import { start } from "../cli/run.ts";
 import { openRealCluster } from "../client/real-cluster.ts";
 
@@ -122,14 +129,10 @@ it("a repeated sign-in writes nothing, a password counts only at its member, and
   const invitation = { method: "POST", body: JSON.stringify({ kind: "add", name: "r5", force: true }) };
   expect(await ask(0, shop, "/v1/members", invitation)).toContain("no replica may see the token");
 
-  for (const command of [commandOf("shop", "SET a 1"), commandOf("", "PART p 0 1 x"), commandOf("", "RESUME")]) {
-    const result = await new Promise<Parameters<Parameters<typeof execute>[2]>[0]>((resolve) =>
-      execute(cluster.replica(0), encodeCommand(command), resolve),
-    );
-    expect(result.kind === "done" && printReply(unpackReply(byteString(result.reply)))).toMatch(
-      /observers forward only/,
-    );
-  }
+  for (const command of [commandOf("shop", "SET a 1"), commandOf("", "PART p 0 1 x"), commandOf("", "RESUME")])
+    expect(forwardingRefusal(cluster.replica(0), command)).toMatch(/observers forward only/);
+  for (const command of [commandOf("app", "SET a 1"), commandOf("", "LEVEL.SUPPORT 2 00 edge")])
+    expect(forwardingRefusal(cluster.replica(0), command)).toBeUndefined();
   expect(await tryCall(cluster.replica(0), ["SET", "a", "1"])).toMatchObject({ error: { code: "NOPERM" } });
   expect(await tryCall(cluster.replica(0), ["SET", "a", "1"], { user: "shop" })).toMatchObject({ value: "OK" });
 });
@@ -171,6 +174,12 @@ it("the commands of the page work, and a key user changes the members by a vote"
     expect(await client.withLock("lock", (lease) => lease.fenced.incr("v"))).toBe(3);
     await expect(client.command("USER.LIST")).rejects.toMatchObject({ code: "NOPERM" });
   }
+  const waiting = quorate(["call", "BLPOP", "jobs", "60"]);
+  expect([await quorate(["call", "BLPOP", "jobs", "0.05"]), await quorate(["call", "RPUSH", "jobs", "a"])]).toEqual([
+    "(nil)",
+    "(integer) 1",
+  ]);
+  expect(await waiting).toBe('1) "jobs"\n2) "a"');
   const asShop = async (path: string): Promise<string> => {
     const authorization = `Basic ${btoa(`shop:${/PASSWORD (\w+)/.exec(PAGE)![1]}`)}`;
     return await (await fetch(urls[0] + path, { headers: { authorization } })).text();
@@ -182,6 +191,27 @@ it("the commands of the page work, and a key user changes the members by a vote"
   expect(await quorate(["vote", "cast", String(vote), "yes", "--key", keyFile])).toBe("approved");
   expect(await quorate(["call", "USER.SET", "shop", "MEMBER", "r5"])).toBe("OK");
   expect(await quorate(["member", "cancel", "r5"])).toContain("The operators must approve");
+});
+
+it("a read of a key user works while the blocking command of another client is in the log", async () => {
+  const { app, cluster } = await open();
+  const replica = cluster.replica(0);
+  const [handler] = new Connection({ replica, access: replica.connections.trustedAccess, onBroken() {} }).handlers;
+  vi.spyOn(Object.getPrototypeOf(handler) as ConnectionHandler, "hasOpenWrites", "get").mockReturnValue(true);
+  atEnd(() => void vi.restoreAllMocks());
+  expect((await keyUser({ user: "app", key: app }).fetch(`${cluster.urls[0]}/v1/votes`)).status).toBe(200);
+  expect(await tryCall(cluster.replica(0), ["GET", "a"])).toMatchObject({ value: null });
+});
+
+it("quorate init --secure gives a cluster in Byzantine mode an administrator with a key", async () => {
+  const directory = join(temporaryDirectory("secure"), "cluster");
+  const quorate = commandAt([""], "");
+  const members = [1, 2, 3, 4].map((at) => `r${at}=127.0.0.1:900${at}`).join(",");
+  const { keyFile } = JSON.parse(
+    await quorate(["init", "--members", members, "--dir", directory, "--byzantine", "1", "--secure", "--json"]),
+  );
+  const { users } = JSON.parse(readFileSync(join(directory, "genesis.json"), "utf8"));
+  expect(users).toEqual([["admin", "RESET", "KEY", await quorate(["user", "key", keyFile]), "ALLOW", "all"]]);
 });
 
 it("an open cluster gets its first administrator by a vote of the operators", async () => {

@@ -62,6 +62,12 @@ export function userOfSignIn(replica: RunningReplica, credentials: string): stri
   return isSigned && keys.length > 0 && fieldOf(replica, user, "state")[0] === "on" ? user : undefined;
 }
 
+/** Whether the machine accepts the commands that this replica writes for the user without a signature. */
+export function speaksFor(replica: RunningReplica, user: string): boolean {
+  if (replica.epoch.fault.byzantine === 0 || !isGuarded(replica)) return true;
+  return replica.role !== "observer" && fieldOf(replica, user, "members").includes(replica.name);
+}
+
 /** Why a member does not write the command of an observer into its block, where it would count as the member's own. */
 export function forwardingRefusal(replica: RunningReplica, { user, words }: Command): string | undefined {
   if (replica.epoch.fault.byzantine === 0) return undefined;

@@ -8,9 +8,11 @@
 // - A write that follows an unanswered read is submitted after the read was answered.
 // - A command without a reply in time gets an error that says whether it may have been applied. Large commands extend that time.
 // - If it is unknown whether a command was applied, and later ones were already submitted, the connection ends after the error.
+
 import { performance } from "node:perf_hooks";
 import type { BlockRef, CommitIndex } from "@quorate/core";
 import { bytesOf, CommandError, databasePrefix, payloadBytes, type Reply, type TableEntry } from "@quorate/machine";
+import { speaksFor } from "../access/guarded.ts";
 import { type Outcome, PAUSE_MS_MAX, type RunningReplica, type Words } from "../running-replica.ts";
 import type { Ending, Entry, Make } from "./entry.ts";
 import { indeterminateText, isPassing, neverSent, notInTime, readFailed, refusalText, spaceRefusal } from "./errors.ts";
@@ -136,7 +138,8 @@ export class Pipeline implements HandlerPipeline {
     const refused = spaceRefusal(this.#replica, command, entry.words);
     if (refused !== undefined) this.refuse(entry, refused);
     else if (entry.writes && this.#openReads > 0) this.#submitBehindReads(entry, command);
-    else if (entry.writes || this.#openWrites > 0 || (!stale && this.#handlersWrite)) this.#submit(entry, command);
+    else if (entry.writes || this.#openWrites > 0 || (!stale && this.#handlersWrite && this.#mayLog(entry)))
+      this.#submit(entry, command);
     else if (stale) this.#readStale(entry);
     else {
       entry.way = "barrier";
@@ -237,6 +240,11 @@ export class Pipeline implements HandlerPipeline {
   get #handlersWrite(): boolean {
     for (const handler of this.handlers) if (handler.hasOpenWrites) return true;
     return false;
+  }
+
+  /** A signed read must not enter the log when the server repeats it, and a guarded cluster refuses other reads there. */
+  #mayLog({ options, user }: Entry): boolean {
+    return options.clientSignature === undefined && speaksFor(this.#replica, user);
   }
 
   #readStale(entry: Entry): void {

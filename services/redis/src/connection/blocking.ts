@@ -89,6 +89,7 @@ export class BlockingCommands {
       words,
       database,
       session: pending.options.session,
+      isSignedWrite: pending.options.clientSignature !== undefined && command.flags.includes("write"),
       run: (repeated, isLocal) => {
         if (repeated !== words) pending.words = repeated.map(bytesOf);
         pipeline.resume(pending, command, isLocal);
