@@ -10,10 +10,12 @@ const HAS_MORE = /\batScale\("all"\)/;
 /** Slow files that only `npm run test:all` runs. */
 export const SLOW = [
   "bench/",
+  "packages/console/test/browser/audit.all.test.ts",
   "packages/node/test/cli/backup.all.test.ts",
   "packages/node/test/cli/import.all.test.ts",
   "packages/node/test/client/values.test.ts",
   "packages/node/test/cluster/client-memory.all.test.ts",
+  "packages/node/test/cluster/encryption.all.test.ts",
   "packages/node/test/cluster/legal-commands.all.test.ts",
   "packages/replica/test/transport/frozen-peer.all.test.ts",
   "packages/sim/test/campaign.test.ts",

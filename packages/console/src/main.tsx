@@ -20,6 +20,7 @@ import "./style/cluster.css";
 import "./style/learn.css";
 import "./style/votes.css";
 import "./style/members.css";
+import "./style/audit.css";
 
 /** Pages about this cluster. They need the replica. */
 const CLUSTER: Readonly<Record<string, FunctionComponent>> = {
@@ -30,6 +31,7 @@ const CLUSTER: Readonly<Record<string, FunctionComponent>> = {
   members: Members,
   ledger: loadedPage(() => import("./ledger/explorer.tsx")),
   administration: Administration,
+  audit: loadedPage(() => import("./audit/audit.tsx")),
   agreement: Agreement,
   break: BreakIt,
 };

@@ -30,6 +30,7 @@ export function Navigation() {
             <Item path="members" text={t("Members", "成员")} />
             <Item path="ledger" text={t("Ledger", "账本")} />
             <Item path="administration" text={t("Administration", "管理")} />
+            <Item path="audit" text={t("Audit log", "审计日志")} />
             <Item path="agreement" text={t("Agreement", "达成一致")} />
             {conditions.value !== null && <Item path="break" text={t("Break it", "破坏测试")} />}
           </>

@@ -1,3 +1,6 @@
+export { type Attempt, attemptIn, attemptOf, REFUSAL_WINDOW_MS, REFUSALS_MAX } from "./audit/attempts.ts";
+export { REPORT_REFUSAL } from "./audit/audited-commands.ts";
+export { compileRules, type KeyTest } from "./audit/rules.ts";
 export { ByteMap, ByteSet } from "./bytes/byte-map.ts";
 export {
   afterPrefix,

@@ -25,6 +25,7 @@ import {
   type Millis,
   printRejection,
 } from "@quorate/core";
+import { type AuditCensus, auditCensus } from "./audit/trails.ts";
 import { byteString, bytesOf, utf8 } from "./bytes/byte-string.ts";
 import { decodeLogged } from "./bytes/logged-command.ts";
 import { readU48 } from "./bytes/packing.ts";
@@ -95,6 +96,7 @@ export interface Census {
   readonly sessions: number;
   readonly scripts: number;
   readonly polls: PollCensus;
+  readonly audit: AuditCensus;
 }
 
 /** Opens the machine with the state in `store`. Throws a `LevelError` if the build lacks the level of the state. */
@@ -146,6 +148,7 @@ export class Machine {
     const state = new State(this.#store, digests, this.config, cacheBytes, cluster);
     state.budget.onLong = () => this.onLongCommand?.();
     const runner = new Runner(commands, state, verifyClient);
+    state.audit.actor = runner;
     const reader = new Runner(commands, state, verifyClient);
     for (const each of [runner, reader]) each.scriptObserver = this.#scriptObserver;
     return { index: this.#store.index, state, runner, reader };
@@ -227,6 +230,7 @@ export class Machine {
       sessions: meta.sessionCount,
       scripts: meta.scriptCount,
       polls: pollCensus(this.#state),
+      audit: auditCensus(this.#state),
     };
   }
 
@@ -311,6 +315,7 @@ export class Machine {
     const added = state.meta.garbageNext - garbageNext;
     const records = reclaimPerCommit + reclaimPerCommand * upkeepCount + added;
     yield* state.garbage.reclaim(records, state.budget.writtenBytes);
+    state.audit.seal();
     const level = state.levels.seal();
     // Without the level, the commit stays incomplete: no query sees its state, and the store does not get it.
     const isRaised = level !== runner.level;

@@ -5,6 +5,7 @@ import { ClusterClock } from "@quorate/engine/internals";
 import { type DeclaredError, KeyWaiters, type Machine, type TableEntry } from "@quorate/machine";
 import type { TimedFault } from "../src/fault/fault.ts";
 import type { ExerciseFactory } from "../src/machine/exercise.ts";
+import { audit } from "../src/machine/exercises/audit.ts";
 import { changes } from "../src/machine/exercises/changes.ts";
 import { accounts, lists, once, queues, registers, transactions } from "../src/machine/exercises/data.ts";
 import { expiringKeys, timers } from "../src/machine/exercises/deadlines.ts";
@@ -124,6 +125,22 @@ export const MACHINE_CANARIES: readonly Canary[] = [
     exercises: [polls],
     prepare: runCommandsAgain,
     report: /vote \d+ ran the commands \["then","then"/,
+  }),
+  canary({
+    name: "audit-misses-scripts",
+    about: "the audit log does not see the writes of scripts",
+    exercises: [audit],
+    prepare: redefine("EVAL", ({ run }) => (context, args) => {
+      const { log } = context.state;
+      const { observer } = log;
+      log.observer = undefined;
+      try {
+        return run(context, args);
+      } finally {
+        log.observer = observer;
+      }
+    }),
+    report: /the audit log has \d+ entries for \d+ changes/,
   }),
   canary({
     name: "fence-ignored",

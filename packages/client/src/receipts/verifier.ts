@@ -97,6 +97,6 @@ async function perform(task: CryptoTask): Promise<Uint8Array | boolean> {
   return await subtle.verify("Ed25519", key, task.signature as Bytes, task.bytes as Bytes);
 }
 
-async function sha256(bytes: Uint8Array): Promise<Uint8Array> {
+export async function sha256(bytes: Uint8Array): Promise<Uint8Array> {
   return new Uint8Array(await globalThis.crypto.subtle.digest("SHA-256", bytes as Bytes));
 }

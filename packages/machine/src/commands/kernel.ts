@@ -1,4 +1,5 @@
 // The commands that every machine has.
+import { auditCommands } from "../audit/commands.ts";
 import type { Module } from "../modules/module.ts";
 import { panelCommands } from "../polls/panel-commands.ts";
 import { pollCommands } from "../polls/poll-commands.ts";
@@ -25,6 +26,7 @@ export const kernelModule: Module = {
     pollCommands,
     panelCommands,
     receiptCommands,
+    auditCommands,
     limitCommands,
     evictionCommands,
     stepLimitCommands,

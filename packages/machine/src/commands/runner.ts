@@ -13,6 +13,7 @@ import {
   type Level,
   type Millis,
 } from "@quorate/core";
+import type { Via } from "../audit/audit.ts";
 import { type ByteString, bytesOf, utf8 } from "../bytes/byte-string.ts";
 import type { LoggedCommand } from "../bytes/logged-command.ts";
 import type { Module, Records } from "../modules/module.ts";
@@ -91,6 +92,8 @@ export class Runner implements CommandContext {
   #query = false;
   readonly #verifyClient: VerifyClient | undefined;
   #authority = USER_AUTHORITY;
+  /** The cause of the running work, if no block contains it. */
+  #via: Via = "cluster";
   #ordinal = 0;
   #depth = 0;
   /** The current command was called by a script, directly or through other commands. */
@@ -212,7 +215,7 @@ export class Runner implements CommandContext {
 
   /** Runs the command of a timer. */
   runDue(words: readonly ByteString[], user: string): Reply {
-    this.#actAs(user);
+    this.#actAs(user, "timer");
     const { revision } = this.state.meta;
     const reply = this.#attempt(words);
     if (this.state.meta.revision !== revision) this.commandCount++;
@@ -221,7 +224,7 @@ export class Runner implements CommandContext {
 
   /** Runs a hook of a module. */
   runHook(hook: (context: CommandContext) => void): void {
-    this.#actAs("");
+    this.#actAs("", "module");
     const { revision } = this.#beginCommand().meta;
     this.#isHookCalling = true;
     hook(this);
@@ -249,7 +252,8 @@ export class Runner implements CommandContext {
   }
 
   /** For work that no block contains. */
-  #actAs(user: string): void {
+  #actAs(user: string, via: Via): void {
+    this.#via = via;
     this.author = -1;
     this.user = user;
     this.start = this.time;
@@ -321,7 +325,7 @@ export class Runner implements CommandContext {
       this.messages.length = messages;
       if (error instanceof OverBudget) throw error;
       budget.step(FAILURE_STEPS);
-      return this.#replyTo(error, words);
+      return this.#failed(error, words, found, this.state.meta.database);
     } finally {
       if (before !== undefined) this.state.release(before);
       this.#depth--;
@@ -335,7 +339,8 @@ export class Runner implements CommandContext {
     const { author, start, now, innerReplyBytes } = this;
     const outer = { author, start, now, innerReplyBytes, user: this.user };
     const [replyBytesMax, isHookCalling] = [this.#replyBytesMax, this.#isHookCalling];
-    this.#actAs(stored.user);
+    const via = this.#via;
+    this.#actAs(stored.user, "vote");
     this.start = this.now = stored.start;
     this.#authority = stored.authority;
     this.#isHookCalling = false;
@@ -355,6 +360,7 @@ export class Runner implements CommandContext {
       state.release(before);
       state.select(selected);
       Object.assign(this, outer);
+      this.#via = via;
       this.#authority = USER_AUTHORITY;
       [this.#replyBytesMax, this.#isHookCalling] = [replyBytesMax, isHookCalling];
     }
@@ -376,6 +382,11 @@ export class Runner implements CommandContext {
       this.innerReplyBytes = innerReplyBytes;
       this.messages.length = messages;
     }
+  }
+
+  get via(): Via {
+    if (this.#isInScript) return "script";
+    return this.author < 0 ? this.#via : "client";
   }
 
   get authority(): Authority {
@@ -450,7 +461,7 @@ export class Runner implements CommandContext {
       this.state.rollback(before);
       this.messages.length = messages;
       if (error instanceof OverBudget && !budget.mayBeLarge) return POSTPONED;
-      return this.#replyTo(error, words);
+      return this.#failed(error, words, found, database);
     } finally {
       this.#isInScript = false;
       this.state.select(0);
@@ -518,12 +529,18 @@ export class Runner implements CommandContext {
     return command;
   }
 
+  #failed(error: unknown, words: readonly ByteString[], command: TableEntry | undefined, database: number): Reply {
+    const reply = this.#replyTo(error, words);
+    if (!this.#query && reply !== POSTPONED) this.state.audit.noteFailure(command, words, database, reply);
+    return reply;
+  }
+
   /**
    * The error reply for an exception. An unexpected exception in a command is a bug, but it occurs on all replicas, so
    * the reply is the same. Exceptions that can differ between replicas are thrown again: internal errors, store
    * failures, stack overflows, and passed deadlines in queries. They end a commit with its replica, or the whole query.
    */
-  #replyTo(error: unknown, [name = ""]: readonly ByteString[]): Reply {
+  #replyTo(error: unknown, [name = ""]: readonly ByteString[]): ErrorReply {
     if (error instanceof DeclaredError) return error.declared;
     if (error instanceof InvariantError || error instanceof StoreFailure) throw error;
     if (this.#query && error instanceof DeadlinePassed) throw error;

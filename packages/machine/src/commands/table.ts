@@ -1,5 +1,6 @@
 // The table of all commands. Servers, COMMAND DOCS and the command reference use it.
 import { invariant, LEVEL_MAX, type Level } from "@quorate/core";
+import { AUDIT_LEVEL, auditedRun } from "../audit/audited-commands.ts";
 import { MODULE_NAME, type Module } from "../modules/module.ts";
 import { deriveCategories } from "./categories.ts";
 import { type Arguments, type CommandDefinition, type KeySpec, NESTING_MAX } from "./command.ts";
@@ -28,7 +29,8 @@ export function commandTable(modules: readonly Module[], level: Level = LEVEL_MA
         const [since, before] = [command.since ?? 1, table.has(name) ? (table.get(name)!.since ?? 1) : 0];
         invariant(since !== before, () => `two commands are named ${command.name}`);
         if (since > level || since < before) continue;
-        table.set(name, { ...command, family: family.name, categories: deriveCategories(command, family) });
+        const run = level < AUDIT_LEVEL ? command.run : auditedRun(command, family.name, module === kernelModule);
+        table.set(name, { ...command, run, family: family.name, categories: deriveCategories(command, family) });
       }
     }
   }

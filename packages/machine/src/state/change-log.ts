@@ -33,6 +33,8 @@ const CHANGE_VALUES = 6;
 
 /** Buffers the changes of the current commit until `seal`. */
 export class ChangeLog {
+  /** Called for each change, which its exception undoes. */
+  observer: ((event: string, key: ByteString) => void) | undefined = undefined;
   readonly #batch: Batch;
   readonly #budget: Budget;
   readonly #config: MachineConfig;
@@ -48,6 +50,7 @@ export class ChangeLog {
 
   /** Adds a change and returns its revision. */
   record(event: string, key: ByteString, effect: Effect): number {
+    this.observer?.(event, key);
     this.#lines.push(varint(EFFECTS.indexOf(effect)) + sized(event) + varint(key.length) + key);
     return ++this.#meta.revision;
   }

@@ -52,6 +52,8 @@ export interface MachineConfig {
   readonly logEntriesMax: number;
   /** Log time after which an entry leaves the change log. */
   readonly logAgeMsMax: number;
+  /** Size of the entries that each trail of the audit log keeps. */
+  readonly auditTrailBytesMax: number;
   readonly usersMax: number;
   /** Open sessions. */
   readonly sessionsMax: number;
@@ -95,6 +97,7 @@ export const DEFAULT_CONFIG: MachineConfig = {
   deadlinesPerCommand: 2,
   logEntriesMax: 100_000,
   logAgeMsMax: 3_600_000,
+  auditTrailBytesMax: 16 * 1024 * 1024,
   usersMax: 1000,
   sessionsMax: 65_536,
   sessionsPerUserMax: 8192,

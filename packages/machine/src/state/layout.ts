@@ -19,6 +19,7 @@
 //   b                              the feature level, and the levels of members and observers (levels.ts)
 //   c                              the committee, learners and invitations (members.ts)
 //   h ...                          the hash chain of receipts (receipts.ts)
+//   j ...                          the audit log and its rules (audit/trails.ts)
 //   u module key                   record of a module
 //   e generation s sha1            script
 //   e generation l sha1            mark of a script that SCRIPT LOAD keeps

@@ -1,6 +1,7 @@
 // The state: a batch over the store, and the modules that read and write its records. Savepoints cover all of them, so a
 // failed command is undone completely.
 import { type CommitIndex, LEVEL_MAX } from "@quorate/core";
+import { Audit } from "../audit/audit.ts";
 import type { Digests } from "../digest/digests.ts";
 import { LargeHashes } from "../digest/large-hashes.ts";
 import type { Batch, BatchSavepoint } from "../store/batch.ts";
@@ -65,6 +66,7 @@ export class State {
   readonly scripts: Scripts;
   readonly parts: Parts;
   readonly receipts: Receipts;
+  readonly audit: Audit;
   readonly stepLimits: StepLimits;
   readonly allowances: Allowances;
   readonly config: MachineConfig;
@@ -110,6 +112,7 @@ export class State {
     this.scripts = new Scripts(this);
     this.parts = new Parts(this);
     this.receipts = new Receipts(this.batch);
+    this.audit = new Audit(this);
     this.stepLimits = new StepLimits(this);
     this.allowances = new Allowances(this);
   }

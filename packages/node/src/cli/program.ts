@@ -1,6 +1,7 @@
 // The `quorate` command line: parses it, runs the verb, and turns an error into a message and an exit code.
 import { Command, CommanderError } from "@commander-js/extra-typings";
 import { readVersion } from "@quorate/replica";
+import { addAudit } from "./audit.ts";
 import { addBackup } from "./backup.ts";
 import { addEncryption } from "./encryption.ts";
 import { EXIT, EXIT_MEANINGS, errorCode, exitCodeOf, UsageError } from "./exit-code.ts";
@@ -66,6 +67,7 @@ export function createProgram(context: Context): Command {
     addJoin,
     addKey,
     addLevel,
+    addAudit,
     addBackup,
     addRestore,
     addRecover,

@@ -81,6 +81,7 @@ describe("docs/operations.md", () => {
         leases: 0,
         sessions: 0,
         scripts: 0,
+        audit: { admin: { first: 1, last: 0 }, keys: { first: 1, last: 0 }, refused: { first: 1, last: 0 } },
         polls: { panels: 0, open: 0, ended: { approved: 0 } },
       }),
       transport,

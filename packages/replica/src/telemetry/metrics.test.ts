@@ -44,6 +44,7 @@ function metrics() {
       sessions: 3,
       scripts: 0,
       polls: { panels: 1, open: 4, ended: { expired: 5 } },
+      audit: { admin: { first: 1, last: 2 }, keys: { first: 4, last: 9 }, refused: { first: 1, last: 0 } },
     }),
     transport: facts,
     directory: DIRECTORY,

@@ -51,6 +51,22 @@ export function addStateMetrics({ counterOf, gauge }: Instruments, census: () =>
     },
     ["state"],
   );
+  const ofTrails = (name: string, help: string, read: (kept: Census["audit"]["admin"]) => number): void => {
+    counterOf(
+      name,
+      help,
+      (set) => {
+        for (const [trail, kept] of Object.entries(census()?.audit ?? {})) set(read(kept), { trail });
+      },
+      ["trail"],
+    );
+  };
+  ofTrails("audit_entries_total", "Entries that the whole cluster has added to the audit log.", ({ last }) => last);
+  ofTrails(
+    "audit_trimmed_total",
+    "Entries that the audit log has dropped at its size limit.",
+    ({ first }) => first - 1,
+  );
 }
 
 export function addDiskMetrics({ gauge }: Instruments, directory: string): void {

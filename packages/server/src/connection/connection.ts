@@ -196,6 +196,7 @@ export class Connection {
   #check(entry: Entry, command: TableEntry): void {
     const refused = this.#access.refusal(entry.user, command, entry.words);
     if (refused !== undefined) {
+      this.#replica.connections.refusals.reportCommand(entry.user, this.database, refused, entry.words);
       this.#pipeline.refuse(entry, refused);
       return;
     }

@@ -4,12 +4,14 @@ import { type Access, createAccess } from "../access/access.ts";
 import type { RunningReplica } from "../running-replica.ts";
 import type { ConnectionExtension } from "./extension.ts";
 import { NameTable } from "./names.ts";
+import { Refusals } from "./refusals.ts";
 import { WorkQueue } from "./work-queue.ts";
 
 export class SharedByConnections {
   /** For commands that the engine does not run: those of servers, and stale reads. */
   readonly work: WorkQueue = new WorkQueue();
   readonly handlerFactories: readonly ReturnType<ConnectionExtension>[];
+  readonly refusals: Refusals;
   /** Writes without an answer. */
   openWrites = 0;
   readonly #replica: RunningReplica;
@@ -19,6 +21,7 @@ export class SharedByConnections {
   /** The replica must already have its `commands` and `changes`. */
   constructor(replica: RunningReplica, extensions: readonly ConnectionExtension[]) {
     this.#replica = replica;
+    this.refusals = new Refusals(replica);
     this.handlerFactories = extensions.map((extension) => extension(replica));
   }
 

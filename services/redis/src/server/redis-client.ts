@@ -7,6 +7,7 @@
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import {
+  attemptOf,
   ByteMap,
   type ByteString,
   byteString,
@@ -480,6 +481,10 @@ export class RedisClient implements ClientView {
           ? route.readPermission
           : undefined;
     const refusal = permission && this.#host.access.refusal(connection.user ?? "", permission);
+    if (refusal !== undefined && permission === route.adminPermission) {
+      const attempt = attemptOf(command, [command.name, ...args]);
+      this.#host.replica.connections.refusals.report(connection.user ?? "", connection.database, refusal, attempt);
+    }
     if (refusal !== undefined) return error(refusal);
     if (command.isAdmin?.(args) === true)
       this.#audit("an administrative command", { user: connection.user, command: command.name });

@@ -1,5 +1,5 @@
-// Connects the verbs of `quorate vote`. They use the client, because it compares the answers of a Byzantine-tolerant cluster.
-import { connect, IndeterminateError, QuorateError } from "@quorate/client";
+// Connects the verbs of `quorate vote` and `quorate audit`. They use the client, because it compares the answers of a Byzantine-tolerant cluster.
+import { type Client, connect, IndeterminateError, QuorateError } from "@quorate/client";
 import { type Votes, votesOf } from "@quorate/client/votes";
 import type { Context } from "../io.ts";
 import { credentialsOf, LOCAL_URLS, RemoteError, type RemoteOptions, readUrl } from "../remote.ts";
@@ -17,17 +17,21 @@ const CODES: Readonly<Record<string, RemoteError["code"]>> = {
   LOADING: "unavailable",
 };
 
-export async function withVotes<T>(
+export function withVotes<T>(options: RemoteOptions, context: Context, use: (votes: Votes) => Promise<T>): Promise<T> {
+  return withClient(options, context, (client) => use(votesOf(client)));
+}
+
+export async function withClient<T>(
   options: RemoteOptions,
   { env }: Context,
-  use: (votes: Votes) => Promise<T>,
+  use: (client: Client) => Promise<T>,
 ): Promise<T> {
   const urls = (options.url ?? (env["QUORATE_URL"] || undefined))?.split(",").map(readUrl) ?? LOCAL_URLS;
   const { user, token } = credentialsOf(options, env);
   const credentials = token === undefined ? {} : user === undefined ? { token } : { user, password: token };
   const client = connect(urls, credentials);
   try {
-    return await use(votesOf(client));
+    return await use(client);
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
     const code = error instanceof IndeterminateError ? "indeterminate" : (CODES[error.code] ?? "failed");

@@ -1,5 +1,6 @@
 // All exercises of the built-in machine. Append only: seeds select them by position.
 import type { ExerciseFactory } from "../exercise.ts";
+import { audit } from "./audit.ts";
 import { changes } from "./changes.ts";
 import { accounts, lists, once, queues, registers, transactions } from "./data.ts";
 import { expiringKeys, timers } from "./deadlines.ts";
@@ -22,4 +23,5 @@ export const EXERCISES: readonly ExerciseFactory[] = [
   elections,
   semaphores,
   polls,
+  audit,
 ];

@@ -1,0 +1,107 @@
+// Verifies an export of the audit log without a connection:
+//
+//   genesis ─► receipt of AUDIT.HEAD ─► first and last number, and both hashes, of each trail ─► entries
+//
+// A quorum has signed where each trail begins. So entries that the cluster has trimmed differ from entries that a reader has removed.
+import { concatBytes, encodeUtf8, fromHex, toHex } from "@quorate/core";
+import { type Command, read } from "../base/command.ts";
+import { QuorateError } from "../base/errors.ts";
+import { errorIn, integer, list, text, tuple } from "../base/reply.ts";
+import { sha256, type Verifier, type VerifyOptions } from "../receipts/verifier.ts";
+import type { AuditEntry, Trail } from "./entry.ts";
+
+export const EXPORT_FORMAT = "quorate-audit-1";
+
+interface TrailHead {
+  readonly trail: Trail;
+  readonly first: number;
+  readonly last: number;
+  /** In hex: the hashes before the first entry, and after the last one. */
+  readonly base: string;
+  readonly head: string;
+}
+
+export const HEAD: Command<TrailHead[]> = read(
+  list((reply) => {
+    const [trail, first, last, base, head] = tuple(reply, 5);
+    return {
+      trail: text(trail!) as Trail,
+      first: integer(first!),
+      last: integer(last!),
+      base: text(base!),
+      head: text(head!),
+    };
+  }),
+  "AUDIT.HEAD",
+);
+
+export interface VerifiedTrail {
+  readonly trail: Trail;
+  /** Number of older entries that the cluster has dropped at its size limit. */
+  readonly trimmed: number;
+  readonly entries: readonly AuditEntry[];
+}
+
+export interface VerifiedAudit {
+  /** The export is complete up to this commit and its log time. */
+  readonly commit: number;
+  readonly time: number;
+  /** The epoch whose members have signed. */
+  readonly epoch: number;
+  readonly trails: readonly VerifiedTrail[];
+}
+
+const unproven = (why: string): QuorateError => new QuorateError("UNPROVEN", why);
+
+/** Throws a `QuorateError` with the code `UNPROVEN` if an entry is changed, added, missing or moved. */
+export async function verifyAudit(
+  exported: string,
+  verifier: Verifier,
+  options?: VerifyOptions,
+): Promise<VerifiedAudit> {
+  const [start = "", ...lines] = exported.replace(/\r?\n$/, "").split(/\r?\n/);
+  const { format, receipt } = parse(start);
+  if (format !== EXPORT_FORMAT || typeof receipt !== "string")
+    throw unproven("the first line is not that of an export of the audit log");
+  const { epoch, index, reply, time, words } = await verifier.verify(receipt, options);
+  // Another command could return any hashes.
+  if (words.length !== 1 || words[0] !== "AUDIT.HEAD" || errorIn(reply) !== undefined)
+    throw unproven("the receipt is not one of AUDIT.HEAD");
+  const trails: VerifiedTrail[] = [];
+  let at = 0;
+  for (const head of HEAD.decode(reply)) {
+    const entries = await verifyTrail(head, lines, at);
+    trails.push({ trail: head.trail, trimmed: head.first - 1, entries });
+    at += entries.length;
+  }
+  if (at < lines.length) throw unproven(`line ${at + 2} follows the last entry`);
+  return { commit: index, time, epoch, trails };
+}
+
+async function verifyTrail(
+  { base, first, head, last, trail }: TrailHead,
+  lines: readonly string[],
+  start: number,
+): Promise<readonly AuditEntry[]> {
+  const entries: AuditEntry[] = [];
+  let hash = fromHex(base);
+  for (let number = first, at = start; number <= last; number++, at++) {
+    const line = lines[at] ?? "";
+    const entry = parse(line);
+    if (entry["trail"] !== trail || entry["number"] !== number)
+      throw unproven(`entry ${number} of the trail ${trail} is missing or moved: it must be in line ${at + 2}`);
+    hash = await sha256(concatBytes([hash, encodeUtf8(line)]));
+    entries.push(entry as unknown as AuditEntry);
+  }
+  if (toHex(hash) !== head)
+    throw unproven(`an entry of the trail ${trail} was changed: the hash is not the signed one`);
+  return entries;
+}
+
+function parse(line: string): Readonly<Record<string, unknown>> {
+  try {
+    return { ...JSON.parse(line) };
+  } catch {
+    return {};
+  }
+}

@@ -1,0 +1,74 @@
+// Tells the audit log of the commands that a server refuses for lack of a permission. The state machine never sees those.
+//
+// A report has the name of the command and at most one further word, so no secret enters the log. A report is sent once, and is
+// lost without a quorum.
+import {
+  type Attempt,
+  attemptIn,
+  byteString,
+  bytesOf,
+  compileRules,
+  type KeyTest,
+  REFUSAL_WINDOW_MS,
+  REFUSALS_MAX,
+  REPORT_REFUSAL,
+  utf8,
+} from "@quorate/machine";
+import type { RunningReplica, Words } from "../running-replica.ts";
+
+/** Longer than any key. */
+const WORD_BYTES_MAX = 2048;
+const WORDS_MAX = 1024;
+const REPORT_MS = 10_000;
+
+export class Refusals {
+  readonly #replica: RunningReplica;
+  #window = 0;
+  /** Reports in this window, by user. */
+  readonly #counts = new Map<string, number>();
+
+  constructor(replica: RunningReplica) {
+    this.#replica = replica;
+  }
+
+  /** For a command of the machine. Only administration and writes to keys with a rule are reported. */
+  reportCommand(user: string, database: number, refusal: string, words: Words): void {
+    if (!this.#isDue(user, refusal)) return;
+    const short = words.slice(0, WORDS_MAX).map((word) => byteString(word.subarray(0, WORD_BYTES_MAX)));
+    let test: KeyTest | undefined;
+    const attempt = attemptIn(this.#replica.commands, short, (key) => (test ??= this.#keyTest())(database, key));
+    if (attempt !== undefined) this.report(user, database, refusal, attempt);
+  }
+
+  report(user: string, database: number, refusal: string, [command, subject]: Attempt): void {
+    if (!this.#isDue(user, refusal)) return;
+    this.#counts.set(user, (this.#counts.get(user) ?? 0) + 1);
+    const words = [REPORT_REFUSAL, utf8(user), String(database), command, ...(subject === undefined ? [] : [subject])];
+    this.#replica.submit(
+      { words: words.map(bytesOf), user: "", notAfter: this.#replica.now() + REPORT_MS },
+      () => undefined,
+    );
+  }
+
+  /** Clients that have not signed in cause no write. */
+  #isDue(user: string, refusal: string): boolean {
+    if (user === "" || !refusal.startsWith("NOPERM") || !this.#replica.commands.has(REPORT_REFUSAL.toLowerCase()))
+      return false;
+    const window = Math.floor(this.#replica.now() / REFUSAL_WINDOW_MS);
+    if (window !== this.#window) this.#counts.clear();
+    this.#window = window;
+    return (this.#counts.get(user) ?? 0) < REFUSALS_MAX;
+  }
+
+  #keyTest(): KeyTest {
+    const outcome = this.#replica.readStale([bytesOf("AUDIT.RULES")]);
+    const items = outcome.kind === "reply" && outcome.reply.kind === "array" ? outcome.reply.items : [];
+    const rules = items.flatMap((item) => {
+      const [pattern, only] = item.kind === "array" ? item.items : [];
+      return pattern?.kind === "bulk"
+        ? { pattern: pattern.value, database: only?.kind === "integer" ? Number(only.value) : undefined }
+        : [];
+    });
+    return compileRules(rules);
+  }
+}
