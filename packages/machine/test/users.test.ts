@@ -133,13 +133,14 @@ describe("categories", () => {
 
   it("include every command, and `admin` exactly the administrative ones", () => {
     const administrative =
-      /^USER\.|^SESSION\.(LIST|END)$|^(EVICTION|STEPS)\.SET$|^PANEL\.(GRANT|REVOKE)$|^EVICTION\.TOUCH$|^(MEMBER|LEVEL)\.|^PART$|^RESUME$/;
+      /^USER\.|^SESSION\.(LIST|END)$|^(EVICTION|STEPS)\.SET$|^PANEL\.(GRANT|REVOKE)$|^EVICTION\.TOUCH$|^(MEMBER|LEVEL|AUDIT)\.|^PART$|^RESUME$/;
     for (const command of table.values()) {
       const categories = command.categories;
       expect(categories.length, command.name).toBeGreaterThan(0);
       expect(categories.includes("admin"), command.name).toBe(administrative.test(command.name));
       // A panel can hold the permission to change members without that of an administrator.
-      if (categories.includes("admin")) expect([["admin"], ["admin", "member"]]).toContainEqual(categories);
+      if (categories.includes("admin"))
+        expect([["admin"], ["admin", "member"], ["admin", "audit"]]).toContainEqual(categories);
       else expect(categories.length, command.name).toBeGreaterThan(1);
     }
   });

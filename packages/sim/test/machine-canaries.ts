@@ -130,6 +130,7 @@ export const MACHINE_CANARIES: readonly Canary[] = [
     name: "audit-misses-scripts",
     about: "the audit log does not see the writes of scripts",
     exercises: [audit],
+    faults: [],
     prepare: redefine("EVAL", ({ run }) => (context, args) => {
       const { log } = context.state;
       const { observer } = log;

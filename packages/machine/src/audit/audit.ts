@@ -108,6 +108,17 @@ export class Audit {
     this.#noteRefusal({ ...this.#cause, user: shownWord(user), via: "server" }, database, attempt, "NOPERM");
   }
 
+  /** Runs a function, and then forgets its refusals. */
+  rehearse<T>(run: () => T): T {
+    const [refusals, counts] = [this.#refusals.length, this.#counts && new Map(this.#counts)];
+    try {
+      return run();
+    } finally {
+      this.#refusals.length = refusals;
+      this.#counts = counts;
+    }
+  }
+
   /** Ends a commit, before a new feature level counts. */
   seal(): void {
     const state = this.#state;

@@ -373,7 +373,7 @@ export class Runner implements CommandContext {
     const { reads } = this;
     this.reads = new ReadCounts();
     try {
-      return this.state.budget.rehearse(run);
+      return this.state.budget.rehearse(() => this.state.audit.rehearse(run));
     } finally {
       this.reads = reads;
       this.state.rollback(before);

@@ -22,7 +22,7 @@ export function audit(context: ExerciseContext): Exercise {
       ["EVAL", "return redis.call('INCR', KEYS[1])", 1, KEY],
       ["TXN", "THEN", ...nested(...INCREMENT), ...nested(...INCREMENT)],
       ["TXN", "THEN", ...nested(...INCREMENT), ...nested("LPOP", KEY)],
-      ["TIMER.SET", `audited:${context.unique()}`, client.rng.integer(50), ...INCREMENT],
+      ["TIMER.SET", `audited:${context.unique()}`, 1 + client.rng.integer(50), ...INCREMENT],
     ];
     const result = yield* client.command(client.rng.pick(paths), { expects: ["ABORTED", "WRONGTYPE"] });
     if (result.kind === "reply") counts["audited commands"] += 1;

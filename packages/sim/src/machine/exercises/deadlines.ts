@@ -197,7 +197,7 @@ export function timers(context: ExerciseContext): Exercise {
     }
     const ran = new Set(last);
     const deadlines = log.commands.flatMap(({ index, start, words }): readonly Deadline[] => {
-      if (words[0] !== "TIMER.SET") return [];
+      if (words[0] !== "TIMER.SET" || !words[1]!.startsWith(TIMER)) return [];
       const key = words[1] ?? "";
       const cancelled = log.commands.find((other) => other.words[0] === "TIMER.CANCEL" && other.words[1] === key);
       return [{ key, at: start + Number(words[2]), from: index, until: cancelled?.index }];
