@@ -56,10 +56,10 @@ module.exports = {
       name: "client-imports-no-other-package",
       comment: "The client runs in browsers.",
       severity: "error",
-      from: { path: inside("client/src/(?!receipts/)"), pathNot: "\\.test\\.ts$" },
-      to: { path: "^(packages|services)/", pathNot: inside("client/src/(?!receipts/)") },
+      from: { path: inside("client/src/(?!receipts/|audit/)"), pathNot: "\\.test\\.ts$" },
+      to: { path: "^(packages|services)/", pathNot: inside("client/src/(?!receipts/|audit/)") },
     },
-    only("receipts-know-only-core", inside("client/src/receipts/"), [inside("(client|core)/src/")]),
+    only("verifiers-know-only-core", inside("client/src/(receipts|audit)/"), [inside("(client|core)/src/")]),
     {
       name: "no-cycles",
       severity: "error",
@@ -70,7 +70,8 @@ module.exports = {
       name: "no-cycles-of-folders",
       severity: "error",
       scope: "folder",
-      from: { path: ACYCLIC },
+      // These import core, whose tests lead through the test kit to `quorate audit`. The rule above covers their files.
+      from: { path: ACYCLIC, pathNot: inside("client/src/(receipts|audit)") },
       to: { circular: true },
     },
     {
