@@ -4,6 +4,9 @@ export { type KeyAccess, type RuleFacts, ruleCategories } from "./access/rule-fa
 export { ALL_CHANNELS_RULE, ALL_KEYS_RULE, NO_RULES, ruleNamesIn, type Selector, selectorOf } from "./access/rules.ts";
 export type { User } from "./access/user.ts";
 export { DEFAULT_USER, OPEN as OPEN_USER, SHA256 } from "./access/user-rules.ts";
+export { type Attempt, attemptIn, attemptOf, REFUSAL_WINDOW_MS, REFUSALS_MAX } from "./audit/attempts.ts";
+export { REPORT_REFUSAL } from "./audit/audited-commands.ts";
+export { compileRules, type KeyTest } from "./audit/rules.ts";
 export { ByteMap, ByteSet } from "./bytes/byte-map.ts";
 export {
   afterPrefix,

@@ -26,6 +26,7 @@ import {
   type Millis,
   printRejection,
 } from "@quorate/core";
+import { type AuditCensus, auditCensus } from "./audit/trails.ts";
 import { byteString, bytesOf, utf8 } from "./bytes/byte-string.ts";
 import { decodeLogged } from "./bytes/logged-command.ts";
 import { readU48 } from "./bytes/packing.ts";
@@ -108,6 +109,7 @@ export interface Census {
   readonly refusedCommands?: ReadonlyMap<string, number> | undefined;
   /** Empty in crash mode. By member: the log time until its allowances let a command start. */
   readonly allowanceWaitMs?: ReadonlyMap<string, Millis>;
+  readonly audit: AuditCensus;
 }
 
 /** Opens the machine with the state in `store`. Throws a `LevelError` if the build lacks the level of the state. */
@@ -159,6 +161,7 @@ export class Machine {
     const state = new State(this.#store, digests, this.config, cacheBytes, cluster);
     state.budget.onLong = () => this.onLongCommand?.();
     const runner = new Runner(commands, state, verifyClient);
+    state.audit.actor = runner;
     const reader = new Runner(commands, state, verifyClient);
     for (const each of [runner, reader]) each.scriptObserver = this.#scriptObserver;
     return { index: this.#store.index, state, runner, reader };
@@ -246,6 +249,7 @@ export class Machine {
       isOpenBesideUsers: users.isOpenBesideOthers,
       refusedCommands: guard.isOn ? guard.refused : undefined,
       allowanceWaitMs: new Map(isByzantine ? members.roster.members.map(waitOf) : []),
+      audit: auditCensus(this.#state),
     };
   }
 
@@ -343,6 +347,7 @@ export class Machine {
     const added = state.meta.garbageNext - garbageNext;
     const records = reclaimPerCommit + reclaimPerCommand * upkeepCount + added;
     yield* state.garbage.reclaim(records, state.budget.writtenBytes);
+    state.audit.seal();
     const level = state.levels.seal();
     // Without the level, the commit stays incomplete: no query sees its state, and the store does not get it.
     const isRaised = level !== runner.level;

@@ -1,6 +1,7 @@
 // The `quorate` command line: parses it, runs the verb, and turns an error into a message and an exit code.
 import { Command, CommanderError } from "@commander-js/extra-typings";
 import { readVersion } from "@quorate/replica";
+import { addAudit } from "./audit.ts";
 import { addBackup } from "./backup.ts";
 import { addCertificate } from "./certificate.ts";
 import { addEncryption } from "./encryption.ts";
@@ -71,6 +72,7 @@ export function createProgram(context: Context): Command {
     addKey,
     addCertificate,
     addLevel,
+    addAudit,
     addBackup,
     addRestore,
     addRecover,

@@ -5,6 +5,7 @@ import { TenantConnections } from "../access/tenant-connections.ts";
 import type { RunningReplica } from "../running-replica.ts";
 import type { ConnectionExtension } from "./extension.ts";
 import { NameTable } from "./names.ts";
+import { Refusals } from "./refusals.ts";
 import { WorkQueue } from "./work-queue.ts";
 
 export class SharedByConnections {
@@ -12,6 +13,7 @@ export class SharedByConnections {
   readonly work: WorkQueue = new WorkQueue();
   readonly ofTenants: TenantConnections = new TenantConnections();
   readonly handlerFactories: readonly ReturnType<ConnectionExtension>[];
+  readonly refusals: Refusals;
   /** Writes without an answer. */
   openWrites = 0;
   readonly #replica: RunningReplica;
@@ -21,6 +23,7 @@ export class SharedByConnections {
   /** The replica must already have its `commands` and `changes`. */
   constructor(replica: RunningReplica, extensions: readonly ConnectionExtension[]) {
     this.#replica = replica;
+    this.refusals = new Refusals(replica);
     this.handlerFactories = extensions.map((extension) => extension(replica));
   }
 

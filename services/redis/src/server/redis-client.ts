@@ -7,6 +7,7 @@
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import {
+  attemptOf,
   ByteMap,
   type ByteString,
   byteString,
@@ -529,6 +530,10 @@ export class RedisClient implements ClientView {
       connection.signInRefusal ?? this.#host.access.refusal(connection.actor, route.permissionFor(args), words);
     if (refusal !== undefined) {
       this.#recordDenial(route, words, refusal);
+      if (refusal.startsWith("NOPERM") && command.isAdmin?.(args) === true) {
+        const attempt = attemptOf(command, [command.name, ...args]);
+        this.#host.replica.connections.refusals.report(connection.actor, connection.database, refusal, attempt);
+      }
       return error(refusal);
     }
     if (command.isAdmin?.(args) === true)
