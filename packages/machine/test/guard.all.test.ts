@@ -404,3 +404,16 @@ describe("rules and tenants in Byzantine mode", () => {
       expect(new Members().admin(`USER.RULES admin ${rule}`)).toContain("needs a key");
   });
 });
+
+describe("the audit log", () => {
+  it("hides the hashes in rules", () => {
+    const driver = new Members();
+    expect(driver.admin(`USER.RULES eve #${"ab".repeat(32)} resetkeys ~eve:*`)).toBe("OK");
+    const trails = driver
+      .entries()
+      .filter(([key]) => key.startsWith("j"))
+      .join();
+    expect(trails).toContain("~eve:*");
+    expect(trails).not.toContain("abab");
+  });
+});

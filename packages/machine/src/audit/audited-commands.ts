@@ -20,13 +20,13 @@ export const isOfReplicas = ({ flags, name }: CommandDefinition): boolean =>
 /** The arguments of a command of the kernel that has succeeded. So each word is what its position says. */
 function withoutSecrets(name: string, args: Arguments): Arguments {
   if (name === "MEMBER.INVITE") return args.with(1, HIDDEN);
+  if (name === "USER.RULES") return args.map((arg) => (/^[#!]/.test(arg) ? HIDDEN : arg));
   if (name !== "USER.SET") return args;
   const changes = userChanges([name, ...args]);
   const secrets = new Set(
     changes.flatMap((change) => ("at" in change && SECRET_OPTIONS.has(change.kind) ? change.at : [])),
   );
-  // These characters begin a secret in the rules of Redis.
-  return args.map((arg, at) => (secrets.has(at) || /^[<>#!]/.test(arg) ? HIDDEN : arg));
+  return args.map((arg, at) => (secrets.has(at) ? HIDDEN : arg));
 }
 
 /** The `run` of a command that also writes its entry. Other commands keep their own, and so pay nothing. */

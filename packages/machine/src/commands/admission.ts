@@ -17,6 +17,7 @@ import type { TableEntry } from "./table.ts";
 
 /** Each of them changes only what concerns its author, or checks a signature in its words. */
 const OF_REPLICAS: ReadonlySet<string> = new Set([
+  "AUDIT.REFUSED",
   "EVICTION.TOUCH",
   "LEVEL.SUPPORT",
   "MEMBER.DEAD",
