@@ -1,7 +1,7 @@
 // Finds what the audit log records of a refused command.
 import type { ByteString } from "../bytes/byte-string.ts";
-import { type Arguments, type CommandDefinition, NESTING_MAX } from "../commands/command.ts";
-import { type CommandTable, keysOf } from "../commands/table.ts";
+import { type Arguments, type CommandDefinition, keysOf, NESTING_MAX } from "../commands/command.ts";
+import type { CommandTable } from "../commands/table.ts";
 import { isAdministration } from "./audited-commands.ts";
 
 /** Of one user at one member, in a minute. */
