@@ -107,7 +107,7 @@ describe("a tenant", () => {
       "(integer) 1",
     ]);
     pass(driver, 1000);
-    expect(kinds()).toBe("!,a,l,m,yc");
+    expect(kinds()).toBe("!,a,j,l,m,yc");
     expect([driver.machine.census.keys, driver.machine.scrub()]).toEqual([0, true]);
     driver.cli("TENANT.SET shop");
     expect(driver.cli("TENANT.GET shop")).toContain("2) (integer) 17");

@@ -37,8 +37,7 @@ export function leaseTerms(kind: LeaseKind, name: string, options: LeaseOptions,
   if (!(leaseMs > marginMs)) {
     throw new QuorateError(
       "USAGE",
-      `a lease of ${leaseMs} ms is not longer than its margin of ${marginMs} ms: request a longer lease, or set marginMs ` +
-        "to the largest difference between the clocks of the replicas",
+      `a lease of ${leaseMs} ms is not longer than its margin of ${marginMs} ms: request a longer lease, or lower marginMs`,
     );
   }
   return { kind, name, owner, permits, leaseMs, marginMs, autoExtend };

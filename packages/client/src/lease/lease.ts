@@ -158,7 +158,7 @@ export class Lease {
     this.#lose(
       new LeaseError(
         "LOST",
-        `the lease of ${this.name} may have ended (${leaseMs} ms, less a margin of ${marginMs} ms for different clocks); ` +
+        `the lease of ${this.name} may have ended (${leaseMs} ms, less a margin of ${marginMs} ms); ` +
           "extend it earlier, or request a longer one",
       ),
     );

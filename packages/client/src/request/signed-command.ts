@@ -55,7 +55,7 @@ export async function signedRequest(
 }
 
 export function signedBytes({ words, notAfter, session, seq, ack, user }: SignedFields): Uint8Array {
-  const bytes: number[] = [VERSION | (session ? HAS_SESSION : 0) | (user === "" ? 0 : HAS_USER)];
+  const bytes: number[] = [VERSION | (session === undefined ? 0 : HAS_SESSION) | (user === "" ? 0 : HAS_USER)];
   const varint = (value: number): void => {
     for (; value >= 0x80; value = Math.floor(value / 0x80)) bytes.push((value % 0x80) | 0x80);
     bytes.push(value);
@@ -66,7 +66,7 @@ export function signedBytes({ words, notAfter, session, seq, ack, user }: Signed
     for (const byte of content) bytes.push(byte);
   };
   varint(notAfter);
-  if (session) {
+  if (session !== undefined) {
     sized(session);
     varint(seq);
     varint(ack);
