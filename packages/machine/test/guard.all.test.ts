@@ -101,8 +101,8 @@ class Members extends VoteDriver {
   }
 }
 
-/** The records besides counters, digests and allowances. */
-const content = (driver: Driver): unknown => driver.entries().filter(([key]) => !/^[!mw]/.test(key));
+/** The records besides counters, digests, allowances, and the refusals in the audit log. */
+const content = (driver: Driver): unknown => driver.entries().filter(([key]) => !/^([!mw]|j[et]r|jq)/.test(key));
 
 describe("a Byzantine member", () => {
   it("changes nothing with any example of any command, without a user or as a user of others", () => {

@@ -54,8 +54,8 @@ it("an export verifies offline, and not with a changed, removed, added or reorde
     entries.map(({ args, command, member, user, via }) => [user, member, via, command, ...args].join(" ")),
   ).toEqual([
     "ann r2 server USER.SET ann",
-    "ann r2 server USER.SET ann",
-    "ann r2 server CONFIG SET",
+    "ann r2 server USER.RULES ann",
+    "ann r2 server USER.RULES default",
     "ann r2 server SET 价1",
   ]);
 
