@@ -3,6 +3,13 @@ export { BLOCK_KIND, Block, DIGEST_BYTES, isProposal } from "./dag/block.ts";
 export type { GraphBlock, GraphRound, SlotState } from "./dag/graph.ts";
 export { commandsOf } from "./dag/payload.ts";
 export { type Replayed, replayLog } from "./epochs/replay.ts";
+export {
+  Founding,
+  type FoundingReport,
+  type FoundingState,
+  type FoundingStep,
+  type FoundingWait,
+} from "./founding.ts";
 export { MachineAdapter, type MachineHooks, type ReplyTicket, WORK_MS_MAX } from "./machine-adapter.ts";
 export { MARKS, type Mark, type MarkFacts, type MarkListener } from "./marks.ts";
 export { decodeMessage, encodeMessage, FRONTIER, HEADS, type Message, RECOVERY, SIGNATURE } from "./messages.ts";
