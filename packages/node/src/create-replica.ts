@@ -9,6 +9,7 @@ import {
   type ReplicaOptions as OpenOptions,
   openReplica,
   peersByName,
+  type SecretServer,
   type TlsTransport,
 } from "@quorate/replica/open";
 import { type ClientServer, type Listen, type Log, type RunningReplica, type ServerTls, SILENT } from "@quorate/server";
@@ -39,6 +40,8 @@ export interface ReplicaOptions
   readonly peers: ReadonlyMap<string, Listen>;
   /** Puts something between the replica and its links. Called for each transport, with the way to make it. */
   readonly wrapTransport?: ((create: () => Transport) => Transport) | undefined;
+  /** Answers replicas with the join secret. `quorate start` sets it. */
+  readonly secretServer?: SecretServer | undefined;
   /** Default: none. */
   readonly servers?: ServersOptions;
 }
@@ -89,6 +92,7 @@ export async function createReplica(options: ReplicaOptions): Promise<DeployedRe
           // The transport may be created again; peers expect the same port.
           listen: { host: listen.host, port: transport?.port ?? listen.port },
           addresses: () => peers,
+          secretServer: options.secretServer,
           log,
         });
         // Peers refuse an older link of the same boot.

@@ -14,6 +14,8 @@ export { type OpenedReplica, openReplica, type ReplicaOptions } from "./replica.
 export { createMetrics, type Metrics } from "./telemetry/metrics.ts";
 export { peersByName } from "./transport/facts.ts";
 export { InquiryError } from "./transport/inquiry.ts";
+export { JoinSecret, type SecretServer } from "./transport/join-secret.ts";
 export { TransportError } from "./transport/listener.ts";
 export { createMemoryHub, type MemoryHub } from "./transport/memory-hub.ts";
+export { inquireWithSecret, listenWithSecret } from "./transport/secret-inquiries.ts";
 export { createTlsTransport, type TlsTransport } from "./transport/tls-transport.ts";

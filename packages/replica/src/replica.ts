@@ -63,6 +63,7 @@ import { type Instance, openInstance } from "./instance.ts";
 import type { InstanceOptions } from "./instance-options.ts";
 import { isLarge, submitInParts } from "./large-commands.ts";
 import { admit, type Description } from "./members/admit.ts";
+import { FirstLinks } from "./members/first-links.ts";
 import { KeyRing, type NextKey } from "./members/key-ring.ts";
 import { checkName, firstPlace, type Place } from "./members/place.ts";
 import { execute } from "./ports/forwarding.ts";
@@ -166,6 +167,7 @@ class OpenReplica implements OpenedReplica {
   readonly #options: ReplicaOptions;
   readonly #cluster: Cluster;
   readonly #keys: KeyRing;
+  readonly #firstLinks: FirstLinks;
   readonly #clock: Clock;
   readonly #log: Log;
   readonly #began: Millis;
@@ -202,6 +204,7 @@ class OpenReplica implements OpenedReplica {
     this.#clock = clock;
     this.#log = log;
     this.#began = clock.monotonic();
+    this.#firstLinks = new FirstLinks(this.peers, clock);
     this.name = member;
     this.genesisHash = genesisHash(genesis, createNodeCrypto({ publicKeys: [] }));
     this.#place = firstPlace(genesis, publicKeyOf(privateKey));
@@ -480,7 +483,10 @@ class OpenReplica implements OpenedReplica {
     if (!this.#knowsUsers) return { ready: false, why: "it asks the other members whether its state is up to date" };
     // After a rollback, the state still has this replica's higher level. Until the replica corrects it, a raise would succeed.
     const isReported = this.#instance!.machine.levelToReport(this.number!) === undefined;
-    return isReported ? readiness : { ready: false, why: "it reports the feature level of its version" };
+    if (!isReported) return { ready: false, why: "it reports the feature level of its version" };
+    const missing = this.#firstLinks.missing(this.epoch, this.number);
+    if (missing.length === 0) return readiness;
+    return { ready: false, why: `it has no link to ${missing.join(", ")} yet, but other members have one` };
   }
 
   close(): Promise<void> {

@@ -1,4 +1,5 @@
 export { type Access, createAccess } from "./access/access.ts";
+export { tokenHash } from "./access/secrets.ts";
 export { type Address, isLoopback, parseAddress, printAddress } from "./address.ts";
 export { type Audit, auditTo } from "./audit.ts";
 export { CallError, type CallOutcome, call, type TryCallOptions, tryCall, type Value, type Word } from "./call.ts";

@@ -246,10 +246,13 @@ class HttpServer implements ClientServer {
 
   async #route(exchange: Exchange): Promise<void> {
     const { request } = exchange;
-    const refused = this.#guard.refusal(request);
-    if (refused !== undefined) throw this.#logRefusal(refused, request);
-    this.#allowOrigin(exchange);
     const match = this.#match(request.method ?? "", exchange.path);
+    // Load balancers check the health under their own names, and the answer contains no data.
+    const isHealthCheck = match?.route?.isProbe === true && match.route.isPublic === true;
+    const refused = this.#guard.refusal(request);
+    if (refused !== undefined && !(isHealthCheck && refused.problem.code === "MISDIRECTED"))
+      throw this.#logRefusal(refused, request);
+    this.#allowOrigin(exchange);
     if (match === undefined) throw noSuchPath();
     const { route, params } = match;
     const allow = match.allow.join(", ");

@@ -32,6 +32,13 @@ describe("the Host and Origin check", () => {
     expect((await fetch("/v1/status", { headers: { host } })).status).toBe(200);
   });
 
+  it("answers only health checks for any Host", async () => {
+    const { fetch } = await openServer();
+    const statusOf = async (path: string) => (await fetch(path, { headers: { host: "balancer.example" } })).status;
+    for (const path of ["/livez", "/readyz", "/startupz"]) expect(await statusOf(path)).toBe(200);
+    for (const path of ["/metrics", "/openapi.json", "/v1/explain"]) expect(await statusOf(path)).toBe(421);
+  });
+
   it.each([
     "evil.com",
     "evil.com:8001",
@@ -177,7 +184,7 @@ describe("invalid requests", () => {
     ["huge headers", `GET / HTTP/1.1\r\nHost: localhost\r\nX: ${"x".repeat(40_000)}\r\n\r\n`, 431],
     ["a huge address", `GET /${"x".repeat(40_000)} HTTP/1.1\r\nHost: localhost\r\n\r\n`, 431],
     ["no host", "GET /livez HTTP/1.1\r\nConnection: close\r\n\r\n", 400],
-    ["an empty host", "GET /livez HTTP/1.1\r\nHost: \r\nConnection: close\r\n\r\n", 421],
+    ["an empty host", "GET /v1/status HTTP/1.1\r\nHost: \r\nConnection: close\r\n\r\n", 421],
     [
       "two lengths",
       "POST /v1/commands HTTP/1.1\r\nHost: localhost\r\nContent-Length: 5\r\nContent-Length: 6\r\n\r\nhello",

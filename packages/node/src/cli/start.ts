@@ -23,6 +23,7 @@ export function addStart(program: Command, context: Context): void {
 Configuration:
   Each setting is a key of the file, a variable and a flag: redis.tls.key, QUORATE_REDIS_TLS_KEY and
   --redis-tls-key. Flags override variables, and variables override the file. See docs/configuration.md.
+  With --join-secret and --join-founders, replicas need no quorate init: see docs/founding.md.
 
 Signals:
   SIGTERM, SIGINT   accept no new commands, answer pending ones, close the log, exit 0
@@ -80,6 +81,11 @@ export async function runConfigured(
     const loaded = await load();
     return { config: loaded.config, files: await readReplicaFiles(loaded) };
   };
+  const { config } = await load();
+  if (config.join !== undefined) {
+    const { runWithSecret } = await import("./founding/run-with-secret.ts");
+    return await runWithSecret({ config, join: config.join, rebuild, reload }, context);
+  }
   const first = await reload();
   // Loaded here, because the other verbs do not need the modules of a replica.
   const { runReplica } = await import("./start/run-replica.ts");

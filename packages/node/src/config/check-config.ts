@@ -1,8 +1,11 @@
 // Checks that concern several settings at once.
 import { isAbsolute, relative } from "node:path";
+import { MEMBERS_MAX } from "@quorate/core";
 import { type Address, isLoopback, printAddress } from "@quorate/server";
+import type { JoinConfig } from "./join-config.ts";
 import type { ReplicaConfig } from "./load-config.ts";
 import type { ConfigProblem } from "./problem.ts";
+import { isMemberName } from "./settings.ts";
 
 /** `where` returns the source of a setting's value. */
 export function checkConfig(config: ReplicaConfig, where: (key: string) => string): readonly ConfigProblem[] {
@@ -34,11 +37,29 @@ export function checkConfig(config: ReplicaConfig, where: (key: string) => strin
     if (earlier !== undefined)
       report(key, `${printAddress(address)} is the port of ${earlier[0]}; choose another port`);
   }
+  if (config.join !== undefined) checkJoinConfig(config.member, config.join, report);
   const path = relative(config.data, config.key);
   if (path === "" || !(path.startsWith("..") || isAbsolute(path))) {
     report("key", `${config.key} is inside the data directory; move it, so that copies of the data do not contain it`);
   }
   return problems;
+}
+
+function checkJoinConfig(member: string, join: JoinConfig, report: (key: string, what: string) => void): void {
+  const { address, admin, founders, monitor, secret } = join;
+  if (secret === "") report("join.secret", "missing; name a file with the output of openssl rand -hex 32");
+  if (founders.size === 0 || founders.size > MEMBERS_MAX)
+    report("join.founders", `name 1 to ${MEMBERS_MAX} replicas, as in a=10.0.0.1:9001,b=10.0.0.2:9001,c=10.0.0.3:9001`);
+  else if (address.port === 0)
+    report("join.address", `missing; ${member} is not a founder, so name its address for the other members`);
+  for (const name of new Set([member, ...founders.keys()]))
+    if (!isMemberName(name))
+      report(
+        name === member ? "member" : "join.founders",
+        `${JSON.stringify(name)} is not a name; use up to 63 letters, digits, dots, hyphens or underscores`,
+      );
+  if (monitor !== undefined && admin === undefined)
+    report("join.monitor", "a cluster with users needs an administrator; set join.admin too");
 }
 
 function collide(one: Address, other: Address): boolean {

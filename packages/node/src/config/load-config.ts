@@ -8,6 +8,7 @@ import { isMap, isNode, LineCounter, parseDocument } from "yaml";
 import type { z } from "zod";
 import { SERVERS } from "../services.ts";
 import { checkConfig } from "./check-config.ts";
+import { type JoinConfig, joinConfigOf, type ParsedJoin } from "./join-config.ts";
 import { nearest } from "./nearest.ts";
 import { type ConfigProblem, ConfigProblems } from "./problem.ts";
 import { CONFIG_SCHEMA, flagOf, keysAt, SETTINGS, variableOf } from "./settings.ts";
@@ -34,6 +35,8 @@ export interface ReplicaConfig {
   readonly data: string;
   readonly durability: Durability;
   readonly peers: { readonly listen: Address; readonly addresses: ReadonlyMap<string, Address> };
+  /** Undefined if no setting of the group is given. */
+  readonly join: JoinConfig | undefined;
   /** The servers that are on, by the name of their service. */
   readonly servers: ReadonlyMap<string, ServerConfig>;
   readonly skip: readonly number[];
@@ -204,6 +207,7 @@ interface Parsed {
   readonly member: string;
   readonly durability?: Durability;
   readonly peers: { readonly listen: Address; readonly addresses?: ReadonlyMap<string, Address> };
+  readonly join?: ParsedJoin;
   readonly skip?: readonly number[];
   readonly access?: "open" | "users";
   readonly insecure?: boolean;
@@ -232,6 +236,7 @@ function assemble(data: unknown, pathOf: (setting: Setting) => string | undefine
     if (listen !== undefined) servers.set(name, { listen, tls: tls(name), settings: Object.fromEntries(given) });
   }
   const backupDirectory = path("backup.directory");
+  const join = joinConfigOf(parsed, path);
   const { hours = 24, keep = 7 } = parsed.backup ?? {};
   return {
     member: parsed.member,
@@ -239,7 +244,11 @@ function assemble(data: unknown, pathOf: (setting: Setting) => string | undefine
     key: path("key")!,
     data: path("data")!,
     durability: parsed.durability ?? "fsync",
-    peers: { listen: parsed.peers.listen, addresses: parsed.peers.addresses ?? new Map() },
+    peers: {
+      listen: parsed.peers.listen,
+      addresses: new Map([...(join?.founders ?? []), ...(parsed.peers.addresses ?? [])]),
+    },
+    join,
     servers,
     skip: parsed.skip ?? [],
     access: parsed.access ?? "open",

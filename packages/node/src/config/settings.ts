@@ -4,6 +4,7 @@
 import { addressSchema, commaList, listenSchema, MEMBER_ADDRESSES, type Setting } from "@quorate/server";
 import { z } from "zod";
 import { type NamedServer, SERVERS } from "../services.ts";
+import { JOIN_SETTINGS } from "./join-config.ts";
 import { nearest } from "./nearest.ts";
 
 const NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
@@ -42,7 +43,7 @@ export const SETTINGS: readonly Setting[] = [
   },
   {
     key: "data",
-    help: "data directory; quorate init creates it, quorate start never does",
+    help: "data directory; quorate init creates it, quorate start only with join.secret",
     value: "DIR",
     schema: text("the path of a data directory"),
     default: "data",
@@ -67,6 +68,7 @@ export const SETTINGS: readonly Setting[] = [
     help: "addresses of other members, besides those that the cluster has recorded",
     ...MEMBER_ADDRESSES,
   },
+  ...JOIN_SETTINGS,
   ...SERVERS.flatMap(settingsOf),
   {
     key: "skip",

@@ -53,7 +53,7 @@ function explainQuorum({ status, since, linkProblems = {} }: ExplainInput): read
       rule,
       members: names,
       ...(longestSilenceMs === undefined ? {} : { forMs: longestSilenceMs }),
-      todo: `start ${join(names)} again, or check the network to ${down.length === 1 ? "it" : "them"}`,
+      todo: `start ${join(names)} again, or check the network to ${down.length === 1 ? "it" : "them"}; to run with fewer members, use quorate member remove`,
     },
   ];
 }

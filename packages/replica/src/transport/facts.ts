@@ -31,6 +31,8 @@ export const REFUSALS = [
   "crowded",
   /** The peer closed the connection during the handshake. */
   "abandoned",
+  /** The peer has another join secret, or this replica has none. */
+  "wrong-secret",
 ] as const;
 
 export type Refusal = (typeof REFUSALS)[number];

@@ -8,8 +8,10 @@ import type { Channel } from "@quorate/engine";
 import { REFUSALS, type Refusal } from "./facts.ts";
 
 const VERSION = 1;
-/** The byte after the version: 0 for a hello, this value for an inquiry, and otherwise a refusal. */
+/** The byte after the version: 0 for a hello, one of these values for an inquiry, and otherwise a refusal. */
 const INQUIRY = 255;
+/** An inquiry between two replicas with the join secret. */
+const SECRET_INQUIRY = 254;
 const MAGIC = Uint8Array.from("quorate peer", (letter) => letter.charCodeAt(0));
 const CLUSTER_ID_BYTES = 16;
 const HASH_BYTES = 32;
@@ -29,7 +31,8 @@ export interface Hello {
   readonly attempt: number;
 }
 
-export type Answer = Hello | { readonly refused: Refusal } | { readonly isInquiry: true };
+/** An inquiry with a `proof` is one between two replicas with the join secret. */
+export type Answer = Hello | { readonly refused: Refusal } | { readonly isInquiry: true; readonly proof?: Uint8Array };
 
 export function encodeHello(hello: Hello, cluster: ClusterInfo): Uint8Array {
   const writer = new Writer(128);
@@ -55,12 +58,21 @@ export function encodeRefusal(refusal: Refusal): Uint8Array {
 
 /** Announces an inquiry, whose request is the next frame. The answering side sends the same before its answer. */
 export function encodeInquiryHello(genesisHash: Uint8Array): Uint8Array {
+  return encodeInquiry(INQUIRY, genesisHash);
+}
+
+/** The same with a proof of the join secret. */
+export function encodeSecretHello(proof: Uint8Array): Uint8Array {
+  return encodeInquiry(SECRET_INQUIRY, proof);
+}
+
+function encodeInquiry(kind: number, hash: Uint8Array): Uint8Array {
   const writer = new Writer(64);
   writer.raw(MAGIC);
   writer.varint(VERSION);
-  writer.byte(INQUIRY);
+  writer.byte(kind);
   writer.varint(FORMAT_VERSION);
-  writer.raw(genesisHash);
+  writer.raw(hash);
   return writer.finish();
 }
 
@@ -72,11 +84,11 @@ export function decodeAnswer(bytes: Uint8Array, cluster: ClusterInfo): Answer | 
   const version = reader.varint();
   if (reader.failure === undefined && version !== VERSION) return "wrong-version";
   const kind = reader.byte();
-  if (kind > 0 && kind !== INQUIRY) return { refused: REFUSALS[kind - 1] ?? "malformed" };
+  if (kind > 0 && kind < SECRET_INQUIRY) return { refused: REFUSALS[kind - 1] ?? "malformed" };
   const formatVersion = reader.varint();
   // The rest may differ in another version.
   if (reader.failure === undefined && formatVersion !== FORMAT_VERSION) return "wrong-version";
-  if (kind === INQUIRY) return readInquiryHello(reader, cluster);
+  if (kind > 0) return readInquiryHello(reader, kind, cluster);
   const clusterId = reader.hex(CLUSTER_ID_BYTES);
   const genesisHash = reader.take(HASH_BYTES);
   const hello: Hello = {
@@ -89,8 +101,9 @@ export function decodeAnswer(bytes: Uint8Array, cluster: ClusterInfo): Answer | 
   return equalBytes(genesisHash, cluster.genesisHash) ? hello : "wrong-genesis";
 }
 
-function readInquiryHello(reader: Reader, cluster: ClusterInfo): Answer | Refusal {
-  const genesisHash = reader.take(HASH_BYTES);
+function readInquiryHello(reader: Reader, kind: number, cluster: ClusterInfo): Answer | Refusal {
+  const hash = reader.take(HASH_BYTES);
   if (reader.failure !== undefined) return "malformed";
-  return equalBytes(genesisHash, cluster.genesisHash) ? { isInquiry: true } : "wrong-genesis";
+  if (kind === SECRET_INQUIRY) return { isInquiry: true, proof: hash };
+  return equalBytes(hash, cluster.genesisHash) ? { isInquiry: true } : "wrong-genesis";
 }

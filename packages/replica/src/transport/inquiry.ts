@@ -1,22 +1,33 @@
 // An inquiry is one request and one answer, both JSON, on a short connection to the port for peers. Any key may send one if it
 // knows the hash of the genesis. The key of the answering side is not checked, so an answer must prove itself.
+//
+// Replicas with the join secret need no genesis: both sides prove the secret instead, and then trust each other.
 import { connect } from "node:net";
+import type { TLSSocket } from "node:tls";
 import { type Address, printAddress } from "@quorate/server";
-import { decodeAnswer, encodeInquiryHello, HELLO_BYTES_MAX } from "./hello.ts";
+import type { Refusal } from "./facts.ts";
+import { decodeAnswer, encodeInquiryHello, encodeSecretHello, HELLO_BYTES_MAX } from "./hello.ts";
+import type { JoinSecret } from "./join-secret.ts";
 import type { TlsIdentity } from "./tls-identity.ts";
 import { Wire } from "./wire.ts";
 
 /** Limit for a request, and for an answer. */
 export const INQUIRY_BYTES_MAX: number = 256 * 1024;
+/** Limit for the answer of a replica that has proved the join secret. The largest genesis fits. */
+const SECRET_ANSWER_BYTES_MAX = 64 * 1024 * 1024;
 
 export class InquiryError extends Error {
   override readonly name: string = "InquiryError";
   readonly code: "inquiry-failed" = "inquiry-failed";
+  /** The reason of the other side, if it has refused the connection. */
+  refusal: Refusal | undefined;
 }
 
 export interface InquiryOptions {
   readonly address: Address;
   readonly genesisHash: Uint8Array;
+  /** With it, `genesisHash` is not used. */
+  readonly secret?: JoinSecret;
   readonly identity: TlsIdentity;
   readonly withinMs: number;
   readonly signal?: AbortSignal | undefined;
@@ -24,7 +35,7 @@ export interface InquiryOptions {
 
 /** Rejects with an `InquiryError`. */
 export function inquire(options: InquiryOptions, request: unknown): Promise<unknown> {
-  const { address, genesisHash, identity, signal, withinMs } = options;
+  const { address, genesisHash, identity, secret, signal, withinMs } = options;
   return new Promise((resolve, reject) => {
     const raw = connect({ host: address.host, port: address.port, noDelay: true });
     const end = (): void => {
@@ -32,18 +43,20 @@ export function inquire(options: InquiryOptions, request: unknown): Promise<unkn
       signal?.removeEventListener("abort", cancel);
       raw.destroy();
     };
-    const fail = (detail: string): void => {
+    const fail = (detail: string, refusal?: Refusal): void => {
       end();
-      reject(new InquiryError(`no answer from ${printAddress(address)}: ${detail}`));
+      reject(Object.assign(new InquiryError(`no answer from ${printAddress(address)}: ${detail}`), { refusal }));
     };
     const failed = (error: NodeJS.ErrnoException): void => fail(error.code ?? error.message);
     const cancel = (): void => fail("the request was cancelled");
     const timer = setTimeout(() => fail(`${withinMs} ms have passed`), withinMs);
-    const greeted = (wire: Wire, hello: Uint8Array): void => {
+    const greeted = (wire: Wire, socket: TLSSocket, hello: Uint8Array): void => {
       const answer = decodeAnswer(hello, { clusterId: "", genesisHash });
       if (typeof answer === "string") fail(`its hello is invalid (${answer})`);
-      else if ("refused" in answer) fail(`it refused the connection (${answer.refused})`);
-      wire.frameBytesMax = INQUIRY_BYTES_MAX;
+      else if ("refused" in answer) fail(`it refused the connection (${answer.refused})`, answer.refused);
+      else if (secret?.isProof("proof" in answer ? answer.proof : undefined, socket, "answers") === false)
+        fail("it has not proved the join secret", "wrong-secret");
+      else wire.frameBytesMax = secret === undefined ? INQUIRY_BYTES_MAX : SECRET_ANSWER_BYTES_MAX;
       wire.owner.frame = (bytes) => {
         end();
         resolve(decodeJson(bytes));
@@ -56,11 +69,11 @@ export function inquire(options: InquiryOptions, request: unknown): Promise<unkn
       socket.on("error", failed);
       socket.once("secureConnect", () => {
         const wire: Wire = new Wire(raw, socket, HELLO_BYTES_MAX, {
-          frame: (hello) => greeted(wire, hello),
+          frame: (hello) => greeted(wire, socket, hello),
           ended: (_, detail) => fail(detail),
           drained: () => {},
         });
-        wire.send(encodeInquiryHello(genesisHash));
+        wire.send(secret ? encodeSecretHello(secret.proof(socket, "asks")) : encodeInquiryHello(genesisHash));
         wire.send(encodeJson(request));
         wire.flush();
       });

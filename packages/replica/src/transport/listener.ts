@@ -3,8 +3,17 @@
 import { createServer, type Server, type Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import type { Refusal } from "./facts.ts";
-import { decodeAnswer, encodeHello, encodeInquiryHello, encodeRefusal, HELLO_BYTES_MAX, type Hello } from "./hello.ts";
+import {
+  decodeAnswer,
+  encodeHello,
+  encodeInquiryHello,
+  encodeRefusal,
+  encodeSecretHello,
+  HELLO_BYTES_MAX,
+  type Hello,
+} from "./hello.ts";
 import { decodeJson, encodeJson, INQUIRY_BYTES_MAX, InquiryRate } from "./inquiry.ts";
+import type { SecretServer } from "./join-secret.ts";
 import { keyOfPeer, type TlsIdentity } from "./tls-identity.ts";
 import type { PeerHost, TlsPeer } from "./tls-peer.ts";
 import { Wire } from "./wire.ts";
@@ -23,6 +32,7 @@ export interface ListenerOptions extends Pick<PeerHost, "cluster" | "identity" |
   /** `key` is in hex. */
   peerOf(key: string): TlsPeer | undefined;
   answer(inquiry: unknown): Promise<unknown>;
+  readonly secretServer: SecretServer | undefined;
 }
 
 export class Listener {
@@ -156,7 +166,7 @@ class PendingConnection {
     const hello = decodeAnswer(bytes, this.#options.cluster);
     const peer = this.#options.peerOf(key);
     if (typeof hello === "string") this.#refusePeer(peer, hello);
-    else if ("isInquiry" in hello) this.#awaitInquiry(wire);
+    else if ("isInquiry" in hello) this.#awaitInquiry(wire, hello.proof);
     // The dialing side does not know the own key.
     else if ("refused" in hello) this.#refuse("abandoned", `the peer refused the connection: ${hello.refused}`);
     else if (peer === undefined) this.#refuse("unknown-key", "the key of the certificate is of no member");
@@ -178,12 +188,21 @@ class PendingConnection {
     peer.accept(hello, wire);
   }
 
-  #awaitInquiry(wire: Wire): void {
-    const { answer, cluster, tuning } = this.#options;
+  #awaitInquiry(wire: Wire, proof: Uint8Array | undefined): void {
+    const { cluster, secretServer, tuning } = this.#options;
     if (!this.#rate.allows(this.host)) {
       this.#refuse("busy", "too many inquiries in this second");
       return;
     }
+    const server = secretServer?.secret.isProof(proof, this.#socket, "asks") ? secretServer : undefined;
+    if (proof !== undefined && server === undefined) {
+      this.#refuse("wrong-secret", "the peer has another join.secret, or this replica has none");
+      return;
+    }
+    const { answer } = server ?? this.#options;
+    const hello = server
+      ? encodeSecretHello(server.secret.proof(this.#socket, "answers"))
+      : encodeInquiryHello(cluster.genesisHash);
     wire.frameBytesMax = INQUIRY_BYTES_MAX;
     wire.owner.frame = (request) => {
       wire.pause();
@@ -191,7 +210,7 @@ class PendingConnection {
         (result) => {
           if (this.#isDone) return;
           this.#finishHandshake();
-          wire.send(encodeInquiryHello(cluster.genesisHash));
+          wire.send(hello);
           wire.send(encodeJson(result));
           void wire.finish(tuning.handshakeMs);
         },

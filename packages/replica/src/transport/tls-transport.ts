@@ -8,6 +8,7 @@ import { publicKeyOf } from "../crypto/keys.ts";
 import type { TransportFacts } from "./facts.ts";
 import type { ClusterInfo } from "./hello.ts";
 import { inquire } from "./inquiry.ts";
+import type { SecretServer } from "./join-secret.ts";
 import type { Link } from "./link.ts";
 import { Listener } from "./listener.ts";
 import { RefusalLog } from "./refusal-log.ts";
@@ -24,6 +25,7 @@ export interface TlsTransportOptions {
   readonly listen: Address;
   /** The configured addresses, by name. Read before each attempt, so that they may change. */
   addresses(): ReadonlyMap<string, Address>;
+  readonly secretServer?: SecretServer | undefined;
   readonly log?: Log;
   readonly tuning?: Partial<TransportTuning>;
 }
@@ -91,6 +93,7 @@ class Links implements TlsTransport {
       ...this.#host,
       peerOf: (key) => this.#peerOf(key),
       answer: async (request) => await this.#events?.inquiry?.(request),
+      secretServer: options.secretServer,
     });
   }
 

@@ -2,6 +2,7 @@
 import { dirname, join } from "node:path";
 import type { FaultBounds } from "@quorate/core";
 import { createLogger, type Logger, nextKeyFile, scheduleBackups } from "@quorate/replica";
+import type { SecretServer } from "@quorate/replica/open";
 import { type Log, type RunningReplica, type ServerTls, validUntil } from "@quorate/server";
 import type { ReplicaConfig } from "../../config/load-config.ts";
 import { INITIAL_STATE_FILE } from "../../config/new-cluster.ts";
@@ -14,11 +15,13 @@ export interface ReplicaOptions {
   readonly config: ReplicaConfig;
   readonly files: ReplicaFiles;
   readonly rebuild: boolean;
+  readonly secretServer?: SecretServer | undefined;
 }
 
 export interface RunOptions extends ReplicaOptions {
   /** Reads the configuration and its files again. Throws if either is invalid. */
   reload(): Promise<Pick<ReplicaOptions, "config" | "files">>;
+  readonly onOpen?: (replica: RunningReplica) => void;
 }
 
 /** Sent to the parent process. */
@@ -32,7 +35,7 @@ const PROGRESS_MS = 5_000;
 const INTERRUPTED = 130;
 
 /** Resolves when a signal has stopped the replica, or it has retired; rejects if the replica stopped for another reason. */
-export async function runReplica({ reload, ...options }: RunOptions, io: Io): Promise<void> {
+export async function runReplica({ onOpen, reload, ...options }: RunOptions, io: Io): Promise<void> {
   const { config, files } = options;
   const log = createLogger({ level: config.log.level, member: config.member, write: io.stderr });
   const listeners: ((() => void) | undefined)[] = [];
@@ -83,6 +86,7 @@ export async function runReplica({ reload, ...options }: RunOptions, io: Io): Pr
       io.host?.tell({ kind: "ready" } satisfies ReplicaMessage);
     }, READY_POLL_MS);
     logLearner(replica, log);
+    onOpen?.(replica);
     const endBackups = config.backup && scheduleBackups(replica, config.backup, log);
     void stopRequested.then(async () => {
       await endBackups?.();
@@ -135,6 +139,7 @@ export function openReplica({
   files,
   log,
   rebuild,
+  secretServer,
 }: ReplicaOptions & { readonly log: Log; readonly faults?: LocalFaults | undefined }): Promise<DeployedReplica> {
   const { access, data, durability, member, peers, skip } = config;
   const servers = Object.fromEntries(
@@ -157,6 +162,7 @@ export function openReplica({
     skip,
     listen: peers.listen,
     peers: peers.addresses,
+    secretServer,
     servers: { ...servers, http, signInRequired: access === "users" },
     log,
     wrapTransport: faults && ((create) => faults.transport(create)),

@@ -1,0 +1,160 @@
+// The files of a replica with a join secret. `founding.json` exists until the replica may run, and is written before the key.
+// So a key beside it has never signed a block, and the replica may start a new history with it.
+import type { KeyObject } from "node:crypto";
+import { existsSync, readFileSync, statSync } from "node:fs";
+import { chmod, copyFile, mkdir, open, rename, rm } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import type { Genesis } from "@quorate/core";
+import { checkBackup, KeyError, nextKeyPath, readPrivateKey } from "@quorate/replica";
+import type { Log } from "@quorate/server";
+import { z } from "zod";
+import { printGenesis, readGenesis } from "../../config/genesis-file.ts";
+import type { ReplicaConfig } from "../../config/load-config.ts";
+import { INITIAL_STATE_FILE, makeDataDirectory } from "../../config/new-cluster.ts";
+import { ConfigProblems } from "../../config/problem.ts";
+import { readOrMakeKey, viaDraft, writeWholeFile } from "../../config/whole-file.ts";
+
+const RECORD_FILE = "founding.json";
+export const EMPTY_VOLUME = "empty the volume; the replica then joins with a new key";
+
+const recordSchema = z.union([
+  z.object({ phase: z.literal("new") }),
+  z.object({ phase: z.enum(["proposed", "formed", "retired"]), genesis: z.string() }),
+]);
+
+export type VolumeState =
+  | { readonly phase: "new" }
+  /** `complete`: the replica can run. `retired`: the cluster has removed its key. */
+  | { readonly phase: "proposed" | "formed" | "complete" | "retired"; readonly genesis: Genesis };
+
+export const configProblem = (key: string, what: string): ConfigProblems =>
+  new ConfigProblems([{ key, where: "", what }]);
+
+export class Volume {
+  readonly #config: ReplicaConfig;
+  readonly #record: string;
+
+  constructor(config: ReplicaConfig) {
+    this.#config = config;
+    this.#record = join(dirname(config.genesis), RECORD_FILE);
+  }
+
+  /** Makes the key if the replica has none yet. Moves the files of a removed member aside. */
+  async open(log: Log): Promise<{ readonly state: VolumeState; readonly privateKey: KeyObject }> {
+    const { join: settings, key } = this.#config;
+    let state = this.#read() ?? (await this.#begin());
+    const pinned = settings?.cluster;
+    if (state.phase !== "new" && pinned !== undefined && pinned !== state.genesis.clusterId)
+      throw configProblem(
+        "join.cluster",
+        `the volume belongs to cluster ${state.genesis.clusterId}, not to ${pinned}; mount the volume of this replica, or ${EMPTY_VOLUME}`,
+      );
+    if (state.phase === "retired") {
+      await this.#moveAside(log);
+      state = await this.write({ ...state, phase: "formed" });
+    }
+    await repairMode(key);
+    const privateKey = await (state.phase === "complete" ? readPrivateKey : readOrMakeKey)(key).catch(
+      (error: unknown) => {
+        if (!(error instanceof KeyError) || error.code === "key-permissions") throw error;
+        const why = (error.cause as NodeJS.ErrnoException | undefined)?.code ?? "it is not an Ed25519 key";
+        throw configProblem("key", `cannot read ${key} (${why}); restore the file and its owner, or ${EMPTY_VOLUME}`);
+      },
+    );
+    return { state, privateKey };
+  }
+
+  async write<State extends VolumeState>(state: State): Promise<State> {
+    const genesis = state.phase === "new" ? undefined : printGenesis(state.genesis);
+    await writeWholeFile(this.#record, `${JSON.stringify({ phase: state.phase, genesis })}\n`);
+    return state;
+  }
+
+  /** For a member of the genesis. May be repeated. */
+  async beginHistory(genesis: Genesis): Promise<void> {
+    if (genesis.initialState !== undefined) await this.#copyBackup(genesis.initialState);
+    if (!this.#hasData) await makeDataDirectory(this.#config.data, genesis);
+  }
+
+  async complete(genesis: Genesis): Promise<void> {
+    await writeWholeFile(this.#config.genesis, printGenesis(genesis));
+    await rm(this.#record);
+    await sync(dirname(this.#record));
+  }
+
+  get #hasData(): boolean {
+    return existsSync(join(this.#config.data, "meta.json"));
+  }
+
+  #read(): VolumeState | undefined {
+    const { genesis: path } = this.#config;
+    if (!existsSync(this.#record))
+      return existsSync(path)
+        ? { phase: "complete", genesis: readGenesis(readFileSync(path, "utf8"), path) }
+        : undefined;
+    const record = parseRecord(readFileSync(this.#record, "utf8"));
+    if (record === undefined) throw configProblem("", `${this.#record} is corrupt; ${EMPTY_VOLUME}`);
+    return record.phase === "new" ? record : { ...record, genesis: readGenesis(record.genesis, this.#record) };
+  }
+
+  async #begin(): Promise<VolumeState> {
+    const { data, genesis, key } = this.#config;
+    const used = this.#hasData ? data : existsSync(key) ? key : undefined;
+    if (used !== undefined)
+      throw configProblem(
+        "genesis",
+        `${used} exists, but ${genesis} does not; copy it from a member, or ${EMPTY_VOLUME}`,
+      );
+    try {
+      for (const path of [genesis, key]) await mkdir(dirname(path), { recursive: true, mode: 0o700 });
+      return await this.write({ phase: "new" });
+    } catch (error) {
+      const why = `${(error as NodeJS.ErrnoException).code}`;
+      const todo = `mount a volume there that user ${process.getuid?.()} can write`;
+      throw configProblem("", `cannot write to ${dirname(genesis)} (${why}); ${todo}`);
+    }
+  }
+
+  async #moveAside(log: Log): Promise<void> {
+    const { data, key } = this.#config;
+    const suffix = `.removed-${new Date().toISOString().replace(/[-:.]/g, "")}`;
+    const paths = [data, nextKeyPath(key), key].filter((path) => existsSync(path));
+    for (const path of paths) {
+      await rename(path, path + suffix);
+      await sync(dirname(path));
+    }
+    const moved = paths.map((path) => path + suffix);
+    log.warn({ moved, todo: "delete these files when the replica is ready" }, "joining again with a new key");
+  }
+
+  async #copyBackup(hash: string): Promise<void> {
+    const { genesis, join: settings } = this.#config;
+    const source = settings?.restore;
+    if (source === undefined || (await checkBackup(source)).hash !== hash)
+      throw configProblem("join.restore", "the cluster starts with a backup; give all founders the same file");
+    await viaDraft(join(dirname(genesis), INITIAL_STATE_FILE), async (draft) => {
+      await copyFile(source, draft);
+      await sync(draft);
+    });
+  }
+}
+
+function parseRecord(text: string): z.infer<typeof recordSchema> | undefined {
+  try {
+    return recordSchema.parse(JSON.parse(text));
+  } catch {
+    return undefined;
+  }
+}
+
+/** Kubernetes gives the group of a pod access to all files of its volume. Access for all users is still refused. */
+async function repairMode(path: string): Promise<void> {
+  const found = statSync(path, { throwIfNoEntry: false });
+  if (found === undefined || found.uid !== process.getuid?.() || !process.getgroups?.().includes(found.gid)) return;
+  if ((found.mode & 0o070) !== 0 && (found.mode & 0o007) === 0) await chmod(path, 0o600);
+}
+
+async function sync(path: string): Promise<void> {
+  const file = await open(path, "r");
+  await file.sync().finally(() => file.close());
+}

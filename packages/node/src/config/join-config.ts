@@ -1,0 +1,68 @@
+// The settings with which replicas form a cluster and join it by themselves.
+import { type Address, addressSchema, MEMBER_ADDRESSES, type Setting } from "@quorate/server";
+import { z } from "zod";
+
+/** Paths are absolute. */
+export interface JoinConfig {
+  readonly secret: string;
+  readonly founders: ReadonlyMap<string, Address>;
+  readonly address: Address;
+  readonly cluster: string | undefined;
+  readonly admin: string | undefined;
+  readonly monitor: string | undefined;
+  readonly restore: string | undefined;
+}
+
+export type ParsedJoin = Partial<JoinConfig>;
+
+const file = (key: string, help: string): Setting => ({
+  key: `join.${key}`,
+  help,
+  value: "FILE",
+  schema: z.string({ error: "give the path of a file" }).min(1, { error: "give the path of a file" }),
+  path: true,
+});
+
+export const JOIN_SETTINGS: readonly Setting[] = [
+  file("secret", "shared secret with which an empty replica forms or joins the cluster by itself"),
+  {
+    key: "join.founders",
+    help: "the replicas that form the cluster, with their addresses for peers; the same for all",
+    ...MEMBER_ADDRESSES,
+  },
+  {
+    key: "join.address",
+    help: "address of this replica for the other members, if it is not a founder",
+    value: "HOST:PORT",
+    schema: addressSchema(1),
+  },
+  {
+    key: "join.cluster",
+    help: "id of the only cluster that this replica may join; it then forms no new one",
+    value: "ID",
+    schema: z.string({ error: "give the id in quotes" }).regex(/^[0-9a-f]{32}$/, {
+      error: "give the 32 digits that quorate status prints",
+    }),
+  },
+  file("admin", "token of the user admin, which a new cluster starts with"),
+  file("monitor", "token of the user monitor, which reads metrics and status but no data"),
+  file("restore", "backup whose content a new cluster starts with; the same for all founders"),
+];
+
+/** `checkConfig` refuses the empty values. */
+export function joinConfigOf(
+  { join, member }: { readonly join?: ParsedJoin; readonly member: string },
+  path: (key: string) => string | undefined,
+): JoinConfig | undefined {
+  if (join === undefined) return undefined;
+  const { founders = new Map<string, Address>(), address = founders.get(member), cluster } = join;
+  return {
+    secret: path("join.secret") ?? "",
+    founders,
+    address: address ?? { host: "", port: 0 },
+    cluster,
+    admin: path("join.admin"),
+    monitor: path("join.monitor"),
+    restore: path("join.restore"),
+  };
+}

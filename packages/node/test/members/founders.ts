@@ -1,0 +1,123 @@
+// Replicas with a join secret on loopback. Each has a folder that stands for its volume.
+import { once } from "node:events";
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { atEnd, freePorts, startProcess, temporaryDirectory, waitUntil } from "@quorate/test-kit";
+import { quorateCommand } from "@quorate/test-kit/process-cluster";
+import { start } from "../cli/run.ts";
+
+export const TOKENS = { secret: "s".repeat(32), admin: "a".repeat(32), monitor: "m".repeat(32) };
+const NAMES = ["a", "b", "c", "d", "e"];
+const WITHIN_MS = 120_000;
+
+export interface Started {
+  readonly output: { readonly stderr: string };
+  readonly code: Promise<number | null>;
+  /** Kills a process, and stops a replica in this process. */
+  end(): Promise<unknown>;
+}
+
+export type Founders = Awaited<ReturnType<typeof createFounders>>;
+
+export async function createFounders({ founders = "abc", inProcess = false } = {}) {
+  const directory = temporaryDirectory("founders");
+  const ports = await freePorts(2 * NAMES.length);
+  const command = inProcess ? [] : await quorateCommand();
+  const path = (...names: string[]) => join(directory, ...names);
+  const peer = (name: string) => `127.0.0.1:${ports[2 * NAMES.indexOf(name)]}`;
+  const http = (name: string) => `127.0.0.1:${ports[2 * NAMES.indexOf(name) + 1]}`;
+  for (const [name, token] of Object.entries(TOKENS)) writeFileSync(path(name), `${token}\n`);
+  const running = new Map<string, Started>();
+
+  const argsOf = (name: string, flags: readonly string[]) => [
+    ...["start", "--member", name, "--peers-listen", peer(name), "--http-listen", http(name)],
+    ...["--genesis", path(name, "genesis.json"), "--key", path(name, "key.pem"), "--data", path(name, "data")],
+    ...Object.keys(TOKENS).flatMap((file) => [`--join-${file}`, path(file)]),
+    ...["--join-founders", [...founders].map((one) => `${one}=${peer(one)}`).join(","), "--join-address", peer(name)],
+    ...flags,
+  ];
+  const get = (name: string, route: string, token = "") =>
+    fetch(`http://${http(name)}${route}`, { headers: token === "" ? {} : { authorization: `Bearer ${token}` } }).then(
+      async (response) => ({ status: response.status, text: await response.text() }),
+      () => ({ status: 0, text: "" }),
+    );
+  const logOf = (name: string) => running.get(name)?.output.stderr ?? "";
+  const ask = async (name: string, ...words: string[]) => {
+    const { code, output } = start(words, {
+      env: { QUORATE_URL: `http://${http(name)}`, QUORATE_TOKEN: TOKENS.admin },
+    });
+    return { code: await code, ...output };
+  };
+
+  return {
+    path,
+    peer,
+    get,
+    logOf,
+    ask,
+    start(name: string, ...flags: string[]): Started {
+      const started = inProcess ? startHere(argsOf(name, flags)) : startChild([...command, ...argsOf(name, flags)]);
+      running.set(name, started);
+      return started;
+    },
+    end: (names: string) => Promise.all([...names].map((name) => running.get(name)!.end())),
+    lose: (name: string) => rmSync(path(name), { recursive: true }),
+    async ready(names: string): Promise<void> {
+      for (const name of names)
+        await waitUntil(
+          async () => (await get(name, "/readyz")).status === 200,
+          () => logOf(name),
+          WITHIN_MS,
+        );
+    },
+    /** Resolves when `/readyz` gives this reason. */
+    async waits(name: string, why: RegExp): Promise<void> {
+      await waitUntil(
+        async () => why.test((await get(name, "/readyz")).text),
+        () => `${why}\n${logOf(name)}`,
+        WITHIN_MS,
+      );
+    },
+    logs: (name: string, line: RegExp) =>
+      waitUntil(
+        () => line.test(logOf(name)),
+        () => `${line}\n${logOf(name)}`,
+        WITHIN_MS,
+      ),
+    async members(name: string): Promise<string> {
+      const { members } = JSON.parse((await ask(name, "member", "list", "--json")).stdout);
+      return members
+        .map((member: { name: string }) => member.name)
+        .sort()
+        .join("");
+    },
+    clusterOf: (name: string): string | undefined =>
+      existsSync(path(name, "genesis.json"))
+        ? JSON.parse(readFileSync(path(name, "genesis.json"), "utf8")).clusterId
+        : undefined,
+  };
+}
+
+function startHere(args: readonly string[]): Started {
+  const { code, output, signal } = start(args);
+  const end = () => {
+    signal("SIGTERM");
+    return code;
+  };
+  atEnd(end);
+  return { code, output, end };
+}
+
+function startChild(command: readonly string[]): Started {
+  const child = startProcess(command, { stdio: ["ignore", "ignore", "pipe"] });
+  const output = { stderr: "" };
+  child.stderr!.on("data", (chunk) => {
+    output.stderr += chunk;
+  });
+  const code = once(child, "close").then(([code]) => code as number | null);
+  const end = () => {
+    child.kill("SIGKILL");
+    return code;
+  };
+  return { code, output, end };
+}

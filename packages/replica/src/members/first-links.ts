@@ -1,0 +1,62 @@
+// After its start, a member is not ready until it has links to all members that the others reach.
+//
+// An address may be old for a while, as in a cache of DNS. If the member were ready with a bare quorum, a rolling restart would stop
+// the next member, and the two that remain would have no link.
+import type { Epoch, MemberNumber, Millis } from "@quorate/core";
+import type { Peers } from "@quorate/server";
+import type { Clock } from "../clock.ts";
+
+const SERVICE = "links";
+/** A broken link must not keep a member from serving for good. */
+const WAIT_MS = 60_000;
+const ASK_AGAIN_MS = 250;
+
+interface Asked {
+  readonly at: Millis;
+  /** The members that the peer reaches. Undefined before its first answer. */
+  readonly linked: readonly unknown[] | undefined;
+}
+
+export class FirstLinks {
+  readonly #peers: Peers;
+  readonly #clock: Pick<Clock, "monotonic">;
+  readonly #asked = new Map<MemberNumber, Asked>();
+  #until: Millis | undefined;
+  #isOver = false;
+
+  constructor(peers: Peers, clock: Pick<Clock, "monotonic">) {
+    this.#peers = peers;
+    this.#clock = clock;
+    peers.serve(SERVICE, {
+      up: (member) => this.#ask(member),
+      down: (member) => this.#asked.delete(member),
+      answer: () => peers.linked,
+    });
+  }
+
+  /** The names of the members to wait for. Call it when the member is otherwise ready. Once there are none, there never are any. */
+  missing({ fault, members }: Epoch, self: MemberNumber | undefined): readonly string[] {
+    if (this.#isOver) return [];
+    const now = this.#clock.monotonic();
+    this.#until ??= now + WAIT_MS;
+    const { linked } = this.#peers;
+    const reached = (number: MemberNumber): boolean =>
+      linked.some((peer) => this.#asked.get(peer)?.linked?.includes(number) ?? true);
+    const missing = members.filter(({ number }) => number !== self && !linked.includes(number) && reached(number));
+    // A Byzantine member could claim any link.
+    this.#isOver = missing.length === 0 || now >= this.#until || fault.byzantine > 0;
+    if (this.#isOver) return [];
+    for (const peer of linked) if (now >= (this.#asked.get(peer)?.at ?? 0) + ASK_AGAIN_MS) this.#ask(peer);
+    return missing.map(({ name }) => name);
+  }
+
+  #ask(member: MemberNumber): void {
+    if (this.#isOver) return;
+    const at = this.#clock.monotonic();
+    this.#asked.set(member, { at, linked: this.#asked.get(member)?.linked });
+    // An older build answers nothing.
+    void this.#peers
+      .request(SERVICE, member, null)
+      .then((answer) => this.#asked.set(member, { at, linked: Array.isArray(answer) ? answer : [] }));
+  }
+}
