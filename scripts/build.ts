@@ -6,6 +6,7 @@ import { spawnSync } from "node:child_process";
 import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { writeStandalone } from "./standalone.ts";
 import { workspacesOf } from "./workspaces.mjs";
 
 const ROOT = join(dirname(fileURLToPath(import.meta.url)), "..");
@@ -39,6 +40,13 @@ export function buildPackages(destination: string): readonly BuiltPackage[] {
     cpSync(join(ROOT, "LICENSE"), join(folder, "LICENSE"));
     return { name: manifest.name, folder, ...pack(folder, destination) };
   });
+}
+
+/** One tarball that installs by itself, in the folder `standalone` of the destination. */
+export function buildStandalone(packages: readonly BuiltPackage[], destination: string): BuiltPackage {
+  const folder = join(destination, "standalone", "package");
+  writeStandalone(ROOT, new Map(packages.map(({ name, folder }) => [name, folder])), folder);
+  return { name: "quorate, standalone", folder, ...pack(folder, dirname(folder)) };
 }
 
 interface Manifest {
@@ -98,8 +106,10 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
   rmSync(destination, { recursive: true, force: true });
   const kilobytes = (bytes: number): string => `${(bytes / 1000).toFixed(1)} kB`.padStart(12);
   console.log(`${"package".padEnd(20)}${"files".padStart(6)}${"packed".padStart(12)}${"unpacked".padStart(12)}`);
-  for (const { name, files, packedBytes, unpackedBytes } of buildPackages(destination))
+  const packages = buildPackages(destination);
+  const server = buildStandalone(packages, destination);
+  for (const { name, files, packedBytes, unpackedBytes } of [...packages, server])
     console.log(`${name.padEnd(20)}${String(files).padStart(6)}${kilobytes(packedBytes)}${kilobytes(unpackedBytes)}`);
   console.log("\nTo install them in another project: npm install PATH/TO/quorate/dist/*.tgz");
-  console.log("To publish them: npm publish ./dist/NAME for each, in the order above");
+  console.log(`To install the command on a server: npm install -g ${server.tarball}`);
 }
