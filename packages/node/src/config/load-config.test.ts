@@ -63,6 +63,8 @@ describe("loadConfig", () => {
   it("prefers a flag to a variable and a variable to the file, for every setting", async () => {
     const texts: Readonly<Record<string, readonly [string, string, string]>> = {
       "peers.addresses": ["x=h:1", "y=h:2", "z=h:3"],
+      "join.founders": ["a=h:1", "a=h:2", "a=h:3"],
+      "join.cluster": ["1".repeat(32), "2".repeat(32), "3".repeat(32)],
       "http.others": ["x=h:1", "y=h:2", "z=h:3"],
       "http.hosts": ["one", "two", "three"],
       "http.origins": ["https://one", "https://two", "https://three"],
@@ -92,6 +94,8 @@ describe("loadConfig", () => {
         });
       }
       const env: Record<string, string> = { ...others };
+      if (key.startsWith("join."))
+        Object.assign(env, { QUORATE_JOIN_SECRET: "s", QUORATE_JOIN_FOUNDERS: "a=h:1", QUORATE_JOIN_ADMIN: "t" });
       delete env[variableOf(key)];
       const value = async (sources: Sources) =>
         (await load(sources)).settings.find((setting) => setting.key === key)?.value;
@@ -102,6 +106,15 @@ describe("loadConfig", () => {
       expect(await value({ file: text, env, flags: { [key]: inFlag } }), key).toEqual(fromText(inFlag));
       if (path) expect(inFlag).toBe("three");
     }
+  });
+
+  it("names what the join settings lack", async () => {
+    expect(await problems({ flags: { "join.founders": "b=h:1,../c=h:2", "join.monitor": "m" } })).toEqual([
+      expect.stringMatching(/^join.secret: missing/),
+      expect.stringMatching(/^join.address: missing; a is not a founder/),
+      expect.stringContaining('"../c" is not a name'),
+      expect.stringContaining("set join.admin too"),
+    ]);
   });
 
   it("resolves paths in the file from the file, and other paths from the working directory", async () => {

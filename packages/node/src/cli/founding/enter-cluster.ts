@@ -86,7 +86,7 @@ class Entry {
   }
 
   async #round(): Promise<void> {
-    const { founders, join, volume, waits } = this.#options;
+    const { config, founders, join, volume, waits } = this.#options;
     const founding = this.#founding;
     const answers = await founders.reports(founding.beginRound(), founding.report);
     founders.options.signal.throwIfAborted();
@@ -96,7 +96,8 @@ class Entry {
       return await this.#pause(ROUND_MS + ROUND_MS_PER_FOUNDER * join.founders.size);
     }
     let next = this.#state;
-    if (step.kind === "propose") next = { phase: "proposed", genesis: await firstGenesis(join, step.members) };
+    if (step.kind === "propose")
+      next = { phase: "proposed", genesis: await firstGenesis(join, config.access, step.members) };
     else if (step.kind === "adopt") {
       const { genesis = "" } = answers.find(({ report }) => report === step.from)!;
       next = { phase: step.from.phase, genesis: readGenesis(genesis, step.from.name) };

@@ -5,9 +5,17 @@ import { checkBackup } from "@quorate/replica";
 import { tokenHash } from "@quorate/server";
 import { newGenesis } from "../../config/genesis-file.ts";
 import type { JoinConfig } from "../../config/join-config.ts";
+import type { ReplicaConfig } from "../../config/load-config.ts";
 import { readSecret } from "./secret-file.ts";
+import { configProblem } from "./volume.ts";
 
-export async function firstGenesis(join: JoinConfig, founders: readonly FoundingReport[]): Promise<Genesis> {
+export async function firstGenesis(
+  join: JoinConfig,
+  access: ReplicaConfig["access"],
+  founders: readonly FoundingReport[],
+): Promise<Genesis> {
+  if (access === "users" && (join.admin ?? join.restore) === undefined)
+    throw configProblem("join.admin", "missing; with access: users, no client could sign in to the new cluster");
   const backup = join.restore === undefined ? undefined : await checkBackup(join.restore);
   if (backup !== undefined) checkLevel(backup.facts.level);
   const users = [...(await userOf("admin", join.admin, "ALLOW", "all")), ...(await userOf("monitor", join.monitor))];
