@@ -45,6 +45,7 @@ describe("replicas with a join secret", () => {
     await cluster.waits("d", /another replica with the name c is connected/);
     await cluster.end("c");
     await cluster.ready("d");
+    for (const name of "ab") expect(cluster.logOf(name)).not.toContain('"level":"error"');
     expect([await cluster.members("a"), await valueAt(cluster, "d")]).toEqual(["abc", '"kept"\n']);
 
     await Promise.all([cluster.end("ab"), twin.end()]);

@@ -33,6 +33,8 @@ export const REFUSALS = [
   "abandoned",
   /** The peer has another join secret, or this replica has none. */
   "wrong-secret",
+  /** This replica does not belong to a cluster yet. */
+  "still-joining",
 ] as const;
 
 export type Refusal = (typeof REFUSALS)[number];

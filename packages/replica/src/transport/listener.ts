@@ -165,7 +165,10 @@ class PendingConnection {
     if (this.#isDone) return;
     const hello = decodeAnswer(bytes, this.#options.cluster);
     const peer = this.#options.peerOf(key);
-    if (typeof hello === "string") this.#refusePeer(peer, hello);
+    // `wrong-cluster` would tell a founder that this one has left for a new cluster.
+    if (hello === "wrong-cluster" && this.#options.cluster.clusterId === "")
+      this.#refuse("still-joining", "this replica has no genesis yet");
+    else if (typeof hello === "string") this.#refusePeer(peer, hello);
     else if ("isInquiry" in hello) this.#awaitInquiry(wire, hello.proof);
     // The dialing side does not know the own key.
     else if ("refused" in hello) this.#refuse("abandoned", `the peer refused the connection: ${hello.refused}`);

@@ -2,6 +2,7 @@ import { connect, createServer } from "node:net";
 import { atEnd, freePorts } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 import { makeKeyPair } from "../../src/crypto/keys.ts";
+import { type DialFailure, dial } from "../../src/transport/dial.ts";
 import { JoinSecret } from "../../src/transport/join-secret.ts";
 import { inquireWithSecret, listenWithSecret } from "../../src/transport/secret-inquiries.ts";
 import { TlsIdentity } from "../../src/transport/tls-identity.ts";
@@ -26,6 +27,26 @@ it("a replica answers only inquiries with its secret", async () => {
   await expect(ask(port, new JoinSecret("wrong"))).rejects.toMatchObject({ refusal: "wrong-secret" });
   expect(requests).toEqual([]);
   expect(await ask(port, SECRET)).toBe(1);
+});
+
+it("a replica without a genesis does not claim to belong to another cluster", async () => {
+  const { port } = await listen(SECRET);
+  const identity = new TlsIdentity(privateKey);
+  const { detail } = await new Promise<DialFailure>((failed) =>
+    dial({
+      address: { host, port },
+      hello: { channel: "blocks", boot: 1, attempt: 1 },
+      cluster: { clusterId: "0".repeat(32), genesisHash: new Uint8Array(32) },
+      identity,
+      key: identity.key,
+      drainMs: 10,
+      nameOf: () => undefined,
+      greeted: () => undefined,
+      connected: () => undefined,
+      failed,
+    }),
+  );
+  expect(detail).toBe("the peer refused the connection: still-joining");
 });
 
 it("a replica refuses an answer that repeats its own proof", async () => {
