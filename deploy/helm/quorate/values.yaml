@@ -1,0 +1,82 @@
+# docs/kubernetes.md explains the use of these values.
+
+# Required: the name of the image, with its tag.
+image: ""
+imagePullPolicy: IfNotPresent
+imagePullSecrets: []
+
+# 3 tolerate one failure, 5 tolerate two. 0 pauses the cluster, and changes no members.
+replicas: 3
+
+# A Secret with the keys join-secret, admin-token and monitor-token. By default, the chart makes one.
+existingSecret: ""
+
+# The id of the cluster. With it, the pods never form a new cluster, even if all volumes are lost.
+clusterId: ""
+
+tls:
+  enabled: true
+  # A Secret with the keys tls.crt, tls.key and ca.crt. By default, the chart makes one.
+  existingSecret: ""
+
+# Further names under which clients reach the cluster, for the certificate and for the Host of HTTP requests.
+hosts: []
+clusterDomain: cluster.local
+
+service:
+  type: ClusterIP
+  annotations: {}
+
+# Kubernetes does not allow changes of these values after the installation.
+persistence:
+  size: 10Gi
+  # Empty: the default class.
+  storageClass: ""
+
+backups:
+  # A claim that all pods can mount. Each pod writes to a folder with its name.
+  existingClaim: ""
+  hours: 24
+  keep: 7
+  # A new cluster starts with this backup: a path inside the claim.
+  restore: ""
+
+metrics:
+  # Needs the Prometheus Operator.
+  serviceMonitor:
+    enabled: false
+    interval: 15s
+    labels: {}
+
+# The heap of Node.js gets half of the memory limit.
+resources:
+  requests: { cpu: 250m, memory: 512Mi }
+  limits: { memory: 2Gi }
+
+# preferred: replicas avoid each other's nodes. required: each replica needs a node of its own.
+antiAffinity: preferred
+nodeAffinity: {}
+nodeSelector: {}
+tolerations: []
+topologySpreadConstraints: []
+priorityClassName: ""
+podAnnotations: {}
+podLabels: {}
+podDisruptionBudget: { enabled: true }
+
+podSecurityContext:
+  runAsNonRoot: true
+  fsGroup: 10001
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: { type: RuntimeDefault }
+
+# A pod serves for this time after Kubernetes has begun to take it out of the Service.
+preStopSeconds: 5
+minReadySeconds: 5
+
+# Further settings of the replicas, as in quorate.yaml.
+config: {}
+extraEnv: []
+extraEnvFrom: []
+extraVolumes: []
+extraVolumeMounts: []

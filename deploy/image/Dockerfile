@@ -1,0 +1,21 @@
+# npm run build && docker build -f deploy/image/Dockerfile -t quorate dist/standalone
+#
+# BASE needs a shell, Node.js and npm.
+ARG BASE=docker.io/library/node:24-bookworm-slim
+
+FROM ${BASE} AS install
+COPY *.tgz /tmp/package/
+# All native packages contain prebuilt binaries.
+RUN npm install --global --prefix /opt/quorate --ignore-scripts --no-audit --no-fund /tmp/package/*.tgz
+
+FROM ${BASE}
+LABEL org.opencontainers.image.title="Quorate" org.opencontainers.image.licenses="Apache-2.0"
+COPY --from=install /opt/quorate /opt/quorate
+# A new named volume gets the owner of the folder that it covers.
+RUN ln -s /opt/quorate/bin/quorate /usr/local/bin/quorate \
+  && mkdir -p /data /backups /secrets && chown 10001:10001 /data /backups /secrets
+USER 10001:10001
+WORKDIR /data
+EXPOSE 7001 8001 9001
+ENTRYPOINT ["quorate"]
+CMD ["start"]
