@@ -5,7 +5,8 @@ import { type Command, Option } from "@commander-js/extra-typings";
 import { checkLevel, defaultCrash, STAKE_TOTAL_MAX, totalStake } from "@quorate/core";
 import { checkBackup } from "@quorate/replica";
 import { isLoopback, parseAddress, printAddress } from "@quorate/server";
-import { AUTHORITY_FILES, isHost, type SecureOptions, TOKEN_FILE } from "../config/credentials.ts";
+import { ADMIN_KEY_FILE, AUTHORITY_FILES, isHost, type SecureOptions, TOKEN_FILE } from "../config/credentials.ts";
+import { readEncryptionKeys } from "../config/encryption-keys.ts";
 import {
   CONFIG_FILE,
   listenHost,
@@ -18,6 +19,7 @@ import {
 import { isMemberName } from "../config/settings.ts";
 import { SERVERS } from "../services.ts";
 import { hostName, userName } from "./certificate.ts";
+import { keySourceOf, withKeyOptions } from "./encryption.ts";
 import { UsageError } from "./exit-code.ts";
 import type { Context } from "./io.ts";
 import { servicesWithLedger } from "./ledger-option.ts";
@@ -45,6 +47,7 @@ Files:
 
   With --secure also:
   DIR/admin.token       the secret of the administrator, mode 600; the genesis has only its hash
+  DIR/admin.key         with --byzantine instead: the key of the administrator, mode 600; see docs/byzantine-access.md
   DIR/ca.crt            the authority that clients must trust; not secret
   DIR/ca.key            its key, mode 600: it issues certificates for any replica and user
   DIR/NAME/tls.crt      the certificate of the member's servers, with tls.key and ca.crt
@@ -54,7 +57,7 @@ Files:
 
 --json prints one object:
   { clusterId, directory, members: [{ name, stake, config, peer, ${SERVER_NAMES.join(", ")} }] }
-  With --secure, it also has { admin, tokenFile, caFile }.
+  With --secure, it also has { admin, tokenFile, caFile }, with --byzantine keyFile instead of tokenFile.
 
 Examples:
   quorate init --members a=10.0.0.1:9001,b=10.0.0.2:9001,c=10.0.0.3:9001 --dir cluster --secure
@@ -70,23 +73,32 @@ export function addRestore(program: Command, context: Context): void {
     .command("restore")
     .description("create a new cluster with the content of a backup")
     .argument("<file>", "a file that quorate backup wrote", text);
-  withClusterOptions(command)
+  withKeyOptions(withClusterOptions(command))
     .addHelpText(
       "after",
       `
 The new cluster has the keys, users, locks, sessions, ledger and feature level of the backup, and new members and keys of
 members. Its folder of each member also contains the backup, which the member reads at its first start.
 With --secure, the new administrator replaces a user of the same name in the backup.
+An encrypted backup needs its key. Each member then gets that option as a setting, and encrypts its data.
 See quorate init --help for the options and the files.
 
 Example:
   quorate restore monday.backup --members a=10.0.0.1:9001,b=10.0.0.2:9001,c=10.0.0.3:9001 --dir cluster`,
     )
     .action(async (path, options) => {
-      const { bytes, facts, hash } = await checkBackup(path);
+      const encryption = keySourceOf(options, context);
+      const { bytes, facts, hash } = await checkBackup(
+        path,
+        encryption && (await readEncryptionKeys(encryption, context.env)),
+      );
       checkLevel(facts.level);
       context.stderr(`${path}: ${(bytes / 2 ** 20).toFixed(1)} MiB of ${facts.time}\n`);
-      await createCluster(options, context, { backup: { path, hash, level: facts.level }, services: facts.services });
+      await createCluster(options, context, {
+        backup: { path, hash, level: facts.level },
+        services: facts.services,
+        encryption,
+      });
     });
 }
 
@@ -116,7 +128,7 @@ type ClusterOptions = ReturnType<ReturnType<typeof withClusterOptions>["opts"]>;
 async function createCluster(
   { members: words, stakes, byzantine, durability, dir, json, ...options }: ClusterOptions,
   context: Context,
-  content: Pick<NewClusterOptions, "backup" | "services">,
+  content: Pick<NewClusterOptions, "backup" | "encryption" | "services">,
 ): Promise<void> {
   const directory = resolve(dir);
   const secure = secureOptions(options);
@@ -142,7 +154,7 @@ async function createCluster(
   }));
   const files = secure && {
     admin: secure.admin,
-    tokenFile: `${directory}/${TOKEN_FILE}`,
+    ...(byzantine > 0 ? { keyFile: `${directory}/${ADMIN_KEY_FILE}` } : { tokenFile: `${directory}/${TOKEN_FILE}` }),
     caFile: `${directory}/${AUTHORITY_FILES}.crt`,
   };
   if (json) {
@@ -182,12 +194,24 @@ function secureOptions({
 }
 
 function connectLines(
-  { peer: { host }, servers }: NewMember,
+  { name, peer: { host }, servers }: NewMember,
   directory: string,
-  { admin, caFile, tokenFile }: Readonly<Record<"admin" | "caFile" | "tokenFile", string>>,
+  {
+    admin,
+    caFile,
+    keyFile,
+    tokenFile = "",
+  }: Readonly<Record<"admin" | "caFile", string> & { keyFile?: string; tokenFile?: string }>,
 ): readonly string[] {
   const word = (path: string): string => (/^[\w./-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`);
   const url = `https://${printAddress({ host, port: servers["http"]!.port })}`;
+  if (keyFile !== undefined)
+    return [
+      `When a quorum runs, connect as the administrator ${admin}, and give each member a user for its Redis programs:`,
+      `  export QUORATE_URL=${word(url)} QUORATE_CACERT=${word(caFile)} QUORATE_USER=${admin} QUORATE_USER_KEY=${word(keyFile)}`,
+      `  quorate call USER.SET ${name}-app MEMBER ${name} PASSWORD SECRET ALLOW read ALLOW write DENY dangerous`,
+      `Keep ${ADMIN_KEY_FILE} and ${AUTHORITY_FILES}.key of ${directory} secret, and give them to no member.`,
+    ];
   return [
     `When a quorum runs, connect as the administrator ${admin}:`,
     `  export QUORATE_URL=${word(url)} QUORATE_CACERT=${word(caFile)} QUORATE_TOKEN="$(cat ${word(tokenFile)})"`,

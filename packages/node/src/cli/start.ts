@@ -28,7 +28,7 @@ Configuration:
 Signals:
   SIGTERM, SIGINT   accept no new commands, answer pending ones, close the log, exit 0
   SIGINT again      exit 130 at once
-  SIGHUP            reload the configuration: log.level and the servers' certificates apply; in a terminal: stop
+  SIGHUP            reload the configuration: log.level, encryption keys and certificates apply; in a terminal: stop
 
   Certificates also reload by themselves, about two seconds after their files have changed.
 

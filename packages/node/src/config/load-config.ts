@@ -8,6 +8,7 @@ import { isMap, isNode, LineCounter, parseDocument } from "yaml";
 import type { z } from "zod";
 import { SERVERS } from "../services.ts";
 import { checkConfig } from "./check-config.ts";
+import { type KeySource, keySources } from "./encryption-keys.ts";
 import { type JoinConfig, joinConfigOf, type ParsedJoin } from "./join-config.ts";
 import { nearest } from "./nearest.ts";
 import { type ConfigProblem, ConfigProblems } from "./problem.ts";
@@ -44,6 +45,8 @@ export interface ReplicaConfig {
   /** `users`: clients must sign in. */
   readonly access: "open" | "users";
   readonly insecure: boolean;
+  /** At most one. */
+  readonly encryption: readonly KeySource[];
   readonly backup: BackupScheduleOptions | undefined;
   readonly log: { readonly level: LogLevel };
 }
@@ -71,6 +74,8 @@ export interface LoadedConfig {
   readonly settings: readonly EffectiveSetting[];
   /** The absolute paths of the settings that name a file or a folder, by key. */
   readonly paths: ReadonlyMap<string, string | undefined>;
+  /** The source of the encryption keys may need it. */
+  readonly env: ConfigSources["env"];
 }
 
 interface SourcedValue {
@@ -86,6 +91,8 @@ const OTHER_VARIABLES: readonly string[] = [
   CONFIG_VARIABLE,
   "QUORATE_URL",
   "QUORATE_TOKEN",
+  "QUORATE_USER_KEY",
+  "QUORATE_GENESIS_HASH",
   "QUORATE_USER",
   "QUORATE_CACERT",
   "QUORATE_CERT",
@@ -136,7 +143,12 @@ export async function loadConfig(sources: ConfigSources): Promise<LoadedConfig> 
     origin: sourced.get(setting.key)?.origin ?? "default",
   }));
   const named = SETTINGS.filter(({ path }) => path === true);
-  return { config, settings, paths: new Map(named.map((one) => [one.key, pathOf(one, sourced.get(one.key), base)])) };
+  return {
+    config,
+    env,
+    settings,
+    paths: new Map(named.map((one) => [one.key, pathOf(one, sourced.get(one.key), base)])),
+  };
 }
 
 async function readText(path: string, name: string): Promise<string> {
@@ -220,6 +232,7 @@ interface Parsed {
   readonly skip?: readonly number[];
   readonly access?: "open" | "users";
   readonly insecure?: boolean;
+  readonly encryption?: { readonly variable?: string; readonly command?: string };
   readonly backup?: { readonly hours?: number; readonly keep?: number };
   readonly log?: { readonly level?: LogLevel };
 }
@@ -263,6 +276,7 @@ function assemble(data: unknown, pathOf: (setting: Setting) => string | undefine
     skip: parsed.skip ?? [],
     access: parsed.access ?? "open",
     insecure: parsed.insecure ?? false,
+    encryption: keySources((kind) => (kind === "file" ? path("encryption.file") : parsed.encryption?.[kind])),
     backup: backupDirectory === undefined ? undefined : { directory: backupDirectory, everyHours: hours, keep },
     log: { level: parsed.log?.level ?? "info" },
   };

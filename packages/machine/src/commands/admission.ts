@@ -1,0 +1,113 @@
+// Decides whether the author of a block may speak for the user of a command. A refused command changes nothing, not even its session.
+//
+// In a guarded cluster:
+// - The command of a key user needs that user's signature, and counts once.
+// - The command of another user needs an author to which that user is bound.
+// - Without a user, a member can write only the commands that replicas write for themselves.
+//
+// Before a cluster in Byzantine mode is guarded, only a vote of the operators changes its users.
+import { encodeCommand, fromHex, GUARD_LEVEL, type MemberNumber, userCommandStatement } from "@quorate/core";
+import { byteString, bytesOf } from "../bytes/byte-string.ts";
+import type { LoggedCommand } from "../bytes/logged-command.ts";
+import { type Reply, replyBytes } from "../reply/reply.ts";
+import { databaseOf, withoutLocation } from "../state/databases.ts";
+import type { State } from "../state/state.ts";
+import { guardErrors as errors, USER_CHANGES, voteNeeded } from "./guard.ts";
+import type { TableEntry } from "./table.ts";
+
+/** Each of them changes only what concerns its author, or checks a signature in its words. */
+const OF_REPLICAS: ReadonlySet<string> = new Set([
+  "EVICTION.TOUCH",
+  "LEVEL.SUPPORT",
+  "MEMBER.DEAD",
+  "MEMBER.DIRECTORY",
+  "MEMBER.JOIN",
+  "MEMBER.READY",
+  "PART",
+  "RESUME",
+]);
+
+/** WATCH sends it for the database of its connection. */
+const WATCH_READ = "CHANGES.RANGE";
+
+export const SIGNATURE_STEPS = 300;
+const KEPT_BYTES_MAX = 1024;
+/** Deadlines have 48 bits. */
+const NOT_AFTER_MAX = 2 ** 47;
+
+/** `signed`: a key of the command's user has signed it. A reply: the command does not run. */
+export type Admission = "signed" | "unsigned" | Reply;
+
+/** `found` is the command in database 0. */
+export function admit(
+  state: State,
+  author: MemberNumber,
+  command: LoggedCommand,
+  found: TableEntry | undefined,
+): Admission {
+  if (state.levels.sealed.level < GUARD_LEVEL) return "unsigned";
+  const { guard } = state;
+  if (!guard.isOn) return admitUnguarded(state, author, command, found);
+  const admission = admitGuarded(state, author, command, found);
+  if (admission === "signed") return unlessUsed(state, command);
+  if (admission === "unsigned") return admission;
+  const name = state.members.roster.members.find(({ number }) => number === author)?.name;
+  if (name !== undefined) guard.refused.set(name, (guard.refused.get(name) ?? 0) + 1);
+  return admission;
+}
+
+function admitGuarded(state: State, author: MemberNumber, command: LoggedCommand, found?: TableEntry): Admission {
+  const { session, user } = command;
+  if (user === "") {
+    const isOfReplica = OF_REPLICAS.has(found?.name ?? "") || withoutLocation(command.words)[0] === WATCH_READ;
+    return session === undefined && isOfReplica ? "unsigned" : errors.guardNoUser.reply();
+  }
+  // The command inside would run outside of the session, and nothing would record the use of the signature.
+  if (found?.unwrap !== undefined) return errors.guardPart.reply();
+  const { bindings, keys } = state.guard.trustOf(user);
+  if (keys.length > 0) return isSigned(state, author, command) ? "signed" : errors.guardSignature.reply();
+  const seat = state.guard.seatOf(author);
+  if (!bindings.some((binding) => binding.seat === seat)) return errors.guardUnbound.reply();
+  return "unsigned";
+}
+
+/** Signatures count once here too. Otherwise a member could repeat them as soon as the cluster is guarded. */
+function admitUnguarded(state: State, author: MemberNumber, command: LoggedCommand, found?: TableEntry): Admission {
+  const { words } = command;
+  const name = found?.name ?? words[databaseOf(words[0]) === 0 ? 0 : 1]?.toUpperCase() ?? "";
+  if (state.isByzantine && USER_CHANGES.has(name)) return voteNeeded(state).reply();
+  return isSigned(state, author, command) ? unlessUsed(state, command) : "unsigned";
+}
+
+function isSigned(state: State, author: MemberNumber, command: LoggedCommand): boolean {
+  const { clientSignature, notAfter, user, words } = command;
+  if (clientSignature === undefined || notAfter > NOT_AFTER_MAX) return false;
+  const { keys } = state.guard.trustOf(user);
+  if (keys.length === 0) return false;
+  const { cluster } = state.members;
+  const unsigned = encodeCommand({ ...command, words: words.map(bytesOf), clientSignature: undefined });
+  const statement = userCommandStatement(cluster.id, unsigned);
+  return keys.some((key) => {
+    state.allowances.spend(author, SIGNATURE_STEPS);
+    return cluster.verify(fromHex(key), statement, clientSignature);
+  });
+}
+
+/**
+ * A session applies each number once. Without one, the state keeps the reply: another member may have copied the command from the
+ * block of the client's replica, and may have run it first.
+ */
+function unlessUsed({ guard }: State, { clientSignature, session }: LoggedCommand): Admission {
+  return (session === undefined ? guard.replyOf(byteString(clientSignature!)) : undefined) ?? "signed";
+}
+
+/** Call it after a signed command has run, also if it has failed. */
+export function recordUse(
+  { guard, meta }: State,
+  { clientSignature, notAfter, session }: LoggedCommand,
+  reply: Reply,
+): void {
+  if (session !== undefined || notAfter < meta.time) return;
+  const isShort = replyBytes(reply, KEPT_BYTES_MAX) <= KEPT_BYTES_MAX;
+  guard.keepReply(byteString(clientSignature!), isShort ? reply : errors.guardRepeated.reply(), notAfter);
+}
