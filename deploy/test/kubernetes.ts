@@ -186,6 +186,19 @@ await runSteps(
       return `${figures}; ${await writes.check()}`;
     },
 
+    async "helm upgrade refuses to scale down while a member that should stay is down"() {
+      const before = await members(3);
+      const { containerID } = (await get("pod/quorate-0")).status.containerStatuses[0];
+      const signal = (name: string) =>
+        run("ctr", ["-n", "k8s.io", "task", "kill", "-s", name, containerID.split("//")[1]]);
+      await signal("SIGSTOP");
+      await kubectl(`wait --for=condition=Ready=false pod/quorate-0 ${TIMEOUT}`);
+      await assert.rejects(scale(2), /all remaining members are up; start quorate-0/);
+      await signal("SIGKILL");
+      await kubectl(`wait --for=condition=Ready pod/quorate-0 ${TIMEOUT}`);
+      assert.deepEqual(await members(3), before);
+    },
+
     async "helm upgrade scales from 3 to 5 and back, and restarts no other pod"() {
       const uids = () => kubectl("get pod quorate-0 quorate-1 quorate-2 -o jsonpath={.items[*].metadata.uid}");
       const before = await uids();
@@ -253,6 +266,24 @@ await runSteps(
       await upgrade("replicas=3,backups.restore=last.backup");
       await members(3);
       return await writes.check();
+    },
+
+    async "a new name gets a certificate of the same authority"() {
+      await upgrade("hosts={db.example}");
+      return await writes.check({ ...service, tls: { ca: service.tls!.ca, servername: "db.example" } });
+    },
+
+    async "after helm uninstall, a release with existing Secrets continues the cluster"() {
+      const before = await members(3);
+      await create({ ...(await get("secret/quorate-tls")), metadata: { name: "own-tls" } });
+      await helm("uninstall quorate");
+      await gone(0, 1, 2);
+      await helm(
+        `install quorate ${CHART} --set image=localhost/quorate:test,existingSecret=quorate,tls.existingSecret=own-tls`,
+      );
+      service = { ...service, host: (await get("service/quorate")).spec.clusterIP };
+      assert.deepEqual(await members(3), before);
+      return await writes.check(service);
     },
   },
   async () =>

@@ -83,10 +83,10 @@ export async function runConfigured(
     const loaded = await load();
     return { config: loaded.config, files: await readReplicaFiles(loaded) };
   };
-  const { config } = await load();
+  const { config, env } = await load();
   if (config.join !== undefined) {
     const { runWithSecret } = await import("./founding/run-with-secret.ts");
-    return await runWithSecret({ config, join: config.join, rebuild, reload }, context);
+    return await runWithSecret({ config, env, join: config.join, rebuild, reload }, context);
   }
   const first = await reload();
   // Loaded here, because the other verbs do not need the modules of a replica.

@@ -105,17 +105,21 @@ describe("replicas with a join secret", () => {
     expect(await refusal()).toMatch(/data exists, but .*genesis.json does not; copy it from a member/);
   });
 
-  it("start with a backup, unless join.cluster names the old cluster", async () => {
+  it("start with an encrypted backup, unless join.cluster names the old cluster", async () => {
     const cluster = await formed("a");
     const backup = cluster.path("backup");
-    expect((await cluster.ask("a", "backup", backup)).code).toBe(EXIT.ok);
+    await run("encryption", "key", cluster.path("data.key"));
+    const encrypted = ["--encryption-file", cluster.path("data.key")];
+    expect((await cluster.ask("a", "backup", backup, ...encrypted)).code).toBe(EXIT.ok);
     const old = cluster.clusterOf("a")!;
     await cluster.end("a");
     cluster.lose("a");
     cluster.start("a", "--join-cluster", old);
     await cluster.waits("a", /no founder runs the cluster .*remove join.cluster/);
     await cluster.end("a");
-    cluster.start("a", "--join-restore", backup);
+    expect(await cluster.start("a", "--join-restore", `${backup}.lost`).code).toBe(EXIT.configuration);
+    expect(cluster.logOf("a")).toMatch(/join.restore: cannot read .*check the path/);
+    cluster.start("a", "--join-restore", backup, ...encrypted);
     await cluster.ready("a");
     expect(await valueAt(cluster, "a")).toBe('"kept"\n');
   });

@@ -4,7 +4,7 @@ import type { FoundingReport } from "@quorate/engine";
 import { CallError, call, hashOfEnds, type RunningReplica, type Value } from "@quorate/server";
 import { printGenesis } from "../../config/genesis-file.ts";
 import { type Answer, type Request, requestSchema } from "./founders.ts";
-import { EMPTY_VOLUME } from "./volume.ts";
+import { EMPTY_VOLUME } from "./problem.ts";
 
 const INVITATION_MS = 60_000;
 

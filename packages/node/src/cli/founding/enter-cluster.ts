@@ -8,14 +8,13 @@ import { fetchEnds, InquiryError, keepEnds, listenWithSecret, requestJoin } from
 import { keyOfSeed, type Log, newSeed, printAddress, tokenKeyOf } from "@quorate/server";
 import { printGenesis, readGenesis } from "../../config/genesis-file.ts";
 import type { JoinConfig } from "../../config/join-config.ts";
-import type { ReplicaConfig } from "../../config/load-config.ts";
+import type { LoadedConfig } from "../../config/load-config.ts";
 import { explainAdmission, explainWait, type WaitLog } from "./explain-wait.ts";
 import { firstGenesis } from "./first-genesis.ts";
 import { type Answer, type Founders, requestSchema } from "./founders.ts";
 import type { Volume, VolumeState } from "./volume.ts";
 
-export interface EntryOptions {
-  readonly config: ReplicaConfig;
+export interface EntryOptions extends Pick<LoadedConfig, "config" | "env"> {
   readonly join: JoinConfig;
   readonly volume: Volume;
   readonly founders: Founders;
@@ -86,7 +85,7 @@ class Entry {
   }
 
   async #round(): Promise<void> {
-    const { config, founders, join, volume, waits } = this.#options;
+    const { founders, join, volume, waits } = this.#options;
     const founding = this.#founding;
     const answers = await founders.reports(founding.beginRound(), founding.report);
     founders.options.signal.throwIfAborted();
@@ -96,8 +95,7 @@ class Entry {
       return await this.#pause(ROUND_MS + ROUND_MS_PER_FOUNDER * join.founders.size);
     }
     let next = this.#state;
-    if (step.kind === "propose")
-      next = { phase: "proposed", genesis: await firstGenesis(join, config.access, step.members) };
+    if (step.kind === "propose") next = { phase: "proposed", genesis: await firstGenesis(this.#options, step.members) };
     else if (step.kind === "adopt") {
       const { genesis = "" } = answers.find(({ report }) => report === step.from)!;
       next = { phase: step.from.phase, genesis: readGenesis(genesis, step.from.name) };

@@ -2,7 +2,7 @@
 import type { FoundingReport, FoundingWait } from "@quorate/engine";
 import type { Log } from "@quorate/server";
 import type { Founders, Obstacle } from "./founders.ts";
-import { EMPTY_VOLUME } from "./volume.ts";
+import { EMPTY_VOLUME } from "./problem.ts";
 
 /** Replicas rarely start at the same moment. */
 const QUIET_MS = 2_000;

@@ -1,22 +1,21 @@
 // The genesis that the first founder proposes.
 import { checkLevel, defaultCrash, fromHex, type Genesis } from "@quorate/core";
 import type { FoundingReport } from "@quorate/engine";
-import { checkBackup } from "@quorate/replica";
 import { tokenHash } from "@quorate/server";
 import { newGenesis } from "../../config/genesis-file.ts";
 import type { JoinConfig } from "../../config/join-config.ts";
-import type { ReplicaConfig } from "../../config/load-config.ts";
+import type { LoadedConfig } from "../../config/load-config.ts";
+import { firstBackup } from "./first-backup.ts";
+import { configProblem } from "./problem.ts";
 import { readSecret } from "./secret-file.ts";
-import { configProblem } from "./volume.ts";
 
 export async function firstGenesis(
-  join: JoinConfig,
-  access: ReplicaConfig["access"],
+  { config, env, join }: Pick<LoadedConfig, "config" | "env"> & { readonly join: JoinConfig },
   founders: readonly FoundingReport[],
 ): Promise<Genesis> {
-  if (access === "users" && (join.admin ?? join.restore) === undefined)
+  if (config.access === "users" && (join.admin ?? join.restore) === undefined)
     throw configProblem("join.admin", "missing; with access: users, no client could sign in to the new cluster");
-  const backup = join.restore === undefined ? undefined : await checkBackup(join.restore);
+  const backup = await firstBackup({ config, env });
   if (backup !== undefined) checkLevel(backup.facts.level);
   const users = [...(await userOf("admin", join.admin, "ALLOW", "all")), ...(await userOf("monitor", join.monitor))];
   return newGenesis(

@@ -10,7 +10,7 @@ import { createLogger, publicKeyOf } from "@quorate/replica";
 import { JoinSecret } from "@quorate/replica/open";
 import type { RunningReplica } from "@quorate/server";
 import type { JoinConfig } from "../../config/join-config.ts";
-import type { ReplicaConfig } from "../../config/load-config.ts";
+import type { LoadedConfig } from "../../config/load-config.ts";
 import type { Io } from "../io.ts";
 import { type RunOptions, runReplica } from "../start/run-replica.ts";
 import { answerWithSecret } from "./admit-with-secret.ts";
@@ -21,8 +21,7 @@ import { readSecret } from "./secret-file.ts";
 import { Volume } from "./volume.ts";
 import { whileWaiting } from "./waiting-server.ts";
 
-export interface SecretRunOptions extends Pick<RunOptions, "rebuild" | "reload"> {
-  readonly config: ReplicaConfig;
+export interface SecretRunOptions extends Pick<RunOptions, "rebuild" | "reload">, Pick<LoadedConfig, "config" | "env"> {
   readonly join: JoinConfig;
 }
 
@@ -50,14 +49,14 @@ export async function runWithSecret(options: SecretRunOptions, io: Io): Promise<
 
 /** Resolves with true if the replica must join again. */
 async function runOnce(options: SecretRunOptions, io: Io, signal: AbortSignal): Promise<boolean> {
-  const { config, join, rebuild, reload } = options;
+  const { config, env, join, rebuild, reload } = options;
   const log = createLogger({ level: config.log.level, member: config.member, write: io.stderr });
   const secret = new JoinSecret(await readSecret("join.secret", join.secret));
-  const volume = new Volume(config);
+  const volume = new Volume(options);
   const { privateKey, state } = await volume.open(log);
   const founders = new Founders({ addresses: join.founders, secret, privateKey, signal });
   const waits = new WaitLog(log);
-  const entry = { config, join, volume, founders, waits, log };
+  const entry = { config, env, join, volume, founders, waits, log };
   const http = config.servers.get("http");
   const way =
     state.phase === "complete"

@@ -1,5 +1,5 @@
 import { readFile } from "node:fs/promises";
-import { configProblem } from "./volume.ts";
+import { configProblem } from "./problem.ts";
 
 const LENGTH_MIN = 32;
 

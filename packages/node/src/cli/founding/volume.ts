@@ -5,17 +5,17 @@ import { existsSync, readFileSync, statSync } from "node:fs";
 import { chmod, copyFile, mkdir, open, rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { Genesis } from "@quorate/core";
-import { checkBackup, KeyError, nextKeyPath, readPrivateKey } from "@quorate/replica";
+import { KeyError, nextKeyPath, readPrivateKey } from "@quorate/replica";
 import type { Log } from "@quorate/server";
 import { z } from "zod";
 import { printGenesis, readGenesis } from "../../config/genesis-file.ts";
-import type { ReplicaConfig } from "../../config/load-config.ts";
+import type { LoadedConfig, ReplicaConfig } from "../../config/load-config.ts";
 import { INITIAL_STATE_FILE, makeDataDirectory } from "../../config/new-cluster.ts";
-import { ConfigProblems } from "../../config/problem.ts";
 import { readOrMakeKey, viaDraft, writeWholeFile } from "../../config/whole-file.ts";
+import { firstBackup } from "./first-backup.ts";
+import { configProblem, EMPTY_VOLUME } from "./problem.ts";
 
 const RECORD_FILE = "founding.json";
-export const EMPTY_VOLUME = "empty the volume; the replica then joins with a new key";
 
 const recordSchema = z.union([
   z.object({ phase: z.literal("new") }),
@@ -27,14 +27,13 @@ export type VolumeState =
   /** `complete`: the replica can run. `retired`: the cluster has removed its key. */
   | { readonly phase: "proposed" | "formed" | "complete" | "retired"; readonly genesis: Genesis };
 
-export const configProblem = (key: string, what: string): ConfigProblems =>
-  new ConfigProblems([{ key, where: "", what }]);
-
 export class Volume {
   readonly #config: ReplicaConfig;
+  readonly #env: LoadedConfig["env"];
   readonly #record: string;
 
-  constructor(config: ReplicaConfig) {
+  constructor({ config, env }: Pick<LoadedConfig, "config" | "env">) {
+    this.#env = env;
     this.#config = config;
     this.#record = join(dirname(config.genesis), RECORD_FILE);
   }
@@ -128,12 +127,12 @@ export class Volume {
   }
 
   async #copyBackup(hash: string): Promise<void> {
-    const { genesis, join: settings } = this.#config;
-    const source = settings?.restore;
-    if (source === undefined || (await checkBackup(source)).hash !== hash)
+    const { genesis } = this.#config;
+    const backup = await firstBackup({ config: this.#config, env: this.#env });
+    if (backup?.hash !== hash)
       throw configProblem("join.restore", "the cluster starts with a backup; give all founders the same file");
     await viaDraft(join(dirname(genesis), INITIAL_STATE_FILE), async (draft) => {
-      await copyFile(source, draft);
+      await copyFile(backup.path, draft);
       await sync(draft);
     });
   }

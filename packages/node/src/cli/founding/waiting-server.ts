@@ -6,7 +6,7 @@ import { createServer as createTlsServer } from "node:https";
 import { listenAt } from "@quorate/server";
 import type { ServerConfig, TlsFiles } from "../../config/load-config.ts";
 import type { Obstacle } from "./founders.ts";
-import { configProblem } from "./volume.ts";
+import { configProblem } from "./problem.ts";
 
 const CONNECTIONS_MAX = 256;
 const TIMEOUT_MS = 5_000;
