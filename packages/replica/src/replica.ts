@@ -434,7 +434,14 @@ class OpenReplica implements OpenedReplica {
   }
 
   census(): Census | undefined {
-    return this.#instance?.machine.census;
+    // It reads the store, which a stopping replica closes.
+    if (this.#state !== "running") return undefined;
+    try {
+      return this.#instance?.machine.census;
+    } catch (error) {
+      this.#instance?.consensus.fail(error);
+      return undefined;
+    }
   }
 
   endsFrom(epoch: number): readonly Uint8Array[] {

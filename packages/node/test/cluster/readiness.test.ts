@@ -6,6 +6,14 @@ import { openServers } from "../../src/create-replica.ts";
 import { createLocalCluster } from "../../src/local-cluster.ts";
 import { replyValue, wordsOf, write } from "../power/requests.ts";
 
+it("a replica that has stopped reads no figures from its state", async () => {
+  const cluster = await createLocalCluster({ replicas: 1 });
+  const replica = cluster.replicas[0]!;
+  expect(replica.census()).toBeDefined();
+  await cluster.close();
+  expect(replica.census()).toBeUndefined();
+});
+
 it("a replica without a commit refuses no client with LOADING from the moment that it is ready", async () => {
   const refusals = new Set<string | undefined>();
   let isWatching = true;
