@@ -17,6 +17,7 @@ export const SLOW = [
   "packages/node/test/cluster/client-memory.all.test.ts",
   "packages/node/test/cluster/legal-commands.all.test.ts",
   "packages/node/test/members/founding-kills.all.test.ts",
+  "packages/node/test/members/founding-repairs.all.test.ts",
   "packages/replica/test/transport/frozen-peer.all.test.ts",
   "packages/sim/test/campaign.test.ts",
   "packages/test-kit/",

@@ -4,6 +4,7 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { atEnd, freePorts, startProcess, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { quorateCommand } from "@quorate/test-kit/process-cluster";
+import { expect } from "vitest";
 import { start } from "../cli/run.ts";
 
 export const TOKENS = { secret: "s".repeat(32), admin: "a".repeat(32), monitor: "m".repeat(32) };
@@ -97,6 +98,16 @@ export async function createFounders({ founders = "abc", inProcess = false } = {
         : undefined,
   };
 }
+
+export async function formed(founders = "abc"): Promise<Founders> {
+  const cluster = await createFounders({ founders, inProcess: true });
+  for (const name of founders) cluster.start(name);
+  await cluster.ready(founders);
+  expect((await cluster.ask("a", "call", "SET", "k", "kept")).stdout).toBe("OK\n");
+  return cluster;
+}
+
+export const valueAt = async (cluster: Founders, name: string) => (await cluster.ask(name, "call", "GET", "k")).stdout;
 
 function startHere(args: readonly string[]): Started {
   const { code, output, signal } = start(args);
