@@ -31,6 +31,10 @@ export const REFUSALS = [
   "crowded",
   /** The peer closed the connection during the handshake. */
   "abandoned",
+  /** The peer has another join secret, or this replica has none. */
+  "wrong-secret",
+  /** This replica does not belong to a cluster yet. */
+  "still-joining",
 ] as const;
 
 export type Refusal = (typeof REFUSALS)[number];
