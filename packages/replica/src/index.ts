@@ -1,6 +1,14 @@
 // The files of a replica: keys, data directories, backups, logs. To run a replica, import `@quorate/replica/open`.
 export { type Backup, backupBytes, checkBackup, openBackup } from "./backup/backup-file.ts";
-export { type BackupScheduleOptions, scheduleBackups } from "./backup/backup-schedule.ts";
+export {
+  type BackupScheduleOptions,
+  isScheduledName,
+  scheduleBackups,
+  scheduledName,
+} from "./backup/backup-schedule.ts";
+export { readS3Credentials } from "./backup/s3/credentials.ts";
+export { isS3Endpoint, isS3Region, parseS3Url, printS3Url, S3Error, type S3Location } from "./backup/s3/location.ts";
+export { type S3Object, S3Objects } from "./backup/s3/objects.ts";
 export {
   KeyError,
   type KeyErrorCode,

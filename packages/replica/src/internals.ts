@@ -1,3 +1,4 @@
+export { send as sendToS3 } from "./backup/s3/request.ts";
 export { SYSTEM_CLOCK } from "./clock.ts";
 export { certificateKey, makeCertificate } from "./crypto/certificate.ts";
 export { openDataDirectory } from "./disk/log/data-directory.ts";

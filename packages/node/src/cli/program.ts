@@ -16,6 +16,7 @@ import { addPlan } from "./plan.ts";
 import { addRecover } from "./recover.ts";
 import { addCall, addExplain, addStatus } from "./remote-commands.ts";
 import { addTlsOptions } from "./remote-tls.ts";
+import { addS3 } from "./s3.ts";
 import { addStart } from "./start.ts";
 import { columns } from "./text.ts";
 import { addVote } from "./vote.ts";
@@ -24,6 +25,7 @@ import { addVote } from "./vote.ts";
 export async function runCommand(argv: readonly string[], io: Io): Promise<number> {
   const context: Context = { ...io, env: io.env ?? {}, exitCode: EXIT.ok };
   const program = createProgram(context);
+  const endS3 = addS3(program, context);
   try {
     await program.parseAsync([...argv], { from: "user" });
     return context.exitCode;
@@ -40,6 +42,8 @@ export async function runCommand(argv: readonly string[], io: Io): Promise<numbe
     const verb = program.commands.find((command) => command.name() === argv[0])?.name();
     printError(error, { io, verb, json: argv.includes("--json") });
     return exitCodeOf(error);
+  } finally {
+    endS3();
   }
 }
 

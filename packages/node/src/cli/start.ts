@@ -1,5 +1,6 @@
 // `quorate start`: runs one replica in the foreground.
 import { type Command, Option } from "@commander-js/extra-typings";
+import { readS3Credentials } from "@quorate/replica";
 import { type EffectiveSetting, type LoadedConfig, loadConfig } from "../config/load-config.ts";
 import { readReplicaFiles } from "../config/replica-files.ts";
 import { configJsonSchema, flagOf, SETTINGS } from "../config/settings.ts";
@@ -83,6 +84,8 @@ export async function runConfigured(
     return { config: loaded.config, files: await readReplicaFiles(loaded) };
   };
   const first = await reload();
+  // Otherwise only the log would show that no backup is made.
+  if (first.config.backup?.s3 !== undefined) await readS3Credentials(first.config.backup.s3);
   // Loaded here, because the other verbs do not need the modules of a replica.
   const { runReplica } = await import("./start/run-replica.ts");
   await runReplica({ ...first, rebuild, reload }, context);

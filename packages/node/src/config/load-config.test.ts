@@ -66,6 +66,8 @@ describe("loadConfig", () => {
       "http.others": ["x=h:1", "y=h:2", "z=h:3"],
       "http.hosts": ["one", "two", "three"],
       "http.origins": ["https://one", "https://two", "https://three"],
+      "backup.s3.url": ["s3://one", "s3://two/a", "s3://three/a/"],
+      "backup.s3.endpoint": ["https://one", "https://two", "http://three:1"],
       durability: ["fsync", "os", "memory"],
       access: ["open", "users", "open"],
       skip: ["1", "2,3", "4"],

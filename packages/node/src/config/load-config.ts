@@ -2,7 +2,7 @@
 // setting. All problems are reported together, and unknown keys and variables are refused.
 import { readFile } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
-import type { BackupScheduleOptions, Durability } from "@quorate/replica";
+import { type BackupScheduleOptions, type Durability, parseS3Url } from "@quorate/replica";
 import type { Address, Setting } from "@quorate/server";
 import { isMap, isNode, LineCounter, parseDocument } from "yaml";
 import type { z } from "zod";
@@ -123,7 +123,7 @@ export async function loadConfig(sources: ConfigSources): Promise<LoadedConfig> 
   }
   if (problems.length > 0) throw new ConfigProblems(problems);
 
-  const config = assemble(parsed.data, (setting) => pathOf(setting, sourced.get(setting.key), base));
+  const config = assemble(parsed.data, env, (setting) => pathOf(setting, sourced.get(setting.key), base));
   const where = (key: string) => sourced.get(key)?.origin ?? "";
   const more = checkConfig(config, where);
   if (more.length > 0) throw new ConfigProblems(more);
@@ -216,11 +216,19 @@ interface Parsed {
   readonly skip?: readonly number[];
   readonly access?: "open" | "users";
   readonly insecure?: boolean;
-  readonly backup?: { readonly hours?: number; readonly keep?: number };
+  readonly backup?: {
+    readonly hours?: number;
+    readonly keep?: number;
+    readonly s3?: Partial<Record<"url" | "endpoint" | "region", string>>;
+  };
   readonly log?: { readonly level?: LogLevel };
 }
 
-function assemble(data: unknown, pathOf: (setting: Setting) => string | undefined): ReplicaConfig {
+function assemble(
+  data: unknown,
+  env: ConfigSources["env"],
+  pathOf: (setting: Setting) => string | undefined,
+): ReplicaConfig {
   const parsed = data as Parsed;
   const path = (key: string) => pathOf(SETTINGS.find((setting) => setting.key === key)!);
   const tls = (server: string): TlsFiles | undefined => {
@@ -241,8 +249,10 @@ function assemble(data: unknown, pathOf: (setting: Setting) => string | undefine
     const given = values.filter(([, value]) => value !== undefined);
     if (listen !== undefined) servers.set(name, { listen, tls: tls(name), settings: Object.fromEntries(given) });
   }
-  const backupDirectory = path("backup.directory");
-  const { hours = 24, keep = 7 } = parsed.backup ?? {};
+  const { hours = 24, keep = 7, s3: { url = "", endpoint, region } = {} } = parsed.backup ?? {};
+  const folder = parseS3Url(url);
+  const s3 = folder && { folder, endpoint, region, credentials: path("backup.s3.credentials"), env };
+  const backup = { directory: path("backup.directory"), s3, everyHours: hours, keep };
   return {
     member: parsed.member,
     genesis: path("genesis")!,
@@ -254,7 +264,7 @@ function assemble(data: unknown, pathOf: (setting: Setting) => string | undefine
     skip: parsed.skip ?? [],
     access: parsed.access ?? "open",
     insecure: parsed.insecure ?? false,
-    backup: backupDirectory === undefined ? undefined : { directory: backupDirectory, everyHours: hours, keep },
+    backup: backup.directory === undefined && s3 === undefined ? undefined : backup,
     log: { level: parsed.log?.level ?? "info" },
   };
 }

@@ -1,6 +1,7 @@
 // The settings of a replica. File keys, variables, flags, their help and the JSON Schema follow from this table; a test
 // compares docs/configuration.md with it.
 
+import { isS3Endpoint, isS3Region, parseS3Url } from "@quorate/replica";
 import { addressSchema, commaList, listenSchema, MEMBER_ADDRESSES, type Setting } from "@quorate/server";
 import { z } from "zod";
 import { type NamedServer, SERVERS } from "../services.ts";
@@ -97,6 +98,32 @@ export const SETTINGS: readonly Setting[] = [
     path: true,
   },
   {
+    key: "backup.s3.url",
+    help: "bucket and folder for such backups; the replica adds the cluster's id and its name",
+    value: "s3://BUCKET/FOLDER",
+    schema: checked("s3://BUCKET/FOLDER with letters, digits and . _ = @ -", (url) => parseS3Url(url) !== undefined),
+  },
+  {
+    key: "backup.s3.endpoint",
+    help: "S3 service, if it is not that of AWS",
+    value: "URL",
+    schema: checked("an address such as https://s3.example:8333, without a path", isS3Endpoint),
+  },
+  {
+    key: "backup.s3.region",
+    help: "region of the bucket",
+    value: "NAME",
+    schema: checked("a region such as eu-west-1", isS3Region),
+    default: "us-east-1",
+  },
+  {
+    key: "backup.s3.credentials",
+    help: "access key, as in ~/.aws/credentials; otherwise AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
+    value: "FILE",
+    schema: text("the path of a file"),
+    path: true,
+  },
+  {
     key: "backup.hours",
     help: "hours between two backups",
     value: "HOURS",
@@ -106,7 +133,7 @@ export const SETTINGS: readonly Setting[] = [
   },
   {
     key: "backup.keep",
-    help: "number of backups that stay in the folder",
+    help: "number of backups that stay in the folder, and in S3",
     value: "COUNT",
     fromText: Number,
     schema: z.int({ error: "give a number of backups" }).min(1, { error: "give 1 or more" }),
@@ -192,6 +219,10 @@ export function configJsonSchema(): object {
 
 function text(what: string): z.ZodType<string> {
   return z.string({ error: `give ${what}` }).min(1, { error: `give ${what}` });
+}
+
+function checked(what: string, isValid: (input: string) => boolean): z.ZodType<string> {
+  return z.string({ error: `give ${what}` }).refine(isValid, { error: `give ${what}` });
 }
 
 function oneOf(words: readonly string[]): z.ZodType<string> {

@@ -1,16 +1,15 @@
 // Makes backups of a running replica at intervals, and deletes old ones.
-import { createWriteStream } from "node:fs";
-import { mkdir, readdir, rename, rm } from "node:fs/promises";
-import { join } from "node:path";
-import { Readable } from "node:stream";
-import { pipeline } from "node:stream/promises";
+import { posix } from "node:path";
 import type { Log, RunningReplica } from "@quorate/server";
+import { type BackupPlace, folderPlace, s3Place } from "./backup-places.ts";
+import type { S3Location, S3Options } from "./s3/location.ts";
 
 export interface BackupScheduleOptions {
   /** Created if it does not exist. */
-  readonly directory: string;
+  readonly directory?: string | undefined;
+  readonly s3?: (S3Options & { readonly folder: S3Location }) | undefined;
   readonly everyHours: number;
-  /** Number of backups that stay. */
+  /** Number of backups that stay in each place. */
   readonly keep: number;
 }
 
@@ -20,6 +19,12 @@ const CHECK_MS = 60_000;
 /** The time in the name is that of the backup, in UTC: `quorate-2026-12-24T01-30-00Z.backup`. */
 const NAME = /^quorate-(\d{4}-\d\d-\d\dT\d\d-\d\d-\d\dZ)\.backup$/;
 
+/** Such names sort by their time. */
+export const isScheduledName = (name: string): boolean => NAME.test(name);
+
+export const scheduledName = (): string =>
+  `quorate-${new Date().toISOString().slice(0, 19).replaceAll(":", "-")}Z.backup`;
+
 /** Returns a function that ends the schedule. A backup that is being written is then deleted. */
 export function scheduleBackups(
   replica: RunningReplica,
@@ -27,59 +32,70 @@ export function scheduleBackups(
   log: Log,
 ): () => Promise<void> {
   const ending = new AbortController();
-  let running: Promise<void> = Promise.resolve();
-  let isRunning = false;
-  const check = (): void => {
-    if (isRunning) return;
-    isRunning = true;
-    running = backUpIfDue(replica, options, ending.signal, log)
-      .catch((error: unknown) => {
-        if (!ending.signal.aborted) log.error({ error: String(error) }, "the scheduled backup failed");
-      })
-      .finally(() => {
-        isRunning = false;
-      });
-  };
-  const timer = setInterval(check, CHECK_MS).unref();
-  check();
+  // A place that hangs does not delay the other one.
+  const ends = placesOf(replica, options, ending.signal).map((place) => {
+    let running: Promise<void> | undefined;
+    let dueAt = 0;
+    const check = (): void => {
+      // Each request to S3 has a price.
+      if (running !== undefined || Date.now() < dueAt) return;
+      running = backUpIfDue(replica, place, options, log)
+        .then((next) => {
+          dueAt = Math.min(next, Date.now() + HOUR_MS);
+        })
+        .catch((error: unknown) => {
+          if (!ending.signal.aborted) log.error({ error: String(error) }, "the scheduled backup failed");
+        })
+        .finally(() => {
+          running = undefined;
+        });
+    };
+    const timer = setInterval(check, CHECK_MS).unref();
+    check();
+    return async () => {
+      clearInterval(timer);
+      await running;
+    };
+  });
   return async () => {
-    clearInterval(timer);
     ending.abort();
-    await running;
+    await Promise.all(ends.map((end) => end()));
   };
 }
 
+function placesOf(
+  replica: RunningReplica,
+  { directory, s3 }: BackupScheduleOptions,
+  signal: AbortSignal,
+): readonly BackupPlace[] {
+  const places = directory === undefined ? [] : [folderPlace(directory, signal)];
+  if (s3 === undefined) return places;
+  // Replicas share the setting. None deletes the backups of another one, and a new cluster keeps those of the lost one.
+  const key = `${posix.join(s3.folder.key, replica.genesis.clusterId, replica.name)}/`;
+  return [...places, s3Place({ bucket: s3.folder.bucket, key }, s3, signal)];
+}
+
+/** Resolves with the time at which the next backup is due. */
 async function backUpIfDue(
   replica: RunningReplica,
-  { directory, everyHours, keep }: BackupScheduleOptions,
-  signal: AbortSignal,
+  place: BackupPlace,
+  { everyHours, keep }: BackupScheduleOptions,
   log: Log,
-): Promise<void> {
-  await mkdir(directory, { recursive: true, mode: 0o700 });
-  const newest = (await backupsIn(directory)).at(-1);
-  if (newest !== undefined && Date.now() < timeOf(newest) + everyHours * HOUR_MS) return;
+): Promise<number> {
+  const older = (await place.list()).filter(isScheduledName).sort();
+  const dueAfter = (name: string | undefined): number => (name === undefined ? 0 : timeOf(name) + everyHours * HOUR_MS);
+  if (Date.now() < dueAfter(older.at(-1))) return dueAfter(older.at(-1));
   const backup = replica.backup();
   // The replica has no state yet.
-  if (backup === undefined) return;
-  const time = new Date().toISOString();
-  const path = join(directory, `quorate-${time.slice(0, 19).replaceAll(":", "-")}Z.backup`);
-  const partial = `${path}.partial`;
+  if (backup === undefined) return 0;
+  const name = scheduledName();
   try {
-    const file = createWriteStream(partial, { mode: 0o600, flush: true });
-    await pipeline(Readable.from(backup.bytes), file, { signal });
-    await rename(partial, path);
-    log.info({ path, commit: backup.index }, "made a backup");
+    log.info({ path: await place.write(name, backup.bytes), commit: backup.index }, "made a backup");
   } finally {
     backup.close();
-    await rm(partial, { force: true });
   }
-  const backups = await backupsIn(directory);
-  for (const name of backups.slice(0, -keep)) await rm(join(directory, name));
-}
-
-/** Oldest first. */
-async function backupsIn(directory: string): Promise<readonly string[]> {
-  return (await readdir(directory)).filter((name) => NAME.test(name)).sort();
+  for (const old of [...new Set([...older, name])].slice(0, -keep)) await place.remove(old);
+  return dueAfter(name);
 }
 
 function timeOf(name: string): number {

@@ -1,0 +1,229 @@
+// Backups to SeaweedFS, and restores from there. The commands are those of docs/s3.md.
+import { spawnSync } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { createServer, request as httpRequest } from "node:http";
+import type { AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { buffer } from "node:stream/consumers";
+import { fileURLToPath } from "node:url";
+import { S3Objects } from "@quorate/replica";
+import { sendToS3 } from "@quorate/replica/internals";
+import { atEnd, freePorts, RespClient, startProcess, temporaryDirectory, waitUntil } from "@quorate/test-kit";
+import { beforeAll, describe, expect, it } from "vitest";
+import { start } from "../cli/run.ts";
+
+const ROOT = fileURLToPath(new URL("../../../..", import.meta.url));
+const TOOLS = join(ROOT, ".campaign/seaweedfs");
+const WEED = join(TOOLS, "bin/weed");
+if (!existsSync(WEED)) spawnSync("micromamba", ["create", "-y", "-q", "-p", TOOLS, "-c", "conda-forge", "seaweedfs"]);
+if (!existsSync(WEED)) console.warn("SeaweedFS is not installed: its tests are skipped");
+
+const MIB = 2 ** 20;
+const bucket = "backups";
+const KEY = { AWS_ACCESS_KEY_ID: "quorate", AWS_SECRET_ACCESS_KEY: "a/secret+key" };
+
+describe.runIf(existsSync(WEED))("with SeaweedFS", () => {
+  let endpoint: string;
+  let objects: S3Objects;
+
+  beforeAll(async () => {
+    const dir = temporaryDirectory("seaweedfs");
+    const credentials = [{ accessKey: KEY.AWS_ACCESS_KEY_ID, secretKey: KEY.AWS_SECRET_ACCESS_KEY }];
+    const identities = [{ name: "quorate", credentials, actions: ["Admin", "Read", "Write", "List"] }];
+    writeFileSync(join(dir, "s3.json"), JSON.stringify({ identities }));
+    const ports = await freePorts(8);
+    const listeners = ["master", "volume", "filer", "s3"].flatMap((name, at) => [
+      `-${name}.port=${ports[at]}`,
+      `-${name}.port.grpc=${ports[at + 4]}`,
+    ]);
+    const flags = [
+      "-ip=127.0.0.1",
+      "-ip.bind=127.0.0.1",
+      "-s3",
+      "-s3.config=s3.json",
+      "-s3.port.iceberg=0",
+      "-filer.localSocket=filer.sock",
+      "-s3.localSocket=s3.sock",
+    ];
+    const sizes = ["-master.volumeSizeLimitMB=256", "-volume.max=100", "-volume.minFreeSpace=0"];
+    startProcess([WEED, "server", `-dir=${dir}`, "-master.telemetry=false", ...flags, ...sizes, ...listeners], {
+      cwd: dir,
+      env: { TMPDIR: dir },
+    });
+    endpoint = `http://127.0.0.1:${ports[3]}`;
+    objects = new S3Objects({ endpoint, env: KEY });
+    const succeeds = (work: Promise<unknown>) =>
+      work.then(
+        () => true,
+        () => false,
+      );
+    const create = () => sendToS3({ method: "PUT", bucket, key: "" }, { endpoint, env: KEY });
+    await waitUntil(() => succeeds(create()), "the bucket", 240_000);
+    await waitUntil(() => succeeds(objects.write({ bucket, key: "probe" }, [randomBytes(MIB)])), "a volume", 240_000);
+  }, 600_000);
+
+  const keysIn = async (key: string) => (await objects.list({ bucket, key })).map((object) => object.key).sort();
+  const uploads = async () => {
+    const { body } = await sendToS3({ method: "GET", bucket, key: "", query: { uploads: "" } }, { endpoint, env: KEY });
+    return String(body).split("<Upload>").length - 1;
+  };
+  async function quorate(argv: readonly string[], env: Readonly<Record<string, string>> = {}) {
+    const { code, output } = start(argv, { env: { ...KEY, AWS_ENDPOINT_URL: endpoint, ...env } });
+    return { code: await code, ...output };
+  }
+
+  async function startMember(folder: string, flags: readonly string[] = []) {
+    const [redis, http, peers] = await freePorts(3);
+    const listen = Object.entries({ redis, http, peers }).flatMap(([name, port]) => [
+      `--${name}-listen`,
+      `127.0.0.1:${port}`,
+    ]);
+    const replica = start(["start", "--config", join(folder, "quorate.yaml"), ...listen, ...flags], { env: KEY });
+    const stop = async (): Promise<void> => {
+      replica.signal("SIGTERM");
+      await replica.code;
+    };
+    atEnd(stop);
+    await replica.sent("ready");
+    return { stop, output: replica.output, url: `http://127.0.0.1:${http}`, client: await RespClient.connect(redis!) };
+  }
+
+  it("a cluster is restored from its scheduled backup, which has several parts", async () => {
+    const dir = temporaryDirectory("s3");
+    const made = await quorate(["init", "--members", "a=127.0.0.1:1", "--dir", join(dir, "old"), "--json"]);
+    const folder = `shop/${JSON.parse(made.stdout).clusterId}/a/`;
+    const first = await startMember(join(dir, "old/a"));
+    const values = Array.from({ length: 40 }, () => randomBytes(MIB / 2).toString("hex"));
+    for (const [at, value] of values.entries()) await first.client.run("SET", `k${at}`, value);
+    await first.stop();
+
+    const old = ["01", "02", "03"].map((day) => `${folder}quorate-2020-01-${day}T00-00-00Z.backup`);
+    for (const key of [...old, `${folder}notes`]) await objects.write({ bucket, key }, [Buffer.from("old")]);
+    const flags = ["--backup-s3-url", "s3://backups/shop", "--backup-s3-endpoint", endpoint, "--backup-keep", "2"];
+    const second = await startMember(join(dir, "old/a"), [...flags, "--backup-directory", join(dir, "local")]);
+    await waitUntil(
+      async () => !(await keysIn(folder)).includes(old[1]!),
+      () => second.output.stderr,
+      120_000,
+    );
+    expect(await keysIn(folder)).toEqual([`${folder}notes`, old[2], expect.stringMatching(/Z\.backup$/)]);
+    await waitUntil(() => readdirSync(join(dir, "local")).some((name) => name.endsWith(".backup")));
+
+    const page = readFileSync(join(ROOT, "docs/s3.md"), "utf8");
+    const temporary = () => readdirSync(tmpdir()).filter((name) => name.startsWith("quorate-s3-"));
+    const before = temporary();
+    for (const line of /```sh\n([^`]*)\n```/.exec(page)![1]!.split("\n")) {
+      const here = line.replace(/--members .*/, `--members b=127.0.0.1:1 --dir ${join(dir, "new")}`);
+      const result = await quorate(here.split(" ").slice(1), { QUORATE_URL: second.url });
+      expect(result.code, result.stderr).toBe(0);
+    }
+    expect(await quorate(["backup", "s3://backups/monday.backup"])).toMatchObject({
+      code: 2,
+      stderr: expect.stringContaining("exists"),
+    });
+    expect((await quorate(["backup", "verify", `s3://backups/${old[2]}`])).code).toBe(8);
+    expect(temporary()).toEqual(before);
+    const { client } = await startMember(join(dir, "new/b"));
+    for (const [at, value] of values.entries()) expect((await client.run("GET", `k${at}`)).includes(value)).toBe(true);
+
+    await objects.write({ bucket, key: `shop/${"0".repeat(32)}/a/quorate-2999-01-01T00-00-00Z.backup` }, []);
+    const ambiguous = await quorate(["backup", "verify", "s3://backups/shop/"]);
+    expect(ambiguous).toMatchObject({ code: 2, stderr: expect.stringContaining(folder) });
+  });
+
+  it.each([0, 1, 16 * MIB - 1, 16 * MIB, 32 * MIB + 1])(
+    "an object of %i bytes is read as it was written",
+    async (size) => {
+      const [bytes, location] = [randomBytes(size), { bucket, key: `sizes/a=b@${size}.x` }];
+      await objects.write(location, [bytes.subarray(0, 1000), bytes.subarray(1000)]);
+      const [object] = await objects.list(location);
+      expect((await buffer(objects.read(object!))).equals(bytes)).toBe(true);
+    },
+  );
+
+  it("a list has more than one page", async () => {
+    const keys = Array.from({ length: 1010 }, (_, at) => `many/${1000 + at}`);
+    for (const key of keys) await objects.write({ bucket, key }, []);
+    expect(await keysIn("many/")).toEqual(keys);
+  });
+
+  it("an upload that is ended leaves no object and no parts", async () => {
+    const ending = new AbortController();
+    async function* chunks() {
+      yield randomBytes(17 * MIB);
+      expect(await uploads()).toBe(1);
+      ending.abort(new Error("ended"));
+    }
+    const write = new S3Objects({ endpoint, env: KEY }, ending.signal).write({ bucket, key: "ended" }, chunks());
+    await expect(write).rejects.toThrow("ended");
+    expect([await keysIn("ended"), await uploads()]).toEqual([[], 0]);
+  });
+
+  it("a transfer survives errors and broken connections", async () => {
+    let count = 0;
+    const proxy = createServer((request, response) => {
+      const { headers, method, url } = request;
+      const turn = count++ % 3;
+      if (turn === 0) return void request.socket.destroy();
+      // With the status 200, as S3 can answer the end of an upload.
+      const status = method === "POST" ? 200 : 503;
+      if (turn === 1)
+        return void request
+          .resume()
+          .on("end", () => response.writeHead(status).end("<Error><Code>SlowDown</Code></Error>"));
+      request.pipe(
+        httpRequest(endpoint + url, { headers, method, agent: false }, (answer) =>
+          answer.pipe(response.writeHead(answer.statusCode!, answer.headers)),
+        ),
+      );
+    });
+    await new Promise<void>((resolve) => proxy.listen(0, "127.0.0.1", resolve));
+    atEnd(() => proxy.close().closeAllConnections());
+    const flaky = new S3Objects({ endpoint: `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`, env: KEY });
+    const [bytes, location] = [randomBytes(20 * MIB), { bucket, key: "flaky" }];
+    await flaky.write(location, [bytes]);
+    expect((await buffer(flaky.read((await flaky.list(location))[0]!))).equals(bytes)).toBe(true);
+  });
+
+  it("a file with credentials takes precedence over the variables", async () => {
+    const credentials = join(temporaryDirectory("s3"), "credentials");
+    const section = (name: string, secret: string) =>
+      `[${name}]\naws_access_key_id = quorate\naws_secret_access_key=${secret}\n`;
+    writeFileSync(credentials, section("default", KEY.AWS_SECRET_ACCESS_KEY) + section("other", "wrong"));
+    const list = (env: Record<string, string>) =>
+      new S3Objects({ endpoint, credentials, env }).list({ bucket, key: "probe" });
+    expect(await list({ ...KEY, AWS_SECRET_ACCESS_KEY: "wrong" })).toHaveLength(1);
+    await expect(list({ ...KEY, AWS_PROFILE: "other" })).rejects.toMatchObject({ code: "not-allowed" });
+  });
+
+  it.each([
+    ["s3://backups/none", {}, 3, "has no backup"],
+    ["s3://missing/a", {}, 3, "create the bucket"],
+    ["s3://backups/a b", {}, 2, "write s3://BUCKET/KEY"],
+    ["s3://backups/../a", {}, 2, "write s3://BUCKET/KEY"],
+    ["s3://backups/a", { AWS_SECRET_ACCESS_KEY: "wrong" }, 6, "check the access key"],
+    ["s3://backups/a", { AWS_ACCESS_KEY_ID: "" }, 7, "set AWS_ACCESS_KEY_ID"],
+    ["s3://backups/a", { AWS_ENDPOINT_URL: "http://127.0.0.1:2" }, 4, "ECONNREFUSED"],
+  ])("verify %s with %j exits %i and names %j", async (url, env, code, message) => {
+    expect(await quorate(["backup", "verify", url], env)).toMatchObject({
+      code,
+      stderr: expect.stringContaining(message),
+    });
+  });
+
+  it("a replica serves while its bucket is missing, and does not start without a key", async () => {
+    const dir = temporaryDirectory("s3");
+    await quorate(["init", "--members", "a=127.0.0.1:1", "--dir", dir]);
+    const flags = ["--backup-s3-url", "s3://missing", "--backup-s3-endpoint", endpoint];
+    const keyless = await quorate(["start", "--config", join(dir, "a/quorate.yaml"), ...flags], {
+      AWS_ACCESS_KEY_ID: "",
+    });
+    expect(keyless.code).toBe(7);
+    const { client, output } = await startMember(join(dir, "a"), flags);
+    await waitUntil(() => /create the bucket/.test(output.stderr));
+    expect(await client.run("SET", "a", "1")).toContain("OK");
+    expect(output.stderr).not.toContain(KEY.AWS_SECRET_ACCESS_KEY);
+  });
+});

@@ -1,0 +1,127 @@
+// Lists, writes, reads and deletes objects of S3. An object appears only when it is complete, and memory holds about one part of it.
+import { setImmediate } from "node:timers/promises";
+import { printS3Url, S3Error, type S3Location, type S3Options } from "./location.ts";
+import { elementsOf, type S3Request, type S3Response, send, textsOf } from "./request.ts";
+
+export interface S3Object extends S3Location {
+  readonly bytes: number;
+}
+
+/** Some services need parts of equal size. */
+const PART_BYTES = 16 * 1024 * 1024;
+/** The limit of S3. */
+const PARTS_MAX = 10_000;
+const PAGES_MAX = 100;
+const ABORT_MS = 3000;
+
+export class S3Objects {
+  readonly #options: S3Options;
+  readonly #signal: AbortSignal | undefined;
+
+  /** The signal ends all requests. */
+  constructor(options: S3Options, signal?: AbortSignal) {
+    this.#options = options;
+    this.#signal = signal;
+  }
+
+  /** The objects whose keys begin with that of `prefix`. */
+  async list(prefix: S3Location): Promise<readonly S3Object[]> {
+    const { bucket } = prefix;
+    const objects: S3Object[] = [];
+    let next = {};
+    for (let page = 0; page < PAGES_MAX; page++) {
+      const query = { "list-type": "2", prefix: prefix.key, ...next };
+      const xml = String((await this.#send({ method: "GET", bucket, key: "", query })).body);
+      if (!xml.includes("<ListBucketResult")) throw notS3(prefix);
+      for (const entry of elementsOf(xml, "Contents"))
+        objects.push({ bucket, key: textsOf(entry, "Key")[0] ?? "", bytes: Number(textsOf(entry, "Size")[0]) });
+      if (textsOf(xml, "IsTruncated")[0] !== "true") return objects;
+      next = { "continuation-token": textsOf(xml, "NextContinuationToken")[0] ?? "" };
+    }
+    throw new S3Error("failed", `${printS3Url(prefix)} has too many objects; name a folder with fewer`);
+  }
+
+  async write(location: S3Location, chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<void> {
+    let uploadId: string | undefined;
+    const tags: string[] = [];
+    try {
+      for await (const body of partsOf(chunks)) {
+        if (uploadId === undefined && body.length < PART_BYTES) {
+          await this.#send({ ...location, method: "PUT", body });
+          return;
+        }
+        if (body.length === 0) break;
+        if (tags.length === PARTS_MAX)
+          throw new S3Error("failed", `the backup exceeds ${(PARTS_MAX * PART_BYTES) / 2 ** 30} GiB; use a directory`);
+        uploadId ??= await this.#begin(location);
+        const query = { partNumber: String(tags.length + 1), uploadId };
+        const { headers } = await this.#send({ ...location, method: "PUT", query, body });
+        tags.push(headers.get("etag") ?? "");
+      }
+      await this.#complete(location, uploadId!, tags);
+    } catch (error) {
+      // The parts of an unfinished upload are invisible, but cost money.
+      if (uploadId !== undefined) {
+        const abort = { method: "DELETE", query: { uploadId }, signal: AbortSignal.timeout(ABORT_MS) } as const;
+        await this.#send({ ...location, ...abort }).catch(() => undefined);
+      }
+      throw error;
+    }
+  }
+
+  /** Reads in ranges, so that a broken connection repeats only one of them. */
+  async *read(object: S3Object): AsyncGenerator<Uint8Array> {
+    for (let at = 0; at < object.bytes; at += PART_BYTES) {
+      const end = Math.min(at + PART_BYTES, object.bytes);
+      const { body } = await this.#send({ ...object, method: "GET", headers: { range: `bytes=${at}-${end - 1}` } });
+      if (body.length !== end - at)
+        throw new S3Error("failed", `${printS3Url(object)} has changed during the download; repeat the command`);
+      yield body;
+    }
+  }
+
+  async remove(location: S3Location): Promise<void> {
+    await this.#send({ ...location, method: "DELETE" });
+  }
+
+  async #begin(location: S3Location): Promise<string> {
+    const { body } = await this.#send({ ...location, method: "POST", query: { uploads: "" } });
+    const [uploadId] = textsOf(String(body), "UploadId");
+    if (uploadId === undefined) throw notS3(location);
+    return uploadId;
+  }
+
+  async #complete(location: S3Location, uploadId: string, tags: readonly string[]): Promise<void> {
+    const parts = tags.map((tag, at) => `<Part><PartNumber>${at + 1}</PartNumber><ETag>${tag}</ETag></Part>`);
+    const body = Buffer.from(`<CompleteMultipartUpload>${parts.join("")}</CompleteMultipartUpload>`);
+    const headers = { "content-type": "application/xml" };
+    const answer = await this.#send({ ...location, method: "POST", query: { uploadId }, headers, body });
+    if (!answer.body.includes("<CompleteMultipartUploadResult")) throw notS3(location);
+  }
+
+  #send(request: S3Request): Promise<S3Response> {
+    return send({ signal: this.#signal, ...request }, this.#options);
+  }
+}
+
+/** Only the last part is shorter than `PART_BYTES`; it may be empty. A part is valid until the next one is requested. */
+async function* partsOf(chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  const part = Buffer.allocUnsafe(PART_BYTES);
+  let length = 0;
+  for await (const chunk of chunks) {
+    for (let at = 0; at < chunk.length; ) {
+      const piece = chunk.subarray(at, at + PART_BYTES - length);
+      part.set(piece, length);
+      at += piece.length;
+      length = (length + piece.length) % PART_BYTES;
+      if (length === 0) yield part;
+    }
+    // The state is read synchronously, and the replica must serve meanwhile.
+    await setImmediate();
+  }
+  yield part.subarray(0, length);
+}
+
+function notS3(location: S3Location): S3Error {
+  return new S3Error("failed", `the answer for ${printS3Url(location)} is not one of S3; check the endpoint`);
+}
