@@ -16,6 +16,7 @@ export const SLOW = [
   "packages/node/test/client/values.test.ts",
   "packages/node/test/cluster/client-memory.all.test.ts",
   "packages/node/test/cluster/legal-commands.all.test.ts",
+  "packages/node/test/deploy/proxies.all.test.ts",
   "packages/replica/test/transport/frozen-peer.all.test.ts",
   "packages/sim/test/campaign.test.ts",
   "packages/test-kit/",

@@ -4,15 +4,15 @@
 // The installation needs the npm registry or npm's cache. Without them, the tests that need it are skipped.
 import { execFile } from "node:child_process";
 import { once } from "node:events";
-import { cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { atScale, freeOffset, startProcess, temporaryDirectory, waitUntil } from "@quorate/test-kit";
+import { atScale, freeOffset, freePorts, startProcess, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { publint } from "publint";
 import { formatMessage } from "publint/utils";
 import { beforeAll, describe, expect, it, type TestContext } from "vitest";
-import { type BuiltPackage, buildPackages } from "./build.ts";
+import { type BuiltPackage, buildPackages, buildStandalone } from "./build.ts";
 import { checkAuction, checkJobRunner } from "./check-examples.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
@@ -89,6 +89,32 @@ describe.runIf(atScale("all"))("the published packages", () => {
     needsInstallation(context);
     const { stdout } = await run("npx", ["--no-install", "quorate", "--version"], options());
     expect(stdout.trim()).toBe(JSON.parse(readFileSync(join(root, "packages/node/package.json"), "utf8")).version);
+  });
+
+  it("form one tarball that installs globally by itself, and runs a closed cluster with a ledger", async (context) => {
+    needsInstallation(context);
+    const prefix = temporaryDirectory("server");
+    const { tarball } = buildStandalone(packages, prefix);
+    await run(
+      "npm",
+      ["install", "--global", "--prefix", prefix, "--ignore-scripts", "--prefer-offline", tarball],
+      options(),
+    );
+    expect(existsSync(join(prefix, "lib/node_modules/quorate/deploy/systemd/quorate.service"))).toBe(true);
+    const [program, dir, ledger] = [join(prefix, "bin/quorate"), join(prefix, "cluster"), join(prefix, "ledger.json")];
+    const [peers, http] = await freePorts(2);
+    writeFileSync(ledger, '{ "chainId": 1337 }');
+    await run(
+      program,
+      ["init", "--members", `a=127.0.0.1:${peers}`, "--dir", dir, "--secure", "--ledger", ledger],
+      options(),
+    );
+    const listen = ["--http-listen", `127.0.0.1:${http}`, "--redis-listen", "127.0.0.1:0"];
+    startProcess([program, "start", "--config", join(dir, "a/quorate.yaml"), ...listen], { env });
+    const token = readFileSync(join(dir, "admin.token"), "utf8").trim();
+    const remote = ["--url", `https://localhost:${http}`, "--cacert", join(dir, "ca.crt"), "--token", token];
+    const reply = () => run(program, ["call", ...remote, "EVAL", "return 6 * 7", "0"], options()).catch(String);
+    await expect.poll(reply, { timeout: 120_000 }).toMatchObject({ stdout: "(integer) 42\n" });
   });
 
   it.for([[], ["--in-process"]])("run a local cluster with the flags %j, and stop it", async (flags, context) => {

@@ -1,7 +1,7 @@
 // The package for servers: `quorate` with all packages of the workspace that it needs, so that one tarball installs by itself.
 //
 // A registry gets the separate packages instead. A program that imports `quorate` and `@quorate/machine` must not get two copies.
-import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 type Versions = Readonly<Record<string, string>>;
@@ -51,8 +51,7 @@ export function writeStandalone(root: string, built: ReadonlyMap<string, string>
   cpSync(built.get("quorate")!, folder, { recursive: true });
   const manifest = readManifest(folder);
   collect(manifest);
-  for (const path of DEPLOYMENT)
-    if (existsSync(join(root, path))) cpSync(join(root, path), join(folder, path), { recursive: true });
+  for (const path of DEPLOYMENT) cpSync(join(root, path), join(folder, path), { recursive: true });
   writeManifest(folder, { ...manifest, ...all, files: [...manifest.files, "deploy"], bundleDependencies: bundled });
 }
 

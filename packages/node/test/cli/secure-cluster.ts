@@ -47,6 +47,8 @@ export async function startSecure(names: readonly string[], verb: readonly strin
   };
   return {
     ...{ root, dir, made, read, redis, http, authority, token, remote, open },
+    ports,
+    replicas,
     log: () => replicas[0]!.output.stderr,
     client: (user: string, days = 1) => issueCertificate(authority, { kind: "client", user }, days),
     admin: async (...words: string[]) =>
