@@ -21,6 +21,8 @@ import {
   printCommands,
   repliesOf,
 } from "../packages/node/test/levels/kept.ts";
+import { ROOT } from "./release/steps.ts";
+import { releasesOf } from "./release/versions.ts";
 
 const numbers = (count: number): string => Array.from({ length: count }, (_, at) => at).join(" ");
 
@@ -96,6 +98,13 @@ async function keep(mode: (typeof MODES)[number], scratch: string, folder: strin
   writeFileSync(join(folder, "facts.json"), `${JSON.stringify({ digest, replies } satisfies Facts, undefined, 2)}\n`);
 }
 
+const released = releasesOf(ROOT).find(({ level }) => level >= LEVEL_MAX);
+if (released !== undefined) {
+  console.error(
+    `quorate: version ${released.version} has level ${LEVEL_MAX}, so its files must stay; add 1 to LEVEL_MAX`,
+  );
+  process.exit(1);
+}
 const [folder, scratch] = [folderOf(LEVEL_MAX), mkdtempSync(join(tmpdir(), "quorate-level-"))];
 try {
   rmSync(folder, { recursive: true, force: true });

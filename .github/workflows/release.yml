@@ -1,0 +1,57 @@
+# A tag publishes; a start by hand is a dry run. CONTRIBUTING.md lists the variables and secrets.
+name: Release
+on:
+  push:
+    tags: ["v*"]
+  workflow_dispatch:
+permissions:
+  contents: read
+concurrency: release
+jobs:
+  test:
+    runs-on: ubuntu-latest
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v7
+        with:
+          node-version: "24"
+      - run: .ci/run
+  publish:
+    needs: test
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    permissions:
+      contents: write
+    env:
+      NPM_REGISTRY: ${{ vars.NPM_REGISTRY }}
+      IMAGE_REPOSITORY: ${{ vars.IMAGE_REPOSITORY }}
+      CHART_REPOSITORY: ${{ vars.CHART_REPOSITORY }}
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v7
+        with:
+          node-version: "24"
+      - name: Dry run
+        run: npm run release:publish
+      - name: Publish
+        if: github.event_name == 'push'
+        env:
+          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
+          REGISTRY_USER: ${{ secrets.REGISTRY_USER }}
+          REGISTRY_PASSWORD: ${{ secrets.REGISTRY_PASSWORD }}
+        run: |
+          npm_host=${NPM_REGISTRY#*://} chart_host=${CHART_REPOSITORY#oci://}
+          echo "//${npm_host%/}/:_authToken=\${NPM_TOKEN}" >> ~/.npmrc
+          docker login "${IMAGE_REPOSITORY%%/*}" --username "$REGISTRY_USER" --password-stdin <<< "$REGISTRY_PASSWORD"
+          helm registry login "${chart_host%%/*}" --username "$REGISTRY_USER" --password-stdin <<< "$REGISTRY_PASSWORD"
+          npm run release:publish -- --push "$GITHUB_REF_NAME"
+      - name: Attach the tarball for servers
+        if: github.event_name == 'push'
+        env:
+          GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}
+          IS_CANDIDATE: ${{ contains(github.ref_name, '-') }}
+        run: gh release create "$GITHUB_REF_NAME" dist/standalone/*.tgz --verify-tag --prerelease="$IS_CANDIDATE" --notes "See CHANGELOG.md."

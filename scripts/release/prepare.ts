@@ -1,0 +1,35 @@
+// Prepares a release: sets the version, records the feature level, and builds and checks all packages. It commits nothing.
+// After a failure or a dry run, all files are as before.
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { LEVEL_MAX } from "@quorate/core";
+import { outputOf, ROOT, runScript, step } from "./steps.ts";
+import { filesOfRelease, ReleaseError } from "./versions.ts";
+
+function write(files: Iterable<readonly [path: string, text: string]>): void {
+  for (const [path, text] of files) writeFileSync(join(ROOT, path), text);
+}
+
+runScript(() => {
+  const [version, flag, ...others] = process.argv.slice(2);
+  if (version === undefined || (flag !== undefined && flag !== "--dry-run") || others.length > 0)
+    throw new ReleaseError("write npm run release -- VERSION [--dry-run]");
+  if (outputOf("git", "status", "--porcelain") !== "") throw new ReleaseError("the checkout has changes; commit them");
+  const files = filesOfRelease(ROOT, { version, date: new Date().toISOString().slice(0, 10), level: LEVEL_MAX });
+  const before = [...files.keys()].map((path) => [path, readFileSync(join(ROOT, path), "utf8")] as const);
+  // Ctrl-C also ends the running step, and this process must live on to restore the files.
+  process.on("SIGINT", () => {});
+  let isKept = false;
+  try {
+    write(files);
+    step("npm", "run", "check");
+    step("npm", "run", "test:all", "--", "levels/kept", "scripts/pack");
+    step("npm", "run", "build");
+    isKept = flag === undefined;
+  } finally {
+    if (!isKept) write(before);
+  }
+  console.log(`\nVersion ${version} with feature level ${LEVEL_MAX} has passed. Its packages are in dist.`);
+  const next = `git commit -am "release: ${version}" && git tag v${version} && git push origin HEAD v${version}`;
+  console.log(isKept ? `Read git diff, then publish it:\n  ${next}` : "This was a dry run: no file has changed.");
+});

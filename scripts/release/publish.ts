@@ -1,0 +1,71 @@
+// Builds the packages, the image and the chart. With --push, it then publishes them; it can be repeated after a failure.
+import { cpSync, readFileSync, writeFileSync } from "node:fs";
+import { basename, join } from "node:path";
+import { LEVEL_MAX } from "@quorate/core";
+import { workspacesOf } from "../workspaces.mjs";
+import { outputOf, ROOT, runScript, step } from "./steps.ts";
+import { CHART, checkReleased, ReleaseError } from "./versions.ts";
+
+/** A dry run needs no registry. */
+const PLACEHOLDERS = {
+  NPM_REGISTRY: "",
+  IMAGE_REPOSITORY: "localhost/quorate",
+  CHART_REPOSITORY: "oci://localhost/charts",
+};
+
+function buildChart(image: string): void {
+  const copy = join(ROOT, "dist/chart");
+  cpSync(join(ROOT, CHART), copy, { recursive: true });
+  const values = join(copy, "values.yaml");
+  writeFileSync(values, readFileSync(values, "utf8").replace(/^image: .*$/m, `image: ${JSON.stringify(image)}`));
+  step("helm", "lint", "--strict", copy);
+  step("helm", "package", copy, "--destination", copy);
+}
+
+runScript(() => {
+  const [flag, tag, ...others] = process.argv.slice(2);
+  const isPush = flag === "--push";
+  if (flag !== undefined && (!isPush || !tag?.startsWith("v") || others.length > 0))
+    throw new ReleaseError("write npm run release:publish for a dry run, or npm run release:publish -- --push TAG");
+  const version: string = tag?.slice(1) ?? JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")).version;
+  if (isPush) checkReleased(ROOT, version, LEVEL_MAX);
+  const variable = (name: keyof typeof PLACEHOLDERS): string => {
+    if (isPush && !process.env[name]) throw new ReleaseError(`${name} is missing; set it as CONTRIBUTING.md describes`);
+    return process.env[name] || PLACEHOLDERS[name];
+  };
+  const [npm, charts] = [variable("NPM_REGISTRY"), variable("CHART_REPOSITORY")];
+  const image = `${variable("IMAGE_REPOSITORY")}:${version}`;
+  const builder = process.env["IMAGE_BUILDER"] || "docker";
+  const base = process.env["IMAGE_BASE"] ? ["--build-arg", `BASE=${process.env["IMAGE_BASE"]}`] : [];
+  const registry = npm === "" ? [] : ["--registry", npm];
+  const publish = (folder: string): [string, ...string[]] => [
+    ...(["npm", "publish", `./dist/${basename(folder)}`, "--ignore-scripts", "--loglevel=warn"] as const),
+    ...["--tag", version.includes("-") ? "next" : "latest", ...registry],
+  ];
+  // A package follows those that it depends on. A registry takes each version only once.
+  const missing = workspacesOf(ROOT)
+    .filter(({ manifest }) => manifest.files !== undefined)
+    .filter(
+      ({ manifest }) => !isPush || !outputOf("npm", "view", `${manifest.name}@${version}`, "version", ...registry),
+    );
+
+  step("npm", "run", "build");
+  for (const { folder } of missing) step(...publish(folder), "--dry-run");
+  buildChart(image);
+  step(builder, "build", "--file", "deploy/image/Dockerfile", "--tag", image, ...base, "dist/standalone");
+
+  const pushes: readonly (readonly [string, ...string[]])[] = [
+    ...missing.map(({ folder }) => publish(folder)),
+    [builder, "push", image],
+    ["helm", "push", `dist/chart/quorate-${version}.tgz`, charts],
+  ];
+  if (isPush) for (const command of pushes) step(...command);
+  else
+    console.log(
+      [
+        "",
+        "This was a dry run. With --push, these commands follow:",
+        ...pushes.map((words) => `  ${words.join(" ")}`),
+      ].join("\n"),
+    );
+});

@@ -1,0 +1,30 @@
+// What the scripts of a release share.
+import { spawnSync } from "node:child_process";
+import { fileURLToPath } from "node:url";
+import { ReleaseError } from "./versions.ts";
+
+export const ROOT: string = fileURLToPath(new URL("../..", import.meta.url));
+
+/** Shows the command and its output. */
+export function step(program: string, ...args: readonly string[]): void {
+  console.log(`$ ${program} ${args.join(" ")}`);
+  const { error, status } = spawnSync(program, args, { cwd: ROOT, stdio: "inherit" });
+  if (error !== undefined) throw new ReleaseError(`${program} cannot be started (${error.message}); install it`);
+  if (status !== 0) throw new ReleaseError(`${program} ${args.join(" ")} failed; see its output above`);
+}
+
+/** Undefined if the command fails. */
+export function outputOf(program: string, ...args: readonly string[]): string | undefined {
+  const { status, stdout } = spawnSync(program, args, { cwd: ROOT, encoding: "utf8" });
+  return status === 0 ? stdout.trim() : undefined;
+}
+
+export function runScript(main: () => void): void {
+  try {
+    main();
+  } catch (error) {
+    if (!(error instanceof ReleaseError)) throw error;
+    console.error(`quorate: ${error.message}`);
+    process.exitCode = 1;
+  }
+}
