@@ -86,12 +86,18 @@ export async function getBackup(exchange: Exchange): Promise<void> {
     for (const bytes of backup.bytes) {
       if (response.destroyed || isClosing()) return void response.destroy();
       if (response.write(bytes)) await setImmediate();
-      else await Promise.race([once(response, "drain"), once(response, "close")]);
+      else await drainedOrClosed(response);
     }
     response.end();
   } finally {
     backup.close();
   }
+}
+
+async function drainedOrClosed(response: Exchange["response"]): Promise<void> {
+  const done = new AbortController();
+  const events = ["drain", "close"].map((name) => once(response, name, { signal: done.signal }));
+  await Promise.race(events).finally(() => done.abort());
 }
 
 export function getOpenApi(exchange: Exchange): void {
