@@ -13,7 +13,10 @@
 //   npm run bench -- large             writes of 100 KiB; commands on 1,600 MiB in values of 8 MiB, beside Redis (`large 32`: 32 MiB)
 //   npm run bench -- medium            only the writes of 100 KiB
 //   npm run bench -- version PATH      small and large commands beside another version; PATH is its bundled command
+//   npm run bench -- permissions       writes of a user with key patterns, and of a tenant, beside a cluster without users
 //   npm run bench -- byzantine         writes with and without Byzantine tolerance, three runs
+//   npm run bench -- flood             writes of three members of a guarded cluster while the fourth one floods, three runs
+//   npm run bench -- encryption        writes with and without encryption at rest, five pairs of runs (`encryption 1`: one pair)
 //   npm run bench -- ledger            ERC-20 transfers through JSON-RPC beside SET and CometBFT, also with a killed replica
 //   npm run bench -- five              writes of five replicas beside three, three runs
 //   npm run bench -- killed            writes of three replicas before and after one is killed, three runs
@@ -27,15 +30,18 @@
 //   npm run bench -- endurance         CPU, memory and disk during an hour of load (`endurance 10`: ten minutes)
 import { benchEndurance } from "./cluster/endurance.ts";
 import { benchFailover, benchPauses, benchPeer } from "./cluster/failover.ts";
+import { benchFlood } from "./cluster/flood.ts";
 import { benchLostDisk } from "./cluster/lost-disk.ts";
 import { benchMemberChanges } from "./cluster/member-changes.ts";
 import { benchStart } from "./cluster/start.ts";
 import { benchVotes } from "./cluster/votes.ts";
 import { benchByzantine, benchFive, benchKilled } from "./compare/committees.ts";
 import { benchCompare } from "./compare/compare.ts";
+import { benchEncryption } from "./compare/encryption.ts";
 import { benchJobs } from "./compare/jobs.ts";
 import { benchLargeValues } from "./compare/large-values.ts";
 import { benchMediumValues } from "./compare/medium-values.ts";
+import { benchPermissions } from "./compare/permissions.ts";
 import { benchVersions } from "./compare/versions.ts";
 import { benchLatency } from "./latency.ts";
 import { benchKeySpace } from "./micro/key-space.ts";
@@ -46,6 +52,7 @@ import { benchStorage } from "./micro/storage.ts";
 const MILLION = 1_000_000;
 const FAILOVER_RUNS = 5;
 const COMPARE_RUNS = 3;
+const ENCRYPTION_PAIRS = 5;
 const HOUR_MIN = 60;
 const LARGE_MIB = 2048;
 const VALUE_MIB = 8;
@@ -75,7 +82,10 @@ const sections: Readonly<Record<string, (argument: string | undefined) => Promis
     [await benchMediumValues(), await benchLargeValues(Number(mib ?? VALUE_MIB))].map(table).join("\n\n"),
   medium: async () => table(await benchMediumValues()),
   version: async (otherEntry) => table(await benchVersions(otherEntry)),
+  permissions: async () => table(await benchPermissions()),
   byzantine: async (runs) => table(await benchByzantine(Number(runs ?? COMPARE_RUNS))),
+  flood: async (runs) => table(await benchFlood(Number(runs ?? COMPARE_RUNS))),
+  encryption: async (pairs) => table(await benchEncryption(Number(pairs ?? ENCRYPTION_PAIRS))),
   ledger: async () => table(await (await import("./compare/ledger.ts")).benchLedger()),
   five: async (runs) => table(await benchFive(Number(runs ?? COMPARE_RUNS))),
   killed: async (runs) => table(await benchKilled(Number(runs ?? COMPARE_RUNS))),

@@ -6,6 +6,7 @@ export {
   scheduleBackups,
   scheduledName,
 } from "./backup/backup-schedule.ts";
+export { backupKeyId, checkEncryptedBackup, encryptDownload, reencryptBackup } from "./backup/encrypted-backup.ts";
 export { readS3Credentials } from "./backup/s3/credentials.ts";
 export { isS3Endpoint, isS3Region, parseS3Url, printS3Url, S3Error, type S3Location } from "./backup/s3/location.ts";
 export { type S3Object, S3Objects } from "./backup/s3/objects.ts";
@@ -20,11 +21,14 @@ export {
 } from "./crypto/keys.ts";
 export { createNodeCrypto } from "./crypto/node-crypto.ts";
 export { createDataDirectory, type Durability, statePaths } from "./disk/log/data-directory.ts";
+export { readCipher } from "./disk/log/directory-keys.ts";
 export { type KillableFiles, killableFiles } from "./disk/log/killable-files.ts";
 export { nodeFiles } from "./disk/log/node-files.ts";
 export { StorageError, type StorageErrorCode } from "./disk/log/storage-error.ts";
 export { SUPERSEDED_FILE, successorOf } from "./disk/log/superseded.ts";
 export { bestState, openStopped, type StoppedState, verifyStates } from "./disk/state/stopped-states.ts";
+export type { Cipher } from "./encryption/cipher.ts";
+export { type EncryptionKeys, makeEncryptionKey, parseEncryptionKeys } from "./encryption/encryption-key.ts";
 export type { NextKey } from "./members/key-ring.ts";
 export { nextKeyFile, nextKeyPath } from "./members/next-key-file.ts";
 export { joinWords, type NewKey, rotationWords } from "./members/signed-words.ts";

@@ -6,7 +6,7 @@
 import type { IncomingMessage } from "node:http";
 import { isIPv4 } from "node:net";
 import { CommandError } from "@quorate/machine";
-import { clientCertificate, splitError } from "@quorate/server";
+import { clientCertificate, isGuarded, splitError, userOfSignIn } from "@quorate/server";
 import type { Exchange } from "./exchange.ts";
 import { type HttpProblem, problem, WRONG_SECRET } from "./problem.ts";
 
@@ -94,25 +94,46 @@ export function certifiedUser({ server, request }: Exchange): string | undefined
     : undefined;
 }
 
-/** The user of the Authorization header, or else of the certificate; undefined if there is none and none is needed. */
+/** The user of the Authorization header, of the certificate, or of clients that need not sign in. Undefined if there are no users. */
 export async function authenticate(exchange: Exchange): Promise<string | undefined> {
   const { server, request } = exchange;
   const header = request.headers.authorization;
   if (header === undefined) {
     const certified = certifiedUser(exchange);
     if (certified !== undefined) return certified;
-    if (server.access.open) return undefined;
+    const { anonymous } = server.access;
+    if (anonymous !== undefined) return anonymous || undefined;
     throw notSignedIn(exchange);
   }
   const [, scheme = "", credentials = ""] = /^(\S+) +(\S+) *$/.exec(header) ?? [];
-  const [user, secret] = /^bearer$/i.test(scheme) ? [undefined, credentials] : basicCredentials(scheme, credentials);
-  const name = await server.access.signIn(user, secret).catch((error: unknown) => {
+  const signIn = async (): Promise<string | undefined> => {
+    if (!isKeySignIn(request)) {
+      const [user, secret] = /^bearer$/i.test(scheme)
+        ? [undefined, credentials]
+        : basicCredentials(scheme, credentials);
+      return await server.access.signIn(user, secret);
+    }
+    if (server.replica.usersRevision === undefined) throw notSignedIn(exchange);
+    return userOfSignIn(server.replica, credentials);
+  };
+  const name = await signIn().catch((error: unknown) => {
     if (!(error instanceof CommandError)) throw error;
     const { code, message } = splitError(error.reply);
     throw problem(code, message);
   });
   if (name === undefined) throw problem("WRONGPASS", WRONG_SECRET);
   return name;
+}
+
+export const isKeySignIn = ({ headers }: IncomingMessage): boolean => /^key /i.test(headers.authorization ?? "");
+
+/** For actions that no signed command covers. Another member may have seen the signed sign-in, and can repeat it. */
+export function refuseKeySignIn({ request, server }: Exchange): void {
+  if (isKeySignIn(request) && isGuarded(server.replica))
+    throw problem(
+      "NOPERM",
+      `this needs an administrator of this replica; sign in as a password user that is bound to ${server.replica.name}`,
+    );
 }
 
 /** A replica that has not loaded its users answers LOADING: credentials would not help. */
@@ -122,7 +143,8 @@ function notSignedIn({ server: { access, replica }, request }: Exchange): HttpPr
   const todo = "send Authorization: Bearer TOKEN, or Basic with user name and password";
   const certificate = clientCertificate(request.socket);
   if (certificate === undefined) return problem("NOAUTH", todo);
-  const why = certificate.kind === "invalid" ? certificate.why : `${quoted(certificate.user)} is no enabled user`;
+  const why =
+    certificate.kind === "invalid" ? certificate.why : `${quoted(certificate.user)} is no enabled user of this replica`;
   return problem("NOAUTH", `the client certificate was refused (${why}); use another one, or ${todo}`);
 }
 

@@ -26,8 +26,7 @@ import { SERVER_COMMANDS } from "../src/server/router.ts";
 import { has, run } from "./programs/tools.ts";
 
 const page = readFileSync(new URL("../../../docs/redis.md", import.meta.url), "utf8");
-
-const examples = consoleExamples(page);
+const tenantsPage = readFileSync(new URL("../../../docs/tenants.md", import.meta.url), "utf8");
 
 /** A new cluster of three; answers the ports of its Redis servers. */
 async function openCluster(): Promise<readonly number[]> {
@@ -67,9 +66,12 @@ const REASONS = Object.keys({
 } satisfies Record<RefusalReason, true>) as RefusalReason[];
 
 describe("docs/redis.md", () => {
-  it.skipIf(!has("redis-cli"))("shows what its examples print", async () => {
-    const ports = await openCluster();
-    expect(examples.length).toBeGreaterThan(12);
+  it.skipIf(!has("redis-cli")).for([
+    ["itself", page, 12],
+    ["docs/tenants.md", tenantsPage, 5],
+  ] as const)("shows what the examples print in %s", async ([, text, least]) => {
+    const [ports, examples] = [await openCluster(), consoleExamples(text)];
+    expect(examples.length).toBeGreaterThan(least);
     for (const { line, output } of examples) {
       const command = line
         .replace(/\b700([123])\b/g, (_, nth: string) => String(ports[Number(nth) - 1]))

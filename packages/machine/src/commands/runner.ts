@@ -13,27 +13,31 @@ import {
   type Level,
   type Millis,
 } from "@quorate/core";
+import { accessErrors } from "../access/errors.ts";
+import { type Denial, denialReply, type Permissions } from "../access/permissions.ts";
 import { type ByteString, bytesOf, utf8 } from "../bytes/byte-string.ts";
 import type { LoggedCommand } from "../bytes/logged-command.ts";
 import type { Module, Records } from "../modules/module.ts";
 import { ModuleRecords } from "../modules/module-records.ts";
 import { copyOfReply, type ErrorReply, type Reply, replyBytes } from "../reply/reply.ts";
 import type { MachineConfig } from "../state/config.ts";
-import { databaseOf } from "../state/databases.ts";
+import { databaseOf, isTenant } from "../state/databases.ts";
 import { ReadCounts, useOrder } from "../state/key-uses.ts";
 import { DeadlinePassed, type Keyspace } from "../state/keyspace.ts";
 import { isPostponing, POSTPONED, postpone } from "../state/postponed.ts";
 import { isForeign } from "../state/sessions.ts";
 import type { Savepoint, State } from "../state/state.ts";
-import { permits } from "../state/users.ts";
 import { runSteps } from "../steps.ts";
 import { StoreFailure } from "../store/store.ts";
-import { categoriesIn } from "./categories.ts";
+import type { Tenant } from "../tenants/tenants.ts";
+import { admit, recordUse, SIGNATURE_STEPS } from "./admission.ts";
+import { categoriesIn, permits } from "./categories.ts";
 import {
   type Authority,
   arityFits,
   type CommandContext,
   type CommandDefinition,
+  keysOf,
   type Message,
   NESTING_MAX,
   type ScriptObserver,
@@ -42,8 +46,9 @@ import {
 } from "./command.ts";
 import { DeclaredError, OverBudget } from "./command-error.ts";
 import { errors, unknownCommand, wrongArity } from "./errors.ts";
+import { guardErrors, isVotedUserChange } from "./guard.ts";
 import { Random } from "./random.ts";
-import { type CommandTable, keysOf, type TableEntry } from "./table.ts";
+import type { CommandTable, TableEntry } from "./table.ts";
 import { runOrAbort } from "./transactions.ts";
 
 /** Whether the signature of a message is valid for a client's public key. */
@@ -163,12 +168,12 @@ export class Runner implements CommandContext {
     const name = command.words[0] ?? "";
     const found = databaseOf(name) === 0 ? this.find(name) : undefined;
     const isWaiting = isPostponing(meta, author) || allowances.readyAt(author) > this.time;
-    if (isWaiting && found?.flags.includes("overtakes") !== true) {
+    if (isWaiting && !(found?.flags.includes("overtakes") === true && allowances.takeOvertake(author, found.name))) {
       postpone(meta, author);
       return POSTPONED;
     }
     if (found?.flags.includes("changes-no-keys") !== true) this.commandCount++;
-    const reply = found?.unwrap === undefined ? this.#answer(command, found) : this.#unwrap(found, command);
+    const reply = this.#admitted(command, found, found);
     if (reply === POSTPONED) postpone(meta, author);
     const bytes = replyBytes(reply, this.#replyBytesMax);
     // Without steps, no command has run: the reply is one that a session has kept.
@@ -185,6 +190,21 @@ export class Runner implements CommandContext {
     return reply;
   }
 
+  /** Runs the command if its author may speak for its user. `carrier` may contain another command. */
+  #admitted(command: LoggedCommand, found: TableEntry | undefined, carrier?: TableEntry): Reply {
+    const { state } = this;
+    const isChecked = state.isByzantine || command.clientSignature !== undefined;
+    const admission = isChecked ? admit(state, this.author, command, found) : "unsigned";
+    if (typeof admission !== "string") return admission;
+    if (carrier?.unwrap !== undefined) return this.#unwrap(carrier, command);
+    if (admission === "unsigned") return this.#answer(command, found, false);
+    // The author states the timestamp. It must not prolong the deadlines that the user has signed.
+    this.start = this.now = Math.max(this.time, Math.min(this.start, command.notAfter));
+    const reply = this.#answer(command, found, true);
+    if (reply !== POSTPONED) recordUse(state, command, reply);
+    return reply;
+  }
+
   #unwrap(carrier: TableEntry, { notAfter, words }: LoggedCommand): Reply {
     this.state.mark();
     const inner = carrier.unwrap!(this, words.slice(1));
@@ -194,10 +214,10 @@ export class Runner implements CommandContext {
     const isExtended = notAfter > inner.notAfter && inner.clientSignature === undefined;
     const command = isExtended ? { ...inner, notAfter } : inner;
     // The parts are gone, so the command must not be postponed.
-    return this.state.budget.apart(() => this.#answer(command));
+    return this.state.budget.apart(() => this.#admitted(command, undefined));
   }
 
-  #answer(command: LoggedCommand, found?: TableEntry): Reply {
+  #answer(command: LoggedCommand, found: TableEntry | undefined, isSignedByUser: boolean): Reply {
     const isLate = command.notAfter < this.time;
     if (command.session === undefined)
       return isLate ? errors.commandExpired.reply() : this.#attempt(command.words, found);
@@ -205,7 +225,7 @@ export class Runner implements CommandContext {
     // The session's records are written outside the command, so undoing the command does not undo them.
     this.state.mark();
     return (
-      this.#checkSession(command) ??
+      this.#checkSession(command, isSignedByUser) ??
       this.state.sessions.run(command.session, this.start, isLate, this.#replyBytesMax, run)
     );
   }
@@ -310,7 +330,10 @@ export class Runner implements CommandContext {
     try {
       if (this.#depth > NESTING_MAX) throw errors.nestedTooDeeply();
       const command = this.#checked(words, found);
-      if (command.flags.includes("no-multi") && !(takesTransaction && command.categories.includes("transaction")))
+      if (
+        !this.#isNestable(command, this.authority) &&
+        !(takesTransaction && command.categories.includes("transaction"))
+      )
         throw errors.notNestable(command.name.toLowerCase());
       if (wasInScript && (command.runsScript === true || command.flags.includes("no-script")))
         throw errors.notFromScript();
@@ -382,18 +405,43 @@ export class Runner implements CommandContext {
     return this.#isInScript ? USER_AUTHORITY : this.#authority;
   }
 
-  permits(command: TableEntry): boolean {
-    return this.#allows(command.categories);
+  permits(command: TableEntry, words?: readonly ByteString[]): boolean {
+    return this.#denialOf(command, words) === undefined;
   }
 
   get isAdministrator(): boolean {
-    return this.#allows(["admin"]);
+    return (this.#permissions?.isAdministrator !== false && !this.#isBarred(["admin"])) || this.#isGranted(["admin"]);
   }
 
-  #allows(categories: readonly string[], stated?: Authority): boolean {
-    if (this.user === "" || this.state.users.allows(this.user, categories)) return true;
-    const authority = stated ?? this.authority;
+  get keyFilter(): ((key: ByteString) => boolean) | undefined {
+    const permissions = this.#permissions;
+    if (permissions === undefined || permissions.readsAllKeys || this.level < 2) return undefined;
+    return (key) => permissions.mayAccess(key, "any", this.state.budget);
+  }
+
+  /** Undefined: all. */
+  get #permissions(): Permissions | undefined {
+    return this.user === "" ? undefined : this.state.users.permissionsOf(this.user);
+  }
+
+  #denialOf(command: TableEntry, words: readonly ByteString[] | undefined, authority?: Authority): Denial | undefined {
+    const denial: Denial | undefined = this.#isBarred(command.categories)
+      ? { reason: "command", object: command.name.toLowerCase() }
+      : this.#permissions?.denialOf(command, words, this.state.budget);
+    return denial === undefined || this.#isGranted(command.categories, authority) ? undefined : denial;
+  }
+
+  /** The permissions of a panel cover all keys and channels. */
+  #isGranted(categories: readonly string[], authority = this.authority): boolean {
     return authority.kind === "panel" && permits(authority, categories);
+  }
+
+  /** In a guarded cluster, only key users administer. */
+  #isBarred(categories: readonly string[]): boolean {
+    const { guard, isByzantine } = this.state;
+    return (
+      isByzantine && this.user !== "" && categories.includes("admin") && guard.isBarredFromAdministration(this.user)
+    );
   }
 
   useScript(source: ByteString, idOf: (source: ByteString) => ByteString): void {
@@ -409,23 +457,29 @@ export class Runner implements CommandContext {
   publish(message: Message): void {
     // A script can make a long message from a short command. Messages stay in memory until the commit ends.
     this.state.budget.write(message.channel.length + message.message.length);
-    this.messages.push(message);
+    this.keys.checkName(message.channel);
+    this.messages.push({ ...message, channel: this.state.scoped.nameOf(message.channel) });
   }
 
   check(words: readonly ByteString[], authority?: Authority): void {
     const command = this.#checked(words, undefined, authority);
-    if (command.flags.includes("no-multi")) throw errors.notNestable(command.name.toLowerCase());
+    if (!this.#isNestable(command, authority ?? this.authority)) throw errors.notNestable(command.name.toLowerCase());
+  }
+
+  #isNestable({ flags, name }: TableEntry, authority: Authority): boolean {
+    return !flags.includes("no-multi") || isVotedUserChange(this, name, authority);
   }
 
   /**
    * The error if the user does not own the session, or if the session is bound to a client key and the command has no
-   * valid signature.
+   * valid signature. The key of its user can sign instead.
    */
-  #checkSession(command: LoggedCommand): Reply | undefined {
+  #checkSession(command: LoggedCommand, isSignedByUser: boolean): Reply | undefined {
     const session = this.state.sessions.read(utf8(command.session!.id));
     if (session !== undefined && isForeign(session, command.user)) return errors.foreignSession.reply();
     const key = session?.clientKey ?? "";
-    if (key === "") return undefined;
+    if (key === "" || isSignedByUser) return undefined;
+    if (this.state.guard.isNeeded) this.state.allowances.spend(this.author, SIGNATURE_STEPS);
     const { clientSignature, words } = command;
     const unsigned = { ...command, words: words.map(bytesOf), clientSignature: undefined };
     const signed =
@@ -434,9 +488,13 @@ export class Runner implements CommandContext {
   }
 
   #attempt(located: readonly ByteString[], found?: TableEntry): Reply {
-    const database = databaseOf(located[0]);
-    const words = database === 0 ? located : located.slice(1);
-    const { budget, stepLimits } = this.state;
+    const { budget, stepLimits, tenants, users } = this.state;
+    const named = databaseOf(located[0]);
+    const stated = tenants.exists(named) ? named : 0;
+    const words = stated === 0 ? located : located.slice(1);
+    const tenant = this.user === "" ? undefined : tenants.at(users.tenantOf(this.user));
+    const database = tenant?.database ?? stated;
+    const { stepsUsed } = budget;
     found ??= this.find(words[0] ?? "");
     const limit = this.#query ? stepLimits.ofQuery(this.user) : stepLimits.ofCommand(this.user, found?.stepsMax);
     budget.beginCommand(words, limit);
@@ -445,6 +503,7 @@ export class Runner implements CommandContext {
     if (database !== 0) this.state.select(database);
     try {
       budget.step(words.length);
+      if (isTenant(database) && this.user !== "") this.#checkTenant(tenant, stated);
       return this.#run(this.#checked(words, found), words);
     } catch (error) {
       this.state.rollback(before);
@@ -455,7 +514,20 @@ export class Runner implements CommandContext {
       this.#isInScript = false;
       this.state.select(0);
       budget.endCommand();
+      if (tenant !== undefined) tenants.spend(tenant, budget.stepsUsed - stepsUsed, this.#tenantTime, this.#query);
     }
+  }
+
+  /** Only the users of a tenant reach its database, and they reach no other. Their commands need not state it. */
+  #checkTenant(tenant: Tenant | undefined, stated: number): void {
+    if (tenant === undefined || (stated !== 0 && stated !== tenant.database)) throw accessErrors.foreignDatabase();
+    if (this.state.tenants.readyAt(tenant, this.#query) > this.#tenantTime)
+      throw accessErrors.tenantSteps(tenant.steps);
+  }
+
+  /** Log time stands still while a cluster only reads. */
+  get #tenantTime(): Millis {
+    return this.#query ? this.now : this.time;
   }
 
   #run(command: CommandDefinition, words: readonly ByteString[]): Reply {
@@ -479,7 +551,7 @@ export class Runner implements CommandContext {
     const inner = this.innerReplyBytes;
     const { meta } = this.state;
     const { revision } = meta;
-    const reply = command.run(this, words.slice(1));
+    const reply = isTenant(meta.database) ? this.#runWithinQuotas(command, words) : command.run(this, words.slice(1));
     if (useOrder(meta) !== undefined) this.#countReads(command, words, revision);
     const bytes = replyBytes(reply, this.#replyBytesMax);
     // The reply of this command usually contains the replies of its nested commands. They are not counted twice.
@@ -488,6 +560,16 @@ export class Runner implements CommandContext {
       throw new OverBudget(errors.replyTooLarge.reply(this.#replyBytesMax));
     // The digest of the commit covers the replies.
     if (this.#depth === 0) this.state.budget.readBytes(bytes);
+    return reply;
+  }
+
+  #runWithinQuotas(command: CommandDefinition, words: readonly ByteString[]): Reply {
+    const { meta, tenants } = this.state;
+    const tenant = tenants.at(meta.database)!;
+    if (!command.flags.includes("write") || tenant.keys + tenant.bytes === 0) return command.run(this, words.slice(1));
+    const before = tenants.usageOf(tenant.database);
+    const reply = command.run(this, words.slice(1));
+    tenants.checkGrowth(tenant, before, command.flags.includes("grows") && command.runsScript !== true);
     return reply;
   }
 
@@ -513,8 +595,10 @@ export class Runner implements CommandContext {
     command.validate?.(words.slice(1));
     if (command.flags.includes("connection") || (this.#query && !command.flags.includes("readonly")))
       throw errors.notHere(command.name.toLowerCase());
-    if (!this.#allows(command.categories, authority))
-      throw this.#isInScript ? errors.scriptNotPermitted() : errors.noPermission(command.name.toLowerCase());
+    const denial = this.#denialOf(command, words, authority);
+    if (denial !== undefined && this.#isBarred(command.categories))
+      throw guardErrors.guardAdministration(command.name.toLowerCase());
+    if (denial !== undefined) throw this.#isInScript ? scriptRefusal(denial) : new DeclaredError(denialReply(denial));
     return command;
   }
 
@@ -544,6 +628,11 @@ export class Runner implements CommandContext {
  */
 export const isStackOverflow = (error: unknown): boolean =>
   error instanceof RangeError && error.message.startsWith("Maximum call stack size exceeded");
+
+function scriptRefusal({ reason }: Denial): DeclaredError {
+  if (reason === "command") return errors.scriptNotPermitted();
+  return reason === "channel" ? accessErrors.scriptChannelNotPermitted() : accessErrors.scriptKeyNotPermitted();
+}
 
 /** Such a command has nothing to undo. Other reads may call commands that write. */
 const isPlainRead = (command: CommandDefinition | undefined): boolean =>

@@ -2,16 +2,20 @@
 import { invariant, LEVEL_MAX, type Level } from "@quorate/core";
 import { MODULE_NAME, type Module } from "../modules/module.ts";
 import { deriveCategories } from "./categories.ts";
-import { type Arguments, type CommandDefinition, type KeySpec, NESTING_MAX } from "./command.ts";
+import { type Arguments, type CommandDefinition, NESTING_MAX } from "./command.ts";
 import { kernelModule } from "./kernel.ts";
 
 export interface TableEntry extends CommandDefinition {
   /** The name of the command's family. */
   readonly family: string;
   readonly categories: readonly string[];
+  readonly isForTenants: boolean;
 }
 
-export type CommandTable = ReadonlyMap<string, TableEntry>;
+export interface CommandTable extends ReadonlyMap<string, TableEntry> {
+  /** See `Module.serverCommands`. */
+  readonly ofServers: readonly string[];
+}
 
 /** The commands of these modules and of the kernel at a feature level. The keys of the table are in lower case. */
 export function commandTable(modules: readonly Module[], level: Level = LEVEL_MAX): CommandTable {
@@ -28,21 +32,13 @@ export function commandTable(modules: readonly Module[], level: Level = LEVEL_MA
         const [since, before] = [command.since ?? 1, table.has(name) ? (table.get(name)!.since ?? 1) : 0];
         invariant(since !== before, () => `two commands are named ${command.name}`);
         if (since > level || since < before) continue;
-        table.set(name, { ...command, family: family.name, categories: deriveCategories(command, family) });
+        const isForTenants = family.isForTenants === true && !command.flags.includes("admin");
+        const categories = deriveCategories(command, family);
+        table.set(name, { ...command, family: family.name, categories, isForTenants });
       }
     }
   }
-  return table;
-}
-
-/** The keys among the words of a command. */
-export function keysOf(spec: KeySpec, words: Arguments): readonly string[] {
-  if (typeof spec === "function") return spec(words).flatMap((position) => words[position] ?? []);
-  const keys: string[] = [];
-  if (spec.first === 0) return keys;
-  const last = spec.last < 0 ? words.length + spec.last : Math.min(spec.last, words.length - 1);
-  for (let position = spec.first; position <= last; position += spec.step) keys.push(words[position]!);
-  return keys;
+  return Object.assign(table, { ofServers: modules.flatMap(({ serverCommands = [] }) => serverCommands) });
 }
 
 export interface InnerCommand {
@@ -50,6 +46,8 @@ export interface InnerCommand {
   readonly name: string;
   /** Undefined if the command is unknown. */
   readonly command: TableEntry | undefined;
+  /** With the name. */
+  readonly words: Arguments;
   /** 1 for commands directly inside the outermost one. */
   readonly depth: number;
   /** It may run with more permissions than the user has. */
@@ -71,11 +69,12 @@ export function commandsWithin(
     const { depth } = outer;
     const own = outer.command.within?.(outer.args) ?? [];
     const delegated = outer.command.delegates?.(outer.args) ?? [];
-    for (const [at, [word = "", ...args]] of own.concat(delegated).entries()) {
+    for (const [at, words] of own.concat(delegated).entries()) {
+      const [word = "", ...args] = words;
       const isDelegated = outer.isDelegated || at >= own.length;
       const name = word.toLowerCase();
       const command = commands.get(name);
-      found.push({ name, command, depth, isDelegated });
+      found.push({ name, command, words, depth, isDelegated });
       if (command !== undefined && depth <= NESTING_MAX) waiting.push({ command, args, depth: depth + 1, isDelegated });
     }
   }

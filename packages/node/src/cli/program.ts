@@ -3,6 +3,7 @@ import { Command, CommanderError } from "@commander-js/extra-typings";
 import { readVersion } from "@quorate/replica";
 import { addBackup } from "./backup.ts";
 import { addCertificate } from "./certificate.ts";
+import { addEncryption } from "./encryption.ts";
 import { EXIT, EXIT_MEANINGS, errorCode, exitCodeOf, UsageError } from "./exit-code.ts";
 import { addImport } from "./import.ts";
 import { addInit, addRestore } from "./init.ts";
@@ -19,6 +20,7 @@ import { addTlsOptions } from "./remote-tls.ts";
 import { addS3 } from "./s3.ts";
 import { addStart } from "./start.ts";
 import { columns } from "./text.ts";
+import { addUser, addUserKeyOptions } from "./user.ts";
 import { addVote } from "./vote.ts";
 
 /** Runs the command line and resolves to the exit code. Never rejects. */
@@ -66,6 +68,7 @@ export function createProgram(context: Context): Command {
     addStatus,
     addExplain,
     addCall,
+    addUser,
     addVote,
     addMember,
     addJoin,
@@ -75,11 +78,13 @@ export function createProgram(context: Context): Command {
     addBackup,
     addRestore,
     addRecover,
+    addEncryption,
     addImport,
     addPlan,
   ])
     add(program, context);
   addTlsOptions(program);
+  addUserKeyOptions(program);
   return program;
 }
 

@@ -2,7 +2,7 @@
 // has it is complete.
 //
 // Replicas never create a data directory themselves: one that lost its disk would start a second history.
-import { copyFile, mkdir, readdir, writeFile } from "node:fs/promises";
+import { appendFile, copyFile, mkdir, readdir, writeFile } from "node:fs/promises";
 import { isIPv6 } from "node:net";
 import { join } from "node:path";
 import { type CommitteeOptions, createCommittee, type FaultBounds, type Genesis, genesisHash } from "@quorate/core";
@@ -17,6 +17,7 @@ import {
 import { type Address, isLoopback, printAddress } from "@quorate/server";
 import { SERVERS } from "../services.ts";
 import { AUTHORITY_FILES, makeCredentials, SERVER_FILES, type SecureOptions } from "./credentials.ts";
+import type { KeySource } from "./encryption-keys.ts";
 import { newGenesis, printGenesis } from "./genesis-file.ts";
 import { ConfigProblems } from "./problem.ts";
 
@@ -56,6 +57,8 @@ export interface NewClusterOptions {
   readonly users?: Genesis["users"];
   /** Creates an administrator and certificates. */
   readonly secure?: SecureOptions | undefined;
+  /** Where each member finds its encryption keys. */
+  readonly encryption?: KeySource | undefined;
   /** The content to start with. */
   readonly backup?: { readonly path: string; readonly hash: string; readonly level: number } | undefined;
 }
@@ -77,7 +80,7 @@ export async function makeCluster(options: NewClusterOptions): Promise<Genesis> 
     throw new ConfigProblems([{ key: "", where: directory, what }]);
   }
   const limits = valueMib === undefined ? {} : { valueBytesMax: valueMib * 2 ** 20 };
-  const credentials = options.secure && (await makeCredentials(options.secure));
+  const credentials = options.secure && (await makeCredentials(options.secure, options.fault.byzantine > 0));
   const users = credentials ? [...credentials.users, ...(options.users ?? [])] : options.users;
   const genesis = newGenesis(
     { ...committee, operators: options.operators, limits, services: options.services, users },
@@ -99,7 +102,7 @@ export const INITIAL_STATE_FILE = "initial-state";
 async function writeMember(
   member: NewMember & { readonly key: KeyPair },
   genesis: Genesis,
-  { backup, directory, members, durability, secure }: NewClusterOptions,
+  { backup, directory, encryption, members, durability, secure }: NewClusterOptions,
 ): Promise<void> {
   const folder = join(directory, member.name);
   await mkdir(folder, { mode: 0o700 });
@@ -109,6 +112,8 @@ async function writeMember(
   await writeFile(join(folder, CONFIG_FILE), printConfigFile(member, { members, durability, genesis, secure }), {
     flag: "wx",
   });
+  if (encryption !== undefined)
+    await appendFile(join(folder, CONFIG_FILE), `\nencryption:\n  ${encryption.kind}: ${quote(encryption.value)}\n`);
   await makeDataDirectory(join(folder, "data"), genesis);
 }
 

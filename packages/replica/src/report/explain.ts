@@ -4,6 +4,8 @@
 // finding comes first, and each finding says what to do.
 import type { ExplainReport, Finding, StatusReport } from "@quorate/client/api";
 import { findInLearners, findInSpares, findOutsideEpoch, findSuccessor } from "./explain-change.ts";
+import { findInEncryption } from "./explain-encryption.ts";
+import { findInGuard } from "./explain-guard.ts";
 import { findInLevel } from "./explain-level.ts";
 import { findInMembers } from "./explain-members.ts";
 import { findInObserver } from "./explain-observer.ts";
@@ -19,6 +21,10 @@ export interface ExplainInput {
   readonly recovering?: readonly string[];
   /** The last commit of the epoch before. */
   readonly epochStart?: number;
+  /** The user `default` needs no password, and there are other users. */
+  readonly isOpenBesideUsers?: boolean;
+  /** The cluster has users, and is not guarded. */
+  readonly hasUnguardedUsers?: boolean;
   /** The replica still opens its log and its state. */
   readonly isOpening?: boolean;
   /** How long each condition has lasted, if known. */
@@ -43,7 +49,7 @@ const ORDER: Readonly<Record<Finding["severity"], number>> = { critical: 0, warn
 
 export function explainReport(input: ExplainInput): ExplainReport {
   // The mode and the links mean nothing before the data are read.
-  const found = input.isOpening === true ? [] : find(input);
+  const found = input.isOpening === true ? [] : [...find(input), ...findInEncryption(input)];
   const { status } = input;
   const shouldServe = status.role !== "spare";
   if (shouldServe && !status.ready && !found.some(({ severity }) => severity === "critical"))
@@ -64,7 +70,21 @@ function findInOwnCluster(input: ExplainInput): Finding[] {
   if (input.status.role === "observer") return [...findInObserver(input), ...explainSpace(input)];
   const outside = findOutsideEpoch(input);
   if (outside !== undefined) return [outside, ...explainSpace(input)];
-  return [findInReplica, findInMembers, findInLearners, findInSpares, findInLevel].flatMap((findIn) => findIn(input));
+  return [findInReplica, findInMembers, findInLearners, findInSpares, findInLevel, findInGuard, findInUsers].flatMap(
+    (findIn) => findIn(input),
+  );
+}
+
+function findInUsers({ isOpenBesideUsers }: ExplainInput): readonly Finding[] {
+  if (isOpenBesideUsers !== true) return [];
+  return [
+    {
+      severity: "warning",
+      what: "clients need not sign in, although the cluster has users: the user default has no password",
+      rule: "as in Redis, ACL SETUSER of another user does not lock out existing clients",
+      todo: "when all clients sign in, run ACL SETUSER default off as an administrator",
+    },
+  ];
 }
 
 function explainUnready({ status, notReadyBecause, since }: ExplainInput): Finding {

@@ -24,6 +24,8 @@ import {
 } from "@quorate/server";
 import { ClientPause } from "./client-pause.ts";
 import { ClusterClients } from "./cluster-clients.ts";
+import { Denials, type Refused } from "./denials.ts";
+import { describeClient } from "./describe-client.ts";
 import { LatencyHistogram, LatencySpikes } from "./latency.ts";
 import { DEFAULT_REDIS_LIMITS, type RedisLimits } from "./limits.ts";
 import { readLimit } from "./memory-limit.ts";
@@ -156,6 +158,8 @@ class RedisServer implements ClientServer, ClientControls {
   }
 }
 
+const TENANT_PARAMETERS_MAX = 1024;
+
 /** The connected clients, and what they share. */
 class Clients implements ClientHost {
   readonly replica: RunningReplica;
@@ -181,6 +185,8 @@ class Clients implements ClientHost {
     client.kill();
   });
   readonly slowLog = new SlowLog();
+  readonly denials = new Denials();
+  readonly #ofTenants = new Map<number, Parameters>();
   readonly latencySpikes = new LatencySpikes();
   readonly pause = new ClientPause(() => this.#resumeAll());
   port = 0;
@@ -242,8 +248,19 @@ class Clients implements ClientHost {
     return this.#router;
   }
 
-  get isAccessOpen(): boolean {
-    return this.access.open;
+  parametersOf(tenant: number): Parameters {
+    if (tenant === 0) return this.parameters;
+    const parameters = this.#ofTenants.get(tenant) ?? this.#newParameters(() => {});
+    // Removed tenants must not fill the memory.
+    if (this.#ofTenants.size >= TENANT_PARAMETERS_MAX) this.#ofTenants.clear();
+    this.#ofTenants.set(tenant, parameters);
+    return parameters;
+  }
+
+  recordDenial(client: ClientView, refused: Pick<Refused, "reason" | "object" | "user">): void {
+    const context = client.transaction.isOpen ? "multi" : "toplevel";
+    const [line, now] = [describeClient(client, this).trimEnd(), Math.floor(this.replica.unixTime())];
+    this.denials.add({ ...refused, context }, line, now, this.parameters.number("acllog-max-len"));
   }
 
   begin(listen: Address): void {
@@ -269,17 +286,18 @@ class Clients implements ClientHost {
   }
 
   #createParameters(): Parameters {
+    const parameters = this.#newParameters(() => this.#apply(this.parameters));
+    this.#apply(parameters);
+    return parameters;
+  }
+
+  #newParameters(onSet: () => void): Parameters {
     const { clientsMax, idleMs, requestBytesMax } = this.limits;
     const { durability } = this.replica.status().replica;
     const { valueBytesMax } = this.replica.machineConfig;
     const idleSeconds = Math.floor(idleMs / 1000);
     const values = { port: this.port, clientsMax, requestBytesMax, valueBytesMax, idleSeconds, durability };
-    const parameters = new Parameters(values, {
-      replicated: (name) => readLimit(this.replica)[name],
-      onSet: () => this.#apply(this.parameters),
-    });
-    this.#apply(parameters);
-    return parameters;
+    return new Parameters(values, { replicated: (name) => readLimit(this.replica)[name], onSet });
   }
 
   #apply(parameters: Parameters): void {

@@ -163,6 +163,7 @@ export function openReplica({
     directory: data,
     initialState: join(dirname(config.genesis), INITIAL_STATE_FILE),
     durability,
+    encryptionKeys: files.encryptionKeys,
     rebuild,
     skip,
     listen: peers.listen,
@@ -182,7 +183,7 @@ interface ReloadOptions extends Pick<RunOptions, "reload"> {
   watch(replica: DeployedReplica, config: ReplicaConfig, certificates: ReplicaFiles["tls"]): void;
 }
 
-/** Applies log.level and the servers' certificates. If anything in the new configuration is invalid, nothing changes. */
+/** Applies log.level, the encryption keys and the servers' certificates. If anything in the new configuration is invalid, nothing changes. */
 async function applyReload({ reload, replica, files: initial, log, watch }: ReloadOptions): Promise<void> {
   try {
     const { config, files } = await reload();
@@ -194,6 +195,8 @@ async function applyReload({ reload, replica, files: initial, log, watch }: Relo
       certificates[server] = tls;
       expiry[server] = validUntil(tls);
     }
+    if (files.encryptionKeys !== undefined && initial.encryptionKeys !== undefined)
+      await replica.rotateEncryptionKey(files.encryptionKeys);
     replica.renewCertificates(certificates);
     watch(replica, config, new Map(Object.entries(certificates)));
     const { level } = config.log;
