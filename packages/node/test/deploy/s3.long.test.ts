@@ -133,6 +133,22 @@ describe.runIf(existsSync(WEED))("with SeaweedFS", () => {
     expect(ambiguous).toMatchObject({ code: 2, stderr: expect.stringContaining(folder) });
   });
 
+  it("the backup of a replica with encryption is restored only with its key", async () => {
+    const dir = temporaryDirectory("s3");
+    writeFileSync(join(dir, "key"), randomBytes(32).toString("hex"), { mode: 0o600 });
+    const key = ["--encryption-file", join(dir, "key")];
+    await quorate(["init", "--members", "a=127.0.0.1:1", "--dir", join(dir, "old")]);
+    const { client, url } = await startMember(join(dir, "old/a"), key);
+    await client.run("SET", "a", "swordfish");
+    expect((await quorate(["backup", "s3://backups/encrypted/", "--url", url])).code).toBe(0);
+    const [object] = await objects.list({ bucket, key: "encrypted/" });
+    expect((await buffer(objects.read(object!))).includes("swordfish")).toBe(false);
+    const restore = ["restore", "s3://backups/encrypted/", "--members", "b=127.0.0.1:1", "--dir", join(dir, "new")];
+    expect((await quorate(restore)).code).toBe(7);
+    expect((await quorate([...restore, ...key])).code).toBe(0);
+    expect(await (await startMember(join(dir, "new/b"))).client.run("GET", "a")).toContain("swordfish");
+  });
+
   it.each([0, 1, 16 * MIB - 1, 16 * MIB, 32 * MIB + 1])(
     "an object of %i bytes is read as it was written",
     async (size) => {
