@@ -22,7 +22,8 @@ const WORDS = {
   guardUnbound:
     "NOPERM the user is not bound to the member that has written the command; use another replica, or ask an administrator for USER.SET name MEMBER member",
   guardAdministration: "NOPERM in a guarded cluster, only a user with a key or a vote can run '{0}'",
-  guardNeedsVote: `NOPERM in Byzantine mode, only a vote of the operators gives permissions until an administrator has a key; attach the command to a vote of the panel '${OPERATORS_PANEL}'`,
+  guardNeedsVote:
+    "NOPERM in Byzantine mode, only a vote of the operators gives permissions until an administrator has a key; attach the command to a vote of the panel 'system:operators'",
   guardNoOperators:
     "NOPERM in Byzantine mode, permissions need operators or an administrator with a key, and this cluster has neither; create it with quorate init --secure or quorate local --admin, or restore its backup with --secure",
   guardNoAdministrator:
