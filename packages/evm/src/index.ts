@@ -1,5 +1,21 @@
+export { type AbiValue, decodeAbi, encodeAbi, encodeCall, hashSignature } from "./abi.ts";
 export { type Address, fromBigInt, fromHex, type Hex, keccak, toBigInt, toHex } from "./bytes.ts";
 export { createdAddress } from "./calls.ts";
+export {
+  type Attestation,
+  type Certificate,
+  type CertifiedHeader,
+  type Committee,
+  type Domain,
+  type Handover,
+  hashAttestation,
+  hashCommittee,
+  hashPossession,
+  isCertified,
+  isSupermajority,
+  type ReceiptProof,
+  signerOf,
+} from "./certificates.ts";
 export { Code } from "./code.ts";
 export { execute, TRANSACTION_GAS_MAX, validate } from "./execute.ts";
 export type {
@@ -15,5 +31,6 @@ export type {
   WorldState,
 } from "./host.ts";
 export { type RecoverKey, recoverKey, unlessRefused } from "./signature.ts";
+export { encodeTransaction, Signer } from "./signer.ts";
 export { decodeTransaction, type SignedTransaction, senderOf, type Transaction, typed } from "./transaction.ts";
-export { listRoot, trieRoot } from "./trie.ts";
+export { listItem, listPath, listRoot, trieRoot } from "./trie.ts";

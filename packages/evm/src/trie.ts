@@ -1,4 +1,4 @@
-// The root hash of a Merkle Patricia trie. The trie itself is not kept.
+// The root hash of a Merkle Patricia trie, and the path to one of its values. The trie itself is not kept.
 import { type Input, RLP } from "@ethereumjs/rlp";
 import { fromHex, keccak, NO_BYTES, toHex } from "./bytes.ts";
 
@@ -7,9 +7,12 @@ type Leaf = readonly [key: string, value: Uint8Array];
 
 /** Keys must differ, and values must not be empty. The depth of the recursion is at most twice the length of a key. */
 export function trieRoot(entries: readonly (readonly [key: Uint8Array, value: Uint8Array])[]): Uint8Array {
+  return keccak(RLP.encode(node(leavesOf(entries), 0)));
+}
+
+function leavesOf(entries: readonly (readonly [key: Uint8Array, value: Uint8Array])[]): Leaf[] {
   const leaves = entries.map(([key, value]): Leaf => [toHex(key).slice(2), value]);
-  leaves.sort(([left], [right]) => (left < right ? -1 : 1));
-  return keccak(RLP.encode(node(leaves, 0)));
+  return leaves.sort(([left], [right]) => (left < right ? -1 : 1));
 }
 
 /** The root of a block's transactions or receipts. */
@@ -17,18 +20,59 @@ export function listRoot(values: readonly Uint8Array[]): Uint8Array {
   return trieRoot(values.map((value, index) => [RLP.encode(index), value]));
 }
 
+const listKey = (index: number): string => toHex(RLP.encode(index)).slice(2);
+
+/** The nodes from the root of a list to one item. Each value has at least 32 bytes, so no node is inside its parent. */
+export function listPath(values: readonly Uint8Array[], index: number): Uint8Array[] {
+  const trail: Trail = { key: listKey(index), nodes: [] };
+  const root = node(leavesOf(values.map((value, at) => [RLP.encode(at), value])), 0, trail);
+  return [root, ...trail.nodes.reverse()].map((each) => RLP.encode(each));
+}
+
+/** The item that a path proves; undefined if the path does not lead from this root to this index. Throws for invalid RLP. */
+export function listItem(root: Uint8Array, index: number, nodes: readonly Uint8Array[]): Uint8Array | undefined {
+  let [next, key] = [root, listKey(index)];
+  for (const [at, encoded] of nodes.entries()) {
+    if (toHex(keccak(encoded)) !== toHex(next)) return undefined;
+    const items = RLP.decode(encoded) as Uint8Array[];
+    if (items.length === 17) {
+      [next, key] = [items[Number.parseInt(key[0]!, 16)] ?? NO_BYTES, key.slice(1)];
+      continue;
+    }
+    const flags = items[0]![0]! >> 4;
+    const digits = toHex(items[0]!).slice(4 - (flags & 1));
+    if (flags >= 2) return digits === key && at === nodes.length - 1 ? items[1] : undefined;
+    if (!key.startsWith(digits)) return undefined;
+    [next, key] = [items[1]!, key.slice(digits.length)];
+  }
+  return undefined;
+}
+
+/** Collects the nodes above a key, from its leaf on. */
+interface Trail {
+  readonly key: string;
+  readonly nodes: Input[];
+}
+
+function child(leaves: readonly Leaf[], depth: number, trail: Trail | undefined): Input {
+  const isOnTrail = trail !== undefined && leaves.some(([key]) => key === trail.key);
+  const made = node(leaves, depth, isOnTrail ? trail : undefined);
+  if (isOnTrail) trail.nodes.push(made);
+  return reference(made);
+}
+
 /** The keys of `leaves` are sorted, and equal in their first `depth` digits. */
-function node(leaves: readonly Leaf[], depth: number): Input {
+function node(leaves: readonly Leaf[], depth: number, trail?: Trail): Input {
   if (leaves.length === 0) return NO_BYTES;
   const [first, value] = leaves[0]!;
   if (leaves.length === 1) return [path(first.slice(depth), true), value];
   const [last] = leaves.at(-1)!;
   let common = depth;
   while (common < first.length && first[common] === last[common]) common++;
-  if (common > depth) return [path(first.slice(depth, common), false), reference(node(leaves, common))];
+  if (common > depth) return [path(first.slice(depth, common), false), child(leaves, common, trail)];
   const branches = Array.from({ length: 16 }, (): Leaf[] => []);
   for (const leaf of leaves) if (leaf[0].length > depth) branches[Number.parseInt(leaf[0][depth]!, 16)]!.push(leaf);
-  return [...branches.map((branch) => reference(node(branch, depth + 1))), first.length === depth ? value : NO_BYTES];
+  return [...branches.map((branch) => child(branch, depth + 1, trail)), first.length === depth ? value : NO_BYTES];
 }
 
 function path(digits: string, isLeaf: boolean): Uint8Array {
@@ -37,8 +81,8 @@ function path(digits: string, isLeaf: boolean): Uint8Array {
 }
 
 /** A node that is shorter than a hash stays in its parent. */
-function reference(child: Input): Input {
-  if (child === NO_BYTES) return child;
-  const encoded = RLP.encode(child);
-  return encoded.length < 32 ? child : keccak(encoded);
+function reference(made: Input): Input {
+  if (made === NO_BYTES) return made;
+  const encoded = RLP.encode(made);
+  return encoded.length < 32 ? made : keccak(encoded);
 }
