@@ -58,6 +58,7 @@ export {
   MEMBER_TEXT_BYTES_MAX,
   type Membership,
   memberStatement,
+  OBSERVERS_MAX,
   type Observer,
   PUBLIC_KEY_BYTES,
   readEpoch,

@@ -1,6 +1,6 @@
 // Runs one epoch after the other. The machine, the log and the links outlive the runtime of an epoch.
 //
-//   following ──► running ──► sealed ──► signed ──► End ──► following, or leaving ──► retired, or following as a spare
+//   following ──► running ──► sealed ──► signed ──► End ──► following, or leaving ──► retired, or following as a spare or observer
 //
 // - following: a learner, an observer, or a member whose durable state lacks the last commit of the epoch before.
 // - sealed: the state includes the last commit of the epoch. The runtime still votes and answers, but applies nothing.
@@ -530,10 +530,12 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     this.self = lastSeat?.member ?? inState();
     if (self !== undefined) this.role = "member";
     else if (lastSeat === undefined) this.role = "learner";
+    // Another replica has this seat, with a new key. The old key gets no link, so this replica cannot supply its state.
+    else if (epoch.members.some(({ number }) => number === lastSeat.member.number)) this.role = "retired";
     else if (epoch.epoch === lastSeat.epoch + 1 && this.#succeededEpoch < epoch.epoch) this.role = "leaving";
     else this.role = epoch.spares.includes(lastSeat.member.number) ? "learner" : "retired";
-    const observer = this.self === undefined ? (this.self = this.#observation.findSelf()) : undefined;
-    if (observer !== undefined) this.role = observer.removedAt === 0 ? "observer" : "retired";
+    if (this.role === "learner" && inState() === undefined) this.#findObserver();
+    else this.#observation.end();
     const recorded = (membership.epoch < epoch.epoch ? epoch : membership).members.find(
       ({ number }) => number === self?.number,
     );
@@ -546,6 +548,13 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     if (this.#state === "started") this.#ports.changed?.();
   }
 
+  #findObserver(): void {
+    const observer = this.#observation.findSelf();
+    if (observer === undefined) return;
+    this.self = observer;
+    this.role = observer.removedAt === 0 ? "observer" : "retired";
+  }
+
   #updateHealth(): void {
     const { committee, epoch, self } = this.#ends;
     const isReached = (member: MemberNumber): boolean => member === self?.number || this.#peers.linked.has(member);
@@ -556,7 +565,9 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   #connect(member: MemberNumber, link: Link): void {
     if (this.#state !== "started") return;
     const running = this.#running?.isAnnounced === true ? this.#running : undefined;
-    this.#peers.inform(member, link, running !== undefined || this.#observation.isCurrent);
+    // An observer that has just got a seat may lack the last state. The old members must not leave before it has that state.
+    const isObserving = this.#ends.self === undefined && this.#observation.isCurrent;
+    this.#peers.inform(member, link, running !== undefined || isObserving);
     const runs = link.runs(this.epoch.epoch);
     if (runs) this.#started.add(member);
     const index = running?.indexes.get(member);

@@ -10,6 +10,8 @@ export const PUBLIC_KEY_BYTES = 32;
 /** Limit for the name, the address and the directory of a member. */
 export const MEMBER_TEXT_BYTES_MAX = 255;
 
+export const OBSERVERS_MAX = 500;
+
 export interface EpochMember extends Member {
   readonly number: MemberNumber;
   /** `host:port` for the other members. Empty for a member of the genesis until a command sets it. */
@@ -26,7 +28,7 @@ export interface Epoch {
   readonly fault: FaultBounds;
   /** In the order of their numbers. The position is the author index. */
   readonly members: readonly EpochMember[];
-  /** The spares when the epoch began. A former member that is among them does not stop. */
+  /** The spares when the epoch began, and the observers if a module selects the members. A former member among them does not stop. */
   readonly spares: readonly MemberNumber[];
 }
 
@@ -87,7 +89,7 @@ export function readEpoch(reader: Reader): Epoch {
     start: reader.varint(),
     fault: { crash: reader.varint(), byzantine: reader.varint() },
     members: Array.from({ length: reader.count(MEMBERS_MAX, 1) }, () => readMember(reader)),
-    spares: Array.from({ length: reader.count(MEMBERS_MAX, 1) }, () => reader.varint()),
+    spares: Array.from({ length: reader.count(OBSERVERS_MAX, 1) }, () => reader.varint()),
   };
 }
 

@@ -72,7 +72,9 @@ export class Peers {
     for (const member of [...membership.members, ...membership.learners])
       if (epoch.spares.includes(member.number)) known.set(member.number, { ...member, role: "learner" });
     for (const member of epoch.members) known.set(member.number, { ...member, role: "member" });
-    this.#addObservers(known, membership.observers, self);
+    // An observer can get a seat, and a member can become an observer. The certificate decides.
+    const observers = membership.observers.filter(({ number }) => known.get(number)?.role !== "member");
+    this.#addObservers(known, observers, self);
     if (self !== undefined) known.delete(self.number);
     this.known = known;
   }

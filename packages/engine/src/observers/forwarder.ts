@@ -16,6 +16,8 @@ export const SHORT_BYTES = 1024;
 /** A request waits so long for an upstream, and then so long for its answer and its commit. */
 const QUEUED_MS_MAX: Millis = 3000;
 const SENT_MS_MAX: Millis = 10_000;
+/** A Byzantine upstream can acknowledge commands and drop them. So in Byzantine mode, the upstream changes after this time. */
+const TURN_MS: Millis = 10_000;
 /** Memory of a request besides its command. */
 const REQUEST_WEIGHT = 64;
 /** A turn answers reads for at most this time. */
@@ -37,6 +39,7 @@ interface ForwarderPorts {
   readonly loop: Loop;
   readonly waitingBytesMax: number;
   upstreams(): readonly MemberNumber[];
+  isByzantine(): boolean;
   /** The last applied commit, and whether the next one is partly applied. */
   applied(): { readonly index: CommitIndex; readonly isPartial: boolean };
   setClock(time: Millis, aheadMs: Millis): void;
@@ -57,6 +60,7 @@ export class Forwarder {
   #upstream: MemberNumber | undefined;
   /** Selects the next upstream. Observers begin at different ones. */
   turn = 0;
+  #turnEndsAt: Millis = 0;
   #isDraining = false;
   waitingBytes = 0;
   wakeAt: Millis = Number.POSITIVE_INFINITY;
@@ -164,10 +168,12 @@ export class Forwarder {
 
   #sendQueued(now: Millis): void {
     const upstreams = this.#ports.upstreams();
+    this.#isDraining ||= now >= this.#turnEndsAt && this.#ports.isByzantine();
     if (this.#isDraining || !upstreams.includes(this.#upstream!)) {
       if (this.#sent.size > 0 || upstreams.length === 0) return;
       const others = upstreams.length > 1 ? upstreams.filter((peer) => peer !== this.#upstream) : upstreams;
       this.#upstream = others[this.turn++ % others.length];
+      this.#turnEndsAt = now + TURN_MS;
       this.#isDraining = false;
     }
     for (const request of this.#queued.splice(0, SENT_MAX - this.#sent.size)) {

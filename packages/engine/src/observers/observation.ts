@@ -53,6 +53,7 @@ export class Observation<T extends Ticket> {
       send: peers.send,
       waitingBytesMax: tuning.waitingBytesMax,
       upstreams: () => this.feed.upstreams(loop.now()),
+      isByzantine: () => ends.epoch.fault.byzantine > 0,
       applied: () => ({ index: history.index, isPartial: history.partial !== undefined }),
       setClock,
     });
@@ -75,7 +76,7 @@ export class Observation<T extends Ticket> {
 
   get wakeAt(): Millis {
     const staleAt = this.isCurrent ? this.#ports.follower().currentAt + CURRENT_MS : Number.POSITIVE_INFINITY;
-    return Math.min(staleAt, this.feed.wakeAt, this.forwarder.wakeAt);
+    return this.self ? Math.min(staleAt, this.feed.wakeAt, this.forwarder.wakeAt) : Number.POSITIVE_INFINITY;
   }
 
   /** Call it when the membership has changed, unless this replica is a member or a learner. */
@@ -90,6 +91,15 @@ export class Observation<T extends Ticket> {
     if (before === undefined) this.forwarder.turn = this.self?.number ?? 0;
     else if (before.removedAt === 0 && this.self!.removedAt > 0) mark("follower-removed", { commit: removedAt });
     return this.self;
+  }
+
+  /** Call it when this replica is a member or a learner. An observer that has got a seat forwards nothing any more. */
+  end(): void {
+    if (this.self === undefined) return;
+    this.self = undefined;
+    this.#wasCurrent = false;
+    this.#relay.clear();
+    this.forwarder.stop();
   }
 
   verified(batch: Batch, epoch: number): void {
