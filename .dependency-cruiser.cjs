@@ -56,10 +56,11 @@ module.exports = {
       name: "client-imports-no-other-package",
       comment: "The client runs in browsers.",
       severity: "error",
-      from: { path: inside("client/src/(?!receipts/)"), pathNot: "\\.test\\.ts$" },
-      to: { path: "^(packages|services)/", pathNot: inside("client/src/(?!receipts/)") },
+      from: { path: inside("client/src/(?!receipts/|light/)"), pathNot: "\\.test\\.ts$" },
+      to: { path: "^(packages|services)/", pathNot: inside("client/src/(?!receipts/|light/)") },
     },
     only("receipts-know-only-core", inside("client/src/receipts/"), [inside("(client|core)/src/")]),
+    only("the-light-client-knows-only-core-and-evm", inside("client/src/light/"), [inside("(client|core|evm)/src/")]),
     {
       name: "no-cycles",
       severity: "error",

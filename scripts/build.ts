@@ -12,6 +12,9 @@ const ROOT = join(dirname(fileURLToPath(import.meta.url)), "..");
 const SOURCE_CONDITION = "@quorate/source";
 const PUBLISHED = workspacesOf(ROOT).filter(({ manifest }) => manifest.files !== undefined);
 
+/** Of the folder of the contracts, only their sources. */
+const isPublished = (path: string): boolean => basename(dirname(path)) !== "contracts" || path.endsWith(".sol");
+
 export interface BuiltPackage {
   readonly name: string;
   readonly folder: string;
@@ -23,6 +26,7 @@ export interface BuiltPackage {
 
 export function buildPackages(destination: string): readonly BuiltPackage[] {
   run(process.execPath, [join(ROOT, "scripts/console.mjs")]);
+  run(process.execPath, [join(ROOT, "services/ledger/contracts/compile.mjs")]);
   return PUBLISHED.map((workspace) => {
     const source = join(ROOT, workspace.folder);
     const folder = join(destination, basename(source));
@@ -34,7 +38,7 @@ export function buildPackages(destination: string): readonly BuiltPackage[] {
     writeFileSync(join(folder, "package.json"), `${JSON.stringify(manifest, undefined, 2)}\n`);
     // Files that the compiler does not make.
     for (const extra of manifest.files.filter((path) => path !== "dist"))
-      cpSync(join(source, extra), join(folder, extra), { recursive: true });
+      cpSync(join(source, extra), join(folder, extra), { recursive: true, filter: isPublished });
     cpSync(join(source, "README.md"), join(folder, "README.md"));
     cpSync(join(ROOT, "LICENSE"), join(folder, "LICENSE"));
     return { name: manifest.name, folder, ...pack(folder, destination) };

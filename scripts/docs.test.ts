@@ -110,7 +110,8 @@ describe("documentation", () => {
   it("names only paths that exist", () => {
     for (const { path, text } of pages)
       for (const [, named = ""] of text.matchAll(/`((?:packages|services|scripts)\/[\w./-]+)`/g))
-        if (!/NAME|node\/console/.test(named)) expect(existsSync(join(root, named)), `${path}: ${named}`).toBe(true);
+        if (!/NAME|node\/console|ledger\/artifacts/.test(named))
+          expect(existsSync(join(root, named)), `${path}: ${named}`).toBe(true);
   });
 
   it("explains every verb of the quorate command", () => {

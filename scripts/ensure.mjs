@@ -4,8 +4,8 @@
 // Every task needs the packages of the root. Other packages are in folders with their own lock files, beside the code that
 // imports them; `needs` lists these folders for each task.
 import { spawn, spawnSync } from "node:child_process";
-import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { basename, dirname, join } from "node:path";
+import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { basename, dirname, join, resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { workspacesOf } from "./workspaces.mjs";
 
@@ -18,6 +18,8 @@ const node = (...args) => [process.execPath, "--conditions=@quorate/source", "--
 /** The folder with the compiler and the linters. */
 const TOOLS = "scripts";
 const tool = (name, ...args) => [process.execPath, join(root, TOOLS, "node_modules", name), ...args];
+/** The folder with the contracts of stake and their compiler. */
+const CONTRACTS = "services/ledger/contracts";
 const tsc = (project) => tool("typescript/bin/tsc", "-p", project, "--noEmit");
 
 const tasks = {
@@ -33,6 +35,7 @@ const tasks = {
   "test:bullmq": () => [node(join(root, "scripts/bullmq-tests.ts"), ...rest)],
   "test:ethereum": () => [node(join(root, "packages/evm/test/state-tests.ts"), ...rest)],
   build: () => [node(join(root, "scripts/build.ts"))],
+  contracts: () => [],
   screenshots: () => [node(join(root, "scripts/screenshots.ts"))],
   docs: () => [node(join(root, "scripts/command-reference.ts"))],
   "level:keep": () => [node(join(root, "scripts/keep-level.ts"))],
@@ -70,11 +73,26 @@ const needs = {
   // The type check reads the types of all packages that tests import.
   check: usualFolders,
   fix: () => [TOOLS],
-  build: () => [TOOLS],
+  build: () => [TOOLS, CONTRACTS],
+  contracts: () => [CONTRACTS],
+  quorate: () => (usesStake() ? [CONTRACTS] : []),
   screenshots: () => ["packages/console/test/browser"],
   bench: () => ["bench", ...rest.flatMap((name) => PROGRAMS_OF_BENCHMARKS.get(name) ?? [])],
-  example: () => lockedFolders("examples").filter((folder) => folder === join("examples", rest[0] ?? "")),
+  example: () => [
+    ...lockedFolders("examples").filter((folder) => folder === join("examples", rest[0] ?? "")),
+    ...(rest[0] === "staking" ? [CONTRACTS] : []),
+  ],
 };
+
+/** Whether the command creates a ledger with stake, or calls its contract. */
+function usesStake() {
+  const files = rest.flatMap((word, at) =>
+    rest[at - 1] === "--ledger" ? word : (/^--ledger=(.+)/.exec(word)?.[1] ?? []),
+  );
+  const paths = files.map((file) => resolve(process.env.INIT_CWD ?? ".", file)).filter(existsSync);
+  const isNamed = rest[0] === "stake" || (rest[0] === "local" && rest.some((word) => word.startsWith("--candidates")));
+  return isNamed || paths.some((path) => statSync(path).isFile() && readFileSync(path, "utf8").includes('"stake"'));
+}
 
 /** All folders below `parent` that have their own lock file. */
 function lockedFolders(parent = "") {
@@ -146,8 +164,11 @@ if (major < 20 || (major === 20 && minor < 19))
   fail(`Node.js ${process.versions.node} is too old: install 20.19 or newer`, 7);
 if (!Object.hasOwn(tasks, task))
   fail(`unknown task ${JSON.stringify(task)}; use one of ${Object.keys(tasks).join(", ")}`, 2);
-for (const folder of [".", ...(needs[task]?.() ?? [])]) installIfMissing(folder);
-for (const [command, ...args] of await tasks[task]()) {
+const folders = [".", ...(needs[task]?.() ?? [])].map((folder) => join(folder));
+for (const folder of folders) installIfMissing(folder);
+const compiles = folders.includes(join(CONTRACTS)) && task !== "check";
+const compile = compiles ? [[process.execPath, join(root, CONTRACTS, "compile.mjs")]] : [];
+for (const [command, ...args] of [...compile, ...(await tasks[task]())]) {
   // npm changes to the root directory. File names in the arguments are relative to INIT_CWD.
   const cwd = task === "quorate" || task === "sim" ? (process.env.INIT_CWD ?? process.cwd()) : root;
   const { status, signal } = await runToEnd(command, args, cwd);

@@ -9,11 +9,11 @@ import { checkAuction, checkJobRunner } from "./check-examples.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 
-function runExample(name: string): string {
+function runExample(name: string, timeout = 120_000): string {
   const { status, stdout, stderr } = spawnSync(process.execPath, [join(root, "scripts/ensure.mjs"), "example", name], {
     cwd: root,
     encoding: "utf8",
-    timeout: 120_000,
+    timeout,
   });
   expect(status, `${stdout}\n${stderr}`).toBe(0);
   return stdout;
@@ -49,6 +49,16 @@ describe("examples", () => {
   it("double-spend: one of two payments with the same nonce runs, also after a replica was killed", () => {
     expect(runExample("double-spend")).toMatch(/r4 is killed[\s\S]*nonce 9: \w+ is paid[\s\S]*all replicas agree/);
   });
+
+  it.runIf(atScale("long"))(
+    "staking: stake selects the validators, a Safe and a vote govern, and nothing is lost",
+    () => {
+      expect(runExample("staking", 900_000)).toMatch(
+        /r1 r2 r3 r6[\s\S]*r1 r3 r4 r6[\s\S]*1 gwei[\s\S]*r1 r3 r4 r5 r6[\s\S]*light client/,
+      );
+    },
+    900_000,
+  );
 
   it("tell how to run each of them", () => {
     const folders = readdirSync(join(root, "examples"), { withFileTypes: true }).filter((entry) => entry.isDirectory());

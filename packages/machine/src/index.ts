@@ -68,10 +68,11 @@ export {
 export { globOf, PATTERN_BYTES_MAX } from "./commands/glob.ts";
 export { kernelModule } from "./commands/kernel.ts";
 export { checkJoin } from "./commands/members.ts";
-export { presentObservers } from "./commands/observers.ts";
+export { presentObservers, removeObserver } from "./commands/observers.ts";
 export { PART } from "./commands/parts.ts";
 export { choiceCount, distinctRanks, repeatedChoices } from "./commands/random.ts";
 export { commandReference } from "./commands/reference.ts";
+export { prepareDigester, putObserver, seatMembers } from "./commands/selection.ts";
 export { heldBytes, payloadBytes } from "./commands/sizes.ts";
 export {
   type CommandTable,

@@ -144,6 +144,7 @@ export class Machine {
     const commands = commandTable(this.#modules, level);
     const digests = new Digests(this.#store, this.#digesters);
     const state = new State(this.#store, digests, this.config, cacheBytes, cluster);
+    state.members.areSelected = this.#modules.some(({ selectsMembers }) => selectsMembers);
     state.budget.onLong = () => this.onLongCommand?.();
     const runner = new Runner(commands, state, verifyClient);
     const reader = new Runner(commands, state, verifyClient);
@@ -206,6 +207,7 @@ export class Machine {
   /** Log time at which deadlines, garbage, keys over the limit or another digester need a commit. If that time has come: the next millisecond. */
   get nextDeadline(): Millis | undefined {
     const { deadlines, garbage, meta } = this.#state;
+    if (this.#index === 0 && this.#modules.some(({ begin }) => begin)) return meta.time + 1;
     if (isEvicting(meta) || this.#state.isChangingDigester) return meta.time + 1;
     const next = Math.min(deadlines.next, garbage.dueAt);
     return next === Number.POSITIVE_INFINITY ? undefined : Math.max(next, meta.time + 1);
@@ -265,6 +267,7 @@ export class Machine {
     state.meta.time = context.time;
     runner.beginCommit(context, groups.at(-1)?.aheadMs ?? 0);
     if (context.index === 1) foundFirstOperators(state);
+    if (context.index === 1) for (const { begin } of this.#modules) if (begin) runner.runHook(begin);
     if (context.endsEpoch === true) state.members.beginEpoch(context.index, state.members.roster);
     const { deadlinesPerCommit, deadlinesPerCommand, reclaimPerCommit, reclaimPerCommand } = this.config;
     const { garbageNext } = state.meta;

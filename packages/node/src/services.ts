@@ -4,7 +4,7 @@ import { httpService } from "@quorate/http";
 import { ledgerService } from "@quorate/ledger";
 import { guardModules, type Module } from "@quorate/machine";
 import { redisService } from "@quorate/redis";
-import type { ConnectionExtension, ServerDefinition, Service } from "@quorate/server";
+import type { ConnectionExtension, Founder, ServerDefinition, Service } from "@quorate/server";
 import { CONSOLE_DIRECTORY } from "./config/console-directory.ts";
 
 /** Modules run their hooks in this order, and servers start in it. */
@@ -46,6 +46,18 @@ export function checkServices({ services = {} }: Pick<Genesis, "services">): voi
       ]);
     section.check(data);
   }
+}
+
+/** The data for a new genesis with these replicas. */
+export async function completeServices(
+  services: Genesis["services"],
+  founders: readonly Founder[],
+): Promise<Genesis["services"]> {
+  const entries = Object.entries(services ?? {}).map(async ([name, data]) => {
+    const section = SERVICES.find((service) => service.name === name)?.genesis;
+    return [name, section?.complete === undefined ? data : await section.complete(data, founders)] as const;
+  });
+  return services && Object.fromEntries(await Promise.all(entries));
 }
 
 /** The modules of the services for this genesis, and the additional ones. */

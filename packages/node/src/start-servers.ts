@@ -46,6 +46,7 @@ export async function startServers(
   const host = { replica, access, log, instruments };
   const openRoutes = async () => (await Promise.all(all.map((service) => service.routes?.(host) ?? []))).flat();
   const shared = { ...host, servers, openRoutes, nextClientId: clientIds(replica) };
+  for (const service of all) await service.start?.(host);
   try {
     for (const server of known) {
       const options = wanted[server.name] as ServerOptions | undefined;

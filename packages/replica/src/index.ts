@@ -8,6 +8,7 @@ export {
   makeKeyPair,
   publicKeyOf,
   readPrivateKey,
+  secretOf,
   writePrivateKey,
 } from "./crypto/keys.ts";
 export { createNodeCrypto } from "./crypto/node-crypto.ts";

@@ -38,6 +38,7 @@ import {
   type ClientServer,
   type CommitListener,
   type ConnectionExtension,
+  type Identity,
   type Log,
   type OpenBackup,
   type Outcome,
@@ -253,6 +254,15 @@ class OpenReplica implements OpenedReplica {
 
   get role(): Role {
     return this.#place.role;
+  }
+
+  get areMembersSelected(): boolean {
+    return this.#options.modules.some(({ selectsMembers }) => selectsMembers);
+  }
+
+  get identity(): Identity | undefined {
+    const { self } = this.#place;
+    return self && this.#instance && this.#keys.identity(self.publicKey, this.#instance.data.id);
   }
 
   get ageMs(): Millis | undefined {

@@ -39,6 +39,7 @@ export { extended, Resubmissions } from "./resubmissions.ts";
 export type { Route, RouteSession, RouteSocket } from "./route.ts";
 export {
   type CommitListener,
+  type Identity,
   type OpenBackup,
   type Outcome,
   PAUSE_MS_MAX,
@@ -61,6 +62,6 @@ export {
   mayHaveClient,
   ServerError,
 } from "./server.ts";
-export type { GenesisSection, RouteHost, ServerDefinition, ServerHost, Service } from "./service.ts";
+export type { Founder, GenesisSection, RouteHost, ServerDefinition, ServerHost, Service } from "./service.ts";
 export { addressSchema, commaList, listenSchema, MEMBER_ADDRESSES, type Setting } from "./settings.ts";
 export { onInput } from "./socket-input.ts";

@@ -96,6 +96,16 @@ export interface OpenBackup {
 
 export type Role = StatusReport["role"];
 
+/** With it, a service speaks for its replica. */
+export interface Identity {
+  /** The id of the block log. */
+  readonly directory: string;
+  /** 32 bytes that follow from the private key, and do not reveal it. The same object until the key changes. */
+  readonly secret: Uint8Array;
+  /** Signs `memberStatement` of these words. Returns hex. */
+  sign(words: readonly string[]): string;
+}
+
 export interface RunningReplica {
   readonly name: string;
   /** Its members and fault bounds are those of epoch 0. */
@@ -106,6 +116,10 @@ export interface RunningReplica {
   /** Identifies this replica in all epochs. Undefined until a new replica has learned it. */
   readonly number: MemberNumber | undefined;
   readonly role: Role;
+  /** A module selects the members, so no command changes them. */
+  readonly areMembersSelected?: boolean;
+  /** Undefined until the replica has read its data and knows its number. */
+  readonly identity?: Identity | undefined;
   /** On an observer: the time since its state was last known to be up to date. */
   readonly ageMs?: Millis | undefined;
   readonly machineConfig: MachineConfig;

@@ -6,7 +6,7 @@ import type { ConnectionExtension } from "./connection/extension.ts";
 import type { Instruments } from "./instruments.ts";
 import type { Log } from "./log.ts";
 import type { Route } from "./route.ts";
-import type { RunningReplica } from "./running-replica.ts";
+import type { Identity, RunningReplica } from "./running-replica.ts";
 import type { ClientServer, Listen } from "./server.ts";
 import type { Setting } from "./settings.ts";
 
@@ -19,6 +19,8 @@ export interface Service<Name extends string = string, Settings extends object =
   readonly extension?: ConnectionExtension;
   readonly server?: ServerDefinition<Settings>;
   readonly genesis?: GenesisSection;
+  /** Begins work that does not depend on a server, and that ends with the replica. Called once, before the servers start. */
+  start?(host: RouteHost): Promise<void>;
   /** Paths on the port of the HTTP server. Called once, if that server is on. */
   routes?(host: RouteHost): Promise<readonly Route[]>;
 }
@@ -29,8 +31,19 @@ export interface GenesisSection {
   readonly example: unknown;
   /** Throws a `ConfigurationError` if the data are invalid. */
   check(data: unknown): void;
+  /** Returns the data for a new genesis, from those of its author or of a backup. `check` follows. */
+  complete?(data: unknown, founders: readonly Founder[]): Promise<unknown>;
   /** Returns the module that replaces `Service.module` in such a cluster. It has the same name and commands. */
   loadModule(data: unknown): Promise<Module>;
+}
+
+/** A replica whose key is made with the genesis. The members come first, in their order. */
+export interface Founder extends Pick<Identity, "secret"> {
+  readonly name: string;
+  readonly publicKey: Uint8Array;
+  /** For the other replicas. Empty if it may differ at each start. */
+  readonly address: string;
+  readonly isMember: boolean;
 }
 
 export type RouteHost = Pick<ServerHost, "replica" | "access" | "log" | "instruments">;

@@ -46,6 +46,8 @@ export async function getMembers(exchange: Exchange): Promise<void> {
 }
 
 function rosterForChange({ server: { replica } }: Exchange): Roster {
+  if (replica.areMembersSelected)
+    throw problem("NOPERM", "stake selects the members of this cluster; use quorate stake");
   if (replica.role !== "observer") return readRoster(replica);
   throw problem("ERR", `${replica.name} is an observer, and does not know which members are down; ask a member`);
 }

@@ -1,7 +1,8 @@
 // The ledger's section of the genesis, as JSON.
-import { ConfigurationError } from "@quorate/core";
+import { ConfigurationError, MEMBERS_MAX } from "@quorate/core";
 import { z } from "zod";
 import type { LedgerSettings } from "./module/settings.ts";
+import { CANDIDATES_MAX, SEATS_MIN, VALIDATORS } from "./module/stake/settings.ts";
 
 export const DEVELOPMENT_MNEMONIC = "test test test test test test test test test test test junk";
 
@@ -22,6 +23,7 @@ const DEVELOPMENT_ACCOUNTS: readonly string[] = [
 export interface LedgerGenesis {
   readonly chainId: number;
   readonly allocations: Readonly<Record<string, { readonly balance: string }>>;
+  readonly stake?: Readonly<Record<string, unknown>>;
 }
 
 /** For `quorate local`: each account has 10,000 ether. */
@@ -30,6 +32,27 @@ export const DEVELOPMENT_LEDGER: LedgerGenesis = {
   allocations: Object.fromEntries(DEVELOPMENT_ACCOUNTS.map((address) => [address, { balance: `${10n ** 22n}` }])),
 };
 
+/** For `quorate local --candidates`: account i bonds for the replica r(i + 1), and account 0 is the owner. */
+export function developmentStake(candidates: number, seats: number): NonNullable<LedgerGenesis["stake"]> {
+  return {
+    ...{ owner: DEVELOPMENT_ACCOUNTS[0], seats, periodSeconds: 10, unbondingSeconds: 600, longestLockSeconds: 3600 },
+    requiresApproval: false,
+    candidates: DEVELOPMENT_ACCOUNTS.slice(0, candidates).map((account, at) => {
+      return { name: `r${at + 1}`, account, amount: `${BigInt(1000 - 50 * at) * ETHER}` };
+    }),
+  };
+}
+
+export function stakeIn(data: unknown): LedgerGenesis["stake"] {
+  const stake = (data as LedgerGenesis | null | undefined)?.stake;
+  return typeof stake === "object" && stake !== null ? stake : undefined;
+}
+
+const ETHER = 10n ** 18n;
+const DAY = 24 * 3600;
+/** The bounds of the contract. */
+const STAKED_SUPPLY_MAX = 2n ** 128n - 1n;
+const GAS_PRICE_MAX = 10n ** 13n;
 const WORD_MAX = 2n ** 256n - 1n;
 
 function schema() {
@@ -40,10 +63,40 @@ function schema() {
       .transform((text) => text.toLowerCase() as `0x${string}`);
   const address = hex(/^0x[\da-f]{40}$/i, "give an address: 0x and 40 digits");
   const word = hex(/^(\d{1,77}|0x[\da-f]{1,64})$/i, 'give a number as a string: "1000" or "0x3e8"').transform(BigInt);
+  const code = hex(/^0x([\da-f]{2}){1,24576}$/i, "give 1 to 24,576 bytes in hexadecimal");
+  const seconds = (least: number) =>
+    z
+      .int()
+      .min(least)
+      .max(3650 * DAY);
+  const candidate = z.strictObject({
+    name: z.string().regex(/^[A-Za-z0-9._-]{1,63}$/, { error: "give the name of a member" }),
+    account: address,
+    amount: word,
+    lockSeconds: seconds(0).default(0),
+    commission: z.int().min(0).max(10_000).default(0),
+    key: hex(/^0x(?!0{64})[\da-f]{64}$/i, "give the candidate the name of a member"),
+    attester: address,
+    address: z.string().regex(/^[ -~]{0,255}$/),
+  });
+  const stake = z.strictObject({
+    owner: address,
+    seats: z.int().min(SEATS_MIN).max(MEMBERS_MAX).default(21),
+    isLottery: z.boolean().default(false),
+    requiresApproval: z.boolean().default(true),
+    periodSeconds: seconds(1).default(DAY),
+    minStake: word.default(ETHER),
+    unbondingSeconds: seconds(2).default(14 * DAY),
+    longestLockSeconds: seconds(1).default(90 * DAY),
+    candidates: z.array(candidate).max(CANDIDATES_MAX).default([]),
+    attesters: z.array(address, { error: "create the cluster with quorate init" }).min(1),
+    createdAt: z.int(),
+    code,
+  });
   const allocation = z
     .strictObject({
       balance: word.default(0n),
-      code: hex(/^0x([\da-f]{2}){1,24576}$/i, "give 1 to 24,576 bytes in hexadecimal").optional(),
+      code: code.optional(),
       storage: z.record(hex(/^0x[\da-f]{1,64}$/i, "give a slot in hexadecimal"), word).optional(),
     })
     .refine(({ code, storage }) => code !== undefined || storage === undefined, { error: "storage needs code" });
@@ -66,7 +119,42 @@ function schema() {
       .min(1)
       .max(2 ** 24)
       .optional(),
+    stake: stake.optional(),
   });
+}
+
+/** Returns the settings with the contract. Commit 1 would stop each replica if the contract refused a value. */
+function withContract(
+  settings: LedgerSettings,
+  stake: NonNullable<z.infer<ReturnType<typeof schema>>["stake"]>,
+): LedgerSettings {
+  const { candidates, code } = stake;
+  const balance = candidates.reduce((sum, { amount }) => sum + amount, 0n);
+  const supply = Object.values(settings.allocations).reduce((sum, each) => sum + each.balance, balance);
+  const isRepeated = (field: "account" | "attester" | "key" | "name"): boolean =>
+    new Set(candidates.map((each) => each[field])).size < candidates.length;
+  const addresses = [stake.owner, ...candidates.flatMap(({ account, attester }) => [account, attester])];
+  const remedies = Object.entries({
+    "allocate less than 2^128 wei in all": supply > STAKED_SUPPLY_MAX,
+    [`allocate nothing to ${VALIDATORS}`]: VALIDATORS in settings.allocations,
+    "omit feeRecipient, because the fees go to the validators": BigInt(settings.feeRecipient) !== 0n,
+    [`give a minGasPrice of at most ${GAS_PRICE_MAX}`]: settings.minGasPrice > GAS_PRICE_MAX,
+    "give a periodSeconds of at most half of unbondingSeconds": 2 * stake.periodSeconds > stake.unbondingSeconds,
+    "give a minStake from 1 to 2^128 - 1": stake.minStake === 0n || stake.minStake > STAKED_SUPPLY_MAX,
+    "give each candidate at least minStake": candidates.some(({ amount }) => amount < stake.minStake),
+    "lock for at most longestLockSeconds": candidates.some(({ lockSeconds }) => lockSeconds > stake.longestLockSeconds),
+    "give each candidate its own name, account and keys": (["account", "attester", "key", "name"] as const).some(
+      isRepeated,
+    ),
+    "do not use the zero address": addresses.some((each) => BigInt(each) === 0n),
+  }).flatMap(([remedy, isNeeded]) => (isNeeded ? remedy : []));
+  if (remedies.length > 0)
+    throw new ConfigurationError("the stake of the ledger is invalid", [remedies.join(", and ")]);
+  return {
+    ...settings,
+    feeRecipient: VALIDATORS,
+    allocations: { ...settings.allocations, [VALIDATORS]: { balance, code } },
+  };
 }
 
 /** Throws a `ConfigurationError`. */
@@ -80,5 +168,5 @@ export function readSettings(json: unknown): LedgerSettings {
   }
   if (Object.values(data.allocations).reduce((sum, { balance }) => sum + balance, 0n) > WORD_MAX)
     throw new ConfigurationError("the balances of the ledger exceed 256 bits together", ["allocate less"]);
-  return data;
+  return data.stake === undefined ? data : withContract(data, data.stake);
 }

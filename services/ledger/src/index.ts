@@ -1,9 +1,9 @@
 // The ledger service. A replica loads the EVM only if the genesis has a ledger.
 import type { Service } from "@quorate/server";
-import { DEVELOPMENT_LEDGER, readSettings } from "./genesis.ts";
+import { DEVELOPMENT_LEDGER, readSettings, stakeIn } from "./genesis.ts";
 import { absentLedger } from "./module/commands.ts";
 
-export { DEVELOPMENT_LEDGER, DEVELOPMENT_MNEMONIC, type LedgerGenesis } from "./genesis.ts";
+export { DEVELOPMENT_LEDGER, DEVELOPMENT_MNEMONIC, developmentStake, type LedgerGenesis } from "./genesis.ts";
 
 export const ledgerService: Service<"ledger"> = {
   name: "ledger",
@@ -11,6 +11,12 @@ export const ledgerService: Service<"ledger"> = {
   genesis: {
     example: DEVELOPMENT_LEDGER,
     check: readSettings,
+    async complete(data, founders) {
+      const stake = stakeIn(data);
+      if (stake === undefined) return data;
+      const { completeStake } = await import("./stake/complete.ts");
+      return { ...(data as object), stake: completeStake(stake, founders) };
+    },
     async loadModule(data) {
       const [{ createLedgerModule }, { nativeRecover }] = await Promise.all([
         import("./module/index.ts"),
@@ -18,6 +24,10 @@ export const ledgerService: Service<"ledger"> = {
       ]);
       return createLedgerModule(readSettings(data), nativeRecover());
     },
+  },
+  async start(host) {
+    if (stakeIn(host.replica.genesis.services?.["ledger"]) !== undefined)
+      (await import("./stake/validator.ts")).startValidator(host);
   },
   async routes(host) {
     if (host.replica.genesis.services?.["ledger"] === undefined) return [];

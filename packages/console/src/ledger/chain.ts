@@ -45,6 +45,11 @@ export async function read<T extends readonly unknown[]>(...calls: readonly Call
   return answers.map(({ result }) => result) as unknown as T;
 }
 
+/** Undefined if the ledger has no stake. */
+export async function readStake<Stake>(): Promise<Stake | undefined> {
+  return (await request<{ result?: Stake }>("eth", { jsonrpc: "2.0", id: 1, method: "quorate_getStake" })).result;
+}
+
 export const hexOf = (number: number): string => `0x${number.toString(16)}`;
 export const decimal = (hex: string): string => BigInt(hex).toString();
 

@@ -1,11 +1,12 @@
-// The explorer of the ledger. `#/ledger?find=…` names a block, a transaction or an address; without it, the page shows new blocks.
+// The explorer of the ledger. `#/ledger?find=…` names a block, a transaction or an address; without it, the page shows validators and new blocks.
 import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useEffect } from "preact/hooks";
 import { RequestError } from "../cluster/api.ts";
 import { t } from "../preferences.ts";
 import { linkTo, query } from "../route.ts";
-import { type Block, hexOf, type Receipt, read, type Transaction } from "./chain.ts";
+import { type Block, hexOf, type Receipt, read, readStake, type Transaction } from "./chain.ts";
+import { type Stake, Validators } from "./validators.tsx";
 import { AddressView, BlockList, BlockView, TransactionView } from "./views.tsx";
 
 const REFRESH_MS = 2_000;
@@ -19,7 +20,13 @@ async function load(find: string): Promise<ComponentChildren> {
     const blocks = await read<(Block | null)[]>(
       ...numbers.map((at) => ["getBlockByNumber", hexOf(at), false] as const),
     );
-    return <BlockList blocks={blocks.filter((block) => block !== null)} />;
+    const stake = await readStake<Stake>();
+    return (
+      <>
+        {stake !== undefined && <Validators stake={stake} />}
+        <BlockList blocks={blocks.filter((block) => block !== null)} />
+      </>
+    );
   }
   if (/^0x[\da-f]{40}$/i.test(find)) {
     const calls = ["getBalance", "getTransactionCount", "getCode"].map((method) => [method, find, "latest"] as const);

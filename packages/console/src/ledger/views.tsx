@@ -9,14 +9,14 @@ const DIGITS_MAX = 2050;
 
 type Row = readonly ComponentChildren[];
 
-const link = (find: string, text = find) => <a href={linkTo("ledger", { find })}>{text}</a>;
-const shortLink = (find: string) => link(find, `${find.slice(0, 10)}…${find.slice(-6)}`);
+export const link = (find: string, text = find) => <a href={linkTo("ledger", { find })}>{text}</a>;
+export const shortLink = (find: string) => link(find, `${find.slice(0, 10)}…${find.slice(-6)}`);
 const timeOf = ({ timestamp }: Block<unknown>): string =>
   timestamp === "0x0" ? "" : new Date(1000 * Number(timestamp)).toLocaleString();
 const bytes = (hex: string): string => (hex.length > DIGITS_MAX ? `${hex.slice(0, DIGITS_MAX)}…` : hex);
 
 /** The first cell of each row is its heading. */
-function Table({
+export function Table({
   title,
   columns,
   rows,

@@ -33,6 +33,7 @@ import { type Arguments, type CommandContext, type CommandFamily, NO_KEYS } from
 import { type DeclaredErrors, declareErrors } from "./command-error.ts";
 import { shown, syntaxError } from "./errors.ts";
 import { checkNoObserver, feedersOf, presentObservers, removeObserver } from "./observers.ts";
+import { prepareDigester } from "./selection.ts";
 
 const WORDS = {
   memberName: "ERR the name of a member has 1 to 63 letters, digits, dots, hyphens or underscores",
@@ -57,6 +58,7 @@ const WORDS = {
     "NOPERM the genesis names no operators, so the members cannot change; restore a backup into a cluster with operators",
   memberNeedsVote:
     "NOPERM in Byzantine mode, only a vote of the operators can change the members; attach the command to a vote of the panel '{0}'",
+  memberSelected: "NOPERM stake selects the members of this cluster; use quorate stake",
   memberNotInvited: "ERR the token for '{0}' is used, cancelled or expired; ask for a new one",
   memberNoLearner: "ERR there is no learner '{0}'",
   memberSignature: "NOPERM the signature of the {0} is not valid",
@@ -131,6 +133,7 @@ function checkNewKey({ learners, members, observers }: Roster, key: Uint8Array):
 /** One Byzantine member can write any command as any user, so permissions prove nothing in Byzantine mode. */
 function authorize(context: CommandContext): Roster {
   const { state } = context;
+  if (state.members.areSelected) throw errors.memberSelected();
   if (state.isByzantine && !isApprovedBy(context, OPERATORS_PANEL))
     throw readPanel(state, OPERATORS_PANEL) ? errors.memberNeedsVote(OPERATORS_PANEL) : errors.memberFixed();
   return state.members.roster;
@@ -339,7 +342,6 @@ function set(context: CommandContext, [name, ...rest]: Arguments): Reply {
   return beginEpoch(context, { kind: "put", member }, options.has("force"));
 }
 
-/** A member could forge a snapshot for the fast digest, so Byzantine mode begins only when the digest is cryptographic. */
 function setFaults(context: CommandContext, [crash, byzantine, ...rest]: Arguments): Reply {
   const { state } = context;
   const roster = authorize(context);
@@ -353,10 +355,8 @@ function setFaults(context: CommandContext, [crash, byzantine, ...rest]: Argumen
   if (isEntering && keyword === undefined) throw errors.memberOperatorsMissing();
   if (!isEntering && keyword !== undefined) throw errors.memberOperatorsNotNow();
   changed(roster, change, isForced);
-  const digester = isByzantine === state.members.cluster.first.fault.byzantine > 0 ? 0 : 1;
-  const isPrepared = !isEntering || (state.digests.digester === digester && !state.digests.isMoving);
+  const isPrepared = prepareDigester(state, isByzantine) || !isEntering;
   const found = (): void => foundOperators(state, keys, thresholdArgument(threshold!));
-  state.members.update({ digester });
   if (!isPrepared) {
     // Invalid operators are refused before the work begins.
     context.rehearse(found);

@@ -1,5 +1,5 @@
 // The rules for observers, which the commands about members apply. An observer changes no committee, so it begins no epoch.
-import type { MemberNumber, Observer } from "@quorate/core";
+import { type MemberNumber, OBSERVERS_MAX, type Observer } from "@quorate/core";
 import type { ByteString } from "../bytes/byte-string.ts";
 import type { Roster } from "../state/members.ts";
 import type { CommandContext } from "./command.ts";
@@ -15,7 +15,6 @@ const WORDS = {
 
 const errors: DeclaredErrors<typeof WORDS> = declareErrors("kernel", WORDS);
 
-const OBSERVERS_MAX = 500;
 const FEEDERS_MAX = 4;
 /** So many removed observers can still learn of their removal. */
 const REMOVED_MAX = 32;

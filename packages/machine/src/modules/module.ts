@@ -1,4 +1,4 @@
-// A module is the part of a service that runs in the state machine: its commands, and two hooks.
+// A module is the part of a service that runs in the state machine: its commands, and its hooks.
 //
 // A module keeps its state in records only. Undo, budgets, digests, snapshots and backups then cover that state.
 import type { Millis } from "@quorate/core";
@@ -16,6 +16,10 @@ export interface Module {
   /** The prefix of its records. */
   readonly name: string;
   readonly families: readonly CommandFamily[];
+  /** The module changes the members and the observers, with the functions of `selection.ts`. No command does then. */
+  readonly selectsMembers?: boolean;
+  /** Runs at the start of commit 1, also in a cluster that is restored from a backup. That commit does not wait for a command. */
+  begin?(context: CommandContext): void;
   /** Runs once for each deadline that log time has reached, before the commands of the commit. */
   onDeadline?(context: CommandContext, id: ByteString): void;
   /** Runs after the commands of a commit, if the commit used the records of this module before this hook's turn. */

@@ -3,6 +3,7 @@
 //   invitation ──MEMBER.JOIN──► learner ──MEMBER.READY──► member ──MEMBER.REMOVE, or a successor──► removed
 //   invitation ──MEMBER.JOIN──► spare ◄──MEMBER.DEAD of a quorum──► member
 //   invitation ──MEMBER.JOIN──► observer ──MEMBER.REMOVE──► removed
+//   observer ◄──a module that selects the members──► member
 //
 // A change of the committee ends the epoch with the present commit. All changes of one commit form one new epoch.
 import {
@@ -88,6 +89,8 @@ export interface Roster extends Membership {
 
 export class Members {
   readonly cluster: Cluster;
+  /** A module selects the members. */
+  areSelected = false;
   readonly #batch: Batch;
   readonly #first: Roster;
   /** Valid while its record is the current one. */
@@ -125,7 +128,10 @@ export class Members {
   beginEpoch(index: CommitIndex, { fault, members }: Composition): void {
     const { roster } = this;
     const epoch = roster.start === index ? roster.epoch : roster.epoch + 1;
-    const spares = roster.learners.filter(({ spareAfterMs }) => spareAfterMs > 0).map(({ number }) => number);
+    const spares = [
+      ...roster.learners.filter(({ spareAfterMs }) => spareAfterMs > 0),
+      ...roster.observers.filter(({ removedAt }) => this.areSelected && removedAt === 0),
+    ].map(({ number }) => number);
     this.#batch.put(MEMBERS_KEY, packRoster({ ...roster, epoch, start: index, fault, members, spares }));
   }
 }

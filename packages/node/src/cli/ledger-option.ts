@@ -1,7 +1,7 @@
 // The option `--ledger` of the verbs that create a cluster.
 import { readFile } from "node:fs/promises";
 import type { Genesis } from "@quorate/core";
-import { DEVELOPMENT_LEDGER, DEVELOPMENT_MNEMONIC, type LedgerGenesis } from "@quorate/ledger";
+import { DEVELOPMENT_LEDGER, DEVELOPMENT_MNEMONIC, developmentStake, type LedgerGenesis } from "@quorate/ledger";
 import { UsageError } from "./exit-code.ts";
 
 /** The genesis data for `--ledger FILE`. Without a file, the accounts of the public test mnemonic are funded. */
@@ -15,11 +15,26 @@ export async function servicesWithLedger(file: string | true | undefined): Promi
   }
 }
 
+/** The genesis data for `--ledger --candidates N` with so many seats. */
+export function servicesWithCandidates(
+  file: string | true | undefined,
+  candidates: number,
+  seats = 4,
+): Genesis["services"] {
+  if (file !== true) throw new UsageError("--candidates needs --ledger without a file; a file has its own field stake");
+  if (seats < 4 || seats > candidates)
+    throw new UsageError(`--replicas is the number of seats: give 4 to ${candidates}`);
+  return { ledger: { ...DEVELOPMENT_LEDGER, stake: developmentStake(candidates, seats) } };
+}
+
+export const hasStake = ({ services }: Genesis): boolean =>
+  (services?.["ledger"] as LedgerGenesis | undefined)?.stake !== undefined;
+
 /** Lines for the start-up text of a local cluster. `urls` are those of the HTTP servers. */
 export function describeLedger({ services }: Genesis, urls: readonly string[]): readonly string[] {
   const ledger = services?.["ledger"] as LedgerGenesis | undefined;
   if (ledger === undefined) return [];
-  const isDevelopment = JSON.stringify(ledger) === JSON.stringify(DEVELOPMENT_LEDGER);
+  const isDevelopment = JSON.stringify(ledger.allocations) === JSON.stringify(DEVELOPMENT_LEDGER.allocations);
   const accounts = [
     `  Accounts with 10,000 ether each, of the public mnemonic "${DEVELOPMENT_MNEMONIC}":`,
     ...Object.keys(DEVELOPMENT_LEDGER.allocations).map((address) => `    ${address}`),

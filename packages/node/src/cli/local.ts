@@ -11,7 +11,7 @@ import { printServers } from "../config/new-cluster.ts";
 import { readReplicaFiles } from "../config/replica-files.ts";
 import { SERVERS } from "../services.ts";
 import { type Context, commandName, type Io } from "./io.ts";
-import { describeLedger, servicesWithLedger } from "./ledger-option.ts";
+import { describeLedger, hasStake, servicesWithCandidates, servicesWithLedger } from "./ledger-option.ts";
 import {
   checkPorts,
   flagsOf,
@@ -56,6 +56,11 @@ export function addLocal(program: Command, context: Context): void {
       "add a ledger for Ethereum's tools; the defaults become 4 replicas, 1 Byzantine (default file: ten funded test accounts)",
       text,
     )
+    .option(
+      "--candidates <n>",
+      "with --ledger: run so many replicas, and let stake select --replicas of them every 10 s",
+      wholeNumber(4, 10),
+    )
     .option("--value-mib <MiB>", VALUE_MIB_HELP, valueMib)
     .option("--port-offset <n>", "add this to every port, for a second cluster", wholeNumber(0, PORT_OFFSET_MAX))
     .addOption(new Option("--no-restart", "do not restart a replica whose process ended").conflicts("inProcess"))
@@ -88,7 +93,11 @@ Examples:
       const directory = isTemporary ? await mkdtemp(join(tmpdir(), "quorate-")) : resolve(dir);
       const stop = listenForStop(context, seconds);
       try {
-        const cluster = await openLocalCluster({ ...options, directory, services: await servicesWithLedger(ledger) });
+        const services =
+          options.candidates === undefined
+            ? await servicesWithLedger(ledger)
+            : servicesWithCandidates(ledger, options.candidates, options.replicas);
+        const cluster = await openLocalCluster({ ...options, directory, services });
         await checkPorts(cluster.members);
         const show = (running: RunningCluster) =>
           context.stdout(
@@ -118,8 +127,11 @@ function printCluster({ directory, genesis, isExisting }: LocalClusterFiles, tex
   const [http, redis, lastRedis] = [first.servers["http"]!, first.servers["redis"]!, last.servers["redis"]!];
   const url = `http://${printAddress(http)}`;
   const target = http.port === 8_001 ? "" : ` --url ${url}`;
-  const tolerated =
-    byzantine === 0 ? `${crash} may crash` : `${byzantine} may be Byzantine and ${crash} more may crash`;
+  const tolerated = hasStake(genesis)
+    ? "stake selects the members"
+    : byzantine === 0
+      ? `${crash} may crash`
+      : `${byzantine} may be Byzantine and ${crash} more may crash`;
   return [
     "",
     `  ${isExisting ? "Existing" : "New"} cluster of ${members.length} replicas; ${tolerated}. Every replica accepts every command.`,
@@ -144,6 +156,9 @@ function printCluster({ directory, genesis, isExisting }: LocalClusterFiles, tex
       [`  redis-cli -p ${redis.port} SET a 1`, `then: redis-cli -p ${lastRedis.port} GET a`],
       [`  ${command} call${target} INCR counter`, "the same over HTTP"],
       [`  ${command} status${target}`, "members and quorum; explain gives reasons and remedies"],
+      ...(hasStake(genesis)
+        ? [[`  ${command} stake list${target}`, "candidates, weights and the next selection"]]
+        : []),
       [`  open ${url}/`, "the console; also /metrics and /openapi.json"],
       ...(members.length > 2 && pids.size > 1
         ? [[`  kill -9 ${pids.get(last.name) ?? "PID"}`, `${last.name} crashes; the others keep serving`]]

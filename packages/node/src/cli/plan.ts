@@ -15,6 +15,7 @@ import type { Context } from "./io.ts";
 import { JSON_HELP, list, wholeNumber } from "./options.ts";
 import { makePlan, type PlanRequest, QUORUMS_LIST_MAX } from "./plan/plan.ts";
 import { printPlan } from "./plan/print.ts";
+import { planTakeover, printTakeover } from "./plan/takeover.ts";
 
 export function addPlan(program: Command, context: Context): void {
   program
@@ -30,6 +31,12 @@ export function addPlan(program: Command, context: Context): void {
     .option("--stakes <3,1,1>", "stake of each member (default: 1 each)", list(wholeNumber(1, STAKE_TOTAL_MAX)))
     .option("--regions <a,b,c>", "region of each member, for latency in milliseconds", list(readRegion))
     .option("--reliability <0.99>", "share of time that a member is up: one value, or one for each", list(readShare))
+    .option(
+      "--attacker <percent>",
+      "for selection by stake: the share of all weight that an attacker has",
+      wholeNumber(1, 99),
+    )
+    .option("--candidates <n>", "with --attacker: the number of honest candidates (default: 80)", wholeNumber(1, 200))
     .option("--json", JSON_HELP)
     .addHelpText(
       "after",
@@ -54,14 +61,22 @@ Expected latency:
   members      [{ name, stake, region?, reliability?,
                   latency: { delays: { idle, loaded, read }, ms?: { idle, loaded, read } } }]
   notes        [text]
+  With --attacker: { percent, honest, seats, heaviest: { seats, share }, lottery: { chance, chanceWithSeats } }
   An impossible committee gives { error: { code: "configuration", message } } and exit code ${EXIT.configuration}.
 
 Examples:
   quorate plan --members 5
   quorate plan --members 7 --byzantine 1 --reliability 0.99
+  quorate plan --members 21 --attacker 20
   quorate plan --regions dublin,london,virginia --json`,
     )
-    .action(async ({ json, ...options }) => {
+    .action(async ({ attacker, candidates, json, ...options }) => {
+      if (attacker === undefined && candidates !== undefined) throw new UsageError("--candidates needs --attacker");
+      if (attacker !== undefined) {
+        const takeover = planTakeover({ percent: attacker, honest: candidates ?? 80, seats: options.members ?? 21 });
+        context.stdout(json ? `${JSON.stringify(takeover)}\n` : printTakeover(takeover));
+        return;
+      }
       const plan = makePlan(completeRequest(options));
       context.stdout(json ? `${JSON.stringify(plan)}\n` : printPlan(plan));
     });

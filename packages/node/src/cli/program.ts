@@ -14,6 +14,7 @@ import { addMember } from "./member.ts";
 import { addPlan } from "./plan.ts";
 import { addRecover } from "./recover.ts";
 import { addCall, addExplain, addStatus } from "./remote-commands.ts";
+import { addStake } from "./stake.ts";
 import { addStart } from "./start.ts";
 import { columns } from "./text.ts";
 import { addVote } from "./vote.ts";
@@ -63,6 +64,7 @@ export function createProgram(context: Context): Command {
     addVote,
     addMember,
     addJoin,
+    addStake,
     addKey,
     addLevel,
     addBackup,

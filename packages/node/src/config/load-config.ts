@@ -78,7 +78,13 @@ interface SourcedValue {
 
 const CONFIG_VARIABLE = "QUORATE_CONFIG";
 /** Variables of the `quorate` command that are not settings. */
-const OTHER_VARIABLES: readonly string[] = [CONFIG_VARIABLE, "QUORATE_URL", "QUORATE_TOKEN", "QUORATE_USER"];
+const OTHER_VARIABLES: readonly string[] = [
+  CONFIG_VARIABLE,
+  "QUORATE_URL",
+  "QUORATE_TOKEN",
+  "QUORATE_USER",
+  "QUORATE_ACCOUNT_KEY",
+];
 /** Variables that Kubernetes sets in every container if a service is called quorate or quorate-something. */
 const SERVICE_LINK = /_(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT|PORT_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)$/;
 

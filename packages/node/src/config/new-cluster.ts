@@ -11,10 +11,11 @@ import {
   type Durability,
   type KeyPair,
   makeKeyPair,
+  secretOf,
   writePrivateKey,
 } from "@quorate/replica";
 import { type Address, isLoopback, printAddress } from "@quorate/server";
-import { SERVERS } from "../services.ts";
+import { completeServices, SERVERS } from "../services.ts";
 import { newGenesis, printGenesis } from "./genesis-file.ts";
 import { ConfigProblems } from "./problem.ts";
 
@@ -41,6 +42,10 @@ export function printServers({ servers }: Pick<NewMember, "servers">): Readonly<
 export interface NewClusterOptions {
   readonly directory: string;
   readonly members: readonly NewMember[];
+  /** Further replicas without a seat, which the data of a service name. */
+  readonly candidates?: readonly NewMember[];
+  /** The addresses may differ at each start, so the genesis must not contain them. */
+  readonly isLocal?: boolean;
   readonly fault: FaultBounds;
   readonly operators?: Genesis["operators"];
   readonly durability: Durability;
@@ -53,11 +58,13 @@ export interface NewClusterOptions {
 
 /** Throws `ConfigProblems` if the directory is not empty. */
 export async function makeCluster(options: NewClusterOptions): Promise<Genesis> {
-  const { directory, members, fault, valueMib } = options;
-  const keyed = members.map((member) => ({ ...member, key: makeKeyPair() }));
+  const { candidates = [], directory, members, fault, valueMib } = options;
+  const keyed = [...members, ...candidates].map((member, at) => {
+    return { ...member, key: makeKeyPair(), isMember: at < members.length };
+  });
   // Throws if the fault bounds are impossible, before anything is written.
   const committee: Pick<CommitteeOptions, "members" | "fault"> = {
-    members: keyed.map(({ name, stake, key }) => ({ name, stake, publicKey: key.publicKey })),
+    members: keyed.slice(0, members.length).map(({ name, stake, key }) => ({ name, stake, publicKey: key.publicKey })),
     fault,
   };
   createCommittee(committee);
@@ -68,10 +75,17 @@ export async function makeCluster(options: NewClusterOptions): Promise<Genesis> 
     throw new ConfigProblems([{ key: "", where: directory, what }]);
   }
   const limits = valueMib === undefined ? {} : { valueBytesMax: valueMib * 2 ** 20 };
-  const genesis = newGenesis(
-    { ...committee, operators: options.operators, limits, services: options.services },
-    options.backup,
-  );
+  const founders = keyed.map(({ isMember, key: { privateKey, publicKey }, name, peer }) => {
+    return {
+      name,
+      publicKey,
+      secret: secretOf(privateKey),
+      address: options.isLocal ? "" : printAddress(peer),
+      isMember,
+    };
+  });
+  const services = await completeServices(options.services, founders);
+  const genesis = newGenesis({ ...committee, operators: options.operators, limits, services }, options.backup);
   for (const member of keyed) await writeMember(member, genesis, options);
   await writeFile(join(directory, GENESIS_FILE), printGenesis(genesis), { flag: "wx" });
   return genesis;
@@ -84,7 +98,7 @@ export const CONFIG_FILE = "quorate.yaml";
 export const INITIAL_STATE_FILE = "initial-state";
 
 async function writeMember(
-  member: NewMember & { readonly key: KeyPair },
+  member: NewMember & { readonly key: KeyPair; readonly isMember: boolean },
   genesis: Genesis,
   { backup, directory, members, durability }: NewClusterOptions,
 ): Promise<void> {
@@ -94,7 +108,8 @@ async function writeMember(
   await writePrivateKey(join(folder, KEY_FILE), member.key.privateKey);
   await writeFile(join(folder, GENESIS_FILE), printGenesis(genesis), { flag: "wx" });
   await writeFile(join(folder, CONFIG_FILE), printConfigFile(member, { members, durability, genesis }), { flag: "wx" });
-  await makeDataDirectory(join(folder, "data"), genesis);
+  if (member.isMember) await makeDataDirectory(join(folder, "data"), genesis);
+  else await mkdir(join(folder, "data"));
 }
 
 export function makeDataDirectory(directory: string, genesis: Genesis): Promise<void> {

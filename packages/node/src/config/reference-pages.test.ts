@@ -63,6 +63,8 @@ describe("docs/operations.md", () => {
     for (const { start } of SERVERS) await (await start(testHost(replica, { instruments }))).close();
     Object.assign(replica, { genesis: { ...replica.genesis, ...EXAMPLE_GENESIS } });
     for (const service of SERVICES) await service.routes?.(testHost(replica, { instruments }));
+    Object.assign(replica, { genesis: { ...replica.genesis, services: { ledger: { stake: {} } } } });
+    for (const service of SERVICES) await service.start?.(testHost(replica, { instruments }));
     const peers = [
       {
         ...newPeerCounters(),

@@ -2,7 +2,7 @@
 // private key.
 //
 // A private key that other users of the machine can read is refused. Errors never contain a private key.
-import { createPrivateKey, createPublicKey, generateKeyPairSync, type KeyObject } from "node:crypto";
+import { createPrivateKey, createPublicKey, generateKeyPairSync, hkdfSync, type KeyObject } from "node:crypto";
 import { closeSync, fstatSync, openSync, readFileSync } from "node:fs";
 import { open } from "node:fs/promises";
 
@@ -45,6 +45,12 @@ export function makeKeyPair(): KeyPair {
 export function publicKeyOf(key: KeyObject): Uint8Array {
   const publicKey = key.type === "private" ? createPublicKey(key) : key;
   return Uint8Array.from(Buffer.from(publicKey.export({ format: "jwk" }).x ?? "", "base64url"));
+}
+
+/** 32 bytes from which services derive further keys. They do not reveal the private key. */
+export function secretOf(privateKey: KeyObject): Uint8Array {
+  const seed = Buffer.from(privateKey.export({ format: "jwk" }).d!, "base64url");
+  return new Uint8Array(hkdfSync("sha256", seed, "", "quorate secret 1", 32));
 }
 
 export function checkPublicKey(raw: Uint8Array): void {

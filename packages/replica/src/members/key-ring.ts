@@ -1,9 +1,9 @@
 // The private keys of a replica: the one that it started with, and those that it has rotated to.
 import type { KeyObject } from "node:crypto";
-import { type Crypto, concatBytes, equalBytes } from "@quorate/core";
+import { type Crypto, concatBytes, equalBytes, memberStatement, toHex } from "@quorate/core";
 import type { Keys } from "@quorate/engine";
-import type { Log } from "@quorate/server";
-import { publicKeyOf } from "../crypto/keys.ts";
+import type { Identity, Log } from "@quorate/server";
+import { publicKeyOf, secretOf } from "../crypto/keys.ts";
 import { createNodeCrypto, sha256, verifySignature } from "../crypto/node-crypto.ts";
 
 /** Where a replica finds the key that it is rotated to. Provide that key before the command that names it. */
@@ -17,6 +17,7 @@ export interface NextKey {
 interface OwnKey {
   readonly privateKey: KeyObject;
   readonly publicKey: Uint8Array;
+  readonly secret: Uint8Array;
   readonly sign: Crypto["sign"];
 }
 
@@ -58,6 +59,11 @@ export class KeyRing implements Keys {
     return this.#find(publicKey)!.sign(bytes);
   }
 
+  identity(publicKey: Uint8Array, directory: string): Identity | undefined {
+    const [key, cluster] = [this.#find(publicKey), toHex(this.#options.genesisHash)];
+    return key && { directory, secret: key.secret, sign: (words) => toHex(key.sign(memberStatement(cluster, words))) };
+  }
+
   /** Call it with the own key of a durable epoch. An epoch from before a rotation changes nothing. */
   use(publicKey: Uint8Array): void {
     const key = this.#find(publicKey)!;
@@ -88,5 +94,5 @@ export class KeyRing implements Keys {
 
 function ownKey(privateKey: KeyObject): OwnKey {
   const { sign } = createNodeCrypto({ privateKey, publicKeys: [] });
-  return { privateKey, publicKey: publicKeyOf(privateKey), sign };
+  return { privateKey, publicKey: publicKeyOf(privateKey), secret: secretOf(privateKey), sign };
 }

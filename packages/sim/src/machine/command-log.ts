@@ -88,7 +88,7 @@ export class CommandLog {
     if (reply === POSTPONED) this.postponed += 1;
     if (reply === POSTPONED || name === RESUME) return { command: name, fresh: false };
     // Replicas and the operator repeat these commands until they see the result.
-    if (name.startsWith("MEMBER.") || name.startsWith("LEVEL.") || name.startsWith(`VOTE.OPEN ${OPERATORS_PANEL}`))
+    if (/^(MEMBER\.|LEVEL\.|ETH\.(READY|ATTEST) )/.test(name) || name.startsWith(`VOTE.OPEN ${OPERATORS_PANEL}`))
       return { command: name, fresh: false };
     const isLate = command.notAfter < time;
     const packed = packReply(reply);

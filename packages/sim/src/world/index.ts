@@ -8,5 +8,5 @@ export { Events } from "./events.ts";
 export { type Endpoint, Network } from "./network.ts";
 export type { Answer, Replica, ReplicaObserver, StartKind } from "./replica.ts";
 export { type AppliedCommit, adaptMachine, type CommandTicket } from "./state.ts";
-export { createToyCrypto } from "./toy-crypto.ts";
+export { CLUSTER, createToyCrypto, toyKey, toyKeys } from "./toy-crypto.ts";
 export { type Adversaries, World, type WorldOptions } from "./world.ts";

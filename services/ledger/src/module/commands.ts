@@ -14,7 +14,7 @@ export const MODULE: Pick<Module, "name"> = { name: "ledger" };
 /** A transaction that needs more steps fails as out of gas. */
 export const EXECUTION_STEPS_MAX = 1_500_000;
 
-export type Verb = "send" | "call" | "balance" | "query" | "follow" | "unfollow" | "follows";
+export type Verb = "send" | "call" | "balance" | "query" | "follow" | "unfollow" | "follows" | "ready" | "attest";
 
 const FIRST = "0xf39fd6e51aad88f6f4ce6ab8827279cfffb92266";
 const SECOND = "0x70997970c51812dc3a010c7d01b50e0d17dc79c8";
@@ -23,6 +23,10 @@ const PAYMENT =
   "0xf86180808252089470997970c51812dc3a010c7d01b50e0d17dc79c80580820a96a0d0708801f82104f084c0b1a0fc4ce8c4f58e3bc76b8a27446829c21911f336c9a045f025e3e710235cdddde2367bde6eb80f2b85abdb13c4940302deb97e30d543";
 const PAYMENT_HASH = "0x552c09b6da639f810d613d3ab2d61f0edbd19e9d866143f7ec4967b51959eea9";
 const FOLLOW = { run: `ETH.FOLLOW ${SECOND} * events`, reply: "OK" };
+
+/** Replicas write these commands for themselves. Each is valid by its signature alone, whichever member or user carries it. */
+const OF_REPLICAS = { since: 2, flags: ["write", "changes-no-keys", "no-multi", "overtakes"], keys: NO_KEYS } as const;
+const NO_STAKE = `(error) ${errors.noStake.reply().text}`;
 
 const DEFINITIONS: Readonly<Record<Verb, Omit<CommandDefinition, "run">>> = {
   send: {
@@ -102,6 +106,24 @@ const DEFINITIONS: Readonly<Record<Verb, Omit<CommandDefinition, "run">>> = {
       FOLLOW,
       { run: "ETH.FOLLOWS", reply: `1) 1) "${SECOND}"\n   2) "*"\n   3) "events"\n   4) (integer) 0` },
     ],
+  },
+  ready: {
+    ...OF_REPLICAS,
+    name: "ETH.READY",
+    arity: 7,
+    summary:
+      "Answers a call of the selection by stake: the replica runs and has caught up. It reveals its secret for the lottery, and commits to the next one. A replica writes and signs the command by itself.",
+    syntax: "ETH.READY replica call directory secret commitment signature",
+    examples: [{ run: 'ETH.READY 0 1 "" 0x00 0x00 00', reply: NO_STAKE }],
+  },
+  attest: {
+    ...OF_REPLICAS,
+    name: "ETH.ATTEST",
+    arity: 3,
+    summary:
+      "Attests the block that names the next committee. With more than two thirds of the stake, the next epoch begins. A member writes and signs the command by itself.",
+    syntax: "ETH.ATTEST replica signature",
+    examples: [{ run: "ETH.ATTEST 0 0x00", reply: NO_STAKE }],
   },
 };
 

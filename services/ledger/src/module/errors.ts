@@ -3,6 +3,11 @@ import { type DeclaredErrors, declareErrors } from "@quorate/machine";
 
 const WORDS = {
   noLedger: "ETH this cluster has no ledger; create a cluster with --ledger",
+  noStake: "ETH this ledger has no stake; create a cluster whose ledger has the field stake",
+  notBegun: "NOQUORUM the cluster has not made its first commit yet; try again",
+  notAsked: "ETH the selection does not wait for this answer",
+  falseSignature: "NOPERM only the replica itself can give this answer, with a signature of its own",
+  falseSecret: "ETH the secret does not match the commitment of the last roll call",
   invalidArgument: "ETHARGUMENT invalid argument: {0}",
   unknownMethod: "ETHMETHOD the method {0} does not exist/is not available",
   tooManyLogs: "ETHLIMIT query returned more than {0} results or read too much; use a smaller block range",

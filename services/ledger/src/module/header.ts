@@ -1,6 +1,6 @@
 // Ethereum's encodings of headers, receipts and blooms. `stateRoot` is not the root of a trie: it hashes all writes in order.
 import { RLP } from "@ethereumjs/rlp";
-import { type Block, fromHex, keccak, listRoot, typed } from "@quorate/evm";
+import { type Block, fromHex, type Hex, keccak, listRoot, typed } from "@quorate/evm";
 import { ByteMap, type ByteString, byteString, bytesOf } from "@quorate/machine";
 import type { Head, StoredBlock, StoredLog, StoredTransaction } from "./blocks.ts";
 import { hashOf, numberOf } from "./encoding.ts";
@@ -58,31 +58,38 @@ export class Blooms {
   }
 }
 
+export function encodeReceipts(
+  transactions: readonly StoredTransaction[],
+  blooms: Blooms = new Blooms(),
+): Uint8Array[] {
+  return transactions.map(({ raw, status, cumulativeGas, logs }) => {
+    const items = logs.map(({ address, topics, data }) => [bytesOf(address), topics.map(bytesOf), bytesOf(data)]);
+    return typed(typeOf(raw), RLP.encode([status, cumulativeGas, blooms.of(logs), items]));
+  });
+}
+
 export function makeBlock(
   block: Block,
   parentHash: ByteString,
   stateRoot: ByteString,
   transactions: readonly StoredTransaction[],
+  extraData: Hex = "0x",
 ): Omit<StoredBlock, "storedBytes"> {
   const blooms = new Blooms();
-  const receipts = transactions.map(({ raw, status, cumulativeGas, logs }) => {
-    const items = logs.map(({ address, topics, data }) => [bytesOf(address), topics.map(bytesOf), bytesOf(data)]);
-    return typed(typeOf(raw), RLP.encode([status, cumulativeGas, blooms.of(logs), items]));
-  });
   const fields = {
     parentHash: bytesOf(parentHash),
     sha3Uncles: NO_OMMERS,
     miner: block.coinbase,
     stateRoot: bytesOf(stateRoot),
     transactionsRoot: listRoot(transactions.map(({ raw }) => bytesOf(raw))),
-    receiptsRoot: listRoot(receipts),
+    receiptsRoot: listRoot(encodeReceipts(transactions, blooms)),
     logsBloom: blooms.of(transactions.flatMap(({ logs }) => logs)),
     difficulty: 0,
     number: block.number,
     gasLimit: block.gasLimit,
     gasUsed: transactions.at(-1)?.cumulativeGas ?? 0,
     timestamp: block.timestamp,
-    extraData: 0,
+    extraData,
     mixHash: bytesOf(parentHash),
     nonce: new Uint8Array(8),
     baseFeePerGas: block.baseFee,

@@ -1,5 +1,5 @@
-// The module of the ledger. One commit with transactions is one block. Only signed transactions change accounts: no command of
-// another module, and no member, can.
+// The module of the ledger. One commit with transactions is one block. Only signed transactions and the selection by stake
+// change accounts: no command of another module, and no member, can.
 import { type RecoverKey, recoverKey } from "@quorate/evm";
 import {
   type Arguments,
@@ -25,6 +25,11 @@ import { EMPTY_BLOCK, openEmptyBlock, seal } from "./seal.ts";
 import { send } from "./send.ts";
 import type { LedgerSettings } from "./settings.ts";
 import { Simulation } from "./simulate.ts";
+import { note } from "./stake/changes.ts";
+import { attest } from "./stake/handover.ts";
+import { begin, endCommit, STAKE_DEADLINE } from "./stake/hooks.ts";
+import { withStake } from "./stake/queries.ts";
+import { ready } from "./stake/roll-call.ts";
 
 export type { LedgerSettings };
 
@@ -45,6 +50,8 @@ const COMMANDS: Readonly<Record<Verb, (ledger: Ledger, args: Arguments) => Reply
   follow,
   unfollow,
   follows: listFollows,
+  ready: (ledger, args) => ready(withStake(ledger), args),
+  attest: (ledger, args) => attest(withStake(ledger), args),
 };
 
 export function createLedgerModule(settings: LedgerSettings, recover: RecoverKey = recoverKey): Module {
@@ -57,13 +64,16 @@ export function createLedgerModule(settings: LedgerSettings, recover: RecoverKey
     codes: new CodeCache(),
   };
   const open = (context: CommandContext): Ledger => new Ledger(context, context.records(MODULE), definition);
+  const { stake } = settings;
   return {
     ...moduleWith((verb, context, args) => COMMANDS[verb](open(context), args)),
     onDeadline(context, id) {
       if (id === EMPTY_BLOCK) openEmptyBlock(open(context));
+      else if (id === STAKE_DEADLINE) note(open(context));
       else if (id.startsWith(READY)) runParked(open(context), id);
       else unpark(open(context), id);
     },
-    endCommit: (context) => seal(open(context)),
+    endCommit: (context) => (stake === undefined ? seal : endCommit)(open(context)),
+    ...(stake && { selectsMembers: true, begin: (context) => begin(open(context), stake) }),
   };
 }

@@ -19,6 +19,9 @@ import {
 } from "./parameters.ts";
 import { pendingNonce, readParked } from "./parking.ts";
 import { type Scene, Simulation } from "./simulate.ts";
+import { dutyOf } from "./stake/duties.ts";
+import { handoversFrom, rawHeader, receiptPath, stakeReport, termReport, withStake } from "./stake/queries.ts";
+import { rulesOf } from "./stake/rules.ts";
 
 const PARAMETERS_BYTES_MAX = 1024 * 1024;
 const FEE_BLOCKS_MAX = 1024;
@@ -91,7 +94,7 @@ class Reader {
 
 type Method = (reader: Reader, parameters: readonly unknown[]) => unknown;
 
-const gasPrice: Method = ({ ledger }) => quantity(ledger.definition.settings.minGasPrice);
+const gasPrice: Method = ({ ledger }) => quantity(rulesOf(ledger).minGasPrice);
 const getBlock: Method = (reader, [block, isFull]) =>
   reader.withBlock(block, (found) => blockJson(reader.ledger, found, isFull === true));
 const countTransactions: Method = (reader, [block]) => reader.withBlock(block, ({ count }) => quantity(count));
@@ -164,12 +167,25 @@ const METHODS: Readonly<Record<string, Method>> = {
   },
 };
 
+const STAKE_METHODS: Readonly<Record<string, Method>> = {
+  quorate_getTerm: ({ ledger }) => termReport(ledger),
+  quorate_getStake: (reader) => stakeReport(reader.ledger, reader.accounts("latest")),
+  quorate_getHandovers: ({ ledger }, [term]) => handoversFrom(ledger, Number(quantityParameter(term, "the term"))),
+  quorate_getDuty: ({ ledger }, [replica]) => dutyOf(ledger, Number(quantityParameter(replica, "the replica"))),
+  quorate_getRawHeader: (reader, [block]) => reader.withBlock(block, rawHeader),
+  quorate_getReceiptPath(reader, [hash]) {
+    const included = reader.find(hash);
+    return included && receiptPath(reader.ledger, included);
+  },
+};
+
 /** The base fee is 0, and a higher tip than the minimum has no effect. */
 function feeHistory(reader: Reader, [count, newest, percentiles]: readonly unknown[]): object {
   const { head, ledger } = reader;
   const last = Math.max(head.firstBlock, Math.min(reader.number(newest), head.number));
   const length = Math.min(Number(quantityParameter(count, "the count")), FEE_BLOCKS_MAX, last - head.firstBlock + 1);
-  const rewards = listParameter(percentiles ?? [], "the percentiles", 100).map(() => gasPrice(reader, []));
+  const price = gasPrice(reader, []);
+  const rewards = listParameter(percentiles ?? [], "the percentiles", 100).map(() => price);
   ledger.charge(length * (1 + rewards.length));
   return {
     oldestBlock: quantity(last - length + 1),
@@ -180,14 +196,23 @@ function feeHistory(reader: Reader, [count, newest, percentiles]: readonly unkno
 }
 
 export function query(ledger: Ledger, [method = "", text = "[]", ...rest]: Arguments): Reply {
-  if (!Object.hasOwn(METHODS, method)) throw errors.unknownMethod(shown(method));
+  const isOfStake = ledger.context.level >= 2 && Object.hasOwn(STAKE_METHODS, method);
+  if (!isOfStake && !Object.hasOwn(METHODS, method)) throw errors.unknownMethod(shown(method));
   if (rest.length > 0 || text.length > PARAMETERS_BYTES_MAX)
     throw errors.invalidArgument(`the parameters must be one word of at most ${PARAMETERS_BYTES_MAX} bytes`);
   ledger.charge(10, 4 * text.length);
   const parameters = listParameter(parseJson(text), "the parameters", 4);
-  const result = JSON.stringify(METHODS[method]!(new Reader(ledger), parameters) ?? null);
+  const result = isOfStake
+    ? asciiJson(STAKE_METHODS[method]!(new Reader(withStake(ledger)), parameters))
+    : JSON.stringify(METHODS[method]!(new Reader(ledger), parameters) ?? null);
   ledger.charge(0, result.length);
   return bulk(result);
+}
+
+/** The title of a proposal can have any character, and a reply has bytes. */
+function asciiJson(value: unknown): string {
+  const escaped = (character: string) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
+  return JSON.stringify(value ?? null).replace(/[^ -~]/g, escaped);
 }
 
 function parseJson(text: string): unknown {

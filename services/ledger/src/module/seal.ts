@@ -26,6 +26,7 @@ import {
   transactionKey,
   undoKey,
 } from "./ledger.ts";
+import { NAMED } from "./stake/records.ts";
 
 /** The id of the deadline of the next empty block. */
 export const EMPTY_BLOCK = "e";
@@ -46,7 +47,8 @@ export function seal(ledger: Ledger): void {
   const { settings } = ledger.definition;
   const parent = readHead(ledger);
   const transactions = readTransactions(ledger, { number: parent.number + 1, count: open.count });
-  const block = makeBlock(blockAfter(parent, ledger.context.time, settings), parent.hash, open.stateRoot, transactions);
+  const next = blockAfter(parent, ledger.context.time, settings);
+  const block = makeBlock(next, parent.hash, open.stateRoot, transactions, settings.stake && NAMED.get(ledger));
   const { number, timestamp, hash } = block;
   const storedBytes = transactions.reduce((bytes, each) => bytes + receiptBytes(each), block.size + OVERHEAD_BYTES);
   ledger.set(OPEN_BLOCK, "");

@@ -1,4 +1,4 @@
-// ETH.SEND: the only way to change accounts. Every replica checks the signature itself, so no member can act for an account.
+// ETH.SEND: the only command that changes accounts. Every replica checks the signature itself, so no member can act for an account.
 import {
   type Address,
   type Block,
@@ -8,7 +8,6 @@ import {
   execute,
   type Invalid,
   type InvalidReason,
-  type SignedTransaction,
   senderOf,
   type Transaction,
   validate,
@@ -35,6 +34,8 @@ import { blockAfter } from "./header.ts";
 import { type Ledger, locationKey, OPEN_BLOCK, parkedKey, transactionKey, undoKey } from "./ledger.ts";
 import { dataParameter } from "./parameters.ts";
 import { addPayer, isNext, NONCES_AHEAD_MAX, park, unpark, wake } from "./parking.ts";
+import { noteEvents } from "./stake/changes.ts";
+import { rulesOf } from "./stake/rules.ts";
 
 const TRANSACTION_BYTES_MAX = 128 * 1024;
 /** Recovers the sender, and later makes the roots of the block. */
@@ -73,7 +74,7 @@ interface Checked {
   readonly raw: ByteString;
   readonly hash: ByteString;
   readonly from: Address;
-  readonly transaction: SignedTransaction;
+  readonly transaction: Transaction;
 }
 
 export function send(ledger: Ledger, [given = "", ...options]: Arguments): Reply {
@@ -109,7 +110,7 @@ export function send(ledger: Ledger, [given = "", ...options]: Arguments): Reply
 
 /** The checks that do not depend on the state. */
 function check(ledger: Ledger, raw: ByteString, hash: ByteString, block: Block): Checked {
-  const { recover, senders, deployers, settings } = ledger.definition;
+  const { minGasPrice, mayDeploy, maySend } = rulesOf(ledger);
   ledger.charge(TRANSACTION_STEPS);
   const transaction = decodeTransaction(bytesOf(raw));
   if (transaction === "malformed") throw errors.malformed();
@@ -117,11 +118,11 @@ function check(ledger: Ledger, raw: ByteString, hash: ByteString, block: Block):
   const invalid = validate(transaction, block);
   if (invalid !== undefined) throw errorOf(invalid);
   const tip = transaction.maxPriorityFeePerGas;
-  if (tip < settings.minGasPrice) throw errors.underpriced(tip, settings.minGasPrice);
-  const from = senderOf(transaction, recover);
+  if (tip < minGasPrice) throw errors.underpriced(tip, minGasPrice);
+  const from = senderOf(transaction, ledger.definition.recover);
   if (from === undefined) throw errors.invalidSender();
-  if (senders?.has(from) === false) throw errors.senderNotAllowed(from);
-  if (transaction.to === undefined && deployers?.has(from) === false) throw errors.deployerNotAllowed(from);
+  if (!maySend(from)) throw errors.senderNotAllowed(from);
+  if (transaction.to === undefined && !mayDeploy(from)) throw errors.deployerNotAllowed(from);
   return { raw, hash, from, transaction };
 }
 
@@ -133,7 +134,7 @@ function checkFunds(ledger: Ledger, { from, transaction }: Checked): void {
 }
 
 /** Adds an executed transaction to the open block. */
-function record(ledger: Ledger, head: Head, { raw, hash, from, transaction }: Checked, result: Executed): void {
+export function record(ledger: Ledger, head: Head, { raw, hash, from, transaction }: Checked, result: Executed): void {
   const open = readOpenBlock(ledger) ?? emptyBlock(head);
   const { gasUsed, changes, status } = result;
   const { undo, redo } = applyChanges(ledger, changes);
@@ -164,6 +165,7 @@ function record(ledger: Ledger, head: Head, { raw, hash, from, transaction }: Ch
     stateRoot: hashOf(open.stateRoot + redo),
   };
   ledger.set(OPEN_BLOCK, packOpenBlock(next));
+  if (ledger.definition.settings.stake !== undefined) noteEvents(ledger, result.logs);
   // An authorization uses a nonce of another account.
   for (const [address, account] of changes.accounts)
     if (account !== undefined && (address === from || transaction.authorizations.length > 0))

@@ -1,5 +1,6 @@
 // The ledger's section of the genesis.
 import type { Address, Hex } from "@quorate/evm";
+import type { StakeSettings } from "./stake/settings.ts";
 
 /** The state of an account before the first block. */
 export interface Allocation {
@@ -20,4 +21,6 @@ export interface LedgerSettings {
   readonly historyBytes: number;
   /** Undefined: an idle ledger makes no blocks. */
   readonly emptyBlockSeconds?: number | undefined;
+  /** With stake, the price and the allow-lists above are only the first ones. */
+  readonly stake?: StakeSettings | undefined;
 }

@@ -42,6 +42,8 @@ export interface JoinRequest {
   /** The flags of `quorate start`, by the key of their setting. */
   readonly flags: ReadonlyMap<string, string>;
   readonly address: string | undefined;
+  /** With stake, no invitation exists. This function makes the cluster accept the key instead. It may be called again after a crash. */
+  readonly register?: (privateKey: KeyObject, address: string) => Promise<void>;
   /** Reads the configuration in the directory. */
   load(): Promise<LoadedConfig>;
 }
@@ -72,9 +74,12 @@ export async function joinCluster(request: JoinRequest, io: Io): Promise<void> {
     const address = progress.address ?? (await writeFolder(joiner));
     await writeProgress(directory, { ...progress, address });
     await writeEnds(joiner);
-    await sendJoin(joiner, address);
+    await (request.register?.(joiner.privateKey, address) ?? sendJoin(joiner, address));
     await writeProgress(directory, { ...progress, address, isJoined: true });
-    log.info({ address, config: join(directory, CONFIG_FILE) }, "joined as a learner");
+    log.info(
+      { address, config: join(directory, CONFIG_FILE) },
+      request.register ? "registered" : "joined as a learner",
+    );
   } finally {
     await joiner.ports.release();
   }

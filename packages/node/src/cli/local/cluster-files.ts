@@ -11,7 +11,7 @@ import { readGenesis } from "../../config/genesis-file.ts";
 import { CONFIG_FILE, GENESIS_FILE, localServers, makeCluster, type NewMember } from "../../config/new-cluster.ts";
 import { type ConfigProblem, ConfigProblems } from "../../config/problem.ts";
 import { SERVERS } from "../../services.ts";
-import { readProgress } from "../join/progress.ts";
+import { readProgress, writeProgress } from "../join/progress.ts";
 
 export const PEER_PORT = 9_000;
 
@@ -36,6 +36,8 @@ export interface LocalClusterFiles extends LocalClusterRequest {
 export interface LocalClusterRequest {
   readonly directory: string;
   readonly replicas?: number | undefined;
+  /** All replicas of a ledger with stake, with or without a seat. */
+  readonly candidates?: number | undefined;
   readonly byzantine?: number | undefined;
   readonly crash?: number | undefined;
   readonly durability?: Durability | undefined;
@@ -115,16 +117,28 @@ export function flagsOf(
   return flags;
 }
 
-function createCluster(request: LocalClusterRequest): Promise<Genesis> {
+async function createCluster(request: LocalClusterRequest): Promise<Genesis> {
   const { directory, durability = "fsync", portOffset = 0, valueMib, services } = request;
   // The members of a ledger usually do not trust each other.
   const hasLedger = services?.["ledger"] !== undefined;
   const { replicas = hasLedger ? 4 : 5, byzantine = hasLedger && replicas >= 4 && !request.crash ? 1 : 0 } = request;
-  const members = Array.from({ length: replicas }, (_, index) => {
+  const all = Array.from({ length: request.candidates ?? replicas }, (_, index) => {
     return { name: `r${index + 1}`, stake: 1, ...portsOf(index, portOffset) };
   });
   const fault = { byzantine, crash: request.crash ?? defaultCrash(replicas, byzantine) };
-  return makeCluster({ directory, members, fault, durability, valueMib, services });
+  const [members, candidates] = [all.slice(0, replicas), all.slice(replicas)];
+  const genesis = await makeCluster({
+    directory,
+    members,
+    candidates,
+    isLocal: true,
+    fault,
+    durability,
+    valueMib,
+    services,
+  });
+  for (const { name } of candidates) await writeProgress(join(directory, name), { invitation: "", isJoined: true });
+  return genesis;
 }
 
 function portsOf(index: number, offset: number): Pick<NewMember, "peer" | "servers"> {
@@ -153,9 +167,20 @@ function checkRequest(
   });
   for (const [key, data] of Object.entries(request.services ?? {})) {
     const what = `the cluster in ${directory} has ${services?.[key] === undefined ? "no" : "another"} ${key}; omit the flag to continue that cluster, or name another --dir`;
-    if (JSON.stringify(data) !== JSON.stringify(services?.[key])) problems.push({ key, where: `--${key}`, what });
+    if (!isCompletedBy(data, services?.[key])) problems.push({ key, where: `--${key}`, what });
   }
   if (problems.length > 0) throw new ConfigProblems(problems);
+}
+
+/** Whether the data of a genesis differ from the requested ones only by what a service has added. */
+function isCompletedBy(requested: unknown, existing: unknown, mayHaveMore = false): boolean {
+  if (typeof requested !== "object" || typeof existing !== "object" || !requested || !existing)
+    return requested === existing;
+  const fields = Object.entries(requested);
+  const isComplete = (mayHaveMore && !Array.isArray(existing)) || fields.length === Object.keys(existing).length;
+  const isSame = ([key, value]: [string, unknown]): boolean =>
+    isCompletedBy(value, (existing as Record<string, unknown>)[key], mayHaveMore || key === "stake");
+  return isComplete && fields.every(isSame);
 }
 
 export class PortError extends Error {

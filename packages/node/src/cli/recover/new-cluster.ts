@@ -12,6 +12,7 @@ import {
   openBackup,
   publicKeyOf,
   SUPERSEDED_FILE,
+  secretOf,
   successorOf,
   writePrivateKey,
 } from "@quorate/replica";
@@ -28,6 +29,7 @@ import {
 } from "../../config/new-cluster.ts";
 import { ConfigProblems } from "../../config/problem.ts";
 import { viaDraft, writeWholeFile } from "../../config/whole-file.ts";
+import { completeServices } from "../../services.ts";
 import type { Member } from "./examine.ts";
 
 /** The new folder has its own files and peers, and its commits begin at 1. */
@@ -50,7 +52,6 @@ export async function claim({ config }: Member, directory: string): Promise<void
 
 export async function writeSuccessor(member: Member, survivor: Survivor, directory: string): Promise<void> {
   const { config, privateKey } = member;
-  const { limits, services } = member.genesis;
   const step = async (name: string, write: (path: string) => Promise<void>): Promise<string> => {
     const path = join(directory, name);
     if (!existsSync(path)) await write(path);
@@ -63,6 +64,8 @@ export async function writeSuccessor(member: Member, survivor: Survivor, directo
   );
   await step(KEY_FILE, (path) => viaDraft(path, (draft) => writePrivateKey(draft, privateKey)));
   const members = [{ name: config.member, stake: 1, publicKey: publicKeyOf(privateKey) }];
+  const founder = { ...members[0]!, secret: secretOf(privateKey), address: "", isMember: true };
+  const [{ limits }, services] = [member.genesis, await completeServices(member.genesis.services, [founder])];
   const made = newGenesis({ members, fault: { crash: 0, byzantine: 0 }, limits, services }, { ...facts, hash });
   const path = await step(GENESIS_FILE, (path) => writeWholeFile(path, printGenesis(made)));
   const genesis = readGenesis(await readFile(path, "utf8"), path);

@@ -1,0 +1,46 @@
+// Compiles the contracts into `../artifacts`, unless the files there come from the same sources. Plain JavaScript, because
+// `scripts/ensure.mjs` runs it.
+import { createHash } from "node:crypto";
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+
+const require = createRequire(import.meta.url);
+const HERE = fileURLToPath(new URL(".", import.meta.url));
+const ARTIFACTS = join(HERE, "..", "artifacts");
+const NAMES = ["Validators", "Governance"];
+
+const read = (path) => readFileSync(path, "utf8");
+
+/** The contract `name` of a source, which may import the files of this folder and of OpenZeppelin. */
+export function compile(name, content) {
+  const file = `${name}.sol`;
+  const outputSelection = { [file]: { [name]: ["abi", "evm.bytecode.object", "evm.deployedBytecode.object"] } };
+  const settings = { optimizer: { enabled: true }, evmVersion: "osaka", outputSelection };
+  const input = JSON.stringify({ language: "Solidity", sources: { [file]: { content } }, settings });
+  const find = (path) => ({ contents: read(path.startsWith("@") ? require.resolve(path) : join(HERE, path)) });
+  const { contracts, errors = [] } = JSON.parse(require("solc").compile(input, { import: find }));
+  // A contract above the limit of 24,576 bytes is only a warning.
+  const problems = errors.filter(({ severity, errorCode }) => severity === "error" || errorCode === "5574");
+  if (problems.length > 0) throw new Error(problems.map(({ formattedMessage }) => formattedMessage).join(""));
+  const { abi, evm } = contracts[file][name];
+  return { abi, bytecode: `0x${evm.bytecode.object}`, deployedBytecode: `0x${evm.deployedBytecode.object}` };
+}
+
+/** Returns the artifact of `Validators` or `Governance`. */
+export function artifactOf(name) {
+  const inputs = readdirSync(HERE).filter((file) => /\.(sol|mjs|json)$/.test(file));
+  const sources = inputs.sort().reduce((hash, file) => hash.update(read(join(HERE, file))), createHash("sha256"));
+  const [path, sourceHash] = [join(ARTIFACTS, `${name}.json`), sources.digest("hex")];
+  const kept = existsSync(path) ? JSON.parse(read(path)) : undefined;
+  if (kept?.sourceHash === sourceHash) return kept;
+  const artifact = { ...compile(name, read(join(HERE, `${name}.sol`))), sourceHash };
+  mkdirSync(ARTIFACTS, { recursive: true });
+  // Another process may read the file meanwhile.
+  writeFileSync(`${path}.${process.pid}`, JSON.stringify(artifact));
+  renameSync(`${path}.${process.pid}`, path);
+  return artifact;
+}
+
+if (process.argv[1] === fileURLToPath(import.meta.url)) for (const name of NAMES) artifactOf(name);

@@ -1,0 +1,43 @@
+// Notes what the end of the commit must examine: the events of the contract, answers, attestations and deadlines.
+import { type Address, hashSignature, type Log } from "@quorate/evm";
+import type { Ledger } from "../ledger.ts";
+import { VALIDATORS } from "./settings.ts";
+
+export const PARAMETERS_TYPE = "(uint8,bool,bool,bool,bool,uint16,uint32,uint64,uint128)";
+
+export type Change =
+  | { readonly kind: "progress" | "parameters" }
+  | { readonly kind: "candidate"; readonly account: Address }
+  | { readonly kind: "allowed"; readonly account: Address; readonly list: number };
+
+const [FROM, TO] = ["Sd", "Se"];
+const [PARAMETERS_CHANGED, CANDIDATE_CHANGED, ALLOWED] = [
+  `ParametersChanged(${PARAMETERS_TYPE})`,
+  "CandidateChanged(address)",
+  "Allowed(uint8,address,bool)",
+].map((event) => BigInt(hashSignature(event)));
+
+const addressIn = (topic: bigint): Address => `0x${topic.toString(16).padStart(40, "0")}`;
+
+/** Equal changes of one commit are one record. */
+export function note(ledger: Ledger, change: Change = { kind: "progress" }): void {
+  ledger.set(FROM + JSON.stringify(change), "1");
+}
+
+export function noteEvents(ledger: Ledger, logs: readonly Log[]): void {
+  for (const { address, topics } of logs) {
+    if (address !== VALIDATORS) continue;
+    const [event, first = 0n, second = 0n] = topics;
+    if (event === PARAMETERS_CHANGED) note(ledger, { kind: "parameters" });
+    if (event === CANDIDATE_CHANGED) note(ledger, { kind: "candidate", account: addressIn(first) });
+    if (event === ALLOWED) note(ledger, { kind: "allowed", list: Number(first), account: addressIn(second) });
+  }
+}
+
+/** The transactions of the commit have paid for their number. */
+export function takeChanges(ledger: Ledger): readonly Change[] {
+  return ledger.records.range({ from: FROM, to: TO, limit: Number.MAX_SAFE_INTEGER }).map(([key]) => {
+    ledger.set(key, "");
+    return JSON.parse(key.slice(FROM.length));
+  });
+}

@@ -1,0 +1,112 @@
+// Begins a cluster with stake, and advances it at the end of each commit that has noted a change.
+import { type Address, toHex } from "@quorate/evm";
+import type { Ledger } from "../ledger.ts";
+import { seal } from "../seal.ts";
+import { copyCandidates, placeCandidates } from "./candidates.ts";
+import { type Change, note, PARAMETERS_TYPE, takeChanges } from "./changes.ts";
+import { Contract, openBlock, REPLICA_TYPE } from "./contract.ts";
+import { announce, areEqual, beginTerm, handOver, keepAnnouncement, seatsOf } from "./handover.ts";
+import { allowed, answerOf, CANDIDATES, domainOf, NEXT_TERM, PARAMETERS, STAGE, TERM } from "./records.ts";
+import { advanceSelection, endOf, wait } from "./roll-call.ts";
+import { DEPLOYERS, SENDERS } from "./rules.ts";
+import type { StakeSettings } from "./settings.ts";
+
+/** The id of the deadline. One that is out of date does no harm. */
+export const STAKE_DEADLINE = "s";
+const ALLOWED_AT_ONCE = 200;
+
+/** A restored cluster has the contract and its candidates, but other members. Its terms begin at 0 again. */
+export function begin(ledger: Ledger, settings: StakeSettings): void {
+  if (PARAMETERS.find(ledger) === undefined) initialize(ledger, settings);
+  const { time, state } = ledger.context;
+  for (const { replica } of [...CANDIDATES.get(ledger), ...(TERM.find(ledger)?.seats ?? [])])
+    if (replica !== undefined) answerOf(replica).set(ledger, undefined);
+  CANDIDATES.set(
+    ledger,
+    CANDIDATES.get(ledger).map((candidate) => ({ ...candidate, replica: undefined })),
+  );
+  NEXT_TERM.set(ledger, undefined);
+  copy(ledger, takeChanges(ledger));
+  placeCandidates(ledger);
+  const seats = state.members.roster.members.map(({ number: replica, publicKey, stake }) => {
+    const { address = "" } = CANDIDATES.get(ledger).find((candidate) => candidate.replica === replica) ?? {};
+    return { replica, stake, attester: settings.attesters[replica]!, key: toHex(publicKey), address };
+  });
+  new Contract(ledger).transact("begin(bytes32)", domainOf(ledger).cluster);
+  beginTerm(ledger, { number: 0, seats, weightsAt: Number(openBlock(ledger).timestamp) });
+  wait(ledger, { call: 0, lastRollCall: 0, openedAt: time });
+  note(ledger);
+}
+
+function initialize(ledger: Ledger, stake: StakeSettings): void {
+  const { deployers, minGasPrice, senders } = ledger.definition.settings;
+  const contract = new Contract(ledger);
+  const flags = [stake.isLottery, stake.requiresApproval, senders !== undefined, deployers !== undefined];
+  const parameters = [stake.seats, ...flags, 0, stake.periodSeconds, minGasPrice, stake.minStake];
+  const constants = [stake.owner, stake.unbondingSeconds, stake.longestLockSeconds];
+  contract.transact(`initialize(address,uint32,uint32,${PARAMETERS_TYPE})`, ...constants, parameters);
+  const allow = (list: number, accounts: readonly Address[] = []): void => {
+    for (let at = 0; at < accounts.length; at += ALLOWED_AT_ONCE)
+      contract.transact("allow(uint8,address[],bool)", list, accounts.slice(at, at + ALLOWED_AT_ONCE), true);
+  };
+  allow(SENDERS, senders);
+  allow(DEPLOYERS, deployers);
+  const enroll = `enroll(address,string,${REPLICA_TYPE},uint128,uint32,uint16)`;
+  for (const { account, address, amount, attester, commission, key, lockSeconds, name } of stake.candidates)
+    contract.transact(enroll, account, name, [key, attester, address], amount, lockSeconds, commission);
+  CANDIDATES.set(
+    ledger,
+    stake.candidates.map(({ account }) => contract.candidate(account).candidate),
+  );
+}
+
+export function endCommit(ledger: Ledger): void {
+  const changes = takeChanges(ledger);
+  if (changes.length > 0) {
+    copy(ledger, changes);
+    advance(ledger);
+  }
+  seal(ledger);
+  if (changes.length > 0) keepAnnouncement(ledger);
+}
+
+function copy(ledger: Ledger, changes: readonly Change[]): void {
+  const contract = new Contract(ledger);
+  for (const change of changes) {
+    if (change.kind === "parameters") PARAMETERS.set(ledger, contract.parameters());
+    if (change.kind !== "allowed") continue;
+    const isAllowed = contract.view<boolean>("isAllowed(uint8,address)", "bool", change.list, change.account);
+    allowed(change.list, change.account).set(ledger, isAllowed || undefined);
+  }
+  copyCandidates(
+    ledger,
+    changes.flatMap((change) => (change.kind === "candidate" ? change.account : [])),
+  );
+}
+
+function advance(ledger: Ledger): void {
+  const { level, state } = ledger.context;
+  // A member that leaves could not apply a commit that also raises the level.
+  if (state.levels.record.level !== level) {
+    ledger.records.setDeadline(STAKE_DEADLINE, 0);
+    return;
+  }
+  const next = NEXT_TERM.find(ledger);
+  if (next !== undefined && !handOver(ledger, next)) return;
+  placeCandidates(ledger);
+  const { seats, weightsAt } = TERM.get(ledger);
+  const wanted = seatsOf(ledger, seats);
+  if (areEqual(wanted, seats)) advanceSelection(ledger);
+  else announce(ledger, { seats: wanted, weightsAt, directories: {}, fault: state.members.roster.fault });
+  raiseLevel(ledger);
+  ledger.records.setDeadline(STAKE_DEADLINE, endOf(ledger, STAGE.get(ledger)));
+}
+
+/** The owner's level waits until all members support it, and until no selection has chosen replicas that may not. */
+function raiseLevel(ledger: Ledger): void {
+  const { index, state } = ledger.context;
+  const [{ level }, { members, start }] = [PARAMETERS.get(ledger), state.members.roster];
+  const isCalm = start !== index && STAGE.get(ledger).kind !== "confirming" && NEXT_TERM.find(ledger) === undefined;
+  if (level > ledger.context.level && isCalm && state.levels.lacking(members, level).length === 0)
+    state.levels.update({ level });
+}

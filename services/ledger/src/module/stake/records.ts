@@ -1,0 +1,136 @@
+// The records of stake. They are small and change seldom, so they are JSON.
+import type { FaultBounds, MemberNumber, Millis } from "@quorate/core";
+import type { Address, Committee, Domain, Handover, Hex } from "@quorate/evm";
+import { type ByteString, u48 } from "@quorate/machine";
+import type { Ledger } from "../ledger.ts";
+
+/** As in the contract, at the end of the last block. Amounts are decimal. */
+export interface Parameters {
+  readonly seats: number;
+  readonly isLottery: boolean;
+  readonly requiresApproval: boolean;
+  readonly restrictsSenders: boolean;
+  readonly restrictsDeployers: boolean;
+  readonly level: number;
+  readonly periodSeconds: number;
+  readonly minGasPrice: string;
+  readonly minStake: string;
+}
+
+/** The contract's candidate, while it is active or has a seat. */
+export interface Candidate {
+  readonly account: Address;
+  readonly name: string;
+  readonly key: Hex;
+  readonly attester: Address;
+  readonly address: string;
+  readonly isActive: boolean;
+  /** Its member or observer. Undefined while another replica has its name or its key. */
+  readonly replica?: MemberNumber | undefined;
+}
+
+/** A member of the genesis may have a seat without being a candidate. */
+export interface Seat extends Pick<Candidate, "address" | "attester" | "key"> {
+  readonly replica: MemberNumber;
+  readonly stake: number;
+}
+
+/** The seats are the members of the epoch. Unlike an epoch, a term does not end when its rounds run out. */
+export interface Term {
+  readonly number: number;
+  readonly seats: readonly Seat[];
+  /** The timestamp of the weights on which the stakes rest. */
+  readonly weightsAt: number;
+}
+
+/** The next term, which waits for the attestations of the present one. */
+export interface NextTerm extends Term {
+  readonly fault: FaultBounds;
+  /** Of the new members' block logs. */
+  readonly directories: Readonly<Record<MemberNumber, string>>;
+  /** The first block that names the next term. Undefined until the commit ends. */
+  readonly block?: { readonly number: number; readonly hash: Hex; readonly header: Hex };
+  /** In the order of the present seats. A missing one is `0x`. */
+  readonly signatures: readonly Hex[];
+}
+
+export interface Stage {
+  readonly kind: "waiting" | "roll-call" | "confirming";
+  /** Counts the calls of both kinds. */
+  readonly call: number;
+  /** The last roll call that is over; 0 before the first one. */
+  readonly lastRollCall: number;
+  /** The log time at which the last roll call began. */
+  readonly openedAt: Millis;
+  readonly closesAt: Millis;
+  /** The replicas whose answer the call takes. */
+  readonly asked: readonly MemberNumber[];
+}
+
+/** What a selection knows between its calls. */
+export interface Ballot {
+  readonly weightsAt: number;
+  /** The candidates as they were when the roll call began, without those that have missed a call. */
+  readonly entrants: readonly (Pick<Candidate, "account" | "key"> &
+    Pick<Seat, "replica"> & { readonly weight: string })[];
+  /** The members that have missed no call. */
+  readonly answering: readonly MemberNumber[];
+  readonly seed: Hex;
+  readonly selected: readonly Pick<Seat, "replica" | "stake">[];
+}
+
+/** The last answer of a replica. */
+export interface Answer {
+  readonly call: number;
+  readonly key: Hex;
+  readonly directory: string;
+  /** The secret that its last roll call has revealed, and the hash of the one for its next roll call. */
+  readonly revealed: Hex;
+  readonly commitment: Hex;
+  readonly committedIn: number;
+}
+
+class Stored<Value> {
+  readonly #key: ByteString;
+
+  constructor(key: ByteString) {
+    this.#key = `S${key}`;
+  }
+
+  find(ledger: Ledger): Value | undefined {
+    const record = ledger.get(this.#key);
+    ledger.charge(0, record.length);
+    return record === "" ? undefined : JSON.parse(record);
+  }
+
+  /** For a record that exists from commit 1 on. */
+  get(ledger: Ledger): Value {
+    return this.find(ledger)!;
+  }
+
+  set(ledger: Ledger, value: Value | undefined): void {
+    ledger.set(this.#key, JSON.stringify(value) ?? "");
+  }
+}
+
+export const PARAMETERS: Stored<Parameters> = new Stored("p");
+export const CANDIDATES: Stored<readonly Candidate[]> = new Stored("c");
+export const TERM: Stored<Term> = new Stored("t");
+export const NEXT_TERM: Stored<NextTerm> = new Stored("n");
+export const STAGE: Stored<Stage> = new Stored("s");
+export const BALLOT: Stored<Ballot> = new Stored("b");
+/** The hash of the committee that the next header names. */
+export const NAMED: Stored<Hex> = new Stored("x");
+export const answerOf = (replica: MemberNumber): Stored<Answer> => new Stored(`a${replica}`);
+/** Of the end of this term. It is never removed. */
+export const handoverOf = (term: number): Stored<Handover> => new Stored(`h${u48(term)}`);
+/** `list` is as in the contract. */
+export const allowed = (list: number, account: Address): Stored<true> => new Stored(`l${list}${account}`);
+
+export function domainOf({ context, definition }: Ledger): Domain {
+  return { cluster: `0x${context.cluster.padStart(64, "0")}`, chainId: definition.settings.chainId };
+}
+
+export function committeeOf({ number, seats }: Term): Committee {
+  return { term: number, attesters: seats.map(({ attester }) => attester), stakes: seats.map(({ stake }) => stake) };
+}

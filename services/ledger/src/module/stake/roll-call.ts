@@ -1,0 +1,171 @@
+// The selection of each period. A seat goes only to a replica that has just shown that it runs and has caught up.
+//
+//   waiting ──period──► roll-call ──all have answered, or time is up──► confirming ──all selected have answered──► handover
+//                                                                        └──time is up: select again without the silent ones──┘
+//
+// The weights are read before the roll call, whose answers reveal the seed. Otherwise one wei could choose the result of a draw.
+import { fromHex as bytesOfHex, type MemberNumber, type Millis, memberStatement } from "@quorate/core";
+import { encodeAbi, fromHex, type Hex, isSupermajority, keccak, toHex } from "@quorate/evm";
+import { type Arguments, OK, prepareDigester, type Reply, rangedInteger } from "@quorate/machine";
+import { errors } from "../errors.ts";
+import type { Ledger } from "../ledger.ts";
+import { replicasOf } from "./candidates.ts";
+import { note } from "./changes.ts";
+import { Contract, openBlock } from "./contract.ts";
+import { announce, areEqual, beginTerm, SIGNATURE_STEPS, seatsOf } from "./handover.ts";
+import {
+  type Answer,
+  answerOf,
+  BALLOT,
+  type Ballot,
+  CANDIDATES,
+  committeeOf,
+  domainOf,
+  PARAMETERS,
+  STAGE,
+  type Stage,
+  TERM,
+} from "./records.ts";
+import { draw, heaviest, STAKE_TOTAL, stakesOf } from "./selection.ts";
+import { SEATS_MIN } from "./settings.ts";
+
+/** A call lasts a quarter of the period, and at most so long. A member that restarts meanwhile keeps its seat. */
+const CALL_MS_MAX: Millis = 300_000;
+const FAULT = { crash: 0, byzantine: (STAKE_TOTAL - 1) / 3 };
+export const NO_SECRET: Hex = `0x${"0".repeat(64)}`;
+
+/** The words that a replica signs with its Ed25519 key. */
+export const answerStatement = (words: readonly string[]): readonly string[] => ["roll call", ...words];
+
+const periodOf = (ledger: Ledger): Millis => 1000 * PARAMETERS.get(ledger).periodSeconds;
+
+/** The log time at which the stage ends by itself. */
+export const endOf = (ledger: Ledger, { closesAt, kind, openedAt }: Stage): Millis =>
+  kind === "waiting" ? openedAt + periodOf(ledger) : closesAt;
+
+/** The last answer with the present key of the replica. */
+export function lastAnswer(ledger: Ledger, replica: MemberNumber, key: Hex): Answer | undefined {
+  const answer = answerOf(replica).find(ledger);
+  return answer?.key === key ? answer : undefined;
+}
+
+export function isAsked(ledger: Ledger, { asked, call, closesAt }: Stage, replica: MemberNumber): boolean {
+  return asked.includes(replica) && ledger.context.time < closesAt && answerOf(replica).find(ledger)?.call !== call;
+}
+
+/** ETH.READY. */
+export function ready(ledger: Ledger, args: Arguments): Reply {
+  const [word, call, directory = "", revealed = "", commitment = "", signature = ""] = args;
+  const [stage, number] = [STAGE.get(ledger), rangedInteger(word!, 0, Number.MAX_SAFE_INTEGER)];
+  const replica = replicasOf(ledger).find((each) => each.number === number);
+  if (replica === undefined || call !== String(stage.call) || !isAsked(ledger, stage, number)) throw errors.notAsked();
+  const isHash = (text: string): text is Hex => /^0x[\da-f]{64}$/.test(text);
+  if (
+    !/^([\da-f]{32})?$/.test(directory) ||
+    !isHash(revealed) ||
+    !isHash(commitment) ||
+    !/^[\da-f]{128}$/.test(signature)
+  )
+    throw errors.falseSignature();
+  ledger.charge(SIGNATURE_STEPS);
+  const { cluster } = ledger.context.state.members;
+  const statement = memberStatement(cluster.id, answerStatement(args.slice(0, -1)));
+  if (!cluster.verify(replica.publicKey, statement, bytesOfHex(signature))) throw errors.falseSignature();
+  const key = toHex(replica.publicKey);
+  const before = lastAnswer(ledger, number, key);
+  let secrets = { revealed: before ? revealed : NO_SECRET, commitment, committedIn: stage.call };
+  if (stage.kind === "confirming") secrets = before ?? secrets;
+  else if (before !== undefined && toHex(keccak(fromHex(revealed))) !== before.commitment) throw errors.falseSecret();
+  answerOf(number).set(ledger, { ...secrets, call: stage.call, key, directory });
+  note(ledger);
+  return OK;
+}
+
+/** Takes at most one step. */
+export function advanceSelection(ledger: Ledger): void {
+  const stage = STAGE.get(ledger);
+  const isOver = ledger.context.time >= endOf(ledger, stage);
+  if (stage.kind === "waiting") {
+    if (isOver) openRollCall(ledger, stage);
+    return;
+  }
+  const silent = stage.asked.filter((replica) => answerOf(replica).find(ledger)?.call !== stage.call);
+  if (silent.length > 0 && !isOver) return;
+  const ballot = without(ledger, BALLOT.get(ledger), silent);
+  const isKept = ({ replica }: Ballot["selected"][number]) => ballot.entrants.some((each) => each.replica === replica);
+  if (stage.kind === "roll-call")
+    select(ledger, { ...stage, lastRollCall: stage.call }, { ...ballot, seed: seedOf(ledger, stage, ballot) });
+  else if (isOver || !ballot.selected.every(isKept)) select(ledger, stage, ballot);
+  else confirm(ledger, stage, ballot);
+}
+
+function openRollCall(ledger: Ledger, stage: Stage): void {
+  const weights = new Contract(ledger).weights();
+  const entrants = CANDIDATES.get(ledger).flatMap(({ account, key, replica }) =>
+    replica === undefined || !weights.has(account) ? [] : { account, key, replica, weight: `${weights.get(account)}` },
+  );
+  const answering = TERM.get(ledger).seats.map(({ replica }) => replica);
+  const weightsAt = Number(openBlock(ledger).timestamp);
+  BALLOT.set(ledger, { weightsAt, entrants, answering, seed: NO_SECRET, selected: [] });
+  const asked = [...new Set([...answering, ...entrants.map(({ replica }) => replica)])];
+  ask(ledger, { ...stage, kind: "roll-call", openedAt: ledger.context.time, asked });
+}
+
+function ask(ledger: Ledger, stage: Stage): void {
+  const closesAt = ledger.context.time + Math.min(CALL_MS_MAX, periodOf(ledger) / 4);
+  STAGE.set(ledger, { ...stage, call: stage.call + 1, closesAt });
+}
+
+/** Also without the candidates that have left or have replaced their replica since the weights were read. */
+function without(ledger: Ledger, ballot: Ballot, silent: readonly MemberNumber[]): Ballot {
+  const candidates = CANDIDATES.get(ledger).filter(({ isActive }) => isActive);
+  const entrants = ballot.entrants.filter(
+    ({ key, replica }) =>
+      !silent.includes(replica) && candidates.some((each) => each.replica === replica && each.key === key),
+  );
+  return { ...ballot, entrants, answering: ballot.answering.filter((replica) => !silent.includes(replica)) };
+}
+
+/** Only members contribute: each secret that is withheld gives a choice between two results, and should cost a seat. */
+function seedOf(ledger: Ledger, { call }: Stage, { answering }: Ballot): Hex {
+  const secrets = answering.map((replica) => answerOf(replica).get(ledger).revealed);
+  return toHex(keccak(encodeAbi("(bytes32,uint64,bytes32[])", [domainOf(ledger).cluster, call, secrets])));
+}
+
+function select(ledger: Ledger, stage: Stage, ballot: Ballot): void {
+  const [term, { isLottery, seats }, { state }] = [TERM.get(ledger), PARAMETERS.get(ledger), ledger.context];
+  // After an outage, the first replicas that return must not get all seats.
+  if (!isSupermajority(committeeOf(term).stakes, (at) => ballot.answering.includes(term.seats[at]!.replica)))
+    openRollCall(ledger, stage);
+  else if (ballot.entrants.length < SEATS_MIN || !(state.isByzantine || prepareDigester(state, true)))
+    keepSeats(ledger, stage, term.weightsAt);
+  else {
+    const entrants = ballot.entrants.map((entrant) => ({ ...entrant, weight: BigInt(entrant.weight) }));
+    const seated = isLottery ? draw(entrants, seats, ballot.seed) : heaviest(entrants, seats);
+    const selected = stakesOf(seated).map((stake, at) => ({ replica: seated[at]!.replica, stake }));
+    selected.sort((a, b) => a.replica - b.replica);
+    BALLOT.set(ledger, { ...ballot, selected });
+    if (areEqual(seatsOf(ledger, selected), term.seats)) keepSeats(ledger, stage, ballot.weightsAt);
+    else ask(ledger, { ...stage, kind: "confirming", asked: selected.map(({ replica }) => replica) });
+  }
+}
+
+function keepSeats(ledger: Ledger, stage: Stage, weightsAt: number): void {
+  beginTerm(ledger, { ...TERM.get(ledger), weightsAt });
+  wait(ledger, stage);
+}
+
+function confirm(ledger: Ledger, stage: Stage, { selected, weightsAt }: Ballot): void {
+  const { seats } = TERM.get(ledger);
+  const newcomers = selected.filter(({ replica }) => seats.every((seat) => seat.replica !== replica));
+  const directories = Object.fromEntries(
+    newcomers.map(({ replica }) => [replica, answerOf(replica).get(ledger).directory]),
+  );
+  announce(ledger, { seats: seatsOf(ledger, selected), weightsAt, directories, fault: FAULT });
+  wait(ledger, stage);
+}
+
+export function wait(ledger: Ledger, stage: Pick<Stage, "call" | "lastRollCall" | "openedAt">): void {
+  BALLOT.set(ledger, undefined);
+  STAGE.set(ledger, { ...stage, kind: "waiting", closesAt: 0, asked: [] });
+}

@@ -1,0 +1,28 @@
+// The price and the allow-lists. With stake, the owner of the contract sets them. Otherwise the genesis does.
+import type { Address } from "@quorate/evm";
+import type { Ledger } from "../ledger.ts";
+import { allowed, PARAMETERS } from "./records.ts";
+
+export const [SENDERS, DEPLOYERS]: readonly [number, number] = [0, 1];
+
+export interface Rules {
+  readonly minGasPrice: bigint;
+  maySend(account: Address): boolean;
+  mayDeploy(account: Address): boolean;
+}
+
+export function rulesOf(ledger: Ledger): Rules {
+  const { deployers, senders, settings } = ledger.definition;
+  const parameters = settings.stake && PARAMETERS.find(ledger);
+  if (parameters === undefined)
+    return {
+      minGasPrice: settings.minGasPrice,
+      maySend: (account) => senders?.has(account) !== false,
+      mayDeploy: (account) => deployers?.has(account) !== false,
+    };
+  return {
+    minGasPrice: BigInt(parameters.minGasPrice),
+    maySend: (account) => !parameters.restrictsSenders || allowed(SENDERS, account).find(ledger) === true,
+    mayDeploy: (account) => !parameters.restrictsDeployers || allowed(DEPLOYERS, account).find(ledger) === true,
+  };
+}

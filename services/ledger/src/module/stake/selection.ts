@@ -1,0 +1,85 @@
+// Turns weights into seats. All arithmetic is on integers, and no result depends on the order of the candidates.
+import { fromHex, type Hex, keccak, toBigInt } from "@quorate/evm";
+
+export interface Weighted {
+  readonly account: Hex;
+  /** Above 0. */
+  readonly weight: bigint;
+}
+
+/** Of all seats together: 3f + 1. */
+export const STAKE_TOTAL = 1_000_000;
+/** Below a third, so each committee survives the loss of any one member. */
+const STAKE_MAX = 300_000n;
+
+const compare = (a: bigint | string, b: bigint | string): number => (a < b ? -1 : a > b ? 1 : 0);
+const sumOf = (list: readonly Weighted[]): bigint => list.reduce((sum, { weight }) => sum + weight, 0n);
+const byWeight = <C extends Weighted>(candidates: readonly C[]): C[] =>
+  candidates.toSorted((a, b) => compare(b.weight, a.weight) || compare(a.account, b.account));
+
+export function heaviest<C extends Weighted>(candidates: readonly C[], seats: number): C[] {
+  return byWeight(candidates).slice(0, seats);
+}
+
+/** A candidate with the weight of a whole seat, or more, has a certain seat. The others share the `open` seats. */
+function split<C extends Weighted>(candidates: readonly C[], seats: number) {
+  const others = byWeight(candidates);
+  const certain: C[] = [];
+  let [open, total] = [BigInt(seats), sumOf(others)];
+  for (; others.length > 0 && open * others[0]!.weight >= total; open--) {
+    total -= others[0]!.weight;
+    certain.push(others.shift()!);
+  }
+  return { certain, others, open, total };
+}
+
+/**
+ * Shuffles the candidates, and takes those at equally spaced points on their summed weights. So each chance is proportional to the
+ * weight. A drawn seat has the weight of the space between two points: on average, each candidate gets its own weight.
+ *
+ * The place of a candidate does not depend on the others. So a light candidate that stays away hardly changes the result.
+ */
+export function draw<C extends Weighted>(candidates: readonly C[], seats: number, seed: Hex): C[] {
+  const { certain, others, open, total } = split(candidates, seats);
+  const random = (label: string): bigint => toBigInt(keccak(fromHex(seed + label)));
+  const shuffled = others
+    .map((candidate) => ({ candidate, place: random(candidate.account.slice(2)) }))
+    .sort((a, b) => compare(a.place, b.place));
+  // Lengths are multiplied by `open`, so the space between two points is `total`.
+  let [point, end] = [(random("") * total) >> 256n, 0n];
+  const drawn: C[] = [];
+  for (const { candidate } of shuffled) {
+    end += open * candidate.weight;
+    if (point >= end) continue;
+    drawn.push({ ...candidate, weight: total / open });
+    point += total;
+  }
+  return [...certain, ...drawn];
+}
+
+/** The chance of each candidate to get a seat, if all answer the roll call. */
+export function chancesOf(candidates: readonly Weighted[], seats: number, isLottery: boolean): readonly number[] {
+  const { certain, open, total } = isLottery
+    ? split(candidates, seats)
+    : { certain: heaviest(candidates, seats), open: 0n, total: 1n };
+  return candidates.map((each) =>
+    certain.includes(each) ? 1 : Number((10_000n * open * each.weight) / total) / 10_000,
+  );
+}
+
+/** The stakes of 4 to 100 seats: proportional to their weights, but at least 1 and at most `STAKE_MAX`. */
+export function stakesOf(seated: readonly Weighted[]): readonly number[] {
+  const stakes = new Map<Weighted, number>();
+  const rest = byWeight(seated);
+  let [left, total] = [BigInt(STAKE_TOTAL), sumOf(rest)];
+  const give = (seat: Weighted, stake: bigint): void => {
+    stakes.set(seat, Number(stake));
+    [left, total] = [left - stake, total - seat.weight];
+  };
+  // From the heaviest seat on, each takes its part of what is left, and leaves 1 for each later seat. The last one takes the rest.
+  for (const [at, seat] of rest.entries()) {
+    const bounds = [(left * seat.weight + total - 1n) / total, STAKE_MAX, left - BigInt(rest.length - 1 - at)];
+    give(seat, bounds.sort(compare)[0]!);
+  }
+  return seated.map((seat) => stakes.get(seat)!);
+}

@@ -1,0 +1,200 @@
+// A machine with stake, whose replicas fulfil their duties in the next commit.
+import { toHex as plainHex } from "@quorate/core";
+import {
+  type AbiValue,
+  type Address,
+  type Certificate,
+  type CertifiedHeader,
+  decodeAbi,
+  fromHex,
+  type Hex,
+  hashSignature,
+  type ReceiptProof,
+} from "@quorate/evm";
+import { printReply } from "@quorate/machine";
+import { clusterOf, type DriveOptions, Driver } from "@quorate/test-kit/driver";
+import { artifactOf } from "../../../contracts/compile.mjs";
+import { readSettings } from "../../../src/genesis.ts";
+import { createLedgerModule } from "../../../src/module/index.ts";
+import type { Duty, RawHeader, StakeReport, TermReport } from "../../../src/module/stake/index.ts";
+import { nativeRecover } from "../../../src/recover.ts";
+import { type Fields, Wallet } from "../../wallet.ts";
+import { attesterOf, callOf, OWNER_SECRET, type Party, partyOf, REGISTER, REPLACE, stakeLedger } from "./genesis.ts";
+
+export const [PERIOD, UNBONDING, LONGEST_LOCK] = [100, 1000, 9000];
+export const MEMBERS = 4;
+
+const keyOf = (number: number): Uint8Array => new Uint8Array(32).fill(number);
+
+const ERRORS = new Map(
+  (artifactOf("Validators").abi as { type: string; name: string; inputs: { type: string }[] }[])
+    .filter(({ type }) => type === "error")
+    .map(({ inputs, name }) => [hashSignature(`${name}(${inputs.map(({ type }) => type)})`).slice(0, 10), name]),
+);
+
+interface StakeOptions extends DriveOptions {
+  /** Of the candidates of the genesis. The first four are the members. */
+  readonly amounts?: readonly number[];
+  /** Candidates and further accounts. */
+  readonly parties?: number;
+  readonly stake?: object;
+  readonly settings?: object;
+}
+
+export class StakeDriver extends Driver {
+  readonly parties: readonly Party[];
+  readonly owner = new Wallet(OWNER_SECRET);
+  /** The names of the replicas that fulfil no duty. */
+  readonly down = new Set<string>();
+  #keys = 1000;
+
+  constructor({
+    amounts = [1000, 900, 800, 700, 600, 500],
+    parties: count = 8,
+    settings,
+    stake,
+    ...options
+  }: StakeOptions = {}) {
+    const parties = Array.from({ length: count }, (_, at) => partyOf(at, `r${at + 1}`, keyOf(at + 1)));
+    const cluster = options.cluster ?? clusterOf(MEMBERS, 1);
+    const ledger = stakeLedger({
+      members: parties.slice(0, cluster.first.members.length),
+      candidates: amounts.map((amount, at) => [parties[at]!, amount]),
+      funded: parties.map(({ wallet }) => wallet),
+      stake: { periodSeconds: PERIOD, unbondingSeconds: UNBONDING, longestLockSeconds: LONGEST_LOCK, ...stake },
+      settings,
+    });
+    super({ ...options, cluster, modules: [createLedgerModule(readSettings(ledger), nativeRecover())] });
+    this.parties = parties;
+    this.commit([]);
+  }
+
+  party(name: string): Party {
+    return this.parties.find((party) => party.name === name)!;
+  }
+
+  /** Throws the text of an error. */
+  // biome-ignore lint/suspicious/noExplicitAny: JSON
+  rpc<Result = any>(method: string, ...parameters: readonly unknown[]): Result {
+    const reply = this.query(["ETH.QUERY", method, JSON.stringify(parameters)]);
+    if ("kind" in reply && reply.kind === "bulk") return JSON.parse(reply.value);
+    throw new Error("kind" in reply ? printReply(reply) : "a deadline has passed");
+  }
+
+  get report(): StakeReport {
+    return this.rpc("quorate_getStake");
+  }
+
+  get term(): TermReport {
+    return this.rpc("quorate_getTerm");
+  }
+
+  get members(): readonly string[] {
+    return this.machine.membership.members.map(({ name }) => name).sort();
+  }
+
+  get observers(): readonly string[] {
+    return this.machine.membership.observers.flatMap(({ name, removedAt }) => (removedAt === 0 ? name : [])).sort();
+  }
+
+  balance(address: string): bigint {
+    return BigInt(this.rpc("eth_getBalance", address));
+  }
+
+  view<Value>(signature: string, returns: string, ...values: readonly AbiValue[]): Value {
+    return decodeAbi<Value>(returns, fromHex(this.rpc("eth_call", callOf(signature, values))));
+  }
+
+  /** Returns the receipt, or throws the text of an error. */
+  transact(wallet: Wallet, fields: Fields) {
+    const { hash, raw } = wallet.sign({
+      ...fields,
+      nonce: Number(this.rpc("eth_getTransactionCount", wallet.address)),
+    });
+    const reply = this.run("ETH.SEND", raw);
+    if (reply.kind === "error") throw new Error(reply.text);
+    return this.rpc("eth_getTransactionReceipt", hash);
+  }
+
+  /** Returns `ok`, or the name of the contract's error. */
+  call(wallet: Wallet, signature: string, values: readonly AbiValue[] = [], value: bigint | number = 0): string {
+    const { failure, revertReason = "" } = this.transact(wallet, callOf(signature, values, value));
+    return failure === undefined ? "ok" : (ERRORS.get(revertReason.slice(0, 10)) ?? `${failure} ${revertReason}`);
+  }
+
+  /** Registers the party with new keys, or replaces its keys if there is no amount. */
+  enter(party: Party, amount?: number, { lock = 0, commission = 0 } = {}): string {
+    const number = ++this.#keys;
+    const [key, attester] = [`0x${number.toString(16).padStart(64, "e")}` as const, attesterOf(number)];
+    const keys = [[key, attester.address, "host:9001"], attester.provePossession(this.term, party.wallet.address, key)];
+    const result =
+      amount === undefined
+        ? this.call(party.wallet, REPLACE, keys)
+        : this.call(party.wallet, REGISTER, [party.name, ...keys, lock, commission], amount);
+    if (result !== "ok") return result;
+    this.#old.set(party.key, party.attester);
+    Object.assign(party, { key, attester });
+    return result;
+  }
+
+  readonly #old = new Map<string, Party["attester"]>();
+
+  #attesterWith(publicKey: Uint8Array): Party["attester"] {
+    const key = `0x${plainHex(publicKey)}`;
+    return this.parties.find((party) => party.key === key)?.attester ?? this.#old.get(key)!;
+  }
+
+  /** The commands that the running replicas would write now. */
+  duties(): string[][] {
+    const { members, observers } = this.machine.membership;
+    const running = [...members, ...observers].filter(({ name }) => !this.down.has(name));
+    return running.flatMap(({ number, publicKey }) => {
+      const duty = this.rpc<Duty | null>("quorate_getDuty", number);
+      const responder = { number, directory: `${number}`.padStart(32, "d"), sign: () => plainHex(publicKey).repeat(2) };
+      return duty === null ? [] : [[...this.#attesterWith(publicKey).fulfil(duty, responder)]];
+    });
+  }
+
+  /** Fulfils duties until none is left. */
+  settle(): void {
+    for (let duties = this.duties(); duties.length > 0; duties = this.duties()) this.commit(duties);
+  }
+
+  /** Commits at the next deadline. */
+  tick(): void {
+    this.time = Math.max(this.time, this.nextDeadline!);
+    this.commit([]);
+  }
+
+  openRollCall(): void {
+    while (this.term.stage === "waiting") this.tick();
+  }
+
+  /** Runs the next selection to its end. */
+  select(): void {
+    this.openRollCall();
+    for (this.settle(); this.term.stage !== "waiting"; this.settle()) this.tick();
+  }
+
+  /** With the signatures of all members. */
+  certify(block: unknown, changes: Partial<Certificate> = {}): CertifiedHeader {
+    const report = this.term;
+    const { header, ...found } = this.rpc<RawHeader>("quorate_getRawHeader", block);
+    const { blockHash, committee, number } = { ...found, committee: report.committee, ...changes };
+    const signatures = this.machine.membership.members.map(({ publicKey }) =>
+      this.#attesterWith(publicKey).attest(report, { term: committee.term, number, blockHash }),
+    );
+    return { header, certificate: { committee, number, blockHash, signatures, ...changes } };
+  }
+
+  prove(hash: Hex, fromTerm = 0): ReceiptProof {
+    const { number, blockHash: _, ...path } = this.rpc("quorate_getReceiptPath", hash);
+    return { ...path, ...this.certify(number), handovers: this.rpc("quorate_getHandovers", fromTerm) };
+  }
+
+  position(candidate: Address, holder: Address) {
+    const returns = "(uint256,uint256,uint256,uint256)";
+    const [amount, lock, weight, fees] = this.view<bigint[]>("positionOf(address,address)", returns, candidate, holder);
+    return { amount: amount!, lock: lock!, weight: weight!, fees: fees! };
+  }
+}

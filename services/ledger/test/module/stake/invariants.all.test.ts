@@ -1,0 +1,180 @@
+// Random calls of the contract, with selections and slashes between them. A model counts the tokens of each holder.
+import type { Address } from "@quorate/evm";
+import { createRng, type Rng } from "@quorate/sim";
+import { SEED, scaled } from "@quorate/test-kit";
+import { expect, it } from "vitest";
+import { VALIDATORS } from "../../../src/module/stake/index.ts";
+import { FUNDS, word } from "../../wallet.ts";
+import { LONGEST_LOCK, PERIOD, StakeDriver, UNBONDING } from "./driver.ts";
+import { certificateValue, type Party, SLASH } from "./genesis.ts";
+
+const RUNS = scaled({ small: 1, all: 1, long: 100 });
+const CALLS = 120;
+const AMOUNTS = [1000, 900, 800, 700, 600];
+const BURNED = "0x000000000000000000000000000000000000dead";
+
+interface Withdrawal {
+  readonly candidate: Party;
+  amount: bigint;
+  /** The earliest time that any rule allows. */
+  readonly notBefore: number;
+}
+
+class Model {
+  readonly driver = new StakeDriver({ amounts: AMOUNTS, parties: 7, stake: { minStake: "500" } });
+  readonly outcomes = new Set<string>();
+  readonly #rng: Rng;
+  readonly #positions = new Map<string, { amount: bigint; lock: number }>();
+  readonly #withdrawals = new Map<Party, Withdrawal[]>(this.driver.parties.map((party) => [party, []]));
+  readonly #slashed = new Set<Party>();
+
+  constructor(rng: Rng) {
+    this.#rng = rng;
+    for (const [at, amount] of AMOUNTS.entries())
+      this.#position(this.driver.parties[at]!, this.driver.parties[at]!).amount = BigInt(amount);
+  }
+
+  #position(candidate: Party, holder: Party) {
+    const key = `${candidate.name} ${holder.name}`;
+    if (!this.#positions.has(key)) this.#positions.set(key, { amount: 0n, lock: 0 });
+    return this.#positions.get(key)!;
+  }
+
+  act(): void {
+    const [rng, { driver }] = [this.#rng, this];
+    const holder = rng.pick(driver.parties);
+    const candidate = rng.chance(0.5) ? holder : rng.pick(driver.parties);
+    const [{ wallet }, { address }, position] = [holder, candidate.wallet, this.#position(candidate, holder)];
+    const [amount, lock] = [
+      rng.pick([0, 1, 7, 499, 500, 123_457]),
+      rng.pick([0, 0, 1, 2999, LONGEST_LOCK, LONGEST_LOCK + 1]),
+    ];
+    const succeeds = (result: string): boolean => {
+      // A panic or a failure without a name has digits or a hyphen.
+      expect(result).toMatch(/^[A-Za-z]+$/);
+      this.outcomes.add(result === "ok" ? action : result);
+      return result === "ok";
+    };
+    const add = (to: typeof position, more: number) => Object.assign(to, { amount: to.amount + BigInt(more), lock });
+    const actions = {
+      delegate: () =>
+        succeeds(driver.call(wallet, "delegate(address,uint32)", [address, lock], amount)) && add(position, amount),
+      lock: () => succeeds(driver.call(wallet, "lock(address,uint32)", [address, lock])) && add(position, 0),
+      register: () =>
+        succeeds(driver.enter(holder, amount, { lock, commission: rng.pick([0, 1234]) })) &&
+        add(this.#position(holder, holder), amount),
+      replace: () => succeeds(driver.enter(holder)),
+      claim: () => succeeds(driver.call(wallet, "claim(address)", [address])),
+      unbond: () =>
+        succeeds(driver.call(wallet, "unbond(address,uint128)", [address, amount])) &&
+        this.#unbonded(candidate, holder, amount),
+      withdraw: () => this.#withdraw(holder, succeeds),
+      slash: () => rng.chance(0.3) && succeeds(this.#slash(candidate)) && this.#slashed.add(candidate),
+      pay: () => driver.transact(wallet, { to: address, value: amount, price: rng.pick([1, 977]) }),
+      select: () => driver.select(),
+      wait: () => (driver.time += 1000 * rng.pick([1, PERIOD, UNBONDING])),
+    };
+    const action = rng.pick([
+      ...Object.keys(actions),
+      "delegate",
+      "unbond",
+      "withdraw",
+      "withdraw",
+    ]) as keyof typeof actions;
+    actions[action]();
+    if (rng.chance(0.7)) driver.settle();
+  }
+
+  #unbonded(candidate: Party, holder: Party, amount: number): void {
+    const position = this.#position(candidate, holder);
+    position.amount -= BigInt(amount);
+    const notBefore = Math.floor(this.driver.time / 1000) + Math.max(UNBONDING, position.lock);
+    this.#withdrawals.get(holder)!.push({ candidate, amount: BigInt(amount), notBefore });
+  }
+
+  #withdraw(holder: Party, succeeds: (result: string) => boolean): void {
+    const [{ driver }, list] = [this, this.#withdrawals.get(holder)!];
+    const id = Math.floor(this.#rng.next() * list.length);
+    const before = driver.balance(holder.wallet.address);
+    if (!succeeds(driver.call(holder.wallet, "withdraw(uint256)", [id]))) return;
+    expect(driver.time / 1000).toBeGreaterThanOrEqual(list[id]!.notBefore);
+    expect(driver.balance(holder.wallet.address) - before).toBe(this.#valueOf(list[id]!.candidate, list[id]!.amount));
+    list[id]!.amount = 0n;
+  }
+
+  #slash({ attester }: Party): string {
+    const { driver } = this;
+    const signature = attester.attest(driver.term, { term: 0, number: 1, blockHash: word(1) });
+    return driver.call(driver.owner, SLASH, [
+      0,
+      1,
+      word(1),
+      signature,
+      certificateValue(driver.certify(1).certificate),
+    ]);
+  }
+
+  #valueOf(candidate: Party, amount: bigint): bigint {
+    return this.#slashed.has(candidate) ? (amount * 95n) / 100n : amount;
+  }
+
+  /** The tokens stay, the contract can pay all that it owes, and the weights, the votes and the members follow from the positions. */
+  check(): void {
+    const { driver } = this;
+    const { parties, report } = driver;
+    const accounts: Address[] = [
+      VALIDATORS,
+      BURNED,
+      driver.owner.address,
+      ...parties.map(({ wallet }) => wallet.address),
+    ];
+    const supply = FUNDS * BigInt(parties.length + 1) + BigInt(AMOUNTS.reduce((sum, amount) => sum + amount));
+    expect(accounts.reduce((sum, account) => sum + driver.balance(account), 0n)).toBe(supply);
+    let owed = 0n;
+    const weights = new Map<Address, bigint>();
+    for (const holder of parties) {
+      let votes = 0n;
+      // Each position shows the credited fees, and so does one that is empty.
+      const credited = driver.position(BURNED, holder.wallet.address).fees;
+      for (const candidate of parties) {
+        const { amount, lock } = this.#position(candidate, holder);
+        if (amount === 0n) continue;
+        const weight = amount + (amount * BigInt(lock)) / BigInt(LONGEST_LOCK);
+        const found = driver.position(candidate.wallet.address, holder.wallet.address);
+        expect([found.amount, found.weight]).toEqual([amount, weight]);
+        weights.set(candidate.wallet.address, (weights.get(candidate.wallet.address) ?? 0n) + weight);
+        [votes, owed] = [votes + weight, owed + this.#valueOf(candidate, amount) + found.fees - credited];
+      }
+      expect(driver.view("getVotes(address)", "uint256", holder.wallet.address)).toBe(votes);
+      owed += this.#withdrawals
+        .get(holder)!
+        .reduce((sum, each) => sum + this.#valueOf(each.candidate, each.amount), credited);
+    }
+    const reserved = driver.view<bigint>("reserved()", "uint256");
+    expect([owed <= reserved, reserved - owed < 1000n, reserved <= driver.balance(VALIDATORS)]).toEqual([
+      true,
+      true,
+      true,
+    ]);
+    for (const { account, weight } of report.candidates) expect(BigInt(weight)).toBe(weights.get(account) ?? 0n);
+    const { members } = driver.machine.membership;
+    expect(report.committee.stakes).toEqual(members.map(({ stake }) => stake));
+    if (report.stage === "handover") return;
+    const active = report.candidates.filter(({ isActive }) => isActive).map(({ name }) => name);
+    expect(driver.observers).toEqual(active.filter((name) => !driver.members.includes(name)).sort());
+  }
+}
+
+it(`the contract keeps its invariants in ${RUNS} runs of ${CALLS} random calls`, () => {
+  const outcomes = new Set<string>();
+  for (let run = 0; run < RUNS; run++) {
+    const model = new Model(createRng(`${SEED} ${run}`));
+    for (let call = 1; call <= CALLS; call++) {
+      model.act();
+      if (call % 10 === 0) model.check();
+    }
+    for (const outcome of model.outcomes) outcomes.add(outcome);
+  }
+  const rare = RUNS > 1 ? ["withdraw", "slash", "claim", "register", "StillLocked", "Banned"] : [];
+  expect([...outcomes]).toEqual(expect.arrayContaining(["delegate", "unbond", "ZeroAmount", ...rare]));
+});

@@ -1,0 +1,159 @@
+// The light client, and a contract, verify the proofs of a machine.
+import { readFileSync } from "node:fs";
+import { type Checkpoint, createLightClient, type ReceiptProof } from "@quorate/client/light";
+import { decodeAbi, encodeAbi, encodeCall, fromHex, hashCommittee, toHex } from "@quorate/evm";
+import { atScale, scaled } from "@quorate/test-kit";
+import { beforeAll, expect, it } from "vitest";
+import { compile } from "../../../contracts/compile.mjs";
+import { COUNTER, REVERTER, type Signed, word } from "../../wallet.ts";
+import { StakeDriver, UNBONDING } from "./driver.ts";
+import { CERTIFICATE_TYPE, certificateValue } from "./genesis.ts";
+
+let driver: StakeDriver;
+let first: Checkpoint;
+let sent: readonly Signed[];
+let proof: ReceiptProof;
+/** From the committee of term 0. */
+let oldProof: ReceiptProof;
+
+const newClient = (now = driver.time) => createLightClient(first, { now: () => now });
+
+beforeAll(() => {
+  driver = new StakeDriver();
+  const { chainId, cluster, committee } = driver.term;
+  first = {
+    chainId,
+    cluster,
+    term: 0,
+    committee: hashCommittee({ cluster }, committee),
+    time: driver.time / 1000,
+    trustSeconds: UNBONDING / 2,
+  };
+  // From 128 transactions on, the keys of the tries have two bytes.
+  sent = Array.from({ length: 130 }, (_, at) =>
+    driver.owner.sign({ to: at === 2 ? REVERTER : COUNTER, data: word(at) }),
+  );
+  driver.commit(sent.map(({ raw }) => ["ETH.SEND", raw]));
+  oldProof = driver.prove(sent[1]!.hash);
+  for (const name of ["r5", "r6", "r4"]) {
+    driver.call(driver.party(name).wallet, "bond(uint32)", [0], 5000);
+    driver.select();
+  }
+  proof = driver.prove(sent[1]!.hash);
+});
+
+it("the light client verifies receipts across three epochs, and refuses the first committee afterwards", () => {
+  const client = newClient();
+  expect([driver.machine.membership.epoch, driver.members]).toEqual([3, ["r1", "r4", "r5", "r6"]]);
+  expect(client.verify(oldProof).index).toBe(1);
+  const logs = [{ address: COUNTER, topics: [word(1)], data: word(2) }];
+  expect(client.verify(proof)).toMatchObject({
+    transactionHash: sent[1]!.hash,
+    transaction: sent[1]!.raw,
+    status: "success",
+    logs,
+  });
+  expect(client.checkpoint).toMatchObject({ term: 3, time: driver.time / 1000 });
+  for (const index of [0, 2, 128, 129])
+    expect(client.verify(driver.prove(sent[index]!.hash, 3))).toMatchObject({
+      index,
+      status: index === 2 ? "failed" : "success",
+    });
+  expect(() => client.verify(oldProof)).toThrow("the committee of term 3 has not signed it");
+});
+
+type Path = readonly string[];
+
+function pathsIn(value: unknown, path: Path = []): Path[] {
+  const inner =
+    typeof value === "object" ? Object.entries(value!).flatMap(([key, item]) => pathsIn(item, [...path, key])) : [];
+  return [path, ...inner];
+}
+
+/** For a list: one item less. For bytes: a changed digit at several places. */
+function alterationsOf(value: unknown): unknown[] {
+  if (typeof value === "number") return [value + 1, value - 1];
+  if (Array.isArray(value)) return [value.slice(1), value.slice(0, -1)];
+  if (typeof value !== "string") return [null];
+  const count = scaled({ small: 1, all: 1, long: 40 });
+  const places = Array.from(
+    { length: count },
+    (_, at) => value.length - 1 - Math.floor((at * (value.length - 3)) / count),
+  );
+  return value === "0x"
+    ? ["0x00"]
+    : places.map((at) => value.slice(0, at) + (value[at] === "1" ? "2" : "1") + value.slice(at + 1));
+}
+
+it("the light client refuses each proof with one altered value", () => {
+  // Two handovers are like the third one. Their signatures would take most of the time.
+  const start = newClient();
+  if (!atScale("long")) start.takeHandovers(proof.handovers.slice(0, 2));
+  const whole = { ...proof, handovers: proof.handovers.slice(start.checkpoint.term) };
+  const paths = pathsIn(whole).slice(1);
+  expect(paths.length).toBeGreaterThan(60);
+  for (const path of paths) {
+    const parentIn = (root: unknown) =>
+      path.slice(0, -1).reduce((value, key) => value[key] as typeof value, root as Record<string, unknown>);
+    for (const altered of alterationsOf(parentIn(whole)[path.at(-1)!])) {
+      const copy = structuredClone(whole);
+      parentIn(copy)[path.at(-1)!] = altered;
+      const client = createLightClient(start.checkpoint, { now: () => driver.time });
+      expect(() => client.verify(copy), path.join(".")).toThrow(expect.objectContaining({ code: "UNPROVEN" }));
+    }
+  }
+});
+
+it("the light client refuses two thirds or less, another cluster, and another chain", () => {
+  const { certificate } = oldProof;
+  const few = { ...certificate, signatures: certificate.signatures.with(0, "0x").with(1, "0x") };
+  expect(() => newClient().verify({ ...oldProof, certificate: few })).toThrow("has not signed it");
+  for (const other of [{ cluster: word(5) }, { chainId: 5 }])
+    expect(() => createLightClient({ ...first, ...other }, { now: () => driver.time }).verify(oldProof)).toThrow(
+      "has not signed it",
+    );
+});
+
+it("the light client expires at half of the unbonding time, unless a newer header renews it", () => {
+  let now = driver.time;
+  const client = createLightClient(first, { now: () => now });
+  client.verify(proof);
+  driver.select();
+  now = driver.time;
+  client.takeHeader(driver.certify("latest"));
+  now = driver.time + 500 * UNBONDING;
+  expect(client.verify(proof).index).toBe(1);
+  now += 1000;
+  expect(() => client.verify(proof)).toThrow(expect.objectContaining({ code: "EXPIRED" }));
+});
+
+// The compiler takes seconds.
+it.runIf(atScale("long"))(
+  "a contract follows the committees, and reads a receipt with OpenZeppelin's TrieProof",
+  () => {
+    const { bytecode } = compile("Follower", readFileSync(new URL("Follower.sol", import.meta.url), "utf8"));
+    const values = toHex(encodeAbi("(bytes32,uint256,bytes32)", [first.cluster, first.chainId, first.committee]));
+    const to = driver.transact(driver.owner, { data: bytecode + values.slice(2), gas: 10_000_000 }).contractAddress;
+    const data = toHex(
+      encodeCall(`receipt(${CERTIFICATE_TYPE},bytes,uint256,bytes[])`, [
+        certificateValue(proof.certificate),
+        proof.header,
+        proof.index,
+        proof.receiptPath,
+      ]),
+    );
+    expect(() => driver.rpc("eth_call", { to, data })).toThrow("reverted");
+    for (const { certificate, header, next } of proof.handovers) {
+      const follow = encodeCall(`follow(${CERTIFICATE_TYPE},bytes,uint64,address[],uint32[])`, [
+        certificateValue(certificate),
+        header,
+        next.term,
+        next.attesters,
+        next.stakes,
+      ]);
+      expect(driver.transact(driver.owner, { to, data: toHex(follow), gas: 1_000_000 }).status).toBe("0x1");
+    }
+    const [receipt] = decodeAbi<[string]>("(bytes)", fromHex(driver.rpc("eth_call", { to, data })));
+    expect(receipt).toContain(COUNTER.slice(2));
+  },
+);

@@ -1,0 +1,87 @@
+import { fromBigInt, type Hex, toHex } from "@quorate/evm";
+import { SEED, scaled } from "@quorate/test-kit";
+import fc from "fast-check";
+import { expect, it } from "vitest";
+import {
+  chancesOf,
+  draw,
+  heaviest,
+  STAKE_TOTAL,
+  stakesOf,
+  type Weighted,
+} from "../../../src/module/stake/selection.ts";
+
+const DRAWS = scaled({ small: 1000, all: 100_000 });
+/** One percentage point, or four standard deviations of the few draws of `npm test`. */
+const ERROR_MAX = Math.max(0.01, 2 / Math.sqrt(DRAWS));
+const SEATS = 7;
+
+const seedOf = (number: number): Hex => toHex(fromBigInt((BigInt(SEED) << 64n) + BigInt(number)));
+const weighted = (weights: readonly (bigint | number)[]): Weighted[] =>
+  weights.map((weight, at) => ({ account: toHex(fromBigInt(BigInt(at + 1), 20)), weight: BigInt(weight) }));
+const sumOf = (list: readonly Weighted[]): bigint => list.reduce((sum, { weight }) => sum + weight, 0n);
+
+/** From 19 to 190. The heaviest has a share of 1/11. */
+const CANDIDATES = weighted(Array.from({ length: 20 }, (_, at) => 19 + 9 * at));
+
+/** The largest difference between the frequency of a candidate and `SEATS` times its share. */
+function errorOf(drawWith: (seed: Hex) => readonly Weighted[], draws: number): number {
+  const counts = new Map<string, number>();
+  for (let at = 0; at < draws; at++)
+    for (const { account } of drawWith(seedOf(at))) counts.set(account, (counts.get(account) ?? 0) + 1);
+  const total = Number(sumOf(CANDIDATES));
+  return Math.max(
+    ...CANDIDATES.map(({ account, weight }) =>
+      Math.abs(counts.get(account)! / draws - (SEATS * Number(weight)) / total),
+    ),
+  );
+}
+
+it(`the frequency of each candidate in ${DRAWS} draws is the number of seats times its share`, () => {
+  expect(errorOf((seed) => draw(CANDIDATES, SEATS, seed), DRAWS)).toBeLessThan(ERROR_MAX);
+});
+
+it("a uniform draw does not have these frequencies", () => {
+  const equal = CANDIDATES.map((candidate) => ({ ...candidate, weight: 1n }));
+  expect(errorOf((seed) => draw(equal, SEATS, seed), DRAWS / 10)).toBeGreaterThan(2 * ERROR_MAX);
+});
+
+it("a candidate above one seat's weight always has one seat with its own weight, and the drawn seats share the rest", () => {
+  const candidates = weighted([5000, 100, 200, 300, 400, 500, 600]);
+  for (let at = 0; at < 20; at++)
+    expect(draw(candidates, 4, seedOf(at)).map(({ weight }) => weight)).toEqual([5000n, 700n, 700n, 700n]);
+  expect(chancesOf(candidates, 4, true).slice(0, 2)).toEqual([1, 0.1428]);
+});
+
+const WEIGHTS = fc.array(fc.oneof(fc.bigInt(1n, 10n), fc.bigInt(1n, 2n ** 129n)), { minLength: 4, maxLength: 100 });
+
+it("both rules fill all seats with different candidates, in any order of the candidates", () => {
+  fc.assert(
+    fc.property(WEIGHTS, fc.integer({ min: 4, max: 100 }), (weights, seats) => {
+      const candidates = weighted(weights);
+      for (const rule of [heaviest, (list: Weighted[], count: number) => draw(list, count, seedOf(seats))]) {
+        const seated = rule(candidates, seats);
+        expect(new Set(seated.map(({ account }) => account)).size).toBe(Math.min(seats, weights.length));
+        expect(rule(candidates.toReversed(), seats)).toEqual(seated);
+      }
+    }),
+    { numRuns: scaled({ small: 30, all: 1000 }) },
+  );
+});
+
+it("the stakes add up to a million, lie between 1 and 30 %, and are proportional below that", () => {
+  fc.assert(
+    fc.property(WEIGHTS, (weights) => {
+      const stakes = stakesOf(weighted(weights));
+      expect(stakes.reduce((sum, stake) => sum + stake)).toBe(STAKE_TOTAL);
+      expect([Math.min(...stakes) >= 1, Math.max(...stakes) <= 300_000]).toEqual([true, true]);
+      const free = weighted(weights).flatMap((seat, at) =>
+        stakes[at] === 300_000 ? [] : { ...seat, stake: stakes[at]! },
+      );
+      const left = BigInt(free.reduce((sum, { stake }) => sum + stake, 0));
+      for (const { stake, weight } of free)
+        expect(Math.abs(stake - Number((left * weight) / sumOf(free)))).toBeLessThanOrEqual(100);
+    }),
+    { numRuns: scaled({ small: 50, all: 5000 }) },
+  );
+});

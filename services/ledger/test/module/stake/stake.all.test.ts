@@ -1,0 +1,397 @@
+// The selection and the contract together, in one machine.
+import { type AbiValue, encodeCall, fromBigInt, type Hex, TRANSACTION_GAS_MAX, toHex } from "@quorate/evm";
+import { fastDigester, MemoryStore, printReply, restoreAsNew } from "@quorate/machine";
+import { atScale } from "@quorate/test-kit";
+import { clusterOf } from "@quorate/test-kit/driver";
+import { describe, expect, it } from "vitest";
+import { readSettings } from "../../../src/genesis.ts";
+import { VALIDATORS } from "../../../src/module/stake/index.ts";
+import { word } from "../../wallet.ts";
+import { LONGEST_LOCK, PERIOD, StakeDriver, UNBONDING } from "./driver.ts";
+import { attesterOf, certificateValue, type Party, partyOf, REGISTER, SLASH, stakeLedger } from "./genesis.ts";
+
+const BURNED = "0x000000000000000000000000000000000000dead";
+const FALSE_HASH = word(0xbad);
+
+const bond = (driver: StakeDriver, name: string, amount: number, lock = 0) =>
+  driver.call(driver.party(name).wallet, "bond(uint32)", [lock], amount);
+const unbond = (driver: StakeDriver, { wallet }: Party, amount: number, from = wallet) =>
+  driver.call(from, "unbond(address,uint128)", [wallet.address, amount]);
+const stakeOf = (driver: StakeDriver, name: string) =>
+  driver.machine.membership.members.find((each) => each.name === name)?.stake;
+
+describe("the selection", () => {
+  it("seats the heaviest candidates, and keeps the others as observers with their numbers", () => {
+    const driver = new StakeDriver();
+    expect([driver.members, driver.observers]).toEqual([
+      ["r1", "r2", "r3", "r4"],
+      ["r5", "r6"],
+    ]);
+    // 500 with the longest lock weigh 1,000.
+    expect(
+      driver.call(driver.party("r6").wallet, "lock(address,uint32)", [driver.party("r6").wallet.address, LONGEST_LOCK]),
+    ).toBe("ok");
+    driver.select();
+    expect([driver.members, driver.observers]).toEqual([
+      ["r1", "r2", "r3", "r6"],
+      ["r4", "r5"],
+    ]);
+    const { epoch, fault, members, spares } = driver.machine.membership;
+    expect({ epoch, fault, spares }).toEqual({ epoch: 1, fault: { crash: 0, byzantine: 333_333 }, spares: [3, 4] });
+    expect(members.at(-1)).toMatchObject({ number: 5, stake: 270_271, directory: "5".padStart(32, "d") });
+    driver.select();
+    expect(driver.machine.membership.epoch).toBe(1);
+  });
+
+  it("reads the weights before the roll call reveals the seed", () => {
+    const driver = new StakeDriver({ stake: { isLottery: true } });
+    driver.openRollCall();
+    bond(driver, "r6", 1_000_000);
+    driver.settle();
+    expect(stakeOf(driver, "r6") ?? 0).toBeLessThanOrEqual(250_000);
+    const seen = new Set<string>();
+    for (let round = 0; round < 6; round++) {
+      driver.select();
+      seen.add(driver.members.join());
+      expect(stakeOf(driver, "r6")).toBe(300_000);
+    }
+    expect(seen.size).toBeGreaterThan(2);
+  });
+
+  it("drops a member that does not answer, and a candidate that dies after its answer", () => {
+    const driver = new StakeDriver();
+    driver.down.add("r1");
+    driver.openRollCall();
+    driver.settle();
+    driver.down.add("r5");
+    driver.select();
+    expect(driver.members).toEqual(["r2", "r3", "r4", "r6"]);
+  });
+
+  it("keeps the members while fewer than four candidates answer", () => {
+    const driver = new StakeDriver({ amounts: [1000, 900, 800, 700] });
+    driver.down.add("r4");
+    driver.select();
+    expect(driver.machine.membership.epoch).toBe(0);
+  });
+
+  it("repeats the roll call if a third of the members is silent", () => {
+    const driver = new StakeDriver();
+    for (const name of ["r1", "r2"]) driver.down.add(name);
+    driver.openRollCall();
+    driver.settle();
+    driver.tick();
+    expect(driver.term.stage).toBe("roll-call");
+    driver.down.clear();
+    driver.select();
+    expect(driver.members).toEqual(["r1", "r2", "r3", "r4"]);
+  });
+
+  it("refuses forged, repeated and old answers, and a false secret", () => {
+    const driver = new StakeDriver();
+    const run = (words: readonly string[]) => printReply(driver.run(...words));
+    driver.openRollCall();
+    const [old, other] = driver.duties() as [string[], string[]];
+    expect(run(old.with(6, other[6]!))).toContain("NOPERM");
+    expect([run(old), run(old)]).toEqual(["OK", expect.stringContaining("does not wait")]);
+    driver.select();
+    driver.openRollCall();
+    expect(run(old)).toContain("does not wait");
+    expect(run(driver.duties()[0]!.with(4, FALSE_HASH))).toContain("does not match the commitment");
+  });
+
+  it("ends the epoch only when more than two thirds have attested the next committee", () => {
+    const driver = new StakeDriver();
+    driver.openRollCall();
+    while (driver.term.stage !== "handover") driver.commit(driver.duties());
+    const [first, second, third] = driver.duties() as [string[], string[], string[]];
+    expect(printReply(driver.run(...first.with(2, second[2]!)))).toContain("NOPERM");
+    driver.commit([first, first, second]);
+    expect(driver.machine.membership.epoch).toBe(0);
+    driver.commit([third]);
+    expect(driver.machine.membership.epoch).toBe(1);
+  });
+
+  it("is the only way to change the members, besides new keys and a new address", () => {
+    const driver = new StakeDriver();
+    for (const line of [
+      "MEMBER.REMOVE r1 FORCE",
+      `MEMBER.INVITE x ${"ab".repeat(32)} OBSERVER`,
+      "MEMBER.FAULTS 1 0 FORCE",
+    ])
+      expect(driver.cli(line)).toContain("stake selects the members");
+    for (const name of ["r2", "r5"]) expect(driver.enter(driver.party(name))).toBe("ok");
+    driver.settle();
+    const { epoch, members, observers } = driver.machine.membership;
+    expect([epoch, toHex(members[1]!.publicKey), members[1]!.address]).toEqual([
+      1,
+      driver.party("r2").key,
+      "host:9001",
+    ]);
+    expect(
+      observers.filter(({ name }) => name === "r5").map(({ number, removedAt }) => [number, removedAt > 0]),
+    ).toEqual([
+      [6, false],
+      [4, true],
+    ]);
+    const move = () => driver.call(driver.party("r2").wallet, "setPeerAddress(string)", ["[::1]:9002"]);
+    expect([move(), move(), move()]).toEqual(["ok", "ok", "TooManyChanges"]);
+    driver.settle();
+    expect(driver.machine.membership.members[1]!.address).toBe("[::1]:9002");
+  });
+
+  it.runIf(atScale("long"))(
+    "replaces 100 seats by 100 others, and a heavier candidate displaces the lightest of 200",
+    () => {
+      const amounts = Array.from({ length: 200 }, (_, at) => 2000 - at);
+      const driver = new StakeDriver({ amounts, parties: 201, stake: { seats: 100 } });
+      const newcomer = driver.party("r201");
+      expect([driver.enter(newcomer, 1801), driver.enter(newcomer, 1802, { commission: 1 })]).toEqual([
+        "StakeTooLow",
+        "ok",
+      ]);
+      expect(driver.observers).not.toContain("r200");
+      driver.select();
+      const before = driver.members;
+      for (const name of driver.observers) {
+        // The author has a hundredth of the steps.
+        driver.time += 500;
+        bond(driver, name, 5000);
+      }
+      driver.transact(driver.owner, { to: BURNED, price: 1_000_000 });
+      driver.select();
+      expect([driver.members.length, driver.observers]).toEqual([100, before]);
+      expect(Number(driver.rpc("eth_getHeaderByNumber", "latest").gasUsed)).toBeLessThan(TRANSACTION_GAS_MAX / 2);
+      expect(driver.report.candidates).toHaveLength(200);
+    },
+  );
+
+  it("continues in a restored cluster, whose members are other ones and whose terms begin again", () => {
+    const before = new StakeDriver();
+    before.select();
+    const old = before.certify("latest");
+    const store = new MemoryStore();
+    restoreAsNew(store, fastDigester, before.snapshot().pieces);
+    // As after `quorate recover`: one member in crash mode.
+    const driver = new StakeDriver({ store, cluster: { ...clusterOf(1), id: "c2" }, time: before.time });
+    expect([driver.members, driver.observers.length, driver.term.committee.term]).toEqual([["r1"], 5, 0]);
+    expect(driver.rpc("quorate_getHandovers", 0)).toEqual([]);
+    const slash = [
+      1,
+      1_000_000,
+      FALSE_HASH,
+      driver.party("r2").attester.attest(before.term, { term: 1, number: 1_000_000, blockHash: FALSE_HASH }),
+    ];
+    expect(driver.call(driver.owner, SLASH, [...slash, certificateValue(old.certificate)])).toBe("UnknownAttester");
+    for (let round = 0; round < 2; round++) driver.select();
+    expect([driver.members, driver.machine.membership.fault.byzantine]).toEqual([["r1", "r2", "r3", "r4"], 333_333]);
+  });
+});
+
+describe("the contract", () => {
+  it("refuses invalid registrations with named errors", () => {
+    const driver = new StakeDriver({ stake: { requiresApproval: true } });
+    const { attester, key, wallet } = driver.party("r7");
+    const prove = (signer = attester, account = wallet.address, signed = key) =>
+      signer.provePossession(driver.term, account, signed);
+    const register = ({
+      name = "r7",
+      keys = [key, attester.address] as Hex[],
+      address = "host:1",
+      proof = prove(),
+      amount = 100,
+      lock = 0,
+    }) => driver.call(wallet, REGISTER, [name, [...keys, address], proof, lock, 0], amount);
+    expect(register({})).toBe("NotApproved");
+    driver.call(driver.owner, "approve(address,bool)", [wallet.address, true]);
+    const taken = driver.party("r1");
+    const results = {
+      InvalidPossession: [
+        register({ proof: "0x" }),
+        register({ proof: prove(attesterOf(77)) }),
+        register({ proof: prove(attester, BURNED) }),
+      ],
+      InvalidKey: [register({ keys: [word(0), attester.address], proof: prove(attester, wallet.address, word(0)) })],
+      KeyUsed: [register({ keys: [taken.key, attester.address], proof: prove(attester, wallet.address, taken.key) })],
+      InvalidName: ["", "a b", "é", "x".repeat(64)].map((name) => register({ name })),
+      InvalidAddress: ["", "host", ":1", "host:0", "host:65536", "host:100001", "a b:1", "[]:1", "[g]:1", "[:1"].map(
+        (address) => register({ address }),
+      ),
+      NameTaken: [register({ name: "r1" })],
+      StakeTooLow: [register({ amount: 0 }), register({ amount: 99 })],
+      LockOutOfBounds: [register({ lock: LONGEST_LOCK + 1 })],
+      ok: [register({})],
+      AlreadyCandidate: [register({})],
+      ZeroAmount: [
+        bond(driver, "r7", 0),
+        unbond(driver, taken, 0),
+        driver.call(wallet, "claim(address)", [wallet.address]),
+      ],
+      NotCandidate: [bond(driver, "r8", 5)],
+      NotSystem: [driver.call(driver.owner, "seat(bytes32,(address,uint32)[],uint48)", [word(1), [], 0])],
+    };
+    for (const [name, list] of Object.entries(results)) expect(list).toEqual(list.map(() => name));
+    expect(driver.observers).toEqual(["r5", "r6", "r7"]);
+    driver.call(driver.owner, "approve(address,bool)", [wallet.address, false]);
+    expect(driver.observers).toEqual(["r5", "r6"]);
+  });
+
+  it("releases tokens after their lock, and only the unbonding time after no committee rests on them", () => {
+    const driver = new StakeDriver();
+    const [member, observer] = [driver.party("r1"), driver.party("r6")];
+    const withdraw = ({ wallet }: Party) => driver.call(wallet, "withdraw(uint256)", [0]);
+    bond(driver, "r6", 1, 3 * UNBONDING);
+    expect(bond(driver, "r6", 1, 0)).toBe("LockOutOfBounds");
+    // The weights of this selection include the tokens.
+    driver.openRollCall();
+    for (const party of [member, observer]) unbond(driver, party, 100);
+    const unbondedAt = driver.time;
+    driver.select();
+    driver.select();
+    const freeAt = driver.time;
+    expect(freeAt).toBeGreaterThanOrEqual(unbondedAt + 1000 * PERIOD);
+    const at = (time: number, party: Party) => {
+      driver.time = time;
+      return withdraw(party);
+    };
+    expect([
+      at(freeAt + 1000 * UNBONDING - 1000, member),
+      at(freeAt + 1000 * UNBONDING, member),
+      withdraw(member),
+    ]).toEqual(["StillLocked", "ok", "NoWithdrawal"]);
+    expect([at(unbondedAt + 3000 * UNBONDING - 1000, observer), at(unbondedAt + 3000 * UNBONDING, observer)]).toEqual([
+      "StillLocked",
+      "ok",
+    ]);
+  });
+
+  it("shares fees by stake, and in a pool by weight after the commission", () => {
+    const driver = new StakeDriver({ amounts: [1000, 1000, 1000, 100] });
+    const [pool, holder] = [driver.party("r7"), driver.party("r8").wallet];
+    driver.enter(pool, 250, { commission: 2000 });
+    driver.call(holder, "delegate(address,uint32)", [pool.wallet.address, LONGEST_LOCK], 375);
+    driver.select();
+    driver.transact(driver.owner, { to: BURNED, price: 1000 });
+    driver.select();
+    const share = (21_000n * 1000n) / 4n;
+    expect(driver.position(pool.wallet.address, pool.wallet.address).fees).toBe((share * 40n) / 100n);
+    const before = driver.balance(holder.address);
+    expect(driver.call(holder, "claim(address)", [pool.wallet.address])).toBe("ok");
+    expect(driver.balance(holder.address) - before).toBe((share * 60n) / 100n);
+  });
+
+  it("lets only the owner set the price and the allow-lists, within bounds, from the next block on", () => {
+    const driver = new StakeDriver();
+    const [{ owner }, { wallet }] = [driver, driver.party("r8")];
+    const set = (signature: string, ...values: AbiValue[]) => driver.call(owner, signature, values);
+    expect(driver.call(wallet, "setSeats(uint8)", [5])).toBe("NotOwner");
+    expect([set("setSeats(uint8)", 3), set("setSeats(uint8)", 101)]).toEqual(["SeatsOutOfBounds", "SeatsOutOfBounds"]);
+    expect([set("setPeriod(uint32)", 0), set("setPeriod(uint32)", UNBONDING)]).toEqual([
+      "PeriodOutOfBounds",
+      "PeriodOutOfBounds",
+    ]);
+    expect(set("setMinGasPrice(uint64)", 10n ** 14n)).toBe("GasPriceOutOfBounds");
+    expect(set("restrict(uint8,bool)", 0, true)).toBe("LocksOutSender");
+    expect([
+      set("allow(uint8,address[],bool)", 0, [owner.address], true),
+      set("restrict(uint8,bool)", 0, true),
+    ]).toEqual(["ok", "ok"]);
+    expect(() => driver.transact(wallet, { to: BURNED })).toThrow("not authorized to send");
+    set("restrict(uint8,bool)", 1, true);
+    expect(() => driver.transact(owner, { data: "0x00" })).toThrow("not authorized to deploy");
+    const nonce = Number(driver.rpc("eth_getTransactionCount", owner.address));
+    const raise = { to: VALIDATORS, data: toHex(encodeCall("setMinGasPrice(uint64)", [7])) };
+    const replies = driver.commit(
+      [raise, { to: BURNED }].map((fields, at) => ["ETH.SEND", owner.sign({ ...fields, nonce: nonce + at }).raw]),
+    );
+    expect(replies.map(({ kind }) => kind)).toEqual(["array", "array"]);
+    expect(() => driver.transact(owner, { to: BURNED })).toThrow("underpriced");
+    expect(driver.rpc("eth_gasPrice")).toBe("0x7");
+  });
+
+  it("raises the feature level of the owner when all members support it", () => {
+    const driver = new StakeDriver({ levelMax: 3 });
+    driver.call(driver.owner, "setLevel(uint16)", [3]);
+    for (const { number, publicKey } of driver.machine.membership.members) {
+      driver.select();
+      expect(driver.machine.level).toBe(2);
+      driver.author = number;
+      driver.run("LEVEL.SUPPORT", "3", toHex(publicKey).slice(2).repeat(2));
+    }
+    driver.select();
+    expect(driver.machine.level).toBe(3);
+  });
+});
+
+describe("slashing", () => {
+  const slash = (
+    driver: StakeDriver,
+    attester: Party["attester"],
+    number: number,
+    truth = driver.certify(1),
+    blockHash = FALSE_HASH,
+  ) => {
+    const signature = attester.attest(driver.term, { term: 0, number, blockHash });
+    return driver.call(driver.owner, SLASH, [0, number, blockHash, signature, certificateValue(truth.certificate)]);
+  };
+
+  it("burns 5 % of a pool for a false attestation, also of the tokens that are unbonding, and bans the candidate", () => {
+    const driver = new StakeDriver();
+    const [offender, holder] = [driver.party("r2"), driver.party("r8").wallet];
+    driver.call(holder, "delegate(address,uint32)", [offender.wallet.address, 0], 1100);
+    unbond(driver, offender, 900);
+    unbond(driver, offender, 600, holder);
+    driver.select();
+    expect([...driver.members, ...driver.observers]).not.toContain("r2");
+    expect([slash(driver, offender.attester, 1), slash(driver, offender.attester, 1)]).toEqual(["ok", "Banned"]);
+    expect(driver.balance(BURNED)).toBe(100n);
+    expect(driver.enter(offender, 5000)).toBe("Banned");
+    driver.time += 1000 * UNBONDING;
+    const gains = [offender.wallet, holder].map((wallet) => {
+      const before = driver.balance(wallet.address);
+      driver.call(wallet, "withdraw(uint256)", [0]);
+      return driver.balance(wallet.address) - before;
+    });
+    expect(gains).toEqual([855n, 570n]);
+  });
+
+  it("needs no certificate for a block that does not exist, and holds a replaced key liable for the unbonding time", () => {
+    const driver = new StakeDriver();
+    const [first, second] = ["r5", "r6"].map((name) => {
+      const { attester } = driver.party(name);
+      driver.enter(driver.party(name));
+      return attester;
+    });
+    expect(slash(driver, first!, 1_000_000)).toBe("ok");
+    driver.time += 1000 * UNBONDING;
+    expect(slash(driver, second!, 1_000_000)).toBe("UnknownAttester");
+  });
+
+  it("spares a true attestation, also if an old committee or a minority certifies another hash", () => {
+    const driver = new StakeDriver();
+    const { attester } = driver.party("r1");
+    const { blockHash } = driver.certify(1).certificate;
+    const ofOld = driver.certify(1, { blockHash: FALSE_HASH });
+    bond(driver, "r6", 5000);
+    driver.select();
+    const { signatures } = driver.certify(1, { blockHash: FALSE_HASH }).certificate;
+    const ofFew = driver.certify(1, { blockHash: FALSE_HASH, signatures: signatures.with(0, "0x").with(1, "0x") });
+    const results = [driver.certify(1), driver.certify(2), ofOld, ofFew].map((truth) =>
+      slash(driver, attester, 1, truth, blockHash),
+    );
+    expect(results).toEqual(["NoContradiction", "NoContradiction", "InvalidCertificate", "InvalidCertificate"]);
+  });
+});
+
+it.each([
+  [{ periodSeconds: 1_000_000 }, "at most half of unbondingSeconds"],
+  [{ minStake: "5000" }, "at least minStake"],
+  [{ seats: 3 }, "ledger.stake.seats"],
+  [{ owner: `0x${"0".repeat(40)}` }, "zero address"],
+  [{ attesters: undefined }, "quorate init"],
+])("a genesis with the stake %j is refused", (stake, words) => {
+  const party = partyOf(0, "r1", fromBigInt(1n));
+  expect(() => readSettings(stakeLedger({ members: [party], candidates: [[party, 1000]], funded: [], stake }))).toThrow(
+    words,
+  );
+});
