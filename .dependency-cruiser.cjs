@@ -56,10 +56,11 @@ module.exports = {
       name: "client-imports-no-other-package",
       comment: "The client runs in browsers.",
       severity: "error",
-      from: { path: inside("client/src/(?!receipts/|audit/)"), pathNot: "\\.test\\.ts$" },
-      to: { path: "^(packages|services)/", pathNot: inside("client/src/(?!receipts/|audit/)") },
+      from: { path: inside("client/src/(?!receipts/|audit/|light/)"), pathNot: "\\.test\\.ts$" },
+      to: { path: "^(packages|services)/", pathNot: inside("client/src/(?!receipts/|audit/|light/)") },
     },
     only("verifiers-know-only-core", inside("client/src/(receipts|audit)/"), [inside("(client|core)/src/")]),
+    only("the-light-client-knows-only-core-and-evm", inside("client/src/light/"), [inside("(client|core|evm)/src/")]),
     {
       name: "no-cycles",
       severity: "error",

@@ -159,6 +159,7 @@ export class Machine {
     const commands = commandTable(this.#modules, level);
     const digests = new Digests(this.#store, this.#digesters);
     const state = new State(this.#store, digests, this.config, cacheBytes, cluster);
+    state.members.areSelected = this.#modules.some(({ selectsMembers }) => selectsMembers);
     state.budget.onLong = () => this.onLongCommand?.();
     const runner = new Runner(commands, state, verifyClient);
     state.audit.actor = runner;
@@ -222,6 +223,7 @@ export class Machine {
   /** Log time at which deadlines, garbage, keys over the limit, another digester or the first users need a commit. If that time has come: the next millisecond. */
   get nextDeadline(): Millis | undefined {
     const { deadlines, garbage, meta } = this.#state;
+    if (this.#index === 0 && this.#modules.some(({ begin }) => begin)) return meta.time + 1;
     if (isEvicting(meta) || this.#state.isChangingDigester || this.awaitsFirstUsers) return meta.time + 1;
     const next = Math.min(deadlines.next, garbage.dueAt);
     return next === Number.POSITIVE_INFINITY ? undefined : Math.max(next, meta.time + 1);
@@ -296,6 +298,7 @@ export class Machine {
     if (context.index === 1) {
       foundFirstOperators(state);
       createFirstUsers(runner);
+      for (const { begin } of this.#modules) if (begin) runner.runHook(begin);
     }
     if (context.endsEpoch === true) state.members.beginEpoch(context.index, state.members.roster);
     const { deadlinesPerCommit, deadlinesPerCommand, reclaimPerCommit, reclaimPerCommand } = this.config;

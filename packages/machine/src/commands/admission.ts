@@ -60,7 +60,10 @@ export function admit(
 function admitGuarded(state: State, author: MemberNumber, command: LoggedCommand, found?: TableEntry): Admission {
   const { session, user } = command;
   if (user === "") {
-    const isOfReplica = OF_REPLICAS.has(found?.name ?? "") || withoutLocation(command.words)[0] === WATCH_READ;
+    const isOfReplica =
+      OF_REPLICAS.has(found?.name ?? "") ||
+      found?.flags.includes("self-signed") === true ||
+      withoutLocation(command.words)[0] === WATCH_READ;
     return session === undefined && isOfReplica ? "unsigned" : errors.guardNoUser.reply();
   }
   // The command inside would run outside of the session, and nothing would record the use of the signature.

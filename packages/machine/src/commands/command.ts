@@ -64,6 +64,8 @@ export type CommandFlag =
   | "when-diverged"
   /** Replicas write it for themselves, so it does not wait behind the postponed commands of their clients. */
   | "overtakes"
+  /** A signature in its words makes it valid. So it needs no user, and a member may write it for an observer. */
+  | "self-signed"
   /** Executed by the server for the connection. The machine never runs it. */
   | "connection";
 

@@ -19,6 +19,7 @@ import { addRecover } from "./recover.ts";
 import { addCall, addExplain, addStatus } from "./remote-commands.ts";
 import { addTlsOptions } from "./remote-tls.ts";
 import { addS3 } from "./s3.ts";
+import { addStake } from "./stake.ts";
 import { addStart } from "./start.ts";
 import { columns } from "./text.ts";
 import { addUser, addUserKeyOptions } from "./user.ts";
@@ -73,6 +74,7 @@ export function createProgram(context: Context): Command {
     addVote,
     addMember,
     addJoin,
+    addStake,
     addKey,
     addCertificate,
     addLevel,

@@ -97,6 +97,7 @@ const OTHER_VARIABLES: readonly string[] = [
   "QUORATE_CACERT",
   "QUORATE_CERT",
   "QUORATE_CERT_KEY",
+  "QUORATE_ACCOUNT_KEY",
 ];
 /** Variables that Kubernetes sets in every container if a service is called quorate or quorate-something. */
 const SERVICE_LINK = /_(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT|PORT_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)$/;

@@ -71,7 +71,9 @@ export function speaksFor(replica: RunningReplica, user: string): boolean {
 /** Why a member does not write the command of an observer into its block, where it would count as the member's own. */
 export function forwardingRefusal(replica: RunningReplica, { user, words }: Command): string | undefined {
   if (replica.epoch.fault.byzantine === 0) return undefined;
-  const isOwn = user === "" && OF_OBSERVERS.has(byteString(words[0]!));
+  const name = byteString(words[0]!);
+  const isSelfSigned = replica.commands.get(name.toLowerCase())?.flags.includes("self-signed") === true;
+  const isOwn = user === "" && (OF_OBSERVERS.has(name) || isSelfSigned);
   if (isOwn || !isGuarded(replica) || fieldOf(replica, user, "keys").length > 0) return undefined;
   return "NOPERM in a guarded cluster, observers forward only the commands of key users that fit into a block; send the command to a member";
 }
