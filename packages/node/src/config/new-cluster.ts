@@ -99,10 +99,7 @@ export async function makeCluster(options: NewClusterOptions): Promise<Genesis> 
   const services = await completeServices(options.services, founders);
   const credentials = options.secure && (await makeCredentials(options.secure, options.fault.byzantine > 0));
   const users = credentials ? [...credentials.users, ...(options.users ?? [])] : options.users;
-  const genesis = newGenesis(
-    { ...committee, operators: options.operators, limits, services, users },
-    options.backup,
-  );
+  const genesis = newGenesis({ ...committee, operators: options.operators, limits, services, users }, options.backup);
   for (const member of keyed) await writeMember(member, genesis, options);
   for (const { name, peer } of keyed) await credentials?.writeMember(join(directory, name), peer.host);
   await credentials?.write(directory);

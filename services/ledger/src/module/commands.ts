@@ -25,7 +25,11 @@ const PAYMENT_HASH = "0x552c09b6da639f810d613d3ab2d61f0edbd19e9d866143f7ec4967b5
 const FOLLOW = { run: `ETH.FOLLOW ${SECOND} * events`, reply: "OK" };
 
 /** Replicas write these commands for themselves. Each is valid by its signature alone, whichever member or user carries it. */
-const OF_REPLICAS = { since: 2, flags: ["write", "changes-no-keys", "no-multi", "overtakes", "self-signed"], keys: NO_KEYS } as const;
+const OF_REPLICAS = {
+  since: 2,
+  flags: ["write", "changes-no-keys", "no-multi", "overtakes", "self-signed"],
+  keys: NO_KEYS,
+} as const;
 const NO_STAKE = `(error) ${errors.noStake.reply().text}`;
 
 const DEFINITIONS: Readonly<Record<Verb, Omit<CommandDefinition, "run">>> = {
