@@ -2,7 +2,7 @@ import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { bytesOf, utf8 } from "@quorate/machine";
 import type { Outcome, RunningReplica } from "@quorate/server";
-import { atScale, temporaryDirectory, waitUntil } from "@quorate/test-kit";
+import { temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { startCluster } from "@quorate/test-kit/cluster";
 import { describe, expect, it } from "vitest";
 
@@ -19,45 +19,45 @@ const valueIn = (outcome: Outcome): unknown => {
   if (outcome.kind !== "reply") return outcome;
   return "value" in outcome.reply ? outcome.reply.value : outcome.reply;
 };
-describe.each([{ replicas: 3, byzantine: 0 }, ...(atScale("all") ? [{ replicas: 4, byzantine: 1 }] : [])])(
-  "a cluster of $replicas replicas, $byzantine of them Byzantine,",
-  (options) => {
-    it("returns a value written at one replica from every other", async () => {
-      const { replicas } = await startCluster(options);
-      for (const [index, replica] of replicas.entries()) {
-        expect(await write(replica!, `SET key ${index}`)).toMatchObject({ kind: "reply", reply: { text: "OK" } });
-        for (const other of replicas) expect(valueIn(await read(other!, "GET key"))).toBe(String(index));
-      }
-    });
+describe.each([
+  { replicas: 3, byzantine: 0 },
+  { replicas: 4, byzantine: 1 },
+])("a cluster of $replicas replicas, $byzantine of them Byzantine,", (options) => {
+  it("returns a value written at one replica from every other", async () => {
+    const { replicas } = await startCluster(options);
+    for (const [index, replica] of replicas.entries()) {
+      expect(await write(replica!, `SET key ${index}`)).toMatchObject({ kind: "reply", reply: { text: "OK" } });
+      for (const other of replicas) expect(valueIn(await read(other!, "GET key"))).toBe(String(index));
+    }
+  });
 
-    it("keeps acknowledged writes while replicas restart in turn", async () => {
-      const made = await startCluster(options);
-      for (const index of made.replicas.keys()) {
-        await made.stop(index);
-        const other = made.replica((index + 1) % made.replicas.length);
-        expect(valueIn(await write(other, "INCR counter"))).toBe(index + 1);
-        expect(other.status().cluster.quorum).toBe(options.replicas - 1);
-        const back = await made.start(index);
-        await made.ready();
-        expect(valueIn(await read(back, "GET counter"))).toBe(String(index + 1));
-      }
-    });
-
-    it("recovers a replica with an empty disk, which refuses commands until then", async () => {
-      const directory = temporaryDirectory("cluster");
-      const made = await startCluster({ ...options, directory });
-      expect(valueIn(await write(made.replica(0), "SET kept yes"))).toMatchObject({ text: "OK" });
-      await made.stop(0);
-      rmSync(join(directory, "r1"), { recursive: true });
-      const back = await made.start(0);
-      expect(back.status()).toMatchObject({ mode: "recovering", ready: false });
-      expect(await read(back, "GET kept")).toMatchObject({ kind: "refused", reason: "recovering" });
+  it("keeps acknowledged writes while replicas restart in turn", async () => {
+    const made = await startCluster(options);
+    for (const index of made.replicas.keys()) {
+      await made.stop(index);
+      const other = made.replica((index + 1) % made.replicas.length);
+      expect(valueIn(await write(other, "INCR counter"))).toBe(index + 1);
+      expect(other.status().cluster.quorum).toBe(options.replicas - 1);
+      const back = await made.start(index);
       await made.ready();
-      expect(valueIn(await read(back, "GET kept"))).toBe("yes");
-      expect(back.status()).toMatchObject({ mode: "normal", replica: { incarnation: 1 } });
-    });
-  },
-);
+      expect(valueIn(await read(back, "GET counter"))).toBe(String(index + 1));
+    }
+  });
+
+  it("recovers a replica with an empty disk, which refuses commands until then", async () => {
+    const directory = temporaryDirectory("cluster");
+    const made = await startCluster({ ...options, directory });
+    expect(valueIn(await write(made.replica(0), "SET kept yes"))).toMatchObject({ text: "OK" });
+    await made.stop(0);
+    rmSync(join(directory, "r1"), { recursive: true });
+    const back = await made.start(0);
+    expect(back.status()).toMatchObject({ mode: "recovering", ready: false });
+    expect(await read(back, "GET kept")).toMatchObject({ kind: "refused", reason: "recovering" });
+    await made.ready();
+    expect(valueIn(await read(back, "GET kept"))).toBe("yes");
+    expect(back.status()).toMatchObject({ mode: "normal", replica: { incarnation: 1 } });
+  });
+});
 
 describe("a cluster of three", () => {
   it("refuses commands at an isolated replica, explains it, and continues after the isolation", async () => {

@@ -1,4 +1,4 @@
-import { atScale, RespClient, scaled } from "@quorate/test-kit";
+import { RespClient } from "@quorate/test-kit";
 import { type ClusterOptions, startCluster } from "@quorate/test-kit/cluster";
 import { describe, expect, it } from "vitest";
 
@@ -11,7 +11,7 @@ describe("Redis servers of a cluster", () => {
   it("return an acknowledged write through every other replica", async () => {
     const { connect } = await start();
     const clients = [await connect(0), await connect(1), await connect(2)];
-    for (let at = 0; at < scaled({ small: 12, all: 60 }); at++) {
+    for (let at = 0; at < 60; at++) {
       const [writer, reader] = [clients[at % 3]!, clients[(at + 1) % 3]!];
       expect(await writer.run("SET", "a", String(at))).toBe("OK");
       expect(await reader.run("GET", "a")).toBe(`"${at}"`);
@@ -45,7 +45,7 @@ describe("Redis servers of a cluster", () => {
     expect(await reader.run("STRLEN", "b")).toBe(`:${value.length}`);
   });
 
-  it.runIf(atScale("all"))("apply the commands of each connection in order during concurrent writes", async () => {
+  it("apply the commands of each connection in order during concurrent writes", async () => {
     const { connect } = await start();
     const clients = [await connect(0), await connect(1), await connect(2)];
     const rounds = 200;
@@ -62,7 +62,7 @@ describe("Redis servers of a cluster", () => {
       );
   });
 
-  it.runIf(atScale("all"))("abort EXEC if a watched key is changed through another replica", async () => {
+  it("abort EXEC if a watched key is changed through another replica", async () => {
     const { connect } = await start();
     const [one, two] = [await connect(0), await connect(1)];
     await one.run("SET", "a", "1");
@@ -74,7 +74,7 @@ describe("Redis servers of a cluster", () => {
     expect((await one.replies(5))[4]).toBe("[:6]");
   });
 
-  it.runIf(atScale("all"))("answer WAIT with the number of members that have the write", async () => {
+  it("answer WAIT with the number of members that have the write", async () => {
     const { cluster, connect } = await start({ replicas: 5 });
     const client = await connect(0);
     client.send(["SET", "a", "1"], ["WAIT", "2", "5000"]);
@@ -89,7 +89,7 @@ describe("Redis servers of a cluster", () => {
     expect((await client.replies(2))[1]).toBe(":4");
   });
 
-  it.runIf(atScale("all"))("refuse commands on an isolated replica, and serve again when it is connected", async () => {
+  it("refuse commands on an isolated replica, and serve again when it is connected", async () => {
     const { cluster, connect } = await start({ redis: { deadlineMs: 1000 } });
     const client = await connect(0);
     expect(await client.run("SET", "a", "1")).toBe("OK");
@@ -108,14 +108,14 @@ describe("Redis servers of a cluster", () => {
     expect(await reconnected.run("GET", "b")).toBe('"1"');
   });
 
-  it.runIf(atScale("all"))("work in a Byzantine-tolerant cluster", async () => {
+  it("work in a Byzantine-tolerant cluster", async () => {
     const { connect } = await start({ replicas: 4, byzantine: 1 });
     const [one, two] = [await connect(0), await connect(3)];
     expect(await one.run("SET", "a", "1")).toBe("OK");
     expect(await two.run("INCR", "a")).toBe(":2");
   });
 
-  it.runIf(atScale("all"))("delete an expired key on every replica", async () => {
+  it("delete an expired key on every replica", async () => {
     const { connect } = await start();
     const [one, two] = [await connect(0), await connect(2)];
     expect(await one.run("SET", "a", "1", "PX", "150")).toBe("OK");

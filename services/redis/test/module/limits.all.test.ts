@@ -108,7 +108,7 @@ describe("the limits of a commit", () => {
     const chance = new Chance(SEED);
     const commands = [...driver.machine.commands.values()].filter(
       ({ examples, name }, at) =>
-        ["BITFIELD", "XADD"].includes(name) || (atScale(at % 8 === 0 ? "all" : "long") && examples.length > 0),
+        ["BITFIELD", "XADD"].includes(name) || ((at % 8 === 0 || atScale("long")) && examples.length > 0),
     );
     for (const { examples } of commands) {
       const example = chance.pick(examples).run.split(" ");
@@ -131,19 +131,16 @@ describe("the limits of a commit", () => {
     expect(driver.run("TXN.EXEC", "0", "2", "DUMP", "stream").kind).toBe("array");
   });
 
-  it.runIf(atScale("all"))(
-    "hold for the worst arguments of every command in a process with a heap of 512 MB",
-    async () => {
-      const script = fileURLToPath(new URL("worst-commands.ts", import.meta.url));
-      const loader = ["--conditions=@quorate/source", "--import", import.meta.resolve("tsx")];
-      const [commits, members] = atScale("long") ? [20_000, 60_000] : [120, 20_000];
-      const run = promisify(execFile)(process.execPath, [
-        "--max-old-space-size=512",
-        ...loader,
-        script,
-        ...[SEED, commits, members].map(String),
-      ]);
-      await expect(run).resolves.toMatchObject({ stdout: expect.stringContaining(" ms ") });
-    },
-  );
+  it("hold for the worst arguments of every command in a process with a heap of 512 MB", async () => {
+    const script = fileURLToPath(new URL("worst-commands.ts", import.meta.url));
+    const loader = ["--conditions=@quorate/source", "--import", import.meta.resolve("tsx")];
+    const [commits, members] = atScale("long") ? [20_000, 60_000] : [120, 20_000];
+    const run = promisify(execFile)(process.execPath, [
+      "--max-old-space-size=512",
+      ...loader,
+      script,
+      ...[SEED, commits, members].map(String),
+    ]);
+    await expect(run).resolves.toMatchObject({ stdout: expect.stringContaining(" ms ") });
+  });
 });

@@ -1,19 +1,16 @@
-import { atScale, scaled } from "@quorate/test-kit";
+import { scaled } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 import { CANARIES, detect, runScenario } from "./in-one-piece.ts";
 
-const SAMPLE = ["commit-threshold", "forgotten-loss", "fence-ignored", "expires-early"];
 const SEEDS_MAX = 100;
 /** Seeds before the one that detects the broken rule, which must also hold with the rule intact. */
 const EARLIER_SEEDS = scaled({ small: 0, all: 0, long: SEEDS_MAX });
-
-const sample = CANARIES.filter(({ name }) => SAMPLE.includes(name));
 
 /** Canaries that share a scenario need each intact run only once. */
 const heldSeeds = new Map(CANARIES.map(({ scenario }) => [scenario, new Set<number>()]));
 
 describe("a canary", () => {
-  it.each(atScale("all") ? CANARIES : sample)("$name is detected: $about", (canary) => {
+  it.each(CANARIES)("$name is detected: $about", (canary) => {
     const seed = detect(canary, SEEDS_MAX);
     expect(seed, "no seed detects the broken rule").toBeDefined();
     const held = heldSeeds.get(canary.scenario)!;

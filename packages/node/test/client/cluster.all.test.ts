@@ -1,6 +1,5 @@
 // The client with replicas that stop and restart.
 import { type Change, cmd, connect, type Outcome } from "@quorate/client";
-import { atScale } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 import { openRealCluster, pause, type RealCluster } from "./real-cluster.ts";
 
@@ -35,7 +34,7 @@ describe("a client of a real cluster", () => {
     await expect(all.get("n")).rejects.toMatchObject({ code: "CLOSED" });
   });
 
-  it.runIf(atScale("all"))("counts exactly and watches each change once while replicas restart in turn", async () => {
+  it("counts exactly and watches each change once while replicas restart in turn", async () => {
     const cluster = await openRealCluster({ replicas: 3 });
     const client = connect(cluster.urls, { timeoutMs: 20_000, attemptMs: 1_000 });
     const watch = client.watch({ key: "n" });
@@ -71,7 +70,7 @@ describe("a client of a real cluster", () => {
     await client.close();
   });
 
-  it.runIf(atScale("all"))("reports writes as not applied without a quorum, and continues with one", async () => {
+  it("reports writes as not applied without a quorum, and continues with one", async () => {
     const cluster = await openRealCluster({ replicas: 3 });
     const client = connect(cluster.urls, { timeoutMs: 1_500, attemptMs: 700 });
     expect(await client.incr("n")).toBe(1);
@@ -87,7 +86,7 @@ describe("a client of a real cluster", () => {
     await client.close();
   });
 
-  it.runIf(atScale("all"))("holds a lock across restarts and is fenced off after losing it", async () => {
+  it("holds a lock across restarts and is fenced off after losing it", async () => {
     const cluster = await openRealCluster({ replicas: 3 });
     const options = { timeoutMs: 10_000, attemptMs: 1_000 };
     const [one, two] = [connect(cluster.urls, options), connect(cluster.urls, options)];
@@ -132,7 +131,7 @@ describe("a client of a real cluster", () => {
   });
 });
 
-describe.runIf(atScale("all"))("a client of a Byzantine-tolerant cluster", () => {
+describe("a client of a Byzantine-tolerant cluster", () => {
   it("confirms reads and writes, holds locks, and continues without one replica", async () => {
     const cluster = await openRealCluster({ replicas: 4, byzantine: 1 });
     const client = connect(cluster.urls, { timeoutMs: 15_000, attemptMs: 1_000 });

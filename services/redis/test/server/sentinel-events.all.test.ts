@@ -1,4 +1,4 @@
-import { atScale, RespClient, waitUntil } from "@quorate/test-kit";
+import { RespClient, waitUntil } from "@quorate/test-kit";
 import { startCluster } from "@quorate/test-kit/cluster";
 import { expect, it } from "vitest";
 
@@ -71,7 +71,7 @@ it("a sentinel names the advertised address", async () => {
   expect(await client.run("SENTINEL", "SENTINELS", "quorate")).toContain('"ip" "a.example" "port" "6379"');
 });
 
-it.runIf(atScale("all"))("sentinels follow a replaced master, and trust no member in Byzantine mode", async () => {
+it("sentinels follow a replaced master, and trust no member in Byzantine mode", async () => {
   const cluster = await startCluster({ replicas: 4, durability: "memory", redis: {} });
   const connect = (index: number) => RespClient.connect(cluster.redisPort(index));
   const [worker, subscriber, client] = [await connect(0), await connect(1), await connect(1)];

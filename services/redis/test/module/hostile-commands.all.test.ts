@@ -68,10 +68,10 @@ function applyAndQuery(driver: Driver, words: Words): void {
 
 describe("every command", () => {
   it("keeps the limits of the store, and lets no client choose collisions in a hash table", () => {
-    expect(sweep(TELLING_WORDS, scaled({ small: 1, all: 100 }), applyAndQuery)).toEqual([]);
+    expect(sweep(TELLING_WORDS, 100, applyAndQuery)).toEqual([]);
   });
 
-  it.runIf(atScale("all"))("expects keys of all types", () => {
+  it("expects keys of all types", () => {
     const creations = [
       "SET KEY 1",
       "RPUSH KEY a",
@@ -94,7 +94,7 @@ describe("every command", () => {
     expect(sweep(["KEY"], 1, run)).toEqual([]);
   });
 
-  it.runIf(atScale("all"))("parses words of the largest size without a stack overflow", () => {
+  it("parses words of the largest size without a stack overflow", () => {
     const oneIn = atScale("long") ? 1 : 400;
     const chance = new Chance(SEED);
     const run = (driver: Driver, words: Words): void => {
@@ -116,7 +116,7 @@ describe("a block with a timestamp beyond 48 bits", () => {
 describe("random hostile commands, users, sessions, timestamps and parts", () => {
   it("throw nothing, and leave a valid state without parts", () => {
     const commits = 200;
-    for (let seed = SEED; seed < SEED + scaled({ small: 1, all: 10, long: 5000 }); seed++) {
+    for (let seed = SEED; seed < SEED + scaled({ small: 10, all: 10, long: 5000 }); seed++) {
       const chance = new Chance(seed);
       const driver = new Driver({ verifyClient: () => chance.once(2) });
       const hostile = new HostileCommands(chance, COMMANDS);
