@@ -1,5 +1,7 @@
 // The writes of three members of a guarded cluster, while the clients of the fourth one send as much work as it accepts.
+import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
+import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { connect } from "@quorate/client";
@@ -57,15 +59,16 @@ export async function benchFlood(runs: number): Promise<object[]> {
 async function startGuarded(): Promise<(member: number) => Promise<RespClient>> {
   const [directory, offset] = [join(temporaryDirectory("flood"), "cluster"), await freeOffset(MEMBERS)];
   const flags = ["--replicas", MEMBERS, "--byzantine", 1, "--admin", "--dir", directory, "--port-offset", offset];
-  const local = startProcess([...(await quorateCommand()), "local", ...flags.map(String)], {
+  const local = startProcess([...(await quorateCommand()), "local", "--json", ...flags.map(String)], {
     stdio: ["ignore", "pipe", "inherit"],
   });
   let output = "";
   local.stdout!.on("data", (text) => (output += text));
   await waitUntil(
-    () => output.includes("Ctrl-C"),
+    () => output.endsWith("}\n"),
     () => output,
   );
+  separate((JSON.parse(output) as { members: { pid: number }[] }).members.map(({ pid }) => pid));
   const key = await importUserKey(readFileSync(join(directory, "admin.key"), "utf8"));
   const urls = Array.from({ length: MEMBERS }, (_, at) => `http://127.0.0.1:${8001 + offset + at}`);
   const admin = connect(urls, keyUser({ user: "admin", key }));
@@ -90,6 +93,16 @@ async function startGuarded(): Promise<(member: number) => Promise<RespClient>> 
     );
     return client;
   };
+}
+
+/** Members have their own machines. So the last one gets a core, and cannot take the processor time of the others or of their clients. */
+function separate(pids: readonly number[]): void {
+  const last = availableParallelism() - 1;
+  if (process.platform !== "linux" || last === 0) throw new Error("this benchmark needs Linux and two cores");
+  for (const pid of [...pids, process.pid]) {
+    const cores = pid === pids.at(-1) ? `${last}` : `0-${last - 1}`;
+    execFileSync("taskset", ["--all-tasks", "--cpu-list", "--pid", cores, `${pid}`], { stdio: "ignore" });
+  }
 }
 
 /** Returns a function that ends the load. */
