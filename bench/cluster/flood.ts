@@ -15,7 +15,7 @@ const HONEST_CONNECTIONS = 48;
 const FLOOD_CONNECTIONS = 8;
 const WINDOW_MS = 5000;
 /** The flood first uses what its member has saved. */
-const SAVED_MS = 8000;
+const SAVED_MS = 12_000;
 const RATIO_MIN = 0.5;
 
 type Commands = readonly (readonly string[])[];

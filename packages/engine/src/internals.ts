@@ -2,6 +2,7 @@
 // to a given DAG or broken on purpose.
 
 export { Certifier } from "./byzantine/certifier.ts";
+export { PayloadPace } from "./byzantine/payload-pace.ts";
 export { type BlockSignature, encodeSignatures, isFor, Signatures } from "./byzantine/signatures.ts";
 export { Signer } from "./byzantine/signer.ts";
 export { EpochCore } from "./core.ts";

@@ -33,6 +33,7 @@ interface Machine<Reply> {
   readonly index: CommitIndex;
   readonly digest: Digest;
   readonly nextDeadline: Millis | undefined;
+  readonly bytesPerSecond: number | undefined;
   readonly chain: Chain;
   readonly membership: Membership;
   readonly time: Millis;
@@ -96,6 +97,10 @@ export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Repl
 
   get index(): CommitIndex {
     return this.#machine.index;
+  }
+
+  get bytesPerSecond(): number | undefined {
+    return this.#machine.bytesPerSecond;
   }
 
   get chain(): Chain {

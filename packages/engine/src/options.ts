@@ -44,6 +44,10 @@ export interface Tuning {
   readonly bulkBytesMax: number;
   /** Bytes of blocks that this replica reads and sends in a second for one member that is behind. */
   readonly answerBytesPerSecond: number;
+  /** Byzantine mode: bytes of commands that a member may put into blocks at once, above its share of `StateMachine.bytesPerSecond`. */
+  readonly payloadBurstBytes: number;
+  /** The lowest such share. */
+  readonly payloadBytesPerSecondMin: number;
   /** Bytes that the log retains for a member that takes a snapshot, besides twice the bytes of the snapshot that were sent. */
   readonly retainedBytesMax: number;
   /** Memory for the recent commits while a learner or a late member has a link. */
@@ -58,6 +62,8 @@ export const DEFAULT_TUNING: Tuning = {
   keepAliveMs: 1000,
   bulkBytesMax: 1024 * 1024,
   answerBytesPerSecond: 128 * 1024 * 1024,
+  payloadBurstBytes: 24 * 1024 * 1024,
+  payloadBytesPerSecondMin: 256 * 1024,
   retainedBytesMax: 1024 * 1024 * 1024,
   followedBytesMax: 256 * 1024 * 1024,
   feederCheckMs: 300_000,

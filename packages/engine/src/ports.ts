@@ -144,6 +144,8 @@ export interface StateMachine<T extends Ticket = Ticket> {
   readonly index: CommitIndex;
   /** Log time at which the state changes by itself (expiry, timers); `Infinity` if it does not. */
   readonly nextDeadline: Millis;
+  /** Byzantine mode: bytes of commands that all members together may write in a second. Undefined: any number. */
+  readonly bytesPerSecond?: number | undefined;
   /** The state includes the last commit of the epoch. The runtime discards later commits. */
   readonly isSealed?: boolean;
   /** Applies the next commit and answers its tickets. Unless it is `done`, call it again with the same commit. */

@@ -11,6 +11,7 @@ import {
   type Round,
 } from "@quorate/core";
 import { Certifier } from "./byzantine/certifier.ts";
+import { PayloadPace } from "./byzantine/payload-pace.ts";
 import { Signatures } from "./byzantine/signatures.ts";
 import { SIGNED_KIND, Signer } from "./byzantine/signer.ts";
 import { EpochCore } from "./core.ts";
@@ -102,6 +103,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
   readonly #source: StateSource;
   readonly #receiver: StateReceiver;
   /** In Byzantine mode. */
+  readonly #payloads: PayloadPace | undefined;
   readonly #signer: Signer | undefined;
   readonly #certifier: Certifier | undefined;
   readonly counters: Counters;
@@ -167,7 +169,8 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     );
     if (crypto === undefined) return;
     const signatures = new Signatures(committee.members.length, self, crypto);
-    this.#signer = new Signer(core, this.#clock, { log, signatures }, send);
+    const payloads = (this.#payloads = new PayloadPace(committee, self, tuning, machine));
+    this.#signer = new Signer(core, this.#clock, { log, payloads, signatures }, send);
     this.#certifier = new Certifier(core, this.#signer, { budgets, crypto, links, signatures });
   }
 
@@ -759,7 +762,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     if (this.#quorumLostAt > this.#now) this.#patienceMs = QUORUM_PATIENCE_MS;
     // While commits wait for the state machine, more commands would only make them wait longer.
     const isBusy = this.#core.commits.length > 1 || this.#ports.machine.isSealed === true;
-    this.#submissions.isHeld = this.#quorumLostAt <= this.#now || isBusy;
+    this.#submissions.isHeld = this.#quorumLostAt <= this.#now || isBusy || this.#commandsAllowedAt > this.#now;
     const isServing = this.availability === "ready" || this.availability === "overloaded";
     if (this.#comparison.decide(this.#now, isServing)) {
       // The other members get the digest before this replica stops, and the next turn syncs the verdict at the latest.
@@ -777,6 +780,10 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     this.#reads.failAll();
   }
 
+  get #commandsAllowedAt(): Millis {
+    return this.#payloads?.allowedAt(this.#options.self) ?? Number.NEGATIVE_INFINITY;
+  }
+
   #setTimer(time: Millis | undefined): void {
     const { committee, self } = this.#options;
     const { log, pace } = this.#core;
@@ -792,6 +799,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
         ? this.#quorumLostAt + this.#patienceMs
         : Number.POSITIVE_INFINITY,
       pace.wakeAt,
+      this.#commandsAllowedAt > this.#now ? this.#commandsAllowedAt : Number.POSITIVE_INFINITY,
       isDue ? this.#now + timeWanted - time : Number.POSITIVE_INFINITY,
       this.#reads.wakeAt,
       this.#answers.wakeAt,

@@ -260,6 +260,12 @@ export class Machine {
     return this.#state.receipts;
   }
 
+  /** The allowance of bytes of all members together; undefined if the cluster has none. */
+  get bytesPerSecond(): number | undefined {
+    const { allowances, guard } = this.#state;
+    return guard.isNeeded ? allowances.bytesPerSecondInForce : undefined;
+  }
+
   /** The genesis has users, and the commit that creates them is not complete. No client can sign in to cause that commit. */
   get awaitsFirstUsers(): boolean {
     return this.#index === 0 && this.#options.cluster?.users !== undefined;

@@ -1,6 +1,8 @@
 // Broken rules of a guarded cluster.
+import { PayloadPace } from "@quorate/engine/internals";
 import { Guard } from "@quorate/machine/internals";
 import { forgedUsers } from "../src/scenario/named/forged-users.ts";
+import { fullBlocks } from "../src/scenario/named/full-blocks.ts";
 import { type Canary, replace } from "./canary.ts";
 
 export const GUARD_CANARIES: readonly Canary[] = [
@@ -17,5 +19,12 @@ export const GUARD_CANARIES: readonly Canary[] = [
     scenario: () => forgedUsers,
     sabotage: () => replace(Guard.prototype, "replyOf", () => undefined),
     report: /ran twice/,
+  },
+  {
+    name: "payloads-unpaced",
+    about: "members sign full blocks at any rate",
+    scenario: () => fullBlocks,
+    sabotage: () => replace(PayloadPace.prototype, "allowedAt", () => 0),
+    report: /flood/,
   },
 ];

@@ -10,6 +10,7 @@ import { FETCH, type Message, REFUSAL, SIGNATURE } from "../messages.ts";
 import type { Log } from "../ports.ts";
 import { blockCommandsMax } from "../propose/submissions.ts";
 import { type ClusterClock, STAMP_AHEAD_MS_MAX } from "../time/cluster-clock.ts";
+import type { PayloadPace } from "./payload-pace.ts";
 import { type BlockSignature, keyOf, SIGNED_TOGETHER_MAX, type Signatures } from "./signatures.ts";
 
 /** First byte of the record of a signature. */
@@ -37,10 +38,17 @@ interface SignedBlock {
   signature?: BlockSignature;
 }
 
+interface SignerPorts {
+  readonly log: Log;
+  readonly payloads: PayloadPace;
+  readonly signatures: Signatures;
+}
+
 export class Signer {
   readonly #core: EpochCore;
   readonly #clock: ClusterClock;
   readonly #log: Log;
+  readonly #payloads: PayloadPace;
   readonly #signatures: Signatures;
   readonly #send: (to: AuthorIndex, message: Message) => void;
   /** The newest proposals of each author, oldest first. The next one may come before the signatures for the last. */
@@ -62,12 +70,13 @@ export class Signer {
   constructor(
     core: EpochCore,
     clock: ClusterClock,
-    { log, signatures }: { readonly log: Log; readonly signatures: Signatures },
+    { log, payloads, signatures }: SignerPorts,
     send: (to: AuthorIndex, message: Message) => void,
   ) {
     this.#core = core;
     this.#clock = clock;
     this.#log = log;
+    this.#payloads = payloads;
     this.#signatures = signatures;
     this.#send = send;
     this.equivocations = core.committee.members.map(() => 0);
@@ -126,6 +135,11 @@ export class Signer {
         const { block } = proposal;
         const last = this.#signed[block.author]!;
         if (proposal.isSigned || this.#core.isTooOld(block.round) || !this.mayFollow(last.round, block)) continue;
+        const allowedAt = block.commands > 0 ? this.#payloads.allowedAt(block.author) : now;
+        if (allowedAt > now) {
+          this.wakeAt = Math.min(this.wakeAt, allowedAt);
+          continue;
+        }
         const lacking = this.#lackingOf(block);
         if (
           lacking.length === 0 &&
@@ -134,6 +148,7 @@ export class Signer {
           this.#core.intake.isValid(block)
         ) {
           proposal.isSigned = true;
+          this.#payloads.count(block, now);
           const signed = { author: block.author, round: block.round, digest: block.digest, isDurable: false };
           this.#write(signed, block.round);
           this.#hold(now);
@@ -226,6 +241,7 @@ export class Signer {
 
   /** Signs the block that this member proposes, together with proposals of other members that are expected soon. */
   signOwn(block: Block, now: Millis): void {
+    this.#payloads.count(block, now);
     this.#byKey.delete(this.#ownKey);
     this.#ownKey = keyOf(block.digest);
     this.#byKey.set(this.#ownKey, block);

@@ -88,6 +88,9 @@ export function machineOf<T extends Ticket>(
     get nextDeadline(): Millis {
       return machine.nextDeadline;
     },
+    get bytesPerSecond() {
+      return machine.bytesPerSecond;
+    },
     get isSealed() {
       return history.membership.epoch > epoch.epoch;
     },

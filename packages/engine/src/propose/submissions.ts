@@ -66,8 +66,8 @@ export class Submissions<T extends Ticket> implements CommandWriter<T>, PayloadS
   /** Set while the replica refuses commands. */
   closed = true;
   /**
-   * While set, no block takes commands, so they can still fail as `not-applied`. Set without a quorum, and while
-   * commits wait for the state machine.
+   * While set, no block takes commands, so they can still fail as `not-applied`. Set without a quorum, while
+   * commits wait for the state machine, and at the limit of `PayloadPace`.
    */
   isHeld = false;
 

@@ -20,7 +20,7 @@ export const allowanceCommands: CommandFamily = {
       keys: NO_KEYS,
       summary: "Returns the bytes that all members together may write in a second, in Byzantine mode.",
       syntax: "ALLOWANCE.GET",
-      examples: [{ run: "ALLOWANCE.GET", reply: "(integer) 33554432" }],
+      examples: [{ run: "ALLOWANCE.GET", reply: "(integer) 8388608" }],
       run: ({ state }) => integer(state.allowances.bytesPerSecond),
     },
     {

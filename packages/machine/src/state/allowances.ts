@@ -113,6 +113,11 @@ export class Allowances {
     return record === undefined ? this.#state.config.bytesPerSecond : new Unpacker(record).varint();
   }
 
+  /** The same at the start of the commit. It reads no record. */
+  get bytesPerSecondInForce(): number {
+    return this.#bytesPerSecond;
+  }
+
   setBytesPerSecond(bytes: number): void {
     this.#state.batch.put(BYTE_RATE_KEY, varint(bytes));
   }

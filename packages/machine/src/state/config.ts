@@ -90,7 +90,7 @@ export const DEFAULT_CONFIG: MachineConfig = {
   stepsPerQuery: 5_000_000,
   stepsPerCommit: 1_000_000,
   stepsPerSecond: 2_000_000,
-  bytesPerSecond: 32 * 1024 * 1024,
+  bytesPerSecond: 8 * 1024 * 1024,
   recordBytesPerCommand: 160 * 1024 * 1024,
   writtenBytesPerCommit: 16 * 1024 * 1024,
   readBytesPerCommit: 64 * 1024 * 1024,

@@ -5,6 +5,7 @@ import { DURABILITY } from "./named/durability.ts";
 import { EPOCHS } from "./named/epochs.ts";
 import { EXPIRY } from "./named/expiry.ts";
 import { forgedUsers } from "./named/forged-users.ts";
+import { fullBlocks } from "./named/full-blocks.ts";
 import { hastyChanges } from "./named/hasty-changes.ts";
 import { IDLE } from "./named/idle.ts";
 import { LINKS_AND_CLOCKS } from "./named/links-and-clocks.ts";
@@ -39,6 +40,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...BYZANTINE,
   ...ATTACKS,
   forgedUsers,
+  fullBlocks,
   ...MACHINE,
 ];
 

@@ -27,6 +27,8 @@ import { describeFrame, EVENT, Trace } from "./trace.ts";
 export interface Adversaries {
   readonly members: readonly AuthorIndex[];
   readonly behaviours: readonly Behaviour[];
+  /** Their own settings. */
+  readonly tuning?: Partial<Tuning>;
 }
 
 export interface WorldOptions {
@@ -111,6 +113,7 @@ export class World {
     const lies = coalition.behaviours.has("misreport");
     const own = {
       ...options,
+      tuning: { ...options.tuning, ...options.adversaries?.tuning },
       createMachine: lies
         ? (cluster: Cluster, levelMax: Level) => falsify(createMachine(cluster, levelMax))
         : createMachine,

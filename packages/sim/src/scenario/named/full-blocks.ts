@@ -1,0 +1,77 @@
+// Two members send commands as fast as they can. One is honest. The other one is Byzantine: it ignores its allowance, and the
+// postponement of its commands. The check counts the bytes of their committed blocks.
+import { encodeCommand, type MemberNumber } from "@quorate/core";
+import { machineWorkload } from "../../machine/machine-workload.ts";
+import { wordsOf } from "../../machine/words.ts";
+import type { ScenarioRun } from "../../run/scenario-run.ts";
+import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
+import { defineScenario, equalStakes, type Scenario } from "../scenario.ts";
+import { expectNote, expectThat } from "./expect.ts";
+
+const [QUIET, HONEST, BYZANTINE] = [0, 2, 3];
+const SHARE_BYTES_PER_SECOND = 100_000;
+const BURST_BYTES = 20_000;
+const PAYLOAD_BYTES_MAX = 10_000;
+const FLOOD_MS = 3_000;
+/** Without a flood, the quiet member gets about 160 replies. */
+const QUIET_REPLIES_MIN = 120;
+const SHARE_BYTES = (SHARE_BYTES_PER_SECOND * FLOOD_MS) / 1000;
+
+const setOf = (id: number, bytes: number): Uint8Array =>
+  encodeCommand({
+    words: wordsOf(["SET", "key", `${id}`.padEnd(bytes, "x")]),
+    notAfter: 2 ** 46,
+    session: undefined,
+    user: "",
+    clientSignature: undefined,
+  });
+
+const isFlooding = (run: ScenarioRun): boolean => run.now - run.clientsAt < FLOOD_MS;
+
+function add(run: ScenarioRun, name: string, amount: number): number {
+  const sum = (run.notes.get(name) ?? 0) + amount;
+  run.note(name, sum);
+  return sum;
+}
+
+/** Sends the next command after each answer. */
+function repeat(run: ScenarioRun, member: MemberNumber, bytes: number): void {
+  if (!isFlooding(run)) return;
+  run.world.replicas[member]!.submit(setOf(add(run, "commands", 1), bytes), ({ kind }) => {
+    if (kind === "reply") add(run, `replies of m${member}`, 1);
+    run.after(1, () => repeat(run, member, bytes));
+  });
+}
+
+export const fullBlocks: Scenario = defineScenario({
+  name: "full-blocks",
+  about: "a Byzantine member fills its blocks; the log takes little more than its allowance, and the others go on",
+  stakes: equalStakes(4),
+  fault: { crash: 0, byzantine: 1 },
+  adversaries: { members: [BYZANTINE], behaviours: [], tuning: { payloadBurstBytes: Number.POSITIVE_INFINITY } },
+  rules: { payloadBytesMax: PAYLOAD_BYTES_MAX },
+  tuning: { payloadBurstBytes: BURST_BYTES, payloadBytesPerSecondMin: 1 },
+  delays: { kind: "even", from: 1, to: 5 },
+  workload: { ...DEFAULT_WORKLOAD, clients: 0 },
+  // The machine has saved more bytes than the run uses, so it postpones nothing.
+  uses: machineWorkload({ exercises: [], config: { bytesPerSecond: 4 * SHARE_BYTES_PER_SECOND } }),
+  chaosMs: [FLOOD_MS, FLOOD_MS],
+  script(run) {
+    run.recorder.onCommit = ({ blocks }) => {
+      if (!isFlooding(run)) return;
+      for (const { author, payload } of blocks)
+        for (const { length } of payload) add(run, `bytes of m${author}`, length);
+    };
+    repeat(run, QUIET, 1);
+    for (let client = 0; client < 16; client++) for (const member of [HONEST, BYZANTINE]) repeat(run, member, 3000);
+  },
+  check(run) {
+    const bytes = run.notes.get(`bytes of m${BYZANTINE}`) ?? 0;
+    const bytesMax = 1.25 * SHARE_BYTES + 2 * BURST_BYTES + PAYLOAD_BYTES_MAX;
+    return [
+      ...expectThat(bytes <= bytesMax, "safety", `flood: the log has ${bytes} bytes of the Byzantine member`),
+      ...expectNote(run, `bytes of m${HONEST}`, { least: 0.8 * SHARE_BYTES, most: SHARE_BYTES + 2 * BURST_BYTES }),
+      ...expectNote(run, `replies of m${QUIET}`, { least: QUIET_REPLIES_MIN }),
+    ];
+  },
+});
