@@ -238,7 +238,7 @@ export class Machine {
     const { allowances, guard, isByzantine, members, meta, tenants, users } = this.#state;
     const waitOf = ({ name, number }: EpochMember) =>
       [name, Math.max(0, allowances.readyAt(number) - meta.time)] as const;
-    const databases = [meta, ...meta.databases.values()];
+    const databases = [meta, ...meta.databases.all.values()];
     const sum = (field: "keyCount" | "leaseCount"): number =>
       databases.reduce((count, database) => count + database[field], 0);
     return {

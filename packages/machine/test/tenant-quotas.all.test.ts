@@ -12,15 +12,6 @@ function withTenant(quotas: string, options?: DriveOptions): Driver {
   return driver;
 }
 
-function pass(driver: Driver, ms: number): void {
-  const until = driver.time + ms;
-  while ((driver.nextDeadline ?? Infinity) <= until) {
-    driver.time = driver.nextDeadline!;
-    driver.commit([]);
-  }
-  driver.time = until;
-}
-
 const sizeOf = (driver: Driver): number =>
   driver.entries().reduce((sum, [key, record]) => sum + key.length + record.length, 0);
 
@@ -47,7 +38,7 @@ describe("a quota of bytes", () => {
     expect(sizeOf(driver)).toBeGreaterThan(QUOTA / 2);
     expect(sizeOf(driver)).toBeLessThan(3 * QUOTA);
     driver.commit([["SCRIPT", "FLUSH"], ...["", ...Array(30).keys()].map((at) => ["PANEL.DROP", `p${at}`])]);
-    pass(driver, 2 * 24 * 3_600_000);
+    driver.passDeadlines(2 * 24 * 3_600_000);
     expect(driver.machine.census.tenants[0]!.bytes).toBe(0);
   });
 
@@ -88,12 +79,12 @@ describe("a quota of steps", () => {
     driver.commit([...timers, ["EVAL", LOOP, "0"]]);
     const records = (): unknown => driver.entries().filter(([, record]) => record.includes("APPEND"));
     const before = records();
-    pass(driver, 100);
+    driver.passDeadlines(100);
     expect(records()).toEqual(before);
     driver.user = "";
     driver.run(tenantPrefix(16), "TIMER.CANCEL", "c");
     driver.user = "ann";
-    pass(driver, 100_000);
+    driver.passDeadlines(100_000);
     expect([driver.cli("GET order"), driver.nextDeadline]).toEqual(['"dba"', undefined]);
   });
 
@@ -102,12 +93,12 @@ describe("a quota of steps", () => {
     const script = `${LOOP} redis.call('incr', 'n') redis.call('vote.open', 'p', 's', 1, 'ELSE', 4, 'EVAL', ARGV[1], 0, ARGV[1])`;
     driver.cli("PANEL.SET p VOTERS ann");
     driver.run("VOTE.OPEN", "p", "s", "1", "ELSE", "4", "EVAL", script, "0", script);
-    pass(driver, 50);
+    driver.passDeadlines(50);
     expect(driver.query(["GET", "n"])).toMatchObject({ value: "1" });
     driver.user = "default";
     driver.cli("TENANT.SET shop STEPS 1001");
     driver.user = "ann";
-    pass(driver, 1000);
+    driver.passDeadlines(1000);
     expect(driver.query(["GET", "n"])).toMatchObject({ value: "2" });
   });
 
@@ -115,10 +106,10 @@ describe("a quota of steps", () => {
     const driver = withTenant("STEPS 1000");
     for (const line of ["PANEL.SET p VOTERS ann", "VOTE.OPEN p s 5", "TIMER.SET t 5 PING", `EVAL "${LOOP}" 0`])
       driver.cli(line);
-    pass(driver, 10);
+    driver.passDeadlines(10);
     driver.user = "default";
     for (const line of ["USER.DROP ann", "TENANT.DROP shop"]) expect(driver.cli(line)).toBe("(integer) 1");
-    pass(driver, 2000);
+    driver.passDeadlines(2000);
     expect(driver.entries().filter(([key]) => /^(x|yr)/.test(key))).toEqual([]);
   });
 });

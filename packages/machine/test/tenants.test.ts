@@ -25,15 +25,6 @@ function asRoot(driver: Driver, line: string): string {
   return reply;
 }
 
-function pass(driver: Driver, ms: number): void {
-  const until = driver.time + ms;
-  while ((driver.nextDeadline ?? Infinity) <= until) {
-    driver.time = driver.nextDeadline!;
-    driver.commit([]);
-  }
-  driver.time = until;
-}
-
 const bytesOf = (driver: Driver): number => driver.machine.census.tenants[0]!.bytes;
 const LIBRARY = "\"#!lua name=lib\\nredis.register_function('one', function() return 1 end)\"";
 
@@ -70,7 +61,7 @@ describe("a tenant", () => {
       driver.cli(`PANEL.SET ops VOTERS ${user}`);
       expect(driver.cli(`VOTE.OPEN ops subject 10 ELSE 3 SET voted ${user}`)).toBe("(integer) 1");
     }
-    pass(driver, 20);
+    driver.passDeadlines(20);
     for (const user of ["ann", "root"]) {
       driver.user = user;
       expect(driver.cli("MGET timed voted")).toBe(`1) "${user}"\n2) "${user}"`);
@@ -106,7 +97,7 @@ describe("a tenant", () => {
       "(integer) 1",
       "(integer) 1",
     ]);
-    pass(driver, 1000);
+    driver.passDeadlines(1000);
     expect(kinds()).toBe("!,a,j,l,m,yc");
     expect([driver.machine.census.keys, driver.machine.scrub()]).toEqual([0, true]);
     driver.cli("TENANT.SET shop");
@@ -154,7 +145,7 @@ describe("a quota", () => {
       expect(bytesOf(driver), line).toBeGreaterThan(before);
     }
     for (const line of ["SCRIPT FLUSH", "FUNCTION FLUSH", "PANEL.DROP ops"]) driver.cli(line);
-    pass(driver, 100);
+    driver.passDeadlines(100);
     expect(bytesOf(driver)).toBe(0);
   });
 
@@ -176,9 +167,9 @@ describe("a quota", () => {
   it("of steps makes timers late, and loses none", () => {
     const driver = withTenant("STEPS 1000");
     driver.commit([0, 1, 2].map((at) => ["TIMER.SET", `t${at}`, "1", "EVAL", `${LOOP} redis.call('incr', 'n')`, "0"]));
-    pass(driver, 100);
+    driver.passDeadlines(100);
     expect(driver.query(["GET", "n"])).toMatchObject({ value: "1" });
-    pass(driver, 200_000);
+    driver.passDeadlines(200_000);
     expect(driver.cli("GET n")).toBe('"3"');
   });
 });

@@ -105,6 +105,16 @@ export class Driver {
     return this.#store;
   }
 
+  /** Lets time pass, with an empty commit at each deadline. */
+  passDeadlines(ms: number): void {
+    const until = this.time + ms;
+    while ((this.nextDeadline ?? Infinity) <= until) {
+      this.time = this.nextDeadline!;
+      this.commit([]);
+    }
+    this.time = until;
+  }
+
   /** Applies a commit with one block that contains these commands. */
   commit(commands: readonly (readonly string[])[], timestamp = this.time): readonly Reply[] {
     return this.apply(

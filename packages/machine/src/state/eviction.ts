@@ -32,7 +32,7 @@ const EMPTY_BYTES = 64;
 /** Size of the keys and values of all databases. */
 export function dataBytes(meta: Meta): number {
   let bytes = meta.dataBytes;
-  for (const database of meta.databases.values()) bytes += database.dataBytes;
+  for (const database of meta.databases.all.values()) bytes += database.dataBytes;
   return bytes;
 }
 
@@ -70,7 +70,7 @@ export function* evict(state: State, random: Random, limit: number): Generator<u
 /** A larger database is chosen more often. */
 function chooseDatabase(meta: Meta, random: Random): number {
   let position = random.below(dataBytes(meta));
-  const databases = [[meta.database, meta] as const, ...meta.databases].toSorted(([a], [b]) => a - b);
+  const databases = [[meta.database, meta] as const, ...meta.databases.all].toSorted(([a], [b]) => a - b);
   for (const [database, { dataBytes: bytes }] of databases) {
     if (position < bytes) return database;
     position -= bytes;

@@ -3,6 +3,7 @@
 import type { ByteString } from "../bytes/byte-string.ts";
 import { Unpacker, varint } from "../bytes/packing.ts";
 import { DATABASE_FIELDS, type Database, newDatabase } from "./databases.ts";
+import { OtherDatabases } from "./other-databases.ts";
 
 const FIELDS = [
   "time",
@@ -33,7 +34,7 @@ export interface Meta extends Database {
   /** The database that commands use now. Between commands it is 0. */
   database: number;
   /** The others that were used. */
-  databases: ReadonlyMap<number, Database>;
+  databases: OtherDatabases;
   /** Log time of the last commit. */
   time: number;
   /** Revision of the last change. */
@@ -76,7 +77,7 @@ export interface Meta extends Database {
 function newMeta(): Meta {
   return {
     database: 0,
-    databases: new Map(),
+    databases: new OtherDatabases(),
     ...newDatabase(0),
     time: 0,
     revision: 0,
@@ -141,7 +142,7 @@ export function copyMeta(meta: Meta): Meta {
 
 /** Only between commands. */
 export function packMeta(meta: Meta): ByteString {
-  const others = [...meta.databases].map(
+  const others = [...meta.databases.all].map(
     ([number, database]) => varint(number) + DATABASE_FIELDS.map((field) => varint(database[field])).join(""),
   );
   const numbers = [...FIELDS.map((field) => meta[field]), meta.postponedAuthors.length, ...meta.postponedAuthors];
@@ -161,6 +162,6 @@ export function unpackMeta(record: ByteString | undefined): Meta {
     for (const field of DATABASE_FIELDS) database[field] = unpacker.varint();
     databases.set(number, database);
   }
-  meta.databases = databases;
+  meta.databases = new OtherDatabases(databases);
   return meta;
 }

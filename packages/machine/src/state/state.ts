@@ -174,9 +174,8 @@ export class State {
   select(database: number): void {
     const { meta } = this;
     if (database === meta.database) return;
-    const databases = new Map(meta.databases).set(meta.database, databaseFields(meta));
-    const selected = databases.get(database) ?? newDatabase(database);
-    databases.delete(database);
+    const selected = meta.databases.get(database) ?? newDatabase(database);
+    const databases = meta.databases.without(database, [meta.database, databaseFields(meta)]);
     Object.assign(meta, selected, { database, databases });
     this.headers.select(database, meta.keyspace);
   }
@@ -192,15 +191,13 @@ export class State {
 
   /** Removes the counts of a database that is empty and is not selected. */
   forget(database: number): void {
-    const databases = new Map(this.meta.databases);
-    databases.delete(database);
-    this.meta.databases = databases;
+    this.meta.databases = this.meta.databases.without(database);
   }
 
   /** Chooses the database with a keyspace. Of a keyspace that was flushed, nothing is left to choose. */
   selectKeyspace(keyspace: number): void {
     if (keyspace === this.meta.keyspace) return;
-    for (const [database, other] of this.meta.databases) if (other.keyspace === keyspace) this.select(database);
+    for (const [database, other] of this.meta.databases.all) if (other.keyspace === keyspace) this.select(database);
   }
 
   /** Exchanges the keys of two databases. */

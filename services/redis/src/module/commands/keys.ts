@@ -71,7 +71,7 @@ function flushDatabase({ keys }: CommandContext, args: Arguments): Reply {
 
 function flushAll({ keys, state }: CommandContext, args: Arguments): Reply {
   checkFlush(args);
-  const others = isTenant(state.meta.database) ? [] : [...state.meta.databases.keys()];
+  const others = isTenant(state.meta.database) ? [] : [...state.meta.databases.all.keys()];
   for (const database of others) if (!isTenant(database)) state.visit(database, () => keys.flush());
   keys.flush();
   return OK;
