@@ -11,6 +11,8 @@ import { linkTo } from "../route.ts";
 
 const TOKEN_CHARACTERS_MIN = 32;
 const REFRESH_MS = 5_000;
+/** A longer text may take several lines, so that the buttons of its row stay visible. */
+const SHORT_CELL_MAX = 32;
 /** Leases are found with SCAN, which visits all keys. */
 const SCAN_STEPS_MAX = 20;
 
@@ -275,7 +277,7 @@ function Entries({ list }: { readonly list: List }) {
               {lines.value.map(({ actions, cells, id, link }) => (
                 <tr key={id}>
                   {cells.map((cell, at) => (
-                    <td key={list.columns[at]![0]}>
+                    <td key={list.columns[at]![0]} class={cell.length > SHORT_CELL_MAX ? "wraps" : undefined}>
                       {at === 0 && link !== undefined ? <a href={link}>{cell}</a> : cell}
                     </td>
                   ))}
