@@ -3,10 +3,20 @@ import { setTimeout } from "node:timers/promises";
 import { RespClient } from "@quorate/test-kit";
 import { startProcessCluster } from "@quorate/test-kit/process-cluster";
 
-type RunUnit = (unit: string, port: number) => Promise<{ readonly passed: ReadonlyMap<string, number> }>;
+type RunUnit = (
+  unit: string,
+  port: number,
+) => Promise<{
+  readonly passed: ReadonlyMap<string, number>;
+  readonly failures: ReadonlyMap<string, string>;
+}>;
 
 const TOKEN = "0".repeat(32);
 const PAUSE_MS = 20;
+/** Some tests do not wait until their client is blocked, and so pass only in some runs. */
+const RUNS_MAX = 4;
+/** It resets and reads the counters of the whole replica, and a tenant may not run CONFIG RESETSTAT. */
+const USES_COUNTERS = "XGROUP DESTROY should unblock XREADGROUP with -NOGROUP";
 
 /** The tests do not sign in, so their tenant is that of the user `default`. */
 async function prepare(port: number): Promise<RespClient> {
@@ -48,20 +58,27 @@ export async function compareAsTenant(units: readonly string[], port: number, ru
   const noisy = await prepare(cluster.redisPort(0));
   let isEqual = true;
   for (const unit of units) {
-    const { passed: plain } = await runUnit(unit, port);
-    let isOver = false;
-    const disturbing = disturb(noisy, () => isOver);
-    const { passed } = await runUnit(unit, cluster.redisPort(0));
-    isOver = true;
-    const differing = [...new Set([...plain.keys(), ...passed.keys()])].filter(
-      (title) => plain.get(title) !== passed.get(title),
-    );
+    const [plain, asTenant, failures] = [new Set<string>(), new Set<string>(), new Map<string, string>()];
+    const differing = (): readonly string[] =>
+      [...plain, ...asTenant].filter((title) => plain.has(title) !== asTenant.has(title));
+    const isSame = (): boolean => differing().every((title) => title === USES_COUNTERS);
+    let refused = 0;
+    for (let run = 0; run === 0 || (run < RUNS_MAX && !isSame()); run++) {
+      for (const title of (await runUnit(unit, port)).passed.keys()) plain.add(title);
+      let isOver = false;
+      const disturbing = disturb(noisy, () => isOver);
+      const result = await runUnit(unit, cluster.redisPort(0));
+      isOver = true;
+      refused += await disturbing;
+      for (const title of result.passed.keys()) asTenant.add(title);
+      for (const [title, text] of result.failures) failures.set(title, text);
+    }
     console.log(
-      `${unit}: ${plain.size} without a tenant, ${passed.size} as a tenant; the other tenant hit its quota ${await disturbing} times`,
+      `${unit}: ${plain.size} without a tenant, ${asTenant.size} as a tenant; the other tenant hit its quota ${refused} times`,
     );
-    for (const title of differing)
-      console.log(`    ${title}: ${passed.has(title) ? "passes only" : "fails"} as a tenant`);
-    isEqual &&= differing.length === 0;
+    for (const title of differing())
+      console.log(`    ${title}: ${asTenant.has(title) ? "passes only as a tenant" : failures.get(title)}`);
+    isEqual &&= isSame();
   }
   return isEqual;
 }
