@@ -78,6 +78,7 @@ export {
   wrongType,
 } from "./commands/errors.ts";
 export { globOf, PATTERN_BYTES_MAX } from "./commands/glob.ts";
+export { guardErrors } from "./commands/guard.ts";
 export { kernelModule } from "./commands/kernel.ts";
 export { checkJoin } from "./commands/members.ts";
 export { presentObservers } from "./commands/observers.ts";

@@ -268,6 +268,11 @@ export class Machine {
     return this.#state.users.revision;
   }
 
+  /** The revision of the users just before this one was created. It tells a user from an earlier one of the same name. */
+  userCreatedAt(name: string): number | undefined {
+    return this.#state.users.createdAt(name);
+  }
+
   /** The same object until it changes. During a commit, it includes the commands that have run. */
   get membership(): Roster {
     return this.#state.members.roster;

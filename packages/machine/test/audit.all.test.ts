@@ -12,9 +12,9 @@ interface Entry {
   readonly args: readonly string[];
 }
 
-function linesOf(driver: Driver, trail: string): string[] {
+function linesOf(driver: Driver, trail: string, first = 0): string[] {
   const lines: string[] = [];
-  let cursor = "0";
+  let cursor = String(first);
   do {
     const answer = driver.machine.query(["AUDIT.READ", trail, cursor].map(bytesOf), 0);
     const [next, page] = (
@@ -26,7 +26,8 @@ function linesOf(driver: Driver, trail: string): string[] {
   return lines;
 }
 
-const entriesOf = (driver: Driver, trail: string): Entry[] => linesOf(driver, trail).map((line) => JSON.parse(line));
+const entriesOf = (driver: Driver, trail: string, first = 0): Entry[] =>
+  linesOf(driver, trail, first).map((line) => JSON.parse(line));
 
 const summaries = (driver: Driver, trail: string): string[] =>
   entriesOf(driver, trail).map(({ args, command, database, outcome, user, via }) =>
@@ -140,6 +141,32 @@ describe("the audit log", () => {
       "ann client 1 flushdb ok",
       "ann client 0 flushall ok",
     ]);
+  });
+
+  it("records each key that an example of a command changes", () => {
+    const unrecorded = new Set<string>();
+    const driver = new Driver();
+    const dumps = (): Map<string, string> => {
+      const keys = driver.query(["KEYS", "*"]) as unknown as { items: { value: string }[] };
+      const dumpOf = (key: string): string =>
+        JSON.stringify(["DUMP", "PEXPIRETIME"].map((name) => driver.query([name, key])));
+      return new Map(keys.items.map(({ value }) => [value, dumpOf(value)]));
+    };
+    driver.cli("AUDIT.RULE ADD *");
+    for (const { examples, flags } of driver.machine.commands.values()) {
+      if (!flags.includes("write") || flags.includes("admin")) continue;
+      driver.cli("FLUSHALL");
+      for (const { run } of examples) {
+        const [before, known] = [dumps(), driver.machine.census.audit.keys.last];
+        driver.cli(run);
+        const [after, added] = [dumps(), entriesOf(driver, "keys", known + 1)];
+        for (const key of [...before.keys(), ...after.keys()]) {
+          if (before.get(key) !== after.get(key) && !added.some(({ args: [name = key] }) => name === key))
+            unrecorded.add(splitLine(run)[0]!);
+        }
+      }
+    }
+    expect([...unrecorded]).toEqual([]);
   });
 
   it("records refusals, also inside commands that are undone, and no secret", () => {

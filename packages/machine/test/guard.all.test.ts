@@ -1,8 +1,8 @@
 // The member r4 is Byzantine: it logs any command as any user, and repeats the commands of others.
 import { createHash } from "node:crypto";
 import { type Command, concatBytes, encodeCommand, equalBytes, toHex, userCommandStatement } from "@quorate/core";
-import { clusterOf, type DriveOptions, type Driver, encoded, splitLine } from "@quorate/test-kit/driver";
-import { describe, expect, it } from "vitest";
+import { clusterOf, type DriveOptions, Driver, encoded, splitLine } from "@quorate/test-kit/driver";
+import { describe, expect, it, vi } from "vitest";
 import {
   byteString,
   bytesOf,
@@ -101,24 +101,26 @@ class Members extends VoteDriver {
   }
 }
 
-/** The records besides counters, digests, allowances, and the refusals in the audit log. */
-const content = (driver: Driver): unknown => driver.entries().filter(([key]) => !/^([!mw]|j[et]r|jq)/.test(key));
+/** The records besides counters, digests and allowances. */
+const records = (driver: Driver) => driver.entries().filter(([key]) => !/^[!mw]/.test(key));
+/** Also without the refusals in the audit log. */
+const content = (driver: Driver): unknown => records(driver).filter(([key]) => !/^(j[et]r|jq)/.test(key));
+
+const examplesOf = ({ machine }: Driver): string[][] =>
+  [...machine.commands.values()].flatMap(({ examples }) => examples.map(({ run }) => splitLine(run)));
 
 describe("a Byzantine member", () => {
   it("changes nothing with any example of any command, without a user or as a user of others", () => {
     const driver = new Members();
     driver.by(R1, "ann", "SET a 1");
-    const before = content(driver);
-    const lines = [...driver.machine.commands.values()].flatMap(({ examples }) =>
-      examples.map(({ run }) => splitLine(run)),
-    );
-    const own = lines.filter(([name]) => name !== "PART");
+    const before = records(driver);
+    const own = examplesOf(driver).filter(([name]) => name !== "PART");
     for (const user of ["", "admin", "app", "ann", "ghost"]) {
       driver.time += 10_000;
       const replies = driver.log(EVIL, ...own.map((words) => encoded(words, { user })));
       expect(replies).not.toContain("POSTPONED");
     }
-    expect(content(driver)).toEqual(before);
+    expect(records(driver)).toEqual(before);
     expect(driver.machine.census.refusedCommands?.get("r4")).toBeGreaterThan(4 * own.length);
   });
 
@@ -254,6 +256,16 @@ describe("a binding", () => {
   });
 });
 
+it("the first administrator of a restored cluster replaces a tenant's user of its name", () => {
+  const source = new Driver();
+  for (const line of [`USER.SET root HASH ${HASH} ALLOW all`, "TENANT.SET shop", "USER.SET admin TENANT shop"])
+    expect(source.cli(line)).toBe("OK");
+  const store = new MemoryStore();
+  restoreAsNew(store, fastDigester, source.snapshot().pieces);
+  const driver = new Members({ ...OPEN, users: [splitLine(`admin RESET KEY ${hex(ADMIN_KEY)} ALLOW all`)] }, { store });
+  expect([driver.admin("USER.SET root MEMBER r1"), driver.read("USER.GUARDED")]).toEqual(["OK", "(integer) 1"]);
+});
+
 describe("the guard", () => {
   const FIRST = `USER.SET ${USERS[0]}`;
 
@@ -354,6 +366,23 @@ describe("the allowance of bytes", () => {
     expect([old.cli("SETRANGE k 900000 x"), old.cli("SET a 1")]).toEqual(["(integer) 900001", "OK"]);
   });
 
+  it("lets no command make the replicas check many signatures for a waiting member", () => {
+    const verify = vi.fn(GUARDED.verify);
+    const driver = new Members({ ...GUARDED, verify }, { config, verifyClient: verify });
+    const id = JSON.parse(driver.by(EVIL, "eve", `SESSION.OPEN KEY ${hex(103)}`));
+    driver.by(EVIL, "eve", "SETRANGE k 900000 x");
+    const clientSignature = new Uint8Array(64);
+    const session = { id, sequence: 1, acknowledgedUpTo: 0 };
+    const costly = examplesOf(driver).filter((words) =>
+      [{ user: "" }, { user: "admin" }, { user: "eve", session }].some((fields) => {
+        verify.mockClear();
+        driver.apply(new Array(10).fill(encoded(words, { ...fields, clientSignature })));
+        return verify.mock.calls.length > 8;
+      }),
+    );
+    expect(costly).toEqual([]);
+  });
+
   it("lets only a few reports of a waiting member overtake", () => {
     const driver = new Members(GUARDED, { config });
     driver.by(EVIL, "eve", "SETRANGE k 900000 x");
@@ -406,6 +435,32 @@ describe("rules and tenants in Byzantine mode", () => {
 });
 
 describe("the audit log", () => {
+  const entries = (driver: Members, trail: string): Record<string, unknown>[] =>
+    driver.entries().flatMap(([key, record]) => (key.startsWith(`je${trail[0]}`) ? JSON.parse(record.slice(32)) : []));
+
+  it("has the same entries for all times that the author of a block states", () => {
+    const [honest, forged] = [0, 900_000].map((lie) => {
+      const driver = new Members();
+      driver.author = EVIL;
+      driver.aheadMs = lie;
+      const signed = ["AUDIT.RULE ADD *", "TIMER.AT t 0 SET b 1"].map((line) =>
+        driver.signed("admin", ADMIN_KEY, line),
+      );
+      const own = ["SET a 1", "STEPS.SET 0"].map((line) => encoded(splitLine(line), { user: "eve" }));
+      driver.apply([...signed.map(encodeCommand), ...own], driver.time - lie);
+      driver.apply([]);
+      return ["admin", "keys", "refused"].flatMap((trail) => entries(driver, trail));
+    });
+    expect(honest!.map(({ via }) => via).join()).toBe("cluster,cluster,cluster,cluster,client,client,timer,client");
+    expect(forged).toEqual(honest);
+  });
+
+  it("takes the report of a refusal only for a user that is bound to its author", () => {
+    const driver = new Members();
+    for (const user of ["", "admin", "ann", "ghost", "eve"]) driver.by(EVIL, "", `AUDIT.REFUSED "${user}" 0 USER.DROP`);
+    expect(entries(driver, "refused")).toMatchObject([{ user: "eve", member: "r4", via: "server" }]);
+  });
+
   it("hides the hashes in rules", () => {
     const driver = new Members();
     expect(driver.admin(`USER.RULES eve #${"ab".repeat(32)} resetkeys ~eve:*`)).toBe("OK");

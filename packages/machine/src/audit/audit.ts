@@ -45,7 +45,7 @@ interface CompiledRules {
 const CLUSTER: Cause = { user: "", member: "", via: "cluster" };
 /** The window of time, and the number of refusals in it by member, and by member and user. */
 const REFUSALS_KEY = "jq";
-/** A Byzantine member can invent users. */
+/** Without the guard, a Byzantine member can invent users. */
 const REFUSALS_OF_MEMBER_MAX = 10 * REFUSALS_MAX;
 /** The ids of the errors for a missing permission. In scripts, Redis gives them the code `ERR`. */
 const DENIAL = /^NOPERM |NotPermitted$/;
@@ -179,7 +179,9 @@ export class Audit {
 
   #fields(cause: Cause, database: number, command: string, args: Arguments, outcome: string): object {
     const { aheadMs, index, time } = this.actor!;
-    return { time: time - aheadMs, commit: index, ...cause, database, command, args: shownWords(args), outcome };
+    // The author of a block states the distance, so a Byzantine member could give an entry any time.
+    const shownTime = this.#state.isByzantine ? time : time - aheadMs;
+    return { time: shownTime, commit: index, ...cause, database, command, args: shownWords(args), outcome };
   }
 
   #noteRefusal(cause: Cause, database: number, [command, subject]: Attempt, outcome: string): void {

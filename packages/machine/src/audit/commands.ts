@@ -6,6 +6,7 @@ import { rangedInteger, word } from "../commands/arguments.ts";
 import { type Arguments, type CommandContext, type CommandFamily, NO_KEYS } from "../commands/command.ts";
 import { type DeclaredErrors, declareErrors } from "../commands/command-error.ts";
 import { errors as kernelErrors, syntaxError } from "../commands/errors.ts";
+import { guardErrors } from "../commands/guard.ts";
 import { array, bulk, integer, NULL, OK, type Reply } from "../reply/reply.ts";
 import { AUDIT_LEVEL, REPORT_REFUSAL } from "./audited-commands.ts";
 import { RULE_BYTES_MAX, RULES_MAX } from "./rules.ts";
@@ -94,7 +95,9 @@ function changeRule({ state: { audit } }: CommandContext, [verb, pattern = "", .
 function report(context: CommandContext, [user = "", database, command = "", subject, ...rest]: Arguments): Reply {
   if (context.user !== "") throw kernelErrors.noPermission(REPORT_REFUSAL.toLowerCase());
   if (rest.length > 0 || Math.max(user.length, command.length) > NAME_BYTES_MAX) throw syntaxError();
-  context.state.audit.noteReport(user, rangedInteger(database!, 0, DATABASE_MAX), [shownWord(command), subject]);
+  const { author, state } = context;
+  if (state.guard.isOn && !state.guard.isBound(user, author)) throw guardErrors.guardUnbound();
+  state.audit.noteReport(user, rangedInteger(database!, 0, DATABASE_MAX), [shownWord(command), subject]);
   return OK;
 }
 
@@ -138,7 +141,8 @@ export const auditCommands: CommandFamily = {
       name: REPORT_REFUSAL,
       arity: -4,
       flags: ["write", "admin", "no-multi", "changes-no-keys"],
-      summary: "Records that a server has refused a command before the log. Replicas write it; users cannot.",
+      summary:
+        "Records that a server has refused a command before the log. Replicas write it; users cannot. In a guarded cluster, the user must be bound to the replica.",
       syntax: `${REPORT_REFUSAL} user database command [subject]`,
       examples: [{ run: `${REPORT_REFUSAL} ann 0 USER.DROP root`, reply: "OK" }],
       run: report,

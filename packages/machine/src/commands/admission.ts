@@ -65,11 +65,9 @@ function admitGuarded(state: State, author: MemberNumber, command: LoggedCommand
   }
   // The command inside would run outside of the session, and nothing would record the use of the signature.
   if (found?.unwrap !== undefined) return errors.guardPart.reply();
-  const { bindings, keys } = state.guard.trustOf(user);
-  if (keys.length > 0) return isSigned(state, author, command) ? "signed" : errors.guardSignature.reply();
-  const seat = state.guard.seatOf(author);
-  if (!bindings.some((binding) => binding.seat === seat)) return errors.guardUnbound.reply();
-  return "unsigned";
+  if (state.guard.isBound(user, author)) return "unsigned";
+  if (state.guard.trustOf(user).keys.length === 0) return errors.guardUnbound.reply();
+  return isSigned(state, author, command) ? "signed" : errors.guardSignature.reply();
 }
 
 /** Signatures count once here too. Otherwise a member could repeat them as soon as the cluster is guarded. */

@@ -5,6 +5,11 @@ import type { Runner } from "./runner.ts";
 
 /** Call it at the start of the first commit. The first state may be a backup; its users stay, or change. */
 export function createFirstUsers(runner: Runner): readonly Reply[] {
-  const { users = [] } = runner.state.members.cluster;
-  return users.map((args) => runner.runDue(["USER.SET", ...args.map(utf8)], ""));
+  const { state } = runner;
+  const { users = [] } = state.members.cluster;
+  const run = (...words: string[]): Reply => runner.runDue(words.map(utf8), "", "cluster");
+  // A user never leaves its tenant, and could not administer the cluster from there.
+  const administrator = users[0]?.[0];
+  if (administrator !== undefined && state.users.tenantOf(administrator) !== 0) run("USER.DROP", administrator);
+  return users.map((args) => run("USER.SET", ...args));
 }

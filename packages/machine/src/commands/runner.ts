@@ -171,7 +171,7 @@ export class Runner implements CommandContext {
     const name = command.words[0] ?? "";
     const found = databaseOf(name) === 0 ? this.find(name) : undefined;
     const isWaiting = isPostponing(meta, author) || allowances.readyAt(author) > this.time;
-    if (isWaiting && !(found?.flags.includes("overtakes") === true && allowances.takeOvertake(author, found.name))) {
+    if (isWaiting && !(found?.flags.includes("overtakes") === true && allowances.takeOvertake(author, command))) {
       postpone(meta, author);
       return POSTPONED;
     }
@@ -233,9 +233,9 @@ export class Runner implements CommandContext {
     );
   }
 
-  /** Runs the command of a timer. */
-  runDue(words: readonly ByteString[], user: string): Reply {
-    this.#actAs(user, "timer");
+  /** Runs the command of a timer, or of the genesis. */
+  runDue(words: readonly ByteString[], user: string, via: Via = "timer"): Reply {
+    this.#actAs(user, via);
     const { revision } = this.state.meta;
     const reply = this.#attempt(words);
     if (this.state.meta.revision !== revision) this.commandCount++;

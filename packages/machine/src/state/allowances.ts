@@ -5,6 +5,7 @@
 // Work of no present member shares one more allowance: timers, the deadlines of votes, and what a removed member has left behind.
 import type { Composition, MemberNumber, Millis } from "@quorate/core";
 import type { ByteString } from "../bytes/byte-string.ts";
+import type { LoggedCommand } from "../bytes/logged-command.ts";
 import { Unpacker, varint } from "../bytes/packing.ts";
 import type { Batch } from "../store/batch.ts";
 import { COMPILED_BYTES_MAX, COMPILED_MAX } from "./budget.ts";
@@ -147,8 +148,10 @@ export class Allowances {
   }
 
   /** Whether a command with the flag `overtakes` may run while the other commands of its author wait. */
-  takeOvertake(author: MemberNumber, name: string): boolean {
-    if (name === RESUME || !this.#state.guard.isNeeded) return true;
+  takeOvertake(author: MemberNumber, { session, user, words }: LoggedCommand): boolean {
+    // With a user or a session, `RESUME` could cause the check of a signature.
+    const isPlainResume = words[0] === RESUME && user === "" && session === undefined;
+    if (isPlainResume || !this.#state.guard.isNeeded) return true;
     const count = (this.#overtakes.get(author) ?? 0) + 1;
     this.#overtakes.set(author, count);
     return count <= OVERTAKES_MAX;

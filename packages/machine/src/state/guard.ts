@@ -75,6 +75,11 @@ export class Guard {
     return this.#decoded.trust;
   }
 
+  isBound(user: string, member: MemberNumber): boolean {
+    const seat = this.seatOf(member);
+    return this.trustOf(user).bindings.some((binding) => binding.seat === seat);
+  }
+
   setTrust(user: ByteString, { bindings, keys, keysSince }: Trust): void {
     const { batch, members } = this.#state;
     const bound = bindings.map(({ name, seat }) => sized(name) + varint(seat)).join("");

@@ -77,7 +77,11 @@ export class Users {
    * command no permission.
    */
   nameSince(name: string, revision: number): string {
-    return (this.#peek(name)?.created ?? -1) >= revision ? DROPPED : name;
+    return (this.createdAt(name) ?? -1) >= revision ? DROPPED : name;
+  }
+
+  createdAt(name: string): number | undefined {
+    return this.#peek(name)?.created;
   }
 
   stepsMax(name: string): number {
