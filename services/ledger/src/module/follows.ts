@@ -6,6 +6,7 @@ import {
   ByteMap,
   type ByteString,
   bulk,
+  type CommandContext,
   integer,
   OK,
   type Reply,
@@ -13,6 +14,7 @@ import {
   sized,
   syntaxError,
   Unpacker,
+  utf8,
   varint,
   word,
 } from "@quorate/machine";
@@ -36,18 +38,30 @@ interface Follow {
   readonly length: number;
   /** The number of matching events so far. */
   sequence: number;
+  /** Undefined for a follow of feature level 1. */
+  readonly owner?: { readonly user: string; readonly usersRevision: number } | undefined;
 }
+
+/** In a record, it precedes an owner. No length is 0. */
+const OWNER = 0;
+const OWNER_LEVEL = 2;
 
 function unpackFollows(record: ByteString): Follow[] {
   const follows: Follow[] = [];
-  for (const from = new Unpacker(record); !from.done; )
-    follows.push({ topic: from.sized(), stream: from.sized(), length: from.varint(), sequence: from.varint() });
+  for (const from = new Unpacker(record); !from.done; ) {
+    const [topic, stream, next] = [from.sized(), from.sized(), from.varint()];
+    const owner = next === OWNER ? { user: from.sized(), usersRevision: from.varint() } : undefined;
+    follows.push({ topic, stream, owner, length: owner === undefined ? next : from.varint(), sequence: from.varint() });
+  }
   return follows;
 }
 
 function packFollows(follows: readonly Follow[]): ByteString {
   return follows
-    .map((each) => sized(each.topic) + sized(each.stream) + varint(each.length) + varint(each.sequence))
+    .map(({ length, owner, sequence, stream, topic }) => {
+      const owned = owner === undefined ? "" : varint(OWNER) + sized(utf8(owner.user)) + varint(owner.usersRevision);
+      return sized(topic) + sized(stream) + owned + varint(length) + varint(sequence);
+    })
     .join("");
 }
 
@@ -69,10 +83,24 @@ export function follow(ledger: Ledger, args: Arguments): Reply {
   const [, , stream = "", option, count = String(LENGTH_DEFAULT)] = args;
   if (args.length !== 3 && (args.length !== 5 || word(option) !== "maxlen")) throw syntaxError();
   const length = rangedInteger(count, 1, 2 ** 40, () => errors.invalidArgument("MAXLEN must be a positive integer"));
-  // The hook adds the entries with all permissions.
-  ledger.context.check(["XADD", stream, "*", "field", "value"]);
-  edit(ledger, args, (old) => [{ ...old, length }]);
+  const { context } = ledger;
+  context.check(appendTo(stream));
+  const owner = { user: context.user, usersRevision: context.state.users.revision };
+  edit(ledger, args, (old) => [{ ...old, length, owner: context.level >= OWNER_LEVEL ? owner : undefined }]);
   return OK;
+}
+
+const appendTo = (stream: ByteString): Arguments => ["XADD", stream, "*", "field", "value"];
+
+/** The hook has all permissions. So it checks those of the owner, by the rules for timers. */
+function isPermitted(
+  { commands, state }: CommandContext,
+  { owner, stream }: Follow,
+  step: (count: number) => void,
+): boolean {
+  const user = state.guard.nameSince(owner?.user ?? "", owner?.usersRevision ?? 0);
+  const permissions = user === "" ? undefined : state.users.permissionsOf(user);
+  return permissions?.denialOf(commands.get("xadd")!, appendTo(stream), { step }) === undefined;
 }
 
 export function unfollow(ledger: Ledger, args: Arguments): Reply {
@@ -97,7 +125,9 @@ export function copyEvents(ledger: Ledger, block: number, transactions: readonly
   const { allowances, budget } = state;
   const hasSteps = allowances.readyAt(author) <= time;
   let unpaidSteps = 0;
+  const countUnpaid = (steps: number): void => void (unpaidSteps += steps);
   const byAddress = new ByteMap<Follow[]>();
+  const permitted = new Map<Follow, boolean>();
   let bytesLeft = BLOCK_BYTES_MAX;
   for (const { hash, firstLog, logs } of transactions)
     for (const [at, log] of logs.entries()) {
@@ -108,6 +138,8 @@ export function copyEvents(ledger: Ledger, block: number, transactions: readonly
       for (const each of follows) {
         if (each.topic !== "" && each.topic !== log.topics[0]) continue;
         each.sequence++;
+        if (!permitted.has(each)) permitted.set(each, isPermitted(ledger.context, each, countUnpaid));
+        if (!permitted.get(each)) continue;
         const isPaid = copies++ === 0;
         if (!(isPaid || hasSteps) || (bytesLeft -= ENTRY_BYTES + 2 * log.data.length) < 0) continue;
         const place = ["sequence", each.sequence, "block", block, "index", firstLog + at, "transaction", hexOf(hash)];
