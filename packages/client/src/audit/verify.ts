@@ -60,8 +60,9 @@ export async function verifyAudit(
   options?: VerifyOptions,
 ): Promise<VerifiedAudit> {
   const [start = "", ...lines] = exported.replace(/\r?\n$/, "").split(/\r?\n/);
-  const { format, receipt } = parse(start);
-  if (format !== EXPORT_FORMAT || typeof receipt !== "string")
+  const { receipt } = parse(start);
+  // With further fields, the first line would look like an entry to other programs.
+  if (typeof receipt !== "string" || start !== JSON.stringify({ format: EXPORT_FORMAT, receipt }))
     throw unproven("the first line is not that of an export of the audit log");
   const { epoch, index, reply, time, words } = await verifier.verify(receipt, options);
   // Another command could return any hashes.
