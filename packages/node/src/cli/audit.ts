@@ -14,7 +14,7 @@ import type { Context } from "./io.ts";
 import { JSON_HELP, text } from "./options.ts";
 import { withRemoteOptions } from "./remote-commands.ts";
 import { columns } from "./text.ts";
-import { withClient } from "./vote/connect.ts";
+import { TRUST_HELP, withClient } from "./vote/connect.ts";
 
 const GENESIS_HELP = "genesis of the cluster, from a source that you trust";
 
@@ -44,6 +44,7 @@ Examples:
       .argument("<file>", "where to write; must not exist", text),
   )
     .option("--genesis <file>", GENESIS_HELP, text, GENESIS_FILE)
+    .option("--trust-replica", TRUST_HELP)
     .option("--json", JSON_HELP)
     .action(async (file, options) => {
       if (existsSync(file)) throw new UsageError(`${file} exists; name another file`);

@@ -59,7 +59,9 @@ export function keyUserOf(options: UserKeyOptions, env: Context["env"]): { user:
     throw new UsageError("--user-key and --token exclude each other");
   const path = options.userKey ?? (options.token === undefined ? env["QUORATE_USER_KEY"] : undefined);
   if (!path) return undefined;
-  const user = options.user ?? (env["QUORATE_USER"] || parse(path).name);
+  // Beside a key in the environment, the user of the environment belongs to that key.
+  const isOtherKey = path !== (env["QUORATE_USER_KEY"] || path);
+  const user = options.user ?? ((!isOtherKey && env["QUORATE_USER"]) || parse(path).name);
   if (!USER_NAME.test(user)) throw new UsageError(`${JSON.stringify(user)} is no user name; give --user`);
   return { user, path };
 }

@@ -9,7 +9,7 @@ import { JSON_HELP, text, wholeNumber } from "./options.ts";
 import { credentialsOf, RemoteError } from "./remote.ts";
 import { TOKEN_HELP, USER_HELP } from "./remote-commands.ts";
 import { withHashedSecrets } from "./user.ts";
-import { withVotes } from "./vote/connect.ts";
+import { TRUST_HELP, withVotes } from "./vote/connect.ts";
 import { printBallots, printVote, printVotes, toJson } from "./vote/print.ts";
 
 const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
@@ -55,6 +55,7 @@ const remoteVerb = (vote: Command, name: string, description: string) =>
     .option("--url <urls>", "HTTP APIs of replicas, with commas (QUORATE_URL; default: the local cluster)")
     .option("--user <name>", USER_HELP)
     .option("--token <token>", TOKEN_HELP)
+    .option("--trust-replica", TRUST_HELP)
     .option("--json", JSON_HELP);
 
 function answer({ stdout }: Context, { json }: { readonly json?: true }, value: unknown, printed: string): void {

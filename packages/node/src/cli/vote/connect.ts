@@ -1,6 +1,7 @@
 // Connects the verbs of `quorate vote` and `quorate audit`. They use the client, because it compares the answers of a Byzantine-tolerant cluster.
 import { type Client, connect, IndeterminateError, QuorateError } from "@quorate/client";
 import { type Votes, votesOf } from "@quorate/client/votes";
+import { UsageError } from "../exit-code.ts";
 import type { Context } from "../io.ts";
 import { credentialsOf, LOCAL_URLS, RemoteError, type RemoteOptions, readUrl } from "../remote.ts";
 import { fetchFor } from "../remote-tls.ts";
@@ -19,20 +20,29 @@ const CODES: Readonly<Record<string, RemoteError["code"]>> = {
   LOADING: "unavailable",
 };
 
-export function withVotes<T>(options: RemoteOptions, context: Context, use: (votes: Votes) => Promise<T>): Promise<T> {
+export const TRUST_HELP = "believe the one replica of --url; a password user of a guarded cluster needs this";
+
+interface ClientOptions extends RemoteOptions {
+  readonly trustReplica?: boolean | undefined;
+}
+
+export function withVotes<T>(options: ClientOptions, context: Context, use: (votes: Votes) => Promise<T>): Promise<T> {
   return withClient(options, context, (client) => use(votesOf(client)));
 }
 
 export async function withClient<T>(
-  options: RemoteOptions,
+  options: ClientOptions,
   { env }: Context,
   use: (client: Client) => Promise<T>,
 ): Promise<T> {
   const urls = (options.url ?? (env["QUORATE_URL"] || undefined))?.split(",").map(readUrl) ?? LOCAL_URLS;
+  if (options.trustReplica === true && urls.length > 1)
+    throw new UsageError("--trust-replica needs one replica; name it with --url");
+  const trust = options.trustReplica === true ? { byzantine: 0, followMembers: false } : {};
   const { user, token } = credentialsOf(options, env);
   const secret = token === undefined ? {} : user === undefined ? { token } : { password: token };
   const credentials = user === undefined ? secret : { ...secret, user };
-  const client = connect(urls, { ...credentials, fetch: signing(fetchFor(options, env), options, env) });
+  const client = connect(urls, { ...credentials, ...trust, fetch: signing(fetchFor(options, env), options, env) });
   try {
     return await use(client);
   } catch (error) {
@@ -43,6 +53,12 @@ export async function withClient<T>(
         "indeterminate",
         "the replicas now refuse this client, so the ballot has probably changed the users; check with quorate vote show, as one of the new users",
         error,
+      );
+    // The client names its own option, and advises to send the password to further members.
+    const needed = /at least 2f \+ 1 = (\d+) replicas/.exec(error.message)?.[1];
+    if (needed !== undefined)
+      throw new UsageError(
+        `this cluster is in Byzantine mode; give --url at least ${needed} replicas, with commas. With a password or token in a guarded cluster, name only your own member, and add --trust-replica`,
       );
     const code = error instanceof IndeterminateError ? "indeterminate" : (CODES[error.code] ?? "failed");
     throw new RemoteError(code, error.message, error);
