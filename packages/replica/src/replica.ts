@@ -359,9 +359,17 @@ class OpenReplica implements OpenedReplica {
   }
 
   get usersRevision(): number | undefined {
+    return this.#ofUsers(({ usersRevision }) => usersRevision);
+  }
+
+  userCreatedAt(name: string): number | undefined {
+    return this.#ofUsers((machine) => machine.userCreatedAt(name));
+  }
+
+  #ofUsers(read: (machine: Instance["machine"]) => number | undefined): number | undefined {
     if (this.#state !== "running" || !this.#knowsUsers) return undefined;
     try {
-      return this.#instance?.machine.usersRevision;
+      return read(this.#instance!.machine);
     } catch (error) {
       this.#instance?.consensus.fail(error);
       return undefined;

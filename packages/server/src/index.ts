@@ -1,5 +1,5 @@
 export { type Access, createAccess } from "./access/access.ts";
-export { forwardingRefusal, isGuarded, userOfSignIn } from "./access/guarded.ts";
+export { forwardingRefusal, isGuarded, trustedMembers, userOfSignIn } from "./access/guarded.ts";
 export { sealRules } from "./access/seal-rules.ts";
 export { hashPassword, hashSecrets, tokenHash } from "./access/secrets.ts";
 export { type Address, isLoopback, parseAddress, printAddress } from "./address.ts";

@@ -226,6 +226,10 @@ class Solo implements SoloReplica {
     return this.#knowsUsers ? this.machine.usersRevision : undefined;
   }
 
+  userCreatedAt(name: string): number | undefined {
+    return this.machine.userCreatedAt(name);
+  }
+
   witnesses(_block: BlockRef): number {
     return this.#witnesses;
   }

@@ -1,7 +1,15 @@
 // `/v1/members`: lists the members, plans changes, and runs them as `MEMBER.*` commands with the user's permissions.
 import type { MemberChange, MemberChanged, MemberChangeRequest, MembersReport } from "@quorate/client/api";
 import { OPERATORS_PANEL, operatorsVote, toHex } from "@quorate/core";
-import { hashOfEnds, isGuarded, newSeed, printAddress, printJoinToken, tokenKeyOf } from "@quorate/server";
+import {
+  hashOfEnds,
+  isGuarded,
+  newSeed,
+  printAddress,
+  printJoinToken,
+  tokenKeyOf,
+  trustedMembers,
+} from "@quorate/server";
 import type { Exchange, ServerContext } from "./exchange.ts";
 import { isKeySignIn } from "./guard.ts";
 import { planChange, stageOf, usualStake } from "./member-plan.ts";
@@ -20,6 +28,8 @@ type Joining = Extract<MemberChangeRequest, { readonly kind: "add" | "observe" |
 export async function getMembers(exchange: Exchange): Promise<void> {
   const { replica, urls } = exchange.server;
   const roster = readRoster(replica);
+  // A client follows each URL with its password. Another member could then act as that user.
+  const trusted = trustedMembers(replica, exchange.user ?? "");
   const members = roster.members.map(async (member): Promise<MembersReport["members"][number]> => {
     const { name, number, publicKey, stake } = member;
     const address = replica.addressOf(member);
@@ -31,7 +41,7 @@ export async function getMembers(exchange: Exchange): Promise<void> {
       state: !roster.up.has(number) ? "down" : roster.failed.has(number) ? "recovering" : "up",
       key: toHex(publicKey),
       address: address === undefined ? null : printAddress(address),
-      url: (await urls.of(member)) ?? null,
+      url: trusted?.includes(name) === false ? null : ((await urls.of(member)) ?? null),
     };
   });
   exchange.sendJson(200, {

@@ -2,22 +2,25 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { cmd, connect } from "@quorate/client";
+import type { MembersReport } from "@quorate/client/api";
 import { generateUserKey, importUserKey, keyUser } from "@quorate/client/keys";
 import { importVoterKey, signBallot, votesOf } from "@quorate/client/votes";
-import type { Command } from "@quorate/core";
+import { type Command, encodeCommand } from "@quorate/core";
 import { bytesOf, printReply } from "@quorate/machine";
 import {
   Connection,
   type ConnectionHandler,
+  createAccess,
   forwardingRefusal,
   type RunningReplica,
   type Submission,
   tokenHash,
   tryCall,
 } from "@quorate/server";
-import { atEnd, freeOffset, temporaryDirectory, waitUntil } from "@quorate/test-kit";
+import { atEnd, freeOffset, freePorts, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { splitLine } from "@quorate/test-kit/driver";
 import { expect, it, vi } from "vitest";
+import { execute } from "../../../replica/src/ports/forwarding.ts";
 import { start } from "../cli/run.ts";
 import { openRealCluster } from "../client/real-cluster.ts";
 
@@ -44,7 +47,7 @@ async function open(hasUsers = true) {
     users: hasUsers ? users : undefined,
   });
   await cluster.ready();
-  return { admin, app, cluster, quorate: commandAt(cluster.urls, keyFile) };
+  return { admin, app, cluster, keyFile, quorate: commandAt(cluster.urls, keyFile) };
 }
 
 /** Runs `quorate`, by default with the key file. Returns its output. */
@@ -137,7 +140,68 @@ it("a repeated sign-in writes nothing, a password counts only at its member, and
   expect(await tryCall(cluster.replica(0), ["SET", "a", "1"], { user: "shop" })).toMatchObject({ value: "OK" });
 });
 
-it("the commands of the page work, and a key user changes the members by a vote", async () => {
+it("a repeated sign-in and repeated commands cost an honest member little, and do not make it look like a forger", async () => {
+  const { app, cluster } = await open();
+  const sent = vi.fn(fetch);
+  const post = (words: string[], fields = {}) => ({
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify({ words, ...fields }),
+  });
+  const { fetch: signing } = keyUser({ user: "app", key: app, fetch: sent });
+  for (const fields of [{}, { notAfter: 1 }])
+    await signing(`${cluster.urls[3]}/v1/commands`, post(["INCR", "n"], fields));
+  const [valid, expired] = sent.mock.calls.slice(-2).map(([, init]) => init!);
+  const unsigned = { ...valid, body: post(["SET", "a", "1"]).body };
+  const forged = { ...valid, body: String(valid!.body).replace("INCR", "DECR") };
+  const submit = vi.spyOn(cluster.replica(0), "submit");
+  const submissions = async (init: RequestInit): Promise<number> => {
+    submit.mockClear();
+    const repeat = async () => (await fetch(`${cluster.urls[0]}/v1/commands`, init)).text();
+    await Promise.all(Array.from({ length: 20 }, repeat));
+    return submit.mock.calls.length;
+  };
+  expect([await submissions(unsigned), await submissions(forged), await submissions(valid!)]).toEqual([0, 0, 8]);
+  vi.spyOn(cluster.replica(0), "now").mockReturnValue(Date.now());
+  expect(await submissions(expired!)).toBe(8);
+  await new Promise((resolve) => execute(cluster.replica(0), encodeCommand(commandOf("admin", "SET a 1")), resolve));
+  expect(cluster.replica(0).census()?.refusedCommands?.size).toBe(0);
+});
+
+it("the signature of a key user proves its refusal in the audit log, and a password user learns no URL of another member", async () => {
+  const { app, cluster, quorate } = await open();
+  const client = connect(cluster.urls[0]!, { ...keyUser({ user: "app", key: app }), byzantine: 0 });
+  atEnd(() => client.close());
+  await expect(client.command("USER.DROP", "shop")).rejects.toMatchObject({ code: "NOPERM" });
+  expect(await quorate(["call", "AUDIT.READ", "refused", "0"])).toMatch(/user\W+app\W+member\W+r1\W+via\W+client/);
+
+  await quorate(["call", "USER.SET", "shop", "MEMBER", "r2", "MEMBER", "r3"]);
+  const response = await fetch(`${cluster.urls[0]}/v1/members`, { headers: { authorization: `Bearer ${SHOP_TOKEN}` } });
+  const { members } = (await response.json()) as MembersReport;
+  expect(members.map(({ url }) => url)).toEqual([...cluster.urls.slice(0, 3), null]);
+});
+
+it("watches and connections end when their user loses a key, or its binding to the replica", async () => {
+  const { admin, app, cluster, quorate } = await open();
+  const replica = cluster.replica(0);
+  const access = createAccess(replica);
+  const connections = ["app", "shop"].map((user) =>
+    Object.assign(new Connection({ replica, access, onBroken() {} }), { user }),
+  );
+  const watches = [
+    await keyUser({ user: "app", key: app }).fetch(`${cluster.urls[0]}/v1/watch`),
+    await fetch(`${cluster.urls[0]}/v1/watch`, { headers: { authorization: `Bearer ${SHOP_TOKEN}` } }),
+  ];
+  const change = async (...lines: string[]): Promise<boolean[]> => {
+    for (const line of lines) expect(await quorate(["call", "USER.SET", ...line.split(" ")])).toBe("OK");
+    return connections.map(({ isAllowedIn }) => isAllowedIn);
+  };
+  expect(await change(`app KEY ${admin.publicKey}`, "shop MEMBER r2")).toEqual([true, true]);
+  expect(await change(`app NOKEYS KEY ${admin.publicKey}`, "shop NOMEMBERS MEMBER r2")).toEqual([false, false]);
+  for (const watch of watches) expect(await watch.text()).toContain("not-allowed");
+});
+
+it("the commands of the page work, a key user changes the members by a vote, and an observer forwards its commands", async () => {
   const [directory, offset] = [temporaryDirectory("guarded"), await freeOffset(4)];
   const words = /`quorate (local .*?) --dir/.exec(PAGE)![1]!.split(" ");
   const local = start([
@@ -191,6 +255,40 @@ it("the commands of the page work, and a key user changes the members by a vote"
   expect(await quorate(["vote", "cast", String(vote), "yes", "--key", keyFile])).toBe("approved");
   expect(await quorate(["call", "USER.SET", "shop", "MEMBER", "r5"])).toBe("OK");
   expect(await quorate(["member", "cancel", "r5"])).toContain("The operators must approve");
+  const exported = { QUORATE_USER: "admin", QUORATE_USER_KEY: keyFile };
+  expect(await quorate(["call", "--user-key", annFile, "GET", "greeting"], exported)).toBe('"hello"');
+
+  const invited = JSON.parse(await quorate(["member", "add", "paris", "--observer", "--json"]));
+  expect(await quorate(["vote", "cast", String(invited.vote), "yes", "--key", keyFile])).toBe("approved");
+  expect(await quorate(["call", "USER.SET", "shop", "MEMBER", "paris", "TOKEN", SHOP_TOKEN])).toBe("OK");
+  const atObserver = commandAt([await startObserver(invited.invitation.token)], keyFile);
+  expect(await atObserver(["call", "INCR", "n"])).toBe("(integer) 1");
+  expect(await atObserver(["call", "GET", "n"], { QUORATE_TOKEN: SHOP_TOKEN })).toBe('"1"');
+  expect(await atObserver(["call", "INCR", "n"], { QUORATE_TOKEN: SHOP_TOKEN })).toContain("observers forward only");
+});
+
+/** Returns its URL. */
+async function startObserver(token: string): Promise<string> {
+  const [peer, http] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+  const settings = ["--address", peer!, "--http-listen", http!, "--redis-listen", "off", "--durability", "os"];
+  const observer = start(["join", token, "--dir", join(temporaryDirectory("observer"), "paris"), ...settings]);
+  atEnd(() => {
+    observer.signal("SIGTERM");
+    return observer.code;
+  });
+  await observer.sent("ready");
+  return `http://${http}`;
+}
+
+it("the operators replace the lost key of the administrator, as a password user of one member", async () => {
+  const { app, cluster, keyFile } = await open();
+  const asShop = (...words: string[]): Promise<string> =>
+    commandAt([cluster.urls[0]!], "")(["vote", ...words], { QUORATE_TOKEN: SHOP_TOKEN });
+  const change = `USER.SET admin NOKEYS KEY ${app.publicKey}`;
+  const opening = ["open", "system:operators", "new key", "--for", "1d", "--on-approval", change];
+  expect(await asShop(...opening)).toContain("add --trust-replica");
+  const id = await asShop(...opening, "--trust-replica");
+  expect(await asShop("cast", id, "yes", "--key", keyFile, "--trust-replica")).toBe("approved");
 });
 
 it("a read of a key user works while the blocking command of another client is in the log", async () => {

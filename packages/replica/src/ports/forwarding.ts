@@ -35,8 +35,9 @@ export function execute(replica: RunningReplica, bytes: Uint8Array, answer: (res
   }
   const isShort = replica.pressure !== "none" && addsData(replica, command.words);
   const refusal = isShort ? OUT_OF_SPACE : forwardingRefusal(replica, command);
+  const writer = command.user === "" ? replica : replica.connections.signedCommands;
   if (refusal !== undefined) answer(forwardedOf(failed(refusal)));
-  else replica.submit(command as Submission, (outcome) => answer(forwardedOf(outcome)));
+  else writer.submit(command as Submission, (outcome) => answer(forwardedOf(outcome)));
 }
 
 /** A part does not show its command. */

@@ -41,6 +41,7 @@ import {
   SECRET_BYTES_MAX,
   tokenHash,
 } from "./secrets.ts";
+import { type SignIn, UserSignIn } from "./sign-in.ts";
 import { hashesToCheck, UserDirectory } from "./user-directory.ts";
 
 export interface Access {
@@ -63,6 +64,8 @@ export interface Access {
    * token or the password of the user `default`. Rejects with a `CommandError` if it cannot be checked now.
    */
   signIn(user: string | undefined, secret: string): Promise<string | undefined>;
+  /** For a connection whose client has just proven to be this user. */
+  signedIn(user: string): SignIn;
   /**
    * Why the user may not run the command, as an error reply (`NOPERM …`); undefined if the user may. The user of a client that
    * has not signed in is "". Without `words`, keys and channels are not checked, and only users who may run everything may
@@ -70,7 +73,7 @@ export interface Access {
    */
   refusal(user: string, command: TableEntry, words?: Words): string | undefined;
   /**
-   * Calls the listener after each commit in which the user is removed or disabled, or loses a permission or a secret. The user ""
+   * Calls the listener after each commit in which the user is removed or disabled, or loses a permission or a secret, or its sign-ins end. The user ""
    * has the permissions of `anonymous`. The call precedes the delivery of the commit's messages and changes.
    * Returns a function that removes the listener.
    */
@@ -178,6 +181,10 @@ class ReplicatedAccess implements Access {
     const refused = name && signInRefusal(this.#replica, name);
     if (refused) throw new CommandError(refused);
     return name;
+  }
+
+  signedIn(user: string): SignIn {
+    return new UserSignIn(this.#users, user);
   }
 
   async #ownerOf(user: string | undefined, secret: string): Promise<string | undefined> {

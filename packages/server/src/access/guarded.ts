@@ -53,13 +53,24 @@ export function userOfSignIn(replica: RunningReplica, credentials: string): stri
   if (leftMs < 0 || leftMs > SIGN_IN_MS_MAX)
     throw new CommandError("WRONGPASS the signed sign-in has expired, or lasts too long; check the client's clock");
   const statement = signInStatement(toHex(replica.genesisHash), user, Number(expiry));
-  const keys = fieldOf(replica, user, "keys");
-  const isSigned = (keys.length > 0 ? keys : [DECOY_KEY]).some((key) => {
+  const keys = keysOfUser(replica, user);
+  const isSigned = isSignedBy(keys.length > 0 ? keys : [DECOY_KEY], statement, Buffer.from(hex, "hex"));
+  return isSigned && keys.length > 0 && fieldOf(replica, user, "state")[0] === "on" ? user : undefined;
+}
+
+export const keysOfUser = (replica: RunningReplica, user: string): readonly string[] => fieldOf(replica, user, "keys");
+
+export function isSignedBy(keys: readonly string[], statement: Uint8Array, signature: Uint8Array): boolean {
+  return keys.some((key) => {
     const x = Buffer.from(key, "hex").toString("base64url");
     const publicKey = createPublicKey({ format: "jwk", key: { kty: "OKP", crv: "Ed25519", x } });
-    return verify(null, statement, publicKey, Buffer.from(hex, "hex"));
+    return verify(null, statement, publicKey, signature);
   });
-  return isSigned && keys.length > 0 && fieldOf(replica, user, "state")[0] === "on" ? user : undefined;
+}
+
+/** The members that may learn the user's password or token. Undefined: all. */
+export function trustedMembers(replica: RunningReplica, user: string): readonly string[] | undefined {
+  return isGuarded(replica) && keysOfUser(replica, user).length === 0 ? fieldOf(replica, user, "members") : undefined;
 }
 
 /** Whether the machine accepts the commands that this replica writes for the user without a signature. */

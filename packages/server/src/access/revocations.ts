@@ -9,11 +9,11 @@ import {
   type User,
 } from "@quorate/machine";
 import type { RunningReplica } from "../running-replica.ts";
-import type { UserDirectory } from "./user-directory.ts";
+import type { KnownUser, UserDirectory } from "./user-directory.ts";
 
 interface Observed {
   /** The user at the last check. */
-  user: User | undefined;
+  user: KnownUser | undefined;
   readonly listeners: Set<() => void>;
 }
 
@@ -38,7 +38,7 @@ export class Revocations {
     };
   }
 
-  #find(name: string): User | undefined {
+  #find(name: string): KnownUser | undefined {
     return this.#users.find(name || DEFAULT_USER);
   }
 
@@ -53,7 +53,8 @@ export class Revocations {
       const before = observed.user;
       observed.user = this.#find(name);
       const isClosed = name === "" && observed.user?.nopass !== true;
-      if (isClosed || hasLost(before ?? (name === "" ? EVERYTHING : undefined), observed.user))
+      const isSignedOut = before && observed.user && this.#users.endsSignIns(before, observed.user);
+      if (isClosed || isSignedOut || hasLost(before ?? (name === "" ? EVERYTHING : undefined), observed.user))
         for (const listener of [...observed.listeners]) listener();
     }
   }

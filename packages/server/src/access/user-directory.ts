@@ -11,6 +11,10 @@ const CACHED_MAX = 4096;
 export interface KnownUser extends User {
   readonly permissions: Permissions;
   readonly tenantName: string | undefined;
+  /** Differs between users of the same name. */
+  readonly createdAt: number | undefined;
+  readonly keys: readonly string[];
+  readonly isBoundHere: boolean;
 }
 
 export class UserDirectory {
@@ -59,6 +63,12 @@ export class UserDirectory {
     return this.#hashCounts.counts;
   }
 
+  /** Whether the sign-ins of `before` end: the user is a new one, or has lost a key, or its binding to this replica. */
+  endsSignIns(before: KnownUser, after: KnownUser): boolean {
+    if (before.createdAt !== after.createdAt || before.keys.some((key) => !after.keys.includes(key))) return true;
+    return before.isBoundHere && !after.isBoundHere && this.#replica.epoch.fault.byzantine > 0;
+  }
+
   /** The user whose token has this hash. */
   ownerOf(tokenHash: string): User | undefined {
     const reply = this.#query("USER.OF", tokenHash);
@@ -91,7 +101,15 @@ export class UserDirectory {
       selectors: rules?.kind === "array" ? rules.items.map(textsIn).map(selectorOf) : [NO_RULES],
       tenant,
     };
-    return { ...user, permissions: new Permissions(user), tenantName };
+    const replica = this.#replica;
+    return {
+      ...user,
+      permissions: new Permissions(user),
+      tenantName,
+      createdAt: replica.userCreatedAt(name),
+      keys: textsIn(fields.get("keys")),
+      isBoundHere: textsIn(fields.get("members")).includes(replica.name),
+    };
   }
 
   #query(...words: readonly string[]): Reply | undefined {

@@ -4,12 +4,14 @@
 // Guarantees:
 // - A command runs with the user and the database that all earlier commands have left.
 // - No handler gets a command of the machine from a client that must still sign in.
-// - A command that the user may not run does not reach the log. Neither does a plain secret.
+// - A command that the user may not run does not reach the log, unless `refusals.ts` needs its signature there.
+// - No plain secret reaches the log.
 import { getHeapStatistics } from "node:v8";
 import type { CommitIndex } from "@quorate/core";
 import { arityFits, byteString, CommandError, type TableEntry, unknownCommand, wrongArity } from "@quorate/machine";
 import type { Access } from "../access/access.ts";
 import { hasPlainSecret } from "../access/secrets.ts";
+import { NO_SIGN_IN } from "../access/sign-in.ts";
 import type { Audit } from "../audit.ts";
 import type { RunningReplica, Words } from "../running-replica.ts";
 import { type Answer, Entry, type LocalOptions, type Make, type RunOptions } from "./entry.ts";
@@ -61,8 +63,7 @@ export class Connection {
   readonly #audit: Audit | undefined;
   readonly #pipeline: Pipeline;
   #user: string | undefined;
-  /** The tenant of the user at the sign-in. A later user of the same name in another tenant is not signed in. */
-  #tenant = 0;
+  #signIn = NO_SIGN_IN;
   /** The tenant for which the connection counts, and the function that ends that. */
   #counted: { readonly tenant: number; end(): void } | undefined;
 
@@ -88,7 +89,11 @@ export class Connection {
 
   set user(name: string | undefined) {
     this.#user = name;
-    this.#tenant = this.#tenantOf(name);
+    this.#signIn = name === undefined ? NO_SIGN_IN : this.#access.signedIn(name);
+  }
+
+  get hasKeyUser(): boolean {
+    return this.#signIn.hasKey;
   }
 
   /** The user of the commands: the signed-in one, or that of clients that need not sign in. Empty if there is none. */
@@ -98,7 +103,7 @@ export class Connection {
 
   /** The database of the actor's tenant; 0 if it has none. */
   get tenant(): number {
-    return this.#user === undefined ? this.#tenantOf(this.#access.anonymous) : this.#tenant;
+    return this.#user === undefined ? this.#tenantOf(this.#access.anonymous) : this.#signIn.tenant;
   }
 
   /** The database of the commands. */
@@ -151,8 +156,7 @@ export class Connection {
 
   /** Whether the client has signed in, or does not need to. */
   get isAllowedIn(): boolean {
-    if (this.#user === undefined) return this.#access.anonymous !== undefined;
-    return (this.#access.permissionsOf(this.#user)?.user.tenant ?? this.#tenant) === this.#tenant;
+    return this.#user === undefined ? this.#access.anonymous !== undefined : this.#signIn.isValid;
   }
 
   /**
@@ -250,8 +254,7 @@ export class Connection {
   /** Checks the permission, and replaces secrets by hashes. */
   #check(entry: Entry, command: TableEntry): void {
     const refused = this.#access.refusal(entry.user, command, entry.words);
-    if (refused !== undefined) {
-      this.#replica.connections.refusals.reportCommand(entry.user, this.database, refused, entry.words);
+    if (refused !== undefined && this.#replica.connections.refusals.take(entry, this.database, refused) === "refuse") {
       this.#pipeline.refuse(entry, refused);
       return;
     }

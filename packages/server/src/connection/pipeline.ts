@@ -53,7 +53,7 @@ export interface PipelineOptions {
   readonly replica: RunningReplica;
   readonly deadlineMs: number;
   /** Read for each command. */
-  readonly settings: { readonly database: number; readonly stale: boolean };
+  readonly settings: { readonly database: number; readonly stale: boolean; readonly hasKeyUser: boolean };
   /** Called for each command when its turn has come. */
   start(entry: Entry): void;
   onRested(): void;
@@ -285,7 +285,7 @@ export class Pipeline implements HandlerPipeline {
     if (blocks > 0.5) this.holdLater(entry);
     const partsMs = Math.min(PAUSE_MS_MAX, BLOCK_MS * Math.floor(blocks));
     entry.dueAt += partsMs;
-    this.#replica.submit(
+    (this.#options.settings.hasKeyUser ? this.#shared.signedCommands : this.#replica).submit(
       {
         // A signature covers the words. The machine selects the database of a tenant by itself.
         words:

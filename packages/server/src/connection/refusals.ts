@@ -2,6 +2,9 @@
 //
 // A report has the name of the command and at most one further word, so no secret enters the log. A report is sent once, and is
 // lost without a quorum.
+//
+// In a guarded cluster, a member reports only for its own users. The signed command of a key user goes to the log instead, where
+// the machine refuses and records it.
 import {
   type Attempt,
   attemptIn,
@@ -14,7 +17,9 @@ import {
   REPORT_REFUSAL,
   utf8,
 } from "@quorate/machine";
-import type { RunningReplica, Words } from "../running-replica.ts";
+import { speaksFor } from "../access/guarded.ts";
+import type { RunningReplica } from "../running-replica.ts";
+import type { Entry } from "./entry.ts";
 
 /** Longer than any key. */
 const WORD_BYTES_MAX = 2048;
@@ -32,22 +37,32 @@ export class Refusals {
   }
 
   /** For a command of the machine. Only administration and writes to keys with a rule are reported. */
-  reportCommand(user: string, database: number, refusal: string, words: Words): void {
-    if (!this.#isDue(user, refusal)) return;
+  take({ options, user, words }: Entry, database: number, refusal: string): "refuse" | "submit" {
+    if (!this.#isDue(user, refusal)) return "refuse";
     const short = words.slice(0, WORDS_MAX).map((word) => byteString(word.subarray(0, WORD_BYTES_MAX)));
     let test: KeyTest | undefined;
     const attempt = attemptIn(this.#replica.commands, short, (key) => (test ??= this.#keyTest())(database, key));
-    if (attempt !== undefined) this.report(user, database, refusal, attempt);
+    if (attempt === undefined) return "refuse";
+    if (options.clientSignature !== undefined && !speaksFor(this.#replica, user)) {
+      this.#count(user);
+      return "submit";
+    }
+    this.report(user, database, refusal, attempt);
+    return "refuse";
   }
 
   report(user: string, database: number, refusal: string, [command, subject]: Attempt): void {
-    if (!this.#isDue(user, refusal)) return;
-    this.#counts.set(user, (this.#counts.get(user) ?? 0) + 1);
+    if (!this.#isDue(user, refusal) || !speaksFor(this.#replica, user)) return;
+    this.#count(user);
     const words = [REPORT_REFUSAL, utf8(user), String(database), command, ...(subject === undefined ? [] : [subject])];
     this.#replica.submit(
       { words: words.map(bytesOf), user: "", notAfter: this.#replica.now() + REPORT_MS },
       () => undefined,
     );
+  }
+
+  #count(user: string): void {
+    this.#counts.set(user, (this.#counts.get(user) ?? 0) + 1);
   }
 
   /** Clients that have not signed in cause no write. */

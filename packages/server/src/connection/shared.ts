@@ -1,6 +1,7 @@
 // The parts that all connections of a replica use. The replica owns one such object.
 import type { CommandTable, TableEntry } from "@quorate/machine";
 import { type Access, createAccess } from "../access/access.ts";
+import { SignedCommands } from "../access/signed-commands.ts";
 import { TenantConnections } from "../access/tenant-connections.ts";
 import type { RunningReplica } from "../running-replica.ts";
 import type { ConnectionExtension } from "./extension.ts";
@@ -14,6 +15,7 @@ export class SharedByConnections {
   readonly ofTenants: TenantConnections = new TenantConnections();
   readonly handlerFactories: readonly ReturnType<ConnectionExtension>[];
   readonly refusals: Refusals;
+  readonly signedCommands: SignedCommands;
   /** Writes without an answer. */
   openWrites = 0;
   readonly #replica: RunningReplica;
@@ -24,6 +26,7 @@ export class SharedByConnections {
   constructor(replica: RunningReplica, extensions: readonly ConnectionExtension[]) {
     this.#replica = replica;
     this.refusals = new Refusals(replica);
+    this.signedCommands = new SignedCommands(replica);
     this.handlerFactories = extensions.map((extension) => extension(replica));
   }
 
@@ -47,6 +50,7 @@ function trusting(users: Access): Access {
     permissionsOf: (user) => users.permissionsOf(user),
     connect: () => () => {},
     signIn: (user, secret) => users.signIn(user, secret),
+    signedIn: (user) => users.signedIn(user),
     refusal: () => undefined,
     onRevoked: (user, listener) => (user === "" ? () => {} : users.onRevoked(user, listener)),
     seal: (words) => users.seal(words),

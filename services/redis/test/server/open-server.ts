@@ -28,6 +28,7 @@ export const OPEN: Access = {
   connect: () => () => {},
   acceptsCertificate: () => false,
   signIn: async () => undefined,
+  signedIn: () => ({ tenant: 0, hasKey: false, isValid: true }),
   refusal: () => undefined,
   onRevoked: () => () => {},
   seal: (words) => words,
