@@ -1,6 +1,7 @@
 // MONITOR: shows some clients the commands of the others, and those that their scripts run.
 import { type ByteString, byteString, quote } from "@quorate/machine";
 import type { RunningReplica, Words, WorkQueue } from "@quorate/server";
+import type { Route } from "./router.ts";
 import { withoutSecrets } from "./secret-words.ts";
 import type { ClientView } from "./server-command.ts";
 
@@ -36,9 +37,9 @@ export class Monitors {
   }
 
   /** A client has sent a command. */
-  show(client: ClientView, name: string, words: Words): void {
+  show(client: ClientView, route: Route, words: Words): void {
     if (this.#clients.size === 0) return;
-    this.#show(`${client.connection.database} ${client.address}`, withoutSecrets(name, words).map(byteString));
+    this.#show(`${client.connection.database} ${client.address}`, withoutSecrets(route, words).map(byteString));
   }
 
   #show(from: string, words: readonly ByteString[]): void {

@@ -342,7 +342,7 @@ export class RedisClient implements ClientView {
       }
     } else {
       this.lastCommand = route.name;
-      this.#host.monitors.show(this, route.name, words);
+      this.#host.monitors.show(this, route, words);
       if (route.serverCommand !== undefined) {
         this.#runServerCommand(route, route.serverCommand, words);
         return;

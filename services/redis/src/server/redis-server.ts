@@ -411,7 +411,7 @@ class Clients implements ClientHost {
     if (microseconds < this.slowMicroseconds || name === "exec") return;
     const max = this.parameters.number("slowlog-max-len");
     if (this.slowLog.mayAdd(seconds, max))
-      this.slowLog.add(withoutSecrets(name, call.words), client, seconds, microseconds, max);
+      this.slowLog.add(withoutSecrets({ machineCommand, name }, call.words), client, seconds, microseconds, max);
   }
 
   #checkClients(): void {

@@ -1,5 +1,6 @@
 // Rules beside a real Redis, the user `default`, and what tenants and restricted users learn without a command.
 import { tenantPrefix } from "@quorate/machine";
+import { tokenHash } from "@quorate/server";
 import { RespClient, SEED, waitUntil } from "@quorate/test-kit";
 import { createTestAccess } from "@quorate/test-kit/access";
 import fc from "fast-check";
@@ -168,6 +169,32 @@ describe("rules", () => {
     expect(heard).toMatch(/__keyspace@0__:own:a/);
     expect(heard + read).not.toContain("classified");
   });
+});
+
+it("a connection is not signed in as a later user of its name, also within one commit", async () => {
+  const { as, root } = await open(["ACL SETUSER ann on >secret +get ~*"]);
+  const idle = await as("ann");
+  root.send(["ACL", "DELUSER", "ann"]);
+  root.send(["ACL", "SETUSER", "ann", "on", `#${tokenHash("other")}`, "+@all", "~*", "&*"]);
+  expect([await root.reply(), await root.reply()]).toEqual([":1", "OK"]);
+  expect(await say(idle, "SET a 1")).toMatch(/^-NOAUTH/);
+  expect([await say(idle, "AUTH ann other"), await say(idle, "SET a 1")]).toEqual(["OK", "OK"]);
+});
+
+it("MONITOR and SLOWLOG show no secret inside any command that contains others", async () => {
+  const { connect, root } = await open(["CONFIG SET slowlog-log-slower-than 0", "CONFIG SET slowlog-max-len 1000"]);
+  const monitor = await connect();
+  await say(monitor, "MONITOR");
+  const secrets = ["USER.SET a PASSWORD hunter2", "user.rules a >hunter2", "ACL SETUSER a >hunter2", "AUTH hunter2"];
+  const wrappers = COMMANDS.filter(({ within }) => within !== undefined);
+  expect(wrappers.length).toBeGreaterThan(4);
+  for (const { name } of wrappers) {
+    for (const secret of [...secrets, "HELLO 3 AUTH a hunter2", "CONFIG SET requirepass hunter2"]) {
+      await say(root, `${name} THEN ${secret.split(" ").length} ${secret}`);
+      expect((await monitor.reply()) + (await say(root, "SLOWLOG GET 1"))).not.toContain("hunter2");
+      await monitor.reply();
+    }
+  }
 });
 
 describe("the user default", () => {
