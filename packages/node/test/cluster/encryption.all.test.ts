@@ -131,6 +131,10 @@ it("no file shows a key or a value after encryption, an interrupted rotation, a 
   await member.stop();
   expect((await run("backup", "verify", join(restored, "a/initial-state"))).stdout).toContain(idOf(third));
 
+  // Its key is lost, and the operator has emptied the data directory.
+  for (const name of readdirSync(join(restored, "a/data"))) rmSync(join(restored, "a/data", name), { recursive: true });
+  await expect(startHere(join(restored, "a/quorate.yaml"), { KEYS: first })).rejects.toThrow("or replace this member");
+
   const recovered = temporaryDirectory("recovered");
   const env = { QUORATE_ENCRYPTION_FILE: keyFile };
   expect(await start(["recover", "apply", "--config", configOf(0), "--dir", recovered, "--force"], { env }).code).toBe(
