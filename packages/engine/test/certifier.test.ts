@@ -47,6 +47,10 @@ it("a block that a quorum signed is accepted from any member", () => {
   expect(receive([1, 2, 3])).toEqual({ isIgnored: false, round: 1 });
 });
 
+it("a block with too many commands is accepted if members of an earlier version have signed it", () => {
+  expect(receive([1, 2, 3], firstBlock(1, 1501))).toEqual({ isIgnored: false, round: 1 });
+});
+
 it.each([
   ["too few signatures", () => receive([2, 3])],
   ["signatures for another block", () => receive([1, 2, 3], firstBlock(1), firstBlock(2))],
