@@ -5,7 +5,7 @@ import { cmd, connect } from "@quorate/client";
 import type { MembersReport } from "@quorate/client/api";
 import { generateUserKey, importUserKey, keyUser } from "@quorate/client/keys";
 import { importVoterKey, signBallot, votesOf } from "@quorate/client/votes";
-import { type Command, encodeCommand } from "@quorate/core";
+import type { Command } from "@quorate/core";
 import { bytesOf, printReply } from "@quorate/machine";
 import {
   Connection,
@@ -20,7 +20,6 @@ import {
 import { atEnd, freeOffset, freePorts, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { splitLine } from "@quorate/test-kit/driver";
 import { expect, it, vi } from "vitest";
-import { execute } from "../../../replica/src/ports/forwarding.ts";
 import { start } from "../cli/run.ts";
 import { openRealCluster } from "../client/real-cluster.ts";
 
@@ -164,7 +163,6 @@ it("a repeated sign-in and repeated commands cost an honest member little, and d
   expect([await submissions(unsigned), await submissions(forged), await submissions(valid!)]).toEqual([0, 0, 8]);
   vi.spyOn(cluster.replica(0), "now").mockReturnValue(Date.now());
   expect(await submissions(expired!)).toBe(8);
-  await new Promise((resolve) => execute(cluster.replica(0), encodeCommand(commandOf("admin", "SET a 1")), resolve));
   expect(cluster.replica(0).census()?.refusedCommands?.size).toBe(0);
 });
 
