@@ -37,3 +37,28 @@ tests:
             exp_annotations:
               summary: No replica can serve reads or writes
               description: Run `quorate explain` on each replica. It names the members that are missing.
+  - interval: 10m
+    input_series:
+      - { series: 'quorate_backup_failures_total{instance="a", place="s3"}', values: "0 0+10x20" }
+      - { series: 'quorate_backup_overdue_seconds{instance="a", place="s3"}', values: "0 0+600x20" }
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: QuorateBackupFailed
+        exp_alerts: []
+      - eval_time: 20m
+        alertname: QuorateBackupFailed
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a, place: s3 }
+            exp_annotations:
+              summary: A backup of a to s3 has failed
+              description: The line "the scheduled backup failed" in its log has the reason.
+      - eval_time: 2h
+        alertname: QuorateBackupOverdue
+        exp_alerts: []
+      - eval_time: 3h
+        alertname: QuorateBackupOverdue
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a, place: s3 }
+            exp_annotations:
+              summary: The backup of a to s3 is more than two hours late
+              description: Look for "the scheduled backup failed" in its log. A replica without a quorum makes no backup.

@@ -36,6 +36,18 @@ groups:
         annotations:
           summary: The disk of {{ $labels.instance }} is nearly full
           description: Its servers refuse commands that add data. Free space, or delete keys.
+      - alert: QuorateBackupFailed
+        expr: increase(quorate_backup_failures_total[15m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: A backup of {{ $labels.instance }} to {{ $labels.place }} has failed
+          description: The line "the scheduled backup failed" in its log has the reason.
+      - alert: QuorateBackupOverdue
+        expr: quorate_backup_overdue_seconds > 7200
+        labels: { severity: critical }
+        annotations:
+          summary: The backup of {{ $labels.instance }} to {{ $labels.place }} is more than two hours late
+          description: Look for "the scheduled backup failed" in its log. A replica without a quorum makes no backup.
       - alert: QuorateSlowDisk
         expr: histogram_quantile(0.99, rate(quorate_wal_fsync_seconds_bucket[5m])) > 0.05
         for: 10m

@@ -20,6 +20,7 @@ export const SLOW = [
   "packages/node/test/cluster/encryption.all.test.ts",
   "packages/node/test/cluster/legal-commands.all.test.ts",
   "packages/node/test/deploy/proxies.all.test.ts",
+  "packages/node/test/members/founding-backups.all.test.ts",
   "packages/node/test/members/founding-kills.all.test.ts",
   "packages/node/test/members/founding-repairs.all.test.ts",
   "packages/replica/test/transport/frozen-peer.all.test.ts",

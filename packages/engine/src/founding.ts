@@ -16,9 +16,11 @@ export type FoundingReport = FoundingState & {
   /** The public key. It is lost with the volume, so it tells two volumes of one name apart. */
   readonly key: string;
   readonly founders: readonly string[];
+  /** Whether a new cluster must start with a backup. */
+  readonly restores: boolean;
 };
 
-export interface FoundingOptions extends Pick<FoundingReport, "name" | "key" | "founders"> {
+export interface FoundingOptions extends Pick<FoundingReport, "name" | "key" | "founders" | "restores"> {
   /** The only cluster that this replica may belong to. With it, the replica proposes none. */
   readonly pinned: string | undefined;
 }
@@ -28,6 +30,8 @@ export type FoundingWait =
   | { readonly why: "missing"; readonly names: readonly string[] }
   /** These founders have another list of founders. */
   | { readonly why: "other-founders"; readonly names: readonly string[] }
+  /** Only these founders have a backup to start with. */
+  | { readonly why: "other-backup"; readonly names: readonly string[] }
   /** The replicas belong to different clusters. */
   | { readonly why: "other-cluster"; readonly reports: readonly FoundingReport[] }
   /** No founder runs a cluster that this replica may join, and this replica is not the one that proposes. */
@@ -62,8 +66,8 @@ export class Founding {
   }
 
   get report(): FoundingReport {
-    const { key, name } = this.#options;
-    return { ...this.#state, name, key, founders: this.#founders };
+    const { key, name, restores } = this.#options;
+    return { ...this.#state, name, key, founders: this.#founders, restores };
   }
 
   /** Undefined during a write: the old state is not true any more, and the new one is not durable yet. */
@@ -96,6 +100,11 @@ export class Founding {
     return reports.length === this.#founders.length;
   }
 
+  /** Only the first founder makes the genesis. If it alone lacked the backup, the cluster would start empty. */
+  agreeOnBackup(reports: readonly FoundingReport[]): boolean {
+    return reports.every(({ restores }) => restores === this.#options.restores);
+  }
+
   /** The first founder may have lost its volume after this answer. Its successor then relies on the report that this replica is new. */
   isCurrent(first: FoundingReport): boolean {
     return [...this.#askers].every((key) => key === first.key);
@@ -125,6 +134,8 @@ export class Founding {
     const from = holders.find((holder) => isFirst || (holder.name === this.#founders[0] && this.isCurrent(holder)));
     if (from !== undefined) return { kind: "adopt", from };
     if (!this.areEnough(all)) return this.#waitFor(all);
+    if (!this.agreeOnBackup(all))
+      return { kind: "wait", why: "other-backup", names: all.flatMap((one) => (one.restores ? one.name : [])).sort() };
     if (!isFirst || pinned !== undefined) return { kind: "wait", why: "no-cluster" };
     return { kind: "propose", members: this.#founders.flatMap((one) => all.filter((report) => report.name === one)) };
   }

@@ -13,7 +13,15 @@ import {
   type SecretServer,
   type TlsTransport,
 } from "@quorate/replica/open";
-import { type ClientServer, type Listen, type Log, type RunningReplica, type ServerTls, SILENT } from "@quorate/server";
+import {
+  type ClientServer,
+  type Instruments,
+  type Listen,
+  type Log,
+  type RunningReplica,
+  type ServerTls,
+  SILENT,
+} from "@quorate/server";
 import { printGenesis } from "./config/genesis-file.ts";
 import { type AdditionalModules, allModules, EXTENSIONS } from "./services.ts";
 import { type ServersOptions, startServers } from "./start-servers.ts";
@@ -49,6 +57,8 @@ export interface ReplicaOptions
 }
 
 export interface DeployedReplica extends RunningReplica, Pick<OpenedReplica, "rotateEncryptionKey"> {
+  /** Adds metrics to those of the replica. */
+  readonly instruments: Instruments;
   /**
    * Replaces the certificates of servers, by server name. Existing connections continue. Throws if a server does not
    * exist or does not use TLS, or if a certificate is invalid; that server keeps its old one.
@@ -111,6 +121,7 @@ export async function createReplica(options: ReplicaOptions): Promise<DeployedRe
   });
   void replica.stopped.then(() => metrics.stop());
   return Object.assign(replica, {
+    instruments: metrics.instruments,
     renewCertificates(certificates: Readonly<Record<string, ServerTls>>): void {
       for (const [name, tls] of Object.entries(certificates)) {
         const server = opened.find((one) => one.name === name);

@@ -1,6 +1,7 @@
-import { readdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { checkBackup, scheduleBackups } from "@quorate/replica";
+import { createMetrics } from "@quorate/replica/open";
 import { SILENT } from "@quorate/server";
 import { temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { expect, it } from "vitest";
@@ -8,15 +9,18 @@ import { createLocalCluster } from "../src/local-cluster.ts";
 import { write } from "./power/requests.ts";
 
 it("a replica makes a backup when the last one is old enough, and keeps the newest ones", async () => {
-  const directory = temporaryDirectory("backups");
+  const cluster = await createLocalCluster({ replicas: 1 });
+  const options = { directory: temporaryDirectory("backups"), everyHours: 1, keep: 2 };
+  const schedule = (instruments = createMetrics().instruments) =>
+    scheduleBackups(cluster.replica(0), options, { instruments, log: SILENT });
+  const directory = join(options.directory, cluster.genesis.clusterId, "r1");
+  mkdirSync(directory, { recursive: true });
   const days = ["2020-01-01", "2020-01-02", "2020-01-03"];
   for (const day of days) writeFileSync(join(directory, `quorate-${day}T00-00-00Z.backup`), "");
   writeFileSync(join(directory, "other"), "");
-  const cluster = await createLocalCluster({ replicas: 1 });
-  const options = { directory, everyHours: 1, keep: 2 };
   try {
     await write(cluster.replica(0), "SET a 1");
-    const end = scheduleBackups(cluster.replica(0), options, SILENT);
+    const end = schedule();
     await waitUntil(() => readdirSync(directory).length === 3);
     await end();
     const [other, old, newest] = readdirSync(directory).sort();
@@ -25,7 +29,9 @@ it("a replica makes a backup when the last one is old enough, and keeps the newe
       facts: { cluster: cluster.genesis.clusterId },
     });
     // The next one is not due yet.
-    await scheduleBackups(cluster.replica(0), options, SILENT)();
+    const { instruments } = createMetrics();
+    await schedule(instruments)();
+    expect((await instruments.scrape()).text).toContain('quorate_backup_overdue_seconds{place="directory"} 0\n');
     expect(readdirSync(directory)).toHaveLength(3);
   } finally {
     await cluster.close();

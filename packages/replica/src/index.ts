@@ -8,7 +8,15 @@ export {
 } from "./backup/backup-schedule.ts";
 export { backupKeyId, checkEncryptedBackup, encryptDownload, reencryptBackup } from "./backup/encrypted-backup.ts";
 export { readS3Credentials } from "./backup/s3/credentials.ts";
-export { isS3Endpoint, isS3Region, parseS3Url, printS3Url, S3Error, type S3Location } from "./backup/s3/location.ts";
+export {
+  isS3Endpoint,
+  isS3Region,
+  parseS3Url,
+  printS3Url,
+  S3Error,
+  type S3Location,
+  type S3Options,
+} from "./backup/s3/location.ts";
 export { type S3Object, S3Objects } from "./backup/s3/objects.ts";
 export {
   KeyError,

@@ -16,7 +16,15 @@ it("replicas form one cluster despite crashes, lost volumes and partitions", () 
     for (const [name, count] of Object.entries(outcome.counts)) counts[name] = (counts[name] ?? 0) + count;
   }
   expect(Object.keys(counts)).toEqual(
-    expect.arrayContaining(["crashes", "lost volumes", "partitions", "replacements", "added members", "complete"]),
+    expect.arrayContaining([
+      "crashes",
+      "lost volumes",
+      "partitions",
+      "replacements",
+      "added members",
+      "restores",
+      "complete",
+    ]),
   );
 });
 
@@ -32,6 +40,11 @@ it.runIf(atScale("all"))("the simulator catches founders that run before all hav
   vi.spyOn(Founding.prototype, "areEnough").mockImplementation(function (this: Founding, reports) {
     return this.report.phase === "proposed" || areEnough.call(this, reports);
   });
+  expect(detects("safety")).toBe(true);
+});
+
+it.runIf(atScale("all"))("the simulator catches a first founder that ignores the backup of the others", () => {
+  vi.spyOn(Founding.prototype, "agreeOnBackup").mockReturnValue(true);
   expect(detects("safety")).toBe(true);
 });
 

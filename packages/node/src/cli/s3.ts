@@ -35,7 +35,7 @@ export function addS3(program: CommandUnknownOpts, context: Context): () => void
     for (const each of ends.splice(0)) each?.();
   };
   const temporaryFile = ({ key }: S3Location): string => {
-    const folder = mkdtempSync(join(tmpdir(), "quorate-s3-"));
+    const folder = temporaryFolder();
     ends.push(() => rmSync(folder, { recursive: true, force: true }));
     for (const signal of ["SIGINT", "SIGTERM"] as const) {
       const exit = (): void => {
@@ -76,6 +76,15 @@ export function addS3(program: CommandUnknownOpts, context: Context): () => void
   return end;
 }
 
+function temporaryFolder(): string {
+  try {
+    return mkdtempSync(join(tmpdir(), "quorate-s3-"));
+  } catch (error) {
+    const why = `${(error as NodeJS.ErrnoException).code}`;
+    throw new S3Error("configuration", `cannot write to ${tmpdir()} (${why}); name a folder with free space in TMPDIR`);
+  }
+}
+
 function locationOf(url: string): S3Location {
   const location = parseS3Url(url);
   if (location !== undefined) return location;
@@ -103,7 +112,7 @@ async function freeLocation(objects: S3Objects, location: S3Location): Promise<S
   return target;
 }
 
-async function findBackup(objects: S3Objects, location: S3Location): Promise<S3Object> {
+export async function findBackup(objects: S3Objects, location: S3Location): Promise<S3Object> {
   const name = ({ key }: S3Location): string => posix.basename(key);
   const found = (await objects.list(location))
     .filter((object) => (isFolder(location) ? isScheduledName(name(object)) : object.key === location.key))

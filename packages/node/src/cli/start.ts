@@ -85,13 +85,13 @@ export async function runConfigured(
     return { config: loaded.config, files: await readReplicaFiles(loaded) };
   };
   const { config, env } = await load();
+  // Otherwise the replica would run without backups.
+  if (config.backup?.s3 !== undefined) await readS3Credentials(config.backup.s3);
   if (config.join !== undefined) {
     const { runWithSecret } = await import("./founding/run-with-secret.ts");
     return await runWithSecret({ config, env, join: config.join, rebuild, reload }, context);
   }
   const first = await reload();
-  // Otherwise only the log would show that no backup is made.
-  if (first.config.backup?.s3 !== undefined) await readS3Credentials(first.config.backup.s3);
   // Loaded here, because the other verbs do not need the modules of a replica.
   const { runReplica } = await import("./start/run-replica.ts");
   await runReplica({ ...first, rebuild, reload }, context);

@@ -1,6 +1,11 @@
 // The settings with which replicas form a cluster and join it by themselves.
+import { parseS3Url, type S3Location, type S3Options } from "@quorate/replica";
 import { type Address, addressSchema, MEMBER_ADDRESSES, type Setting } from "@quorate/server";
 import { z } from "zod";
+
+export type FirstBackup =
+  | { readonly kind: "file"; readonly path: string }
+  | (S3Options & { readonly kind: "s3"; readonly object: S3Location });
 
 /** Paths are absolute. */
 export interface JoinConfig {
@@ -10,10 +15,10 @@ export interface JoinConfig {
   readonly cluster: string | undefined;
   readonly admin: string | undefined;
   readonly monitor: string | undefined;
-  readonly restore: string | undefined;
+  readonly restore: FirstBackup | undefined;
 }
 
-export type ParsedJoin = Partial<JoinConfig>;
+export type ParsedJoin = Partial<Omit<JoinConfig, "restore"> & { readonly restore: string }>;
 
 const file = (key: string, help: string): Setting => ({
   key: `join.${key}`,
@@ -46,16 +51,30 @@ export const JOIN_SETTINGS: readonly Setting[] = [
   },
   file("admin", "token of the user admin, which a new cluster starts with"),
   file("monitor", "token of the user monitor, which reads metrics and status but no data"),
-  file("restore", "backup whose content a new cluster starts with; the same for all founders"),
+  {
+    ...file(
+      "restore",
+      "backup whose content a new cluster starts with, also s3://BUCKET/KEY; the same for all founders",
+    ),
+    // The newest backup of a folder could change while the founders read it.
+    schema: z
+      .string({ error: "give the path of a file" })
+      .min(1, { error: "give the path of a file" })
+      .refine((text) => !text.startsWith("s3:") || /[^/]$/.test(parseS3Url(text)?.key ?? ""), {
+        error: "give s3://BUCKET/KEY of one backup; quorate backup verify s3://BUCKET/FOLDER/ names the newest",
+      }),
+  },
 ];
 
 /** `checkConfig` refuses the empty values. */
 export function joinConfigOf(
   { join, member }: { readonly join?: ParsedJoin; readonly member: string },
   path: (key: string) => string | undefined,
+  s3: S3Options,
 ): JoinConfig | undefined {
   if (join === undefined) return undefined;
   const { founders = new Map<string, Address>(), address = founders.get(member), cluster } = join;
+  const [object, backup] = [parseS3Url(join.restore ?? ""), path("join.restore")];
   return {
     secret: path("join.secret") ?? "",
     founders,
@@ -63,6 +82,6 @@ export function joinConfigOf(
     cluster,
     admin: path("join.admin"),
     monitor: path("join.monitor"),
-    restore: path("join.restore"),
+    restore: object ? { ...s3, kind: "s3", object } : backup === undefined ? undefined : { kind: "file", path: backup },
   };
 }

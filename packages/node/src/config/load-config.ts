@@ -267,10 +267,17 @@ function assemble(
     const given = values.filter(([, value]) => value !== undefined);
     if (listen !== undefined) servers.set(name, { listen, tls: tls(name), settings: Object.fromEntries(given) });
   }
-  const join = joinConfigOf(parsed, path);
   const { hours = 24, keep = 7, s3: { url = "", endpoint, region } = {} } = parsed.backup ?? {};
+  // The verbs read these variables too. Without them, a replica would send its backups to AWS.
+  const service = {
+    endpoint: endpoint ?? (env["AWS_ENDPOINT_URL"] || undefined),
+    region: region ?? (env["AWS_REGION"] || undefined),
+    credentials: path("backup.s3.credentials"),
+    env,
+  };
+  const join = joinConfigOf(parsed, path, service);
   const folder = parseS3Url(url);
-  const s3 = folder && { folder, endpoint, region, credentials: path("backup.s3.credentials"), env };
+  const s3 = folder && { ...service, folder };
   const backup = { directory: path("backup.directory"), s3, everyHours: hours, keep };
   return {
     member: parsed.member,

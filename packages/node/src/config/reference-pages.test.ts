@@ -1,8 +1,10 @@
 // The tables in docs/configuration.md and docs/operations.md match the code.
 import { readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
+import { scheduleBackups } from "@quorate/replica";
 import { newPeerCounters, newRefusalCounters } from "@quorate/replica/internals";
 import { createMetrics } from "@quorate/replica/open";
+import { SILENT } from "@quorate/server";
 import { testHost } from "@quorate/test-kit/host";
 import { createSoloReplica } from "@quorate/test-kit/solo-replica";
 import { describe, expect, it } from "vitest";
@@ -65,6 +67,7 @@ describe("docs/operations.md", () => {
     for (const service of SERVICES) await service.routes?.(testHost(replica, { instruments }));
     Object.assign(replica, { genesis: { ...replica.genesis, services: { ledger: { stake: {} } } } });
     for (const service of SERVICES) await service.start?.(testHost(replica, { instruments }));
+    await scheduleBackups(replica, { everyHours: 1, keep: 1 }, { instruments, log: SILENT })();
     const peers = [
       {
         ...newPeerCounters(),

@@ -115,7 +115,7 @@ export const SETTINGS: readonly Setting[] = [
   },
   {
     key: "backup.directory",
-    help: "folder for backups that the replica makes by itself; none if it is not set",
+    help: "folder for backups that the replica makes by itself; it adds the cluster's id and its name",
     value: "DIR",
     schema: text("the path of a folder"),
     path: true,

@@ -1,7 +1,7 @@
 // Backups to SeaweedFS, and restores from there. The commands are those of docs/s3.md.
 import { spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, request as httpRequest } from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
@@ -11,8 +11,9 @@ import { fileURLToPath } from "node:url";
 import { S3Objects } from "@quorate/replica";
 import { sendToS3 } from "@quorate/replica/internals";
 import { atEnd, freePorts, RespClient, startProcess, temporaryDirectory, waitUntil } from "@quorate/test-kit";
-import { beforeAll, describe, expect, it } from "vitest";
+import { beforeAll, describe, expect, it, vi } from "vitest";
 import { start } from "../cli/run.ts";
+import { createFounders, formed, TOKENS, valueAt } from "../members/founders.ts";
 
 const ROOT = fileURLToPath(new URL("../../../..", import.meta.url));
 const TOOLS = join(ROOT, ".campaign/seaweedfs");
@@ -48,6 +49,13 @@ describe.runIf(existsSync(WEED))("with SeaweedFS", () => {
       "-s3.localSocket=s3.sock",
     ];
     const sizes = ["-master.volumeSizeLimitMB=256", "-volume.max=100", "-volume.minFreeSpace=0"];
+    // No flag moves these sockets, and a killed server leaves them.
+    const sockets = ["master", "volume", "filer", "s3"].map(
+      (name, at) => `/tmp/seaweedfs-${name}-grpc-${ports[at + 4]}.sock`,
+    );
+    atEnd(() => {
+      for (const path of sockets) rmSync(path, { force: true });
+    });
     startProcess([WEED, "server", `-dir=${dir}`, "-master.telemetry=false", ...flags, ...sizes, ...listeners], {
       cwd: dir,
       env: { TMPDIR: dir },
@@ -109,7 +117,9 @@ describe.runIf(existsSync(WEED))("with SeaweedFS", () => {
       120_000,
     );
     expect(await keysIn(folder)).toEqual([`${folder}notes`, old[2], expect.stringMatching(/Z\.backup$/)]);
-    await waitUntil(() => readdirSync(join(dir, "local")).some((name) => name.endsWith(".backup")));
+    await waitUntil(() =>
+      readdirSync(join(dir, "local"), { recursive: true }).some((name) => /\.backup$/.test(`${name}`)),
+    );
 
     const page = readFileSync(join(ROOT, "docs/s3.md"), "utf8");
     const temporary = () => readdirSync(tmpdir()).filter((name) => name.startsWith("quorate-s3-"));
@@ -147,6 +157,38 @@ describe.runIf(existsSync(WEED))("with SeaweedFS", () => {
     expect((await quorate(restore)).code).toBe(7);
     expect((await quorate([...restore, ...key])).code).toBe(0);
     expect(await (await startMember(join(dir, "new/b"))).client.run("GET", "a")).toContain("swordfish");
+  });
+
+  it("founders start with an encrypted backup from S3, and make their own backups there", async () => {
+    const env = { ...KEY, AWS_ENDPOINT_URL: endpoint, QUORATE_ENCRYPTION_VARIABLE: "KEYS", KEYS: "7".repeat(64) };
+    const [old, cluster] = [await formed("a"), await createFounders({ inProcess: true, env })];
+    const backup = ["backup", "s3://backups/founders/last", "--url", old.url("a"), "--token", TOKENS.admin];
+    expect((await quorate(backup, env)).code).toBe(0);
+    await objects.write({ bucket, key: "founders/junk" }, [Buffer.from("junk\n")]);
+    for (const [key, code, message] of [
+      ["", 7, "of one backup"],
+      ["none", 3, "s3://backups/founders/none has no backup"],
+      ["junk", 8, "s3://backups/founders/junk"],
+    ] as const) {
+      const flags = ["--join-founders", `a=${cluster.peer("a")}`, "--join-restore", `s3://backups/founders/${key}`];
+      expect(await cluster.start("a", ...flags).code).toBe(code);
+      expect(cluster.logOf("a")).toContain(message);
+    }
+    expect(readdirSync(cluster.path("a")).sort()).toEqual(["founding.json", "key.pem"]);
+    for (const name of "abc")
+      cluster.start(name, "--join-restore", "s3://backups/founders/last", "--backup-s3-url", "s3://backups/founders");
+    await cluster.ready("abc");
+    for (const name of "abc") {
+      expect(await valueAt(cluster, name)).toBe('"kept"\n');
+      await cluster.logs(name, /made a backup/);
+    }
+    expect(await keysIn(`founders/${cluster.clusterOf("a")}/`)).toHaveLength(3);
+  });
+
+  it("a command names TMPDIR if it cannot write there", async () => {
+    vi.stubEnv("TMPDIR", join(ROOT, "package.json"));
+    const result = await quorate(["backup", "verify", "s3://backups/probe"]).finally(() => vi.unstubAllEnvs());
+    expect(result).toMatchObject({ code: 7, stderr: expect.stringContaining("free space in TMPDIR") });
   });
 
   it.each([0, 1, 16 * MIB - 1, 16 * MIB, 32 * MIB + 1])(

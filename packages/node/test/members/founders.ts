@@ -20,7 +20,7 @@ export interface Started {
 
 export type Founders = Awaited<ReturnType<typeof createFounders>>;
 
-export async function createFounders({ founders = "abc", inProcess = false } = {}) {
+export async function createFounders({ founders = "abc", inProcess = false, env = {} } = {}) {
   const directory = temporaryDirectory("founders");
   const ports = await freePorts(2 * NAMES.length);
   const command = inProcess ? [] : await quorateCommand();
@@ -53,11 +53,14 @@ export async function createFounders({ founders = "abc", inProcess = false } = {
   return {
     path,
     peer,
+    url: (name: string) => `http://${http(name)}`,
     get,
     logOf,
     ask,
     start(name: string, ...flags: string[]): Started {
-      const started = inProcess ? startHere(argsOf(name, flags)) : startChild([...command, ...argsOf(name, flags)]);
+      const started = inProcess
+        ? startHere(argsOf(name, flags), env)
+        : startChild([...command, ...argsOf(name, flags)]);
       running.set(name, started);
       return started;
     },
@@ -109,8 +112,8 @@ export async function formed(founders = "abc"): Promise<Founders> {
 
 export const valueAt = async (cluster: Founders, name: string) => (await cluster.ask(name, "call", "GET", "k")).stdout;
 
-function startHere(args: readonly string[]): Started {
-  const { code, output, signal } = start(args);
+function startHere(args: readonly string[], env: Readonly<Record<string, string>>): Started {
+  const { code, output, signal } = start(args, { env });
   const end = () => {
     signal("SIGTERM");
     return code;

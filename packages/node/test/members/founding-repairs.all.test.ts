@@ -1,4 +1,5 @@
-import { chmodSync, cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { chmodSync, cpSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { waitUntil } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 import { EXIT } from "../../src/cli/exit-code.ts";
 import { run } from "../cli/run.ts";
@@ -51,6 +52,24 @@ describe("replicas with a join secret", () => {
     await cluster.end("b");
     rmSync(cluster.path("b", "genesis.json"));
     expect(await refusal()).toMatch(/data exists, but .*genesis.json does not; copy it from a member/);
+  });
+
+  it("name a volume of another cluster that has a quorum by itself", async () => {
+    const [cluster, other] = [await formed("ab"), await formed("a")];
+    await Promise.all([cluster.end("a"), other.end("a")]);
+    cluster.lose("a");
+    cpSync(other.path("a"), cluster.path("a"), { recursive: true });
+    cluster.start("a");
+    await cluster.ready("a");
+    await waitUntil(() => /the volumes belong to different clusters/.test(cluster.logOf("a")), "the message", 40_000);
+  });
+
+  it("name a volume that they cannot read", async () => {
+    const cluster = await createFounders({ founders: "a", inProcess: true });
+    // Root can read each file, but no folder.
+    mkdirSync(cluster.path("a", "genesis.json"), { recursive: true });
+    expect(await cluster.start("a").code).toBe(EXIT.configuration);
+    expect(cluster.logOf("a")).toMatch(/cannot read .*genesis.json .*; give the files of the volume to user \d+/);
   });
 
   it("start with an encrypted backup, unless join.cluster names the old cluster", async () => {

@@ -4,10 +4,14 @@ import { mkdir, readdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
+import { nodeFiles } from "../disk/log/node-files.ts";
 import { printS3Url, type S3Location, type S3Options } from "./s3/location.ts";
 import { S3Objects } from "./s3/objects.ts";
 
+const PARTIAL = ".backup.partial";
+
 export interface BackupPlace {
+  readonly kind: "directory" | "s3";
   /** The names of all its files. */
   list(): Promise<readonly string[]>;
   /** Resolves with the path or URL. */
@@ -15,18 +19,24 @@ export interface BackupPlace {
   remove(name: string): Promise<void>;
 }
 
+/** No other process writes to `directory`. */
 export function folderPlace(directory: string, signal: AbortSignal): BackupPlace {
   return {
+    kind: "directory",
     async list() {
       await mkdir(directory, { recursive: true, mode: 0o700 });
       return await readdir(directory);
     },
     async write(name, bytes) {
+      // A killed process leaves its file behind.
+      for (const left of await readdir(directory)) if (left.endsWith(PARTIAL)) await rm(join(directory, left));
       const path = join(directory, name);
       const partial = `${path}.partial`;
       try {
         await pipeline(Readable.from(bytes), createWriteStream(partial, { mode: 0o600, flush: true }), { signal });
         await rename(partial, path);
+        // The caller deletes an older backup next.
+        await nodeFiles.syncDirectory(directory);
         return path;
       } finally {
         await rm(partial, { force: true });
@@ -41,6 +51,7 @@ export function s3Place(folder: S3Location, options: S3Options, signal: AbortSig
   const objects = new S3Objects(options, signal);
   const at = (name: string): S3Location => ({ bucket: folder.bucket, key: folder.key + name });
   return {
+    kind: "s3",
     list: async () => (await objects.list(folder)).map(({ key }) => key.slice(folder.key.length)),
     async write(name, bytes) {
       await objects.write(at(name), bytes);

@@ -1,6 +1,10 @@
 // Makes backups of a running replica at intervals, and deletes old ones.
-import { posix } from "node:path";
-import type { Log, RunningReplica } from "@quorate/server";
+//
+// A backup contains all writes that were acknowledged before it became due. So a replica that is behind or cut off never has the newest name.
+import { once } from "node:events";
+import { join, posix } from "node:path";
+import { setTimeout } from "node:timers/promises";
+import { type Instruments, type Log, type OpenBackup, type RunningReplica, tryCall } from "@quorate/server";
 import { type BackupPlace, folderPlace, s3Place } from "./backup-places.ts";
 import type { S3Location, S3Options } from "./s3/location.ts";
 
@@ -16,6 +20,8 @@ export interface BackupScheduleOptions {
 const HOUR_MS = 3_600_000;
 /** How often to look whether a backup is due; also the pause after a failure. */
 const CHECK_MS = 60_000;
+/** The pause between two attempts to confirm the state. */
+const CONFIRM_MS = 1_000;
 /** The time in the name is that of the backup, in UTC: `quorate-2026-12-24T01-30-00Z.backup`. */
 const NAME = /^quorate-(\d{4}-\d\d-\d\dT\d\d-\d\d-\d\dZ)\.backup$/;
 
@@ -29,73 +35,120 @@ export const scheduledName = (): string =>
 export function scheduleBackups(
   replica: RunningReplica,
   options: BackupScheduleOptions,
-  log: Log,
+  { instruments, log }: { readonly instruments: Instruments; readonly log: Log },
 ): () => Promise<void> {
   const ending = new AbortController();
+  const { signal } = ending;
   // A place that hangs does not delay the other one.
-  const ends = placesOf(replica, options, ending.signal).map((place) => {
-    let running: Promise<void> | undefined;
-    let dueAt = 0;
-    const check = (): void => {
-      // Each request to S3 has a price.
-      if (running !== undefined || Date.now() < dueAt) return;
-      running = backUpIfDue(replica, place, options, log)
-        .then((next) => {
-          dueAt = Math.min(next, Date.now() + HOUR_MS);
-        })
-        .catch((error: unknown) => {
-          if (!ending.signal.aborted) log.error({ error: String(error) }, "the scheduled backup failed");
-        })
-        .finally(() => {
-          running = undefined;
-        });
-    };
-    const timer = setInterval(check, CHECK_MS).unref();
-    check();
-    return async () => {
-      clearInterval(timer);
-      await running;
-    };
-  });
+  const schedules = placesOf(replica, options, signal).map(
+    (place) => new Schedule(place, { ...options, replica, log, signal }),
+  );
+  instruments.counterOf(
+    "backup_failures_total",
+    "Scheduled backups that failed, by place.",
+    (set) => {
+      for (const { failures, place } of schedules) set(failures, { place: place.kind });
+    },
+    ["place"],
+  );
+  instruments.gauge(
+    "backup_overdue_seconds",
+    "Time for which a scheduled backup has been due, by place.",
+    (set) => {
+      for (const { overdueMs, place } of schedules) set(overdueMs / 1000, { place: place.kind });
+    },
+    ["place"],
+  );
   return async () => {
     ending.abort();
-    await Promise.all(ends.map((end) => end()));
+    await Promise.all(schedules.map(({ ended }) => ended));
   };
 }
 
+/** Replicas share the settings. None deletes the backups of another one, and a new cluster keeps those of the lost one. */
 function placesOf(
-  replica: RunningReplica,
+  { genesis: { clusterId }, name }: RunningReplica,
   { directory, s3 }: BackupScheduleOptions,
   signal: AbortSignal,
 ): readonly BackupPlace[] {
-  const places = directory === undefined ? [] : [folderPlace(directory, signal)];
+  const places = directory === undefined ? [] : [folderPlace(join(directory, clusterId, name), signal)];
   if (s3 === undefined) return places;
-  // Replicas share the setting. None deletes the backups of another one, and a new cluster keeps those of the lost one.
-  const key = `${posix.join(s3.folder.key, replica.genesis.clusterId, replica.name)}/`;
+  const key = `${posix.join(s3.folder.key, clusterId, name)}/`;
   return [...places, s3Place({ bucket: s3.folder.bucket, key }, s3, signal)];
 }
 
-/** Resolves with the time at which the next backup is due. */
-async function backUpIfDue(
-  replica: RunningReplica,
-  place: BackupPlace,
-  { everyHours, keep }: BackupScheduleOptions,
-  log: Log,
-): Promise<number> {
-  const older = (await place.list()).filter(isScheduledName).sort();
-  const dueAfter = (name: string | undefined): number => (name === undefined ? 0 : timeOf(name) + everyHours * HOUR_MS);
-  if (Date.now() < dueAfter(older.at(-1))) return dueAfter(older.at(-1));
-  const backup = replica.backup();
-  // The replica has no state yet.
-  if (backup === undefined) return 0;
-  const name = scheduledName();
-  try {
-    log.info({ path: await place.write(name, backup.bytes), commit: backup.index }, "made a backup");
-  } finally {
-    backup.close();
+interface ScheduleOptions extends Pick<BackupScheduleOptions, "everyHours" | "keep"> {
+  readonly replica: RunningReplica;
+  readonly log: Log;
+  readonly signal: AbortSignal;
+}
+
+class Schedule {
+  readonly place: BackupPlace;
+  readonly ended: Promise<void>;
+  failures = 0;
+  readonly #options: ScheduleOptions;
+  readonly #aborted: Promise<undefined>;
+  /** If the place shows no backup, the first one is due at the start. */
+  #dueAt = Date.now();
+
+  constructor(place: BackupPlace, options: ScheduleOptions) {
+    this.place = place;
+    this.#options = options;
+    this.#aborted = once(options.signal, "abort").then(() => undefined);
+    this.ended = this.#run();
   }
-  for (const old of [...new Set([...older, name])].slice(0, -keep)) await place.remove(old);
-  return dueAfter(name);
+
+  get overdueMs(): number {
+    return Math.max(0, Date.now() - this.#dueAt);
+  }
+
+  async #run(): Promise<void> {
+    const { log, signal } = this.#options;
+    while (!signal.aborted) {
+      await this.#backUpIfDue().catch((error: unknown) => {
+        if (signal.aborted) return;
+        this.failures++;
+        log.error({ error: String(error) }, "the scheduled backup failed");
+      });
+      // Each request to S3 has a price.
+      await this.#pause(Math.min(HOUR_MS, Math.max(CHECK_MS, this.#dueAt - Date.now())));
+    }
+  }
+
+  async #backUpIfDue(): Promise<void> {
+    const { everyHours, keep, log } = this.#options;
+    const dueAfter = (name: string): number => timeOf(name) + everyHours * HOUR_MS;
+    // A name from a wrong clock would stop the backups until its time.
+    const older = (await this.place.list()).filter((name) => isScheduledName(name) && name <= scheduledName()).sort();
+    this.#dueAt = older.length === 0 ? Math.min(this.#dueAt, Date.now()) : dueAfter(older.at(-1)!);
+    if (Date.now() < this.#dueAt) return;
+    const backup = await this.#currentState();
+    if (backup === undefined) return;
+    const name = scheduledName();
+    try {
+      log.info({ path: await this.place.write(name, backup.bytes), commit: backup.index }, "made a backup");
+    } finally {
+      backup.close();
+    }
+    this.#dueAt = dueAfter(name);
+    for (const old of [...new Set([...older, name])].slice(0, -keep)) await this.place.remove(old);
+  }
+
+  /** Waits until a linearizable read confirms the state. Resolves with undefined if the schedule ends first. */
+  async #currentState(): Promise<OpenBackup | undefined> {
+    const { replica, signal } = this.#options;
+    for (; !signal.aborted; await this.#pause(CONFIRM_MS)) {
+      const read = await Promise.race([tryCall(replica, ["USER.REVISION"]), this.#aborted]);
+      const backup = read?.kind === "committed" ? replica.backup() : undefined;
+      if (backup !== undefined) return backup;
+    }
+    return undefined;
+  }
+
+  #pause(ms: number): Promise<void> {
+    return setTimeout(ms, undefined, { signal: this.#options.signal, ref: false }).catch(() => undefined);
+  }
 }
 
 function timeOf(name: string): number {

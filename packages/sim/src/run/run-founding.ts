@@ -27,6 +27,8 @@ interface Replica {
   process: Founding | undefined;
   /** Replicas reach each other if they have the same side. */
   side: number;
+  /** Its setting: a new cluster starts with a backup. */
+  restores: boolean;
 }
 
 export function runFounding(seed: number): FoundingOutcome {
@@ -46,6 +48,8 @@ class FoundingRun {
   readonly #clusters = new Map<string, Map<string, string>>();
   readonly #committed = new Set<string>();
   readonly #counts: Record<string, number> = {};
+  /** The clusters that have started without a backup. */
+  readonly #empty = new Set<string>();
   #volumes = 0;
 
   constructor(rng: Rng) {
@@ -53,7 +57,11 @@ class FoundingRun {
     const founders = rng.pick([1, 2, 3, 3, 3, 3, 4, 5]);
     const names = Array.from({ length: founders + rng.pick([0, 0, 1, 2]) }, (_, index) => `r${index + 1}`);
     this.#founders = names.slice(0, founders);
-    this.#replicas = names.map((name) => ({ name, ...this.#emptyVolume(), process: undefined, side: 0 }));
+    // Until the faults end, some replicas may lack the backup.
+    const share = rng.chance(0.1) ? 0.7 : 0;
+    this.#replicas = names.map((name) => {
+      return { name, ...this.#emptyVolume(), process: undefined, side: 0, restores: rng.chance(share) };
+    });
     this.#keeper = this.#replicas[rng.integer(founders)]!;
     this.#faults = rng.chance(0.5) ? FAULTS : FAULTS.filter((fault) => fault !== "lose-all");
     this.#aim = rng.pick([0, 0.1, 0.4]);
@@ -65,7 +73,9 @@ class FoundingRun {
     const meanMs = rng.pick([50, 200, 600]);
     for (let at = 0; (at += rng.exponential(meanMs)) < FAULTS_END_MS; ) events.at(at, () => this.#strike());
     events.at(FAULTS_END_MS, () => {
+      const restores = this.#hasBackup;
       for (const replica of this.#replicas) {
+        if (restores && !replica.restores) Object.assign(replica, { restores, process: undefined });
         replica.side = 0;
         this.#start(replica);
       }
@@ -75,9 +85,15 @@ class FoundingRun {
     return { ...this.#verdict(), counts: this.#counts };
   }
 
+  get #hasBackup(): boolean {
+    return this.#replicas.some(({ name, restores }) => restores && this.#founders.includes(name));
+  }
+
   #verdict(): Omit<FoundingOutcome, "counts"> {
     if (this.#committed.size > 1)
       return { verdict: "safety", reasons: [`two clusters have committed: ${[...this.#committed].join(" and ")}`] };
+    if (this.#hasBackup && [...this.#committed].some((cluster) => this.#empty.has(cluster)))
+      return { verdict: "safety", reasons: ["an empty cluster has committed, although a founder has a backup"] };
     const states = this.#replicas.map(({ state }) => (state.phase === "formed" ? state.cluster : state.phase));
     if (new Set(states).size > 1 || !this.#clusters.has(states[0]!))
       return { verdict: "liveness", reasons: [`the replicas have not formed one cluster: ${states.join(", ")}`] };
@@ -120,8 +136,8 @@ class FoundingRun {
 
   #start(replica: Replica): void {
     if (replica.process !== undefined) return;
-    const { key, name, state } = replica;
-    replica.process = new Founding({ name, key, founders: this.#founders, pinned: undefined }, state);
+    const { key, name, restores, state } = replica;
+    replica.process = new Founding({ name, key, founders: this.#founders, restores, pinned: undefined }, state);
     this.#ask(replica, replica.process);
   }
 
@@ -179,11 +195,13 @@ class FoundingRun {
     });
   }
 
-  #stateAfter({ state }: Replica, step: Exclude<FoundingStep, { readonly kind: "wait" }>): FoundingState {
+  #stateAfter({ restores, state }: Replica, step: Exclude<FoundingStep, { readonly kind: "wait" }>): FoundingState {
     if (step.kind === "adopt") return { phase: step.from.phase, cluster: step.from.cluster };
     if (step.kind === "form") return state.phase === "new" ? state : { ...state, phase: "formed" };
     const cluster = `cluster${this.#clusters.size + 1}`;
     this.#clusters.set(cluster, new Map(step.members.map(({ key, name }) => [name, key])));
+    if (restores) this.#count("restores");
+    else this.#empty.add(cluster);
     return { phase: "proposed", cluster };
   }
 

@@ -10,8 +10,10 @@ import { printGenesis, readGenesis } from "../../config/genesis-file.ts";
 import type { JoinConfig } from "../../config/join-config.ts";
 import type { LoadedConfig } from "../../config/load-config.ts";
 import { explainAdmission, explainWait, type WaitLog } from "./explain-wait.ts";
+import { copyFirstBackup } from "./first-backup.ts";
 import { firstGenesis } from "./first-genesis.ts";
 import { type Answer, type Founders, requestSchema } from "./founders.ts";
+import { configProblem } from "./problem.ts";
 import type { Volume, VolumeState } from "./volume.ts";
 
 export interface EntryOptions extends Pick<LoadedConfig, "config" | "env"> {
@@ -20,14 +22,16 @@ export interface EntryOptions extends Pick<LoadedConfig, "config" | "env"> {
   readonly founders: Founders;
   readonly waits: WaitLog;
   readonly log: Log;
+  readonly signal: AbortSignal;
 }
 
 /** A member answers 100 inquiries a second, so rounds take longer with many founders. */
 const ROUND_MS = 250;
 const ROUND_MS_PER_FOUNDER = 25;
 const ASK_AGAIN_MS = 1_000;
+const READS_BACKUP = { what: "the replica reads the backup of join.restore", todo: "wait" };
 
-/** Resolves with the way in which the replica has entered. Rejects if the signal of `founders` aborts. */
+/** Resolves with the way in which the replica has entered. Rejects if the signal aborts. */
 export async function enterCluster(options: EntryOptions, state: VolumeState): Promise<"founded" | "admitted"> {
   const { privateKey, secret } = options.founders.options;
   const entry = new Entry(options, state);
@@ -56,7 +60,13 @@ class Entry {
     this.#state = state;
     const key = toHex(publicKeyOf(founders.options.privateKey));
     this.#founding = new Founding(
-      { name: config.member, key, founders: [...join.founders.keys()], pinned: join.cluster },
+      {
+        name: config.member,
+        key,
+        founders: [...join.founders.keys()],
+        restores: join.restore !== undefined,
+        pinned: join.cluster,
+      },
       foundingStateOf(state),
     );
   }
@@ -78,7 +88,7 @@ class Entry {
     const { genesis } = this.#state;
     const key = publicKeyOf(founders.options.privateKey);
     const isFounder = genesis.members.some(({ publicKey }) => equalBytes(publicKey, key));
-    await (isFounder ? volume.beginHistory(genesis) : this.#getAdmitted(genesis));
+    await (isFounder ? this.#beginHistory(genesis) : this.#getAdmitted(genesis));
     await volume.complete(genesis);
     log.info({ cluster: genesis.clusterId }, isFounder ? "formed a new cluster" : "joined as a learner");
     return isFounder ? "founded" : "admitted";
@@ -88,13 +98,14 @@ class Entry {
     const { founders, join, volume, waits } = this.#options;
     const founding = this.#founding;
     const answers = await founders.reports(founding.beginRound(), founding.report);
-    founders.options.signal.throwIfAborted();
+    this.#options.signal.throwIfAborted();
     const step = founding.endRound(answers.map(({ report }) => report));
     if (step.kind === "wait") {
       waits.report(explainWait(step, founders, join.cluster), founders);
       return await this.#pause(ROUND_MS + ROUND_MS_PER_FOUNDER * join.founders.size);
     }
     let next = this.#state;
+    if (step.kind === "propose" && join.restore !== undefined) waits.current = READS_BACKUP;
     if (step.kind === "propose") next = { phase: "proposed", genesis: await firstGenesis(this.#options, step.members) };
     else if (step.kind === "adopt") {
       const { genesis = "" } = answers.find(({ report }) => report === step.from)!;
@@ -102,6 +113,14 @@ class Entry {
     } else if (next.phase !== "new") next = { ...next, phase: "formed" };
     this.#state = await volume.write(next);
     founding.stored(foundingStateOf(next));
+  }
+
+  async #beginHistory(genesis: Genesis): Promise<void> {
+    const { initialState: hash } = genesis;
+    if (hash !== undefined) this.#options.waits.current = READS_BACKUP;
+    if (hash !== undefined && (await copyFirstBackup(this.#options, hash))?.hash !== hash)
+      throw configProblem("join.restore", "the cluster starts with a backup; give all founders the same file");
+    await this.#options.volume.beginHistory(genesis);
   }
 
   async #getAdmitted(genesis: Genesis): Promise<void> {
@@ -138,6 +157,6 @@ class Entry {
   }
 
   #pause(ms: number): Promise<void> {
-    return setTimeout(ms, undefined, { signal: this.#options.founders.options.signal });
+    return setTimeout(ms, undefined, { signal: this.#options.signal });
   }
 }

@@ -15,6 +15,11 @@ export function explainWait(wait: FoundingWait, founders: Founders, pinned: stri
       what: `${wait.names.join(", ")} and this replica have different founders`,
       todo: "give all replicas the same names in join.founders",
     };
+  if (wait.why === "other-backup")
+    return {
+      what: `only some founders have join.restore: ${wait.names.join(", ")}`,
+      todo: "give all founders the same backup, or none",
+    };
   if (pinned !== undefined)
     return (
       firstObstacle(founders) ?? {

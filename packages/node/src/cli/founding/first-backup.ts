@@ -1,21 +1,72 @@
-import { type Backup, checkBackup } from "@quorate/replica";
+// Brings the backup of `join.restore` to the volume. With encryption, the volume never has its plain text.
+import { createReadStream, createWriteStream } from "node:fs";
+import { rm } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { pipeline } from "node:stream/promises";
+import {
+  type Backup,
+  checkBackup,
+  type EncryptionKeys,
+  encryptDownload,
+  printS3Url,
+  S3Objects,
+  StorageError,
+} from "@quorate/replica";
 import { readEncryptionKeys } from "../../config/encryption-keys.ts";
+import type { FirstBackup } from "../../config/join-config.ts";
 import type { LoadedConfig } from "../../config/load-config.ts";
+import { INITIAL_STATE_FILE } from "../../config/new-cluster.ts";
+import { viaDraft } from "../../config/whole-file.ts";
+import { findBackup } from "../s3.ts";
 import { configProblem } from "./problem.ts";
 
-/** Checks the backup of `join.restore`. Undefined without that setting. */
-export async function firstBackup({
-  config,
-  env,
-}: Pick<LoadedConfig, "config" | "env">): Promise<(Backup & { readonly path: string }) | undefined> {
-  const path = config.join?.restore;
-  if (path === undefined) return undefined;
+export interface FirstBackupOptions extends Pick<LoadedConfig, "config" | "env"> {
+  readonly signal: AbortSignal;
+}
+
+/** Resolves with undefined without `join.restore`. A copy with the content `hash` stays. */
+export async function copyFirstBackup(
+  { config, env, signal }: FirstBackupOptions,
+  hash?: string,
+): Promise<Backup | undefined> {
+  const path = join(dirname(config.genesis), INITIAL_STATE_FILE);
   const [source] = config.encryption;
-  const backup = await checkBackup(path, source && (await readEncryptionKeys(source, env))).catch((error: unknown) => {
-    const { code, syscall } = error as NodeJS.ErrnoException;
-    throw syscall === undefined
-      ? error
-      : configProblem("join.restore", `cannot read ${path} (${code}); check the path`);
+  const keys = source && (await readEncryptionKeys(source, env));
+  let backup = hash === undefined ? undefined : await checkBackup(path, keys).catch(() => undefined);
+  const restore = config.join?.restore;
+  if (restore === undefined || (backup !== undefined && backup.hash === hash)) return backup;
+  await viaDraft(path, async (draft) => {
+    try {
+      backup = await copy(restore, draft, keys, signal);
+    } catch (error) {
+      await rm(draft, { force: true });
+      throw explained(error, restore, draft);
+    }
   });
-  return { ...backup, path };
+  return backup;
+}
+
+async function copy(from: FirstBackup, to: string, keys: EncryptionKeys | undefined, signal: AbortSignal) {
+  const bytes = from.kind === "file" ? createReadStream(from.path) : await download(from, signal);
+  const file = createWriteStream(to, { mode: 0o600, flush: true });
+  await pipeline(keys === undefined ? bytes : encryptDownload(bytes, keys[0]), file, { signal });
+  return await checkBackup(to, keys);
+}
+
+async function download(from: Extract<FirstBackup, { readonly kind: "s3" }>, signal: AbortSignal) {
+  const objects = new S3Objects(from, signal);
+  return objects.read(await findBackup(objects, from.object));
+}
+
+function explained(error: unknown, restore: FirstBackup, draft: string): unknown {
+  const name = restore.kind === "file" ? restore.path : printS3Url(restore.object);
+  if (error instanceof StorageError) return new StorageError(error.code, error.message.replace(draft, name), error);
+  const { code, syscall } = error as NodeJS.ErrnoException;
+  if (syscall === undefined) return error;
+  return configProblem(
+    "join.restore",
+    syscall === "open" || syscall === "read"
+      ? `cannot read ${name} (${code}); check the path, and that user ${process.getuid?.()} may read the file`
+      : `cannot copy ${name} to ${dirname(draft)} (${code}); check the free space`,
+  );
 }

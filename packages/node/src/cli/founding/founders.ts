@@ -6,7 +6,7 @@ import type { Address } from "@quorate/server";
 import { z } from "zod";
 
 const hex = z.string().regex(/^[0-9a-f]{64}$/);
-const identity = { name: z.string(), key: hex, founders: z.array(z.string()) };
+const identity = { name: z.string(), key: hex, founders: z.array(z.string()), restores: z.boolean() };
 const report: z.ZodType<FoundingReport> = z.union([
   z.object({ ...identity, phase: z.literal("new") }),
   z.object({ ...identity, phase: z.enum(["proposed", "formed"]), cluster: z.string() }),

@@ -30,6 +30,10 @@ const REMOVED = {
   what: "the cluster has removed this replica",
   todo: "stop it; its next start joins again with a new key",
 };
+const IGNORED_BACKUP = {
+  what: "join.restore has no effect, because the cluster has formed without a backup",
+  todo: "to replace its data by the backup, stop all replicas and empty their volumes; otherwise remove the setting",
+};
 
 export async function runWithSecret(options: SecretRunOptions, io: Io): Promise<void> {
   const stop = new AbortController();
@@ -52,11 +56,11 @@ async function runOnce(options: SecretRunOptions, io: Io, signal: AbortSignal): 
   const { config, env, join, rebuild, reload } = options;
   const log = createLogger({ level: config.log.level, member: config.member, write: io.stderr });
   const secret = new JoinSecret(await readSecret("join.secret", join.secret));
-  const volume = new Volume(options);
+  const volume = new Volume(config);
   const { privateKey, state } = await volume.open(log);
   const founders = new Founders({ addresses: join.founders, secret, privateKey, signal });
   const waits = new WaitLog(log);
-  const entry = { config, env, join, volume, founders, waits, log };
+  const entry = { config, env, join, volume, founders, waits, log, signal };
   const http = config.servers.get("http");
   const way =
     state.phase === "complete"
@@ -67,6 +71,8 @@ async function runOnce(options: SecretRunOptions, io: Io, signal: AbortSignal): 
           () => enterCluster(entry, state),
         );
   const loaded = await reload();
+  if (join.restore !== undefined && loaded.files.genesis.initialState === undefined)
+    log.warn({ todo: IGNORED_BACKUP.todo }, IGNORED_BACKUP.what);
   const watch = new Watch(entry, loaded.files.genesis);
   const secretServer = { secret, answer: (request: unknown) => answerWithSecret(watch.replica, watch.report, request) };
   await runReplica({ ...loaded, rebuild, reload, secretServer, onOpen: (replica) => watch.begin(replica) }, io);
@@ -90,7 +96,10 @@ async function untilAborted(signal: AbortSignal): Promise<void> {
   clearInterval(timer);
 }
 
-/** Until the replica is ready, asks the founders for what its links cannot tell: a volume of another cluster, or a cancelled learner. */
+/**
+ * Asks the founders for what the links cannot tell: a volume of another cluster, or a cancelled learner.
+ * Ends when the replica has served and no founder has another cluster. Such a volume may have a quorum by itself.
+ */
 class Watch {
   readonly report: FoundingReport;
   replica: RunningReplica | undefined;
@@ -102,7 +111,8 @@ class Watch {
   constructor(entry: EntryOptions, { clusterId: cluster }: Genesis) {
     const { config, founders, join } = entry;
     const key = toHex(publicKeyOf(founders.options.privateKey));
-    this.report = { phase: "formed", cluster, name: config.member, key, founders: [...join.founders.keys()].sort() };
+    const [names, restores] = [[...join.founders.keys()].sort(), join.restore !== undefined];
+    this.report = { phase: "formed", cluster, name: config.member, key, founders: names, restores };
     this.#entry = entry;
     this.#cluster = cluster;
   }
@@ -136,11 +146,12 @@ class Watch {
     const { key, name } = this.report;
     const others = this.report.founders.filter((other) => other !== name);
     const stopped = replica.stopped.then(() => true);
-    while (!(await Promise.race([stopped, setTimeout(WATCH_MS, false, { ref: false })])) && !this.#serves(replica)) {
+    while (!(await Promise.race([stopped, setTimeout(WATCH_MS, false, { ref: false })]))) {
       const reports = (await founders.reports(others, this.report)).map(({ report }) => report);
       const holders = reports.flatMap((report) => (report.phase === "formed" ? report : []));
       if (holders.some(({ cluster }) => cluster !== this.#cluster))
         waits.report(otherClusters([this.report, ...holders]), founders);
+      else if (this.#serves(replica)) return;
       for (const holder of replica.role === "learner" ? holders : []) {
         const answer = await founders.ask(holder.name, { kind: "knows", cluster: this.#cluster, key });
         if (answer === undefined) continue;

@@ -2,17 +2,16 @@
 // So a key beside it has never signed a block, and the replica may start a new history with it.
 import type { KeyObject } from "node:crypto";
 import { existsSync, readFileSync, statSync } from "node:fs";
-import { chmod, copyFile, mkdir, open, rename, rm } from "node:fs/promises";
+import { chmod, mkdir, open, rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { Genesis } from "@quorate/core";
 import { KeyError, nextKeyPath, readPrivateKey } from "@quorate/replica";
 import type { Log } from "@quorate/server";
 import { z } from "zod";
 import { printGenesis, readGenesis } from "../../config/genesis-file.ts";
-import type { LoadedConfig, ReplicaConfig } from "../../config/load-config.ts";
-import { INITIAL_STATE_FILE, makeDataDirectory } from "../../config/new-cluster.ts";
-import { readOrMakeKey, viaDraft, writeWholeFile } from "../../config/whole-file.ts";
-import { firstBackup } from "./first-backup.ts";
+import type { ReplicaConfig } from "../../config/load-config.ts";
+import { makeDataDirectory } from "../../config/new-cluster.ts";
+import { readOrMakeKey, writeWholeFile } from "../../config/whole-file.ts";
 import { configProblem, EMPTY_VOLUME } from "./problem.ts";
 
 const RECORD_FILE = "founding.json";
@@ -29,11 +28,9 @@ export type VolumeState =
 
 export class Volume {
   readonly #config: ReplicaConfig;
-  readonly #env: LoadedConfig["env"];
   readonly #record: string;
 
-  constructor({ config, env }: Pick<LoadedConfig, "config" | "env">) {
-    this.#env = env;
+  constructor(config: ReplicaConfig) {
     this.#config = config;
     this.#record = join(dirname(config.genesis), RECORD_FILE);
   }
@@ -71,7 +68,6 @@ export class Volume {
 
   /** For a member of the genesis. May be repeated. */
   async beginHistory(genesis: Genesis): Promise<void> {
-    if (genesis.initialState !== undefined) await this.#copyBackup(genesis.initialState);
     if (!this.#hasData) await makeDataDirectory(this.#config.data, genesis);
   }
 
@@ -88,10 +84,8 @@ export class Volume {
   #read(): VolumeState | undefined {
     const { genesis: path } = this.#config;
     if (!existsSync(this.#record))
-      return existsSync(path)
-        ? { phase: "complete", genesis: readGenesis(readFileSync(path, "utf8"), path) }
-        : undefined;
-    const record = parseRecord(readFileSync(this.#record, "utf8"));
+      return existsSync(path) ? { phase: "complete", genesis: readGenesis(readText(path), path) } : undefined;
+    const record = parseRecord(readText(this.#record));
     if (record === undefined) throw configProblem("", `${this.#record} is corrupt; ${EMPTY_VOLUME}`);
     return record.phase === "new" ? record : { ...record, genesis: readGenesis(record.genesis, this.#record) };
   }
@@ -125,16 +119,14 @@ export class Volume {
     const moved = paths.map((path) => path + suffix);
     log.warn({ moved, todo: "delete these files when the replica is ready" }, "joining again with a new key");
   }
+}
 
-  async #copyBackup(hash: string): Promise<void> {
-    const { genesis } = this.#config;
-    const backup = await firstBackup({ config: this.#config, env: this.#env });
-    if (backup?.hash !== hash)
-      throw configProblem("join.restore", "the cluster starts with a backup; give all founders the same file");
-    await viaDraft(join(dirname(genesis), INITIAL_STATE_FILE), async (draft) => {
-      await copyFile(backup.path, draft);
-      await sync(draft);
-    });
+function readText(path: string): string {
+  try {
+    return readFileSync(path, "utf8");
+  } catch (error) {
+    const why = `${(error as NodeJS.ErrnoException).code}`;
+    throw configProblem("", `cannot read ${path} (${why}); give the files of the volume to user ${process.getuid?.()}`);
   }
 }
 

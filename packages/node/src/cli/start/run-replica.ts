@@ -95,7 +95,8 @@ export async function runReplica({ onOpen, reload, ...options }: RunOptions, io:
     }, READY_POLL_MS);
     logLearner(replica, log);
     onOpen?.(replica);
-    const endBackups = config.backup && scheduleBackups(replica, config.backup, log);
+    const endBackups =
+      config.backup && scheduleBackups(replica, config.backup, { instruments: replica.instruments, log });
     void stopRequested.then(async () => {
       await endBackups?.();
       await replica.close();
