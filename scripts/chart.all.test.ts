@@ -7,12 +7,17 @@ import { temporaryDirectory } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 import { parse, parseAllDocuments } from "yaml";
 import { loadConfig } from "../packages/node/src/config/load-config.ts";
+import { readS3Credentials } from "../packages/replica/src/backup/s3/credentials.ts";
 
 const path = (name: string) => fileURLToPath(new URL(`../${name}`, import.meta.url));
 const CHART = path("deploy/helm/quorate");
 const HELM = [path(".campaign/helm/bin/helm")].find(existsSync) ?? "helm";
+const MEMBER = "db-quorate-2";
 const OWN_SECRETS = "existingSecret=own,tls.existingSecret=own-tls";
 const EVERYTHING = `${OWN_SECRETS},clusterId=${"a".repeat(32)},hosts={db.example},backups.existingClaim=b,backups.restore=r,metrics.serviceMonitor.enabled=true,antiAffinity=required,config.log.level=debug,podLabels.a=b,nodeSelector.a=b,extraEnv[0].name=A,extraEnv[0].value=b`;
+
+const ENCRYPTED_IN_S3 =
+  "backups.s3.url=s3://backups/shop,backups.s3.endpoint=https://s3.example,backups.s3.existingSecret=s3,backups.restore=s3://backups/last,encryption.existingSecret=keys";
 
 const helm = (...args: string[]) => spawnSync(HELM, args, { encoding: "utf8" });
 
@@ -29,6 +34,31 @@ async function load(yaml: string, env: Readonly<Record<string, string>>) {
   const directory = temporaryDirectory("chart");
   writeFileSync(join(directory, "quorate.yaml"), yaml);
   return (await loadConfig({ file: "quorate.yaml", env, flags: new Map(), directory })).config;
+}
+
+interface Variable {
+  readonly name: string;
+  readonly value?: string;
+  readonly valueFrom?: { readonly secretKeyRef?: { readonly name: string; readonly key: string } };
+}
+
+/** The configuration of the third pod. A variable from a Secret has the value `SECRET/KEY`. */
+async function loadPod(values: string) {
+  const object = render(values);
+  const { data } = object("ConfigMap");
+  const variables: Variable[] = object("StatefulSet").spec.template.spec.containers[0].env;
+  const env = Object.fromEntries(
+    variables.map(({ name, value = "", valueFrom: { secretKeyRef: secret } = {} }) => [
+      name,
+      secret ? `${secret.name}/${secret.key}` : value.replace("$(QUORATE_MEMBER)", MEMBER),
+    ]),
+  );
+  const config = await load(data["quorate.yaml"], {
+    ...env,
+    QUORATE_MEMBER: MEMBER,
+    QUORATE_JOIN_FOUNDERS: data.founders,
+  });
+  return { config, env };
 }
 
 describe.skipIf(helm("version").status !== 0)("the chart", () => {
@@ -50,22 +80,25 @@ describe.skipIf(helm("version").status !== 0)("the chart", () => {
   it.each(["replicas=3", "tls.enabled=false", EVERYTHING])(
     "gives a replica a valid configuration (%#)",
     async (values) => {
-      const object = render(values);
-      const { data } = object("ConfigMap");
-      const variables: { name: string; value?: string }[] = object("StatefulSet").spec.template.spec.containers[0].env;
-      const member = "db-quorate-2";
-      const env = Object.fromEntries(
-        variables.map(({ name, value = "" }) => [name, value.replace("$(QUORATE_MEMBER)", member)]),
-      );
-      const config = await load(data["quorate.yaml"], {
-        ...env,
-        QUORATE_MEMBER: member,
-        QUORATE_JOIN_FOUNDERS: data.founders,
-      });
-      expect(config.join?.founders.get(member)).toEqual(config.join?.address);
+      const { config } = await loadPod(values);
+      expect(config.join?.founders.get(MEMBER)).toEqual(config.join?.address);
       expect([config.access, config.insecure]).toEqual(["users", values === "tls.enabled=false"]);
     },
   );
+
+  it("gives a replica the settings and the Secrets for S3 and for encryption", async () => {
+    const { config, env } = await loadPod(ENCRYPTED_IN_S3);
+    const endpoint = "https://s3.example";
+    expect(config.backup?.s3).toMatchObject({ folder: { bucket: "backups", key: "shop" }, endpoint });
+    expect(config.join?.restore).toMatchObject({ object: { bucket: "backups", key: "last" }, endpoint });
+    expect(await readS3Credentials(config.backup!.s3!)).toEqual({
+      accessKeyId: "s3/AWS_ACCESS_KEY_ID",
+      secretAccessKey: "s3/AWS_SECRET_ACCESS_KEY",
+    });
+    expect(config.encryption.map(({ kind, value }) => [kind, env[value]])).toEqual([
+      ["variable", "keys/encryption-keys"],
+    ]);
+  });
 
   it("keeps the pod template when it scales, and makes no Secret if both exist", () => {
     const [three, five] = [render(`${OWN_SECRETS},replicas=3`), render(`${OWN_SECRETS},replicas=5`)];

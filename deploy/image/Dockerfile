@@ -16,6 +16,8 @@ RUN ln -s /opt/quorate/bin/quorate /usr/local/bin/quorate \
   && mkdir -p /data /backups /secrets && chown 10001:10001 /data /backups /secrets
 USER 10001:10001
 WORKDIR /data
+# The root is read-only, and quorate backup s3://... needs a temporary file.
+ENV TMPDIR=/data
 EXPOSE 7001 8001 9001
 ENTRYPOINT ["quorate"]
 CMD ["start"]

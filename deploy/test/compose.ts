@@ -12,6 +12,12 @@ const UP = "up -d --no-recreate";
 
 let token = "";
 let writes: Writes;
+/** Runs a command of docs/compose.md. `scripts/deploy-pages.all.test.ts` compares them with the page. */
+const documented = (line: string) =>
+  run("sh", [
+    "-ec",
+    `export QUORATE_TOKEN=${token}; ${line.replace("docker compose", `docker-compose ${FILES.join(" ")}`)}`,
+  ]);
 const at = (port: number): RedisTarget => ({ host: "127.0.0.1", port, token });
 
 async function get(port: number, path: string) {
@@ -34,7 +40,9 @@ await runSteps(
   {
     async "compose up on empty volumes gives three replicas that refuse anonymous clients"() {
       await compose(UP);
-      token = await compose("exec -T a cat /secrets/admin.token");
+      token = await documented(
+        "export QUORATE_TOKEN=$(docker compose exec -T a cat /secrets/admin.token); printenv QUORATE_TOKEN",
+      );
       await members();
       assert.equal(await redis(at(7001), "SET greeting hello"), "+OK");
       assert.match(await redis({ host: "127.0.0.1", port: 7002 }, "GET greeting"), /^-NOAUTH/);
@@ -44,9 +52,18 @@ await runSteps(
       writes = new Writes(at(7002));
     },
 
+    async "the commands to list the members, to raise the level and to back up succeed"() {
+      await documented("docker compose exec -e QUORATE_TOKEN b quorate member list");
+      await documented("docker compose exec -e QUORATE_TOKEN a quorate level raise");
+      assert.match(
+        await documented("docker compose exec -e QUORATE_TOKEN a quorate backup /data/monday.backup"),
+        /commit/,
+      );
+    },
+
     async "one replica can be killed"() {
       const { errors, figures } = await writes.during(async () => {
-        await compose("kill a");
+        await documented("docker compose kill a");
         assert.equal(await redis(at(7003), "INCR counter"), ":1");
         await compose(UP);
         await members();
@@ -57,8 +74,8 @@ await runSteps(
 
     async "a deleted volume is replaced without a command"() {
       const before = await members();
-      await compose("down --volumes c");
-      await compose(UP);
+      await documented("docker compose down --volumes c");
+      await documented("docker compose up -d --no-recreate");
       assert.notEqual((await members())["c"], before["c"]);
       return await writes.check(at(7003));
     },

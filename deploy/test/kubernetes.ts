@@ -1,6 +1,6 @@
 // Installs the chart on a real kubelet, and disturbs it under load.
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { eventually, type RedisTarget, redis, run, runSteps, WITHIN_S, Writes } from "./steps.ts";
@@ -12,6 +12,15 @@ const SERVICE_HOST = "quorate.default.svc";
 
 const kubectl = (words: string) => run("kubectl", words.split(" "));
 const helm = (words: string) => run("helm", [...words.split(" "), "--wait", TIMEOUT]);
+/** Runs a command of docs/kubernetes.md. `scripts/deploy-pages.all.test.ts` compares them with the page. */
+const documented = (line: string) =>
+  run("sh", [
+    "-ec",
+    line
+      .replace(/registry\.example\/quorate:\S+/, "localhost/quorate:test")
+      .replace(" > ", ` > ${STATE}/`)
+      .replace(/^(helm|kubectl delete) .*/, `$& ${TIMEOUT}`),
+  ]);
 const create = (object: object) => run("kubectl", ["create", "-f", "-"], JSON.stringify(object));
 const get = async (what: string) => JSON.parse(await kubectl(`get ${what} -o json`));
 const decode = (base64: string) => String(Buffer.from(base64, "base64"));
@@ -119,10 +128,11 @@ await runSteps(
       await createVolumes();
       await kubectl("label namespace default pod-security.kubernetes.io/enforce=restricted");
       await assert.rejects(kubectl("run privileged --image=localhost/pause:test"), /violates PodSecurity/);
-      await helm(`install quorate ${CHART} --set image=localhost/quorate:test`);
-      const ca = decode((await get("secret/quorate-tls")).data["ca.crt"]);
-      writeFileSync(join(STATE, "ca.crt"), ca);
-      const token = decode((await get("secret/quorate")).data["admin-token"]);
+      await documented("helm install quorate deploy/helm/quorate --set image=registry.example/quorate:0.1.0 --wait");
+      await documented("kubectl get secret quorate -o jsonpath='{.data.admin-token}' | base64 -d > admin.token");
+      await documented("kubectl get secret quorate-tls -o jsonpath='{.data.ca\\.crt}' | base64 -d > ca.crt");
+      const ca = readFileSync(join(STATE, "ca.crt"), "utf8");
+      const token = readFileSync(join(STATE, "admin.token"), "utf8");
       service = {
         host: (await get("service/quorate")).spec.clusterIP,
         port: 7001,
@@ -145,6 +155,14 @@ await runSteps(
       assert.match(await curl(host, "/v1/kv/greeting", monitor), /403$/);
       assert.equal(await kubectl("exec quorate-1 -- quorate call GET greeting"), '"hello"');
       await assert.rejects(kubectl("exec quorate-1 -- touch /tmp/file"), /Read-only file system/);
+    },
+
+    async "the commands of an upgrade succeed"() {
+      assert.match(await documented("kubectl exec quorate-0 -- quorate member list"), /quorate-2/);
+      await documented(
+        "helm upgrade quorate deploy/helm/quorate --reuse-values --set image=registry.example/quorate:0.2.0 --wait",
+      );
+      await documented("kubectl exec quorate-0 -- quorate level raise");
     },
 
     async "no Secret or ConfigMap contains the key of a member"() {
@@ -203,7 +221,8 @@ await runSteps(
       const uids = () => kubectl("get pod quorate-0 quorate-1 quorate-2 -o jsonpath={.items[*].metadata.uid}");
       const before = await uids();
       const { figures } = await writes.during(async () => {
-        await upgrade("replicas=5");
+        await documented("helm upgrade quorate deploy/helm/quorate --reuse-values --set replicas=5 --wait");
+        await rolledOut();
         await members(5);
         await upgrade("replicas=3");
         await gone(3, 4);
@@ -234,8 +253,9 @@ await runSteps(
     },
 
     async "the pods make scheduled backups"() {
-      const folder = join(await folderOf("backups"), "quorate-2");
-      await eventually(async () => assert.ok(readdirSync(folder).some((name) => name.endsWith(".backup"))));
+      const folder = await folderOf("backups");
+      const names = () => readdirSync(folder, { recursive: true }).join("\n");
+      await eventually(async () => assert.match(names(), /^[0-9a-f]{32}\/quorate-2\/.*\.backup$/m));
     },
 
     async "with two of three volumes lost and the third pod stopped, no new cluster forms"() {
@@ -259,11 +279,13 @@ await runSteps(
     },
 
     async "a backup of the third pod starts a new cluster"() {
-      await kubectl("exec quorate-2 -- quorate backup /backups/last.backup");
-      await scale(0);
-      await gone(0, 1, 2);
-      await kubectl(`delete pvc -l app.kubernetes.io/instance=quorate ${TIMEOUT}`);
-      await upgrade("replicas=3,backups.restore=last.backup");
+      await documented("kubectl exec quorate-2 -- quorate backup /backups/last.backup");
+      await documented("helm upgrade quorate deploy/helm/quorate --reuse-values --set replicas=0 --wait");
+      await documented("kubectl delete pvc -l app.kubernetes.io/name=quorate,app.kubernetes.io/instance=quorate");
+      await documented(
+        "helm upgrade quorate deploy/helm/quorate --reuse-values --set replicas=3,clusterId=,backups.restore=last.backup --wait",
+      );
+      await rolledOut();
       await members(3);
       return await writes.check();
     },

@@ -19,6 +19,10 @@ tls:
   # A Secret with the keys tls.crt, tls.key and ca.crt. By default, the chart makes one.
   existingSecret: ""
 
+encryption:
+  # A Secret whose key encryption-keys has the output of quorate encryption key. It encrypts the volumes and the backups.
+  existingSecret: ""
+
 # Further names under which clients reach the cluster, for the certificate and for the Host of HTTP requests.
 hosts: []
 clusterDomain: cluster.local
@@ -34,11 +38,19 @@ persistence:
   storageClass: ""
 
 backups:
-  # A claim that all pods can mount. Each pod writes to a folder with its name.
+  # A claim that all pods can mount. Each pod writes to the folder CLUSTER_ID/POD.
   existingClaim: ""
+  s3:
+    # s3://BUCKET/FOLDER. Each pod adds CLUSTER_ID/POD.
+    url: ""
+    # Empty: AWS.
+    endpoint: ""
+    region: ""
+    # A Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+    existingSecret: ""
   hours: 24
   keep: 7
-  # A new cluster starts with this backup: a path inside the claim.
+  # A new cluster starts with this backup: a path inside the claim, or s3://BUCKET/KEY.
   restore: ""
 
 metrics:

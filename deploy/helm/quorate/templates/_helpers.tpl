@@ -79,8 +79,12 @@ securityContext: {{ toJson .Values.podSecurityContext }}
 {{- if not .Values.tls.enabled }}{{ $_ := set $config "insecure" true }}{{ end -}}
 {{- $_ := set $config "backup" (pick .Values.backups "hours" "keep") -}}
 {{- with .Values.backups.restore -}}
-  {{- $_ := required "backups.restore needs backups.existingClaim" $.Values.backups.existingClaim -}}
-  {{- $_ := set $join "restore" (printf "/backups/%s" .) -}}
+  {{- if hasPrefix "s3://" . -}}
+    {{- $_ := set $join "restore" . -}}
+  {{- else -}}
+    {{- $_ := required "backups.restore needs backups.existingClaim" $.Values.backups.existingClaim -}}
+    {{- $_ := set $join "restore" (printf "/backups/%s" .) -}}
+  {{- end -}}
 {{- end -}}
 {{- toYaml (mustMergeOverwrite $config (deepCopy .Values.config)) -}}
 {{- end }}

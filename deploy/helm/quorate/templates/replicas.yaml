@@ -59,7 +59,23 @@ spec:
             - { name: QUORATE_REDIS_ADVERTISE, value: "{{ $host }}:7001" }
             - { name: QUORATE_HTTP_HOSTS, value: "{{ $host }},{{ include "quorate.hosts" . }}" }
             {{- if .Values.backups.existingClaim }}
-            - { name: QUORATE_BACKUP_DIRECTORY, value: /backups/$(QUORATE_MEMBER) }
+            - { name: QUORATE_BACKUP_DIRECTORY, value: /backups }
+            {{- end }}
+            # As variables, these settings also apply to the commands of kubectl exec.
+            {{- $s3 := .Values.backups.s3 | default dict }}
+            {{- range $key := list "url" "endpoint" "region" }}
+            {{- with get $s3 $key }}
+            - { name: QUORATE_BACKUP_S3_{{ upper $key }}, value: {{ quote . }} }
+            {{- end }}
+            {{- end }}
+            {{- with $secret := $s3.existingSecret }}
+            {{- range list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY" }}
+            - { name: {{ . }}, valueFrom: { secretKeyRef: { name: {{ quote $secret }}, key: {{ . }} } } }
+            {{- end }}
+            {{- end }}
+            {{- with (.Values.encryption).existingSecret }}
+            - { name: QUORATE_ENCRYPTION_VARIABLE, value: ENCRYPTION_KEYS }
+            - { name: ENCRYPTION_KEYS, valueFrom: { secretKeyRef: { name: {{ quote . }}, key: encryption-keys } } }
             {{- end }}
             {{- with dig "limits" "memory" "" (.Values.resources | default dict) }}
             {{- $mebibytes := mul (regexFind "^[0-9]+" . | atoi) (ternary 1024 1 (hasSuffix "Gi" .)) }}
