@@ -1,10 +1,10 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { backupBytes, backupKeyId, checkBackup, scheduledName } from "@quorate/replica";
-import { waitUntil } from "@quorate/test-kit";
+import { atEnd, waitUntil } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 import { EXIT } from "../../src/cli/exit-code.ts";
-import { run } from "../cli/run.ts";
+import { run, start } from "../cli/run.ts";
 import { createFounders, type Founders, formed, TOKENS, valueAt } from "./founders.ts";
 
 const filesBelow = (folder: string): string[] =>
@@ -76,6 +76,33 @@ describe("scheduled backups", () => {
     expect(readdirSync(dirname(first)).sort()).toEqual([basename(second), basename(future)]);
   });
 
+  it.each([
+    [["--observer"], "made a backup"],
+    [["--spare", "300"], "a spare makes no backups"],
+  ])("of a replica that was added with %j log %j", async (flags, message) => {
+    const cluster = await formed("a");
+    const token = (await cluster.ask("a", "member", "add", "b", ...flags)).stdout.trim().split(/\s/).at(-1)!;
+    const folders = ["--dir", cluster.path("b"), "--backup-directory", cluster.path("backups")];
+    const listen = [
+      "--peers-listen",
+      cluster.peer("b"),
+      "--redis-listen",
+      cluster.peer("c"),
+      "--http-listen",
+      cluster.peer("d"),
+    ];
+    const { code, output, signal } = start(["join", token, ...folders, ...listen]);
+    atEnd(() => {
+      signal("SIGTERM");
+      return code;
+    });
+    await waitUntil(
+      () => output.stderr.includes(message),
+      () => output.stderr,
+      120_000,
+    );
+  });
+
   it("need a key for S3 at the start, and show their failures in the metrics", async () => {
     const cluster = await createFounders({ founders: "a", inProcess: true });
     expect(await outcomeOf(cluster, "a", "--backup-s3-url", "s3://backups")).toBe(EXIT.configuration);
@@ -132,9 +159,9 @@ it("founders with encryption restore a backup, replace a volume and add a member
   mkdirSync(cluster.path("keys"));
   // Each replica has a key of its own.
   for (const name of "abcd") await run("encryption", "key", cluster.path("keys", name));
-  const start = (name: string) =>
+  const startOne = (name: string) =>
     cluster.start(name, "--encryption-file", cluster.path("keys", name), "--join-restore", old.path("backup"));
-  for (const name of "abc") start(name);
+  for (const name of "abc") startOne(name);
   for (const name of "abc") {
     const copy = cluster.path(name, "initial-state");
     await waitUntil(() => existsSync(copy));
@@ -144,7 +171,7 @@ it("founders with encryption restore a backup, replace a volume and add a member
   await cluster.ask("a", "call", "SET", "later", "swordfish");
   await cluster.end("c");
   cluster.lose("c");
-  for (const name of "cd") start(name);
+  for (const name of "cd") startOne(name);
   await cluster.ready("cd");
   for (const name of "abcd") {
     expect(await valueAt(cluster, name)).toBe('"swordfish"\n');

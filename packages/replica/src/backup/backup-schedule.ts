@@ -137,8 +137,15 @@ class Schedule {
 
   /** Waits until a linearizable read confirms the state. Resolves with undefined if the schedule ends first. */
   async #currentState(): Promise<OpenBackup | undefined> {
-    const { replica, signal } = this.#options;
-    for (; !signal.aborted; await this.#pause(CONFIRM_MS)) {
+    const { log, replica, signal } = this.#options;
+    for (let hasWarned = false; !signal.aborted; await this.#pause(CONFIRM_MS)) {
+      // A spare cannot read. It has the settings of a member for later, so its backup is not late.
+      if (replica.status().role === "spare") {
+        if (!hasWarned) log.warn({ todo: "let a member or an observer make them" }, "a spare makes no backups");
+        hasWarned = true;
+        this.#dueAt = Date.now();
+        continue;
+      }
       const read = await Promise.race([tryCall(replica, ["USER.REVISION"]), this.#aborted]);
       const backup = read?.kind === "committed" ? replica.backup() : undefined;
       if (backup !== undefined) return backup;
