@@ -55,8 +55,12 @@ export interface ReceiptProof extends CertifiedHeader {
 
 const hashOf = (type: string, values: readonly AbiValue[]): Uint8Array => keccak(encodeAbi(type, values));
 
-/** The `extraData` of each header is this hash of the committee that attests next. */
+/**
+ * The `extraData` of each header is this hash of the committee that attests next. Throws if a number has another type: the text "3"
+ * would have the hash of 3, but not its arithmetic.
+ */
 export function hashCommittee({ cluster }: Pick<Domain, "cluster">, { attesters, stakes, term }: Committee): Hex {
+  if (![term, ...stakes].every(Number.isSafeInteger)) throw new TypeError("a term or a stake is no integer");
   return toHex(hashOf("(bytes32,uint64,address[],uint32[])", [cluster, term, attesters, stakes]));
 }
 

@@ -15,7 +15,7 @@ export interface SourceOptions {
 export interface LightSource {
   /** The verified receipt of a transaction. */
   receipt(hash: Hex): Promise<ProvenReceipt>;
-  /** Renews the checkpoint with the newest block. Each selection makes one. */
+  /** Renews the checkpoint with the newest block. Each selection makes one. Asks all replicas, because one can show an old block. */
   update(): Promise<void>;
 }
 
@@ -23,16 +23,19 @@ type Request = <Result>(method: string, ...params: readonly unknown[]) => Promis
 
 /** `urls` are those of JSON-RPC, such as `http://10.0.0.1:8001/eth`. Only a replica that has a seat supplies proofs. */
 export function sourceOf(client: LightClient, urls: readonly string[], options: SourceOptions = {}): LightSource {
-  const fromAny = async <Result>(ask: (request: Request) => Promise<Result>): Promise<Result> => {
-    const problems: string[] = [];
+  /** Asks one replica after the other, until so many have supplied a valid proof. */
+  const from = async <Result>(count: number, ask: (request: Request) => Promise<Result>): Promise<Result> => {
+    const [results, problems]: [Result[], string[]] = [[], []];
     for (const url of urls) {
+      if (results.length === count) break;
       try {
-        return await ask((method, ...params) => post(url, { jsonrpc: "2.0", id: 1, method, params }, options));
+        results.push(await ask((method, ...params) => post(url, { jsonrpc: "2.0", id: 1, method, params }, options)));
       } catch (error) {
         if (error instanceof QuorateError && error.code === "EXPIRED") throw error;
         problems.push(`${url}: ${(error as Error).message}`);
       }
     }
+    if (results.length > 0) return results[0]!;
     throw new QuorateError("UNPROVEN", `no replica has supplied a valid proof (${problems.join("; ")})`);
   };
   const follow = async (request: Request): Promise<void> => {
@@ -50,9 +53,9 @@ export function sourceOf(client: LightClient, urls: readonly string[], options: 
     return receipt;
   };
   return {
-    receipt: (hash) => fromAny((request) => prove(request, hash)),
+    receipt: (hash) => from(1, (request) => prove(request, hash)),
     update: () =>
-      fromAny(async (request) => {
+      from(urls.length, async (request) => {
         await follow(request);
         client.takeHeader(await request<CertifiedHeader>("quorate_getCertificate", "latest"));
       }),

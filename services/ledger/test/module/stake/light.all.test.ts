@@ -1,9 +1,9 @@
 // The light client, and a contract, verify the proofs of a machine.
 import { readFileSync } from "node:fs";
-import { type Checkpoint, createLightClient, type ReceiptProof } from "@quorate/client/light";
+import { type Checkpoint, createLightClient, type ReceiptProof, sourceOf } from "@quorate/client/light";
 import { decodeAbi, encodeAbi, encodeCall, fromHex, hashCommittee, toHex } from "@quorate/evm";
 import { atScale, scaled } from "@quorate/test-kit";
-import { beforeAll, expect, it } from "vitest";
+import { beforeAll, expect, it, onTestFinished, vi } from "vitest";
 import { compile } from "../../../contracts/compile.mjs";
 import { COUNTER, REVERTER, type Signed, word } from "../../wallet.ts";
 import { StakeDriver, UNBONDING } from "./driver.ts";
@@ -70,9 +70,9 @@ function pathsIn(value: unknown, path: Path = []): Path[] {
   return [path, ...inner];
 }
 
-/** For a list: one item less. For bytes: a changed digit at several places. */
+/** For a number: also other types that `BigInt` reads as that number. For a list: one item less. For bytes: a changed digit at several places. */
 function alterationsOf(value: unknown): unknown[] {
-  if (typeof value === "number") return [value + 1, value - 1];
+  if (typeof value === "number") return [value + 1, value - 1, `${value}`, [value]];
   if (Array.isArray(value)) return [value.slice(1), value.slice(0, -1)];
   if (typeof value !== "string") return [null];
   const count = scaled({ small: 1, all: 1, long: 40 });
@@ -125,6 +125,20 @@ it("the light client expires at half of the unbonding time, unless a newer heade
   expect(client.verify(proof).index).toBe(1);
   now += 1000;
   expect(() => client.verify(proof)).toThrow(expect.objectContaining({ code: "EXPIRED" }));
+});
+
+it("an update renews the checkpoint although the first replica repeats an old header", async () => {
+  const old = driver.certify("latest");
+  driver.select();
+  const headers: Record<string, unknown> = { "http://old/eth": old, "http://new/eth": driver.certify("latest") };
+  vi.stubGlobal("fetch", (url: string, { body }: { body: string }) => {
+    const { method, params } = JSON.parse(body);
+    return Response.json({ result: method === "quorate_getHandovers" ? driver.rpc(method, ...params) : headers[url] });
+  });
+  onTestFinished(() => void vi.unstubAllGlobals());
+  const client = newClient();
+  await sourceOf(client, Object.keys(headers)).update();
+  expect(client.checkpoint.time).toBe(Math.floor(driver.time / 1000));
 });
 
 // The compiler takes seconds.
