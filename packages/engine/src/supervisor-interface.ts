@@ -68,7 +68,7 @@ export interface SupervisorPorts<T extends Ticket = Ticket> {
   /** Appends the certificate that ends an epoch to a list that is never deleted. It is durable when this returns. */
   keepEnd(end: Uint8Array): void;
   /** Runs a command that an observer has forwarded, like that of an own client. `answer` may be called before this returns. */
-  execute(command: Uint8Array, answer: (result: Forwarded) => void): void;
+  execute(command: Uint8Array, answer: (result: Forwarded) => void, from: MemberNumber): void;
   /** Called when `epoch`, `self`, `role` or `peers` may have changed. */
   changed?(): void;
   readonly mark?: MarkListener;

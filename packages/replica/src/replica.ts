@@ -69,6 +69,7 @@ import { admit, type Description } from "./members/admit.ts";
 import { FirstLinks } from "./members/first-links.ts";
 import { KeyRing, type NextKey } from "./members/key-ring.ts";
 import { checkName, firstPlace, type Place } from "./members/place.ts";
+import { CandidateReports } from "./ports/candidate-reports.ts";
 import { execute } from "./ports/forwarding.ts";
 import { explainReport } from "./report/explain.ts";
 import { statusReport } from "./report/status.ts";
@@ -177,6 +178,7 @@ class OpenReplica implements OpenedReplica {
   readonly #firstLinks: FirstLinks;
   readonly #encryption: ReplicaEncryption | undefined;
   readonly #clock: Clock;
+  readonly #reports = new CandidateReports(this, () => this.#clock.monotonic());
   readonly #log: Log;
   readonly #began: Millis;
   readonly #listeners = new Set<CommitListener>();
@@ -630,7 +632,7 @@ class OpenReplica implements OpenedReplica {
           inquiry,
         );
       },
-      execute: (command, answer) => execute(this, command, answer),
+      execute: (bytes, answer, from) => execute(this, bytes, answer, (command) => this.#reports.refusal(from, command)),
       onFailure: (failure) => void this.#failed(failure),
       files,
       bootId,

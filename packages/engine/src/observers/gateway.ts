@@ -93,7 +93,7 @@ export class Gateway {
   #run(command: Command): void {
     const { execute, isRecent, replica, waitingBytesMax } = this.#ports;
     const held = this.#held;
-    if (held === undefined && isRecent()) execute(command.bytes, command.answer);
+    if (held === undefined && isRecent()) execute(command.bytes, command.answer, command.from);
     else if (held === undefined) {
       this.#held = { commands: [command], bytes: command.bytes.length };
       replica.read({ ready: () => this.#release(true), fail: () => this.#release(false) });
@@ -109,7 +109,7 @@ export class Gateway {
     const { commands } = this.#held!;
     this.#held = undefined;
     for (const { answer, bytes, from } of commands) {
-      if (isUpToDate && isObserver(from)) execute(bytes, answer);
+      if (isUpToDate && isObserver(from)) execute(bytes, answer, from);
       else answer({ kind: "refused" });
     }
   }

@@ -1,5 +1,5 @@
 // Converts between the outcomes of commands and what an observer and its upstream exchange.
-import { decodeCommand, isRejection } from "@quorate/core";
+import { type Command, decodeCommand, isRejection } from "@quorate/core";
 import type { Forwarded } from "@quorate/engine";
 import { byteString, bytesOf, databaseOf, PART, packReply, unpackReply } from "@quorate/machine";
 import {
@@ -26,15 +26,20 @@ const failed = (text: string): Outcome => ({
   block: undefined,
 });
 
-/** Runs the command of an observer like that of an own client. */
-export function execute(replica: RunningReplica, bytes: Uint8Array, answer: (result: Forwarded) => void): void {
+/** Runs the command of an observer like that of an own client. `limit` may return an error reply for it. */
+export function execute(
+  replica: RunningReplica,
+  bytes: Uint8Array,
+  answer: (result: Forwarded) => void,
+  limit: (command: Command) => string | undefined,
+): void {
   const command = decodeCommand(bytes);
   if (isRejection(command)) {
     answer({ kind: "refused" });
     return;
   }
   const isShort = replica.pressure !== "none" && addsData(replica, command.words);
-  const refusal = isShort ? OUT_OF_SPACE : forwardingRefusal(replica, command);
+  const refusal = isShort ? OUT_OF_SPACE : (forwardingRefusal(replica, command) ?? limit(command));
   if (refusal !== undefined) answer(forwardedOf(failed(refusal)));
   else replica.submit(command as Submission, (outcome) => answer(forwardedOf(outcome)));
 }
