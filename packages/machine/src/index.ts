@@ -78,6 +78,7 @@ export {
   wrongType,
 } from "./commands/errors.ts";
 export { globOf, PATTERN_BYTES_MAX } from "./commands/glob.ts";
+export { mayEnterByzantineMode } from "./commands/guard.ts";
 export { kernelModule } from "./commands/kernel.ts";
 export { checkJoin } from "./commands/members.ts";
 export { presentObservers, removeObserver } from "./commands/observers.ts";

@@ -28,6 +28,7 @@ abstract contract Pools is Governed, IERC6372 {
     struct Position {
         uint128 amount;
         uint32 lockSeconds;
+        bool isListed;
         uint256 feesPerWeight;
     }
 
@@ -47,6 +48,7 @@ abstract contract Pools is Governed, IERC6372 {
     uint256 public reserved;
     mapping(address candidate => Pool) internal _pools;
     mapping(address candidate => mapping(address holder => Position)) internal _positions;
+    mapping(address holder => address[]) private _poolsOf;
     mapping(address holder => uint256) private _fees;
     mapping(address holder => Withdrawal[]) private _withdrawals;
     mapping(address holder => Checkpoints.Trace208) private _votes;
@@ -106,6 +108,11 @@ abstract contract Pools is Governed, IERC6372 {
         return (position.amount, position.lockSeconds, _weightOf(position), _fees[holder] + _earned(candidate, position));
     }
 
+    /// Each candidate to which the holder has ever bonded, also if that candidate has left.
+    function poolsOf(address holder) external view returns (address[] memory) {
+        return _poolsOf[holder];
+    }
+
     function withdrawalCount(address holder) external view returns (uint256) {
         return _withdrawals[holder].length;
     }
@@ -146,6 +153,8 @@ abstract contract Pools is Governed, IERC6372 {
         Position storage position = _positions[candidate][holder];
         uint256 least = position.amount == 0 ? 0 : position.lockSeconds;
         require(lockSeconds >= least && lockSeconds <= longestLockSeconds, LockOutOfBounds(least, longestLockSeconds));
+        if (!position.isListed) _poolsOf[holder].push(candidate);
+        position.isListed = true;
         _pools[candidate].bonded += uint128(amount);
         reserved += amount;
         _setPosition(candidate, holder, position.amount + uint128(amount), lockSeconds);

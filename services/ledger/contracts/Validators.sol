@@ -35,7 +35,7 @@ contract Validators is Pools {
     }
 
     uint256 private constant CANDIDATES_MAX = 200;
-    /// Each change of a member ends an epoch.
+    /// Each change of a member ends an epoch, and the selection waits meanwhile. A return is a change too.
     uint256 private constant CHANGES_MAX = 3;
     bytes32 private constant POSSESSION = keccak256("Possession(address account,bytes32 key)");
 
@@ -84,7 +84,9 @@ contract Validators is Pools {
         require(isApproved[msg.sender] || !_parameters.requiresApproval, NotApproved());
         require(_isAddress(bytes(replica.peerAddress)), InvalidAddress());
         _checkPossession(replica, possession);
+        bool isReturning = bytes(_candidates[msg.sender].name).length > 0;
         _enroll(msg.sender, name, replica, msg.value, lockSeconds, commission);
+        if (isReturning) _countChange(replica.peerAddress);
     }
 
     /// Bonds the value to the sender's own pool.

@@ -133,10 +133,11 @@ export const hasKey = ({ guard }: State, { name }: StoredUser): boolean => guard
 const hasKeyAdministrator = ({ commands, state }: CommandContext, users: readonly StoredUser[]): boolean =>
   users.some((user) => hasKey(state, user) && mayChangeUsers(user, commands));
 
+const isUnbound = (state: State, user: StoredUser): boolean =>
+  user.enabled && !hasKey(state, user) && presentBindings(state, state.guard.trustOf(user.name)).length === 0;
+
 function checkAllBound(state: State, users: readonly StoredUser[]): void {
-  const isUnbound = (user: StoredUser): boolean =>
-    user.enabled && !hasKey(state, user) && presentBindings(state, state.guard.trustOf(user.name)).length === 0;
-  const names = users.filter(isUnbound).map(({ name }) => name);
+  const names = users.filter((user) => isUnbound(state, user)).map(({ name }) => name);
   if (names.length > 0) throw guardErrors.guardUnboundUsers(shown(names.join(", ")));
 }
 
@@ -153,9 +154,17 @@ export function updateGuard(context: CommandContext, users: readonly StoredUser[
 }
 
 /** A cluster with users enters Byzantine mode only as a guarded one. */
-export function checkMayEnterByzantineMode(context: CommandContext): void {
+export function mayEnterByzantineMode(context: CommandContext): boolean {
   const { config, level, state } = context;
-  if (level < GUARD_LEVEL || state.users.revision === 0) return;
+  if (level < GUARD_LEVEL || state.users.revision === 0) return true;
+  const users = state.users.list(config.usersMax);
+  return hasKeyAdministrator(context, users) && !users.some((user) => isUnbound(state, user));
+}
+
+/** Throws the reason unless `mayEnterByzantineMode`. */
+export function checkMayEnterByzantineMode(context: CommandContext): void {
+  if (mayEnterByzantineMode(context)) return;
+  const { config, state } = context;
   const users = state.users.list(config.usersMax);
   if (!hasKeyAdministrator(context, users)) throw guardErrors.guardNoAdministrator();
   checkAllBound(state, users);

@@ -2,6 +2,9 @@
 import type { CandidateReport, StakeReport } from "@quorate/ledger/stake";
 import { columns, counted } from "../text.ts";
 
+const AWAITS_USERS =
+  "No selection changes the seats until an administrator has a key, and each other user has a key or is bound to a member; see docs/stake.md";
+
 /** With at most six decimals. */
 export function ether(wei: bigint | string): string {
   const digits = String(wei).padStart(19, "0");
@@ -41,6 +44,7 @@ export function printStake(report: StakeReport): readonly string[] {
   return [
     `term ${committee.term}: ${counted(committee.stakes.length, "member")}; the selection at ${timeOf(nextSelectionAt)} ${rule}`,
     `owner: ${owner}`,
+    ...(report.awaitsUsers ? [AWAITS_USERS] : []),
     "",
     ...columns([["candidate", "state", "bonded", "weight", "stake", "next seat", "account"], ...rows]),
     ...(votes.length === 0 ? [] : ["", ...columns([["proposal", "state", "for", "against"], ...votes])]),

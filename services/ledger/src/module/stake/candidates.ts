@@ -30,7 +30,9 @@ export function placeCandidates(ledger: Ledger): void {
   // A name or a key that one candidate gives up is free for the others.
   const after = before
     .map((candidate) => ({ ...candidate, replica: keptReplica(ledger, candidate) }))
-    .map((candidate, _, all) => ({ ...candidate, replica: candidate.replica ?? newReplica(ledger, candidate, all) }))
+    .map((candidate, at, all) => {
+      return { ...candidate, replica: candidate.replica ?? newReplica(ledger, candidate, all, before[at]!.replica) };
+    })
     .filter(({ isActive, replica }) => isActive || replica !== undefined);
   if (JSON.stringify(after) !== JSON.stringify(before)) CANDIDATES.set(ledger, after);
 }
@@ -48,12 +50,26 @@ function keptReplica(ledger: Ledger, candidate: Candidate): MemberNumber | undef
   return undefined;
 }
 
-/** A member of the genesis belongs to the candidate with its name and its key. */
-function newReplica(ledger: Ledger, candidate: Candidate, all: readonly Candidate[]): MemberNumber | undefined {
-  const { address, isActive, key, name } = candidate;
+/**
+ * A member of the genesis belongs to the candidate with its name and both of its keys. Any account can register a public Ed25519
+ * key. The attestation key shows the consent of the member, because it has signed the account.
+ */
+function newReplica(
+  ledger: Ledger,
+  candidate: Candidate,
+  all: readonly Candidate[],
+  replaced: MemberNumber | undefined,
+): MemberNumber | undefined {
+  const { address, attester, isActive, key, name } = candidate;
   if (!isActive) return undefined;
   const rival = replicasOf(ledger).find((replica) => replica.name === name || hasKey(replica, candidate));
-  if (rival === undefined) return putObserver(ledger.context, { name, address, publicKey: fromHex(key) });
-  const isOwn = rival.name === name && hasKey(rival, candidate) && all.every(({ replica }) => replica !== rival.number);
+  if (rival === undefined) {
+    const number = putObserver(ledger.context, { name, address, publicKey: fromHex(key) });
+    // A member keeps its number with a new key, and so keeps its users. An observer gets a new number.
+    if (replaced !== undefined) ledger.context.state.guard.passSeat(replaced, number);
+    return number;
+  }
+  const hasKeys = hasKey(rival, candidate) && ledger.definition.settings.stake!.attesters[rival.number] === attester;
+  const isOwn = rival.name === name && hasKeys && all.every(({ replica }) => replica !== rival.number);
   return isOwn ? rival.number : undefined;
 }

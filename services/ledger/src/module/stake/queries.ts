@@ -11,7 +11,7 @@ import {
   type ReceiptProof,
   toHex,
 } from "@quorate/evm";
-import { bytesOf } from "@quorate/machine";
+import { bytesOf, mayEnterByzantineMode } from "@quorate/machine";
 import type { Accounts } from "../accounts.ts";
 import { readTransactions, type StoredBlock } from "../blocks.ts";
 import { hexOf } from "../encoding.ts";
@@ -60,7 +60,7 @@ export interface CandidateReport extends Omit<Candidate, "replica"> {
   readonly stake: number;
   /** Whether it has answered the last roll call that is over. */
   readonly isReady: boolean;
-  /** Of a seat in the next selection, if the same candidates answer. */
+  /** Of a seat in the next selection, if the same candidates answer. For a draw, it is exact only if all answer. */
   readonly chance: number;
 }
 
@@ -77,6 +77,8 @@ export interface StakeReport extends TermReport {
   readonly contract: Address;
   readonly owner: Address;
   readonly parameters: Parameters;
+  /** The cluster is in crash mode, and its users keep it from Byzantine mode. So no selection changes the seats. */
+  readonly awaitsUsers: boolean;
   /** The heaviest first. */
   readonly candidates: readonly CandidateReport[];
   /** If the owner is the timelock of a `Governance`: that contract, and its newest proposals. */
@@ -124,6 +126,7 @@ export function stakeReport(ledger: Ledger, accounts: Accounts): StakeReport {
   return {
     ...termReport(ledger),
     ...{ contract: VALIDATORS, owner, governor, parameters: PARAMETERS.get(ledger) },
+    awaitsUsers: !ledger.context.state.isByzantine && !mayEnterByzantineMode(ledger.context),
     candidates: candidateReports(ledger, contract),
     proposals: summaries.map(proposalReport),
   };

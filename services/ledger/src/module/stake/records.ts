@@ -67,12 +67,17 @@ export interface Stage {
   readonly asked: readonly MemberNumber[];
 }
 
+export interface Entrant extends Pick<Candidate, "account" | "key">, Pick<Seat, "replica"> {
+  readonly weight: string;
+  /** It has missed a call, has left, or has replaced its replica. */
+  readonly isAbsent?: true;
+}
+
 /** What a selection knows between its calls. */
 export interface Ballot {
   readonly weightsAt: number;
-  /** The candidates as they were when the roll call began, without those that have missed a call. */
-  readonly entrants: readonly (Pick<Candidate, "account" | "key"> &
-    Pick<Seat, "replica"> & { readonly weight: string })[];
+  /** The candidates as they were when the roll call began. */
+  readonly entrants: readonly Entrant[];
   /** The members that have missed no call. */
   readonly answering: readonly MemberNumber[];
   readonly seed: Hex;

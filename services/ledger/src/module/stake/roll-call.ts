@@ -4,9 +4,17 @@
 //                                                                        └──time is up: select again without the silent ones──┘
 //
 // The weights are read before the roll call, whose answers reveal the seed. Otherwise one wei could choose the result of a draw.
+// For the same reason, a draw waits for a seed that contains the secret of an honest member.
 import { fromHex as bytesOfHex, type MemberNumber, type Millis, memberStatement } from "@quorate/core";
 import { encodeAbi, fromHex, type Hex, isSupermajority, keccak, toHex } from "@quorate/evm";
-import { type Arguments, OK, prepareDigester, type Reply, rangedInteger } from "@quorate/machine";
+import {
+  type Arguments,
+  mayEnterByzantineMode,
+  OK,
+  prepareDigester,
+  type Reply,
+  rangedInteger,
+} from "@quorate/machine";
 import { errors } from "../errors.ts";
 import type { Ledger } from "../ledger.ts";
 import { replicasOf } from "./candidates.ts";
@@ -21,12 +29,13 @@ import {
   CANDIDATES,
   committeeOf,
   domainOf,
+  type Entrant,
   PARAMETERS,
   STAGE,
   type Stage,
   TERM,
 } from "./records.ts";
-import { draw, heaviest, STAKE_TOTAL, stakesOf } from "./selection.ts";
+import { draw, heaviest, isPresent, STAKE_TOTAL, stakesOf } from "./selection.ts";
 import { SEATS_MIN } from "./settings.ts";
 
 /** A call lasts a quarter of the period, and at most so long. A member that restarts meanwhile keeps its seat. */
@@ -92,9 +101,9 @@ export function advanceSelection(ledger: Ledger): void {
   const silent = stage.asked.filter((replica) => answerOf(replica).find(ledger)?.call !== stage.call);
   if (silent.length > 0 && !isOver) return;
   const ballot = without(ledger, BALLOT.get(ledger), silent);
-  const isKept = ({ replica }: Ballot["selected"][number]) => ballot.entrants.some((each) => each.replica === replica);
-  if (stage.kind === "roll-call")
-    select(ledger, { ...stage, lastRollCall: stage.call }, { ...ballot, seed: seedOf(ledger, stage, ballot) });
+  const isKept = ({ replica }: Ballot["selected"][number]) =>
+    ballot.entrants.some((each) => each.replica === replica && isPresent(each));
+  if (stage.kind === "roll-call") closeRollCall(ledger, { ...stage, lastRollCall: stage.call }, ballot);
   else if (isOver || !ballot.selected.every(isKept)) select(ledger, stage, ballot);
   else confirm(ledger, stage, ballot);
 }
@@ -111,6 +120,19 @@ function openRollCall(ledger: Ledger, stage: Stage): void {
   ask(ledger, { ...stage, kind: "roll-call", openedAt: ledger.context.time, asked });
 }
 
+function closeRollCall(ledger: Ledger, stage: Stage, ballot: Ballot): void {
+  const term = TERM.get(ledger);
+  // Only members contribute: each secret that is withheld gives a choice between two results, and should cost a seat.
+  const secrets = term.seats.map(({ replica }) =>
+    ballot.answering.includes(replica) ? answerOf(replica).get(ledger).revealed : NO_SECRET,
+  );
+  // The first answer of a key has no secret. It commits to one for the next roll call.
+  const isPredictable = isSupermajority(committeeOf(term).stakes, (at) => secrets[at] === NO_SECRET);
+  const seed = keccak(encodeAbi("(bytes32,uint64,bytes32[])", [domainOf(ledger).cluster, stage.call, secrets]));
+  if (isPredictable && PARAMETERS.get(ledger).isLottery) openRollCall(ledger, stage);
+  else select(ledger, stage, { ...ballot, seed: toHex(seed) });
+}
+
 function ask(ledger: Ledger, stage: Stage): void {
   const closesAt = ledger.context.time + Math.min(CALL_MS_MAX, periodOf(ledger) / 4);
   STAGE.set(ledger, { ...stage, call: stage.call + 1, closesAt });
@@ -119,25 +141,23 @@ function ask(ledger: Ledger, stage: Stage): void {
 /** Also without the candidates that have left or have replaced their replica since the weights were read. */
 function without(ledger: Ledger, ballot: Ballot, silent: readonly MemberNumber[]): Ballot {
   const candidates = CANDIDATES.get(ledger).filter(({ isActive }) => isActive);
-  const entrants = ballot.entrants.filter(
-    ({ key, replica }) =>
-      !silent.includes(replica) && candidates.some((each) => each.replica === replica && each.key === key),
-  );
+  const stays = ({ key, replica }: Entrant): boolean =>
+    !silent.includes(replica) && candidates.some((each) => each.replica === replica && each.key === key);
+  const entrants = ballot.entrants.map((each): Entrant => (stays(each) ? each : { ...each, isAbsent: true }));
   return { ...ballot, entrants, answering: ballot.answering.filter((replica) => !silent.includes(replica)) };
 }
 
-/** Only members contribute: each secret that is withheld gives a choice between two results, and should cost a seat. */
-function seedOf(ledger: Ledger, { call }: Stage, { answering }: Ballot): Hex {
-  const secrets = answering.map((replica) => answerOf(replica).get(ledger).revealed);
-  return toHex(keccak(encodeAbi("(bytes32,uint64,bytes32[])", [domainOf(ledger).cluster, call, secrets])));
+/** Each selected committee is in Byzantine mode. A cluster in crash mode begins to change its digester. */
+function prepareByzantineMode({ context }: Ledger): boolean {
+  return context.state.isByzantine || (mayEnterByzantineMode(context) && prepareDigester(context.state, true));
 }
 
 function select(ledger: Ledger, stage: Stage, ballot: Ballot): void {
-  const [term, { isLottery, seats }, { state }] = [TERM.get(ledger), PARAMETERS.get(ledger), ledger.context];
+  const [term, { isLottery, seats }] = [TERM.get(ledger), PARAMETERS.get(ledger)];
   // After an outage, the first replicas that return must not get all seats.
   if (!isSupermajority(committeeOf(term).stakes, (at) => ballot.answering.includes(term.seats[at]!.replica)))
     openRollCall(ledger, stage);
-  else if (ballot.entrants.length < SEATS_MIN || !(state.isByzantine || prepareDigester(state, true)))
+  else if (ballot.entrants.filter(isPresent).length < SEATS_MIN || !prepareByzantineMode(ledger))
     keepSeats(ledger, stage, term.weightsAt);
   else {
     const entrants = ballot.entrants.map((entrant) => ({ ...entrant, weight: BigInt(entrant.weight) }));

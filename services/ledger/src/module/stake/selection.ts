@@ -5,6 +5,8 @@ export interface Weighted {
   readonly account: Hex;
   /** Above 0. */
   readonly weight: bigint;
+  /** It can get no seat. */
+  readonly isAbsent?: boolean;
 }
 
 /** Of all seats together: 3f + 1. */
@@ -17,8 +19,10 @@ const sumOf = (list: readonly Weighted[]): bigint => list.reduce((sum, { weight 
 const byWeight = <C extends Weighted>(candidates: readonly C[]): C[] =>
   candidates.toSorted((a, b) => compare(b.weight, a.weight) || compare(a.account, b.account));
 
+export const isPresent = ({ isAbsent }: Pick<Weighted, "isAbsent">): boolean => isAbsent !== true;
+
 export function heaviest<C extends Weighted>(candidates: readonly C[], seats: number): C[] {
-  return byWeight(candidates).slice(0, seats);
+  return byWeight(candidates.filter(isPresent)).slice(0, seats);
 }
 
 /** A candidate with the weight of a whole seat, or more, has a certain seat. The others share the `open` seats. */
@@ -37,7 +41,8 @@ function split<C extends Weighted>(candidates: readonly C[], seats: number) {
  * Shuffles the candidates, and takes those at equally spaced points on their summed weights. So each chance is proportional to the
  * weight. A drawn seat has the weight of the space between two points: on average, each candidate gets its own weight.
  *
- * The place of a candidate does not depend on the others. So a light candidate that stays away hardly changes the result.
+ * A candidate can see the seed before it stays away. So absent candidates are drawn too: otherwise they could move the others onto
+ * the points. Their seats go to substitutes, in an order that no absence changes. A substitute has only its own weight.
  */
 export function draw<C extends Weighted>(candidates: readonly C[], seats: number, seed: Hex): C[] {
   const { certain, others, open, total } = split(candidates, seats);
@@ -54,7 +59,13 @@ export function draw<C extends Weighted>(candidates: readonly C[], seats: number
     drawn.push({ ...candidate, weight: total / open });
     point += total;
   }
-  return [...certain, ...drawn];
+  const seated = [...certain, ...drawn].filter(isPresent);
+  if (seated.length === seats) return seated;
+  const substitutes = others
+    .filter((candidate) => isPresent(candidate) && drawn.every(({ account }) => account !== candidate.account))
+    .map((candidate) => ({ candidate, place: random(`${candidate.account.slice(2)}00`) / candidate.weight }))
+    .sort((a, b) => compare(a.place, b.place));
+  return [...seated, ...substitutes.map(({ candidate }) => candidate)].slice(0, seats);
 }
 
 /** The chance of each candidate to get a seat, if all answer the roll call. */

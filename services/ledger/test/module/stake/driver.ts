@@ -46,6 +46,8 @@ export class StakeDriver extends Driver {
   readonly owner = new Wallet(OWNER_SECRET);
   /** The names of the replicas that fulfil no duty. */
   readonly down = new Set<string>();
+  /** The user of transactions. Duties have none. */
+  sender = "";
   #keys = 1000;
 
   constructor({
@@ -105,13 +107,21 @@ export class StakeDriver extends Driver {
     return decodeAbi<Value>(returns, fromHex(this.rpc("eth_call", callOf(signature, values))));
   }
 
+  as<Result>(user: string, author: number, act: () => Result): Result {
+    const before = { author: this.author, user: this.user };
+    Object.assign(this, { author, user });
+    const result = act();
+    Object.assign(this, before);
+    return result;
+  }
+
   /** Returns the receipt, or throws the text of an error. */
   transact(wallet: Wallet, fields: Fields) {
     const { hash, raw } = wallet.sign({
       ...fields,
       nonce: Number(this.rpc("eth_getTransactionCount", wallet.address)),
     });
-    const reply = this.run("ETH.SEND", raw);
+    const reply = this.as(this.sender, this.author, () => this.run("ETH.SEND", raw));
     if (reply.kind === "error") throw new Error(reply.text);
     return this.rpc("eth_getTransactionReceipt", hash);
   }

@@ -27,6 +27,8 @@ class Model {
   readonly #positions = new Map<string, { amount: bigint; lock: number }>();
   readonly #withdrawals = new Map<Party, Withdrawal[]>(this.driver.parties.map((party) => [party, []]));
   readonly #slashed = new Set<Party>();
+  /** The seconds at which each candidate has got new keys. */
+  readonly #keyTimes = new Map<Party, number[]>(this.driver.parties.map((party) => [party, []]));
 
   constructor(rng: Rng) {
     this.#rng = rng;
@@ -61,9 +63,10 @@ class Model {
         succeeds(driver.call(wallet, "delegate(address,uint32)", [address, lock], amount)) && add(position, amount),
       lock: () => succeeds(driver.call(wallet, "lock(address,uint32)", [address, lock])) && add(position, 0),
       register: () =>
-        succeeds(driver.enter(holder, amount, { lock, commission: rng.pick([0, 1234]) })) &&
+        succeeds(this.#enter(holder, amount, { lock, commission: rng.pick([0, 1234]) })) &&
         add(this.#position(holder, holder), amount),
-      replace: () => succeeds(driver.enter(holder)),
+      replace: () => succeeds(this.#enter(holder)),
+      flicker: () => rng.chance(0.3) && this.#flicker(holder),
       claim: () => succeeds(driver.call(wallet, "claim(address)", [address])),
       unbond: () =>
         succeeds(driver.call(wallet, "unbond(address,uint128)", [address, amount])) &&
@@ -83,6 +86,29 @@ class Model {
     ]) as keyof typeof actions;
     actions[action]();
     if (rng.chance(0.7)) driver.settle();
+  }
+
+  /** Each new key can end an epoch. A candidate gets its first one, and three in each of two periods that touch. */
+  #enter(...[party, ...terms]: Parameters<StakeDriver["enter"]>): string {
+    const [result, times, now] = [
+      this.driver.enter(party, ...terms),
+      this.#keyTimes.get(party)!,
+      this.driver.time / 1000,
+    ];
+    if (result === "ok") times.push(now);
+    expect(times.filter((time) => time > now - PERIOD + 1).length).toBeLessThanOrEqual(7);
+    return result;
+  }
+
+  /** Leaves and returns, as often as the contract allows. */
+  #flicker(party: Party): void {
+    const [position, { wallet }] = [this.#position(party, party), party];
+    while (position.amount >= 500n) {
+      const amount = Number(position.amount) - 499;
+      expect(this.driver.call(wallet, "unbond(address,uint128)", [wallet.address, amount])).toBe("ok");
+      this.#unbonded(party, party, amount);
+      if (this.#enter(party, amount, { lock: position.lock }) === "ok") position.amount += BigInt(amount);
+    }
   }
 
   #unbonded(candidate: Party, holder: Party, amount: number): void {
@@ -136,9 +162,12 @@ class Model {
       let votes = 0n;
       // Each position shows the credited fees, and so does one that is empty.
       const credited = driver.position(BURNED, holder.wallet.address).fees;
+      const [pools] = driver.view<[Address[]]>("poolsOf(address)", "(address[])", holder.wallet.address);
+      expect(new Set(pools).size).toBe(pools.length);
       for (const candidate of parties) {
         const { amount, lock } = this.#position(candidate, holder);
         if (amount === 0n) continue;
+        expect(pools).toContain(candidate.wallet.address);
         const weight = amount + (amount * BigInt(lock)) / BigInt(LONGEST_LOCK);
         const found = driver.position(candidate.wallet.address, holder.wallet.address);
         expect([found.amount, found.weight]).toEqual([amount, weight]);

@@ -6,6 +6,7 @@ import {
   chancesOf,
   draw,
   heaviest,
+  isPresent,
   STAKE_TOTAL,
   stakesOf,
   type Weighted,
@@ -66,6 +67,21 @@ it("both rules fill all seats with different candidates, in any order of the can
       }
     }),
     { numRuns: scaled({ small: 30, all: 1000 }) },
+  );
+});
+
+it("a candidate that stays away from a draw gives up its own seat, and changes no other one", () => {
+  fc.assert(
+    fc.property(WEIGHTS, fc.nat(), fc.nat(), (weights, number, mask) => {
+      const seats = 4 + (number % (weights.length - 3));
+      const before = weighted(weights).map((each, at) => ({ ...each, isAbsent: at < 31 && (mask >> at) % 4 === 3 }));
+      const away = before[number % before.length]!.account;
+      const after = before.map((each) => (each.account === away ? { ...each, isAbsent: true } : each));
+      const [first, second] = [before, after].map((list) => draw(list, seats, seedOf(number)));
+      expect(second).toEqual(expect.arrayContaining(first!.filter(({ account }) => account !== away)));
+      expect(second!.filter(isPresent)).toHaveLength(Math.min(seats, after.filter(isPresent).length));
+    }),
+    { numRuns: scaled({ small: 10, all: 500 }) },
   );
 });
 

@@ -1,8 +1,8 @@
 // The selection and the contract together, in one machine.
 import { type AbiValue, encodeCall, fromBigInt, type Hex, TRANSACTION_GAS_MAX, toHex } from "@quorate/evm";
-import { fastDigester, MemoryStore, printReply, restoreAsNew } from "@quorate/machine";
+import { fastDigester, MemoryStore, printReply, type Reply, restoreAsNew } from "@quorate/machine";
 import { atScale } from "@quorate/test-kit";
-import { clusterOf } from "@quorate/test-kit/driver";
+import { clusterOf, encoded } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 import { readSettings } from "../../../src/genesis.ts";
 import { VALIDATORS } from "../../../src/module/stake/index.ts";
@@ -45,6 +45,8 @@ describe("the selection", () => {
 
   it("reads the weights before the roll call reveals the seed", () => {
     const driver = new StakeDriver({ stake: { isLottery: true } });
+    // The first roll call reveals nothing.
+    driver.select();
     driver.openRollCall();
     bond(driver, "r6", 1_000_000);
     driver.settle();
@@ -185,6 +187,117 @@ describe("the selection", () => {
     expect(driver.call(driver.owner, SLASH, [...slash, certificateValue(old.certificate)])).toBe("UnknownAttester");
     for (let round = 0; round < 2; round++) driver.select();
     expect([driver.members, driver.machine.membership.fault.byzantine]).toEqual([["r1", "r2", "r3", "r4"], 333_333]);
+  });
+});
+
+describe("a hostile candidate", () => {
+  it("gets no seat by registering the name and the key of a member that has no candidate", () => {
+    const driver = new StakeDriver({ amounts: [1000, 900, 800] });
+    const [member, thief] = [driver.party("r4"), driver.party("r8")];
+    const register = ({ attester, wallet }: Party) => {
+      const possession = attester.provePossession(driver.term, wallet.address, member.key);
+      return driver.call(wallet, REGISTER, ["r4", [member.key, attester.address, "host:1"], possession, 0, 0], 100);
+    };
+    expect([register(thief), driver.enter(thief)]).toEqual(["ok", "ok"]);
+    driver.settle();
+    expect(toHex(driver.machine.membership.members[3]!.publicKey)).toBe(member.key);
+    expect(driver.term.committee.attesters[3]).toBe(member.attester.address);
+  });
+
+  it("cannot put off the selection by leaving and returning with new keys", () => {
+    const driver = new StakeDriver({ amounts: [1000, 900, 800, 100, 600] });
+    const attacker = driver.party("r4");
+    driver.openRollCall();
+    for (let round = 0; round < 8; round++) {
+      unbond(driver, attacker, 1);
+      driver.enter(attacker, 1);
+      driver.commit(driver.duties());
+    }
+    expect(driver.members).toEqual(["r1", "r2", "r3", "r5"]);
+  });
+
+  const LOTTERY = { amounts: new Array(8).fill(1000), stake: { isLottery: true } };
+
+  it("cannot know the first draw in advance", () => {
+    const driver = new StakeDriver(LOTTERY);
+    driver.openRollCall();
+    driver.commit(driver.duties());
+    // No member has committed to a secret before.
+    expect(driver.term.stage).toBe("roll-call");
+    driver.commit(driver.duties());
+    expect(driver.term.stage).toBe("confirming");
+  });
+
+  it("cannot change a draw by staying away when it is not drawn", () => {
+    const [all, some] = [new StakeDriver(LOTTERY), new StakeDriver(LOTTERY)];
+    for (const driver of [all, some]) driver.select();
+    const before = all.members;
+    all.select();
+    const absent = all.observers.filter((name) => !before.includes(name));
+    expect(absent.length).toBeGreaterThan(0);
+    for (const name of absent) some.down.add(name);
+    some.select();
+    expect(some.term.committee).toEqual(all.term.committee);
+  });
+});
+
+describe("users", () => {
+  const KEY = "ab".repeat(32);
+
+  it("keep a cluster in crash mode until it would be guarded", () => {
+    const driver = new StakeDriver({ cluster: clusterOf(4) });
+    const isByzantine = (line: string): boolean => {
+      expect(driver.cli(line)).not.toContain("error");
+      for (let round = 0; round < 2; round++) driver.select();
+      return driver.machine.membership.fault.byzantine > 0;
+    };
+    expect(isByzantine(`USER.SET app ON ALLOW all TOKENHASH ${KEY}`)).toBe(false);
+    expect(driver.report.awaitsUsers).toBe(true);
+    expect(isByzantine(`USER.SET admin KEY ${KEY} ALLOW all`)).toBe(false);
+    expect(isByzantine("USER.SET app MEMBER r1")).toBe(true);
+    expect(printReply(driver.query(["USER.GUARDED"]) as Reply)).toBe("(integer) 1");
+  });
+
+  it("stay bound to a candidate that gets a seat, loses it, or replaces its replica", () => {
+    const driver = new StakeDriver({ cluster: clusterOf(4) });
+    for (const line of [`USER.SET admin KEY ${KEY} ALLOW all`, "USER.SET default OFF"]) driver.cli(line);
+    expect(driver.cli("USER.SET app ON ALLOW all MEMBER r1 MEMBER r4 MEMBER r5")).not.toContain("error");
+    driver.sender = "app";
+    const writers = () =>
+      driver.machine.membership.members.flatMap(({ name, number }) => {
+        const reply = driver.as("app", number, () => driver.cli("SET a 1"));
+        return reply === "OK" ? name : [];
+      });
+    const seat = (name: string, amount: number) => {
+      bond(driver, name, amount);
+      driver.select();
+      return writers().sort();
+    };
+    driver.select();
+    expect(seat("r6", 300)).toEqual(["r1"]);
+    expect(driver.enter(driver.party("r5"))).toBe("ok");
+    expect(seat("r4", 2000)).toEqual(["r1", "r4"]);
+    expect(seat("r5", 2000)).toEqual(["r1", "r4", "r5"]);
+  });
+
+  it("are not needed for the two commands that replicas sign, but for all others", () => {
+    const driver = new StakeDriver({ cluster: clusterOf(4) });
+    for (const line of [`USER.SET admin KEY ${KEY} ALLOW all`, "USER.SET default OFF"]) driver.cli(line);
+    for (let round = 0; round < 2; round++) driver.select();
+    driver.openRollCall();
+    const [answer, other] = driver.duties() as [string[], string[]];
+    const run = (words: readonly string[], fields = {}) => printReply(driver.apply([encoded(words, fields)])[0]!);
+    const { raw } = driver.owner.sign({ to: BURNED });
+    for (const words of [
+      ["ETH.SEND", raw],
+      ["ETH.FOLLOW", BURNED, "*", "key"],
+      ["EVAL", "return 1", "0"],
+    ])
+      expect(run(words)).toContain("needs a user");
+    expect(run(answer, { user: "admin" })).toContain("no valid signature");
+    expect(run(answer, { session: { id: "s", sequence: 1, acknowledgedUpTo: 0 } })).toContain("(error)");
+    expect(run(answer.with(6, other[6]!))).toContain("NOPERM");
+    expect([run(answer), run(answer)]).toEqual(["OK", expect.stringContaining("does not wait")]);
   });
 });
 
