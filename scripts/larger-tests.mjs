@@ -14,6 +14,7 @@ export const SLOW = [
   "packages/console/test/browser/keys.all.test.ts",
   "packages/node/test/cli/backup.all.test.ts",
   "packages/node/test/cli/import.all.test.ts",
+  "packages/node/test/cli/stake-page.all.test.ts",
   "packages/node/test/cli/tls-page.all.test.ts",
   "packages/node/test/client/values.test.ts",
   "packages/node/test/cluster/client-memory.all.test.ts",
@@ -26,6 +27,7 @@ export const SLOW = [
   "packages/sim/test/campaign.test.ts",
   "packages/test-kit/",
   "scripts/pack.all.test.ts",
+  "services/ledger/test/module/stake/simulator.all.test.ts",
   "services/redis/test/programs/failover.all.test.ts",
 ];
 /** Sources have other functions with these names. */

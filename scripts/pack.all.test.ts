@@ -91,7 +91,7 @@ describe.runIf(atScale("all"))("the published packages", () => {
     expect(stdout.trim()).toBe(JSON.parse(readFileSync(join(root, "packages/node/package.json"), "utf8")).version);
   });
 
-  it("form one tarball that installs globally by itself, and runs a closed cluster with a ledger", async (context) => {
+  it("form one tarball that installs globally by itself, and runs a closed cluster with stake", async (context) => {
     needsInstallation(context);
     const prefix = temporaryDirectory("server");
     const { tarball } = buildStandalone(packages, prefix);
@@ -103,7 +103,8 @@ describe.runIf(atScale("all"))("the published packages", () => {
     expect(existsSync(join(prefix, "lib/node_modules/quorate/deploy/systemd/quorate.service"))).toBe(true);
     const [program, dir, ledger] = [join(prefix, "bin/quorate"), join(prefix, "cluster"), join(prefix, "ledger.json")];
     const [peers, http] = await freePorts(2);
-    writeFileSync(ledger, '{ "chainId": 1337 }');
+    const owner = `0x${"1".repeat(40)}`;
+    writeFileSync(ledger, JSON.stringify({ chainId: 1337, stake: { owner } }));
     await run(
       program,
       ["init", "--members", `a=127.0.0.1:${peers}`, "--dir", dir, "--secure", "--ledger", ledger],
@@ -115,6 +116,9 @@ describe.runIf(atScale("all"))("the published packages", () => {
     const remote = ["--url", `https://localhost:${http}`, "--cacert", join(dir, "ca.crt"), "--token", token];
     const reply = () => run(program, ["call", ...remote, "EVAL", "return 6 * 7", "0"], options()).catch(String);
     await expect.poll(reply, { timeout: 120_000 }).toMatchObject({ stdout: "(integer) 42\n" });
+    // The package has the compiled contracts, and no compiler.
+    expect((await run(program, ["stake", "list", ...remote], options())).stdout).toContain(`owner: ${owner}`);
+    expect(existsSync(join(home, "node_modules/@quorate/ledger/artifacts/Governance.json"))).toBe(true);
   });
 
   it.for([[], ["--in-process"]])("run a local cluster with the flags %j, and stop it", async (flags, context) => {

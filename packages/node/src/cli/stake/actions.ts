@@ -53,15 +53,16 @@ export class StakeActions {
     return { json: report, lines: printStake(report) };
   }
 
-  /** Without the positions in the pools of candidates that have left: the contract does not list those. */
   async show(given: string | undefined): Promise<Result> {
     const holder = await this.#contract.accountOf(given);
     const { candidates } = await this.#contract.report();
-    const nameOf = (account: Address): string => candidates.find((each) => each.account === account)?.name ?? account;
+    const [pools] = await this.#contract.view<[Address[]]>("poolsOf(address)", "(address[])", holder);
+    const nameOf = (account: Address): string =>
+      candidates.find((each) => each.account === account)?.name ?? `${account} (has left)`;
     const positions = [];
-    for (const candidate of new Set([holder, ...candidates.map(({ account }) => account)])) {
+    for (const candidate of pools) {
       const [amount, lockSeconds, weight, fees] = await this.#position(candidate, holder);
-      if (amount > 0n || (fees > 0n && candidate === holder))
+      if (amount > 0n || (fees > 0n && candidate === pools[0]))
         positions.push({
           candidate,
           amount: `${amount}`,

@@ -8,6 +8,7 @@ import {
   fromHex,
   type Hex,
   hashSignature,
+  keccak,
   Signer,
   toHex,
   unlessRefused,
@@ -20,6 +21,12 @@ import { problemError, Remote, RemoteError, type RemoteOptions } from "../remote
 interface RpcAnswer {
   readonly result?: unknown;
   readonly error?: { readonly code: number; readonly message: string; readonly data?: Hex };
+}
+
+interface Receipt {
+  readonly transactionHash: Hex;
+  readonly failure?: string;
+  readonly revertReason?: Hex;
 }
 
 /** What to do about the errors that a user of the command line can meet. */
@@ -92,12 +99,17 @@ export class Validators {
     ];
     const fields = { chainId: BigInt(chainId), nonce, maxFeePerGas: price, maxPriorityFeePerGas: price, gas };
     const raw = signer.signTransaction({ ...fields, to: VALIDATORS, value, data });
-    const receipt = await this.#rpc<{ transactionHash: Hex; failure?: string; revertReason?: Hex }>(
-      "eth_sendRawTransactionSync",
-      raw,
-    );
+    const receipt = await this.#run(raw);
     if (receipt.failure === undefined) return receipt.transactionHash;
     throw refusalOf(receipt.revertReason, `the transaction has failed: ${receipt.failure}`);
+  }
+
+  /** A key user writes only through `/v1/commands`. That also works at a candidate without a seat. */
+  async #run(raw: Hex): Promise<Receipt> {
+    if (!this.remote.signs) return await this.#rpc("eth_sendRawTransactionSync", raw);
+    const response = await this.remote.post("/v1/commands", { words: ["ETH.SEND", raw] });
+    if (response.status !== 200) throw problemError(response);
+    return await this.#rpc("eth_getTransactionReceipt", toHex(keccak(fromHex(raw))));
   }
 
   async #rpc<Result>(method: string, ...params: readonly unknown[]): Promise<Result> {
