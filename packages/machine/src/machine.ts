@@ -51,7 +51,7 @@ import { checkConfig, DEFAULT_CONFIG, type MachineConfig } from "./state/config.
 import { applyReads, evict, isEvicting } from "./state/eviction.ts";
 import { DeadlinePassed } from "./state/keyspace.ts";
 import { processLeaseDeadline } from "./state/leases.ts";
-import { LEVELS_KEY, type LevelRecord, levelIn, nextSupport, supportOf } from "./state/levels.ts";
+import { LEVELS_KEY, type LevelRecord, levelIn, levelOfEpoch, nextSupport, supportOf } from "./state/levels.ts";
 import type { Cluster, Roster } from "./state/members.ts";
 import { POSTPONED } from "./state/postponed.ts";
 import { State } from "./state/state.ts";
@@ -196,6 +196,11 @@ export class Machine {
   levelToReport(replica: MemberNumber): LevelSupport | undefined {
     const { levelMax, levels } = this;
     return supportOf(levels, replica) === levelMax ? undefined : nextSupport(levels, replica, levelMax);
+  }
+
+  /** The feature level with which the present epoch began, or the epoch that the last commit has ended. */
+  levelOfEpoch(epoch: number): Level {
+    return levelOfEpoch(this.levels, epoch);
   }
 
   checkLevel(level: Level): void {

@@ -146,6 +146,19 @@ describe("a raise", () => {
     expect(driver.commit(probes)).toEqual([integer(NEW), integer(2)]);
   });
 
+  it("counts for the engine from the next epoch on, also after a restart and after a second raise", () => {
+    const driver = report(build(NEW + 1), NEW + 1, 0, 1, 2);
+    const levelsOf = ({ machine }: VoteDriver) => [0, 1].map((epoch) => machine.levelOfEpoch(epoch));
+    expect(levelsOf(driver)).toEqual([OLD, OLD]);
+    driver.cli(RAISE);
+    expect(levelsOf(driver)).toEqual([OLD, NEW]);
+    driver.cli(`LEVEL.RAISE ${NEW + 1}`);
+    report(driver, NEW + 1, 0).cli("MEMBER.SET r1 ADDRESS r1:9001");
+    expect(driver.machine.membership.epoch).toBe(1);
+    expect(levelsOf(driver)).toEqual([OLD, NEW + 1]);
+    expect(levelsOf(build(NEW + 1, { store: driver.store }))).toEqual([OLD, NEW + 1]);
+  });
+
   it("is undone with its transaction", () => {
     const driver = report(build(NEW), NEW, 0, 1, 2);
     expect(driver.cli(`TXN THEN 2 ${RAISE} 2 LEVEL.RAISE 99`)).toContain("level 99");

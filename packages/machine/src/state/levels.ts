@@ -12,7 +12,13 @@ export interface LevelRecord {
   readonly level: Level;
   /** The last report of each member and observer. A replica that has never reported supports only `level`. */
   readonly reports: ReadonlyMap<MemberNumber, LevelSupport>;
+  /** The epoch of the last raise, and the level with which that epoch began. */
+  readonly raise?: { readonly epoch: number; readonly from: Level };
 }
+
+/** The level with which an epoch began. All states from that commit up to the last one of the epoch give the same result. */
+export const levelOfEpoch = ({ level, raise }: LevelRecord, epoch: number): Level =>
+  raise === undefined || epoch > raise.epoch ? level : raise.from;
 
 export const supportOf = ({ level, reports }: LevelRecord, member: MemberNumber): Level =>
   Math.max(level, reports.get(member)?.level ?? 0);
@@ -51,7 +57,8 @@ export class Levels {
     const from = new Unpacker(record);
     const level = from.varint();
     const readReport = () => [from.varint(), { level: from.varint(), count: from.varint() }] as const;
-    return { level, reports: new Map(Array.from({ length: from.varint() }, readReport)) };
+    const reports = new Map(Array.from({ length: from.varint() }, readReport));
+    return from.done ? { level, reports } : { level, reports, raise: { epoch: from.varint(), from: from.varint() } };
   }
 
   /** The members that have not reported this level. */
@@ -61,8 +68,9 @@ export class Levels {
   }
 
   update(changes: Partial<LevelRecord>): void {
-    const { level, reports } = { ...this.record, ...changes };
+    const { level, raise, reports } = { ...this.record, ...changes };
     const numbers = [...reports].flatMap(([replica, report]) => [replica, report.level, report.count]);
+    if (raise !== undefined) numbers.push(raise.epoch, raise.from);
     this.#batch.put(LEVELS_KEY, [level, reports.size, ...numbers].map(varint).join(""));
     this.#mayHaveChanged = true;
   }
