@@ -1,7 +1,9 @@
 // The protocol of one replica in one epoch, without I/O. The runtime passes inputs in and calls `turn`. It then
 // collects the outputs: records for the log, own blocks for the other members, and commits for the state machine.
 import { type AuthorIndex, allocateBytes, type Committee, type Millis, type Round } from "@quorate/core";
+import { CertificateForm } from "./byzantine/certificate.ts";
 import { Block, headerBytesMax, NO_DIGEST, STAMP_MAX, withSignatures, writeHeader } from "./dag/block.ts";
+import { nextTogether, recordOf } from "./dag/block-record.ts";
 import { Dag } from "./dag/dag.ts";
 import { Intake } from "./dag/intake.ts";
 import { addMember, hasMember, makeMask } from "./dag/mask.ts";
@@ -20,6 +22,7 @@ export class EpochCore {
   readonly committee: Committee;
   readonly self: AuthorIndex;
   readonly rules: Rules;
+  readonly form: CertificateForm;
   readonly dag: Dag;
   readonly log: CommitLog;
   readonly intake: Intake;
@@ -39,10 +42,15 @@ export class EpochCore {
   #areRoundsWanted = false;
   #isCheckpointWanted = false;
 
-  constructor({ committee, origin, rules, self }: EngineOptions, submissions: PayloadSource, mark: MarkListener) {
+  constructor(
+    { committee, level = 1, origin, rules, self }: EngineOptions,
+    submissions: PayloadSource,
+    mark: MarkListener,
+  ) {
     this.committee = committee;
     this.self = self;
     this.rules = rules;
+    this.form = new CertificateForm(committee.members.length, level);
     this.mark = mark;
     this.#isCertified = committee.fault.byzantine > 0;
     this.#submissions = submissions;
@@ -69,8 +77,16 @@ export class EpochCore {
 
   /** Gives the new blocks to `append`, which returns the position in the log. */
   writeRecords(append: (round: Round, bytes: Uint8Array) => number): void {
-    for (const block of this.#records) block.position = append(block.round, block.bytes!);
-    this.#records.length = 0;
+    const records = this.#records;
+    if (this.#isCertified && this.form.isCompact)
+      for (let at = 0; at < records.length; ) {
+        const together = nextTogether(records, at);
+        const position = append(Math.max(...together.map(({ round }) => round)), recordOf(together));
+        for (const block of together) block.position = position;
+        at += together.length;
+      }
+    else for (const block of records) block.position = append(block.round, block.bytes!);
+    records.length = 0;
   }
 
   /** The own blocks that became durable since the last call. */

@@ -1,8 +1,14 @@
 // For the simulator and for tests only: frames, so that Byzantine members can forge them, and the rules, so that they can be applied
 // to a given DAG or broken on purpose.
 
+export {
+  type BlockSignature,
+  CertificateForm,
+  decodeSignatures,
+  encodeSignatures,
+  isFor,
+} from "./byzantine/certificate.ts";
 export { Certifier } from "./byzantine/certifier.ts";
-export { type BlockSignature, encodeSignatures, isFor, Signatures } from "./byzantine/signatures.ts";
 export { Signer } from "./byzantine/signer.ts";
 export { EpochCore } from "./core.ts";
 export {
@@ -19,6 +25,7 @@ export {
   withSignatures,
   writeHeader,
 } from "./dag/block.ts";
+export { blocksIn } from "./dag/block-record.ts";
 export { Dag } from "./dag/dag.ts";
 export { graphOf, type SlotState } from "./dag/graph.ts";
 export { Intake } from "./dag/intake.ts";

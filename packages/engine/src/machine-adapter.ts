@@ -8,6 +8,7 @@ import {
   type CommandGroup,
   type CommitIndex,
   type Digest,
+  type Level,
   LevelError,
   type LevelSupport,
   type MachineSnapshot,
@@ -37,6 +38,7 @@ interface Machine<Reply> {
   readonly membership: Membership;
   readonly time: Millis;
   levelToReport(replica: MemberNumber): LevelSupport | undefined;
+  levelOfEpoch(epoch: number): Level;
   flush(): void;
   applyInSteps(context: ApplyContext, groups: readonly CommandGroup[]): Generator<undefined, AppliedCommit<Reply>>;
   snapshot(): MachineSnapshot;
@@ -112,6 +114,10 @@ export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Repl
 
   levelToReport(replica: MemberNumber): LevelSupport | undefined {
     return this.#machine.levelToReport(replica);
+  }
+
+  levelOfEpoch(epoch: number): Level {
+    return this.#machine.levelOfEpoch(epoch);
   }
 
   flush(): void {

@@ -20,6 +20,7 @@ export type Mark =
   | "withdrawn-certified"
   | "commands-resubmitted"
   | "commands-overtaken"
+  | "blocks-withheld"
   | "blocks-from-log"
   | "blocks-deleted"
   | "end-signed"
@@ -65,6 +66,7 @@ export const MARKS: Readonly<Record<Mark, MarkLine>> = {
   "withdrawn-certified": info("a withdrawn proposal got a certificate"),
   "commands-resubmitted": info("an own block fell below the horizon: submitting its commands again"),
   "commands-overtaken": info("later own commands were ordered before an own block: refusing its commands"),
+  "blocks-withheld": debug("a block arrived only through other members: asking them for the next blocks of its author"),
   "blocks-from-log": debug("a member needs blocks that are not in memory: reading the block log"),
   "blocks-deleted": debug("a member needs blocks that the block log has deleted"),
   "end-signed": debug("the last state of the epoch is durable: waiting for the signatures of a quorum"),

@@ -3,14 +3,14 @@ import {
   type BlockRef,
   type CommitIndex,
   type Digest,
+  LEVEL_MAX,
   type Millis,
   Reader,
   type Round,
   SIGNATURE_BYTES,
   Writer,
 } from "@quorate/core";
-import { type BlockSignature, SIGNED_TOGETHER_MAX, Signatures } from "./byzantine/signatures.ts";
-import { DIGEST_BYTES } from "./dag/block.ts";
+import { type BlockSignature, CertificateForm } from "./byzantine/certificate.ts";
 import type { CommitPoint } from "./order/commit.ts";
 import type { Majority } from "./time/cluster-clock.ts";
 
@@ -61,6 +61,7 @@ export type Message =
   | { readonly kind: typeof WANT; readonly rounds: readonly Round[]; readonly position: number }
   /** Ends an answer to `WANT`. After `MORE`, the receiver asks again with this position. */
   | { readonly kind: typeof END; readonly outcome: Outcome; readonly position: number }
+  /** Requests single blocks. In Byzantine mode, a future block stands for all new blocks of its author up to that round. */
   | { readonly kind: typeof FETCH; readonly blocks: readonly BlockRef[] }
   /** Requests the round of the receiver's newest durable block, for a read barrier. */
   | { readonly kind: typeof FRONTIER_REQUEST; readonly id: number }
@@ -161,14 +162,18 @@ export function encodeMessage(message: Message): Uint8Array {
 }
 
 /** Undefined if the bytes are not a message. */
-export function decodeMessage(bytes: Uint8Array, members: number): Message | undefined {
+export function decodeMessage(
+  bytes: Uint8Array,
+  members: number,
+  form: CertificateForm = new CertificateForm(members, LEVEL_MAX),
+): Message | undefined {
   const reader = new Reader(bytes);
-  const message = readMessage(reader, members);
+  const message = readMessage(reader, members, form);
   reader.end();
   return reader.failure === undefined ? message : undefined;
 }
 
-function readMessage(reader: Reader, members: number): Message | undefined {
+function readMessage(reader: Reader, members: number, form: CertificateForm): Message | undefined {
   const kind = reader.byte();
   switch (kind) {
     case HEADS:
@@ -214,9 +219,9 @@ function readMessage(reader: Reader, members: number): Message | undefined {
       };
     }
     case SIGNATURE: {
-      const digests = reader.sized(SIGNED_TOGETHER_MAX * DIGEST_BYTES);
+      const digests = reader.sized(reader.remaining);
       const signed = { kind, digests, signature: reader.sized(SIGNATURE_BYTES) } as const;
-      return Signatures.isWellFormed(signed) ? signed : undefined;
+      return form.admits(signed) ? signed : undefined;
     }
     case REFUSAL:
       return { kind, round: reader.round() };

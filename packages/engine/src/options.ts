@@ -1,5 +1,5 @@
 // The rules that all members of an epoch share, and the settings of each replica.
-import type { AuthorIndex, CommitIndex, Committee, Digest, Millis, Round } from "@quorate/core";
+import type { AuthorIndex, CommitIndex, Committee, Digest, Level, Millis, Round } from "@quorate/core";
 
 /** Rules of the log. All members of an epoch must use the same values. */
 export interface Rules {
@@ -68,6 +68,11 @@ export interface EngineOptions {
   readonly self: AuthorIndex;
   readonly rules: Rules;
   readonly tuning: Tuning;
+  /**
+   * The feature level with which the epoch began. It selects the form of signatures for the whole epoch, because a member that is
+   * behind must be able to use them before it has applied a raise. Default: 1.
+   */
+  readonly level?: Level;
   /** Undefined in epoch 0. */
   readonly origin?: Origin | undefined;
 }

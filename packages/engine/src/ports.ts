@@ -16,6 +16,8 @@ export interface Counters {
   commands: number;
   reads: number;
   fetches: number;
+  /** Checks of signatures for blocks. */
+  checks: number;
 }
 
 /** The event loop and its clocks. */

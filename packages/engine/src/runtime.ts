@@ -13,8 +13,10 @@ import {
 import { Certifier } from "./byzantine/certifier.ts";
 import { Signatures } from "./byzantine/signatures.ts";
 import { SIGNED_KIND, Signer } from "./byzantine/signer.ts";
+import { WithheldBlocks } from "./byzantine/withheld.ts";
 import { EpochCore } from "./core.ts";
 import { BLOCK_KIND, Block, isBlock, isProposal } from "./dag/block.ts";
+import { blocksIn } from "./dag/block-record.ts";
 import { decodeBlock } from "./dag/decode-block.ts";
 import { type GraphRound, graphOf } from "./dag/graph.ts";
 import { hasMember } from "./dag/mask.ts";
@@ -73,7 +75,8 @@ const WAITING_COMMITS_MAX = 256;
 const START_BATCH = 256;
 
 export function newCounters(): Counters {
-  return { turns: 0, syncs: 0, frames: 0, ownBlocks: 0, blocks: 0, commits: 0, commands: 0, reads: 0, fetches: 0 };
+  const traffic = { frames: 0, ownBlocks: 0, blocks: 0, fetches: 0, checks: 0 };
+  return { turns: 0, syncs: 0, commits: 0, commands: 0, reads: 0, ...traffic };
 }
 
 export function createRuntime<T extends Ticket>(options: EngineOptions, ports: Ports<T>): Runtime<T> {
@@ -166,9 +169,10 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
       send,
     );
     if (crypto === undefined) return;
-    const signatures = new Signatures(committee.members.length, self, crypto);
+    const signatures = new Signatures(committee.members.length, self, crypto, this.counters);
     this.#signer = new Signer(core, this.#clock, { log, signatures }, send);
-    this.#certifier = new Certifier(core, this.#signer, { budgets, crypto, links, signatures });
+    const withheld = new WithheldBlocks(core, send);
+    this.#certifier = new Certifier(core, this.#signer, { budgets, crypto, links, signatures, withheld });
   }
 
   get #isRestoring(): boolean {
@@ -313,8 +317,9 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     // The replica fetches a dropped block when it has room again.
     if (frame[0] === BLOCK_KIND && this.#isFull) return;
     const { committee, rules } = this.#options;
+    const { form } = this.#core;
     const decoded =
-      frame[0] === BLOCK_KIND ? decodeBlock(frame, committee, rules) : decodeMessage(frame, committee.members.length);
+      frame[0] === BLOCK_KIND ? decodeBlock(frame, committee, rules, form) : decodeMessage(frame, form.members, form);
     if (decoded === undefined) {
       this.#core.mark("frame-malformed", { member: from, kind: frame[0] ?? 0, bytes: frame.length });
       return;
@@ -413,16 +418,19 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     let blocks: Block[] = [];
     let base: Checkpoint | undefined;
     for (const { bytes, position } of records) {
+      const found = blocksIn(bytes).filter((each) => isBlock(each, committee.epoch, committee.members.length));
       if (bytes[0] === RECOVERY_KIND) this.#recovery.found(bytes);
       else if (bytes[0] === VERDICT_KIND) this.#comparison.found(bytes);
       else if (bytes[0] === SIGNED_KIND) this.#signer?.found(bytes);
-      else if (isBlock(bytes, committee.epoch, committee.members.length)) {
-        const block = new Block(bytes, committee.members.length);
-        block.position = position;
-        this.#certifier?.identify(block);
-        if (!isProposal(bytes)) blocks.push(block);
-        if (block.author === self) core.own.found(block.round, block);
-      } else {
+      else if (found.length > 0)
+        for (const each of found) {
+          const block = new Block(each, committee.members.length);
+          block.position = position;
+          this.#certifier?.identify(block);
+          if (!isProposal(each)) blocks.push(block);
+          if (block.author === self) core.own.found(block.round, block);
+        }
+      else {
         const checkpoint = decodeCheckpoint(bytes, committee.members.length);
         if (checkpoint !== undefined) core.own.found(checkpoint.ownRound);
         if (checkpoint === undefined || checkpoint.point.index > this.#ports.machine.index) continue;

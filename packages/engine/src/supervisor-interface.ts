@@ -7,6 +7,7 @@ import type {
   CommitIndex,
   Epoch,
   EpochMember,
+  Level,
   LevelSupport,
   MemberNumber,
   Membership,
@@ -46,6 +47,8 @@ export interface SupervisedMachine<T extends Ticket = Ticket> extends StateMachi
   readonly time: Millis;
   /** The report of this build's feature level, if the state has another level for the member or observer. */
   levelToReport(replica: MemberNumber): LevelSupport | undefined;
+  /** The feature level with which the present epoch began, or the epoch that the last commit has ended. */
+  levelOfEpoch(epoch: number): Level;
   readonly chain: Chain;
   /** Begins to make the state durable now. The owner calls `stateDurable` afterwards. */
   flush(): void;

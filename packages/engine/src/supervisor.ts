@@ -732,7 +732,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     const origin = last && { index: epoch.start, time: last.time, digest: last.digest };
     const isCurrent = (): boolean => this.#running === running;
     const runtime = createRuntime(
-      { committee, self: epoch.members.indexOf(self), rules, tuning, origin },
+      { committee, self: epoch.members.indexOf(self), rules, tuning, origin, level: machine.levelOfEpoch(epoch.epoch) },
       {
         loop: loopOf(loop, (time, run) => isCurrent() && this.#wakeRuntimeAt(time, run)),
         log: logOf(epoch, log),

@@ -2,7 +2,7 @@
 import { concatBytes } from "@quorate/core";
 import { createToyCrypto, World } from "@quorate/sim";
 import { expect, it } from "vitest";
-import { encodeSignatures } from "../src/byzantine/signatures.ts";
+import { encodeSignatures } from "../src/byzantine/certificate.ts";
 import {
   BLOCK_KIND,
   Block,

@@ -2,7 +2,7 @@
 import { concatBytes } from "@quorate/core";
 import { World } from "@quorate/sim";
 import { expect, it } from "vitest";
-import { encodeSignatures } from "../src/byzantine/signatures.ts";
+import { CertificateForm, encodeSignatures } from "../src/byzantine/certificate.ts";
 import {
   type BlockHeader,
   headerBytesMax,
@@ -17,6 +17,7 @@ import { DEFAULT_RULES } from "../src/options.ts";
 import { committeeOf } from "./committee.ts";
 
 const COMMITTEE = committeeOf(4, 0, 1);
+const FORM = new CertificateForm(4, 2);
 const NONE = new Uint8Array(0);
 const signed = (digests: number, signature = 64) => ({
   digests: new Uint8Array(digests),
@@ -43,7 +44,7 @@ it.each([
   ["a block with a certificate", withSignatures(content(), CERTIFICATE)],
   ["a small block without signatures", stripped(100)],
 ])("%s is well-formed", (_, frame) => {
-  expect(decodeBlock(frame, COMMITTEE, DEFAULT_RULES)?.round).toBe(9);
+  expect(decodeBlock(frame, COMMITTEE, DEFAULT_RULES, FORM)?.round).toBe(9);
 });
 
 it.each([
@@ -60,7 +61,7 @@ it.each([
   ["the signature of an unknown member", withSignatures(content(), encodeSignatures(new Map([[4, signed(32)]])))],
   ["a signature for five blocks", withSignatures(content(), encodeSignatures(new Map([[0, signed(160)]])))],
 ])("a block with %s is malformed", (_, frame) => {
-  expect(decodeBlock(frame, COMMITTEE, DEFAULT_RULES)).toBeUndefined();
+  expect(decodeBlock(frame, COMMITTEE, DEFAULT_RULES, FORM)).toBeUndefined();
 });
 
 it.each<[string, Message]>([

@@ -87,7 +87,14 @@ export {
   randomWorkerScenario,
 } from "./scenario/random-scenario.ts";
 export { findScenario, RANDOM, RANDOM_SCENARIOS, SCENARIOS } from "./scenario/registry.ts";
-export { committeeOf, defineScenario, equalStakes, type Scenario, type Violation } from "./scenario/scenario.ts";
+export {
+  committeeOf,
+  defineScenario,
+  equalStakes,
+  regionDelays,
+  type Scenario,
+  type Violation,
+} from "./scenario/scenario.ts";
 export { randomUpgradeScenario } from "./scenario/upgrade.ts";
 export {
   type Request as SimulatedRequest,

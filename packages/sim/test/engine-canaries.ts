@@ -1,6 +1,7 @@
 // Broken rules of the engine.
 import type { Thresholds } from "@quorate/core";
 import {
+  Certifier,
   decodeMessage,
   EpochCore,
   EpochSupervisor,
@@ -146,6 +147,21 @@ export const ENGINE_CANARIES: readonly Canary[] = [
     about: "members sign several blocks of an author in a round",
     scenario: () => findScenario("byzantine-equivocate", 1)!,
     sabotage: () => replace(Signer.prototype, "mayFollow", () => true),
+    report: /the logs differ/,
+  },
+  {
+    name: "shared-certificate",
+    about: "a certificate counts for all blocks that its first signature covers",
+    scenario: () => findScenario("byzantine-equivocate", 1)!,
+    sabotage: () => replace(Certifier.prototype, "isCovered", () => true),
+    // The member passes on a certificate that does not prove its block.
+    report: /the honest member \d+ is ignored/,
+  },
+  {
+    name: "borrowed-certificate",
+    about: "a member checks the signatures of a certificate, but not which blocks they cover",
+    scenario: () => findScenario("borrowed-certificates", 1)!,
+    sabotage: () => replace(Certifier.prototype, "isFor", () => true),
     report: /the logs differ/,
   },
   {

@@ -2,13 +2,13 @@
 import {
   Answers,
   type Block,
+  CertificateForm,
   Certifier,
   EpochCore,
   hasMember,
   Intake,
   OwnBlocks,
   Recovery,
-  Signatures,
 } from "@quorate/engine/internals";
 import { findScenario } from "../src/scenario/registry.ts";
 import type { Scenario } from "../src/scenario/scenario.ts";
@@ -101,7 +101,7 @@ export const RARE_PATH_CANARIES: readonly RarePathCanary[] = [
     name: "signature-of-any-size",
     about: "members store signatures for digests of any size",
     scenario: () => findScenario("padded-signatures", 1)!,
-    sabotage: () => replace(Signatures, "isWellFormed", () => true),
+    sabotage: () => replace(CertificateForm.prototype, "admits", () => true),
     appliesTo: ({ adversaries }) => adversaries.members.length > 0 && adversaries.behaviours.includes("malform"),
     report: /honest member \d+ (is ignored|sent a malformed frame)/,
   },

@@ -6,15 +6,10 @@ import { Block, isProposal, withSignatures } from "../dag/block.ts";
 import { StrippedBlocks } from "../dag/stripped-blocks.ts";
 import type { Crypto, Links } from "../ports.ts";
 import type { Budgets } from "../sync/budgets.ts";
-import {
-  type BlockSignature,
-  decodeSignatures,
-  encodeSignatures,
-  isFor,
-  keyOf,
-  type Signatures,
-} from "./signatures.ts";
+import { type BlockSignature, decodeSignatures, encodeSignatures, isFor, keyOf } from "./certificate.ts";
+import type { KeptSignature, Signatures } from "./signatures.ts";
 import type { Signer } from "./signer.ts";
+import type { WithheldBlocks } from "./withheld.ts";
 
 const RESEND_MS = 50;
 /**
@@ -24,11 +19,15 @@ const RESEND_MS = 50;
 const REFUSED_MS = 250;
 const REFUSED_DOUBLINGS_MAX = 6;
 
+/** Valid signatures of members with a quorum of stake. */
+type Quorum = ReadonlyMap<AuthorIndex, KeptSignature>;
+
 interface CertifierPorts {
   readonly budgets: Budgets;
   readonly crypto: Crypto;
   readonly links: Links;
   readonly signatures: Signatures;
+  readonly withheld: WithheldBlocks;
 }
 
 export class Certifier {
@@ -39,6 +38,7 @@ export class Certifier {
   readonly #crypto: Crypto;
   readonly #links: Links;
   readonly #signatures: Signatures;
+  readonly #withheld: WithheldBlocks;
   /** The own block that is proposed, and when to propose it again. */
   #own: Block | undefined;
   #resendAt: Millis = 0;
@@ -50,7 +50,7 @@ export class Certifier {
   readonly isIgnored: boolean[];
   wakeAt: Millis = Number.POSITIVE_INFINITY;
 
-  constructor(core: EpochCore, signer: Signer, { budgets, crypto, links, signatures }: CertifierPorts) {
+  constructor(core: EpochCore, signer: Signer, { budgets, crypto, links, signatures, withheld }: CertifierPorts) {
     this.#budgets = budgets;
     this.#core = core;
     this.#committee = core.committee;
@@ -58,6 +58,7 @@ export class Certifier {
     this.#crypto = crypto;
     this.#links = links;
     this.#signatures = signatures;
+    this.#withheld = withheld;
     this.#stripped = new StrippedBlocks(core.dag.members);
     this.isIgnored = core.committee.members.map(() => false);
   }
@@ -94,6 +95,7 @@ export class Certifier {
     for (const proved of chain) intake.offer(proved, from);
     // The intake had no room, so the sender could repeat the certificate.
     if (intake.isNew(needed)) this.#budgets.charge(from, "certificates", 1, now);
+    else this.#withheld.missed(block.author);
   }
 
   #ignore(member: AuthorIndex): void {
@@ -129,8 +131,8 @@ export class Certifier {
     if (own !== undefined && now >= this.#resendAt && !this.#signatures.of(keyOf(own.digest)).has(this.#core.self))
       this.#signer.signOwn(own, now);
     for (const key of this.#signatures.takeChanged()) {
-      const block = this.#signer.proposal(key);
-      if (block !== undefined && this.#core.intake.isNew(block)) this.#certify(block, key);
+      const signatures = this.#waiting(key) && this.#quorumFor(key);
+      if (signatures !== undefined) this.#certify(signatures);
     }
     if (now >= this.#withdrawAt) this.#withdraw(now);
   }
@@ -143,8 +145,9 @@ export class Certifier {
     own.withdraw(dag.tip, now);
   }
 
-  /** Sends the own block to members that have not signed it, at once and then periodically. */
+  /** Asks for withheld blocks. Sends the own block to members that have not signed it, at once and then periodically. */
   run(now: Millis): void {
+    this.#withheld.run();
     const block = this.#core.own.proposed;
     this.wakeAt = block === undefined ? Number.POSITIVE_INFINITY : this.#resendAt;
     if (block === undefined || now < this.#resendAt) return;
@@ -154,41 +157,70 @@ export class Certifier {
       if (isLinked && !signers.has(member)) this.#links.send(member, "blocks", block.bytes!);
   }
 
-  /** Accepts a proposal if a quorum signed it. Checks no more signatures than that takes. */
-  #certify(block: Block, key: string): void {
+  /** The proposal with this key, if it still needs a certificate. */
+  #waiting(key: string): Block | undefined {
+    const block = this.#signer.proposal(key);
+    return block !== undefined && this.#core.intake.isNew(block) ? block : undefined;
+  }
+
+  /** Valid signatures of a quorum for a block, if there are enough. Checks no more signatures than that takes. */
+  #quorumFor(key: string): Quorum | undefined {
     const { stakes, thresholds } = this.#committee;
     const known = this.#signatures.of(key);
     let offeredStake = 0;
     for (const member of known.keys()) if (!this.isIgnored[member]) offeredStake += stakes[member]!;
-    if (offeredStake < thresholds.quorum) return;
+    if (offeredStake < thresholds.quorum) return undefined;
     const offered = [...known].filter(([member]) => !this.isIgnored[member]);
     // Checked signatures first, then those that cover the most blocks.
     offered.sort(([, a], [, b]) => Number(b.isValid) - Number(a.isValid) || b.digests.length - a.digests.length);
-    const signatures = new Map<AuthorIndex, BlockSignature>();
+    const signatures = new Map<AuthorIndex, KeptSignature>();
     let stake = 0;
     for (const [member, signed] of offered) {
       if (stake >= thresholds.quorum) break;
       if (!this.#signatures.isValid(member, signed)) {
         this.#ignore(member);
-        this.#certify(block, key);
-        return;
+        return this.#quorumFor(key);
       }
       signatures.set(member, signed);
       stake += stakes[member]!;
     }
-    const certified = new Block(withSignatures(block.content, encodeSignatures(signatures)), this.#core.dag.members);
-    certified.digest = block.digest;
-    this.#core.intake.offer(certified, block.author);
+    return signatures;
+  }
+
+  /** Accepts each proposal that all of these signatures cover. The blocks get the same certificate, which the log stores once. */
+  #certify(signatures: Quorum): void {
+    const { dag, form, intake } = this.#core;
+    const certificate = encodeSignatures(signatures, form.isCompact);
+    const [first] = signatures.values();
+    for (const key of first!.keys) {
+      const block = this.#waiting(key);
+      if (block === undefined || !this.isCovered(key, signatures)) continue;
+      const certified = new Block(withSignatures(block.content, certificate), dag.members);
+      certified.digest = block.digest;
+      intake.offer(certified, block.author);
+    }
+  }
+
+  /** Whether each of these signatures covers the block. Members sign different lists, so one signature says nothing of the others. */
+  isCovered(key: string, signatures: Quorum): boolean {
+    const known = this.#signatures.of(key);
+    for (const [member, signed] of signatures) if (known.get(member) !== signed) return false;
+    return true;
   }
 
   /** Whether a quorum signed the block. All signatures must be valid, because this replica passes them on. */
   #isCertified({ digest, signatures }: Block): boolean {
     const { stakes, thresholds } = this.#committee;
     let stake = 0;
-    for (const [member, signed] of decodeSignatures(signatures, stakes.length) ?? []) {
-      if (!isFor(signed, digest) || !this.#signatures.isValid(member, signed)) return false;
+    for (const [member, signed] of decodeSignatures(signatures, this.#core.form) ?? []) {
+      if (!this.isFor(signed, digest) || !this.#signatures.isValid(member, signed)) return false;
       stake += stakes[member]!;
     }
     return stake >= thresholds.quorum;
+  }
+
+  /** A valid signature proves only the blocks in its list. */
+  isFor(signed: BlockSignature, digest: Uint8Array): boolean {
+    return isFor(signed, digest);
   }
 }

@@ -2,7 +2,16 @@
 //
 // An honest member signs the blocks of an author in the order of their rounds, one in each round, and only if they continue the
 // author's chain. Two certificates share an honest signer, so all certified blocks of an author form one chain.
-import { type AuthorIndex, type BlockRef, equalBytes, type Millis, Reader, type Round, Writer } from "@quorate/core";
+import {
+  type AuthorIndex,
+  type BlockRef,
+  equalBytes,
+  MEMBERS_MAX,
+  type Millis,
+  Reader,
+  type Round,
+  Writer,
+} from "@quorate/core";
 import type { EpochCore } from "../core.ts";
 import type { Block } from "../dag/block.ts";
 import { hasMember } from "../dag/mask.ts";
@@ -10,7 +19,8 @@ import { FETCH, type Message, REFUSAL, SIGNATURE } from "../messages.ts";
 import type { Log } from "../ports.ts";
 import { blockCommandsMax } from "../propose/submissions.ts";
 import { type ClusterClock, STAMP_AHEAD_MS_MAX } from "../time/cluster-clock.ts";
-import { type BlockSignature, keyOf, SIGNED_TOGETHER_MAX, type Signatures } from "./signatures.ts";
+import { type BlockSignature, keyOf } from "./certificate.ts";
+import type { Signatures } from "./signatures.ts";
 
 /** First byte of the record of a signature. */
 export const SIGNED_KIND = 34;
@@ -51,7 +61,7 @@ export class Signer {
   readonly #signed: SignedBlock[];
   /** Blocks to sign whose records are not durable yet. */
   #unsent: SignedBlock[] = [];
-  /** The own proposal, until it is signed. */
+  /** The newest own proposal. */
   #own: SignedBlock | undefined;
   /** The end of the wait for more proposals to sign together. */
   #holdUntil: Millis = 0;
@@ -153,33 +163,35 @@ export class Signer {
   }
 
   get #hasWaiting(): boolean {
-    return this.#unsent.length > 0 || this.#own !== undefined;
+    return this.#unsent.length > 0 || (this.#own !== undefined && this.#own.signature === undefined);
   }
 
   #isDue(now: Millis): boolean {
     return now >= this.#holdUntil || !this.#expectsMore();
   }
 
-  /** Begins to wait for more proposals, which saves syncs and signatures. */
+  /**
+   * Begins to wait for more proposals, which saves syncs and signatures. All members check a further signature, so a large committee
+   * with distant members waits longer.
+   */
   #hold(now: Millis): void {
-    if (!this.#hasWaiting) this.#holdUntil = now + this.#core.pace.batchMs;
+    if (this.#hasWaiting) return;
+    const { dag, pace } = this.#core;
+    this.#holdUntil = now + Math.max(pace.batchMs, (pace.messageMs * dag.members) / MEMBERS_MAX);
   }
 
   /**
-   * Under load all members propose their blocks of a round at the same time. One sync and one signature then cover all of
-   * them.
+   * Members propose their blocks of a round at the same time: under load, and when they join a round in which a block counts. One
+   * sync and one signature then cover all of them.
    */
   #expectsMore(): boolean {
     const { dag, pace } = this.#core;
     const ownRound = this.#core.own.round;
-    const isLoaded = (member: AuthorIndex) =>
-      [1, 2].some((back) => (dag.get(ownRound - back, member)?.commands ?? 0) > 0);
+    const isDue = (member: AuthorIndex) =>
+      dag.top >= ownRound || [1, 2].some((back) => (dag.get(ownRound - back, member)?.commands ?? 0) > 0);
     return pace.linked.some(
       (isLinked, member) =>
-        isLinked &&
-        this.#signed[member]!.round < ownRound &&
-        dag.headRound(member) === ownRound - 1 &&
-        isLoaded(member),
+        isLinked && this.#signed[member]!.round < ownRound && dag.headRound(member) === ownRound - 1 && isDue(member),
     );
   }
 
@@ -214,10 +226,13 @@ export class Signer {
 
   /** Signs blocks and the own proposal, and sends the signatures to all members. */
   #sign(others: readonly SignedBlock[]): void {
-    const blocks = this.#own === undefined ? others : [this.#own, ...others];
-    this.#own = undefined;
-    for (let at = 0; at < blocks.length; at += SIGNED_TOGETHER_MAX) {
-      const together = blocks.slice(at, at + SIGNED_TOGETHER_MAX);
+    const own = this.#own;
+    const { blocksMax } = this.#core.form;
+    // If there is room, sign the own proposal again. Then all members sign the same blocks, and one certificate proves them all.
+    const isRepeated = own?.round === this.#core.own.proposed?.round && others.length % blocksMax > 0;
+    const blocks = own !== undefined && (own.signature === undefined || isRepeated) ? [own, ...others] : others;
+    for (let at = 0; at < blocks.length; at += blocksMax) {
+      const together = blocks.slice(at, at + blocksMax);
       const signature = this.#signatures.sign(together.map(({ digest }) => digest));
       for (const signed of together) signed.signature = signature;
       this.#broadcast(signature);

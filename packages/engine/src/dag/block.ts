@@ -4,7 +4,7 @@
 //   · mask of parents in the round before · mask of votes in the same round · late parents (author 1, round 4)
 //   · in Byzantine mode: digest of the author's previous block 32
 //   · payload
-//   · in Byzantine mode: signatures of the preceding bytes (`signatures.ts`) · their size 2, or `STRIPPED`
+//   · in Byzantine mode: certificate for the preceding bytes (`certificate.ts`) · their size 2, or `STRIPPED`
 //
 // Numbers are little-endian. A mask has one bit for each member, in whole bytes.
 import { type AuthorIndex, concatBytes, type Millis, type Round } from "@quorate/core";
@@ -33,6 +33,7 @@ export const DIGEST_BYTES = 32;
 const SIZE_BYTES = 2;
 /** Replaces the size of the signatures in a stripped block. See `stripped-blocks.ts`. */
 const STRIPPED = 0xffff;
+export const CERTIFICATE_BYTES_MAX: number = STRIPPED - 1;
 const NO_PARENTS: readonly Block[] = [];
 export const NO_DIGEST: Uint8Array = new Uint8Array(DIGEST_BYTES);
 

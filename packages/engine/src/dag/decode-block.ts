@@ -1,7 +1,7 @@
 // Checks a block from another member completely, before any part of it is stored. Only the checks that need other blocks or
 // cryptography come later: in `Intake`, `Signer` and `Certifier`.
 import type { Committee } from "@quorate/core";
-import { decodeSignatures } from "../byzantine/signatures.ts";
+import { type CertificateForm, decodeSignatures } from "../byzantine/certificate.ts";
 import type { Rules } from "../options.ts";
 import { Block, isBlock, isProposal, isSigned, STAMP_MAX } from "./block.ts";
 import { hasMember } from "./mask.ts";
@@ -9,7 +9,12 @@ import { isPayload } from "./payload.ts";
 import { STRIPPED_PAYLOAD_BYTES_MAX } from "./stripped-blocks.ts";
 
 /** Undefined if no honest member of this committee sends these bytes. */
-export function decodeBlock(bytes: Uint8Array, committee: Committee, rules: Rules): Block | undefined {
+export function decodeBlock(
+  bytes: Uint8Array,
+  committee: Committee,
+  rules: Rules,
+  form: CertificateForm,
+): Block | undefined {
   const members = committee.members.length;
   const isByzantine = committee.fault.byzantine > 0;
   if (!isBlock(bytes, committee.epoch, members) || isSigned(bytes) !== isByzantine) return undefined;
@@ -18,7 +23,7 @@ export function decodeBlock(bytes: Uint8Array, committee: Committee, rules: Rule
   if (payload.length > (isStripped ? STRIPPED_PAYLOAD_BYTES_MAX : rules.payloadBytesMax)) return undefined;
   if (!isPayload(payload, commands) || time > STAMP_MAX || !hasOrderedParents(block, members)) return undefined;
   const hasCertificate = isByzantine && !isStripped && !isProposal(bytes);
-  return hasCertificate && decodeSignatures(block.signatures, members) === undefined ? undefined : block;
+  return hasCertificate && decodeSignatures(block.signatures, form) === undefined ? undefined : block;
 }
 
 /** Whether the block has at most one parent of each member, and the late parents in the order of their authors. */

@@ -39,6 +39,8 @@ export class Pace {
   readonly #self: AuthorIndex;
   readonly #dag: Dag;
   readonly #linked: boolean[];
+  /** By member: the round up to which no own block waits for the member's blocks. */
+  readonly #passedUpTo: Round[];
   /** Usual time of a message to another member, and of a sync. */
   #messageMs: Millis = 1;
   #syncMs: Millis = 1;
@@ -58,6 +60,7 @@ export class Pace {
     this.#self = self;
     this.#dag = dag;
     this.#linked = committee.members.map(() => false);
+    this.#passedUpTo = committee.members.map(() => 0);
   }
 
   /** By member: whether its link is up. */
@@ -72,6 +75,11 @@ export class Pace {
 
   setLinked(member: AuthorIndex, isLinked: boolean): void {
     this.#linked[member] = isLinked;
+  }
+
+  /** Up to this round, own blocks do not wait for the member's blocks. */
+  pass(member: AuthorIndex, upTo: Round): void {
+    this.#passedUpTo[member] = upTo;
   }
 
   /** Sets the usual time of one message. In Byzantine mode a block counts after two: a proposal and signatures. */
@@ -156,7 +164,8 @@ export class Pace {
     if ((this.#dag.at(round)?.stake ?? 0) >= thresholds.quorum) return true;
     for (const [member, isLinked] of this.linked.entries()) {
       const head = this.#dag.headRound(member);
-      if (isLinked && member !== this.#self && head < round - 1 && head >= round - 1 - RECENT_ROUNDS) return false;
+      const isAwaited = isLinked && member !== this.#self && round > this.#passedUpTo[member]!;
+      if (isAwaited && head < round - 1 && head >= round - 1 - RECENT_ROUNDS) return false;
     }
     return true;
   }

@@ -3,7 +3,8 @@
 // Each member has one queue of limited size, at most one read of the log at a time, and a budget of bytes.
 import type { AuthorIndex, BlockRef, Millis, Round } from "@quorate/core";
 import type { EpochCore } from "../core.ts";
-import { BLOCK_KIND, Block, isProposal, readWord, withoutSignatures } from "../dag/block.ts";
+import { Block, isProposal, readWord, withoutSignatures } from "../dag/block.ts";
+import { blocksIn } from "../dag/block-record.ts";
 import { isProvedBy, lastRoundOfChain } from "../dag/stripped-blocks.ts";
 import { ALL, END, FETCH_MAX, GONE, type Message, MORE, type Outcome } from "../messages.ts";
 import type { Checkpoints } from "../order/checkpoints.ts";
@@ -19,6 +20,8 @@ interface Requests {
   want: { readonly rounds: readonly Round[]; readonly position: number } | undefined;
   /** Single blocks, in order. */
   blocks: Block[];
+  /** Byzantine mode, by author: the member asked for a block that is not here yet. It gets each new block up to that round. */
+  readonly ahead: Map<AuthorIndex, { after: Round; upTo: Round }>;
   isReading: boolean;
 }
 
@@ -55,15 +58,24 @@ export class Answers {
     this.#bytesMax = bytesMax;
     this.#readDone = readDone;
     this.#send = send;
-    this.#requests = core.committee.members.map(() => ({ want: undefined, blocks: [], isReading: false }));
+    this.#requests = core.committee.members.map(() => ({
+      want: undefined,
+      blocks: [],
+      ahead: new Map(),
+      isReading: false,
+    }));
   }
 
   /** A member asks for single blocks. If its queue is full, it must ask again. */
   fetch(from: AuthorIndex, refs: readonly BlockRef[]): void {
-    const { blocks } = this.#requests[from]!;
+    const { committee, dag } = this.#core;
+    const { ahead, blocks } = this.#requests[from]!;
     const queued = new Set(blocks);
     for (const { author, round } of refs) {
-      const block = this.#core.dag.get(round, author);
+      const after = dag.headRound(author);
+      if (committee.fault.byzantine > 0 && round > Math.max(after, ahead.get(author)?.upTo ?? 0))
+        ahead.set(author, { after: ahead.get(author)?.after ?? after, upTo: round });
+      const block = dag.get(round, author);
       if (block === undefined || queued.has(block) || blocks.length >= FETCH_MAX) continue;
       queued.add(block);
       blocks.push(block, ...this.#proofOf(block));
@@ -79,12 +91,14 @@ export class Answers {
     const requests = this.#requests[member]!;
     requests.want = undefined;
     requests.blocks = [];
+    requests.ahead.clear();
   }
 
   run(now: Millis): void {
     this.wakeAt = Number.POSITIVE_INFINITY;
     for (let member = 0; member < this.#requests.length; member++) {
       const requests = this.#requests[member]!;
+      if (requests.ahead.size > 0) this.#queueNewBlocks(requests);
       while (!requests.isReading && (requests.blocks.length > 0 || requests.want !== undefined)) {
         if (this.#budgets.allows(member, "bytes", now)) this.#serveNext(member, requests);
         else {
@@ -92,6 +106,16 @@ export class Answers {
           break;
         }
       }
+    }
+  }
+
+  #queueNewBlocks({ ahead, blocks }: Requests): void {
+    for (const [author, request] of ahead) {
+      const head = this.#core.dag.heads[author];
+      if (head === undefined || head.round <= request.after) continue;
+      request.after = head.round;
+      if (head.round <= request.upTo && blocks.length < FETCH_MAX) blocks.push(head);
+      if (head.round >= request.upTo) ahead.delete(author);
     }
   }
 
@@ -162,14 +186,19 @@ export class Answers {
   #sendFromLog(to: AuthorIndex, rounds: readonly Round[], position: number): void {
     this.#read(to, position, this.#bytesMax, (records) => {
       const { dag, own, self } = this.#core;
-      const blocks: Block[] = [];
-      for (const { bytes } of records) {
+      const isWanted = (bytes: Uint8Array): boolean => {
         const author = bytes[2]!;
         const round = readWord(bytes, 8);
         // Own blocks that are not durable are in the log already, and must not be sent.
-        const isWanted = round > rounds[author]! && (author !== self || round <= own.durableRound);
-        if (bytes[0] === BLOCK_KIND && !isProposal(bytes) && isWanted) blocks.push(new Block(bytes, dag.members));
-        else this.#charge(to, bytes.length);
+        return round > rounds[author]! && (author !== self || round <= own.durableRound) && !isProposal(bytes);
+      };
+      const blocks: Block[] = [];
+      for (const { bytes } of records) {
+        const found = blocksIn(bytes);
+        if (found.length === 0) this.#charge(to, bytes.length);
+        for (const each of found)
+          if (isWanted(each)) blocks.push(new Block(each, dag.members));
+          else this.#charge(to, each.length);
       }
       this.#sendBlocks(to, blocks);
       const last = records.at(-1);
@@ -204,12 +233,15 @@ export class Answers {
     return proof;
   }
 
-  #sendBlock(to: AuthorIndex, { bytes, position }: Block): void {
+  #sendBlock(to: AuthorIndex, { author, bytes, position, round }: Block): void {
     if (bytes !== undefined) this.#sendFrame(to, bytes);
     else
       this.#read(to, position, 1, ([record]) => {
         // If the log has deleted the block meanwhile, it returns a later record.
-        if (record?.position === position) this.#sendFrame(to, record.bytes);
+        if (record?.position !== position) return;
+        for (const each of blocksIn(record.bytes))
+          if (each[2] === author && readWord(each, 8) === round) this.#sendFrame(to, each);
+          else this.#charge(to, each.length);
       });
   }
 

@@ -1,6 +1,6 @@
 // A Byzantine member. It runs the real runtime, and this code changes, repeats, delays or drops the frames that the runtime sends.
 // The member signs every block that it receives. Byzantine members share their plans.
-import { type AuthorIndex, type Committee, type Crypto, equalBytes, type Round } from "@quorate/core";
+import { type AuthorIndex, type Committee, type Crypto, concatBytes, equalBytes, type Round } from "@quorate/core";
 import {
   ALL,
   BLOCK_KIND,
@@ -30,11 +30,14 @@ import {
 } from "@quorate/engine/internals";
 import type { Rng } from "../rng.ts";
 import {
+  borrowedCertificate,
   expensiveRequest,
   FalseSource,
   malformedBlock,
   malformedSignature,
   oldCertificates,
+  otherBlock,
+  paddedSignature,
   signDigests,
 } from "./attacks.ts";
 
@@ -120,6 +123,8 @@ export class Adversary {
   /** The members that receive the second block before the first one. */
   #isVictim: readonly boolean[] = [];
   readonly #seen: Uint8Array[] = [];
+  /** The digests of the newest proposals of other members. */
+  #signed: readonly Uint8Array[] = [];
   /** Round of the newest own block, and the last round in which this member acts. */
   #round: Round = 0;
   #until: Round = 0;
@@ -166,11 +171,18 @@ export class Adversary {
     const isForking = isActing && (this.#coalition.does("equivocate", 0.9) || this.#coalition.does("forge", 0.5));
     if (isProposal(frame) && isForking) return this.#fork(to, frame);
     if (isStripped(frame) && this.#coalition.does("forge")) return [{ frame: this.#forge(frame), delay }];
+    // A false certificate ends the influence of its member.
+    if (frame[0] === BLOCK_KIND && !isProposal(frame) && !isStripped(frame) && this.#coalition.does("forge", 0.02))
+      return [
+        { frame: borrowedCertificate(this.#crypto, frame, this.#committee.members.length, rng.chance(0.5)), delay },
+      ];
     if (frame[0] === BLOCK_KIND && isActing && this.#coalition.does("malform", 0.3))
       return [{ frame: malformedBlock(frame, this.#committee.members.length, rng), delay }];
     if (frame[0] === STATE && this.#withholdsFirstPiece(to, frame)) return [];
     const isProof = frame[0] === SIGNATURE || (frame[0] === BLOCK_KIND && !isProposal(frame));
     if (isProof && isActing && this.#coalition.does("withhold", 0.5)) return [];
+    const isLeftOut = to === this.#round % this.#committee.members.length;
+    if (isProposal(frame) && isActing && isLeftOut && this.#coalition.does("withhold")) return [];
     return [{ frame: frame[0] === BLOCK_KIND ? frame : this.#misreport(frame), delay }];
   }
 
@@ -221,9 +233,21 @@ export class Adversary {
     if (author !== this.#self && this.#coalition.does("refuse", 0.5))
       this.#send(author, encodeMessage({ kind: REFUSAL, round }));
     const digest = this.#crypto.hash(content);
-    const signature = this.#coalition.does("malform", 0.3)
-      ? malformedSignature(this.#crypto, digest, this.#coalition.rng)
-      : signDigests(this.#crypto, digest);
+    this.#broadcast(this.#signatureFor(digest));
+    this.#signed = [digest, ...this.#signed.slice(0, BURST)];
+  }
+
+  #signatureFor(digest: Uint8Array): BlockSignature {
+    const { rng } = this.#coalition;
+    if (this.#coalition.does("malform", 0.3)) return malformedSignature(this.#crypto, digest, rng);
+    if (this.#coalition.does("flood", 0.5))
+      return paddedSignature(this.#crypto, digest, this.#signed, this.#committee.members.length, rng);
+    // If a quorum signs the honest block, the second own block is in one of these signatures.
+    const twin = this.#twin !== undefined && this.#coalition.does("equivocate", 0.5) ? [this.#twin.digest] : [];
+    return signDigests(this.#crypto, concatBytes([...twin, digest]));
+  }
+
+  #broadcast(signature: BlockSignature): void {
     const message = encodeMessage({ kind: SIGNATURE, ...signature });
     for (const member of this.#committee.members.keys()) if (member !== this.#self) this.#send(member, message);
   }
@@ -279,7 +303,10 @@ export class Adversary {
     twin.signatures.set(from, { digests, signature });
     const stake = [...twin.signatures.keys()].reduce((sum, member) => sum + this.#committee.stakes[member]!, 0);
     if (stake < this.#committee.thresholds.quorum) return;
-    const certified = withSignatures(twin.block.content, encodeSignatures(twin.signatures));
+    const certified = withSignatures(
+      twin.block.content,
+      encodeSignatures(twin.signatures, this.#coalition.rng.chance(0.5)),
+    );
     this.#coalition.twins += 1;
     for (const member of this.#committee.members.keys())
       if (member !== this.#self && this.#coalition.rng.chance(0.7)) this.#send(member, certified);
@@ -329,12 +356,4 @@ export class Adversary {
 /** Whether a frame is a block that the signatures of the next one prove. */
 function isStripped(frame: Uint8Array): boolean {
   return frame[0] === BLOCK_KIND && (frame[1]! & 4) !== 0 && frame.at(-1) === 255;
-}
-
-/** Another block of the same author and round. */
-function otherBlock(frame: Uint8Array): Uint8Array {
-  const forged = frame.slice();
-  // With a tick, the block counts for the order.
-  forged[1]! ^= 2;
-  return forged;
 }

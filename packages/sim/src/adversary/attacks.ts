@@ -1,13 +1,16 @@
 // Frames that a Byzantine member makes up: malformed, repeated or expensive ones, and false snapshots.
-import { type AuthorIndex, type Committee, type Crypto, concatBytes } from "@quorate/core";
+import { type AuthorIndex, type Committee, type Crypto, concatBytes, LEVEL_MAX } from "@quorate/core";
 import {
-  BLOCK_KIND,
   Block,
   type BlockSignature,
+  blocksIn,
+  CertificateForm,
   DIGEST_REQUEST,
   decodeMessage,
+  decodeSignatures,
   END,
   encodeMessage,
+  encodeSignatures,
   FETCH,
   GONE,
   HEADS,
@@ -27,10 +30,53 @@ export function signDigests(crypto: Crypto, digests: Uint8Array): BlockSignature
   return { digests, signature: crypto.sign(crypto.hash(digests)) };
 }
 
-/** A valid signature for these digests and something more, or a signature of the wrong size. Rarely a false one. */
+/** A valid signature for a list in which the digest stands among repeated, old and meaningless ones. It may be too long. */
+export function paddedSignature(
+  crypto: Crypto,
+  digest: Uint8Array,
+  old: readonly Uint8Array[],
+  members: number,
+  rng: Rng,
+): BlockSignature {
+  const other = () => rng.pick([digest, crypto.hash(Uint8Array.of(rng.integer(256))), ...old]);
+  const others = Array.from({ length: rng.pick([3, 4, members - 1, members, 127]) }, other);
+  return signDigests(crypto, concatBytes(rng.shuffle([digest, ...others])));
+}
+
+/**
+ * Another block with the certificate of this one. The signatures are valid, but do not cover it. With `isRenamed`, their lists
+ * name it in the place of the true block.
+ */
+export function borrowedCertificate(
+  crypto: Crypto,
+  frame: Uint8Array,
+  members: number,
+  isRenamed: boolean,
+): Uint8Array {
+  const forged = otherBlock(frame);
+  // Another stamp changes the digest of the log.
+  forged[16]! ^= 1;
+  if (!isRenamed) return forged;
+  const [digest, other] = [frame, forged].map((bytes) => crypto.hash(new Block(bytes, members).content));
+  const { signatures } = new Block(forged, members);
+  for (let at = 0; at < signatures.length; at++)
+    if (digest!.every((byte, offset) => byte === signatures[at + offset])) signatures.set(other!, at);
+  return forged;
+}
+
+/** Another block of the same author and round. */
+export function otherBlock(frame: Uint8Array): Uint8Array {
+  const forged = frame.slice();
+  // With a tick, the block counts for the order.
+  forged[1]! ^= 2;
+  return forged;
+}
+
+/** A valid signature for these digests and something more, or for no digest, or a signature of the wrong size. Rarely a false one. */
 export function malformedSignature(crypto: Crypto, digests: Uint8Array, rng: Rng): BlockSignature {
   // A false signature ends the influence of its member.
   if (rng.chance(0.002)) return { digests, signature: crypto.sign(digests) };
+  if (rng.chance(0.1)) return signDigests(crypto, new Uint8Array(0));
   const extra = new Uint8Array(rng.pick([0, 1, 31, 33, 128]));
   const signed = signDigests(crypto, concatBytes([digests, extra]));
   return extra.length > 0 ? signed : { digests, signature: signed.signature.subarray(0, rng.integer(64)) };
@@ -40,20 +86,26 @@ export function malformedSignature(crypto: Crypto, digests: Uint8Array, rng: Rng
 export function malformedBlock(frame: Uint8Array, members: number, rng: Rng): Uint8Array {
   const block = new Block(frame, members);
   if (block.isStripped) return frame;
-  if (!isProposal(frame))
-    return withSignatures(block.content, concatBytes([block.signatures, new Uint8Array(1 + rng.integer(100))]));
+  if (!isProposal(frame)) return withSignatures(block.content, malformedCertificate(block.signatures, members, rng));
   const content = concatBytes([block.content, new Uint8Array(rng.pick([0, 0, 1, 4]))]);
   // The flags, the number of late parents, the epoch, the round, the stamp and the number of commands.
   if (content.length === block.content.length) content[rng.pick([1, 3, 4, 11, 23, 24, 27])]! ^= 0x80;
   return withSignatures(content, new Uint8Array(0));
 }
 
+/** Has further bytes, or names a place that does not exist, or has the compact form, which level 1 lacks. */
+function malformedCertificate(certificate: Uint8Array, members: number, rng: Rng): Uint8Array {
+  if (rng.chance(0.4)) return concatBytes([certificate, new Uint8Array(1 + rng.integer(100))]);
+  const compact = encodeSignatures(decodeSignatures(certificate, new CertificateForm(members, LEVEL_MAX))!, true);
+  return rng.chance(0.5) ? compact : compact.with(2, 1 + rng.integer(255));
+}
+
 /** Pairs of an old block without signatures and the next one with its certificate. A receiver needs neither. */
 export function oldCertificates(records: Iterable<{ readonly bytes: Uint8Array }>, members: number): Uint8Array[][] {
   const last = new Map<AuthorIndex, Block>();
   const pairs: Uint8Array[][] = [];
-  for (const { bytes } of records) {
-    if (bytes[0] !== BLOCK_KIND || isProposal(bytes)) continue;
+  for (const bytes of [...records].flatMap((record) => blocksIn(record.bytes))) {
+    if (isProposal(bytes)) continue;
     const block = new Block(bytes, members);
     const before = last.get(block.author);
     if (before !== undefined && !block.isStripped && isProvedBy(before, block))

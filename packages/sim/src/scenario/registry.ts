@@ -1,6 +1,7 @@
 // All named scenarios. If a random scenario finds a bug, add it here with explicit faults.
 import { ATTACKS } from "./named/attacks.ts";
 import { BYZANTINE } from "./named/byzantine.ts";
+import { CERTIFICATES } from "./named/certificates.ts";
 import { DURABILITY } from "./named/durability.ts";
 import { EPOCHS } from "./named/epochs.ts";
 import { EXPIRY } from "./named/expiry.ts";
@@ -38,6 +39,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...RECEIPTS,
   ...BYZANTINE,
   ...ATTACKS,
+  ...CERTIFICATES,
   forgedUsers,
   ...MACHINE,
 ];

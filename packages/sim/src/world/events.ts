@@ -22,6 +22,12 @@ export class Events {
   #since: Millis = 1;
   #heap: Event[] = [];
   #order = 0;
+  readonly #perMsMax: number;
+
+  /** In a large cluster, each member can send several frames to each other one within a millisecond. */
+  constructor(members = 0) {
+    this.#perMsMax = Math.max(EVENTS_PER_MS_MAX, 50 * members ** 2);
+  }
 
   at(time: Millis, run: () => void): void {
     const event = { time: Math.max(time, this.now), order: this.#order++, run };
@@ -58,8 +64,8 @@ export class Events {
       this.#countBefore = this.count;
     }
     this.count += 1;
-    if (this.count - this.#countBefore > EVENTS_PER_MS_MAX)
-      throw new Error(`more than ${EVENTS_PER_MS_MAX} events within a millisecond, at ${this.now} ms`);
+    if (this.count - this.#countBefore > this.#perMsMax)
+      throw new Error(`more than ${this.#perMsMax} events within a millisecond, at ${this.now} ms`);
   }
 
   #pop(): Event {

@@ -4,6 +4,7 @@ import {
   type Committee,
   type Epoch,
   firstEpoch,
+  LEVEL_MAX,
   type Level,
   type Millis,
   type Operators,
@@ -36,6 +37,8 @@ export interface WorldOptions {
   readonly spares?: number;
   /** For a Byzantine-tolerant committee whose members change. */
   readonly operators?: Operators | undefined;
+  /** The feature level of the genesis. Default: the highest one. */
+  readonly level?: Level | undefined;
   readonly rules?: Partial<Rules>;
   readonly tuning?: Partial<Tuning>;
   readonly delays?: DelayModel;
@@ -51,7 +54,7 @@ export interface WorldOptions {
 }
 
 export class World {
-  readonly events: Events = new Events();
+  readonly events: Events;
   readonly rng: Rng;
   readonly trace: Trace;
   /** Of the first epoch. */
@@ -64,6 +67,7 @@ export class World {
 
   constructor(options: WorldOptions) {
     const { adversaries, committee, delays = LAN, noticeMs = [1, 3], spares = 0 } = options;
+    this.events = new Events(committee.members.length);
     this.rng = createRng(options.seed);
     this.trace = new Trace(() => this.events.now, options.sink);
     this.committee = committee;
@@ -128,14 +132,14 @@ export class World {
 
   #createReplica(
     self: AuthorIndex,
-    { createMachine = newMachine, disk = FAST_DISK, operators, rules, tuning }: WorldOptions,
+    { createMachine = newMachine, disk = FAST_DISK, level = LEVEL_MAX, operators, rules, tuning }: WorldOptions,
     observer: Partial<ReplicaObserver>,
     wire: Wire,
   ): Replica {
     const { events, first, trace } = this;
     return new Replica({
       self,
-      cluster: { id: CLUSTER, first, operators, verify: toyKeys([]).verify },
+      cluster: { id: CLUSTER, first, level, operators, verify: toyKeys([]).verify },
       rules: { ...DEFAULT_RULES, ...rules },
       tuning: { ...DEFAULT_TUNING, ...tuning },
       clock: new Clock(() => events.now),

@@ -9,10 +9,10 @@ import { expectThat } from "./expect.ts";
 const ABOUT: Readonly<Record<Behaviour, string>> = {
   silent: "sends nothing",
   equivocate: "shows different blocks of a round to different members",
-  withhold: "keeps signatures from some members",
+  withhold: "keeps signatures and proposals from some members",
   delay: "sends some frames late",
   misreport: "reports false rounds and clocks, and offers a false state",
-  flood: "repeats frames, and sends changed and meaningless ones",
+  flood: "repeats frames, sends changed and meaningless ones, and pads the lists that it signs",
   forge: "sends other blocks than its own and those of others to members that catch up",
   malform: "signs malformed digests, and sends malformed proposals and certificates",
   replay: "repeats old certificates",

@@ -1,0 +1,45 @@
+// The records of blocks in the log. A record is one block, or from level 2 on several blocks with the same certificate:
+//
+//   kind 1 · size and certificate · for each block: size and content
+//
+// A record needs no other one, so the log may begin or end at any record.
+import { equalBytes, Reader, Writer } from "@quorate/core";
+import { BLOCK_KIND, type Block, withSignatures } from "./block.ts";
+
+/** First byte of a record of several blocks. */
+const BLOCKS_KIND = 35;
+/** A member that asks for one block makes the replica read the whole record. */
+const CONTENT_BYTES_MAX = 64 * 1024;
+
+/** The blocks from `from` on that can share a record. */
+export function nextTogether(blocks: readonly Block[], from: number): readonly Block[] {
+  const { content, signatures } = blocks[from]!;
+  let end = from + 1;
+  // Proposals and stripped blocks have no signatures.
+  for (let bytes = content.length; end < blocks.length && signatures.length > 0; end++) {
+    bytes += blocks[end]!.content.length;
+    if (bytes > CONTENT_BYTES_MAX || !equalBytes(blocks[end]!.signatures, signatures)) break;
+  }
+  return blocks.slice(from, end);
+}
+
+/** The record of a result of `nextTogether`. */
+export function recordOf(blocks: readonly Block[]): Uint8Array {
+  const { bytes, signatures } = blocks[0]!;
+  if (blocks.length === 1) return bytes!;
+  const writer = new Writer(blocks.reduce((sum, { content }) => sum + 3 + content.length, 4 + signatures.length));
+  writer.byte(BLOCKS_KIND);
+  writer.sized(signatures);
+  for (const { content } of blocks) writer.sized(content);
+  return writer.finish();
+}
+
+/** The bytes of each block in a record of any kind. */
+export function blocksIn(record: Uint8Array): readonly Uint8Array[] {
+  if (record[0] !== BLOCKS_KIND) return record[0] === BLOCK_KIND ? [record] : [];
+  const reader = new Reader(record.subarray(1));
+  const certificate = reader.sized(record.length);
+  const blocks: Uint8Array[] = [];
+  while (reader.remaining > 0) blocks.push(withSignatures(reader.sized(record.length), certificate));
+  return blocks;
+}
