@@ -11,6 +11,8 @@ export interface LatencyOptions {
   /** State of the last member, which then gets no commands. */
   readonly last?: "up" | "down" | "slow disk";
   readonly adversaries?: Adversaries;
+  /** The frames that the first of the adversaries keeps from a member. */
+  readonly withholds?: (frame: Uint8Array, to: number) => boolean;
   readonly seed?: number;
 }
 
@@ -83,7 +85,7 @@ class Measurement {
   readonly #live: readonly number[];
   readonly #latencies: number[] = [];
 
-  constructor({ adversaries, fault, last, members, seed = 1, sync = 0 }: LatencyOptions) {
+  constructor({ adversaries, fault, last, members, seed = 1, sync = 0, withholds }: LatencyOptions) {
     this.#world = new World({
       seed,
       committee: committeeOf({ stakes: equalStakes(members), fault }),
@@ -91,7 +93,10 @@ class Measurement {
       disk: { syncMs: sync * DELAY_MS, syncTailMs: 0, flushEveryMs: 50 },
       ...(adversaries === undefined ? {} : { adversaries }),
     });
-    const { events, honest } = this.#world;
+    const { events, honest, network } = this.#world;
+    if (withholds !== undefined)
+      network.tamper = (frame, from, to) =>
+        from === adversaries?.members[0] && withholds(frame, to) ? undefined : frame;
     events.runUntil(SETTLE_MS);
     this.#live = honest.slice(0, last === undefined ? undefined : -1).map(({ self }) => self);
     const weak = honest.at(-1)!;

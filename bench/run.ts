@@ -15,6 +15,8 @@
 //   npm run bench -- version PATH      small and large commands beside another version; PATH is its bundled command
 //   npm run bench -- permissions       writes of a user with key patterns, and of a tenant, beside a cluster without users
 //   npm run bench -- byzantine         writes with and without Byzantine tolerance, three runs
+//   npm run bench -- validators        writes of 4 to 30 Byzantine-tolerant replicas (`validators 10`: up to 10)
+//   npm run bench -- round-cost        signature checks and bytes of a round, for 4 to 100 simulated members (`round-cost 30`: up to 30)
 //   npm run bench -- flood             writes of three members of a guarded cluster while the fourth one floods, three runs
 //   npm run bench -- encryption        writes with and without encryption at rest, five pairs of runs (`encryption 1`: one pair)
 //   npm run bench -- ledger            ERC-20 transfers through JSON-RPC beside SET and CometBFT, also with a killed replica
@@ -35,7 +37,7 @@ import { benchLostDisk } from "./cluster/lost-disk.ts";
 import { benchMemberChanges } from "./cluster/member-changes.ts";
 import { benchStart } from "./cluster/start.ts";
 import { benchVotes } from "./cluster/votes.ts";
-import { benchByzantine, benchFive, benchKilled } from "./compare/committees.ts";
+import { benchByzantine, benchFive, benchKilled, benchValidators } from "./compare/committees.ts";
 import { benchCompare } from "./compare/compare.ts";
 import { benchEncryption } from "./compare/encryption.ts";
 import { benchJobs } from "./compare/jobs.ts";
@@ -48,6 +50,7 @@ import { benchKeySpace } from "./micro/key-space.ts";
 import { benchCollections, benchKeys, benchLongest, benchMap } from "./micro/machine.ts";
 import { benchPlainCommands } from "./micro/plain-commands.ts";
 import { benchStorage } from "./micro/storage.ts";
+import { benchRoundCost } from "./round-cost.ts";
 
 const MILLION = 1_000_000;
 const FAILOVER_RUNS = 5;
@@ -57,6 +60,8 @@ const HOUR_MIN = 60;
 const LARGE_MIB = 2048;
 const VALUE_MIB = 8;
 const LONGEST_ENTRIES = 100_000;
+
+const committeesUpTo = (most: number): readonly number[] => [4, 10, 19, 30, 43, 100].filter((size) => size <= most);
 
 const sections: Readonly<Record<string, (argument: string | undefined) => Promise<string> | string>> = {
   latency: () => table(benchLatency()),
@@ -84,6 +89,8 @@ const sections: Readonly<Record<string, (argument: string | undefined) => Promis
   version: async (otherEntry) => table(await benchVersions(otherEntry)),
   permissions: async () => table(await benchPermissions()),
   byzantine: async (runs) => table(await benchByzantine(Number(runs ?? COMPARE_RUNS))),
+  validators: async (most = "30") => table(await benchValidators(committeesUpTo(Number(most)), COMPARE_RUNS)),
+  "round-cost": (most = "100") => table(benchRoundCost(committeesUpTo(Number(most)))),
   flood: async (runs) => table(await benchFlood(Number(runs ?? COMPARE_RUNS))),
   encryption: async (pairs) => table(await benchEncryption(Number(pairs ?? ENCRYPTION_PAIRS))),
   ledger: async () => table(await (await import("./compare/ledger.ts")).benchLedger()),

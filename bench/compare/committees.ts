@@ -27,6 +27,25 @@ export const benchByzantine = (runs: number): Promise<object[]> =>
 export const benchFive = (runs: number): Promise<object[]> =>
   compare([{ title: "five replicas", size: 5 }, THREE], runs);
 
+/** Rate and latency of Byzantine-tolerant clusters, one after the other. All members share this machine. */
+export async function benchValidators(sizes: readonly number[], runs: number): Promise<object[]> {
+  const rows: object[] = [];
+  for (const size of sizes)
+    await withClusters([{ title: "", size, byzantine: Math.floor((size - 1) / 3) }], async (systems) => {
+      const [one] = (await measureInTurns(systems, writes(1), runs)).medians;
+      const [many] = (await measureInTurns(systems, writes(64), runs)).medians;
+      rows.push({
+        members: size,
+        "1 connection: writes/s": Math.round(one!.perSecond),
+        "median ms": one!.median,
+        "CPU ms of a member per write": one!.cpu / size / 1000,
+        "64 connections: writes/s": Math.round(many!.perSecond),
+        "their median ms": many!.median,
+      });
+    });
+  return rows;
+}
+
 /** The rate before `kill -9` of one of three replicas, and from about a second after it. All clients then use the other two. */
 export function benchKilled(runs: number): Promise<object[]> {
   return withClusters([THREE], async (systems) => {
