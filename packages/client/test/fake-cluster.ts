@@ -396,6 +396,8 @@ export function toJson(reply: Reply): JsonReply {
     case "double":
       if (Number.isFinite(reply.value)) return reply.value;
       return { double: Number.isNaN(reply.value) ? "nan" : reply.value > 0 ? "inf" : "-inf" };
+    case "dual":
+      return toJson(reply.resp3);
     case "decimal":
       return Number(reply.text);
     case "boolean":

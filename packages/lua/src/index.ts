@@ -1,5 +1,6 @@
 export { LuaEngine, protect, type RunOptions, type Script } from "./engine.ts";
 export { LimitError, LuaError, LuaSyntaxError } from "./errors.ts";
+export { atan2, circle, exp, log, power } from "./library/math.ts";
 export { numberText } from "./numbers.ts";
 export { FRACTION_STEPS, type Limits } from "./runtime.ts";
 export { LuaTable, listOf, tableOf } from "./table.ts";

@@ -18,8 +18,9 @@ export {
   textOf,
   utf8,
   withoutLineBreaks,
+  writeBytes,
 } from "./bytes/byte-string.ts";
-export { readU48, sized, U48_MAX, Unpacker, u48, varint } from "./bytes/packing.ts";
+export { packList, readU48, sized, U48_MAX, Unpacker, u48, varint } from "./bytes/packing.ts";
 export { sha1 } from "./bytes/sha1.ts";
 export { checkFirstUsers } from "./check-first-users.ts";
 export {
@@ -119,6 +120,7 @@ export {
   bulk,
   bulkOrNull,
   double,
+  dual,
   EMPTY_ARRAY,
   type ErrorReply,
   errorReply,
@@ -146,7 +148,7 @@ export {
   tenantPrefix,
   withoutTenant,
 } from "./state/databases.ts";
-export type { KeyEntry } from "./state/headers.ts";
+export { DOCUMENT, type KeyEntry } from "./state/headers.ts";
 export { EVICTION_POLICIES, recentUses, useOrder } from "./state/key-uses.ts";
 export { type Collection, EXPIRE_AT_MAX, Keyspace, keyBytes } from "./state/keyspace.ts";
 export { cursorOf, memberKey, memberOf } from "./state/layout.ts";
@@ -155,6 +157,7 @@ export { commonLevel, type LevelRecord, supportOf } from "./state/levels.ts";
 export type { Cluster, Invitation, Learner, Roster } from "./state/members.ts";
 export { PARTS_MAX } from "./state/parts.ts";
 export { POSTPONED, RESUME } from "./state/postponed.ts";
+export type { ProjectedChange, Projection, ProjectionRecords } from "./state/projections.ts";
 export { State } from "./state/state.ts";
 export { STEP_LIMIT_MAX, STEP_LIMIT_MIN } from "./state/step-limits.ts";
 export { USER_NAME } from "./state/users.ts";

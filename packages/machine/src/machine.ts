@@ -41,7 +41,7 @@ import { type Digester, fastDigester } from "./digest/digester.ts";
 import { type Digesters, Digests } from "./digest/digests.ts";
 import { Restoration, snapshotOf, verify } from "./machine-snapshot.ts";
 import type { Module } from "./modules/module.ts";
-import { ownerOfDeadline } from "./modules/module-records.ts";
+import { ownerOfDeadline, ownerOfProjection } from "./modules/module-records.ts";
 import { processPollDeadline } from "./polls/decide.ts";
 import { foundFirstOperators } from "./polls/operators.ts";
 import { type PollCensus, pollCensus } from "./polls/polls.ts";
@@ -54,6 +54,7 @@ import { processLeaseDeadline } from "./state/leases.ts";
 import { LEVELS_KEY, type LevelRecord, levelIn, nextSupport, supportOf } from "./state/levels.ts";
 import type { Cluster, Roster } from "./state/members.ts";
 import { POSTPONED } from "./state/postponed.ts";
+import { PROJECTION_STEPS_PER_COMMIT, type ProjectionCensus } from "./state/projections.ts";
 import { State } from "./state/state.ts";
 import { processTimerDeadline } from "./state/timers.ts";
 import { runSteps } from "./steps.ts";
@@ -110,6 +111,7 @@ export interface Census {
   /** Empty in crash mode. By member: the log time until its allowances let a command start. */
   readonly allowanceWaitMs?: ReadonlyMap<string, Millis>;
   readonly audit: AuditCensus;
+  readonly projections: ProjectionCensus;
 }
 
 /** Opens the machine with the state in `store`. Throws a `LevelError` if the build lacks the level of the state. */
@@ -162,6 +164,8 @@ export class Machine {
     state.budget.onLong = () => this.onLongCommand?.();
     const runner = new Runner(commands, state, verifyClient);
     state.audit.actor = runner;
+    state.projections.onChange = (change) =>
+      ownerOfProjection(this.#modules, change.projection).onKeyChange!(state, change);
     const reader = new Runner(commands, state, verifyClient);
     for (const each of [runner, reader]) each.scriptObserver = this.#scriptObserver;
     return { index: this.#store.index, state, runner, reader };
@@ -250,6 +254,7 @@ export class Machine {
       refusedCommands: guard.isOn ? guard.refused : undefined,
       allowanceWaitMs: new Map(isByzantine ? members.roster.members.map(waitOf) : []),
       audit: auditCensus(this.#state),
+      projections: this.#state.projections.census,
     };
   }
 
@@ -479,13 +484,16 @@ function* processDeadlines(
 ): Generator<undefined, void> {
   state.mark();
   let fieldWork = 0;
+  let projectionSteps = 0;
   for (const { kind, ident, at } of dueDeadlines(state, budget)) {
     // Timers, hooks and votes run commands.
     if ((kind === "t" || kind === "u" || kind === "v") && (!runsCommands || state.budget.isSpent)) continue;
+    if (kind === "k" && projectionSteps >= PROJECTION_STEPS_PER_COMMIT) continue;
     // A hook knows which member has caused its work.
     const isOfNoMember = kind === "t" || kind === "v";
     if (isOfNoMember && state.allowances.readyAt(NO_MEMBER) > state.meta.time) continue;
     const { grownBytes, stepsUsed } = state.budget;
+    const projected = state.projections.steps;
     if (kind === "k" || kind === "l") state.selectKeyspace(readU48(ident, 0));
     const fieldWorkMax = fieldWork < 2 * budget ? Math.max(1, budget - fieldWork) : 0;
     if (kind === "k") fieldWork += state.keys.expireDue(ident, at, fieldWorkMax);
@@ -501,6 +509,7 @@ function* processDeadlines(
       const [module, id] = ownerOfDeadline(modules, ident);
       runner.runHook((context) => module.onDeadline?.(context, id));
     }
+    if (kind === "k") projectionSteps += state.projections.steps - projected;
     if (isOfNoMember) {
       state.allowances.spend(NO_MEMBER, state.budget.stepsUsed - stepsUsed);
       state.allowances.spendBytes(NO_MEMBER, state.budget.grownBytes - grownBytes);

@@ -141,6 +141,8 @@ function toValue(reply: Reply, asBytes: boolean): Value {
     case "double":
     case "boolean":
       return reply.value;
+    case "dual":
+      return of(reply.resp3);
     case "decimal":
       return Number(reply.text);
     case "null":

@@ -35,6 +35,8 @@ export function toJsonReply(reply: Reply): JsonReply {
       return isExact(reply.value) ? reply.value : { double: formatSpecial(reply.value) };
     case "decimal":
       return Number(reply.text);
+    case "dual":
+      return toJsonReply(reply.resp3);
     case "boolean":
       return reply.value;
     default:
@@ -51,6 +53,8 @@ export function replyBytes(reply: Reply): number {
     case "error":
     case "verbatim":
       return ITEM_BYTES + reply.text.length;
+    case "dual":
+      return replyBytes(reply.resp2) + replyBytes(reply.resp3);
     case "bulk":
       return ITEM_BYTES + reply.value.length;
     case "array":

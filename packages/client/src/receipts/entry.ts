@@ -23,7 +23,7 @@ export interface Entry {
 }
 
 const KINDS =
-  "simple error integer bulk null null-array array set map pairs double boolean verbatim named decimal".split(" ");
+  "simple error integer bulk null null-array array set map pairs double boolean verbatim named decimal dual".split(" ");
 
 export function readEntry(bytes: Uint8Array, epoch: number): Entry {
   const reader = new Reader(bytes);
@@ -87,6 +87,9 @@ function replyOf(reader: Reader): JsonReply {
       return doubleOf(textOf(reader));
     case "decimal":
       return Number(textOf(reader));
+    case "dual":
+      replyOf(reader);
+      return replyOf(reader);
     case "boolean":
       return reader.flag();
     case "verbatim":

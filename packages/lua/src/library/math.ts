@@ -86,7 +86,7 @@ export function power(base: number, exponent: number): number {
 }
 
 /** Sine and cosine. */
-function circle(x: number): readonly [sine: number, cosine: number] {
+export function circle(x: number): readonly [sine: number, cosine: number] {
   if (!Number.isFinite(x)) return [NaN, NaN];
   const quarter = Math.round(x / (Math.PI / 2));
   const rest = x - quarter * HALF_PI_HIGH - quarter * HALF_PI_LOW;
@@ -120,7 +120,7 @@ function atan(x: number): number {
   return factor * value * sum;
 }
 
-function atan2(y: number, x: number): number {
+export function atan2(y: number, x: number): number {
   if (x > 0) return atan(y / x);
   if (x < 0) return y >= 0 ? atan(y / x) + Math.PI : atan(y / x) - Math.PI;
   return y > 0 ? Math.PI / 2 : y < 0 ? -Math.PI / 2 : 0;

@@ -177,7 +177,7 @@ function readersIn(commands: CommandTable): ReadonlyMap<KeyType, TableEntry> {
 
 function wholeValue(context: CommandContext, key: ByteString, entry: KeyEntry, reader: TableEntry | undefined): Reply {
   if (reader === undefined || entry.body.length > VALUE_BYTES_MAX) return NULL;
-  if (entry.type !== "string" && context.keys.open(entry).index.size > ELEMENTS_MAX) return NULL;
+  if (entry.trees !== undefined && context.keys.open(entry).index.size > ELEMENTS_MAX) return NULL;
   const value = context.call([reader.name, key, ...reader.readsWhole!.args], reader);
   return value.kind === "error" || replyBytes(value, VALUE_BYTES_MAX) > VALUE_BYTES_MAX ? NULL : value;
 }

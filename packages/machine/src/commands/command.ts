@@ -184,7 +184,7 @@ export interface CommandFamily {
   readonly title: string;
   /**
    * The users of tenants may run its commands, except those with the flag `admin`. Set it only if the commands use no state but
-   * keys and `state.scoped`: all tenants would share the records of a module.
+   * keys, their projections and `state.scoped`: all tenants would share the records of a module.
    */
   readonly isForTenants?: boolean;
   readonly commands: readonly CommandDefinition[];

@@ -157,6 +157,8 @@ function jsonOf(reply: Reply): Json {
       return anyText(reply.value);
     case "integer":
       return typeof reply.value === "number" ? reply.value : String(reply.value);
+    case "dual":
+      return jsonOf(reply.resp3);
     case "decimal":
       return Number(reply.text);
     case "double":

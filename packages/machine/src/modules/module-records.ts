@@ -4,6 +4,7 @@ import type { ByteString } from "../bytes/byte-string.ts";
 import { sized, Unpacker } from "../bytes/packing.ts";
 import { errors } from "../commands/errors.ts";
 import { endOf } from "../state/layout.ts";
+import type { Projection } from "../state/projections.ts";
 import type { State } from "../state/state.ts";
 import type { Entry, Range } from "../store/store.ts";
 import type { Module, Records } from "./module.ts";
@@ -62,4 +63,10 @@ export function ownerOfDeadline(modules: readonly Module[], ident: ByteString): 
   const module = modules.find((each) => each.name === name);
   invariant(module !== undefined, () => `the state has a deadline of the module ${name}; start the replica with it`);
   return [module, from.rest()];
+}
+
+export function ownerOfProjection(modules: readonly Module[], { module: name }: Projection): Module {
+  const module = modules.find((each) => each.name === name);
+  invariant(module !== undefined, () => `the state has a projection of the module ${name}; start the replica with it`);
+  return module;
 }

@@ -1,9 +1,11 @@
-// A module is the part of a service that runs in the state machine: its commands, and two hooks.
+// A module is the part of a service that runs in the state machine: its commands, and hooks.
 //
 // A module keeps its state in records only. Undo, budgets, digests, snapshots and backups then cover that state.
 import type { Millis } from "@quorate/core";
 import type { ByteString } from "../bytes/byte-string.ts";
 import type { CommandContext, CommandFamily } from "../commands/command.ts";
+import type { ProjectedChange } from "../state/projections.ts";
+import type { State } from "../state/state.ts";
 import type { StoreReader } from "../store/store.ts";
 
 export const MODULE_NAME: RegExp = /^[a-z][a-z0-9-]*$/;
@@ -22,6 +24,11 @@ export interface Module {
   onDeadline?(context: CommandContext, id: ByteString): void;
   /** Runs after the commands of a commit, if the commit used the records of this module before this hook's turn. */
   endCommit?(context: CommandContext): void;
+  /**
+   * Runs after each change of a key that a projection of this module covers, and returns its work in steps. In a command, it uses
+   * the budget of that command. For expiry and eviction it has none, and must not throw. It must not read or change other keys.
+   */
+  onKeyChange?(state: State, change: ProjectedChange): number;
 }
 
 /**

@@ -21,6 +21,7 @@ const KINDS = [
   "verbatim",
   "named",
   "decimal",
+  "dual",
 ] as const;
 
 const CODES: ReadonlyMap<string, string> = new Map(KINDS.map((kind, code) => [kind, String.fromCharCode(code)]));
@@ -53,6 +54,8 @@ export function packReply(reply: Reply): ByteString {
         varint(reply.entries.length) +
         reply.entries.map(([key, value]) => packReply(key) + packReply(value)).join("")
       );
+    case "dual":
+      return code + packReply(reply.resp2) + packReply(reply.resp3);
     case "boolean":
       return code + (reply.value ? "\x01" : "\x00");
     case "verbatim":
@@ -113,6 +116,8 @@ function unpack(from: Unpacker, visit: VisitValue | undefined, depth: number): R
         entries.push([unpack(from, visit, depth + 1), unpack(from, visit, depth + 1)]);
       return { kind, entries };
     }
+    case "dual":
+      return { kind, resp2: unpack(from, visit, depth + 1), resp3: unpack(from, visit, depth + 1) };
     case "boolean":
       return { kind, value: from.byte() === 1 };
     case "verbatim": {

@@ -26,6 +26,8 @@ function print(reply: Reply, indent: string): string {
       return quote(reply.text);
     case "double":
       return quote(formatDouble(reply.value));
+    case "dual":
+      return print(reply.resp2, indent);
     case "boolean":
       return `(integer) ${reply.value ? 1 : 0}`;
     case "array":

@@ -28,6 +28,8 @@ export type Reply =
   | { readonly kind: "decimal"; readonly text: string }
   /** RESP2: the integer 1 or 0. */
   | { readonly kind: "boolean"; readonly value: boolean }
+  /** A reply with another structure in RESP2, and its form in all other protocols. */
+  | { readonly kind: "dual"; readonly resp2: Reply; readonly resp3: Reply }
   /** RESP2: a bulk string. */
   | { readonly kind: "verbatim"; readonly format: "txt" | "mkd"; readonly text: ByteString };
 
@@ -74,6 +76,10 @@ export function double(value: number): Reply {
   return { kind: "double", value };
 }
 
+export function dual(resp2: Reply, resp3: Reply): Reply {
+  return { kind: "dual", resp2, resp3 };
+}
+
 /** An error in plain words, for servers. Commands of the machine use `declareErrors`. */
 export function errorReply(text: ByteString): Reply {
   return { kind: "error", text: joined(text) };
@@ -96,6 +102,8 @@ export function replyBytes(reply: Reply, enough: number): number {
     case "array":
     case "set":
       return sumBytes(reply.items, enough);
+    case "dual":
+      return sumBytes([reply.resp2, reply.resp3], enough);
     case "map":
     case "pairs":
     case "named": {
@@ -123,6 +131,7 @@ function sumBytes(replies: readonly Reply[], enough: number): number {
 /** An equal reply whose short strings are copies. V8 keeps a whole record in memory as long as a part of it is in use. */
 export function copyOfReply(reply: Reply): Reply {
   if (reply.kind === "bulk") return reply.value.length > SMALL_RECORD_BYTES ? reply : bulk(` ${reply.value}`.slice(1));
+  if (reply.kind === "dual") return dual(copyOfReply(reply.resp2), copyOfReply(reply.resp3));
   if ("items" in reply) return { ...reply, items: reply.items.map(copyOfReply) };
   if (!("entries" in reply)) return reply;
   return { ...reply, entries: reply.entries.map(([key, value]) => [copyOfReply(key), copyOfReply(value)] as const) };

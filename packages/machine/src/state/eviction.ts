@@ -11,6 +11,7 @@ import type { KeyEntry } from "./headers.ts";
 import { EVICTION_POLICIES, type ReadCounts, recentUses } from "./key-uses.ts";
 import { LEASES } from "./keyspace.ts";
 import type { Meta } from "./meta.ts";
+import { PROJECTION_STEPS_PER_COMMIT } from "./projections.ts";
 import type { State } from "./state.ts";
 
 type Policy = (typeof EVICTION_POLICIES)[number];
@@ -50,6 +51,7 @@ export function* evict(state: State, random: Random, limit: number): Generator<u
   const policy = EVICTION_POLICIES[meta.evictionPolicy]!;
   let left = limit;
   let failures = 0;
+  const stepsMax = state.projections.steps + PROJECTION_STEPS_PER_COMMIT;
   const canRemove = (): boolean => policy !== "noeviction" && failures < FAILURES_MAX && dataBytes(meta) > 0;
   while (left > 0 && exceedsLimit(meta) && canRemove()) {
     state.select(chooseDatabase(meta, random));
@@ -60,6 +62,9 @@ export function* evict(state: State, random: Random, limit: number): Generator<u
       state.keys.remove(key, "evicted");
       meta.evictedCount++;
       left--;
+      if (state.projections.steps < stepsMax) continue;
+      left = 0;
+      break;
     }
     state.select(0);
     yield;

@@ -21,8 +21,23 @@ import type { KeyUse } from "./key-uses.ts";
 import { headerKey } from "./layout.ts";
 
 /** Types as returned by TYPE. The index of a type is its code in records, so new types are added at the end. */
-const TYPES = ["string", "list", "hash", "set", "zset", "lock", "election", "semaphore", "rate", "stream"] as const;
+const TYPES = [
+  "string",
+  "list",
+  "hash",
+  "set",
+  "zset",
+  "lock",
+  "election",
+  "semaphore",
+  "rate",
+  "stream",
+  "ReJSON-RL",
+] as const;
 export type KeyType = (typeof TYPES)[number];
+
+/** The type of JSON documents has the name that it has in Redis. The value is the text of the document. */
+export const DOCUMENT: KeyType = "ReJSON-RL";
 
 const COLLECTIONS: ReadonlySet<KeyType> = new Set(["list", "hash", "set", "zset", "stream"]);
 

@@ -1,5 +1,5 @@
 // The keys: type, expiry, revision of the last change, and content. Every change of a key goes through this module,
-// which updates its revision, the change log, the deadlines and the key count.
+// which updates its revision, the change log, the deadlines, the key count and the projections.
 //
 // A key has a header record. The header of a string contains its value, unless that is large. The header of a collection
 // contains its generation and the roots of its trees. Tree nodes and large values are stored under a generation, so
@@ -37,6 +37,7 @@ import { afterUses, useOrder } from "./key-uses.ts";
 import { endOf, generationPrefix, HEADER_KEY_PREFIX_BYTES, headerKey, keyspacePrefix, tombstoneKey } from "./layout.ts";
 import type { Levels } from "./levels.ts";
 import type { Meta } from "./meta.ts";
+import type { Projections } from "./projections.ts";
 
 /** The types of leases.ts. */
 export const LEASES: ReadonlySet<KeyType> = new Set(["lock", "election", "semaphore"]);
@@ -86,6 +87,7 @@ interface KeyspaceParts {
   readonly deadlines: Deadlines;
   readonly garbage: Garbage;
   readonly levels: Levels;
+  readonly projections: Projections;
 }
 
 /** A longer value is a record of its own. */
@@ -116,6 +118,7 @@ export class Keyspace {
   readonly #deadlines: Deadlines;
   readonly #garbage: Garbage;
   readonly #levels: Levels;
+  readonly #projections: Projections;
   /** The nodes of all collections. */
   readonly #nodes: NodeStore = {
     get: (key) => this.#batch.get(key),
@@ -128,7 +131,8 @@ export class Keyspace {
   /** The wall clock of a query; undefined while commits are applied. */
   wall: Millis | undefined;
 
-  constructor({ batch, budget, headers, meta, log, deadlines, garbage, levels }: KeyspaceParts) {
+  constructor({ batch, budget, headers, meta, log, deadlines, garbage, levels, projections }: KeyspaceParts) {
+    this.#projections = projections;
     this.#levels = levels;
     this.#batch = batch;
     this.#budget = budget;
@@ -246,7 +250,9 @@ export class Keyspace {
     this.#moveDeadline(key, before === undefined ? 0 : deadlineOf(before), deadlineOf(now));
     const isUse = useOrder(this.#meta) !== undefined && event !== FIELDS_EXPIRED;
     const use = isUse ? afterUses(before?.use, this.#meta.time, 1) : before?.use;
-    this.#headers.set(key, { type, revision, expireAt, body, trees, use });
+    const entry = { type, revision, expireAt, body, trees, use };
+    this.#headers.set(key, entry);
+    this.#project(key, before, entry);
     return revision;
   }
 
@@ -295,6 +301,7 @@ export class Keyspace {
     this.#headers.set(key, undefined);
     this.#batch.put(tombstoneKey(this.#nameOf(key)), u48(revision));
     this.#count(before.type, -1);
+    this.#project(key, before, undefined);
     return revision;
   }
 
@@ -311,6 +318,7 @@ export class Keyspace {
     this.#headers.set(key, undefined);
     this.#batch.put(tombstoneKey(this.#nameOf(key)), u48(revision));
     this.#count(entry.type, -1);
+    this.#project(key, entry, undefined);
     return entry;
   }
 
@@ -330,6 +338,7 @@ export class Keyspace {
   flush(): void {
     // Clients of the change log know this event as the end of all keys.
     const event = this.#meta.database === 0 || isTenant(this.#meta.database) ? "flushall" : "flushdb";
+    for (const projection of this.#projections.all) this.#projections.drop(projection);
     this.#garbage.add({ kind: "keyspace", prefix: keyspacePrefix(this.#meta.keyspace) });
     this.#meta.keyspace = ++this.#meta.generation;
     this.#headers.use(this.#meta.keyspace);
@@ -337,6 +346,10 @@ export class Keyspace {
     this.#meta.leaseCount = 0;
     this.#meta.dataBytes = 0;
     this.#meta.flushRevision = this.#log.record(event, this.#nameOf(""), "removed");
+  }
+
+  #project(key: ByteString, before: KeyEntry | undefined, entry: KeyEntry | undefined): void {
+    if (this.#meta.projections.size > 0) this.#projections.report(key, before?.type, entry);
   }
 
   /** In the change log. */

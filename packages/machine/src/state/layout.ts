@@ -22,6 +22,7 @@
 //   a g                            present while an administrator has a key
 //   b                              the feature level, and the levels of members and observers (levels.ts)
 //   c                              the committee, learners and invitations (members.ts)
+//   d ...                          records that modules derive from keys (projections.ts)
 //   h ...                          the hash chain of receipts (receipts.ts)
 //   j ...                          the audit log and its rules (audit/trails.ts)
 //   u module key                   record of a module

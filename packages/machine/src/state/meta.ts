@@ -3,6 +3,7 @@
 import type { ByteString } from "../bytes/byte-string.ts";
 import { Unpacker, varint } from "../bytes/packing.ts";
 import { DATABASE_FIELDS, type Database, newDatabase } from "./databases.ts";
+import type { Projection } from "./projections.ts";
 
 const FIELDS = [
   "time",
@@ -71,6 +72,8 @@ export interface Meta extends Database {
   stepsMax: number;
   /** The members whose commands are postponed. */
   postponedAuthors: readonly number[];
+  /** By keyspace. They have records of their own, and are here for savepoints. */
+  projections: ReadonlyMap<number, readonly Projection[]>;
 }
 
 function newMeta(): Meta {
@@ -100,6 +103,7 @@ function newMeta(): Meta {
     timersLast: 0,
     stepsMax: 0,
     postponedAuthors: [],
+    projections: new Map(),
   };
 }
 
@@ -136,6 +140,7 @@ export function copyMeta(meta: Meta): Meta {
     timersLast: meta.timersLast,
     stepsMax: meta.stepsMax,
     postponedAuthors: meta.postponedAuthors,
+    projections: meta.projections,
   };
 }
 

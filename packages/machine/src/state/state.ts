@@ -25,6 +25,7 @@ import { LimitedBatch } from "./limited-batch.ts";
 import { type Cluster, Members, SOLO_CLUSTER } from "./members.ts";
 import { copyMeta, type Meta, packMeta, unpackMeta } from "./meta.ts";
 import { Parts } from "./parts.ts";
+import { Projections } from "./projections.ts";
 import { Quotas } from "./quotas.ts";
 import { Receipts } from "./receipts.ts";
 import { Scripts } from "./scripts.ts";
@@ -60,6 +61,7 @@ export class State {
   readonly log: ChangeLog;
   readonly deadlines: Deadlines;
   readonly garbage: Garbage;
+  readonly projections: Projections;
   readonly keys: Keyspace;
   readonly tenants: Tenants;
   readonly scoped: ScopedRecords;
@@ -109,6 +111,7 @@ export class State {
     this.deadlines = new Deadlines(this.batch);
     this.garbage = new Garbage(this.batch, this.meta, (key, record) => this.keys.releaseFlushed(key, record));
     this.levels = new Levels(this.batch, cluster.level ?? LEVEL_MAX);
+    this.projections = new Projections(this);
     this.keys = new Keyspace(this);
     this.tenants = new Tenants(this.batch, this.meta);
     this.scoped = new ScopedRecords(this.batch, this.garbage, this.meta, this.tenants);

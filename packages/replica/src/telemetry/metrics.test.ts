@@ -39,6 +39,7 @@ function metrics() {
   made.watch({
     status: () => STATUS,
     census: () => ({
+      projections: { count: 1, bytes: 100 },
       keys: 7,
       leases: 2,
       sessions: 3,

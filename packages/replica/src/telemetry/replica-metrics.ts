@@ -41,6 +41,8 @@ export function addStateMetrics({ counterOf, gauge }: Instruments, census: () =>
   count("keys", "Keys of all types.", ({ keys }) => keys);
   count("leases", "Locks, semaphores and elections that are held or waited for.", ({ leases }) => leases);
   count("sessions", "Open client sessions.", ({ sessions }) => sessions);
+  count("indexes", "Search indexes of all databases.", ({ projections }) => projections.count);
+  count("index_bytes", "Size of the search indexes.", ({ projections }) => projections.bytes);
   count("panels", "Panels of voters.", ({ polls }) => polls.panels);
   count("votes_open", "Open votes.", ({ polls }) => polls.open);
   count(

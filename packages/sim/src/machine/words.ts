@@ -40,6 +40,8 @@ export function replyValue(reply: Reply | undefined): Value {
       return reply.items.map(replyValue);
     case "map":
       return reply.entries.flatMap(([key, value]) => [replyValue(key), replyValue(value)]);
+    case "dual":
+      return replyValue(reply.resp2);
     case "named":
       return reply.entries.map(([key, value]) => [replyValue(key), replyValue(value)]);
     default:

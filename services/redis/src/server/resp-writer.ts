@@ -43,6 +43,8 @@ export function writeReply(reply: Reply, protocol: Protocol): ByteString {
       return protocol === 3 ? `,${formatDouble(reply.value)}\r\n` : bulk(formatDouble(reply.value));
     case "decimal":
       return protocol === 3 ? `,${reply.text}\r\n` : bulk(reply.text);
+    case "dual":
+      return writeReply(protocol === 3 ? reply.resp3 : reply.resp2, protocol);
     case "boolean":
       if (protocol === 3) return reply.value ? "#t\r\n" : "#f\r\n";
       return reply.value ? ":1\r\n" : ":0\r\n";

@@ -70,6 +70,8 @@ function expected(value: Reply, protocol: Protocol): Wire {
       return { type: "*", value: value.entries.map((pair) => ({ type: "*", value: many(pair) })) };
     case "double":
       return { type: three ? "," : "$", value: formatDouble(value.value) };
+    case "dual":
+      return expected(three ? value.resp3 : value.resp2, protocol);
     case "decimal":
       return { type: three ? "," : "$", value: value.text };
     case "boolean":

@@ -52,6 +52,8 @@ export function toLua(reply: Reply, protocol: Protocol): LuaValue {
       return protocol === 2 ? formatDouble(reply.value) : tableOf({ double: reply.value });
     case "decimal":
       return protocol === 2 ? reply.text : tableOf({ double: Number(reply.text) });
+    case "dual":
+      return toLua(protocol === 2 ? reply.resp2 : reply.resp3, protocol);
     case "boolean":
       return protocol === 2 ? Number(reply.value) : reply.value;
     case "verbatim":

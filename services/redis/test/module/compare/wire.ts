@@ -44,6 +44,8 @@ export function toWire(reply: Reply, protocol: Protocol): Wire {
       return { type: "*", value: reply.entries.map((pair) => items("*", pair)) };
     case "double":
       return { type: three ? "," : "$", value: formatDouble(reply.value) };
+    case "dual":
+      return toWire(three ? reply.resp3 : reply.resp2, protocol);
     case "decimal":
       return { type: three ? "," : "$", value: reply.text };
     case "boolean":

@@ -1,0 +1,195 @@
+// A projection is a set of records that a module derives from some keys, such as a search index. The module learns of each change of
+// these keys inside the command that makes it, so undo covers both.
+//
+// A projection belongs to a keyspace: a flush removes it, SWAPDB moves it, and each tenant has its own. Its records count as data of
+// the database. The definitions are also in `meta`, so a change of a key without a projection reads no record.
+//
+//   d d keyspace id         module, name, type and prefixes
+//   d r keyspace id         size of the records
+//   d r keyspace id key     record
+import type { ByteString } from "../bytes/byte-string.ts";
+import { packList, readU48, sized, Unpacker, u48, varint } from "../bytes/packing.ts";
+import type { Batch } from "../store/batch.ts";
+import { type Entry, pagesOf, type Range, type StoreReader } from "../store/store.ts";
+import type { Budget } from "./budget.ts";
+import type { Garbage } from "./garbage.ts";
+import type { KeyEntry, KeyType } from "./headers.ts";
+import { endOf } from "./layout.ts";
+import type { Meta } from "./meta.ts";
+
+export interface Projection {
+  /** Unique in the cluster. */
+  readonly id: number;
+  readonly module: string;
+  readonly name: ByteString;
+  /** It covers the keys of this type that begin with one of the prefixes. */
+  readonly type: KeyType;
+  readonly prefixes: readonly ByteString[];
+}
+
+/** `entry` is undefined if the key is gone, or has another type now. */
+export interface ProjectedChange {
+  readonly projection: Projection;
+  readonly key: ByteString;
+  readonly entry: KeyEntry | undefined;
+}
+
+export interface ProjectionCensus {
+  readonly count: number;
+  readonly bytes: number;
+}
+
+interface ProjectionParts {
+  readonly batch: Batch;
+  readonly budget: Budget;
+  readonly garbage: Garbage;
+  readonly meta: Meta;
+}
+
+const DEFINITIONS = "dd";
+const PREFIXES_PER_STEP = 16;
+/** Bytes that each record adds to the size of the data, besides its key and value. */
+const RECORD_BYTES = 24;
+/** Expiry and eviction have no budget. After so many steps for projections, they continue in the next commit. */
+export const PROJECTION_STEPS_PER_COMMIT = 200_000;
+
+const recordsPrefix = (keyspace: number, id: number): ByteString => `dr${u48(keyspace)}${u48(id)}`;
+
+export class Projections {
+  /** Returns its work in steps. */
+  onChange: (change: ProjectedChange) => number = () => 0;
+  /** The sum of these results in this process. Only a difference is the same on all replicas. */
+  steps = 0;
+  readonly #state: ProjectionParts;
+
+  constructor(state: ProjectionParts) {
+    this.#state = state;
+    const byKeyspace = new Map<number, Projection[]>();
+    for (const page of pagesOf(state.batch, DEFINITIONS, endOf(DEFINITIONS)))
+      for (const [key, record] of page) {
+        const keyspace = readU48(key, DEFINITIONS.length);
+        byKeyspace.set(keyspace, [...(byKeyspace.get(keyspace) ?? []), unpack(record)]);
+      }
+    state.meta.projections = byKeyspace;
+  }
+
+  /** Those of the current database, oldest first. */
+  get all(): readonly Projection[] {
+    const { keyspace, projections } = this.#state.meta;
+    return projections.get(keyspace) ?? [];
+  }
+
+  get census(): ProjectionCensus {
+    const { batch, meta } = this.#state;
+    const sizes = [...meta.projections].flatMap(([keyspace, all]) =>
+      all.map(({ id }) => sizeIn(batch.peek(recordsPrefix(keyspace, id)))),
+    );
+    return { count: sizes.length, bytes: sizes.reduce((sum, bytes) => sum + bytes, 0) };
+  }
+
+  /** The module limits the number of its projections and the size of their definitions. It also adds the keys that exist already. */
+  create(definition: Omit<Projection, "id">): Projection {
+    const { batch, meta } = this.#state;
+    const projection = { ...definition, id: ++meta.generation };
+    batch.put(this.#definitionKey(projection), pack(projection));
+    this.#replace([...this.all, projection]);
+    return projection;
+  }
+
+  /** Later commits delete the records. */
+  drop(projection: Projection): void {
+    const { batch, garbage, meta } = this.#state;
+    meta.dataBytes -= this.open(projection).bytes;
+    batch.delete(this.#definitionKey(projection));
+    garbage.add({ kind: "prefix", prefix: recordsPrefix(meta.keyspace, projection.id) });
+    this.#replace(this.all.filter(({ id }) => id !== projection.id));
+  }
+
+  open({ id }: Projection): ProjectionRecords {
+    return new ProjectionRecords(this.#state, recordsPrefix(this.#state.meta.keyspace, id));
+  }
+
+  /** The keyspace calls it after each change. `before` is the type that the key had. */
+  report(key: ByteString, before: KeyType | undefined, entry: KeyEntry | undefined): void {
+    let compared = 0;
+    for (const projection of this.all) {
+      const { prefixes, type } = projection;
+      if (type !== before && type !== entry?.type) continue;
+      compared += prefixes.length;
+      if (prefixes.some((prefix) => key.startsWith(prefix)))
+        this.steps += this.onChange({ projection, key, entry: entry?.type === type ? entry : undefined });
+    }
+    this.#state.budget.step(Math.floor(compared / PREFIXES_PER_STEP));
+  }
+
+  #definitionKey({ id }: Projection): ByteString {
+    return DEFINITIONS + u48(this.#state.meta.keyspace) + u48(id);
+  }
+
+  /** Savepoints keep the previous map. */
+  #replace(all: readonly Projection[]): void {
+    const { meta } = this.#state;
+    const byKeyspace = new Map(meta.projections);
+    if (all.length > 0) byKeyspace.set(meta.keyspace, all);
+    else byKeyspace.delete(meta.keyspace);
+    meta.projections = byKeyspace;
+  }
+}
+
+/** The records of one projection. A key is not empty, and has room for 1,486 bytes. Call `save` after the last write. */
+export class ProjectionRecords implements StoreReader {
+  readonly #state: ProjectionParts;
+  readonly #prefix: ByteString;
+  #growth = 0;
+
+  constructor(state: ProjectionParts, prefix: ByteString) {
+    this.#state = state;
+    this.#prefix = prefix;
+  }
+
+  get bytes(): number {
+    return sizeIn(this.#state.batch.get(this.#prefix));
+  }
+
+  get(key: ByteString): ByteString | undefined {
+    return this.#state.batch.get(this.#prefix + key);
+  }
+
+  range({ from, to, ...rest }: Range): Entry[] {
+    const prefix = this.#prefix;
+    return this.#state.batch
+      .range({ ...rest, from: prefix + from, to: to === undefined ? endOf(prefix) : prefix + to })
+      .map(([key, value]) => [key.slice(prefix.length), value]);
+  }
+
+  /** `undefined` deletes the record. */
+  set(key: ByteString, value: ByteString | undefined): void {
+    const { batch } = this.#state;
+    const storeKey = this.#prefix + key;
+    const before = batch.peek(storeKey);
+    if (before === value) return;
+    const bytesOf = (record: ByteString | undefined): number =>
+      record === undefined ? 0 : RECORD_BYTES + key.length + record.length;
+    this.#growth += bytesOf(value) - bytesOf(before);
+    if (value === undefined) batch.delete(storeKey);
+    else batch.put(storeKey, value);
+  }
+
+  save(): void {
+    if (this.#growth === 0) return;
+    this.#state.batch.put(this.#prefix, varint(this.bytes + this.#growth));
+    this.#state.meta.dataBytes += this.#growth;
+    this.#growth = 0;
+  }
+}
+
+const sizeIn = (record: ByteString | undefined): number => (record === undefined ? 0 : new Unpacker(record).varint());
+
+const pack = ({ id, module, name, type, prefixes }: Projection): ByteString =>
+  varint(id) + sized(module) + sized(name) + sized(type) + packList(prefixes);
+
+function unpack(record: ByteString): Projection {
+  const from = new Unpacker(record);
+  const [id, module, name, type] = [from.varint(), from.sized(), from.sized(), from.sized() as KeyType];
+  return { id, module, name, type, prefixes: from.list() };
+}
