@@ -4,11 +4,17 @@ import { httpService } from "@quorate/http";
 import { ledgerService } from "@quorate/ledger";
 import { guardModules, type Module } from "@quorate/machine";
 import { redisService } from "@quorate/redis";
+import { searchService } from "@quorate/search";
 import type { ConnectionExtension, ServerDefinition, Service } from "@quorate/server";
 import { CONSOLE_DIRECTORY } from "./config/console-directory.ts";
 
 /** Modules run their hooks in this order, and servers start in it. */
-export const SERVICES: readonly Service[] = [redisService, httpService(CONSOLE_DIRECTORY), ledgerService];
+export const SERVICES: readonly Service[] = [
+  redisService,
+  httpService(CONSOLE_DIRECTORY),
+  ledgerService,
+  searchService,
+];
 
 export const EXTENSIONS: readonly ConnectionExtension[] = SERVICES.flatMap(({ extension }) => extension ?? []);
 

@@ -5,6 +5,7 @@ import {
   bulk,
   type CommandContext,
   type CommandDefinition,
+  DeclaredError,
   FIRST_KEY,
   int64,
   NULL,
@@ -14,7 +15,7 @@ import {
 } from "@quorate/machine";
 import { errors } from "../errors.ts";
 import { sealed, unsealed } from "../rdb/seal.ts";
-import { readValue, versionOf, writeValue } from "../rdb/values.ts";
+import { readDocument, readValue, versionOf, writeValue } from "../rdb/values.ts";
 import { expireTime, hasPassed } from "./expiry.ts";
 import { fieldCount } from "./hash-fields.ts";
 
@@ -49,13 +50,21 @@ function restore(context: CommandContext, [key, ttl, dump, ...options]: Argument
   if (int64(ttl!) < 0n) throw errors.restoreTtl();
   // The checksum, and reading the elements.
   context.state.budget.readBytes(2 * dump!.length);
-  const value = readValue(context, unsealed(dump!));
+  const content = unsealed(dump!);
+  const document = readDocument(context, content);
+  const value = document ?? readValue(context, content);
   const form = { unit: 1, absolute } as const;
   const expireAt = ttl === "0" ? 0 : expireTime(context, "RESTORE", form, ttl!);
   const hasNoFields = typeof value !== "string" && fieldCount(context, value) === 0;
   if (hasNoFields || (expireAt !== 0 && hasPassed(context, form, expireAt))) {
     if (typeof value !== "string") keys.discard(value);
     if (before !== undefined) keys.remove(key!, "del");
+  } else if (document !== undefined) {
+    if (before !== undefined) keys.remove(key!, "del");
+    // Only the search service can check the text.
+    const reply = context.call(["JSON.SET", key!, "$", document]);
+    if (reply.kind === "error") throw new DeclaredError(reply);
+    if (expireAt !== 0) keys.expire(key!, expireAt, "restore");
   } else if (typeof value === "string") keys.writeString(key!, value, "restore", expireAt);
   else keys.saveCollection(key!, { ...value, expireAt }, "restore");
 }

@@ -6,6 +6,7 @@ import {
   type ByteString,
   type Collection,
   type CommandContext,
+  DOCUMENT,
   type KeyEntry,
   memberKey,
   memberOf,
@@ -21,7 +22,7 @@ import { expiringFields, readFieldList, readFieldTable } from "./hashes.ts";
 import { DumpReader } from "./reader.ts";
 import { VERSION_7_4 } from "./seal.ts";
 import { readStreamDump, writeStreamDump } from "./streams.ts";
-import { dumpLength, dumpString } from "./writer.ts";
+import { dumpLength, dumpString, dumpU64 } from "./writer.ts";
 
 /** The type codes, with the names of Redis. */
 const TYPE = {
@@ -30,6 +31,7 @@ const TYPE = {
   set: 2,
   hash: 4,
   zset2: 5,
+  module2: 7,
   listZiplist: 10,
   setIntset: 11,
   zsetZiplist: 12,
@@ -46,6 +48,19 @@ const TYPE = {
   hashListpackEx: 25,
 } as const;
 
+/** The value of a module: the id of RedisJSON's type in version 3, and the code for a string. */
+const DOCUMENT_HEAD = String.fromCharCode(TYPE.module2) + dumpU64("\x45\xe2\x52\x38\xdf\x91\x2c\x03") + dumpLength(5);
+const MODULE_END = dumpLength(0);
+
+/** The text of a JSON document; undefined if the dump has another type. */
+export function readDocument(context: CommandContext, dump: ByteString): ByteString | undefined {
+  if (context.level < 2 || !dump.startsWith(DOCUMENT_HEAD)) return undefined;
+  const reader = new DumpReader(dump.slice(DOCUMENT_HEAD.length), context);
+  const text = reader.string();
+  if (reader.take(1) !== MODULE_END || !reader.done) throw errors.badFormat();
+  return text;
+}
+
 /** The version of the format that a written value needs; undefined: that of Redis 7.0. */
 export const versionOf = (value: ByteString): number | undefined =>
   value.charCodeAt(0) === TYPE.hashMetadata ? VERSION_7_4 : undefined;
@@ -53,6 +68,7 @@ export const versionOf = (value: ByteString): number | undefined =>
 export function writeValue(context: CommandContext, entry: KeyEntry): ByteString {
   const { keys, config } = context;
   if (entry.type === "string") return String.fromCharCode(TYPE.string) + dumpString(keys.bodyOf(entry));
+  if (entry.type === DOCUMENT) return DOCUMENT_HEAD + dumpString(keys.bodyOf(entry)) + MODULE_END;
   if (entry.trees === undefined) throw wrongType();
   const collection = keys.open(entry);
   const { index } = collection;

@@ -6,8 +6,10 @@ import type { RunningReplica } from "@quorate/server";
 import { REDIS_VERSION } from "../../module/version.ts";
 import { readLimit } from "../memory-limit.ts";
 import type { CommandCall, ServerCommand, ServerView } from "../server-command.ts";
+import { modulesOf } from "./modules.ts";
 
-type Fields = Readonly<Record<string, string | number>>;
+/** A list gives several lines with one name. */
+type Fields = Readonly<Record<string, string | number | readonly string[]>>;
 type Section = (server: ServerView, call: CommandCall) => Fields;
 
 const PERCENTILES = [50, 99, 99.9];
@@ -155,6 +157,12 @@ const latencyStats: Section = ({ routes }) => {
 const errorStats: Section = ({ statistics }) =>
   Object.fromEntries([...statistics.errors].map(([code, count]) => [`errorstat_${code}`, `count=${count}`]));
 
+const modules: Section = (server) => ({
+  module: modulesOf(server).map(
+    ({ name, version }) => `name=${name},ver=${version},api=1,filters=0,usedby=[],using=[],options=[]`,
+  ),
+});
+
 const cluster: Section = () => ({ cluster_enabled: 0 });
 
 /** The number of keys that expire is not counted. Users without the permission for DBSIZE get an empty section. */
@@ -209,7 +217,7 @@ const SECTIONS: ReadonlyMap<string, Section> = new Map([
   ["Stats", stats],
   ["Replication", replication],
   ["CPU", cpu],
-  ["Modules", () => ({})],
+  ["Modules", modules],
   ["Commandstats", commandStats],
   ["Errorstats", errorStats],
   ["Latencystats", latencyStats],
@@ -231,7 +239,9 @@ function infoText(call: CommandCall): string {
       return wantsAll || wanted.has(name) || (wantsDefault && !ON_REQUEST.has(name));
     })
     .map(([title, section]) => {
-      const lines = Object.entries(section(call.server, call)).map(([name, value]) => `${name}:${value}\r\n`);
+      const lines = Object.entries(section(call.server, call)).flatMap(([name, values]) =>
+        [values].flat().map((value) => `${name}:${value}\r\n`),
+      );
       return `# ${title}\r\n${lines.join("")}`;
     })
     .join("\r\n");

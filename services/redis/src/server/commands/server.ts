@@ -19,6 +19,7 @@ import {
 } from "../replies.ts";
 import { type CommandCall, resetStatistics, type ServerCommand, type ServerView } from "../server-command.ts";
 import { nameGlob } from "./command.ts";
+import { moduleCommand } from "./modules.ts";
 
 const durabilityOf = ({ replica }: ServerView): string => replica.status().replica.durability;
 
@@ -347,5 +348,5 @@ export const ADMINISTRATION_COMMANDS: readonly ServerCommand[] = [
   refused("SYNC", OTHER_PROTOCOL),
   refused("PSYNC", OTHER_PROTOCOL),
   refused("REPLCONF", OTHER_PROTOCOL),
-  refused("MODULE", "modules are loaded when the replica is created (defineModule)"),
+  moduleCommand,
 ];

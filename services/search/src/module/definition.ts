@@ -1,0 +1,19 @@
+// The parts that the definitions of all commands of this module share.
+import { type CommandDefinition, type CommandExample, FIRST_KEY } from "@quorate/machine";
+
+type Definition = Pick<CommandDefinition, "arity" | "run" | "summary" | "syntax"> &
+  Partial<Omit<CommandDefinition, "examples">> & {
+    readonly examples: readonly (readonly [run: string, reply: string])[];
+  };
+
+/** The name is the first word of the syntax. Default: a read of the first key. */
+export function define({ examples, ...rest }: Definition): CommandDefinition {
+  return {
+    name: rest.syntax.split(" ")[0]!,
+    since: 2,
+    flags: ["readonly"],
+    keys: FIRST_KEY,
+    examples: examples.map(([run, reply]): CommandExample => ({ run, reply })),
+    ...rest,
+  };
+}

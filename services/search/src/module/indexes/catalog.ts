@@ -1,0 +1,56 @@
+// Finds indexes by name, and decides which of their keys a user may see.
+import type { ByteString, CommandContext, Projection, TableEntry } from "@quorate/machine";
+import { errors, excerpt } from "../errors.ts";
+import { SearchIndex } from "./search-index.ts";
+
+export const MODULE = { name: "search" } as const;
+
+export const projectionsOf = ({ state }: CommandContext): readonly Projection[] =>
+  state.projections.all.filter(({ module }) => module === MODULE.name);
+
+export function indexNamed(context: CommandContext, name: ByteString): SearchIndex | undefined {
+  const all = projectionsOf(context);
+  context.state.budget.step(all.length >>> 4);
+  const projection = all.find((each) => each.name === name);
+  return projection && new SearchIndex(context.state, projection);
+}
+
+export const indexWithAlias = (context: CommandContext, alias: ByteString): SearchIndex | undefined =>
+  projectionsOf(context)
+    .map((projection) => new SearchIndex(context.state, projection))
+    .find(({ aliases }) => aliases.includes(alias));
+
+export function existingIndex(context: CommandContext, name: ByteString): SearchIndex {
+  const index = indexNamed(context, name) ?? indexWithAlias(context, name);
+  if (index === undefined) throw errors.noIndex(excerpt(name));
+  return index;
+}
+
+/**
+ * Tests whether the user may read a key with this command. Undefined if the user may read all keys. The permissions decide as if
+ * the key were an argument, so one selector must allow both the command and the key.
+ */
+export function readFilter(
+  context: CommandContext,
+  command: string,
+  index: ByteString,
+): ((key: ByteString) => boolean) | undefined {
+  const entry: TableEntry = context.find(command)!;
+  if (context.permits({ ...entry, rules: { allKeys: () => "read" } }, [command, index])) return undefined;
+  const withKey: TableEntry = { ...entry, keys: { first: 2, last: 2, step: 1 }, rules: { keys: ["read"] } };
+  return (key) => {
+    context.state.budget.step(2);
+    return context.permits(withKey, [command, index, key]);
+  };
+}
+
+/** An index makes each write of its keys cost more. So only a user who may read those keys defines or changes it. */
+export function checkPrefixes(
+  context: CommandContext,
+  command: string,
+  { name, prefixes }: Pick<Projection, "name" | "prefixes">,
+): void {
+  const mayRead = readFilter(context, command, name);
+  const denied = mayRead && prefixes.find((prefix) => !mayRead(`${prefix}\0`) || !mayRead(`${prefix}\xff\xff`));
+  if (denied !== undefined) throw errors.prefixPermission(excerpt(denied));
+}

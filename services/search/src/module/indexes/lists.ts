@@ -1,0 +1,182 @@
+// The lists of an index. A list has a name, such as a word, and a payload for each of its documents, in the order of their ids.
+//
+//   h name          the head: the bound, the number of chunks, and the entries above the bound
+//   c name bound    a chunk: the entries up to this bound, and above that of the chunk before it
+//
+// New documents have the highest ids, so they change only the head.
+import {
+  afterPrefix,
+  type ByteString,
+  type ProjectionRecords,
+  pagesOf,
+  readU48,
+  sized,
+  Unpacker,
+  u48,
+  varint,
+} from "@quorate/machine";
+import type { Steps } from "../steps.ts";
+
+/** Each change rewrites and hashes a whole head or chunk. A chunk is split at twice this size. */
+const HEAD_BYTES_MAX = 768;
+/** To find one chunk costs as much as to read so many in a row. */
+const SEEK_CHUNKS = 4;
+const ENTRIES_PER_STEP = 8;
+
+/** Ascending. */
+export type Ids = readonly number[];
+
+/** A position in the entries of a record. A payload lies from `start` to `end`. */
+export class Cursor {
+  readonly record: ByteString;
+  id = 0;
+  start = 0;
+  end = 0;
+
+  constructor(record: ByteString) {
+    this.record = record;
+  }
+
+  /** Goes to the next entry. Returns false at the end. */
+  next(): boolean {
+    if (this.end >= this.record.length) return false;
+    this.start = this.end;
+    this.id = this.number();
+    const length = this.number();
+    this.end = this.start + length;
+    return true;
+  }
+
+  /** Takes a varint from the beginning of the payload. */
+  number(): number {
+    let byte = this.record.charCodeAt(this.start++);
+    let value = byte & 0x7f;
+    for (let scale = 0x80; byte >= 0x80; scale *= 0x80) {
+      byte = this.record.charCodeAt(this.start++);
+      value += (byte & 0x7f) * scale;
+    }
+    return value;
+  }
+
+  get payload(): ByteString {
+    return this.record.slice(this.start, this.end);
+  }
+}
+
+interface Head {
+  bound: number;
+  chunks: number;
+  entries: ByteString;
+}
+
+const chunksOf = (name: ByteString): ByteString => `c${sized(name)}`;
+
+export class Lists {
+  readonly #records: ProjectionRecords;
+  readonly #steps: Steps;
+
+  constructor(records: ProjectionRecords, steps: Steps) {
+    this.#records = records;
+    this.#steps = steps;
+  }
+
+  /** `undefined` removes the entry. */
+  set(name: ByteString, id: number, payload: ByteString | undefined): void {
+    const head = this.#head(name);
+    if (id <= head.bound) head.chunks += this.#setInChunk(name, head.bound, id, payload);
+    else head.entries = withEntry(head.entries, id, payload);
+    if (head.entries.length > HEAD_BYTES_MAX) {
+      head.bound = lastOf(head.entries, head.entries.length).id;
+      this.#records.set(chunksOf(name) + u48(head.bound), head.entries);
+      head.chunks++;
+      head.entries = "";
+    }
+    const isEmpty = head.chunks === 0 && head.entries === "";
+    this.#records.set(`h${name}`, isEmpty ? undefined : varint(head.bound) + varint(head.chunks) + head.entries);
+  }
+
+  /** Returns the change of the number of chunks. */
+  #setInChunk(name: ByteString, bound: number, id: number, payload: ByteString | undefined): number {
+    const [key, before] = this.#chunkWith(name, id) ?? [chunksOf(name) + u48(bound), ""];
+    const entries = withEntry(before, id, payload);
+    const middle = entries.length > 2 * HEAD_BYTES_MAX ? lastOf(entries, entries.length / 2) : undefined;
+    const cut = middle !== undefined && middle.end < entries.length ? middle.end : 0;
+    if (cut > 0) this.#records.set(chunksOf(name) + u48(middle!.id), entries.slice(0, cut));
+    this.#records.set(key, entries.slice(cut) || undefined);
+    return Number(cut > 0) + Number(entries !== "") - Number(before !== "");
+  }
+
+  /** Calls `visit` for each entry, or for those with these ids, until it returns true. */
+  visit(name: ByteString, within: Ids | undefined, visit: (entry: Cursor) => unknown): void {
+    let wanted = 0;
+    for (const record of this.#entryRecords(name, within)) {
+      let count = ENTRIES_PER_STEP;
+      for (const entry = new Cursor(record); entry.next(); count++) {
+        if (within !== undefined) {
+          while (wanted < within.length && within[wanted]! < entry.id) wanted++;
+          if (within[wanted] !== entry.id) continue;
+        }
+        if (visit(entry) === true) return;
+      }
+      this.#steps.step(Math.floor(count / ENTRIES_PER_STEP) + (record.length >>> 8));
+      if (wanted === within?.length) return;
+    }
+  }
+
+  *#entryRecords(name: ByteString, within: Ids | undefined): Generator<ByteString> {
+    const { bound, chunks, entries } = this.#head(name);
+    if (within !== undefined && SEEK_CHUNKS * within.length < chunks) {
+      let covered = 0;
+      for (const id of within) {
+        const found = id > covered && id <= bound ? this.#chunkWith(name, id) : undefined;
+        if (found === undefined) continue;
+        covered = readU48(found[0], found[0].length - 6);
+        yield found[1];
+      }
+    } else if (chunks > 0) {
+      const prefix = chunksOf(name);
+      for (const page of pagesOf(this.#records, prefix + u48(within?.[0] ?? 0), afterPrefix(prefix)))
+        for (const [, record] of page) yield record;
+    }
+    yield entries;
+  }
+
+  /** The names of the lists that begin with a prefix, in order. */
+  *names(prefix: ByteString): Generator<ByteString> {
+    for (const page of pagesOf(this.#records, `h${prefix}`, afterPrefix(`h${prefix}`)))
+      for (const [key] of page) yield key.slice(1);
+  }
+
+  /** Roughly. */
+  bytesOf(name: ByteString): number {
+    const { chunks, entries } = this.#head(name);
+    return chunks * HEAD_BYTES_MAX + entries.length;
+  }
+
+  #head(name: ByteString): Head {
+    const from = new Unpacker(this.#records.get(`h${name}`) ?? "\0\0");
+    return { bound: from.varint(), chunks: from.varint(), entries: from.rest() };
+  }
+
+  #chunkWith(name: ByteString, id: number): readonly [key: ByteString, entries: ByteString] | undefined {
+    const prefix = chunksOf(name);
+    this.#steps.step(4 * SEEK_CHUNKS);
+    return this.#records.range({ from: prefix + u48(id), to: afterPrefix(prefix), limit: 1 })[0];
+  }
+}
+
+function withEntry(entries: ByteString, id: number, payload: ByteString | undefined): ByteString {
+  const cursor = new Cursor(entries);
+  let before = 0;
+  while (cursor.next() && cursor.id < id) before = cursor.end;
+  const entry = payload === undefined ? "" : varint(id) + sized(payload);
+  return entries.slice(0, before) + entry + entries.slice(cursor.id === id ? cursor.end : before);
+}
+
+/** The last entry that ends within so many bytes, or else the first one. */
+function lastOf(entries: ByteString, bytes: number): { readonly id: number; readonly end: number } {
+  const cursor = new Cursor(entries);
+  let [id, end] = [0, 0];
+  while (cursor.next() && (end === 0 || cursor.end <= bytes)) ({ id, end } = cursor);
+  return { id, end };
+}

@@ -1,0 +1,136 @@
+// Numbers, places and vectors in the payloads of lists, and their distances. All arithmetic here is exact by IEEE 754.
+import { atan2, circle } from "@quorate/lua";
+import { type ByteString, byteString, formatDouble, parseDouble, writeBytes } from "@quorate/machine";
+
+export const DIMENSIONS_MAX = 32_768;
+
+/** Holds one payload or vector during a call of this file. */
+let scratch = new Uint8Array(64);
+let view = new DataView(scratch.buffer);
+
+function reserve(bytes: number): void {
+  if (bytes <= scratch.length) return;
+  scratch = new Uint8Array(2 * bytes);
+  view = new DataView(scratch.buffer);
+}
+
+function load(bytes: ByteString): void {
+  reserve(bytes.length);
+  writeBytes(bytes, scratch);
+}
+
+/** `width` is 4 or 8 bytes. */
+export function packNumbers(numbers: readonly number[], width = 8): ByteString {
+  reserve(numbers.length * width);
+  for (const [at, number] of numbers.entries()) {
+    if (width === 8) view.setFloat64(8 * at, number, true);
+    else view.setFloat32(4 * at, number, true);
+  }
+  return byteString(scratch.subarray(0, numbers.length * width));
+}
+
+export function doubleAt(record: ByteString, offset: number): number {
+  for (let at = 0; at < 8; at++) scratch[at] = record.charCodeAt(offset + at);
+  return view.getFloat64(0, true);
+}
+
+/** A number in a hash or a query. Longer texts are no numbers. */
+export const numberIn = (text: ByteString): number | undefined => (text.length > 400 ? undefined : parseDouble(text));
+
+/** As Redis prints the numbers of results: whole numbers exactly, others with twelve digits. */
+export function printNumber(value: number): ByteString {
+  if (!Number.isFinite(value)) return formatDouble(value);
+  return Number.isInteger(value) && Math.abs(value) < 2 ** 63
+    ? String(BigInt(value))
+    : String(Number(value.toPrecision(12)));
+}
+
+export type Place = readonly [longitude: number, latitude: number];
+
+export function placeIn(text: ByteString): Place | undefined {
+  const [longitude, latitude, ...rest] = text.length > 100 ? [] : text.split(/ *[, ] */).map(numberIn);
+  if (longitude === undefined || latitude === undefined || rest.length > 0) return undefined;
+  return Math.abs(longitude) <= 180 && Math.abs(latitude) <= 90 ? [longitude, latitude] : undefined;
+}
+
+const EARTH_RADIUS_METERS = 6_372_797.560856;
+export const PLACE_STEPS = 4;
+
+export function metersBetween(one: Place, other: Place): number {
+  const at = (degrees: number) => circle((degrees * Math.PI) / 180);
+  const [north, east] = [at((other[1] - one[1]) / 2)[0], at((other[0] - one[0]) / 2)[0]];
+  const haversine = Math.min(1, north * north + at(one[1])[1] * at(other[1])[1] * east * east);
+  return 2 * EARTH_RADIUS_METERS * atan2(Math.sqrt(haversine), Math.sqrt(1 - haversine));
+}
+
+/** The float with these upper 16 bits. */
+function floatOf(bits: number): number {
+  SINGLE.setUint32(0, bits * 0x10000);
+  return SINGLE.getFloat32(0);
+}
+const SINGLE = new DataView(new ArrayBuffer(4));
+
+function halfOf(bits: number): number {
+  const [exponent, fraction] = [(bits >> 10) & 31, bits & 1023];
+  const size = exponent === 0 ? fraction / 0x100_0000 : ((1024 + fraction) * (1 << exponent)) / 0x200_0000;
+  return exponent === 31 ? Number.NaN : bits >= 0x8000 ? -size : size;
+}
+
+export const VECTOR_TYPES = ["FLOAT32", "FLOAT64", "FLOAT16", "BFLOAT16", "INT8", "UINT8"] as const;
+export const METRICS = ["L2", "IP", "COSINE"] as const;
+
+const COMPONENTS: Readonly<Record<VectorShape["type"], readonly [bytes: number, read: (offset: number) => number]>> = {
+  FLOAT32: [4, (offset) => view.getFloat32(offset, true)],
+  FLOAT64: [8, (offset) => view.getFloat64(offset, true)],
+  FLOAT16: [2, (offset) => halfOf(view.getUint16(offset, true))],
+  BFLOAT16: [2, (offset) => floatOf(view.getUint16(offset, true))],
+  INT8: [1, (offset) => view.getInt8(offset)],
+  UINT8: [1, (offset) => view.getUint8(offset)],
+};
+
+export interface VectorShape {
+  readonly type: (typeof VECTOR_TYPES)[number];
+  readonly dimensions: number;
+  readonly metric: (typeof METRICS)[number];
+}
+
+/** A vector of a hash or a query; undefined if it has another size, or a number that is not finite. */
+export function vectorIn(bytes: ByteString, { type, dimensions }: VectorShape): number[] | undefined {
+  const [width, read] = COMPONENTS[type];
+  if (bytes.length !== width * dimensions) return undefined;
+  load(bytes);
+  const vector: number[] = [];
+  for (let offset = 0; offset < bytes.length; offset += width) vector.push(read(offset));
+  return vector.every(Number.isFinite) ? vector : undefined;
+}
+
+/** Lists have floats of this size. */
+export const storedWidth = ({ type }: VectorShape): number => (type === "FLOAT64" ? 8 : 4);
+
+/** The function returns the distance from `query` to the nearest vector of a payload. L2 is the square of the distance. */
+export function distanceFrom(query: readonly number[], shape: VectorShape): (payload: ByteString) => number {
+  const [{ dimensions, metric }, width] = [shape, storedWidth(shape)];
+  const own = Float64Array.from(query);
+  const ownSquares = query.reduce((sum, value) => sum + value * value, 0);
+  const distanceAt = (numbers: DataView, start: number): number => {
+    let [sum, squares] = [0, 0];
+    const isDifference = metric === "L2";
+    for (let at = 0; at < dimensions; at++) {
+      const value = width === 4 ? numbers.getFloat32(start + 4 * at, true) : numbers.getFloat64(start + 8 * at, true);
+      const part = isDifference ? value - own[at]! : value;
+      sum += value * own[at]!;
+      squares += part * part;
+    }
+    if (metric !== "COSINE") return isDifference ? squares : 1 - sum;
+    return sum === 0 ? 1 : Math.max(0, 1 - sum / Math.sqrt(squares * ownSquares));
+  };
+  return (payload) => {
+    load(payload);
+    let nearest = Number.POSITIVE_INFINITY;
+    for (let start = 0; start < payload.length; start += width * dimensions) {
+      const distance = distanceAt(view, start);
+      if (distance < nearest) nearest = distance;
+    }
+    return width === 4 ? Math.fround(nearest) : nearest;
+  };
+}

@@ -1,0 +1,65 @@
+// The content of a hash or a document, for indexes and for results.
+import { type ByteString, type Collection, type KeyEntry, memberKey, memberOf, type State } from "@quorate/machine";
+import { select } from "../json/select.ts";
+import { isContainer, type Json, parseJson, printJson } from "../json/value.ts";
+import type { Steps } from "../steps.ts";
+import type { Locator } from "./schema.ts";
+
+export class Source {
+  readonly #state: State;
+  readonly #entry: KeyEntry;
+  readonly #steps: Steps;
+  readonly #hash: Collection | undefined;
+  #root: Json[] | undefined;
+
+  constructor(state: State, entry: KeyEntry, steps: Steps) {
+    this.#state = state;
+    this.#entry = entry;
+    this.#steps = steps;
+    this.#hash = entry.type === "hash" ? state.keys.open(entry) : undefined;
+  }
+
+  /** The value of a field, or those that a path selects. */
+  matches({ identifier, path }: Locator): readonly Json[] {
+    if (this.#hash === undefined) {
+      this.#root ??= [parseJson(this.#state.keys.bodyOf(this.#entry), this.#steps)];
+      return select(this.#root[0]!, path!.segments, this.#steps).map(({ value }) => value);
+    }
+    const field = memberKey(identifier);
+    this.#steps.step(2 + (identifier.length >>> 6));
+    const value = this.#hasExpired(field) ? undefined : this.#hash.index.get(field);
+    return value === undefined ? [] : [value];
+  }
+
+  /** The first value as results show it. `asList`: all values of a path, as a JSON array. */
+  text(locator: Locator, asList = false): ByteString | undefined {
+    const values = this.matches(locator);
+    const value = asList && this.#hash === undefined && values.length > 0 ? [...values] : values[0];
+    if (value === undefined || typeof value === "string") return value;
+    if (!isContainer(value) && typeof value !== "number")
+      return value === null ? undefined : String(value === true ? 1 : value || 0);
+    return printJson(value, { steps: this.#steps, bytesMax: this.#state.config.replyBytesMax });
+  }
+
+  /** The fields of a hash, or the document under the name `$`. */
+  all(asList = false): (readonly [ByteString, ByteString])[] {
+    if (this.#hash === undefined) {
+      const text = this.#state.keys.bodyOf(this.#entry);
+      return [["$", asList ? `[${text}]` : text]];
+    }
+    return [...this.#hash.index.walk()].flatMap(([field, value]) =>
+      this.#hasExpired(field) ? [] : [[memberOf(field), value] as const],
+    );
+  }
+
+  /** The log time at which the next field expires; 0: none. */
+  get nextFieldExpiry(): number {
+    const expiries = this.#hash?.expiries;
+    return expiries?.at(expiries.countDue(this.#state.meta.time)) ?? 0;
+  }
+
+  #hasExpired(field: ByteString): boolean {
+    const at = this.#hash!.expiries?.get(field) ?? 0;
+    return at !== 0 && at <= this.#state.meta.time;
+  }
+}

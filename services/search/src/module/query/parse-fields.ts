@@ -1,0 +1,173 @@
+// The parts of a query that belong to one field: tags, ranges, places and vectors. It also reads names and parameters.
+import type { ByteMap, ByteString } from "@quorate/machine";
+import { errors, excerpt } from "../errors.ts";
+import { tagOf, trimmed } from "../indexes/entries.ts";
+import { numberIn, vectorIn } from "../indexes/numbers.ts";
+import type { Field, FieldType, Flag, Schema } from "../indexes/schema.ts";
+import { type Grammar, Scanner, unescaped } from "../scanner.ts";
+import type { Steps } from "../steps.ts";
+import type { Bound, Node, Pattern, VectorSearch } from "./node.ts";
+import { literally, wildcardPattern } from "./patterns.ts";
+
+const GRAMMAR: Grammar = { error: errors.querySyntax, bytesMax: 1024 * 1024, depthMax: 32 };
+const NAME = /[\w\x80-\xff]+/y;
+export const METERS: ReadonlyMap<string, number> = new Map(Object.entries({ m: 1, km: 1000, mi: 1609.34, ft: 0.3048 }));
+
+/** A field where the query names it. */
+export interface Named {
+  readonly field: Field;
+  readonly at: number;
+}
+
+const included = (value: number): Bound => ({ value, isExcluded: false });
+
+export class FieldParser {
+  readonly from: Scanner;
+  readonly #schema: Schema;
+  readonly #parameters: ByteMap<ByteString>;
+  readonly #steps: Steps;
+
+  constructor(text: ByteString, schema: Schema, parameters: ByteMap<ByteString>, steps: Steps) {
+    this.from = new Scanner(text, GRAMMAR);
+    steps.step(text.length);
+    this.#schema = schema;
+    this.#parameters = parameters;
+    this.#steps = steps;
+  }
+
+  /** After `@`. */
+  field(): Named {
+    const { from } = this;
+    const { at } = from;
+    const name = unescaped(from.until(" \t\r\n:|=!<>()[]{}$"));
+    const field = this.#schema.byName.get(name);
+    if (field === undefined) throw name === "" ? from.fail("<field>") : errors.unknownField(at, excerpt(name));
+    return { field, at };
+  }
+
+  typed({ field, at }: Named, type: FieldType): Field {
+    if (field.type !== type) throw errors.fieldType(at, excerpt(field.name), field.type, type);
+    return field;
+  }
+
+  flagged({ field, at }: Named, flag: Flag): Field {
+    if (!field.flags.has(flag)) throw errors.fieldOption(at, excerpt(field.name), flag);
+    return field;
+  }
+
+  /** The value of a parameter, if one is next. */
+  parameter(): ByteString | undefined {
+    const { from } = this;
+    if (!from.take("$")) return undefined;
+    const at = from.at - 1;
+    const name = from.match(NAME) ?? from.fail("<parameter>");
+    const value = this.#parameters.get(name);
+    if (value === undefined) throw errors.noParameter(at, excerpt(name));
+    this.#steps.step(value.length >>> 3);
+    return value;
+  }
+
+  /** A parameter, a name or a number. */
+  word(expected: string): ByteString {
+    return this.parameter() ?? this.from.need(/[\w.+\x80-\xff-]+/y, expected);
+  }
+
+  number(min: number = Number.NEGATIVE_INFINITY, max: number = Number.POSITIVE_INFINITY): number {
+    const { from } = this;
+    from.take(",");
+    from.peek();
+    const { at } = from;
+    const sign = from.match(/[+-](?=\$)/y) === "-" ? -1 : 1;
+    const value = sign * (numberIn(this.word("<number>")) ?? from.fail("<number>", at));
+    return value >= min && value <= max ? value : from.fail(`<${min}..${max}>`, at);
+  }
+
+  /** After `{`. */
+  tags(named: Named): Node {
+    const field = this.typed(named, "TAG");
+    const tags: (ByteString | Pattern)[] = [];
+    do tags.push(this.#tag(named));
+    while (this.from.take("|"));
+    this.from.expect("}");
+    return { kind: "tags", field, tags };
+  }
+
+  #tag(named: Named): ByteString | Pattern {
+    const { from } = this;
+    const pattern = (text: ByteString) => wildcardPattern(tagOf(named.field, text), this.#steps);
+    from.peek();
+    if (from.match(/w(?=')/y) !== undefined) return pattern(from.quoted()!);
+    const quoted = from.quoted();
+    const exact = quoted === undefined ? this.parameter() : unescaped(quoted);
+    if (exact !== undefined && from.takeHere("*")) return pattern(`${literally(exact)}*`);
+    const raw = exact ?? from.until("|}");
+    if (exact === undefined && trimmed(raw) === "") from.fail("<tag>");
+    const hasWildcard = exact === undefined && raw.replace(/\\./gs, "").includes("*");
+    if (hasWildcard) return pattern(trimmed(raw));
+    const tag = tagOf(named.field, trimmed(exact ?? unescaped(raw)));
+    if (tag === "") this.flagged(named, "INDEXEMPTY");
+    return tag;
+  }
+
+  /** After `[`. */
+  brackets(named: Named): Node {
+    const { from } = this;
+    const { field } = named;
+    from.peek();
+    let node: Node;
+    if (from.match(/VECTOR_RANGE\b/iy) !== undefined)
+      node = { kind: "sphere", radius: this.number(), ...this.#vectorSearch(named), as: undefined };
+    else if (field.type === "GEO") {
+      const [center, radius] = [[this.number(-180, 180), this.number(-90, 90)] as const, this.number(0)];
+      const { at } = from;
+      const unit = METERS.get(this.word("<unit>").slice(0, 3).toLowerCase()) ?? from.fail("m | km | mi | ft", at);
+      node = { kind: "circle", field, center, meters: radius * unit };
+    } else {
+      this.typed(named, "NUMERIC");
+      const min = this.#bound();
+      node = { kind: "range", field, min, max: from.sees("]") ? min : this.#bound() };
+    }
+    from.expect("]");
+    return node;
+  }
+
+  #bound(): Bound {
+    this.from.take(",");
+    return { isExcluded: this.from.take("("), value: this.number() };
+  }
+
+  comparison(named: Named, operator: string): Node {
+    const field = this.typed(named, "NUMERIC");
+    const bound = { value: this.number(), isExcluded: operator.length === 1 };
+    const min = operator.startsWith("<") ? included(Number.NEGATIVE_INFINITY) : bound;
+    const max = operator.startsWith(">") ? included(Number.POSITIVE_INFINITY) : bound;
+    const range: Node = { kind: "range", field, min, max };
+    return operator === "!=" ? { kind: "not", part: range } : range;
+  }
+
+  /** After `=>[`. */
+  nearest(part: Node): Node {
+    const { from } = this;
+    from.need(/KNN\b/iy, "KNN");
+    const count = Math.floor(this.number(0));
+    from.expect("@");
+    const search = this.#vectorSearch(this.field());
+    let as = `__${search.field.name}_score`;
+    while (!from.take("]")) {
+      const option = from.need(/(?:AS|EF_RUNTIME|HYBRID_POLICY|BATCH_SIZE|EPSILON)\b/iy, "AS | ]");
+      const value = this.word("<value>");
+      if (option.toLowerCase() === "as") as = value;
+    }
+    return { kind: "nearest", count, part, ...search, as };
+  }
+
+  #vectorSearch(named: Named): Omit<VectorSearch, "as"> {
+    const field = this.typed(named, "VECTOR");
+    this.from.peek();
+    const { at } = this.from;
+    this.#steps.step(field.vector!.dimensions >>> 1);
+    const vector = vectorIn(this.parameter() ?? this.from.fail("$<parameter>"), field.vector!);
+    if (vector === undefined) throw errors.queryVector(at, field.vector!.dimensions, field.vector!.type);
+    return { field, vector };
+  }
+}

@@ -1,0 +1,38 @@
+// Patterns for words and tags.
+import { type ByteString, globOf } from "@quorate/machine";
+import { unescaped } from "../scanner.ts";
+import type { Steps } from "../steps.ts";
+import { pointsOf } from "../text/unicode.ts";
+import type { Pattern } from "./node.ts";
+
+/** `*` stands for any bytes, and `?` for one, unless a backslash precedes it. */
+export function wildcardPattern(text: ByteString, steps: Steps): Pattern {
+  const matches = globOf(
+    text.replace(/\\.|\[/gs, (found) => (found === "[" ? "\\[" : found)),
+    steps,
+  );
+  const firstWildcard = text.replace(/\\./gs, "..").search(/[*?]/);
+  return { text, prefix: unescaped(firstWildcard < 0 ? text : text.slice(0, firstWildcard)), matches };
+}
+
+/** A literal text as a part of such a pattern. */
+export const literally = (text: ByteString): ByteString => text.replace(/[*?\\]/g, "\\$&");
+
+/** The words that differ from this one by at most so many inserted, removed or replaced characters. */
+export function fuzzyPattern(term: ByteString, edits: number, steps: Steps): Pattern {
+  const wanted = pointsOf(term);
+  const matches = (other: ByteString): boolean => {
+    const points = pointsOf(other);
+    if (Math.abs(points.length - wanted.length) > edits) return false;
+    steps.step((points.length * wanted.length) >>> 4);
+    let row = Array.from({ length: wanted.length + 1 }, (_, at) => at);
+    for (const point of points) {
+      const next = [row[0]! + 1];
+      for (let at = 0; at < wanted.length; at++)
+        next.push(Math.min(next[at]! + 1, row[at + 1]! + 1, row[at]! + Number(wanted[at] !== point)));
+      row = next;
+    }
+    return row.at(-1)! <= edits;
+  };
+  return { text: "%".repeat(edits) + term + "%".repeat(edits), prefix: "", matches };
+}

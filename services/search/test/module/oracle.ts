@@ -1,0 +1,292 @@
+// Random keys and queries, and the results that a full scan gives. It shares no code with the module.
+import type { Reply } from "@quorate/machine";
+
+export interface Chance {
+  /** From 0 to `count` - 1. */
+  below(count: number): number;
+}
+
+export const pick = <T>(chance: Chance, items: readonly T[]): T => items[chance.below(items.length)]!;
+const several = <T>(chance: Chance, most: number, make: () => T): T[] =>
+  Array.from({ length: 1 + chance.below(most) }, make);
+
+/** The words of a group have one stem. */
+const FORMS = [
+  ["run", "running", "runs"],
+  ["city", "cities"],
+  ["red"],
+  ["redis"],
+  ["green"],
+  ["quorum", "quorums"],
+  ["数"],
+  ["据"],
+  ["库"],
+];
+const WORDS = FORMS.flat();
+const TAGS = ["a", "b", "ab", "x y", "c-d"];
+const utf8 = (text: string): string => Buffer.from(text).toString("latin1");
+export const fromUtf8 = (bytes: string): string => Buffer.from(bytes, "latin1").toString();
+
+const FIELDS =
+  "title TEXT WEIGHT 2,body TEXT NOSTEM,tags TAG INDEXMISSING,n NUMERIC,v VECTOR FLAT 6 TYPE INT8 DIM 2 DISTANCE_METRIC L2".split(
+    ",",
+  );
+
+export type Kind = "hash" | "json";
+
+/** The index has the name of its kind. */
+export const createIndex = (kind: Kind): string[] =>
+  `FT.CREATE ${kind} ON ${kind} PREFIX 1 doc: LANGUAGE chinese SCHEMA ${FIELDS.map((field) => (kind === "json" ? `$.${field.split(" ")[0]} AS ${field}` : field)).join(" ")}`.split(
+    " ",
+  );
+
+export interface Doc {
+  readonly title: readonly string[];
+  readonly body: readonly string[];
+  readonly tags: readonly string[] | undefined;
+  readonly n: number | undefined;
+  readonly v: readonly number[] | undefined;
+}
+
+function randomValue(chance: Chance, field: string): unknown {
+  if (field === "n") return chance.below(20) === 0 ? "many" : chance.below(40) / 2 - 5;
+  if (field === "v") return [chance.below(100), chance.below(100)];
+  if (field === "tags") return several(chance, 3, () => pick(chance, [...TAGS, "A"]));
+  return several(chance, 8, () => pick(chance, [...WORDS, "the", "Red"]) + pick(chance, [" ", " ", ", "])).join("");
+}
+
+const NAMES = ["title", "body", "tags", "n", "v"];
+const inHash = (field: string, value: unknown): string =>
+  field === "v" ? String.fromCharCode(...(value as number[])) : utf8(String(value));
+
+/** Commands that write a new key, or replace all its content. */
+export function newKey(chance: Chance, kind: Kind, key: string): string[] {
+  const fields = NAMES.filter((name) => name === "title" || chance.below(5) > 0).map(
+    (name) => [name, randomValue(chance, name)] as const,
+  );
+  if (kind === "json") return ["JSON.SET", key, "$", utf8(JSON.stringify(Object.fromEntries(fields)))];
+  return ["HSET", key, ...fields.flatMap(([name, value]) => [name, inHash(name, value)])];
+}
+
+/** Any way to change a key. Some of the commands fail. */
+export function randomWrite(chance: Chance, randomKey: () => string): string[] {
+  const [key, field, ms] = [randomKey(), pick(chance, NAMES), String(1 + chance.below(300))];
+  const whole = (): string[] => newKey(chance, pick(chance, ["hash", "json"]), key);
+  const undone = "redis.call(unpack(ARGV)) redis.call('DEL', KEYS[1]) while true do end";
+  return pick<() => string[]>(chance, [
+    ...[whole, whole, whole, whole, whole, whole],
+    () => ["HSET", key, field, inHash(field, randomValue(chance, field))],
+    () => ["JSON.SET", key, `$.${field}`, utf8(JSON.stringify(randomValue(chance, field)))],
+    () => ["JSON.MERGE", key, "$", JSON.stringify({ [field]: null, n: 1 })],
+    () =>
+      pick(chance, [
+        ["HINCRBY", key, "n", "1"],
+        ["JSON.NUMINCRBY", key, "$.n", "1"],
+      ]),
+    () =>
+      pick(chance, [
+        ["HDEL", key, field],
+        ["JSON.DEL", key, `$.${field}`],
+      ]),
+    () => ["HPEXPIRE", key, ms, "FIELDS", "2", field, "title"],
+    () =>
+      pick(chance, [
+        ["PEXPIRE", key, ms],
+        ["PEXPIRE", key, ms],
+        ["PERSIST", key],
+      ]),
+    () =>
+      pick(chance, [
+        ["DEL", key],
+        ["SET", key, "text"],
+        ["MOVE", key, "1"],
+        ["RENAME", key, "outside"],
+        ["RENAME", "outside", key],
+      ]),
+    () =>
+      pick(chance, [
+        ["RENAME", key, randomKey()],
+        ["COPY", key, randomKey(), "REPLACE"],
+      ]),
+    () => [
+      "EVAL",
+      "local dump = redis.call('DUMP', KEYS[1]) return dump and redis.call('RESTORE', KEYS[2], 0, dump, 'REPLACE')",
+      "2",
+      key,
+      randomKey(),
+    ],
+    () =>
+      chance.below(20) === 0
+        ? ["EVAL", undone, "1", randomKey(), ...whole()]
+        : ["JSON.MSET", key, "$", '{"title":"red"}', key, "$", "{"],
+  ])();
+}
+
+const wordsOf = (text: unknown): string[] =>
+  String(text ?? "")
+    .toLowerCase()
+    .split(/[ ,]+/)
+    .filter((word) => word !== "" && word !== "the");
+
+/** The content of a key, from HGETALL or JSON.GET. Undefined if it does not fit the schema. */
+export function docOf(content: readonly string[] | string): Doc | undefined {
+  const isHash = typeof content !== "string";
+  const pairs = isHash ? content.flatMap((name, at) => (at % 2 === 0 ? [[name, fromUtf8(content[at + 1]!)]] : [])) : [];
+  const { title, body, tags, n, v } = isHash ? Object.fromEntries(pairs) : JSON.parse(fromUtf8(content));
+  if (n === "many") return undefined;
+  return {
+    title: wordsOf(title),
+    body: wordsOf(body),
+    tags: (isHash ? tags?.split(",") : tags)?.map((tag: string) => tag.toLowerCase()),
+    n: n === undefined ? undefined : Number(n),
+    v: isHash && v !== undefined ? [v.charCodeAt(0), v.charCodeAt(1)] : v,
+  };
+}
+
+/** Returns the score of a document among all; undefined if it does not match. */
+type Scorer = (doc: Doc) => number | undefined;
+
+interface Part {
+  readonly text: string;
+  scorer(all: readonly Doc[]): Scorer;
+}
+
+type Test = (word: string, field: "title" | "body") => boolean;
+
+function bm25(test: Test, all: readonly Doc[]): Scorer {
+  const frequency = ({ title, body }: Doc) =>
+    2 * title.filter((word) => test(word, "title")).length + body.filter((word) => test(word, "body")).length;
+  const length = ({ title, body }: Doc) => title.length + body.length;
+  const average = all.reduce((sum, doc) => sum + length(doc), 0) / all.length;
+  const count = all.filter(frequency).length;
+  const idf = Math.log(1 + (all.length - count + 0.5) / (count + 0.5));
+  return (doc) =>
+    (idf * frequency(doc) * 2.2) / (frequency(doc) + 1.2 * (0.25 + (0.75 * length(doc)) / average)) || undefined;
+}
+
+const filter = (text: string, test: (doc: Doc) => boolean): Part => ({
+  text,
+  scorer: () => (doc) => (test(doc) ? 0 : undefined),
+});
+const words = (text: string, test: Test): Part => ({ text, scorer: (all) => bm25(test, all) });
+
+function phrase(parts: readonly string[], text: string): Part {
+  const occursIn = (all: readonly string[]) =>
+    all.some((_, start) => parts.every((part, at) => all[start + at] === part));
+  return {
+    text,
+    scorer(all) {
+      const scorers = parts.map((part) => bm25((word) => word === part, all));
+      return (doc) =>
+        occursIn(doc.title) || occursIn(doc.body) ? scorers.reduce((sum, scorer) => sum + scorer(doc)!, 0) : undefined;
+    },
+  };
+}
+
+function randomLeaf(chance: Chance): Part {
+  const [word, tag, other, low] = [pick(chance, WORDS), pick(chance, TAGS), pick(chance, TAGS), chance.below(20) - 5];
+  const isForm: Test = (each, field) =>
+    field === "title" ? FORMS.some((forms) => forms.includes(word) && forms.includes(each)) : each === word;
+  const pair = [word, pick(chance, WORDS)];
+  return pick(chance, [
+    words(word, isForm),
+    words(word.toUpperCase(), isForm),
+    words(`@title:${word}`, (each, field) => field === "title" && isForm(each, field)),
+    words("re*", (each) => each.startsWith("re")),
+    words("@body:*um*", (each, field) => field === "body" && each.includes("um")),
+    words("%rad%", (each) => each === "red"),
+    phrase(pair, `"${pair.join(" ")}"`),
+    phrase(["数", "据"], "数据"),
+    filter(
+      `@tags:{${tag} | ${other.replace("-", "\\-").toUpperCase()}}`,
+      ({ tags }) => tags?.some((each) => each === tag || each === other) === true,
+    ),
+    filter(`@tags:{${tag}}`, ({ tags }) => tags?.includes(tag) === true),
+    filter("@tags:{a*}", ({ tags }) => tags?.some((each) => each.startsWith("a")) === true),
+    filter("ismissing(@tags)", ({ tags }) => tags === undefined),
+    filter(`@n:[(${low} ${low + 3}]`, ({ n }) => n !== undefined && n > low && n <= low + 3),
+    filter(`@n!=${low}`, ({ n }) => n !== low),
+    filter("@v:[VECTOR_RANGE 900 $v]", (doc) => distanceOf(doc) <= 900),
+    filter("*", () => true),
+  ]);
+}
+
+function randomPart(chance: Chance, depth: number): Part {
+  if (depth === 0 || chance.below(3) === 0) return randomLeaf(chance);
+  const [left, right] = [randomPart(chance, depth - 1), randomPart(chance, depth - 1)];
+  type Score = number | undefined;
+  const [operator, combine] = pick<readonly [string, (one: Score, other: Score) => Score]>(chance, [
+    [" ", (one, other) => (one === undefined || other === undefined ? undefined : one + other)],
+    [" | ", (one, other) => ((one ?? other) === undefined ? undefined : (one ?? 0) + (other ?? 0))],
+    [" -", (one, other) => (other === undefined ? one : undefined)],
+    [" ~", (one, other) => (one === undefined ? undefined : one + (other ?? 0))],
+  ]);
+  return {
+    text: `(${left.text}${operator}${right.text})`,
+    scorer(all) {
+      const [one, other] = [left.scorer(all), right.scorer(all)];
+      return (doc) => combine(one(doc), other(doc));
+    },
+  };
+}
+
+const VECTOR = [40, 60] as const;
+const distanceOf = ({ v }: Doc): number =>
+  v === undefined ? Number.POSITIVE_INFINITY : (v[0]! - VECTOR[0]) ** 2 + (v[1]! - VECTOR[1]) ** 2;
+
+export type Plain = string | number | null | readonly Plain[];
+
+/** A reply as RESP2 has it. */
+export function plain(reply: Reply): Plain {
+  if (reply.kind === "dual") return plain(reply.resp2);
+  if ("items" in reply) return reply.items.map(plain);
+  if ("entries" in reply) return reply.entries.flat().map(plain);
+  return "value" in reply
+    ? typeof reply.value === "string"
+      ? reply.value
+      : Number(reply.value)
+    : "text" in reply
+      ? reply.text
+      : null;
+}
+
+export interface Search {
+  readonly words: readonly string[];
+  /** The difference between a reply and a scan of these documents; undefined if there is none. */
+  check(reply: Plain, docs: ReadonlyMap<string, Doc>): string | undefined;
+}
+
+export function randomSearch(chance: Chance, index: Kind): Search {
+  const part = randomPart(chance, 3);
+  const order = pick(chance, ["score", "score", "n", "distance"]);
+  const [offset, count, nearest] = [pick(chance, [0, 0, 2]), pick(chance, [3, 10_000]), 1 + chance.below(6)];
+  const query = order === "distance" ? `(${part.text})=>[KNN ${nearest} @v $v]` : part.text;
+  const options =
+    `NOCONTENT WITHSCORES LIMIT ${offset} ${count} ${order === "n" ? "SORTBY n DESC " : ""}PARAMS 2 v`.split(" ");
+  return {
+    words: ["FT.SEARCH", index, utf8(query), ...options, String.fromCharCode(...VECTOR)],
+    check(reply, docs) {
+      if (!Array.isArray(reply)) return `${query}: ${reply}`;
+      const scorer = part.scorer([...docs.values()]);
+      const rankOf = (doc: Doc): number =>
+        order === "score" ? -scorer(doc)! : order === "n" ? -(doc.n ?? -1e9) : distanceOf(doc);
+      const matches = [...docs.values()].filter(
+        (doc) => scorer(doc) !== undefined && (order !== "distance" || doc.v !== undefined),
+      );
+      const ranks = matches
+        .map(rankOf)
+        .sort((one, other) => one - other)
+        .slice(0, order === "distance" ? nearest : undefined);
+      const [total, ...rows] = reply as Plain[];
+      const [page, keys] = [ranks.slice(offset, offset + count), rows.filter((_, at) => at % 2 === 0)];
+      if (total !== ranks.length || new Set(keys).size !== page.length)
+        return `${query}: ${total} results instead of ${ranks.length}`;
+      const wrong = keys.find((key, at) => {
+        const doc = docs.get(String(key));
+        const isNear = (one: number | undefined, other: number) => one !== undefined && Math.abs(one - other) < 1e-9;
+        return doc === undefined || !isNear(scorer(doc), Number(rows[2 * at + 1])) || !isNear(rankOf(doc), page[at]!);
+      });
+      return wrong === undefined ? undefined : `${query} by ${order}: ${wrong} has a wrong place or score`;
+    },
+  };
+}

@@ -1,0 +1,37 @@
+import { machineWorkload, randomMemberScenario, randomScenario, runScenario } from "@quorate/sim";
+import { scaled } from "@quorate/test-kit";
+import { FEW_STEPS } from "@quorate/test-kit/driver";
+import { expect, it } from "vitest";
+import { searchModule } from "../../src/module/index.ts";
+import { searches } from "./exercise.ts";
+
+const SEEDS = scaled({ small: 3, all: 3, long: 500 });
+const SLICE = Math.min(SEEDS, 25);
+const FIRST_SEEDS = Array.from({ length: SEEDS / SLICE }, (_, at) => 1 + at * SLICE);
+
+/** The members change in every third seed. */
+const scenarioOf = (seed: number) =>
+  (seed % 3 === 0 ? randomMemberScenario : randomScenario)(seed, {
+    rounds: 30,
+    replicas: 4,
+    ...(seed % 4 === 1 && { byzantine: 1 }),
+  });
+
+it.each(FIRST_SEEDS)(
+  `each search of replicas with faults equals a full scan, in ${SLICE} seeds from %i`,
+  { timeout: 3_600_000 },
+  (first) => {
+    const sums: Record<string, number> = {};
+    for (let seed = first; seed < first + SLICE; seed++) {
+      // With one deadline in a commit, searches meet expired keys and fields.
+      const config = { ...FEW_STEPS, ...(seed % 2 === 0 && { deadlinesPerCommit: 1, deadlinesPerCommand: 1 }) };
+      const uses = machineWorkload({ modules: [searchModule], exercises: [{ of: searches, weight: 1 }], config });
+      const { reasons, stats, verdict } = runScenario({ ...scenarioOf(seed), uses }, { seed });
+      expect(verdict, `seed ${seed}: ${reasons.join("; ")}`).toBe("held");
+      for (const [name, count] of Object.entries(stats.counts))
+        if (/search|own writes/.test(name)) sums[name] = (sums[name] ?? 0) + count;
+    }
+    console.info(`seeds from ${first}: ${JSON.stringify(sums)}`);
+    expect(sums["searches with results"]).toBeGreaterThan(3 * SLICE);
+  },
+);
