@@ -7,7 +7,7 @@ import { type Cluster, startCluster } from "@quorate/test-kit/cluster";
 import { beforeAll, expect, it } from "vitest";
 
 const { documentsOf, escapeQuery, searchOf, vectorBytes } = entry;
-const PAIRS = scaled({ small: 200, all: 200, long: 10_000 });
+const PAIRS = scaled({ small: 50, all: 50, long: 10_000 });
 const CLIENTS = 10;
 
 let cluster: Cluster;

@@ -15,7 +15,7 @@ export type KeyValue =
   | { readonly type: "zset"; readonly value: readonly Scored<string>[] }
   /** The key was removed. */
   | { readonly type: "none"; readonly value: null }
-  /** Read the key yourself: it is a stream or a lock, is larger than 1 MiB, or contains bytes that are not UTF-8. */
+  /** Read the key yourself: it is a stream, a document or a lock, is larger than 1 MiB, or contains bytes that are not UTF-8. */
   | { readonly type: "other"; readonly value: undefined };
 
 const DECODERS: Readonly<Record<string, Decode<unknown>>> = {

@@ -47,6 +47,7 @@ interface ProjectionParts {
 }
 
 const DEFINITIONS = "dd";
+const NONE: readonly Projection[] = [];
 const PREFIXES_PER_STEP = 16;
 /** Bytes that each record adds to the size of the data, besides its key and value. */
 const RECORD_BYTES = 24;
@@ -76,7 +77,7 @@ export class Projections {
   /** Those of the current database, oldest first. */
   get all(): readonly Projection[] {
     const { keyspace, projections } = this.#state.meta;
-    return projections.get(keyspace) ?? [];
+    return projections.get(keyspace) ?? NONE;
   }
 
   get census(): ProjectionCensus {

@@ -23,6 +23,7 @@ for at, key in ipairs(KEYS) do
   result[2 + at] = type == ARGV[2] and redis.call('HGETALL', key) or type == 'ReJSON-RL' and ARGV[2] == 'json' and redis.call('JSON.GET', key) or 0
 end
 return result`;
+const ENLARGE = "return redis.call('HSET', KEYS[1], 'other', string.rep('x', 9000))";
 /** Writes meet keys of other types, and missing keys and indexes. */
 const EXPECTED = { expects: ["ERR", "WRONGTYPE", "LIMIT"] };
 
@@ -79,8 +80,7 @@ export function searches(context: ExerciseContext): Exercise {
       for (let left = 3; left > 0 && !context.closing; left--)
         yield* client.command(randomWrite(chance, () => pick(chance, KEYS)).map(fromUtf8), EXPECTED);
       // A large key makes a new index take several commits.
-      if (client.rng.chance(0.1))
-        yield* client.command(["HSET", pick(chance, KEYS), "other", "x".repeat(9000)], EXPECTED);
+      if (client.rng.chance(0.1)) yield* client.command(["EVAL", ENLARGE, 1, pick(chance, KEYS)], EXPECTED);
       if (client.rng.chance(0.05)) yield* client.command(["FT.DROPINDEX", kind], EXPECTED);
       if (client.rng.chance(0.2)) yield* findOwnWrite(client);
       for (let left = 3; left > 0 && !context.closing; left--) yield* search(client, kind);

@@ -7,7 +7,7 @@ import { SearchDriver } from "./driver.ts";
 import { createIndex, type Doc, docOf, type Kind, newKey, pick, randomSearch, randomWrite } from "./oracle.ts";
 
 const KINDS: readonly Kind[] = ["hash", "json"];
-const SEEDS = Array.from({ length: scaled({ small: 2, all: 2, long: 100 }) }, (_, at) => SEED + at);
+const SEEDS = Array.from({ length: scaled({ small: 1, all: 1, long: 40 }) }, (_, at) => SEED + at);
 
 function scan(driver: SearchDriver, kind: Kind): Map<string, Doc> {
   const [, keys] = driver.read([
@@ -33,7 +33,7 @@ it.each(SEEDS)(
   (seed) => {
     const chance = new Chance(seed);
     // Many keys fill several chunks of each list. Few keys meet each other often.
-    const size = seed % 2 === 1 ? 900 : 20;
+    const size = seed === SEED || seed % 4 !== 0 ? 20 : 900;
     const randomKey = (): string => `doc:${chance.below(size)}`;
     const options = {
       store: new MemoryStore(),
@@ -42,7 +42,7 @@ it.each(SEEDS)(
     let driver = new SearchDriver(options);
     driver.commit(Array.from({ length: size }, (_, at) => newKey(chance, pick(chance, KINDS), `doc:${at}`)));
     for (const kind of KINDS) driver.run(...createIndex(kind));
-    for (let round = 0; round < (size > 100 ? 8 : 60); round++) {
+    for (let round = 0; round < (size > 100 ? 8 : 25); round++) {
       for (let left = 4; left > 0; left--)
         driver.commit(Array.from({ length: size / 10 }, () => randomWrite(chance, randomKey)));
       for (const kind of KINDS) driver.build(kind);

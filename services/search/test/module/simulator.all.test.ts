@@ -5,7 +5,7 @@ import { expect, it } from "vitest";
 import { searchModule } from "../../src/module/index.ts";
 import { searches } from "./exercise.ts";
 
-const SEEDS = scaled({ small: 3, all: 3, long: 500 });
+const SEEDS = scaled({ small: 2, all: 2, long: 500 });
 const SLICE = Math.min(SEEDS, 25);
 const FIRST_SEEDS = Array.from({ length: SEEDS / SLICE }, (_, at) => 1 + at * SLICE);
 

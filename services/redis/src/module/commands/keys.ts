@@ -506,7 +506,7 @@ export const keyCommands: CommandFamily = {
       flags: ["readonly", "fast", "no-touch"],
       keys: FIRST_KEY,
       summary:
-        "Returns the type of a key: `string`, `list`, `hash`, `set`, `zset`, `lock`, `election`, `semaphore`, `rate`, or `none` if the key is missing.",
+        "Returns the type of a key: `string`, `list`, `hash`, `set`, `zset`, `lock`, `election`, `semaphore`, `rate`, `stream`, `ReJSON-RL`, or `none` if the key is missing.",
       syntax: "TYPE key",
       examples: [
         { run: "SET a 1", reply: "OK" },

@@ -3,6 +3,7 @@ import { createHash } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { Budget, packReply, printReply, type Reply } from "@quorate/machine";
 import { Driver } from "@quorate/test-kit/driver";
+import { searchModule } from "../../../../search/src/module/index.ts";
 import type { Job, Step } from "./processes.ts";
 
 const SHOWN_BYTES = 2000;
@@ -33,7 +34,7 @@ function run({ cacheBytes, config, runs }: Job): string[] {
   const lines: string[] = [];
   try {
     for (const steps of runs) {
-      const driver = new Driver({ cacheBytes, config });
+      const driver = new Driver({ cacheBytes, config, modules: [searchModule] });
       for (const step of steps) lines.push(apply(driver, step));
     }
   } catch (error) {

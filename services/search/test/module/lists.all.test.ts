@@ -1,0 +1,42 @@
+import { Batch, MemoryStore, type ProjectionRecords, type Range } from "@quorate/machine";
+import { SEED } from "@quorate/test-kit";
+import { expect, it } from "vitest";
+import { Chance } from "../../../redis/test/module/compare/chance.ts";
+import { Lists } from "../../src/module/indexes/lists.ts";
+
+it("a list equals a map while its chunks are sealed, split and emptied, and leaves no record", () => {
+  const [chance, batch, model] = [new Chance(SEED), new Batch(new MemoryStore()), new Map<number, string>()];
+  const records = {
+    get: (key: string) => batch.get(key),
+    range: (range: Range) => batch.range(range),
+    set: (key: string, value: string | undefined) => batch.set(key, value),
+  };
+  const lists = new Lists(records as ProjectionRecords, { step: () => undefined });
+  const set = (id: number, payload: string | undefined): void => {
+    lists.set("name", id, payload);
+    if (payload === undefined) model.delete(id);
+    else model.set(id, payload);
+  };
+  const ascending = (ids: Iterable<number>): number[] => [...new Set(ids)].sort((one, other) => one - other);
+  for (let round = 1; round <= 60; round++) {
+    const randomId = (): number => 1 + chance.below(10 * round);
+    for (let left = 40; left > 0; left--)
+      set(
+        randomId(),
+        chance.once(round % 20 < 15 ? 5 : 1) ? undefined : "x".repeat(chance.pick([0, 3, 60, 200, 2000])),
+      );
+    for (const within of [
+      undefined,
+      ascending(chance.some(0, 4, randomId)),
+      ascending(chance.some(50, 99, randomId)),
+    ]) {
+      const found: unknown[] = [];
+      lists.visit("name", within, ({ id, payload }) => void found.push([id, payload]));
+      expect(found).toEqual(
+        (within ?? ascending(model.keys())).filter((id) => model.has(id)).map((id) => [id, model.get(id)]),
+      );
+    }
+  }
+  for (const id of [...model.keys()]) set(id, undefined);
+  expect(batch.range({ from: "", limit: 1 })).toEqual([]);
+});
