@@ -12,6 +12,7 @@ export const SLOW = [
   "bench/",
   "packages/console/test/browser/audit.all.test.ts",
   "packages/console/test/browser/keys.all.test.ts",
+  "packages/console/test/browser/search.all.test.ts",
   "packages/node/test/cli/backup.all.test.ts",
   "packages/node/test/cli/import.all.test.ts",
   "packages/node/test/cli/tls-page.all.test.ts",

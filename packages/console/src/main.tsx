@@ -21,11 +21,13 @@ import "./style/learn.css";
 import "./style/votes.css";
 import "./style/members.css";
 import "./style/audit.css";
+import "./style/search.css";
 
 /** Pages about this cluster. They need the replica. */
 const CLUSTER: Readonly<Record<string, FunctionComponent>> = {
   "": Overview,
   data: DataBrowser,
+  search: loadedPage(() => import("./search/search.tsx")),
   commands: CommandLine,
   votes: Votes,
   members: Members,

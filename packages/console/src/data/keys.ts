@@ -3,7 +3,19 @@ import { signal } from "@preact/signals";
 import type { Answer, Change, JsonReply, JsonWord } from "@quorate/client/api";
 import { request, run, watch } from "../cluster/api.ts";
 
-export const TYPES = ["string", "hash", "list", "set", "zset", "stream", "lock", "election", "semaphore"] as const;
+export const DOCUMENT = "ReJSON-RL";
+export const TYPES = [
+  "string",
+  "hash",
+  DOCUMENT,
+  "list",
+  "set",
+  "zset",
+  "stream",
+  "lock",
+  "election",
+  "semaphore",
+] as const;
 
 export interface Key {
   readonly name: JsonWord;

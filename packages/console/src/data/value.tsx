@@ -6,8 +6,9 @@ import { run } from "../cluster/api.ts";
 import { duration } from "../format.ts";
 import { t } from "../preferences.ts";
 import { COLLECTIONS } from "./collections.ts";
+import { DocumentValue } from "./document-value.tsx";
 import { Entries } from "./entries.tsx";
-import { idOf } from "./keys.ts";
+import { DOCUMENT, idOf } from "./keys.ts";
 import { LEASES, Lease } from "./lease.tsx";
 import { StringValue } from "./string-value.tsx";
 
@@ -58,7 +59,7 @@ export function Value({ changes, name, onClose }: ValueProps) {
 
   const collection = COLLECTIONS[type.value];
   const isLease = type.value in LEASES;
-  const hasNoView = !isLease && collection === undefined && !["", "none", "string"].includes(type.value);
+  const hasNoView = !isLease && collection === undefined && !["", "none", "string", DOCUMENT].includes(type.value);
   return (
     <>
       <header>
@@ -87,6 +88,7 @@ export function Value({ changes, name, onClose }: ValueProps) {
       )}
       {type.value === "none" && <p class="soft hint">{t("The key does not exist.", "键不存在。")}</p>}
       {type.value === "string" && <StringValue name={name} revision={revision} attempt={attempt} />}
+      {type.value === DOCUMENT && <DocumentValue name={name} revision={revision} attempt={attempt} />}
       {collection !== undefined && (
         <Entries name={name} collection={collection} revision={revision} attempt={attempt} />
       )}
