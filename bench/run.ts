@@ -6,6 +6,7 @@
 //   npm run bench -- machine           commands in memory, up to a million keys (`machine 10000`: up to 10,000)
 //   npm run bench -- longest           the commits that take longest, in memory
 //   npm run bench -- keys              commands on LMDB, up to ten million keys
+//   npm run bench -- search            queries of 100,000 texts beside MiniSearch, vectors, and writes outside of an index
 //   npm run bench -- storage           the block log
 //   npm run bench -- evm               transactions beside EthereumJS, and the time of a step in the slowest contracts
 //   npm run bench -- compare           writes and reads beside etcd, three runs (`compare 1`: one run)
@@ -71,6 +72,7 @@ const sections: Readonly<Record<string, (argument: string | undefined) => Promis
     const most = keys === undefined ? 10 * MILLION : Number(keys);
     return table(await benchKeySpace([1000, 10_000, 100_000, MILLION, 10 * MILLION].filter((size) => size <= most)));
   },
+  search: async (texts) => table(await (await import("./micro/search.ts")).benchSearch(Number(texts ?? 100_000))),
   storage: async () => table(await benchStorage()),
   evm: async () => {
     const { benchExecution, benchSteps } = await import("../packages/evm/test/programs/bench.ts");

@@ -50,6 +50,10 @@ describe("examples", () => {
     expect(runExample("double-spend")).toMatch(/r4 is killed[\s\S]*nonce 9: \w+ is paid[\s\S]*all replicas agree/);
   });
 
+  it("search: the index of the documentation answers while a replica is killed", () => {
+    expect(runExample("search")).toMatch(/A replica is killed[\s\S]*«副本»[\s\S]*protocol\.md: \d+/);
+  });
+
   it("tell how to run each of them", () => {
     const folders = readdirSync(join(root, "examples"), { withFileTypes: true }).filter((entry) => entry.isDirectory());
     for (const { name } of folders)

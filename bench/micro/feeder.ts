@@ -6,6 +6,7 @@ import {
   type Entry,
   type Machine,
   MemoryStore,
+  type Module,
   type Range,
   type Reply,
   type Store,
@@ -31,9 +32,9 @@ export class Feeder<S extends Store> {
   /** Log time. */
   time = 1_000_000;
 
-  constructor(store: S) {
+  constructor(store: S, modules: readonly Module[] = []) {
     this.store = store;
-    this.machine = createMachine({ modules: [redisModule], store });
+    this.machine = createMachine({ modules: [redisModule, ...modules], store });
   }
 
   /** Applies one commit. Returns milliseconds. A command may exceed the limits of a commit, but not fail otherwise. */
