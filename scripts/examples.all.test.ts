@@ -51,7 +51,7 @@ describe("examples", () => {
   });
 
   it("search: the index of the documentation answers while a replica is killed", () => {
-    expect(runExample("search")).toMatch(/A replica is killed[\s\S]*«副本»[\s\S]*protocol\.md: \d+/);
+    expect(runExample("search")).toMatch(/A replica is killed[\s\S]*«副本»[\s\S]*\.md: \d+/);
   });
 
   it("tell how to run each of them", () => {

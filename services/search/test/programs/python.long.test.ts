@@ -17,7 +17,7 @@ const SOURCES = join(HOME, `redis-${REDIS_PY}`);
 const timeout = 1_200_000;
 
 async function run(program: string, args: readonly string[], cwd = HERE): Promise<string> {
-  const env = { ...process.env, PYTHONDONTWRITEBYTECODE: "1" };
+  const env = { ...process.env, PYTHONDONTWRITEBYTECODE: "1", TMPDIR: temporaryDirectory("python") };
   return (await promisify(execFile)(program, args, { cwd, env, timeout, maxBuffer: 2 ** 28 })).stdout;
 }
 

@@ -2,8 +2,8 @@
 import { createHash } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { Budget, packReply, printReply, type Reply } from "@quorate/machine";
+import { searchModule } from "@quorate/search/module";
 import { Driver } from "@quorate/test-kit/driver";
-import { searchModule } from "../../../../search/src/module/index.ts";
 import type { Job, Step } from "./processes.ts";
 
 const SHOWN_BYTES = 2000;
