@@ -60,6 +60,10 @@ describe("examples", () => {
     900_000,
   );
 
+  it("search: the index of the documentation answers while a replica is killed", () => {
+    expect(runExample("search")).toMatch(/A replica is killed[\s\S]*«副本»[\s\S]*\.md: \d+/);
+  });
+
   it("tell how to run each of them", () => {
     const folders = readdirSync(join(root, "examples"), { withFileTypes: true }).filter((entry) => entry.isDirectory());
     for (const { name } of folders)

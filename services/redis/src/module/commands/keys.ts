@@ -468,7 +468,7 @@ export const keyCommands: CommandFamily = {
         const page = context.keys.scan(position, count);
         const found = page.keys.filter(
           ([key, entry]) =>
-            matches(key) && keyFilter?.(key) !== false && (type === undefined || word(type) === entry.type),
+            matches(key) && keyFilter?.(key) !== false && (type === undefined || word(type) === word(entry.type)),
         );
         return array([bulk(String(page.next)), array(found.map(([key]) => bulk(key)))]);
       },
@@ -506,7 +506,7 @@ export const keyCommands: CommandFamily = {
       flags: ["readonly", "fast", "no-touch"],
       keys: FIRST_KEY,
       summary:
-        "Returns the type of a key: `string`, `list`, `hash`, `set`, `zset`, `lock`, `election`, `semaphore`, `rate`, or `none` if the key is missing.",
+        "Returns the type of a key: `string`, `list`, `hash`, `set`, `zset`, `lock`, `election`, `semaphore`, `rate`, `stream`, `ReJSON-RL`, or `none` if the key is missing.",
       syntax: "TYPE key",
       examples: [
         { run: "SET a 1", reply: "OK" },
