@@ -71,8 +71,8 @@ module.exports = {
       name: "no-cycles-of-folders",
       severity: "error",
       scope: "folder",
-      // These import core, whose tests lead through the test kit to `quorate audit`. The rule above covers their files.
-      from: { path: ACYCLIC, pathNot: inside("client/src/(receipts|audit)") },
+      // These import core, whose tests lead through the test kit to their users in `node`. The rule above covers their files.
+      from: { path: ACYCLIC, pathNot: inside("client/src/(receipts|audit|light)") },
       to: { circular: true },
     },
     {
