@@ -1,0 +1,29 @@
+import { encodeCommand, encodeUtf8 } from "@quorate/core";
+import type { Forwarded } from "@quorate/engine";
+import type { RunningReplica } from "@quorate/server";
+import { expect, it } from "vitest";
+import { execute, outcomeOf } from "./forwarding.ts";
+
+/** What a member does with a `SET` that an observer forwards for this user. */
+function forward(user: string, refusal?: string): readonly unknown[] {
+  const events: unknown[] = [];
+  const replica = {
+    epoch: { fault: { byzantine: 0 } },
+    pressure: "none",
+    submit: () => events.push("writes"),
+    connections: { signedCommands: { submit: () => events.push("checks the signature") } },
+  };
+  const words = ["SET", "a", "1"].map(encodeUtf8);
+  const command = encodeCommand({ words, user, notAfter: 1, session: undefined, clientSignature: undefined });
+  const answer = (result: Forwarded) => events.push(outcomeOf(result));
+  execute(replica as unknown as RunningReplica, command, answer, () => refusal);
+  return events;
+}
+
+it("a member writes an observer's command for a user only after the check of signed commands", () => {
+  expect([forward(""), forward("ann")]).toEqual([["writes"], ["checks the signature"]]);
+});
+
+it("a member answers a command above the observer's limit, and does not write it", () => {
+  expect(forward("", "NOPERM too many")).toMatchObject([{ reply: { kind: "error", text: "NOPERM too many" } }]);
+});
