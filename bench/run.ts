@@ -1,6 +1,7 @@
 // Prints the figures of docs/performance.md as Markdown tables.
 //
 //   npm run bench                      latency in message delays
+//   npm run bench -- regions           latency of five simulated members on four continents, beside a leader
 //   npm run bench -- plain keys        selected ones
 //   npm run bench -- plain             SET, GET, INCR, HSET and LPUSH, in memory and on LMDB
 //   npm run bench -- machine           commands in memory, up to a million keys (`machine 10000`: up to 10,000)
@@ -51,6 +52,7 @@ import { benchKeySpace } from "./micro/key-space.ts";
 import { benchCollections, benchKeys, benchLongest, benchMap } from "./micro/machine.ts";
 import { benchPlainCommands } from "./micro/plain-commands.ts";
 import { benchStorage } from "./micro/storage.ts";
+import { benchRegions } from "./regions.ts";
 import { benchRoundCost } from "./round-cost.ts";
 
 const MILLION = 1_000_000;
@@ -66,6 +68,7 @@ const committeesUpTo = (most: number): readonly number[] => [4, 10, 19, 30, 43, 
 
 const sections: Readonly<Record<string, (argument: string | undefined) => Promise<string> | string>> = {
   latency: () => table(benchLatency()),
+  regions: () => table(benchRegions()),
   plain: async () => table(await benchPlainCommands()),
   machine: (keys) => {
     const most = keys === undefined ? MILLION : Number(keys);
