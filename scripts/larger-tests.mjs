@@ -13,6 +13,7 @@ export const SLOW = [
   "packages/console/test/browser/audit.all.test.ts",
   "packages/console/test/browser/keys.all.test.ts",
   "packages/console/test/browser/search.all.test.ts",
+  "packages/engine/test/specification/",
   "packages/node/test/cli/backup.all.test.ts",
   "packages/node/test/cli/import.all.test.ts",
   "packages/node/test/cli/stake-page.all.test.ts",

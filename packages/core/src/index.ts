@@ -94,6 +94,7 @@ export {
 export { isRegion, oneWayDelayMs, REGIONS, type RegionName } from "./committee/regions.ts";
 export { type CryptoTask, ProofError, ReceiptVerifier, type Verification } from "./committee/verifier.ts";
 export {
+  encodeGenesis,
   FIRST_USERS_LEVEL,
   type FirstUsers,
   FORMAT_VERSION,

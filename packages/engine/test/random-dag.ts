@@ -11,7 +11,8 @@ export interface RandomDagOptions {
 /** Parents come before children. */
 export function randomDag(rng: Rng, committee: Committee, { rounds, weakDepth }: RandomDagOptions): BlockSpec[] {
   const members = [...committee.members.keys()];
-  const needed = committee.thresholds.quorum;
+  const isQuorum = (authors: Iterable<number>): boolean =>
+    [...authors].reduce((sum, author) => sum + committee.stakes[author]!, 0) >= committee.thresholds.quorum;
   const made: Map<number, BlockSpec>[] = [new Map()];
   const last = new Map<number, BlockSpec>();
   const awayUntil = members.map(() => 0);
@@ -29,7 +30,7 @@ export function randomDag(rng: Rng, committee: Committee, { rounds, weakDepth }:
     // The second time around, members make blocks only while the round lacks a parent quorum.
     for (const [turn, author] of [...order, ...order].entries()) {
       if (turn >= members.length) {
-        if (present.has(author) || present.size >= needed) continue;
+        if (present.has(author) || isQuorum(present.keys())) continue;
       } else if (awayUntil[author]! > round) continue;
       else if (rng.chance(absence)) {
         awayUntil[author] = round + rng.integer(6);
@@ -39,7 +40,7 @@ export function randomDag(rng: Rng, committee: Committee, { rounds, weakDepth }:
       const strong = new Set(round === 1 ? [] : [...before.keys()].filter(() => rng.chance(density)));
       // A block keeps the votes that its author gave in the round before.
       if (own?.round === round - 1) for (const other of [author, ...own.same]) strong.add(other);
-      for (const other of rng.shuffle([...before.keys()])) if (strong.size < needed) strong.add(other);
+      for (const other of rng.shuffle([...before.keys()])) if (!isQuorum(strong)) strong.add(other);
       const late = members.flatMap((other) => {
         if (other === author || strong.has(other) || !rng.chance(0.4)) return [];
         const older = made

@@ -1,0 +1,67 @@
+// One frame of each kind, for three members.
+import { toHex } from "@quorate/core";
+import * as frames from "../../src/epochs/frames.ts";
+import * as messages from "../../src/messages.ts";
+
+const signature = new Uint8Array(64).fill(7);
+const [bytes, digest, rounds] = [Uint8Array.of(1, 2, 3), "00ff", [3, 0, 70_000]];
+const ref = { round: 300, author: 2 };
+const point = {
+  ...{ ...ref, index: 200, time: 2 ** 40, digestHigh: -1, digestLow: 1 },
+  ...{ covering: [ref], credits: [8, -128, 1], ownersChanged: true },
+};
+const attested = {
+  claim: { first: 1, last: 200, bytes: 3, digest, point: bytes },
+  signatures: new Map([[2, signature]]),
+};
+const question = { topic: "chain", first: 0, last: 200 } as const;
+const clocks = { wall: 1e12, count: 1e12 };
+
+/** The type needs one entry for each kind. */
+type Samples<Item extends { readonly kind: number }, Kinds> = {
+  readonly [Name in keyof Kinds as Kinds[Name] extends Item["kind"] ? Exclude<Name, "GONE"> : never]: Omit<
+    Extract<Item, { readonly kind: Kinds[Name] }>,
+    "kind"
+  >;
+};
+
+const MESSAGES: Samples<messages.Message, typeof messages> = {
+  HEADS: { ...clocks, rounds, majority: clocks, sentAt: 5, echo: 4, heldMs: 0.5, checkpoint: 200, digest },
+  WANT: { rounds, position: 200 },
+  END: { outcome: messages.MORE, position: 200 },
+  FETCH: { blocks: [ref] },
+  FRONTIER_REQUEST: { id: 200 },
+  FRONTIER: { id: 200, round: 300 },
+  RECOVERY_REQUEST: { needsRounds: true },
+  RECOVERY: { round: 300, rounds },
+  STATE_REQUEST: { piece: 200 },
+  STATE: { piece: 0, isLast: true, digest, point, bytes },
+  SIGNATURE: { digests: new Uint8Array(32), signature },
+  DIGEST_REQUEST: { checkpoint: 200 },
+  DIGEST: { checkpoint: 200, digest },
+  REFUSAL: { round: 300 },
+};
+
+const FRAMES: Samples<frames.Frame, typeof frames> = {
+  POSITION: { epoch: 200, isRunning: true },
+  END_CERTIFICATE: { end: bytes },
+  END_SIGNATURE: { epoch: 200, signature },
+  FOLLOW: { id: 200, piece: 0, index: 300, until: 0, takesState: true, waits: false },
+  OFFER: { ...attested, id: 200, later: [attested], isNewest: true, ageMs: 300 },
+  NO_OFFER: { id: 200, isGone: true, ageMs: 300 },
+  PIECE: { id: 200, piece: 300, isLast: true, bytes },
+  ATTEST: question,
+  ATTESTATION: { ...question, signature },
+  READY: { directory: digest, signature },
+  FORWARD: { id: 200, until: 300, bytes },
+  FORWARDED: { id: 200, outcome: "done", index: 300, time: 2 ** 40, aheadMs: 0, bytes },
+  CONFIRM: { size: 200 },
+};
+
+const encodeAll = <Item>(samples: object, kinds: Record<string, unknown>, encode: (item: Item) => Uint8Array) =>
+  Object.entries(samples).map(([name, fields]) => ({ name, bytes: toHex(encode({ ...fields, kind: kinds[name] })) }));
+
+export const SAMPLE_FRAMES = [
+  ...encodeAll(MESSAGES, messages, messages.encodeMessage),
+  ...encodeAll(FRAMES, frames, frames.encodeFrame),
+];

@@ -1,0 +1,223 @@
+// Random graphs as bytes, with the commits that the engine derives from these bytes. docs/reference/specification.md describes the result.
+import {
+  type Committee,
+  concatBytes,
+  decodeCommand,
+  type End,
+  encodeCommand,
+  encodeEnd,
+  encodeGenesis,
+  encodeUtf8,
+  isRejection,
+  toHex,
+} from "@quorate/core";
+import { type BlockSpec, createRng, type Rng } from "@quorate/sim";
+import { CertificateForm, encodeSignatures } from "../../src/byzantine/certificate.ts";
+import { type Block, headerBytesMax, NO_DIGEST, withSignatures, writeHeader } from "../../src/dag/block.ts";
+import { Dag } from "../../src/dag/dag.ts";
+import { decodeBlock } from "../../src/dag/decode-block.ts";
+import { Intake } from "../../src/dag/intake.ts";
+import { addMember, makeMask } from "../../src/dag/mask.ts";
+import { commandsOf } from "../../src/dag/payload.ts";
+import { DEFAULT_RULES, type Rules } from "../../src/options.ts";
+import type { EngineCommit } from "../../src/order/commit.ts";
+import { CommitLog } from "../../src/order/commit-log.ts";
+import { randomDag } from "../random-dag.ts";
+import { FIRST_TIME, Signers, signAs } from "./signers.ts";
+
+/** Rounds at the end in which all members reference all blocks. They decide each earlier slot. */
+const CLOSING_ROUNDS = 3;
+
+/** Invalid bytes, by the reason. */
+type Cases = Readonly<Record<string, Uint8Array>>;
+
+export function makeGraph(seed: number, isByzantine: boolean, rounds: number) {
+  const rng = createRng(seed);
+  const signers = new Signers(rng, isByzantine);
+  const { committee, ends, genesis } = signers;
+  const [slotDrop, slotRegain] = [1 + rng.integer(3), 1 + rng.integer(4)];
+  const rules = { ...DEFAULT_RULES, ...genesis.limits, slotDrop, slotRegain };
+  const specs = close(randomDag(rng, committee, { rounds, weakDepth: rules.weakDepth }), committee);
+  const writer = new BlockWriter(rng, signers);
+  const blocks = specs.map((spec) => writer.add(spec));
+  const { forged, malformed } = writer.invalidAfter(specs.at(-1)!);
+  return {
+    genesis: toHex(encodeGenesis(genesis)),
+    ends: ends.map((end) => toHex(encodeEnd(end))),
+    slotDrop,
+    slotRegain,
+    blocks: blocks.map(toHex),
+    commits: commitsOf(blocks, Object.values(malformed), signers, rules).map(describe),
+    invalidBlocks: named({ ...malformed, ...forged }),
+    invalidEnds: named(ends.length === 0 ? {} : invalidEnds(signers, ends[0]!)),
+  };
+}
+
+const named = (cases: Cases) => Object.entries(cases).map(([reason, bytes]) => ({ reason, bytes: toHex(bytes) }));
+
+function close(specs: BlockSpec[], { stakes }: Committee): BlockSpec[] {
+  const [top, all] = [specs.at(-1)!.round, [...stakes.keys()]];
+  for (let round = top + 1; round <= top + CLOSING_ROUNDS; round++) {
+    const strong = specs.filter((spec) => spec.round === round - 1).map(({ author }) => author);
+    for (const author of all) {
+      const previous = specs.findLast((spec) => spec.author === author)?.round ?? 0;
+      specs.push({ author, round, previous, strong, same: all, hasCommands: false });
+    }
+  }
+  return specs;
+}
+
+class BlockWriter {
+  readonly #rng: Rng;
+  readonly #signers: Signers;
+  readonly #committee: Committee;
+  readonly #form: CertificateForm;
+  readonly #digests = new Map<string, Uint8Array>();
+
+  constructor(rng: Rng, signers: Signers) {
+    this.#rng = rng;
+    this.#signers = signers;
+    this.#committee = signers.committee;
+    this.#form = new CertificateForm(this.#committee.members.length, signers.genesis.level);
+  }
+
+  add(spec: BlockSpec): Uint8Array {
+    const content = this.#content(spec);
+    const block = this.#certify(content);
+    this.#digests.set(`${spec.round} ${spec.author}`, this.#signers.hash(content));
+    return block;
+  }
+
+  /** Blocks of the next round, each of which breaks one rule. */
+  invalidAfter({ author, round, same }: BlockSpec): Record<"malformed" | "forged", Cases> {
+    const next = { author, round: round + 1, previous: round, strong: same, same: [], hasCommands: true };
+    const other = same.find((member) => member !== author)!;
+    const changed = (at: number, bits: number): Uint8Array => {
+      const content = this.#content(next);
+      content[at]! ^= bits;
+      return content;
+    };
+    const malformed = {
+      "another epoch": this.#certify(changed(4, 1)),
+      "an unknown flag": this.#certify(changed(1, 16)),
+      "a wrong number of commands": this.#certify(changed(24, 4)),
+      "no quorum of parents": this.#certify(this.#content({ ...next, previous: 0, recovered: true, strong: [] })),
+      "a vote that is not kept": this.#certify(
+        this.#content({ ...next, strong: same.filter((member) => member !== other) }),
+      ),
+      "two parents of one author": this.#certify(
+        this.#content({ ...next, late: [{ author: other, round: round - 1 }] }),
+      ),
+    };
+    if (this.#committee.fault.byzantine === 0) return { malformed, forged: {} };
+    const content = this.#content(next);
+    const flipped = this.#certify(content);
+    flipped[flipped.length - 3]! ^= 1;
+    const forged = {
+      "signers without a quorum": this.#certify(content, this.#signers.quorum(this.#rng).slice(0, -1)),
+      "a false signature": flipped,
+      "the certificate of another block": withSignatures(
+        content,
+        this.#certificate(changed(16, 1), this.#signers.quorum(this.#rng)),
+      ),
+    };
+    return { malformed, forged };
+  }
+
+  #content({ author, hasCommands, late = [], previous, recovered = false, round, ...spec }: BlockSpec): Uint8Array {
+    const rng = this.#rng;
+    const { epoch, fault, members } = this.#committee;
+    const [strong, same] = [makeMask(members.length), makeMask(members.length)];
+    for (const other of spec.strong) addMember(strong, other);
+    for (const other of [author, ...spec.same]) addMember(same, other);
+    const commands = Array.from({ length: hasCommands ? rng.integer(3) : 0 }, () => randomCommand(rng));
+    const header = {
+      ...{ author, epoch, late, previous, recovered, round, same, strong },
+      time: FIRST_TIME + 1_000_003 * (spec.time ?? 0),
+      aheadMs: rng.pick([0, 0, 2 ** 40 + round]),
+      commands: commands.length,
+      tick: hasCommands && commands.length === 0,
+      ...(fault.byzantine > 0 && { previousDigest: this.#digests.get(`${previous} ${author}`) ?? NO_DIGEST }),
+    };
+    const bytes = new Uint8Array(headerBytesMax(members.length));
+    const start = writeHeader(bytes, bytes.length, header, members.length);
+    const payload = commands.flatMap((command) => [Uint8Array.of(command.length, 0, 0, 0), command]);
+    return concatBytes([bytes.subarray(start), ...payload]);
+  }
+
+  #certify(content: Uint8Array, authors = this.#signers.quorum(this.#rng)): Uint8Array {
+    return this.#committee.fault.byzantine === 0
+      ? content
+      : withSignatures(content, this.#certificate(content, authors));
+  }
+
+  /** Each signer also signs some recent blocks. */
+  #certificate(content: Uint8Array, authors: readonly number[]): Uint8Array {
+    const [rng, signers] = [this.#rng, this.#signers];
+    const recent = [...this.#digests.values()].slice(-2);
+    const signatures = authors.map((author) => {
+      const digests = concatBytes(rng.shuffle([signers.hash(content), ...recent.filter(() => rng.chance(0.3))]));
+      const signature = signAs(signers.epoch.members[author]!.number, signers.hash(digests));
+      return [author, { digests, signature }] as const;
+    });
+    return encodeSignatures(new Map(signatures), this.#form.isCompact);
+  }
+}
+
+const randomCommand = (rng: Rng): Uint8Array =>
+  encodeCommand({
+    words: ["SET", `k${rng.integer(100)}`, "v".repeat(rng.integer(20))].map(encodeUtf8),
+    notAfter: 2 * FIRST_TIME,
+    session: rng.chance(0.3) ? { id: "s", sequence: 200, acknowledgedUpTo: 199 } : undefined,
+    user: rng.pick(["", "ann"]),
+    clientSignature: undefined,
+  });
+
+function invalidEnds(signers: Signers, end: End): Cases {
+  const numbers = [...end.signatures.keys()];
+  const signed = (signing: readonly number[], header = end, cluster?: Uint8Array) =>
+    encodeEnd(signers.signEnd(header, signing, cluster));
+  return {
+    "signers without a quorum": signed(numbers.slice(0, -1)),
+    "a signer that is no member": signed([...numbers, signers.genesis.members.length]),
+    "another cluster": signed(numbers, end, new Uint8Array(32)),
+    "an epoch that is not the next one": signed(numbers, { ...end, next: { ...end.next, epoch: 2 } }),
+    "an altered time": encodeEnd({ ...end, time: end.time + 1 }),
+  };
+}
+
+/** The blocks take the path of received blocks, except for the check of their signatures. */
+function commitsOf(
+  blocks: readonly Uint8Array[],
+  malformed: readonly Uint8Array[],
+  { committee, ends, genesis }: Signers,
+  rules: Rules,
+): EngineCommit[] {
+  const end = ends.at(-1);
+  const dag = new Dag(committee);
+  const log = new CommitLog(committee, rules, dag, end && { ...end, index: end.next.start });
+  const intake = new Intake(committee, -1, dag, { horizon: () => 0, accepted: (block) => log.accepted(block) });
+  const form = new CertificateForm(dag.members, genesis.level);
+  const commits: EngineCommit[] = [];
+  const accepts = (bytes: Uint8Array): boolean => {
+    const block = decodeBlock(bytes, committee, rules, form);
+    if (block !== undefined) intake.offer(block, block.author);
+    log.advance(commits);
+    return block !== undefined && !intake.isNew(block);
+  };
+  if (!blocks.every(accepts) || malformed.some(accepts)) throw new Error("the engine has other rules for blocks");
+  return commits;
+}
+
+function describe({ blocks, digest, point }: EngineCommit) {
+  const { author, credits, index, round, time } = point;
+  const wordsOf = (block: Block) =>
+    commandsOf(block.payload)
+      .map(decodeCommand)
+      .map((command) => (isRejection(command) ? [] : command.words.map(toHex)));
+  return {
+    ...{ index, time, anchor: [round, author] },
+    blocks: blocks.map((block) => [block.round, block.author]),
+    ...{ credits, digest, commands: blocks.flatMap(wordsOf) },
+  };
+}

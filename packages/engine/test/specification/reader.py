@@ -1,0 +1,512 @@
+# Checks a file of test vectors against the specification: python3 reader.py FILE
+# Follows the page section by section, and shares no code with the engine. Needs the package `cryptography`.
+import hashlib
+import json
+import struct
+import sys
+from collections import defaultdict, namedtuple
+from functools import lru_cache
+from types import SimpleNamespace
+
+from cryptography.exceptions import InvalidSignature
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
+
+
+class Invalid(Exception):
+    pass
+
+
+def require(condition, message):
+    if not condition:
+        raise Invalid(message)
+
+
+# Notation
+class Reader:
+    def __init__(self, data):
+        self.data, self.offset = data, 0
+
+    def remaining(self):
+        return len(self.data) - self.offset
+
+    def finish(self):
+        require(not self.remaining(), "bytes follow the last field")
+
+    def bytes(self, size):
+        start, self.offset = self.offset, self.offset + size
+        require(self.offset <= len(self.data), "the bytes end inside a field")
+        return self.data[start:self.offset]
+
+    def uint(self, bits):
+        return int.from_bytes(self.bytes(bits // 8), "little")
+
+    def u8(self):
+        return self.bytes(1)[0]
+
+    def varint(self):
+        value, shift, byte = 0, 0, 128
+        while byte >= 128:
+            byte = self.u8()
+            value, shift = value | (byte & 127) << shift, shift + 7
+        require(value < 2**53 and (byte or shift == 7), "a varint is too large, or not in its shortest form")
+        return value
+
+    def flag(self):
+        value = self.u8()
+        require(value <= 1, f"a flag is {value}")
+        return value
+
+    def sized(self):
+        return self.bytes(self.varint())
+
+    def list(self, read_item):
+        return [read_item() for _ in range(self.varint())]
+
+    def mask(self, m):
+        bits = int.from_bytes(self.bytes((m + 7) // 8), "little")
+        require(not bits >> m, "a mask has an unused bit set")
+        return {author for author in range(m) if bits >> author & 1}
+
+
+def verify(key, signature, message):
+    try:
+        Ed25519PublicKey.from_public_bytes(key).verify(signature, message)
+    except (InvalidSignature, ValueError):
+        raise Invalid("a signature is invalid") from None
+
+
+# Genesis
+def read_genesis(data):
+    r = Reader(data)
+    genesis = SimpleNamespace(G=hashlib.sha256(b"quorate genesis 1\0" + data).digest())
+    _cluster_id, version, genesis.level = r.bytes(16), r.varint(), r.varint()
+    require(version == 8 and genesis.level in (1, 2), f"unknown format version {version} or level {genesis.level}")
+    entries = r.list(lambda: (r.sized(), r.varint(), r.sized()))
+    members = [Member(number, stake, key, name) for number, (name, stake, key) in enumerate(entries)]
+    genesis.epoch = Epoch(0, Committee(members, c=r.varint(), f=r.varint()), index=0, time=0, state=None)
+    _threshold, _operators = r.varint(), r.list(lambda: r.bytes(32))
+    genesis.gc_depth, _weak_depth, genesis.payload_bytes_max = r.varint(), r.varint(), r.varint()
+    _checkpoint_commits, _value_bytes_max = r.varint(), r.varint()  # The optional parts matter only for G.
+    return genesis
+
+
+def H(genesis, data):
+    return hashlib.sha256(genesis.G + data).digest()
+
+
+# Committee
+Member = namedtuple("Member", "number stake key name address log_id", defaults=(None, None))
+Epoch = namedtuple("Epoch", "number committee index time state")
+
+
+class Committee:
+    def __init__(self, members, c, f):
+        self.members, self.m, self.c, self.f, self.byzantine = members, len(members), c, f, f > 0
+        n = sum(member.stake for member in members)
+        require(1 <= self.m <= 100 and n >= 3 * f + 2 * c + 1, "the committee is invalid")
+        self.quorum, self.skip, self.link = n - f - c, 2 * (f + c) + 1, n - 2 * (f + c)
+
+    def stake(self, authors):
+        return sum(self.members[author].stake for author in set(authors))
+
+    def is_quorum(self, authors):
+        return self.stake(authors) >= self.quorum
+
+
+# Blocks
+RECOVERED, TICK, BYZANTINE, CHECKPOINT = 1, 2, 4, 8
+
+
+def split_block(data, committee):
+    if not committee.byzantine:
+        return data, None
+    size = int.from_bytes(data[-2:], "little")
+    require(size not in (0, 65535), "the block is a proposal, or is stripped")
+    require(size + 2 <= len(data), "the certificate is larger than the block")
+    return data[:-2 - size], data[-2 - size:-2]
+
+
+def read_block(data, committee):
+    b = SimpleNamespace()
+    b.content, b.certificate = split_block(data, committee)
+    r = Reader(b.content)
+    require(r.u8() == 1, "the first byte is not 1")
+    b.flags, b.author, late_count, b.epoch = r.u8(), r.u8(), r.u8(), r.uint(32)
+    b.round, b.previous, b.time, b.count, b.ahead = r.uint(32), r.uint(32), r.uint(64), r.uint(32), r.uint(48)
+    b.strong, b.same = r.mask(committee.m), r.mask(committee.m)
+    b.late = [(r.u8(), r.uint(32)) for _ in range(late_count)]
+    _previous_digest = r.bytes(32) if committee.byzantine else None
+    b.payload = r.bytes(r.remaining())
+    b.commands = read_payload(b.payload)
+    b.ref, b.empty = (b.round, b.author), not b.commands and not b.flags & TICK
+    own = [(b.previous, b.author)] if b.previous else []
+    b.parents = set([(b.round - 1, a) for a in b.strong if b.round > 1] + [(round, a) for a, round in b.late] + own)
+    return b
+
+
+def read_payload(payload):
+    r, commands = Reader(payload), []
+    while r.remaining():
+        commands.append(r.bytes(r.uint(32)))
+    return commands
+
+
+def check_well_formed(b, genesis, epoch, committee):
+    require(b.epoch == epoch.number, f"the block has the epoch {b.epoch}")
+    require(not b.flags & ~(RECOVERED | TICK | BYZANTINE | CHECKPOINT), "the block has an unknown flag")
+    require(bool(b.flags & BYZANTINE) == committee.byzantine, "flag 4 differs from the mode")
+    require(b.author < committee.m, "the author does not exist")
+    require(b.previous < b.round < 2**31 and b.time <= 2**47, "previous, round or time is out of range")
+    require(b.author in b.same, "same lacks the author")
+    require((b.author in b.strong) == (0 < b.previous == b.round - 1), "strong contradicts previous")
+    require(all(a < committee.m and 1 <= round <= b.round - 2 for a, round in b.late), "a late parent is out of range")
+    require(all(round == b.previous for a, round in b.late if a == b.author), "a late parent contradicts previous")
+    others = [a for a, _ in b.late if a != b.author]
+    require(ascends(others) and b.strong.isdisjoint(others), "the late parents do not ascend, or are in strong")
+    require(len(b.payload) <= genesis.payload_bytes_max, "the payload is too large")
+    require(len(b.commands) == b.count, "the payload has another number of commands")
+
+
+def ascends(values):
+    return all(a < b for a, b in zip(values, values[1:]))
+
+
+class Graph:
+    def __init__(self, genesis, epoch):
+        self.genesis, self.epoch, self.committee = genesis, epoch, epoch.committee
+        self.blocks, self.rounds, self.highest_round = {}, defaultdict(list), 0
+
+    def validate(self, data):
+        b = read_block(data, self.committee)
+        check_well_formed(b, self.genesis, self.epoch, self.committee)
+        require(b.parents <= self.blocks.keys(), "a parent is missing")
+        require(b.round == 1 or self.committee.is_quorum(b.strong), "strong holds no quorum")
+        if 0 < b.previous == b.round - 1 and not b.flags & RECOVERED:
+            require(self.blocks[b.previous, b.author].same <= b.strong, "strong lacks an author of the previous same")
+        if self.committee.byzantine:
+            check_certificate(b, self.genesis, self.committee)
+        require(b.ref not in self.blocks, "the author already has a block in this round")
+        return b
+
+    def add(self, data):
+        b = self.validate(data)
+        b.history = {b.ref}.union(*(self.blocks[parent].history for parent in b.parents))
+        self.blocks[b.ref], self.highest_round = b, max(self.highest_round, b.round)
+        self.rounds[b.round].append(b)
+
+
+# Commands
+def read_words(command):
+    r = Reader(command)
+    flags, _latest_time = r.u8() - 16, r.varint()
+    require(0 <= flags < 8, "a command has an unknown flag")
+    if flags & 1:
+        _session, _sequence, _acknowledged = r.sized(), r.varint(), r.varint()
+    _user, _signature = flags & 2 and r.sized(), flags & 4 and r.bytes(64)
+    words = r.list(r.sized)
+    r.finish()
+    return words
+
+
+# Certificates of blocks
+def read_place(r, known):
+    place = r.varint()
+    if place == 0:
+        known.append(r.bytes(32))
+        return known[-1]
+    require(place <= len(known), f"the place {place} has no digest")
+    return known[place - 1]
+
+
+def read_certificate(data, level, m):
+    k_max = 4 if level == 1 else max(4, min(m, (65534 - 66 * m) // (33 * m)))
+    r, entries, known = Reader(data), [], []
+    while r.remaining():
+        author, (has_places, k) = r.u8(), divmod(r.u8(), 128)
+        require(level > 1 or not has_places, "an entry has places at feature level 1")
+        require(1 <= k <= k_max, f"an entry has {k} digests")
+        digests = [read_place(r, known) if has_places else r.bytes(32) for _ in range(k)]
+        entries.append((author, digests, r.bytes(64)))
+    return entries
+
+
+def check_certificate(b, genesis, committee):
+    entries = read_certificate(b.certificate, genesis.level, committee.m)
+    signers, digest = [author for author, _, _ in entries], H(genesis, b.content)
+    require(ascends(signers + [committee.m]), "the signers do not ascend, or do not exist")
+    require(committee.is_quorum(signers), "the signers of the block hold no quorum")
+    for author, digests, signature in entries:
+        require(digest in digests, "a list lacks the digest of the block")
+        verify(committee.members[author].key, signature, H(genesis, b"".join(digests)))
+
+
+# The commit rule: slots
+def find_owners(credits, committee):
+    owners = [a for a in range(committee.m) if credits[a] > 0]
+    others = sorted((a for a in range(committee.m) if credits[a] <= 0), key=lambda a: (-credits[a], a))
+    while committee.stake(owners) < committee.f + committee.c + 1:
+        owners.append(others.pop(0))
+    return sorted(owners)
+
+
+def slots(graph, owners, first_round):
+    rounds, k = range(first_round, graph.highest_round + 1), len(owners)
+    return ((round, owners[(round // 2 + rank) % k]) for round in rounds for rank in range(k))
+
+
+# Verdicts
+COMMIT, SKIP, UNDECIDED = "commit", "skip", "undecided"
+
+
+def references(graph, slot, history):
+    round, a = slot
+    return [b.author for b in graph.rounds[round + 1] if a in b.strong and b.ref in history]
+
+
+@lru_cache(maxsize=1024)  # Rules 1 to 3 do not depend on the owners.
+def direct_verdict(graph, slot):
+    (round, a), committee = slot, graph.committee
+    votes = references(graph, slot, graph.blocks) + [b.author for b in graph.rounds[round] if a in b.same]
+    if slot in graph.blocks and committee.is_quorum(votes):
+        return COMMIT
+    if committee.stake(b.author for b in graph.rounds[round + 1] if a not in b.strong) >= committee.skip:
+        return SKIP
+    first = next((b for r in range(round, graph.highest_round + 1) for b in graph.rounds[r] if b.author == a), None)
+    return SKIP if first and first.previous < round < first.round and not first.flags & RECOVERED else UNDECIDED
+
+
+def indirect_verdict(graph, slot, owners, verdicts):
+    later = next((s for s in slots(graph, owners, slot[0] + 2) if verdicts[s] != SKIP), None)
+    if later is None or verdicts[later] == UNDECIDED:
+        return UNDECIDED
+    linked = references(graph, slot, graph.blocks[later].history)
+    return COMMIT if graph.committee.stake(linked) >= graph.committee.link else SKIP
+
+
+def decide(graph, owners, first_round):
+    ordered, verdicts = list(slots(graph, owners, first_round)), {}
+    for slot in reversed(ordered):  # Rule 4 needs the verdicts of later slots.
+        verdict = direct_verdict(graph, slot)
+        verdicts[slot] = indirect_verdict(graph, slot, owners, verdicts) if verdict == UNDECIDED else verdict
+    return [(slot, verdicts[slot]) for slot in ordered]
+
+
+# Commits
+class Log:
+    def __init__(self, graph, slot_drop, slot_regain):
+        self.graph, self.committee, self.gc_depth = graph, graph.committee, graph.genesis.gc_depth
+        self.slot_drop, self.slot_regain = slot_drop, slot_regain
+        self.index, self.time, self.digest = graph.epoch.index, graph.epoch.time, Digest(graph.epoch.state)
+        self.credits, self.covering, self.committed, self.anchor_round = [slot_drop] * self.committee.m, [], set(), 0
+
+    def commits(self):
+        owners = find_owners(self.credits, self.committee)
+        pending = decide(self.graph, owners, first_round=1)
+        while pending and self.anchor_round <= 2**30:
+            slot, verdict = pending.pop(0)
+            if verdict == UNDECIDED:
+                return
+            if verdict == COMMIT and self.new_blocks(self.graph.blocks[slot]):
+                yield self.commit(self.graph.blocks[slot])
+            if find_owners(self.credits, self.committee) != owners:
+                owners = find_owners(self.credits, self.committee)
+                pending = decide(self.graph, owners, self.anchor_round + 1)
+
+    def new_blocks(self, anchor):
+        blocks = (self.graph.blocks[ref] for ref in anchor.history - self.committed)
+        return [b for b in blocks if not b.empty and b.round > anchor.round - self.gc_depth]
+
+    def commit(self, anchor):
+        horizon = anchor.round - self.gc_depth
+        blocks = sorted(self.new_blocks(anchor), key=lambda b: (b.round, (b.author + anchor.round) % self.committee.m))
+        self.index, self.time = self.index + 1, max(self.time, anchor.time)
+        self.covering = [ref for ref in self.covering if ref not in anchor.history and ref[0] > horizon] + [anchor.ref]
+        for round in range(max(0, self.anchor_round - 3, horizon) + 1, anchor.round - 2):
+            self.credits = [self.new_credit(x, self.in_time((round, a), anchor)) for a, x in enumerate(self.credits)]
+        self.committed.update(b.ref for b in blocks)
+        self.anchor_round = anchor.round
+        self.digest.add_commit(self.index, self.time, anchor, blocks, self.covering, self.credits)
+        return {
+            "index": self.index, "time": self.time, "anchor": list(anchor.ref),
+            "blocks": [list(b.ref) for b in blocks], "credits": self.credits, "digest": self.digest.text,
+            "commands": [[word.hex() for word in read_words(command)] for b in blocks for command in b.commands],
+        }
+
+    def in_time(self, ref, anchor):
+        return ref in anchor.history and self.committee.is_quorum(references(self.graph, ref, anchor.history))
+
+    def new_credit(self, x, in_time):
+        if in_time:
+            return self.slot_drop if x == -1 else min(self.slot_drop, x + 1)
+        return -self.slot_regain if x == 1 else max(-self.slot_regain, x - 1)
+
+
+# The digest of the log
+WORD = 2**32
+
+
+def rotl(x, bits):
+    return (x << bits | x >> 32 - bits) % WORD
+
+
+def step(x, w):
+    return rotl(x ^ w * 0xcc9e2d51 % WORD, 15) * 0x1b873593 % WORD
+
+
+def mix(x):
+    x = (x % WORD ^ x % WORD >> 16) * 0x7feb352d % WORD
+    x = (x ^ x >> 15) * 0x846ca68b % WORD
+    return x ^ x >> 16
+
+
+class Digest:
+    def __init__(self, state):
+        self.high, self.low = 0x9e3779b9, 0x85ebca6b
+        if state is not None:
+            self.add_bytes(state)
+
+    def add(self, *values):
+        for w in values:
+            # The sign of low changes the result only if w is a fraction.
+            signed_low = self.low - WORD if self.low >= 2**31 else self.low
+            h, l = (self.high ^ int(w)) * 0xcc9e2d51 % WORD, int(signed_low + w) * 0x1b873593 % WORD
+            self.high, self.low = rotl(h, 13) ^ l, (rotl(l, 17) * 5 + h) % WORD
+
+    def add_bytes(self, s):
+        a, b, c, d = self.high, self.low, ~self.high % WORD, self.low ^ len(s)
+        whole = len(s) - len(s) % 16
+        for words in struct.iter_unpack("<4I", s[:whole]):
+            a, b, c, d = map(step, (a, b, c, d), words)
+        for w in s[whole:]:
+            a = step(a, w)
+        self.add(mix(a + mix(b + mix(c + mix(d)))), mix(d ^ mix(c ^ mix(b ^ mix(~a)))))
+
+    def add_commit(self, index, time, anchor, blocks, covering, credits):
+        self.add(index, time, time / WORD, anchor.round, anchor.author)
+        for b in blocks:
+            self.add(b.round, b.author, b.time, b.ahead)
+            if b.commands:
+                self.add_bytes(b.payload)
+        self.add(*(round * 128 + author for round, author in covering), *credits)
+        self.text = f"{self.high:08x}{self.low:08x}"
+
+
+# Epochs
+def read_end(data):
+    r = Reader(data)
+    number, index, c, f = r.varint(), r.varint(), r.varint(), r.varint()
+    members = r.list(lambda: Member(r.varint(), r.varint(), r.sized(), r.sized(), r.sized(), r.sized()))
+    _spares = r.list(r.varint)
+    epoch = Epoch(number, Committee(members, c, f), index, time=r.varint(), state=r.sized())
+    header, signatures = data[:r.offset], r.list(lambda: (r.varint(), r.bytes(64)))
+    r.finish()
+    return epoch, header, signatures
+
+
+def verify_end(data, genesis, epoch):
+    next_epoch, header, signatures = read_end(data)
+    require(next_epoch.number == epoch.number + 1, f"the End names the epoch {next_epoch.number}")
+    authors = {member.number: author for author, member in enumerate(epoch.committee.members)}
+    numbers = [number for number, _ in signatures]
+    require(len(authors.keys() & numbers) == len(numbers), "a signer of the End is no member, or appears twice")
+    require(epoch.committee.is_quorum(map(authors.get, numbers)), "the signers of the End hold no quorum")
+    message = b"quorate end 1\0" + genesis.G.hex().encode() + b"\0" + header
+    for number, signature in signatures:
+        verify(epoch.committee.members[authors[number]].key, signature, message)
+    return next_epoch
+
+
+# Messages
+# The frames of the vectors are for three members. Kinds count from 2, and n is a varint.
+FRAMES = dict(enumerate([
+    "HEADS rounds n n n n n n n n sized", "WANT rounds n", "END u8 n", "FETCH list(ref)", "FRONTIER_REQUEST n",
+    "FRONTIER n n", "RECOVERY_REQUEST flag", "RECOVERY n rounds", "STATE_REQUEST n", "STATE piece sized",
+    "SIGNATURE sized sized", "DIGEST_REQUEST n", "DIGEST n sized", "REFUSAL n", "POSITION n flag",
+    "END_CERTIFICATE sized", "END_SIGNATURE n signature", "FOLLOW n n n n flag flag",
+    "OFFER n list(signed_claim) signed_claim flag n", "NO_OFFER n flag n", "PIECE n n flag sized", "ATTEST n n n",
+    "ATTESTATION n n n signature", "READY sized signature", "FORWARD n n sized", "FORWARDED n n n n n sized",
+    "CONFIRM n",
+], start=2))
+TYPES = {
+    "n": "varint", "rounds": "n n n", "ref": "n n", "credit": "flag n", "signer": "n signature",
+    "point": "n ref n n n list(ref) credit credit credit flag", "signed_claim": "n n n sized sized list(signer)",
+}
+
+
+def read_fields(r, types):
+    for name in types.split():
+        if name in TYPES:
+            read_fields(r, TYPES[name])
+        elif name.startswith("list("):
+            r.list(lambda: read_fields(r, name[5:-1]))
+        elif name == "piece":
+            read_fields(r, "flag sized point" if r.varint() == 0 else "flag sized")
+        else:
+            r.bytes(64) if name == "signature" else getattr(r, name)()
+
+
+def check_frame(vector):
+    r = Reader(bytes.fromhex(vector["bytes"]))
+    kind = r.u8()
+    name, _, types = FRAMES.get(kind, "unknown").partition(" ")
+    require(name == vector["name"], f"the kind {kind} is {name}")
+    read_fields(r, types)
+    r.finish()
+
+
+# Test vectors
+def within(label, function, *arguments):
+    try:
+        return function(*arguments)
+    except Invalid as error:
+        raise Invalid(f"{label}: {error}") from None
+
+
+def check_refusals(vector, key, validate):
+    for i, invalid in enumerate(vector[key]):
+        try:
+            validate(bytes.fromhex(invalid["bytes"]))
+        except Invalid:
+            continue
+        raise Invalid(f"{key}[{i}] is valid by the rules")
+
+
+def compare_commits(derived, expected):
+    for i, (ours, theirs) in enumerate(zip(derived, expected)):
+        for key in {**ours, **theirs}:
+            require(ours.get(key) == theirs.get(key), f"commit {i} has {key} {ours.get(key)}, not {theirs.get(key)}")
+    require(len(derived) == len(expected), f"the rules give {len(derived)} commits, not {len(expected)}")
+
+
+def check_graph(vector):
+    genesis = within("genesis", read_genesis, bytes.fromhex(vector["genesis"]))
+    epoch = genesis.epoch
+    for i, end in enumerate(vector["ends"]):
+        epoch = within(f"ends[{i}]", verify_end, bytes.fromhex(end), genesis, epoch)
+    graph = Graph(genesis, epoch)
+    for i, block in enumerate(vector["blocks"]):
+        within(f"blocks[{i}]", graph.add, bytes.fromhex(block))
+    compare_commits(list(Log(graph, vector["slotDrop"], vector["slotRegain"]).commits()), vector["commits"])
+    check_refusals(vector, "invalidBlocks", graph.validate)
+    check_refusals(vector, "invalidEnds", lambda data: verify_end(data, genesis, genesis.epoch))
+
+
+def check_file(path):
+    with open(path, "rb") as file:
+        vectors = json.load(file)
+    graphs, frames = vectors["graphs"], vectors["frames"]
+    for i, graph in enumerate(graphs):
+        within(f"graph {i}", check_graph, graph)
+    for frame in frames:
+        within(f"frame {frame['name']}", check_frame, frame)
+    commits = sum(len(graph["commits"]) for graph in graphs)
+    refusals = sum(len(graph["invalidBlocks"]) + len(graph["invalidEnds"]) for graph in graphs)
+    return f"ok: {len(graphs)} graphs, {commits} commits, {refusals} refusals, {len(frames)} frames"
+
+
+if __name__ == "__main__":
+    try:
+        print(check_file(sys.argv[1]))
+    except Invalid as difference:
+        print(difference)
+        sys.exit(1)

@@ -1,0 +1,44 @@
+// Checks docs/reference/specification.md: its vectors are those of the engine, and a second implementation agrees with the engine.
+import { spawnSync } from "node:child_process";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { temporaryDirectory } from "@quorate/test-kit";
+import { describe, expect, it } from "vitest";
+import { SAMPLE_FRAMES } from "./frames.ts";
+import { makeGraph } from "./graphs.ts";
+
+const pathOf = (name: string): string => fileURLToPath(new URL(name, import.meta.url));
+const VECTORS = pathOf("../../../../docs/reference/vectors.json");
+const GRAPHS = 1_000;
+const hasPython = spawnSync("python3", ["-c", "import cryptography"]).status === 0;
+
+function read(vectors: object): string {
+  const file = join(temporaryDirectory("vectors"), "vectors.json");
+  writeFileSync(file, JSON.stringify(vectors));
+  const { stderr, stdout } = spawnSync("python3", [pathOf("reader.py"), file], { encoding: "utf8" });
+  return (stdout + stderr).trim();
+}
+
+it("the engine gives the published vectors", async () => {
+  const graphs = [makeGraph(6, false, 12), makeGraph(7, false, 12), makeGraph(9, true, 4), makeGraph(10, true, 4)];
+  // One line for each block and each commit.
+  const text = JSON.stringify({ graphs, frames: SAMPLE_FRAMES }).replace(/("\w{60,}"|\}),/g, "$1,\n");
+  await expect(`${text}\n`).toMatchFileSnapshot(VECTORS);
+});
+
+describe.runIf(hasPython)("the reader in Python", () => {
+  it("agrees with the published vectors, and notices a changed commit", () => {
+    const vectors = JSON.parse(readFileSync(VECTORS, "utf8"));
+    expect(read(vectors)).toMatch(/^ok: 4 graphs, \d+ commits, \d+ refusals, 27 frames$/);
+    vectors.graphs[0].commits.pop();
+    expect(read(vectors)).toMatch(/^graph 0: /);
+  });
+
+  it("derives the commits of the engine from 1,000 graphs, and refuses each invalid block and End", () => {
+    const graphs = Array.from({ length: GRAPHS }, (_, seed) => makeGraph(seed, seed % 20 === 0, 6 + (seed % 17)));
+    const commits = graphs.reduce((sum, graph) => sum + graph.commits.length, 0);
+    expect(commits).toBeGreaterThan(5 * GRAPHS);
+    expect(read({ graphs, frames: [] })).toMatch(new RegExp(`^ok: ${GRAPHS} graphs, ${commits} commits, `));
+  });
+});
