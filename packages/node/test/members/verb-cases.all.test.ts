@@ -12,7 +12,7 @@ import { publicKeyOf } from "@quorate/replica";
 import { inquire, TlsIdentity } from "@quorate/replica/internals";
 import { createTlsTransport } from "@quorate/replica/open";
 import { parseJoinToken, printJoinToken } from "@quorate/server";
-import { atEnd, atScale, freeOffset, temporaryDirectory, waitUntil } from "@quorate/test-kit";
+import { atEnd, freeOffset, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 import { readOrMakeKey } from "../../src/config/whole-file.ts";
 import { type Run, run, start } from "../cli/run.ts";
@@ -91,7 +91,7 @@ describe("quorate join", () => {
     expect(await member("remove", "b")).toMatchObject({ code: 0, stdout: expect.stringContaining("b is removed") });
   });
 
-  it.runIf(atScale("all"))("takes no certificate that the thief of an old key has signed", async () => {
+  it("takes no certificate that the thief of an old key has signed", async () => {
     const { a, config, directory, invite, startA, urlOf } = await startOne();
     const privateKey = await readOrMakeKey(join(directory, "a", "key.pem"));
     await run("key", "rotate", "--config", config, "--url", urlOf(1));
@@ -150,7 +150,7 @@ describe("quorate join", () => {
   });
 });
 
-it.runIf(atScale("all"))("the replica that quorate member asks for a token cannot use that token", async () => {
+it("the replica that quorate member asks for a token cannot use that token", async () => {
   const { directory, urlOf } = await startOne();
   let known = "";
   const listener = createServer(async (request, response) => {

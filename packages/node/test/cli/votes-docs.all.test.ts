@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import * as client from "@quorate/client";
 import * as votes from "@quorate/client/votes";
-import { atScale, temporaryDirectory } from "@quorate/test-kit";
+import { temporaryDirectory } from "@quorate/test-kit";
 import { splitLine } from "@quorate/test-kit/driver";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { openServers } from "../../src/create-replica.ts";
@@ -60,7 +60,7 @@ describe.skipIf(!hasRedisCli)("the examples of votes", () => {
     await runExamples(section);
   });
 
-  it.runIf(atScale("all"))("in docs/votes.md show the real output", async () => {
+  it("in docs/votes.md show the real output", async () => {
     const page = read("docs/votes.md");
     const url = await runExamples(page);
     const code = /```ts\n([\s\S]*?)```/

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { setTimeout as pause } from "node:timers/promises";
 import { type RunningReplica, spaceRefusal } from "@quorate/server";
-import { atEnd, atScale, SEED, scaled, waitUntil } from "@quorate/test-kit";
+import { atEnd, SEED, scaled, waitUntil } from "@quorate/test-kit";
 import { type Cluster, startCluster } from "@quorate/test-kit/cluster";
 import { call } from "quorate";
 import { expect, it } from "vitest";
@@ -34,7 +34,7 @@ async function openSocket(url: string) {
   return { socket, messages };
 }
 
-it.runIf(atScale("all"))("shuffled transactions of one sender, each sent to all four replicas, run once", async () => {
+it("shuffled transactions of one sender, each sent to all four replicas, run once", async () => {
   const { cluster, alice } = await start(4);
   const chance = new Chance(`${SEED}`);
   const sent = Array.from({ length: scaled({ small: 200, all: 200, long: 1000 }) }, () => alice.sign({ to: COUNTER }));
