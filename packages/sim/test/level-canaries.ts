@@ -56,10 +56,10 @@ export const LEVEL_CANARIES: readonly Canary[] = [
     about: "the state forgets how many reports a member has signed, so a client can repeat one",
     scenario: rollingUpgrade,
     sabotage() {
-      const { update } = Levels.prototype;
-      return replace(Levels.prototype, "update", function (this: Levels, { reports = this.record.reports, ...rest }) {
+      const { setReports } = Levels.prototype;
+      return replace(Levels.prototype, "setReports", function (this: Levels, reports) {
         const uncounted = [...reports].map(([replica, { level }]) => [replica, { level, count: 0 }] as const);
-        update.call(this, { ...rest, reports: new Map(uncounted) });
+        setReports.call(this, new Map(uncounted));
       });
     },
     report: /counted twice/,

@@ -3,7 +3,7 @@ import { fromHex, memberStatement, OPERATORS_PANEL, SIGNATURE_BYTES, supportStat
 import { utf8 } from "../bytes/byte-string.ts";
 import { isApprovedBy } from "../polls/authority.ts";
 import { bulk, integer, OK, type Reply } from "../reply/reply.ts";
-import { commonLevel, levelOfEpoch, nextSupport, supportOf } from "../state/levels.ts";
+import { commonLevel, nextSupport, supportOf } from "../state/levels.ts";
 import { rangedInteger } from "./arguments.ts";
 import { type Arguments, type CommandContext, type CommandFamily, NO_KEYS } from "./command.ts";
 import { type DeclaredErrors, declareErrors } from "./command-error.ts";
@@ -39,8 +39,7 @@ function raise(context: CommandContext, [word]: Arguments): Reply {
   // takes the seat of a member that does not run either.
   const learner = members.roster.learners.find(({ spareAfterMs }) => spareAfterMs === 0);
   if (learner !== undefined) throw errors.levelLearner(learner.name);
-  const { epoch } = members.roster;
-  levels.update({ level, raise: { epoch, from: levelOfEpoch(levels.record, epoch) } });
+  levels.raise(level, members.roster.epoch);
   return OK;
 }
 
@@ -64,7 +63,7 @@ function support({ author, state: { budget, levels, members } }: CommandContext,
   // A member that has become a spare can return, and must then continue its count.
   const present = new Set([...roster.members, ...roster.learners, ...observers].map(({ number }) => number));
   const kept = [...record.reports].filter(([replica]) => present.has(replica));
-  levels.update({ reports: new Map(kept).set(signer.number, report) });
+  levels.setReports(new Map(kept).set(signer.number, report));
   return OK;
 }
 

@@ -67,8 +67,17 @@ export class Levels {
     return members.filter(({ number }) => supportOf(record, number) < level);
   }
 
-  update(changes: Partial<LevelRecord>): void {
-    const { level, raise, reports } = { ...this.record, ...changes };
+  setReports(reports: LevelRecord["reports"]): void {
+    this.#write({ ...this.record, reports });
+  }
+
+  /** `epoch` is the present one. It keeps the level with which it began. */
+  raise(level: Level, epoch: number): void {
+    const { record } = this;
+    this.#write({ ...record, level, raise: { epoch, from: levelOfEpoch(record, epoch) } });
+  }
+
+  #write({ level, raise, reports }: LevelRecord): void {
     const numbers = [...reports].flatMap(([replica, report]) => [replica, report.level, report.count]);
     if (raise !== undefined) numbers.push(raise.epoch, raise.from);
     this.#batch.put(LEVELS_KEY, [level, reports.size, ...numbers].map(varint).join(""));

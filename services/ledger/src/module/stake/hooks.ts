@@ -105,8 +105,8 @@ function advance(ledger: Ledger): void {
 /** The owner's level waits until all members support it, and until no selection has chosen replicas that may not. */
 function raiseLevel(ledger: Ledger): void {
   const { index, state } = ledger.context;
-  const [{ level }, { members, start }] = [PARAMETERS.get(ledger), state.members.roster];
+  const [{ level }, { epoch, members, start }] = [PARAMETERS.get(ledger), state.members.roster];
   const isCalm = start !== index && STAGE.get(ledger).kind !== "confirming" && NEXT_TERM.find(ledger) === undefined;
   if (level > ledger.context.level && isCalm && state.levels.lacking(members, level).length === 0)
-    state.levels.update({ level });
+    state.levels.raise(level, epoch);
 }

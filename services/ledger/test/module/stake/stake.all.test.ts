@@ -432,7 +432,11 @@ describe("the contract", () => {
       driver.run("LEVEL.SUPPORT", "3", toHex(publicKey).slice(2).repeat(2));
     }
     driver.select();
-    expect(driver.machine.level).toBe(3);
+    const { machine } = driver;
+    expect(machine.level).toBe(3);
+    // A member that restarts must keep the rules of the members that run.
+    const { epoch } = machine.membership;
+    expect([epoch, epoch + 1].map((each) => machine.levelOfEpoch(each))).toEqual([2, 3]);
   });
 });
 
