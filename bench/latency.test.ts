@@ -1,7 +1,7 @@
 // How many messages and syncs a command takes. A message and a sync take one delay each.
 import { BLOCK_KIND, Block, SIGNATURE } from "@quorate/engine";
-import { BEHAVIOURS, type Behaviour } from "@quorate/sim";
-import { atScale } from "@quorate/test-kit";
+import { BEHAVIOURS, type Behaviour, createRng } from "@quorate/sim";
+import { atScale, scaled } from "@quorate/test-kit";
 import { beforeAll, describe, expect, it } from "vitest";
 import { idleLatencies, type LatencyOptions, loadedLatencies, mean } from "./latency.ts";
 
@@ -51,31 +51,69 @@ describe.runIf(atScale("all"))("with one member of four that attacks", () => {
   });
 });
 
+/** What member 3 does to the others. */
+interface Withholding {
+  /** By round, repeated: the member that gets no block of member 3. Larger numbers than 2 are no member. */
+  readonly victims: readonly number[];
+  /** The members that get no signatures. */
+  readonly unsigned: readonly number[];
+  readonly passesOn?: LatencyOptions["passesOn"];
+}
+
+const HONEST = [0, 1, 2];
+
+function randomWithholding(seed: number): Withholding {
+  const rng = createRng(seed);
+  const choices = rng.pick([1, 3, 3, 6, 20]);
+  const pairs = HONEST.flatMap((to) => HONEST.filter((author) => author !== to).map((author) => ({ author, to })));
+  return {
+    victims: Array.from({ length: rng.pick([1, 2, 5, 40]) }, (_, at) => (at === 0 ? 0 : rng.integer(choices))),
+    unsigned: HONEST.filter(() => rng.chance(0.7)),
+    passesOn: pairs.filter(() => rng.chance(0.25)),
+  };
+}
+
+const WITHHOLDINGS: readonly (readonly [string, Withholding])[] = [
+  ["its blocks from one member", { victims: [0], unsigned: [] }],
+  ["its blocks from each member in turn", { victims: HONEST, unsigned: [] }],
+  ["its blocks from one member, and its signatures from the others", { victims: [0], unsigned: [1, 2] }],
+  ["its blocks and signatures from one member, and its signatures from another", { victims: [0], unsigned: [0, 1] }],
+  ["its blocks from each member in turn, and its signatures from two", { victims: HONEST, unsigned: [1, 2] }],
+  [
+    "three of fifteen blocks, and its signatures from two members",
+    { victims: [...Array(15).keys()], unsigned: [0, 2] },
+  ],
+  [
+    "its blocks from one member, to which it passes on those of an honest author",
+    { victims: [0], unsigned: HONEST, passesOn: [{ author: 1, to: 0 }] },
+  ],
+  ...Array.from({ length: scaled({ small: 0, all: 0, long: 100 }) }, (_, seed) => {
+    const plan = randomWithholding(seed);
+    return [JSON.stringify(plan), plan] as const;
+  }),
+];
+
 describe.runIf(atScale("all")).each([0.05, 1])(
   "with one member of four that withholds, and syncs of %f delays",
   (sync) => {
     const means = (options: Partial<LatencyOptions>): readonly number[] =>
       [idleLatencies, loadedLatencies].map((latenciesOf) => mean(latenciesOf({ ...four, sync, ...options })));
-    /** The member that gets no block of a round, and the members that get no signatures. */
-    const PLANS: readonly (readonly [string, (round: number) => number, readonly number[]])[] = [
-      ["its blocks from one member", () => 0, []],
-      ["its blocks from each member in turn", (round) => round % 3, []],
-      ["its blocks from one member, and its signatures from the others", () => 0, [1, 2]],
-      ["its blocks and signatures from one member, and its signatures from another", () => 0, [0, 1]],
-      ["its blocks from each member in turn, and its signatures from two", (round) => round % 3, [1, 2]],
-      ["every fifth block, and its signatures from two members", (round) => round % 15, [0, 2]],
-    ];
     let silent: readonly number[];
     beforeAll(() => {
       silent = means({ adversaries: { members: [3], behaviours: ["silent"] } });
     });
 
-    it.each(PLANS)("the mean latency is at most twice that with a silent member: %s", (_, victimOf, unsigned) => {
-      const withholds = (frame: Uint8Array, to: number): boolean =>
-        frame[0] === BLOCK_KIND
-          ? to === victimOf(new Block(frame, 4).round)
-          : frame[0] === SIGNATURE && unsigned.includes(to);
-      for (const [at, latency] of means({ adversaries: { members: [3], behaviours: [] }, withholds }).entries())
+    it.each(WITHHOLDINGS)("the mean latency is at most twice that with a silent member: %s", (_, plan) => {
+      const { passesOn = [], unsigned, victims } = plan;
+      const withholds = (frame: Uint8Array, to: number): boolean => {
+        if (frame[0] !== BLOCK_KIND) return frame[0] === SIGNATURE && unsigned.includes(to);
+        const { author, round } = new Block(frame, 4);
+        return (
+          to === victims[round % victims.length] && !passesOn.some((pair) => pair.author === author && pair.to === to)
+        );
+      };
+      const adversaries = { members: [3], behaviours: [] };
+      for (const [at, latency] of means({ adversaries, passesOn, withholds }).entries())
         expect(latency).toBeLessThanOrEqual(2 * silent[at]!);
     });
   },

@@ -1,6 +1,7 @@
 // The time from the submission of a command to its reply, in message delays. Simulated: every message takes exactly one delay.
 // docs/performance.md contains the table.
 import { encodeCommand, encodeUtf8, type FaultBounds } from "@quorate/core";
+import { encodeMessage, FETCH } from "@quorate/engine/internals";
 import { type Adversaries, committeeOf, equalStakes, World } from "@quorate/sim";
 
 export interface LatencyOptions {
@@ -13,6 +14,8 @@ export interface LatencyOptions {
   readonly adversaries?: Adversaries;
   /** The frames that the first of the adversaries keeps from a member. */
   readonly withholds?: (frame: Uint8Array, to: number) => boolean;
+  /** It sends each certified block of these authors to these members, unasked. */
+  readonly passesOn?: readonly { readonly author: number; readonly to: number }[];
   readonly seed?: number;
 }
 
@@ -85,7 +88,7 @@ class Measurement {
   readonly #live: readonly number[];
   readonly #latencies: number[] = [];
 
-  constructor({ adversaries, fault, last, members, seed = 1, sync = 0, withholds }: LatencyOptions) {
+  constructor({ adversaries, fault, last, members, passesOn = [], seed = 1, sync = 0, withholds }: LatencyOptions) {
     this.#world = new World({
       seed,
       committee: committeeOf({ stakes: equalStakes(members), fault }),
@@ -93,11 +96,16 @@ class Measurement {
       disk: { syncMs: sync * DELAY_MS, syncTailMs: 0, flushEveryMs: 50 },
       ...(adversaries === undefined ? {} : { adversaries }),
     });
-    const { events, honest, network } = this.#world;
+    const { events, honest, network, replicas } = this.#world;
     if (withholds !== undefined)
       network.tamper = (frame, from, to) =>
         from === adversaries?.members[0] && withholds(frame, to) ? undefined : frame;
     events.runUntil(SETTLE_MS);
+    for (const { author, to } of passesOn)
+      replicas[adversaries!.members[0]!]!.receive(
+        to,
+        encodeMessage({ kind: FETCH, blocks: [{ author, round: 2 ** 30 }] }),
+      );
     this.#live = honest.slice(0, last === undefined ? undefined : -1).map(({ self }) => self);
     const weak = honest.at(-1)!;
     if (last === "slow disk") weak.disk.model = { syncMs: SLOW_SYNC * DELAY_MS, syncTailMs: 0, flushEveryMs: 50 };
@@ -129,6 +137,9 @@ class Measurement {
       events.runUntil(events.now + pauseMs);
     }
     events.runUntil(events.now + SETTLE_MS);
+    // A mean must not leave out the slowest commands.
+    if (this.#latencies.length < count)
+      throw new Error(`only ${this.#latencies.length} of ${count} commands got a reply`);
     return this.#latencies;
   }
 }

@@ -11,6 +11,7 @@ export {
 export { Certifier } from "./byzantine/certifier.ts";
 export { PayloadPace } from "./byzantine/payload-pace.ts";
 export { Signer } from "./byzantine/signer.ts";
+export { WithheldBlocks } from "./byzantine/withheld.ts";
 export { EpochCore } from "./core.ts";
 export {
   BLOCK_KIND,

@@ -1,7 +1,7 @@
 // Which certificates a member believes.
 import { concatBytes } from "@quorate/core";
 import { createToyCrypto, World } from "@quorate/sim";
-import { expect, it } from "vitest";
+import { expect, it, onTestFinished, vi } from "vitest";
 import { encodeSignatures } from "../src/byzantine/certificate.ts";
 import {
   BLOCK_KIND,
@@ -12,16 +12,17 @@ import {
   withSignatures,
   writeHeader,
 } from "../src/dag/block.ts";
+import { Intake } from "../src/dag/intake.ts";
 import { addMember, makeMask } from "../src/dag/mask.ts";
-import { SIGNATURE } from "../src/messages.ts";
+import { encodeMessage, SIGNATURE } from "../src/messages.ts";
 import { committeeOf } from "./committee.ts";
 
-/** A first block of member 3, without signatures. */
-function firstBlock(time: number, commands = 0): Uint8Array {
+/** A first block without signatures. */
+function firstBlock(time: number, commands = 0, author = 3): Uint8Array {
   const same = makeMask(4);
-  addMember(same, 3);
+  addMember(same, author);
   const bytes = new Uint8Array(headerBytesMax(4));
-  const header = { author: 3, epoch: 0, round: 1, previous: 0, time, commands, recovered: false, tick: true };
+  const header = { author, epoch: 0, round: 1, previous: 0, time, commands, recovered: false, tick: true };
   const masks = { strong: makeMask(4), same, late: [] };
   const start = writeHeader(bytes, bytes.length, { ...header, ...masks, previousDigest: NO_DIGEST }, 4);
   // Each command is empty.
@@ -116,6 +117,25 @@ it("a member that was away gets most blocks without signatures", () => {
   world.events.runUntil(700);
   expect(away.runtime!.status().round).toBeGreaterThan(present.runtime!.status().round - 5);
   expect(blocks.stripped).toBeGreaterThan(10 * blocks.signed);
+});
+
+it("a full intake gets each block once when one signature completes the certificates of a round", () => {
+  const world = new World({ seed: 1, committee: committeeOf(4, 0, 1) });
+  world.events.runUntil(50);
+  const offer = vi.spyOn(Intake.prototype, "offer").mockImplementation(() => undefined);
+  onTestFinished(() => offer.mockRestore());
+  const others = [1, 2, 3];
+  const contents = others.map((author) => firstBlock(1, 0, author));
+  for (const [at, member] of others.entries()) {
+    const crypto = createToyCrypto({ self: member, seed: 1 });
+    const digests = concatBytes(contents.map((content) => crypto.hash(content)));
+    world.replicas[member]!.pause();
+    world.replicas[0]!.receive(member, withSignatures(contents[at]!, new Uint8Array(0)));
+    const signature = crypto.sign(crypto.hash(digests));
+    world.replicas[0]!.receive(member, encodeMessage({ kind: SIGNATURE, digests, signature }));
+  }
+  world.events.runUntil(51, () => offer.mock.calls.length > 0);
+  expect(offer.mock.calls.map(([{ author }]) => author)).toEqual(others);
 });
 
 // Found by seed 1997.

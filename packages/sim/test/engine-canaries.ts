@@ -11,6 +11,7 @@ import {
   StateReceiver,
   StrippedBlocks,
   Verdicts,
+  WithheldBlocks,
 } from "@quorate/engine/internals";
 import { createRng } from "../src/rng.ts";
 import { randomFaults } from "../src/scenario/random-faults.ts";
@@ -163,6 +164,14 @@ export const ENGINE_CANARIES: readonly Canary[] = [
     scenario: () => findScenario("borrowed-certificates", 1)!,
     sabotage: () => replace(Certifier.prototype, "isFor", () => true),
     report: /the logs differ/,
+  },
+  {
+    name: "equal-suspects",
+    about: "an honest author whose certificates arrive early counts as much as an author that withholds its blocks",
+    scenario: () => findScenario("early-certificates", 1)!,
+    sabotage: () => replace(WithheldBlocks.prototype, "hasWithheld", () => false),
+    verdict: "no-progress",
+    report: /rounds/,
   },
   {
     name: "unchecked-digest",

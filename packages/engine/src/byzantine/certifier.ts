@@ -95,7 +95,13 @@ export class Certifier {
     for (const proved of chain) intake.offer(proved, from);
     // The intake had no room, so the sender could repeat the certificate.
     if (intake.isNew(needed)) this.#budgets.charge(from, "certificates", 1, now);
-    else this.#withheld.missed(block.author);
+    else this.#withheld.missed(block.author, this.#isUnsent(block));
+  }
+
+  /** Whether the author's proposal or the author's signature for this block is missing. */
+  #isUnsent({ author, digest }: Block): boolean {
+    const key = keyOf(digest);
+    return this.#signer.proposal(key) === undefined || !this.#signatures.of(key).has(author);
   }
 
   #ignore(member: AuthorIndex): void {
@@ -130,9 +136,10 @@ export class Certifier {
     // An old proposal needs a new own signature, because the signatures for later blocks evict the first one.
     if (own !== undefined && now >= this.#resendAt && !this.#signatures.of(keyOf(own.digest)).has(this.#core.self))
       this.#signer.signOwn(own, now);
-    for (const key of this.#signatures.takeChanged()) {
+    const changed = this.#signatures.takeChanged();
+    for (const key of changed) {
       const signatures = this.#waiting(key) && this.#quorumFor(key);
-      if (signatures !== undefined) this.#certify(signatures);
+      if (signatures !== undefined) this.#certify(signatures, changed);
     }
     if (now >= this.#withdrawAt) this.#withdraw(now);
   }
@@ -157,10 +164,10 @@ export class Certifier {
       if (isLinked && !signers.has(member)) this.#links.send(member, "blocks", block.bytes!);
   }
 
-  /** The proposal with this key, if it still needs a certificate. */
+  /** The proposal with this key, if it still needs a certificate and the intake would take it. */
   #waiting(key: string): Block | undefined {
     const block = this.#signer.proposal(key);
-    return block !== undefined && this.#core.intake.isNew(block) ? block : undefined;
+    return block !== undefined && this.#core.intake.admits(block, block.author) ? block : undefined;
   }
 
   /** Valid signatures of a quorum for a block, if there are enough. Checks no more signatures than that takes. */
@@ -187,14 +194,18 @@ export class Certifier {
     return signatures;
   }
 
-  /** Accepts each proposal that all of these signatures cover. The blocks get the same certificate, which the log stores once. */
-  #certify(signatures: Quorum): void {
+  /**
+   * Accepts each of the `changed` proposals that all of these signatures cover, and removes its key: a full intake drops the block,
+   * which then still waits. The blocks get the same certificate, which the log stores once.
+   */
+  #certify(signatures: Quorum, changed: Set<string>): void {
     const { dag, form, intake } = this.#core;
     const certificate = encodeSignatures(signatures, form.isCompact);
     const [first] = signatures.values();
     for (const key of first!.keys) {
-      const block = this.#waiting(key);
+      const block = changed.has(key) ? this.#waiting(key) : undefined;
       if (block === undefined || !this.isCovered(key, signatures)) continue;
+      changed.delete(key);
       const certified = new Block(withSignatures(block.content, certificate), dag.members);
       certified.digest = block.digest;
       intake.offer(certified, block.author);

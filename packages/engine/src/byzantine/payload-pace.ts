@@ -3,6 +3,9 @@
 //
 // An honest author holds its commands back at its own limit, and keeps making empty blocks. Signers wait only at a higher limit, so
 // that delays and restarts do not make an honest author look like a silent one. To wait is always safe.
+//
+// A signer counts only the blocks that it signs, because it gets old blocks faster than their author made them. A certificate needs
+// about half of the honest stake or more, so an author that leaves out signers in turn gets at most twice their limit.
 import type { AuthorIndex, Committee, Millis, Round } from "@quorate/core";
 import type { Block } from "../dag/block.ts";
 import type { Tuning } from "../options.ts";

@@ -60,7 +60,7 @@ export class Signatures {
   }
 
   /** The keys of the blocks that got signatures since the last call. */
-  takeChanged(): ReadonlySet<string> {
+  takeChanged(): Set<string> {
     const changed = this.#changed;
     if (changed.size > 0) this.#changed = new Set();
     return changed;

@@ -25,30 +25,53 @@ export class WithheldBlocks {
   readonly #send: (to: AuthorIndex, message: Message) => void;
   readonly #series = new Map<AuthorIndex, Series>();
   readonly #missed = new Set<AuthorIndex>();
+  /** By author: the last own round in which its block arrived without its proposal or its signature. */
+  readonly #unsentIn = new Map<AuthorIndex, Round>();
 
   constructor(core: EpochCore, send: (to: AuthorIndex, message: Message) => void) {
     this.#core = core;
     this.#send = send;
   }
 
-  /** Call it when a block was accepted with the certificate of another member. */
-  missed(author: AuthorIndex): void {
-    if (author !== this.#core.self) this.#missed.add(author);
+  /**
+   * Call it when a block was accepted with the certificate of another member. `isUnsent`: the author has not sent the proposal, or
+   * not its own signature.
+   */
+  missed(author: AuthorIndex, isUnsent: boolean): void {
+    if (author === this.#core.self) return;
+    this.#missed.add(author);
+    if (isUnsent) this.#unsentIn.set(author, this.#core.own.round);
   }
 
   /**
-   * Sends the requests, unless they would concern more stake than may fail. Then this member is behind or overloaded, and copies would
-   * only add to its load.
+   * Sends the requests, unless they would concern more stake than may fail. A Byzantine member can send the certificates of honest
+   * authors early, so the authors that have sent all their frames are dropped first. If too many remain, this member is behind or
+   * overloaded, and copies would only add to its load.
    */
   run(): void {
     if (this.#missed.size === 0) return;
+    if (this.#isAboveFaults()) this.#dropUnless((author) => this.hasWithheld(author));
+    if (this.#isAboveFaults()) this.#dropUnless(() => false);
+    for (const author of this.#missed) this.#request(author, this.#core.own.round);
+    this.#missed.clear();
+  }
+
+  /** Whether a recent proposal or signature of the author has not arrived. */
+  hasWithheld(author: AuthorIndex): boolean {
+    return this.#core.own.round < (this.#unsentIn.get(author) ?? Number.NEGATIVE_INFINITY) + ROUNDS_MIN;
+  }
+
+  #isAboveFaults(): boolean {
     const { committee, own } = this.#core;
     let stake = 0;
     for (const [author, each] of committee.stakes.entries())
       if (this.#missed.has(author) || own.round < (this.#series.get(author)?.upTo ?? 0)) stake += each;
-    if (stake > committee.fault.byzantine + committee.fault.crash) this.#series.clear();
-    else for (const author of this.#missed) this.#request(author, own.round);
-    this.#missed.clear();
+    return stake > committee.fault.byzantine + committee.fault.crash;
+  }
+
+  #dropUnless(isKept: (author: AuthorIndex) => boolean): void {
+    for (const authors of [this.#missed, this.#series])
+      for (const author of authors.keys()) if (!isKept(author)) authors.delete(author);
   }
 
   /** The longer a series lasts, the further the request reaches. */

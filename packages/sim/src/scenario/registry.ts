@@ -6,7 +6,7 @@ import { DURABILITY } from "./named/durability.ts";
 import { EPOCHS } from "./named/epochs.ts";
 import { EXPIRY } from "./named/expiry.ts";
 import { forgedUsers } from "./named/forged-users.ts";
-import { fullBlocks } from "./named/full-blocks.ts";
+import { fullBlocks, fullBlocksInTurn } from "./named/full-blocks.ts";
 import { hastyChanges } from "./named/hasty-changes.ts";
 import { IDLE } from "./named/idle.ts";
 import { LINKS_AND_CLOCKS } from "./named/links-and-clocks.ts";
@@ -14,6 +14,7 @@ import { MACHINE } from "./named/machine.ts";
 import { OBSERVERS } from "./named/observers.ts";
 import { RECEIPTS } from "./named/receipts.ts";
 import { REMOVED_KEYS } from "./named/removed-keys.ts";
+import { SIGNATURE_COSTS } from "./named/signature-costs.ts";
 import { TRANSITIONS } from "./named/transitions.ts";
 import { randomMemberScenario } from "./random-members.ts";
 import {
@@ -41,8 +42,10 @@ export const SCENARIOS: readonly Scenario[] = [
   ...BYZANTINE,
   ...ATTACKS,
   ...CERTIFICATES,
+  ...SIGNATURE_COSTS,
   forgedUsers,
   fullBlocks,
+  fullBlocksInTurn,
   ...MACHINE,
 ];
 

@@ -1,6 +1,7 @@
 // Two members send commands as fast as they can. One is honest. The other one is Byzantine: it ignores its allowance, and the
 // postponement of its commands. The check counts the bytes of their committed blocks.
 import { encodeCommand, type MemberNumber } from "@quorate/core";
+import { BLOCK_KIND, isProposal, readWord } from "@quorate/engine/internals";
 import { machineWorkload } from "../../machine/machine-workload.ts";
 import { wordsOf } from "../../machine/words.ts";
 import type { ScenarioRun } from "../../run/scenario-run.ts";
@@ -16,6 +17,8 @@ const FLOOD_MS = 3_000;
 /** Without a flood, the quiet member gets about 160 replies. */
 const QUIET_REPLIES_MIN = 120;
 const SHARE_BYTES = (SHARE_BYTES_PER_SECOND * FLOOD_MS) / 1000;
+/** The most bytes of one author that a member signs. */
+const SIGNED_BYTES_MAX = 1.25 * SHARE_BYTES + 2 * BURST_BYTES + PAYLOAD_BYTES_MAX;
 
 const setOf = (id: number, bytes: number): Uint8Array =>
   encodeCommand({
@@ -67,11 +70,37 @@ export const fullBlocks: Scenario = defineScenario({
   },
   check(run) {
     const bytes = run.notes.get(`bytes of m${BYZANTINE}`) ?? 0;
-    const bytesMax = 1.25 * SHARE_BYTES + 2 * BURST_BYTES + PAYLOAD_BYTES_MAX;
     return [
-      ...expectThat(bytes <= bytesMax, "safety", `flood: the log has ${bytes} bytes of the Byzantine member`),
+      ...expectThat(bytes <= SIGNED_BYTES_MAX, "safety", `flood: the log has ${bytes} bytes of the Byzantine member`),
       ...expectNote(run, `bytes of m${HONEST}`, { least: 0.8 * SHARE_BYTES, most: SHARE_BYTES + 2 * BURST_BYTES }),
       ...expectNote(run, `replies of m${QUIET}`, { least: QUIET_REPLIES_MIN }),
     ];
   },
 });
+
+/** Each signer counts only the blocks that it signs, and a block needs two of the three honest members. */
+export const fullBlocksInTurn: Scenario = {
+  ...fullBlocks,
+  name: "full-blocks-in-turn",
+  about:
+    "a Byzantine member fills its blocks, and leaves out each signer in turn; the log takes less than twice its allowance",
+  script(run) {
+    run.world.network.tamper = (frame, from, to) =>
+      from === BYZANTINE && frame[0] === BLOCK_KIND && isProposal(frame) && isLeftOut(frame, to) ? undefined : frame;
+    const rounds: number[] = [];
+    const isLeftOut = (frame: Uint8Array, to: MemberNumber): boolean => {
+      const round = readWord(frame, 8);
+      if (!rounds.includes(round)) rounds.push(round);
+      return isFlooding(run) && rounds.indexOf(round) % 3 === to;
+    };
+    fullBlocks.script!(run);
+  },
+  check(run) {
+    const bytes = run.notes.get(`bytes of m${BYZANTINE}`) ?? 0;
+    return expectThat(
+      bytes <= 1.5 * SIGNED_BYTES_MAX,
+      "safety",
+      `flood: the log has ${bytes} bytes of the Byzantine member`,
+    );
+  },
+};
