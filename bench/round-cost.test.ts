@@ -4,7 +4,7 @@ import { describe, expect, it } from "vitest";
 import { roundCost } from "./round-cost.ts";
 
 describe.runIf(atScale("all"))(
-  "one of 30 members checks at most 90 signatures and logs at most 60 kB in a round",
+  "at one site, one of 30 members checks at most 90 signatures and logs at most 60 kB in a round",
   () => {
     it.each([30, 10, 1])("when %i members write", (writers) => {
       const { checks, decidedRounds, logBytes } = roundCost({ members: 30, place: "one site", rounds: 10, writers });
@@ -12,6 +12,16 @@ describe.runIf(atScale("all"))(
       expect(checks).toBeLessThanOrEqual(90);
       expect(logBytes).toBeLessThanOrEqual(60_000);
     });
+  },
+);
+
+// Distant members sign different lists, so they cost more than members at one site.
+it.runIf(atScale("long"))(
+  "in five regions, one of 30 members checks at most 100 signatures and logs at most 80 kB",
+  () => {
+    const { checks, logBytes } = roundCost({ members: 30, place: "five regions", rounds: 10 });
+    expect(checks).toBeLessThanOrEqual(100);
+    expect(logBytes).toBeLessThanOrEqual(80_000);
   },
 );
 
