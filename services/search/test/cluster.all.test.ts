@@ -2,6 +2,7 @@
 import { readFileSync } from "node:fs";
 import { connect } from "@quorate/client";
 import * as entry from "@quorate/client/search";
+import { importRedis } from "@quorate/redis";
 import { atEnd, RespClient, scaled } from "@quorate/test-kit";
 import { type Cluster, startCluster } from "@quorate/test-kit/cluster";
 import { beforeAll, expect, it } from "vitest";
@@ -113,6 +114,30 @@ it("the typed methods write documents and find them", async () => {
     expect.not.arrayContaining(["typed"]),
     0,
   ]);
+});
+
+it("an import copies documents with their expiry, and the index of the target finds them", async () => {
+  const other = await startCluster({ durability: "memory", redis: {} });
+  const [source, target] = [
+    await RespClient.connect(other.redisPort(0)),
+    await RespClient.connect(cluster.redisPort(0)),
+  ];
+  await source.run("JSON.SET", "imported:1", "$", '{"n":9007199254740993,"t":"word"}');
+  await source.run("EXPIRE", "imported:1", "3600");
+  await target.run(..."FT.CREATE imported ON JSON PREFIX 1 imported: SCHEMA $.t AS t TEXT".split(" "));
+  const addressOf = (each: Cluster) => ({
+    host: "127.0.0.1",
+    port: each.redisPort(0),
+    tls: false,
+    user: "",
+    password: "",
+  });
+  await importRedis(
+    { source: addressOf(other), target: addressOf(cluster), database: 0, replace: false, report: expect.fail },
+    { total: 0, copied: 0, bytes: 0, kept: 0, failed: 0 },
+  );
+  expect(await target.run("FT.SEARCH", "imported", "word")).toMatch(/imported:1.*9007199254740993/);
+  expect(await target.run("TTL", "imported:1")).toMatch(/^:3\d{3}$/);
 });
 
 it("the code of docs/search.md runs", async () => {

@@ -19,7 +19,7 @@ export function addImport(program: Command, context: Context): void {
       "after",
       `
 Copies keys of all types with their expiry times, from databases 0 to 15 or from the one in the URL. The Redis server is only
-read. Each key that cannot be copied is printed with the reason. Users, scripts, functions and settings are not copied.
+read. Each key that cannot be copied is printed with the reason. Users, scripts, functions, indexes and settings are not copied.
 
 If the import is interrupted, run it again: it continues with the keys that are missing. Keys that change meanwhile are copied
 in their old or new state. For an exact copy, stop all writers first.

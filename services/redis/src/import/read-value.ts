@@ -1,6 +1,6 @@
 // Reads the value of a key of a Redis server, as the commands that create it elsewhere. It uses only plain reads, so the versions
 // of the servers may differ.
-import type { ByteString } from "@quorate/machine";
+import { type ByteString, DOCUMENT } from "@quorate/machine";
 import type { RespClient, RespReply } from "./resp-client.ts";
 
 /** Creates a command for a key. */
@@ -29,6 +29,10 @@ export const READERS: Readonly<Record<string, Reader>> = {
   set: scanned("SSCAN", 1, (name, members) => ["SADD", name, ...members]),
   zset: scanned("ZSCAN", 2, (name, pairs) => ["ZADD", name, ...pairs.map((_, at) => pairs[at ^ 1]!)]),
   stream: readStream,
+  [DOCUMENT]: async function* (source, key) {
+    const text = await source.run("JSON.GET", key);
+    if (text !== null) yield (name) => ["JSON.SET", name, "$", textOf(text)];
+  },
 };
 
 const readFields = scanned("HSCAN", 2, (name, fields) => ["HSET", name, ...fields]);
