@@ -4,7 +4,7 @@ import { permits } from "../commands/categories.ts";
 import type { Arguments } from "../commands/command.ts";
 import { keysOf } from "../commands/command.ts";
 import { errors } from "../commands/errors.ts";
-import { globOf } from "../commands/glob.ts";
+import { endsWithStar, globOf } from "../commands/glob.ts";
 import type { CommandTable, TableEntry } from "../commands/table.ts";
 import type { ErrorReply } from "../reply/reply.ts";
 import { accessErrors } from "./errors.ts";
@@ -115,12 +115,13 @@ function counterOf(matchers: readonly Matcher[]): (name: ByteString, steps: Step
   };
 }
 
-function grants({ reads, writes }: KeyPattern, access: KeyAccess): boolean {
+function grants({ isOpenEnded, reads, writes }: Patterns["keys"][number], access: KeyAccess): boolean {
+  if (access === "prefix") return reads && isOpenEnded;
   return access === "any" || (access === "read" ? reads : access === "write" ? writes : reads && writes);
 }
 
 interface Patterns {
-  readonly keys: readonly (KeyPattern & Matcher)[];
+  readonly keys: readonly (KeyPattern & Matcher & { readonly isOpenEnded: boolean })[];
   readonly channels: readonly Matcher[];
   readonly countKey: ReturnType<typeof counterOf>;
   readonly countChannel: ReturnType<typeof counterOf>;
@@ -129,7 +130,7 @@ interface Patterns {
 function patternsOf(selector: Selector): Patterns {
   const keys = selector.keys
     .map((rule) => keyPatternOf(rule)!)
-    .map((each) => ({ ...each, ...matcherOf(each.pattern) }));
+    .map((each) => ({ ...each, ...matcherOf(each.pattern), isOpenEnded: endsWithStar(each.pattern) }));
   const channels = selector.channels.map((rule) => matcherOf(rule.slice(1)));
   return { keys, channels, countKey: counterOf(keys), countChannel: counterOf(channels) };
 }

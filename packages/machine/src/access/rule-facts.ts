@@ -6,8 +6,8 @@ import type { ByteString } from "../bytes/byte-string.ts";
 import type { Arguments } from "../commands/command.ts";
 import type { TableEntry } from "../commands/table.ts";
 
-/** The permission that a key needs. `any`: to read or to write. */
-export type KeyAccess = "read" | "write" | "both" | "any";
+/** The permission that a key needs. `any`: to read or to write. `prefix`: to read all keys that begin with it. */
+export type KeyAccess = "read" | "write" | "both" | "any" | "prefix";
 
 /** The facts of a command that do not follow from its flags. */
 export interface RuleFacts {

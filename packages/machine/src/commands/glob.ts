@@ -24,6 +24,9 @@ export function globOf(pattern: ByteString, budget?: StepCounter): (text: ByteSt
   return (text) => matches(symbols, text, budget);
 }
 
+/** Such a pattern also matches each text that begins with a matching one. */
+export const endsWithStar = (pattern: ByteString): boolean => symbolsOf(pattern).at(-1) === "star";
+
 function matches(symbols: readonly Symbol[], text: ByteString, budget: StepCounter | undefined): boolean {
   let at = 0;
   let position = 0;

@@ -290,6 +290,18 @@ describe("permissions", () => {
     expect(driver.do("FT.SEARCH i word WITHSCORES NOCONTENT")).toEqual(before);
   });
 
+  it.each(["~[^s]*", "~,~[^s]*", "~*[^12]", "~?,~??"])(
+    "a user with the keys %s creates no index of all keys",
+    (keys) => {
+      const driver = users(`resetkeys,${keys},+@all`);
+      expect(driver.do("FT.CREATE j FILTER startswith(@g,'h') SCHEMA t TEXT")).toMatch(/^NOPERM/);
+    },
+  );
+
+  it("a pattern that ends with a star allows an index of the prefixes that it matches", () => {
+    expect(users("resetkeys,~[^s]*,+@all").do("FT.CREATE j PREFIX 2 m x SCHEMA t TEXT")).toBe("OK");
+  });
+
   it("DD needs the permission to delete each key", () => {
     expect(users("resetkeys,%R~*,+@all").do("FT.DROPINDEX i DD")).toMatch(/^NOPERM/);
   });

@@ -1,5 +1,5 @@
 // Finds indexes by name, and decides which of their keys a user may see.
-import type { ByteString, CommandContext, Projection, TableEntry } from "@quorate/machine";
+import type { ByteString, CommandContext, KeyAccess, Projection } from "@quorate/machine";
 import { errors, excerpt } from "../errors.ts";
 import { SearchIndex } from "./search-index.ts";
 
@@ -26,31 +26,31 @@ export function existingIndex(context: CommandContext, name: ByteString): Search
   return index;
 }
 
-/**
- * Tests whether the user may read a key with this command. Undefined if the user may read all keys. The permissions decide as if
- * the key were an argument, so one selector must allow both the command and the key.
- */
+/** The permissions decide as if the key were an argument, so one selector must allow both the command and the key. */
+function keyTest(context: CommandContext, command: string, index: ByteString, access: KeyAccess) {
+  const entry = { ...context.find(command)!, keys: { first: 2, last: 2, step: 1 }, rules: { keys: [access] } };
+  return (key: ByteString): boolean => {
+    context.state.budget.step(2);
+    return context.permits(entry, [command, index, key]);
+  };
+}
+
+/** Tests whether the user may read a key with this command. Undefined if the user may read all keys. */
 export function readFilter(
   context: CommandContext,
   command: string,
   index: ByteString,
 ): ((key: ByteString) => boolean) | undefined {
-  const entry: TableEntry = context.find(command)!;
-  if (context.permits({ ...entry, rules: { allKeys: () => "read" } }, [command, index])) return undefined;
-  const withKey: TableEntry = { ...entry, keys: { first: 2, last: 2, step: 1 }, rules: { keys: ["read"] } };
-  return (key) => {
-    context.state.budget.step(2);
-    return context.permits(withKey, [command, index, key]);
-  };
+  return keyTest(context, command, index, "prefix")("") ? undefined : keyTest(context, command, index, "read");
 }
 
-/** An index makes each write of its keys cost more. So only a user who may read those keys defines or changes it. */
+/** The counts of an index with a FILTER show the content of its keys. So only a user who may read those keys defines or changes it. */
 export function checkPrefixes(
   context: CommandContext,
   command: string,
   { name, prefixes }: Pick<Projection, "name" | "prefixes">,
 ): void {
-  const mayRead = readFilter(context, command, name);
-  const denied = mayRead && prefixes.find((prefix) => !mayRead(`${prefix}\0`) || !mayRead(`${prefix}\xff\xff`));
+  const mayReadAll = keyTest(context, command, name, "prefix");
+  const denied = prefixes.find((prefix) => !mayReadAll(prefix));
   if (denied !== undefined) throw errors.prefixPermission(excerpt(denied));
 }
