@@ -4,6 +4,7 @@ import { errors, excerpt } from "./errors.ts";
 
 /** Longer than each keyword. */
 const KEYWORD_BYTES_MAX = 32;
+const NAME_BYTES_MAX = 1024;
 
 export class Options {
   readonly #args: Arguments;
@@ -54,6 +55,11 @@ export class Options {
 
   text(expected: string): ByteString {
     return this.isDone ? this.fail(expected) : this.#args[this.at++]!;
+  }
+
+  /** Each row of a result looks a name up, and that counts no steps for its length. */
+  name(): ByteString {
+    return this.#next().length > NAME_BYTES_MAX ? this.fail("<shorter name>") : this.text("<name>");
   }
 
   integer(min: number, max: number): number {

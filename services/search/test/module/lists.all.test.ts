@@ -2,7 +2,7 @@ import { Batch, MemoryStore, type ProjectionRecords, type Range } from "@quorate
 import { SEED } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 import { Chance } from "../../../redis/test/module/compare/chance.ts";
-import { Lists } from "../../src/module/indexes/lists.ts";
+import { Cursor, Lists } from "../../src/module/indexes/lists.ts";
 
 it("a list equals a map while its chunks are sealed, split and emptied, and leaves no record", () => {
   const [chance, batch, model] = [new Chance(SEED), new Batch(new MemoryStore()), new Map<number, string>()];
@@ -37,6 +37,19 @@ it("a list equals a map while its chunks are sealed, split and emptied, and leav
       );
     }
   }
+  const shared = batch.range({ from: "c", to: "d", limit: 1e9 }).filter(([, chunk]) => {
+    const cursor = new Cursor(chunk);
+    return chunk.length > 1536 && cursor.next() && cursor.next();
+  });
+  expect(shared, "the removal of a short entry would read a long one").toEqual([]);
+
+  let [reads, found] = [0, 0];
+  const ids = Array.from({ length: 100_000 }, (_, at) => at);
+  lists.set("short", 99_990, "");
+  lists.visit("short", new Proxy(ids, { get: (all, at) => ++reads && all[at as never] }), ({ id }) => (found = id));
+  expect([found, reads < 1000], "a short list skips many ids at once").toEqual([99_990, true]);
+  lists.set("short", 99_990, undefined);
+
   for (const id of [...model.keys()]) set(id, undefined);
   expect(batch.range({ from: "", limit: 1 })).toEqual([]);
 });

@@ -119,6 +119,11 @@ describe("FT.SEARCH", () => {
 describe("FT.AGGREGATE", () => {
   const driver = library();
 
+  it("refuses a name that each row would take long to find", () => {
+    const reply = driver.do("FT.AGGREGATE i * GROUPBY 0 REDUCE COUNT 0 AS", "n".repeat(1025));
+    expect(reply).toMatch(/argument 9 .* expected <shorter name>/);
+  });
+
   it.each([
     [
       "APPLY split(@tags) AS tag GROUPBY 1 @tag REDUCE AVG 1 @year AS y SORTBY 2 @y DESC MAX 2",

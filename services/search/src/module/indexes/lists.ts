@@ -17,7 +17,7 @@ import {
 } from "@quorate/machine";
 import type { Steps } from "../steps.ts";
 
-/** Each change rewrites and hashes a whole head or chunk. A chunk is split at twice this size. */
+/** Each change rewrites and hashes a whole head or chunk. A chunk has at most twice this size, or only one entry. */
 const HEAD_BYTES_MAX = 768;
 /** To find one chunk costs as much as to read so many in a row. */
 const SEEK_CHUNKS = 4;
@@ -87,8 +87,7 @@ export class Lists {
     else head.entries = withEntry(head.entries, id, payload);
     if (head.entries.length > HEAD_BYTES_MAX) {
       head.bound = lastOf(head.entries, head.entries.length).id;
-      this.#records.set(chunksOf(name) + u48(head.bound), head.entries);
-      head.chunks++;
+      head.chunks += this.#putChunks(name, chunksOf(name) + u48(head.bound), head.entries);
       head.entries = "";
     }
     const isEmpty = head.chunks === 0 && head.entries === "";
@@ -98,12 +97,18 @@ export class Lists {
   /** Returns the change of the number of chunks. */
   #setInChunk(name: ByteString, bound: number, id: number, payload: ByteString | undefined): number {
     const [key, before] = this.#chunkWith(name, id) ?? [chunksOf(name) + u48(bound), ""];
-    const entries = withEntry(before, id, payload);
-    const middle = entries.length > 2 * HEAD_BYTES_MAX ? lastOf(entries, entries.length / 2) : undefined;
-    const cut = middle !== undefined && middle.end < entries.length ? middle.end : 0;
-    if (cut > 0) this.#records.set(chunksOf(name) + u48(middle!.id), entries.slice(0, cut));
-    this.#records.set(key, entries.slice(cut) || undefined);
-    return Number(cut > 0) + Number(entries !== "") - Number(before !== "");
+    return this.#putChunks(name, key, withEntry(before, id, payload)) - Number(before !== "");
+  }
+
+  /** The last chunk gets the key. Returns the number of chunks. */
+  #putChunks(name: ByteString, key: ByteString, entries: ByteString): number {
+    const first = entries.length > 2 * HEAD_BYTES_MAX ? lastOf(entries, HEAD_BYTES_MAX) : undefined;
+    if (first !== undefined && first.end < entries.length) {
+      this.#records.set(chunksOf(name) + u48(first.id), entries.slice(0, first.end));
+      return 1 + this.#putChunks(name, key, entries.slice(first.end));
+    }
+    this.#records.set(key, entries || undefined);
+    return Number(entries !== "");
   }
 
   /** Calls `visit` for each entry, or for those with these ids, until it returns true. */
@@ -113,7 +118,7 @@ export class Lists {
       let count = ENTRIES_PER_STEP;
       for (const entry = new Cursor(record); entry.next(); count++) {
         if (within !== undefined) {
-          while (wanted < within.length && within[wanted]! < entry.id) wanted++;
+          wanted = seek(within, wanted, entry.id);
           if (within[wanted] !== entry.id) continue;
         }
         if (visit(entry) === true) return;
@@ -163,6 +168,14 @@ export class Lists {
     this.#steps.step(4 * SEEK_CHUNKS);
     return this.#records.range({ from: prefix + u48(id), to: afterPrefix(prefix), limit: 1 })[0];
   }
+}
+
+/** The first place from `start` on whose id is not lower. A short list must not pay for each id that it skips. */
+function seek(ids: Ids, start: number, id: number): number {
+  let at = start;
+  for (let stride = 1; at < ids.length && ids[at]! < id; at += stride)
+    for (stride = 1; at + 2 * stride < ids.length && ids[at + 2 * stride]! < id; ) stride *= 2;
+  return at;
 }
 
 function withEntry(entries: ByteString, id: number, payload: ByteString | undefined): ByteString {

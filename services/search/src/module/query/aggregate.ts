@@ -106,7 +106,7 @@ class Aggregation {
     const text = options.text("<expression>");
     this.#view.steps.step(text.length);
     const { names, evaluate } = parseExpression(text);
-    const as = step === "APPLY" && options.oneOf(["AS"]) ? options.text("<name>") : undefined;
+    const as = step === "APPLY" && options.oneOf(["AS"]) ? options.name() : undefined;
     return () => {
       this.#need(names);
       const values = this.#rows.map((row) => evaluate((name) => valueIn(row, name), this.#view.steps));
@@ -116,7 +116,8 @@ class Aggregation {
   }
 
   #readGroups(options: Options): () => void {
-    const names = options.list().map((name) => name.replace(/^@/, ""));
+    const names: ByteString[] = [];
+    for (const group = options.group(); !group.isDone; ) names.push(propertyIn(group));
     const reducers: (readonly [ByteString, Reducer])[] = [];
     while (options.take("REDUCE")) {
       this.#view.steps.step(8);
@@ -126,10 +127,7 @@ class Aggregation {
       const args = options.group();
       const reducer = readReducer(this.#context, kind, args);
       args.expectEnd();
-      reducers.push([
-        options.take("AS") ? options.text("<name>") : `__generated_alias${folded(kind + words.join())}`,
-        reducer,
-      ]);
+      reducers.push([options.take("AS") ? options.name() : `__generated_alias${folded(kind + words.join())}`, reducer]);
     }
     return () => this.#group(names, reducers);
   }
@@ -216,10 +214,11 @@ class Aggregation {
         const order = compareKeys(keys[at]![one]!, keys[at]![other]!, orders[at]!.isDescending);
         if (order !== 0) return order;
       }
-      steps.step(orders.length >>> 3);
       return 0;
     };
-    return firstOf(rows.length, count, compare, steps).map((at) => rows[at]!);
+    // The number of comparisons depends on the version of Node.js, so `compare` counts no steps.
+    const step = (count = 1): void => steps.step(count * (1 + (orders.length >>> 2)));
+    return firstOf(rows.length, count, compare, { step }).map((at) => rows[at]!);
   }
 
   #sort(orders: readonly Order[], count: number): void {

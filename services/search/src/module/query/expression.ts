@@ -193,7 +193,8 @@ function readOperand(from: Scanner, names: ByteString[]): Evaluate {
   const text = from.quoted();
   const number = text ?? from.match(/[0-9]+(?:\.[0-9]*)?(?:e[+-]?[0-9]+)?|inf\b/iy);
   if (number === undefined) return from.match(/null\b/iy) === undefined ? readCall(from, names) : () => null;
-  const value = text === undefined ? numberOf(number) : unescaped(text);
+  const value =
+    text === undefined ? (numberIn(number) ?? from.fail("<number>", from.at - number.length)) : unescaped(text);
   return () => value;
 }
 

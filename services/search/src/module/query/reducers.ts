@@ -17,7 +17,7 @@ export const REDUCERS = [
   ...["TOLIST", "FIRST_VALUE", "RANDOM_SAMPLE"],
 ] as readonly string[];
 
-export const propertyIn = (options: Options): ByteString => options.text("@<property>").replace(/^@/, "");
+export const propertyIn = (options: Options): ByteString => options.name().replace(/^@/, "");
 
 /** Equal values have the same identity. */
 export function identityOf(value: Value): ByteString {

@@ -42,7 +42,7 @@ export function readWanted(group: Options, { schema, steps }: IndexView): Wanted
     steps.step(4 + (name.length >>> 1));
     const locator =
       schema.byName.get(name) ?? (schema.isJson && !name.startsWith("$") ? undefined : locatorOf(schema, name));
-    wanted.push({ name, as: group.take("AS") ? group.text("<name>") : name, locator });
+    wanted.push({ name, as: group.take("AS") ? group.name() : name, locator });
   }
   return wanted;
 }
@@ -159,7 +159,7 @@ class Search {
     const asList = this.#request.settings.dialect >= 3;
     const content = new ByteMap<ByteString>();
     const add = (name: ByteString, text: ByteString | undefined, locator?: Locator): void => {
-      steps.step(2);
+      steps.step(2 + (name.length >>> 8));
       if (text === undefined) return;
       const field = this.#highlighter.isUsed
         ? schema.fields.find(({ identifier }) => identifier === locator?.identifier)
