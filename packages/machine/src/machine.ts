@@ -42,6 +42,7 @@ import { type Digesters, Digests } from "./digest/digests.ts";
 import { Restoration, snapshotOf, verify } from "./machine-snapshot.ts";
 import type { Module } from "./modules/module.ts";
 import { ownerOfDeadline, ownerOfProjection } from "./modules/module-records.ts";
+import { continueProjections } from "./modules/projection-work.ts";
 import { processPollDeadline } from "./polls/decide.ts";
 import { foundFirstOperators } from "./polls/operators.ts";
 import { type PollCensus, pollCensus } from "./polls/polls.ts";
@@ -54,7 +55,7 @@ import { processLeaseDeadline } from "./state/leases.ts";
 import { LEVELS_KEY, type LevelRecord, levelIn, levelOfEpoch, nextSupport, supportOf } from "./state/levels.ts";
 import type { Cluster, Roster } from "./state/members.ts";
 import { POSTPONED } from "./state/postponed.ts";
-import { PROJECTION_STEPS_PER_COMMIT, type ProjectionCensus } from "./state/projections.ts";
+import type { ProjectionCensus } from "./state/projections.ts";
 import { State } from "./state/state.ts";
 import { processTimerDeadline } from "./state/timers.ts";
 import { runSteps } from "./steps.ts";
@@ -231,10 +232,10 @@ export class Machine {
 
   /** Log time at which deadlines, garbage, keys over the limit, another digester or the first users need a commit. If that time has come: the next millisecond. */
   get nextDeadline(): Millis | undefined {
-    const { deadlines, garbage, meta } = this.#state;
+    const { deadlines, garbage, meta, projections } = this.#state;
     if (this.#index === 0 && this.#modules.some(({ begin }) => begin)) return meta.time + 1;
     if (isEvicting(meta) || this.#state.isChangingDigester || this.awaitsFirstUsers) return meta.time + 1;
-    const next = Math.min(deadlines.next, garbage.dueAt);
+    const next = Math.min(deadlines.next, garbage.dueAt, projections.dueAt);
     return next === Number.POSITIVE_INFINITY ? undefined : Math.max(next, meta.time + 1);
   }
 
@@ -327,6 +328,7 @@ export class Machine {
     const commandCount = groups.reduce((count, { payload }) => count + payload.length, 0);
     const upkeepCount = Math.min(commandCount, UPKEEP_COMMANDS_MAX);
     const deadlines = deadlinesPerCommit + deadlinesPerCommand * upkeepCount;
+    const projectedBefore = state.projections.steps;
     const areTimersLast = state.meta.timersLast !== 0;
     yield* processDeadlines(state, deadlines, runner, this.#modules, !areTimersLast);
     const isSpentByTimers = state.budget.isSpent;
@@ -354,6 +356,10 @@ export class Machine {
       yield* processDeadlines(state, deadlines, runner, this.#modules, true);
       state.meta.timersLast = hadRoom && state.budget.isSpent ? 1 : 0;
     } else if (isSpentByTimers && replies.some((answers) => answers.includes(POSTPONED))) state.meta.timersLast = 1;
+    const projected = state.projections.steps - projectedBefore;
+    const projectionSteps = state.projections.stepsPerCommit + projected;
+    if (projected > 0) yield* processDeadlines(state, deadlines, runner, this.#modules, false, projected);
+    if (state.meta.projections.size > 0) yield* continueProjections(state, this.#modules, projectionSteps);
     for (const module of this.#modules) {
       if (module.endCommit === undefined || !runner.recordsInUse.has(module.name)) continue;
       runner.runHook((hookContext) => module.endCommit?.(hookContext));
@@ -364,7 +370,7 @@ export class Machine {
     if (state.meta.dataBytesMax > 0) {
       // As many keys as the commit changed, so that the removal keeps up with any load.
       const limit = deadlinesPerCommit + state.log.savepoint;
-      yield* evict(state, new Random(`${context.chainDigest}/eviction`), limit);
+      yield* evict(state, new Random(`${context.chainDigest}/eviction`), limit, projectionSteps);
       state.mark();
     }
     // One command can remove many large values. Each of them is one entry of the garbage list.
@@ -500,6 +506,7 @@ function* processDeadlines(
   runner: Runner,
   modules: readonly Module[],
   runsCommands: boolean,
+  projectionStepsMax: number = state.projections.stepsPerCommit,
 ): Generator<undefined, void> {
   state.mark();
   let fieldWork = 0;
@@ -507,7 +514,7 @@ function* processDeadlines(
   for (const { kind, ident, at } of dueDeadlines(state, budget)) {
     // Timers, hooks and votes run commands.
     if ((kind === "t" || kind === "u" || kind === "v") && (!runsCommands || state.budget.isSpent)) continue;
-    if (kind === "k" && projectionSteps >= PROJECTION_STEPS_PER_COMMIT) continue;
+    if (kind === "k" && projectionSteps >= projectionStepsMax) continue;
     // A hook knows which member has caused its work.
     const isOfNoMember = kind === "t" || kind === "v";
     if (isOfNoMember && state.allowances.readyAt(NO_MEMBER) > state.meta.time) continue;

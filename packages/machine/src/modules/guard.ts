@@ -17,6 +17,8 @@ export function guardModules(modules: readonly Module[]): readonly Module[] {
     onDeadline: (context, id) => forbidGlobals(`onDeadline of ${module.name}`, () => module.onDeadline?.(context, id)),
     onKeyChange: (state, change) =>
       forbidGlobals(`onKeyChange of ${module.name}`, () => module.onKeyChange?.(state, change) ?? 0),
+    onProjectionDue: (...args) =>
+      forbidGlobals(`onProjectionDue of ${module.name}`, () => module.onProjectionDue?.(...args) ?? 0),
     // An additional hook would change the random numbers of later hooks.
     ...(module.endCommit && {
       endCommit: (context) => forbidGlobals(`endCommit of ${module.name}`, () => module.endCommit?.(context)),

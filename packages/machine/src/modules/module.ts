@@ -4,7 +4,7 @@
 import type { Millis } from "@quorate/core";
 import type { ByteString } from "../bytes/byte-string.ts";
 import type { CommandContext, CommandFamily } from "../commands/command.ts";
-import type { ProjectedChange } from "../state/projections.ts";
+import type { ProjectedChange, Projection } from "../state/projections.ts";
 import type { State } from "../state/state.ts";
 import type { StoreReader } from "../store/store.ts";
 
@@ -33,6 +33,11 @@ export interface Module {
    * the budget of that command. For expiry and eviction it has none, and must not throw. It must not read or change other keys.
    */
   onKeyChange?(state: State, change: ProjectedChange): number;
+  /**
+   * Runs after the commands of a commit, if the work that a projection has scheduled is due. It does about `stepsMax` steps at most,
+   * schedules the rest, and returns its work in steps. The database of the projection is selected.
+   */
+  onProjectionDue?(state: State, projection: Projection, stepsMax: number): number;
 }
 
 /**

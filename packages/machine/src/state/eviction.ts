@@ -11,7 +11,6 @@ import type { KeyEntry } from "./headers.ts";
 import { EVICTION_POLICIES, type ReadCounts, recentUses } from "./key-uses.ts";
 import { LEASES } from "./keyspace.ts";
 import type { Meta } from "./meta.ts";
-import { PROJECTION_STEPS_PER_COMMIT } from "./projections.ts";
 import type { State } from "./state.ts";
 
 type Policy = (typeof EVICTION_POLICIES)[number];
@@ -45,13 +44,18 @@ export function isEvicting(meta: Meta): boolean {
   return meta.dataBytesMax > 0 && meta.isFull === 0 && exceedsLimit(meta);
 }
 
-/** Removes up to `limit` keys, as long as the data exceeds the limit. */
-export function* evict(state: State, random: Random, limit: number): Generator<undefined, void> {
+/** Removes up to `limit` keys, as long as the data exceeds the limit. `projectionSteps` limit the work for their projections. */
+export function* evict(
+  state: State,
+  random: Random,
+  limit: number,
+  projectionSteps: number,
+): Generator<undefined, void> {
   const { meta } = state;
   const policy = EVICTION_POLICIES[meta.evictionPolicy]!;
   let left = limit;
   let failures = 0;
-  const stepsMax = state.projections.steps + PROJECTION_STEPS_PER_COMMIT;
+  const stepsMax = state.projections.steps + projectionSteps;
   const canRemove = (): boolean => policy !== "noeviction" && failures < FAILURES_MAX && dataBytes(meta) > 0;
   while (left > 0 && exceedsLimit(meta) && canRemove()) {
     state.select(chooseDatabase(meta, random));

@@ -235,7 +235,7 @@ export class Keyspace {
   }
 
   /** Sets the content of a key and logs the change. The previous collection is deleted, unless it is the same one. */
-  write(key: ByteString, now: Content, event: string): number {
+  write(key: ByteString, now: Content, event: string, keepsContent = false): number {
     const before = this.#headers.get(key);
     if (before === undefined) this.checkName(key);
     const revision = this.#log.record(event, this.#nameOf(key), before === undefined ? "created" : "changed");
@@ -252,7 +252,7 @@ export class Keyspace {
     const use = isUse ? afterUses(before?.use, this.#meta.time, 1) : before?.use;
     const entry = { type, revision, expireAt, body, trees, use };
     this.#headers.set(key, entry);
-    this.#project(key, before, entry);
+    this.#project(key, before, entry, event, keepsContent);
     return revision;
   }
 
@@ -287,7 +287,7 @@ export class Keyspace {
   expire(key: ByteString, at: Millis, event: string): number {
     const entry = this.#headers.get(key);
     invariant(entry !== undefined, "a key that is not there got an expiry");
-    return this.write(key, { ...entry, expireAt: at }, event);
+    return this.write(key, { ...entry, expireAt: at }, event, true);
   }
 
   /** Removes an existing key. */
@@ -301,7 +301,7 @@ export class Keyspace {
     this.#headers.set(key, undefined);
     this.#batch.put(tombstoneKey(this.#nameOf(key)), u48(revision));
     this.#count(before.type, -1);
-    this.#project(key, before, undefined);
+    this.#project(key, before, undefined, event);
     return revision;
   }
 
@@ -318,7 +318,7 @@ export class Keyspace {
     this.#headers.set(key, undefined);
     this.#batch.put(tombstoneKey(this.#nameOf(key)), u48(revision));
     this.#count(entry.type, -1);
-    this.#project(key, entry, undefined);
+    this.#project(key, entry, undefined, event);
     return entry;
   }
 
@@ -348,8 +348,16 @@ export class Keyspace {
     this.#meta.flushRevision = this.#log.record(event, this.#nameOf(""), "removed");
   }
 
-  #project(key: ByteString, before: KeyEntry | undefined, entry: KeyEntry | undefined): void {
-    if (this.#meta.projections.size > 0) this.#projections.report(key, before?.type, entry);
+  #project(
+    key: ByteString,
+    before: KeyEntry | undefined,
+    entry: KeyEntry | undefined,
+    event: string,
+    keepsContent = false,
+  ): void {
+    if (this.#meta.projections.size === 0) return;
+    const kind = keepsContent ? "expiry" : event === FIELDS_EXPIRED ? "fields" : "content";
+    this.#projections.report(key, before?.type, entry, kind);
   }
 
   /** In the change log. */

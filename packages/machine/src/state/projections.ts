@@ -4,14 +4,18 @@
 // A projection belongs to a keyspace: a flush removes it, SWAPDB moves it, and each tenant has its own. Its records count as data of
 // the database. The definitions are also in `meta`, so a change of a key without a projection reads no record.
 //
-//   d d keyspace id         module, name, type and prefixes
+// Work that does not fit into a command is scheduled, and runs after the commands of a commit (modules/projection-work.ts).
+//
+//   d d keyspace id         module, name, type, prefixes and the time of scheduled work
 //   d r keyspace id         size of the records
 //   d r keyspace id key     record
+import type { Millis } from "@quorate/core";
 import type { ByteString } from "../bytes/byte-string.ts";
 import { packList, readU48, sized, Unpacker, u48, varint } from "../bytes/packing.ts";
 import type { Batch } from "../store/batch.ts";
 import { type Entry, pagesOf, type Range, type StoreReader } from "../store/store.ts";
 import type { Budget } from "./budget.ts";
+import type { MachineConfig } from "./config.ts";
 import type { Garbage } from "./garbage.ts";
 import type { KeyEntry, KeyType } from "./headers.ts";
 import { endOf } from "./layout.ts";
@@ -25,6 +29,8 @@ export interface Projection {
   /** It covers the keys of this type that begin with one of the prefixes. */
   readonly type: KeyType;
   readonly prefixes: readonly ByteString[];
+  /** The log time from which it has scheduled work; 0: none. */
+  readonly dueAt: Millis;
 }
 
 /** `entry` is undefined if the key is gone, or has another type now. */
@@ -32,6 +38,10 @@ export interface ProjectedChange {
   readonly projection: Projection;
   readonly key: ByteString;
   readonly entry: KeyEntry | undefined;
+  /** `expiry`: only the expiry of the key has changed. `fields`: expired fields of a hash were removed, without a budget. */
+  readonly kind: "content" | "expiry" | "fields";
+  /** For a key that is gone. The module schedules larger work, so that a command can remove any key. */
+  readonly stepsMax: number;
 }
 
 export interface ProjectionCensus {
@@ -42,6 +52,7 @@ export interface ProjectionCensus {
 interface ProjectionParts {
   readonly batch: Batch;
   readonly budget: Budget;
+  readonly config: MachineConfig;
   readonly garbage: Garbage;
   readonly meta: Meta;
 }
@@ -51,15 +62,17 @@ const NONE: readonly Projection[] = [];
 const PREFIXES_PER_STEP = 16;
 /** Bytes that each record adds to the size of the data, besides its key and value. */
 const RECORD_BYTES = 24;
-/** Expiry and eviction have no budget. After so many steps for projections, they continue in the next commit. */
-export const PROJECTION_STEPS_PER_COMMIT = 200_000;
+/** For the removal of one key from all projections: this share of the steps that a command has left, and at most those of a commit. */
+const REMOVAL_SHARE = 1 / 4;
 
 const recordsPrefix = (keyspace: number, id: number): ByteString => `dr${u48(keyspace)}${u48(id)}`;
+
+export const isDue = ({ dueAt }: Projection, time: Millis): boolean => dueAt !== 0 && dueAt <= time;
 
 export class Projections {
   /** Returns its work in steps. */
   onChange: (change: ProjectedChange) => number = () => 0;
-  /** The sum of these results in this process. Only a difference is the same on all replicas. */
+  /** The sum of these results in this process, without work that was undone. Only a difference is the same on all replicas. */
   steps = 0;
   readonly #state: ProjectionParts;
 
@@ -80,6 +93,22 @@ export class Projections {
     return projections.get(keyspace) ?? NONE;
   }
 
+  /**
+   * Expiry, scheduled work and eviction have no budget. Each of them stops after so many steps for projections, and continues in the
+   * next commit. It also gets the steps that the commit has used for projections, so that it keeps up with any load.
+   */
+  get stepsPerCommit(): number {
+    return Math.ceil(this.#state.config.stepsPerCommit / 10);
+  }
+
+  /** The log time of the earliest scheduled work; `Infinity` if there is none. */
+  get dueAt(): Millis {
+    let earliest = Number.POSITIVE_INFINITY;
+    for (const all of this.#state.meta.projections.values())
+      for (const { dueAt } of all) if (dueAt !== 0 && dueAt < earliest) earliest = dueAt;
+    return earliest;
+  }
+
   get census(): ProjectionCensus {
     const { batch, meta } = this.#state;
     const sizes = [...meta.projections].flatMap(([keyspace, all]) =>
@@ -89,12 +118,31 @@ export class Projections {
   }
 
   /** The module limits the number of its projections and the size of their definitions. It also adds the keys that exist already. */
-  create(definition: Omit<Projection, "id">): Projection {
+  create(definition: Omit<Projection, "id" | "dueAt">): Projection {
     const { batch, meta } = this.#state;
-    const projection = { ...definition, id: ++meta.generation };
+    const projection = { ...definition, id: ++meta.generation, dueAt: 0 };
     batch.put(this.#definitionKey(projection), pack(projection));
     this.#replace([...this.all, projection]);
     return projection;
+  }
+
+  /** The hook `onProjectionDue` runs once when log time has reached `at`, or an earlier time that is scheduled already. */
+  schedule({ id }: Projection, at: Millis = this.#state.meta.time): void {
+    const projection = this.all.find((each) => each.id === id)!;
+    if (projection.dueAt === 0 || projection.dueAt > at) this.#update({ ...projection, dueAt: Math.max(1, at) });
+  }
+
+  /** Ends the schedule of a projection if it is due, and returns the projection then. */
+  takeDue(id: number): Projection | undefined {
+    const projection = this.all.find((each) => each.id === id);
+    if (projection === undefined || !isDue(projection, this.#state.meta.time)) return undefined;
+    this.#update({ ...projection, dueAt: 0 });
+    return projection;
+  }
+
+  #update(projection: Projection): void {
+    this.#state.batch.put(this.#definitionKey(projection), pack(projection));
+    this.#replace(this.all.map((each) => (each.id === projection.id ? projection : each)));
   }
 
   /** Later commits delete the records. */
@@ -111,16 +159,25 @@ export class Projections {
   }
 
   /** The keyspace calls it after each change. `before` is the type that the key had. */
-  report(key: ByteString, before: KeyType | undefined, entry: KeyEntry | undefined): void {
+  report(
+    key: ByteString,
+    before: KeyType | undefined,
+    entry: KeyEntry | undefined,
+    kind: ProjectedChange["kind"],
+  ): void {
+    const { budget, config } = this.#state;
+    const removalEnd = this.steps + Math.min(config.stepsPerCommit, Math.floor(REMOVAL_SHARE * budget.steps));
     let compared = 0;
     for (const projection of this.all) {
       const { prefixes, type } = projection;
       if (type !== before && type !== entry?.type) continue;
       compared += prefixes.length;
-      if (prefixes.some((prefix) => key.startsWith(prefix)))
-        this.steps += this.onChange({ projection, key, entry: entry?.type === type ? entry : undefined });
+      if (!prefixes.some((prefix) => key.startsWith(prefix))) continue;
+      const covered = entry?.type === type ? entry : undefined;
+      this.steps += this.onChange({ projection, key, entry: covered, kind, stepsMax: removalEnd - this.steps });
     }
-    this.#state.budget.step(Math.floor(compared / PREFIXES_PER_STEP));
+    this.steps += Math.floor(compared / PREFIXES_PER_STEP);
+    budget.step(Math.floor(compared / PREFIXES_PER_STEP));
   }
 
   #definitionKey({ id }: Projection): ByteString {
@@ -186,11 +243,11 @@ export class ProjectionRecords implements StoreReader {
 
 const sizeIn = (record: ByteString | undefined): number => (record === undefined ? 0 : new Unpacker(record).varint());
 
-const pack = ({ id, module, name, type, prefixes }: Projection): ByteString =>
-  varint(id) + sized(module) + sized(name) + sized(type) + packList(prefixes);
+const pack = ({ id, module, name, type, prefixes, dueAt }: Projection): ByteString =>
+  varint(id) + sized(module) + sized(name) + sized(type) + packList(prefixes) + varint(dueAt);
 
 function unpack(record: ByteString): Projection {
   const from = new Unpacker(record);
   const [id, module, name, type] = [from.varint(), from.sized(), from.sized(), from.sized() as KeyType];
-  return { id, module, name, type, prefixes: from.list() };
+  return { id, module, name, type, prefixes: from.list(), dueAt: from.varint() };
 }

@@ -50,6 +50,7 @@ export interface Savepoint {
   readonly log: number;
   readonly meta: Meta;
   readonly renewals: number;
+  readonly projectionSteps: number;
 }
 
 export class State {
@@ -146,10 +147,12 @@ export class State {
       log: this.log.savepoint,
       meta: copyMeta(this.meta),
       renewals: this.headers.renewals,
+      projectionSteps: this.projections.steps,
     };
   }
 
-  rollback({ batch, headers, log, meta, renewals }: Savepoint): void {
+  rollback({ batch, headers, log, meta, renewals, projectionSteps }: Savepoint): void {
+    this.projections.steps = projectionSteps;
     if (this.batch.undo.length > batch) this.deadlines.rollback();
     this.batch.rollback(batch);
     const isRenewed = this.headers.renewals !== renewals;

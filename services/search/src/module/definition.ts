@@ -17,3 +17,16 @@ export function define({ examples, ...rest }: Definition): CommandDefinition {
     ...rest,
   };
 }
+
+/** A query indexes hashes again that have lost fields. In the log, that would add data without the check of a quota. */
+export const withoutChanges =
+  (run: Definition["run"]): Definition["run"] =>
+  (context, args) => {
+    const before = context.state.savepoint();
+    try {
+      return run(context, args);
+    } finally {
+      context.state.rollback(before);
+      context.state.release(before);
+    }
+  };

@@ -1,6 +1,6 @@
 // The module of documents and search. A document is a key, and an index is a projection of keys, so tenants have their own.
 import type { Module } from "@quorate/machine";
-import { continueBuild } from "./indexes/build.ts";
+import { continueWork } from "./indexes/build.ts";
 import { MODULE } from "./indexes/catalog.ts";
 import { indexCommands } from "./indexes/commands.ts";
 import { SearchIndex } from "./indexes/search-index.ts";
@@ -14,6 +14,6 @@ export const searchModule: Module = {
     { name: "json", title: "JSON documents", isForTenants: true, commands: [...wholeCommands, ...typedCommands] },
     { name: "search", title: "Search", isForTenants: true, commands: [...indexCommands, ...queryCommands] },
   ],
-  onDeadline: continueBuild,
-  onKeyChange: (state, { projection, key, entry }) => new SearchIndex(state, projection).update(key, entry),
+  onKeyChange: (state, change) => new SearchIndex(state, change.projection).follow(change),
+  onProjectionDue: continueWork,
 };

@@ -33,10 +33,12 @@ export function searches(context: ExerciseContext): Exercise {
 
   function* search(client: MachineClient, kind: Kind) {
     const { words, check } = randomSearch(chanceOf(client), kind);
-    const script = ["EVAL_RO", SEARCH_AND_SCAN, KEYS.length, ...KEYS, ...words.map(fromUtf8)];
+    const args = [KEYS.length, ...KEYS, ...words.map(fromUtf8)];
+    // The search then runs before the scheduled work of its commit.
+    const removal = `redis.call('DEL', KEYS[${1 + client.rng.integer(KEYS.length)}])`;
     const result = client.rng.chance(0.3)
-      ? yield* client.command(script, EXPECTED)
-      : yield* client.read(script, EXPECTED);
+      ? yield* client.command(["EVAL", removal + SEARCH_AND_SCAN, ...args], EXPECTED)
+      : yield* client.read(["EVAL_RO", SEARCH_AND_SCAN, ...args], EXPECTED);
     if (result.kind !== "reply") return;
     if (result.reply.kind === "error") {
       if (result.reply.text.includes("Unknown index name")) yield* client.command(createIndex(kind), EXPECTED);

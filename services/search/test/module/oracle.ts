@@ -24,6 +24,7 @@ const FORMS = [
 ];
 const WORDS = FORMS.flat();
 const TAGS = ["a", "b", "ab", "x y", "c-d"];
+const MANY_TAGS = ["a", ...Array.from({ length: 120 }, (_, at) => at)].join();
 const utf8 = (text: string): string => Buffer.from(text).toString("latin1");
 export const fromUtf8 = (bytes: string): string => Buffer.from(bytes, "latin1").toString();
 
@@ -77,6 +78,8 @@ export function randomWrite(chance: Chance, randomKey: () => string): string[] {
     ...[whole, whole, whole, whole, whole, whole],
     () => ["HSET", key, field, inHash(field, randomValue(chance, field))],
     () => ["JSON.SET", key, `$.${field}`, utf8(JSON.stringify(randomValue(chance, field)))],
+    // With few steps for a commit, the index removes such a key later.
+    () => ["HSET", key, "tags", MANY_TAGS],
     () => ["JSON.MERGE", key, "$", JSON.stringify({ [field]: null, n: 1 })],
     () =>
       pick(chance, [

@@ -1,5 +1,5 @@
-import { MemoryStore } from "@quorate/machine";
-import { FEW_STEPS } from "@quorate/test-kit/driver";
+import { fastDigester, MemoryStore, restoreAsNew } from "@quorate/machine";
+import { clusterOf, FEW_STEPS } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 import { stemOf } from "../../src/module/text/stem.ts";
 import { folded } from "../../src/module/text/unicode.ts";
@@ -182,17 +182,37 @@ describe("an index", () => {
     expect(driver.do("FT.SEARCH i", "word @n:[0 inf]", "LIMIT", "0", "0")).toEqual([2999]);
   });
 
+  it("is in a backup, and a new cluster continues its scan", () => {
+    const [driver, store] = [new SearchDriver({ config: { stepsPerCommit: 10_000 } }), new MemoryStore()];
+    driver.commit(many(200, (at) => `JSON.SET k${at} $ ${at}`));
+    driver.do("FT.CREATE i ON JSON SCHEMA $ AS n NUMERIC");
+    restoreAsNew(store, fastDigester, driver.snapshot().pieces);
+    const restored = new SearchDriver({ store });
+    expect([restored.build("i"), restored.do("FT.SEARCH i @n>=50 LIMIT 0 0")]).toEqual([1, [150]]);
+  });
+
+  it("does not exist at level 1, nor do documents", () => {
+    const [driver, old] = [new SearchDriver(), new SearchDriver({ cluster: { ...clusterOf(3), level: 1 } })];
+    driver.do("JSON.SET a $ 1");
+    expect([old.do("FT._LIST"), old.do("JSON.GET a")]).toEqual(
+      Array(2).fill(expect.stringContaining("unknown command")),
+    );
+    expect(old.run("RESTORE", "a", "0", driver.do("DUMP a") as string).kind).toBe("error");
+  });
+
   it("pauses its scan at maxmemory", () => {
-    const driver = new SearchDriver();
-    driver.do("HSET large t", "word ".repeat(2000));
+    const driver = new SearchDriver({ config: { stepsPerCommit: 10_000 } });
+    for (const key of "abc") driver.do(`HSET ${key} t`, "word ".repeat(2000));
     driver.commit([
       ["FT.CREATE", "i", "SCHEMA", "t", "TEXT"],
       ["EVICTION.SET", "1000", "noeviction"],
     ]);
+    driver.commit([]);
     driver.do("EVICTION.SET 0 noeviction");
     expect([driver.info("i", "indexing"), driver.nextDeadline]).toEqual([1, driver.time + 1000]);
     driver.time += 1000;
-    expect([driver.build("i"), driver.find("i", "word")]).toEqual([1, ["large"]]);
+    driver.build("i");
+    expect(driver.find("i", "word")).toHaveLength(3);
   });
 
   it("counts and shows the keys that do not fit, until they are repaired", () => {

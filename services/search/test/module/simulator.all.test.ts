@@ -9,6 +9,9 @@ const SEEDS = scaled({ small: 2, all: 2, long: 500 });
 const SLICE = Math.min(SEEDS, 25);
 const FIRST_SEEDS = Array.from({ length: SEEDS / SLICE }, (_, at) => 1 + at * SLICE);
 
+/** Searches then meet expired keys and fields, removed documents, and indexes that are not complete. */
+const SMALL_COMMITS = { deadlinesPerCommit: 1, deadlinesPerCommand: 1, stepsPerCommit: 4000 };
+
 /** The members change in every third seed. */
 const scenarioOf = (seed: number) =>
   (seed % 3 === 0 ? randomMemberScenario : randomScenario)(seed, {
@@ -23,8 +26,7 @@ it.each(FIRST_SEEDS)(
   (first) => {
     const sums: Record<string, number> = {};
     for (let seed = first; seed < first + SLICE; seed++) {
-      // With one deadline in a commit, searches meet expired keys and fields.
-      const config = { ...FEW_STEPS, ...(seed % 2 === 0 && { deadlinesPerCommit: 1, deadlinesPerCommand: 1 }) };
+      const config = { ...FEW_STEPS, ...(seed % 2 === 0 && SMALL_COMMITS) };
       const uses = machineWorkload({ modules: [searchModule], exercises: [{ of: searches, weight: 1 }], config });
       const { reasons, stats, verdict } = runScenario({ ...scenarioOf(seed), uses }, { seed });
       expect(verdict, `seed ${seed}: ${reasons.join("; ")}`).toBe("held");

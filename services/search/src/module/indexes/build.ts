@@ -1,26 +1,23 @@
-// Adds the keys that existed before an index or a field. The command adds the first ones, and each later commit some more.
-// Meanwhile the index follows all changes of keys, so the order of the scan has no meaning.
+// The scheduled work of an index: removed documents, hashes that have lost fields, and the keys that existed before the index or a field.
+// Meanwhile the index follows all changes of keys, so the order of their scan has no meaning.
 import {
   type ByteString,
   type CommandContext,
   cursorOf,
+  DeclaredError,
   type KeyEntry,
   keyBytes,
-  OverBudget,
-  readU48,
+  NO_MEMBER,
+  type Projection,
   type State,
-  u48,
 } from "@quorate/machine";
-import { MODULE } from "./catalog.ts";
 import { SearchIndex } from "./search-index.ts";
 
-/** Commands wait for the slice of their commit, which takes about 50 ms. */
-const SLICE_STEPS = 100_000;
 /** A higher limit takes effect after so much time. */
 const WAIT_MS_MAX = 1000;
 const SCANNED_KEYS = 64;
 const KEY_STEPS = 8;
-/** The command leaves a larger key to the next commit, where it cannot make the command fail. */
+/** The command leaves a larger key to the end of the commit, where it cannot make the command fail. */
 const SMALL_KEY_BYTES = 8192;
 
 /** `add` returns its steps, or undefined if the key has to wait. */
@@ -50,56 +47,55 @@ function scanSlice(
   }
 }
 
-export function beginBuild(context: CommandContext, index: SearchIndex): void {
-  const { budget, meta } = context.state;
-  const isScheduled = index.status.scan !== 0;
-  index.status = { ...index.status, scan: 1 };
-  if (isScheduled) return;
-  scanSlice(index, Math.min(SLICE_STEPS, budget.steps) / 4, (key, entry) =>
+/** The command adds the first keys itself, so the next command finds all keys of a small database. */
+export function beginBuild({ author, state }: CommandContext, index: SearchIndex): void {
+  index.status = { ...index.status, scan: 1, builder: author + 1 };
+  scanSlice(index, Math.min(state.projections.stepsPerCommit, state.budget.steps) / 4, (key, entry) =>
     keyBytes(key, entry) > SMALL_KEY_BYTES ? undefined : index.update(key, entry),
   );
-  const id = u48(meta.keyspace) + u48(index.projection.id) + u48(context.author + 1);
-  if (index.status.scan !== 0) context.records(MODULE).setDeadline(id, context.time);
+  if (index.status.scan !== 0) state.projections.schedule(index.projection);
 }
 
-/** The member and the tenant of the command pay for the work. It pauses at `maxmemory` and at the quota of bytes. */
-export function continueBuild(context: CommandContext, id: ByteString): void {
-  const { state, time } = context;
-  const { allowances, budget, meta, projections, tenants } = state;
-  const author = readU48(id, 12) - 1;
-  state.selectKeyspace(readU48(id, 0));
-  const projection = projections.all.find((each) => each.id === readU48(id, 6));
-  if (projection === undefined) return;
+/** The tenant pays for new entries, and the member of the command pays for a scan. A scan pauses at `maxmemory` and at the quota of bytes. */
+export function continueWork(state: State, projection: Projection, stepsMax: number): number {
+  const { allowances, budget, keys, meta, projections, tenants } = state;
   const index = new SearchIndex(state, projection);
-  const tenant = tenants.at(meta.database);
-  const readyAt = Math.max(allowances.readyAt(author), tenant === undefined ? 0 : tenants.readyAt(tenant, false));
-  const isFull =
-    meta.isFull !== 0 ||
-    (tenant !== undefined && tenant.bytes > 0 && tenants.usageOf(meta.database).bytes > tenant.bytes);
-  if (readyAt <= time && !isFull) {
-    const { grownBytes } = budget;
-    const steps = scanSlice(index, SLICE_STEPS, (key, entry) => addWithBudget(state, index, key, entry));
-    allowances.spend(author, steps);
-    allowances.spendBytes(author, budget.grownBytes - grownBytes);
-    if (tenant !== undefined) tenants.spend(tenant, steps, time, false);
-  }
-  const waitMs = isFull ? WAIT_MS_MAX : Math.min(WAIT_MS_MAX, Math.max(0, Math.ceil(readyAt - time)));
-  if (index.status.scan !== 0) context.records(MODULE).setDeadline(id, time + waitMs);
+  const purged = index.purge();
+  const [stale, { builder, scan }] = [index.staleKey, index.status];
+  if (purged > 0) projections.schedule(projection);
+  if (purged > 0 || (stale === undefined && scan === 0)) return purged;
+  const [payer, tenant] = [stale === undefined ? builder - 1 : NO_MEMBER, tenants.at(meta.database)];
+  const isOverQuota = tenant !== undefined && tenant.bytes > 0 && tenants.usageOf(meta.database).bytes > tenant.bytes;
+  const readyAt =
+    stale === undefined && (meta.isFull !== 0 || isOverQuota)
+      ? Number.POSITIVE_INFINITY
+      : Math.max(meta.time, allowances.readyAt(payer), tenant === undefined ? 0 : tenants.readyAt(tenant, false));
+  projections.schedule(projection, Math.min(meta.time + WAIT_MS_MAX, Math.ceil(readyAt)));
+  if (readyAt > meta.time) return 0;
+  const { grownBytes } = budget;
+  const add = (key: ByteString, entry: KeyEntry | undefined) => addWithBudget(state, index, key, entry);
+  const steps = stale === undefined ? scanSlice(index, stepsMax, add) : add(stale, keys.read(stale));
+  allowances.spend(payer, steps);
+  allowances.spendBytes(payer, budget.grownBytes - grownBytes);
+  if (tenant !== undefined) tenants.spend(tenant, steps, meta.time, false);
+  return steps;
 }
 
 /** A key that needs more than a command may use counts as a failure. */
-function addWithBudget(state: State, index: SearchIndex, key: ByteString, entry: KeyEntry): number {
-  const { budget, stepLimits } = state;
+function addWithBudget(state: State, index: SearchIndex, key: ByteString, entry: KeyEntry | undefined): number {
+  const { budget, meta, stepLimits, tenants } = state;
   const [before, { stepsUsed }] = [state.savepoint(), budget];
+  const [tenant, usage] = [tenants.at(meta.database), tenants.usageOf(meta.database)];
   try {
     // After an exception, the records of the index would have counted bytes that are undone.
     budget.aside(stepLimits.ofCommand(""), () => new SearchIndex(state, index.projection).update(key, entry));
+    if (tenant !== undefined) tenants.checkGrowth(tenant, usage, false);
+    return budget.stepsUsed - stepsUsed;
   } catch (error) {
-    if (!(error instanceof OverBudget)) throw error;
+    if (!(error instanceof DeclaredError)) throw error;
     state.rollback(before);
-    index.update(key, entry, true);
+    return budget.stepsUsed - stepsUsed + index.update(key, entry, true);
   } finally {
     state.release(before);
   }
-  return budget.stepsUsed - stepsUsed;
 }

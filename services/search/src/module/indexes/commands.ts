@@ -11,7 +11,7 @@ import {
   OK,
   type Reply,
 } from "@quorate/machine";
-import { define } from "../definition.ts";
+import { define, withoutChanges } from "../definition.ts";
 import { errors, excerpt } from "../errors.ts";
 import { Options } from "../options.ts";
 import { beginBuild } from "./build.ts";
@@ -163,7 +163,9 @@ export const indexCommands: readonly CommandDefinition[] = [
     summary:
       "Returns the definition of an index, its size, its progress, the number of keys that do not fit its schema, and up to ten of them.",
     examples: [["FT.INFO films", "(error) ERR Unknown index name 'films'; FT._LIST returns the names"]],
-    run: (context, [name]) => describeIndex(existingIndex(context, name!), readFilter(context, "FT.INFO", name!)),
+    run: withoutChanges((context, [name]) =>
+      describeIndex(existingIndex(context, name!), readFilter(context, "FT.INFO", name!)),
+    ),
   }),
   define({
     ...GROWS,

@@ -33,14 +33,14 @@ export const LIST = {
   missing: (field: Field): ByteString => `m${numberOf(field)}`,
 } as const;
 
-/** The removal of a key has no budget if the key expires. This limit bounds its work. */
+/** The removal of a document can have no budget. This limit bounds its work. */
 export const ENTRIES_MAX = 20_000;
 export const TAG_BYTES_MAX = 1024;
 /** Positions between two texts of a document, so that no phrase spans them. */
 const TEXT_GAP = 100;
 const STEM_STEPS = 4;
 
-export type Problem = "text" | "tag" | "number" | "place" | "vector" | "size";
+export type Problem = "text" | "tag" | "number" | "place" | "vector" | "size" | "expression";
 
 export interface Entries {
   /** `filtered`: the FILTER of the index excludes the key. */
@@ -65,7 +65,7 @@ export function entriesOf(schema: Schema, key: ByteString, source: Source, steps
     return passesFilter(schema, key, source, steps) ? new Collector(schema, source, steps).collect(key) : NO_ENTRIES;
   } catch (error) {
     if (!(error instanceof DeclaredError) || error instanceof OverBudget) throw error;
-    return failure(key, "number", "FILTER");
+    return failure(key, "expression");
   }
 }
 

@@ -14,7 +14,8 @@ const PROBLEMS: Readonly<Record<Problem, string>> = {
   number: "is not a number",
   place: "is not a longitude and a latitude",
   vector: "is not a vector of this type and dimension",
-  size: `has more than ${ENTRIES_MAX} different words and tags, or needs more steps than a command may use`,
+  size: `has more than ${ENTRIES_MAX} different words and tags, or needs more steps or memory than a command may use`,
+  expression: "has a value that FILTER or a path cannot use",
 };
 
 export const mapOf = (fields: Readonly<Record<string, Reply | undefined>>): Reply & { kind: "map" } => ({

@@ -3,13 +3,17 @@
 //   a              the aliases
 //   d              the arguments that define the index
 //   s              the status
-//   k key          the document of a key: its id, and its entries in the lists
-//   x time id      a document that expires, or loses a field, at this time
+//   k key          the document of a key
+//   e id           the entries of a document in the lists
+//   r time id      the key of a document that must be read again at this time, because the key or a field expires
+//   x time id      the length of a document that queries ignore from this time on; at time 0, only its entries are left
 import {
   type Arguments,
+  afterPrefix,
   ByteMap,
   type ByteString,
   type KeyEntry,
+  type ProjectedChange,
   type Projection,
   type ProjectionRecords,
   packList,
@@ -26,30 +30,30 @@ import { Lists } from "./lists.ts";
 import { parseSchema, type Schema } from "./schema.ts";
 import { Source } from "./source.ts";
 
-const COUNTS = ["lastId", "indexed", "failed", "filtered", "length", "entries", "scan"] as const;
+const COUNTS = ["lastId", "indexed", "failed", "filtered", "length", "entries", "scan", "builder"] as const;
 
 /**
  * `length` and `entries` are sums over all documents. `scan` is 0 when the index covers the keys that existed before it;
- * otherwise it is the cursor of their scan, plus 1. `lastFailure` has the form of a payload of the failures.
+ * otherwise it is the cursor of their scan, plus 1. `builder` is the member that began the scan, plus 1. `lastFailure` has
+ * the form of a payload of the failures.
  */
 export type Status = Record<(typeof COUNTS)[number], number> & { lastFailure: ByteString };
 
-interface StoredDocument extends Omit<Entries, "lists"> {
-  readonly id: number;
-  /** 0: none. */
-  readonly deadline: number;
-  /** A long payload is only in its list, and undefined here. */
-  readonly lists: ByteMap<ByteString | undefined>;
-}
+const NUMBERS = ["id", "length", "removalSteps", "expireAt", "fieldExpiry"] as const;
+
+/** A time is 0 if there is none. */
+type StoredDocument = Record<(typeof NUMBERS)[number], number> & Pick<Entries, "kind">;
 
 const KINDS = ["indexed", "failed", "filtered"] as const;
 const KEPT_PAYLOAD_BYTES = 64;
 /** About what the records of one changed entry cost. */
 const ENTRY_STEPS = 40;
-const SCHEMAS_MAX = 512;
+/** A parsed definition can take 300 times its size. */
+const CACHED_DEFINITION_BYTES = 256 * 1024;
 
 /** By the record of their definition. A command costs the same steps with and without this cache. */
 const schemas = new ByteMap<Schema>();
+let cachedBytes = 0;
 
 export class SearchIndex {
   readonly state: State;
@@ -80,7 +84,8 @@ export class SearchIndex {
     this.state.budget.step(record.length >>> 3);
     this.#schema = schemas.get(record);
     if (this.#schema !== undefined) return this.#schema;
-    if (schemas.size === SCHEMAS_MAX) schemas.clear();
+    if (cachedBytes + record.length > CACHED_DEFINITION_BYTES) schemas.clear();
+    cachedBytes = record.length + (schemas.size === 0 ? 0 : cachedBytes);
     schemas.set(record, (this.#schema = parseSchema(new Unpacker(record).list())));
     return this.#schema;
   }
@@ -109,14 +114,24 @@ export class SearchIndex {
     return this.#records.bytes;
   }
 
-  #save(key: ByteString, record: ByteString): void {
+  #save(key: ByteString, record: ByteString | undefined): void {
     this.#records.set(key, record);
     this.#records.save();
   }
 
+  /** Returns the work in steps. Only new content can take more than the change allows, so each key can expire and be removed. */
+  follow({ key, entry, kind, stepsMax }: ProjectedChange): number {
+    if (entry === undefined) return this.#remove(key, stepsMax);
+    if (kind === "content") return this.update(key, entry);
+    const before = this.#document(key);
+    if (kind === "fields") this.state.projections.schedule(this.projection);
+    else if (before !== undefined) this.#setDocument(key, before, { ...before, expireAt: entry.expireAt });
+    return ENTRY_STEPS;
+  }
+
   /** Makes the index agree with a key; `entry` is undefined if the key is gone. Returns the work in steps. */
   update(key: ByteString, entry: KeyEntry | undefined, isTooLarge = false): number {
-    if (entry === undefined) return this.#replace(key, undefined, 0, 0);
+    if (entry === undefined) return this.#remove(key, 0);
     let work = 0;
     const step = (count = 1): void => {
       work += count;
@@ -124,52 +139,72 @@ export class SearchIndex {
     };
     const source = new Source(this.state, entry, { step });
     const entries = isTooLarge ? failure(key, "size") : entriesOf(this.schema, key, source, { step });
-    return work + this.#replace(key, entries, entry.expireAt, source.nextFieldExpiry);
+    const [before, { kind, length, lists }] = [this.#document(key), entries];
+    const id = before?.id ?? this.status.lastId + 1;
+    let removalSteps = 0;
+    for (const [name, payload] of lists) removalSteps += ENTRY_STEPS + ((name.length + payload.length) >>> 5);
+    const [expireAt, fieldExpiry] = [entry.expireAt, source.nextFieldExpiry];
+    this.#setDocument(key, before, { id, kind, length, removalSteps, expireAt, fieldExpiry });
+    return work + this.#setEntries(id, before, entries);
   }
 
-  #replace(key: ByteString, entries: Entries | undefined, expireAt: number, fieldExpiry: number): number {
+  #remove(key: ByteString, stepsMax: number): number {
     const before = this.#document(key);
-    if (before === undefined && entries === undefined) return 1;
-    const { status } = this;
-    const id = before?.id ?? ++status.lastId;
-    const { lists } = entries ?? NO_ENTRIES;
-    let work = ENTRY_STEPS + lists.size + (before === undefined ? 0 : before.lists.size + (before.length >>> 4));
+    if (before === undefined) return 1;
+    this.#setDocument(key, before, undefined);
+    if (before.kind !== "indexed" || before.removalSteps <= stepsMax)
+      return Math.max(before.removalSteps, this.#setEntries(before.id, before, undefined));
+    this.#save(`x${u48(0)}${u48(before.id)}`, varint(before.length));
+    this.state.projections.schedule(this.projection);
+    return ENTRY_STEPS;
+  }
+
+  /** Removes the entries that one removed document has left. Returns the work in steps; 0 if there is no such document. */
+  purge(): number {
+    const [name, record] = this.#records.range({ from: "x", to: `x${u48(1)}`, limit: 1 })[0] ?? [];
+    if (name === undefined) return 0;
+    this.#records.set(name, undefined);
+    return this.#setEntries(readU48(name, 7), { kind: "indexed", length: new Unpacker(record!).varint() }, undefined);
+  }
+
+  #setEntries(id: number, before: Omit<Entries, "lists"> | undefined, entries: Entries | undefined): number {
+    const [{ status }, { lists }] = [this, entries ?? NO_ENTRIES];
+    const record = (before && this.#records.get(`e${u48(id)}`)) ?? "";
+    const old = unpackEntries(record);
+    let work = ENTRY_STEPS + lists.size + old.size + (record.length >>> 7);
     this.state.budget.step(work - ENTRY_STEPS);
     const change = (name: ByteString, payload: ByteString | undefined): void => {
       work += ENTRY_STEPS + ((payload?.length ?? 0) >>> 7);
       this.lists.set(name, id, payload);
     };
-    for (const name of before?.lists.keys() ?? []) if (!lists.has(name)) change(name, undefined);
-    for (const [name, payload] of lists) if (before?.lists.get(name) !== payload) change(name, payload);
-    count(status, before, -1);
-    count(status, entries, 1);
+    for (const name of old.keys()) if (!lists.has(name)) change(name, undefined);
+    for (const [name, payload] of lists) if (old.get(name) !== payload) change(name, payload);
+    this.#records.set(`e${u48(id)}`, packEntries(lists) || undefined);
+    if (before !== undefined) status[before.kind]--;
+    if (entries !== undefined) status[entries.kind]++;
+    status.length += (entries?.length ?? 0) - (before?.length ?? 0);
+    status.entries += lists.size - old.size;
+    status.lastId = Math.max(status.lastId, id);
     status.lastFailure = lists.get(LIST.failures) ?? status.lastFailure;
-
-    const isFieldFirst = fieldExpiry !== 0 && (expireAt === 0 || fieldExpiry < expireAt);
-    const deadline = isFieldFirst ? fieldExpiry : expireAt;
-    if (before !== undefined && before.deadline !== 0) this.#records.set(deadlineKey(before.deadline, id), undefined);
-    if (deadline !== 0) {
-      const isExact = !isFieldFirst && entries!.kind === "indexed";
-      this.#records.set(deadlineKey(deadline, id), isExact ? `k${varint(entries!.length)}` : `r${key}`);
-    }
-    this.#records.set(`k${key}`, entries && packDocument({ ...entries, id, deadline }));
     this.status = status;
     return work;
+  }
+
+  #setDocument(key: ByteString, before: StoredDocument | undefined, document: StoredDocument | undefined): void {
+    const [old, next] = [before && deadlineKey(before), document && deadlineKey(document)];
+    if (old !== undefined && old !== next) this.#records.set(old, undefined);
+    if (next !== undefined) this.#records.set(next, next[0] === "x" ? varint(document!.length) : key);
+    this.#save(`k${key}`, document && packDocument(document));
   }
 
   /** The keys that the index contains, and those that do not fit its schema. */
   *keys(): Generator<ByteString> {
     for (const page of pagesOf(this.#records, "k", "l"))
-      for (const [name, record] of page) {
-        const from = new Unpacker(record);
-        from.varint();
-        if (KINDS[from.varint()] !== "filtered") yield name.slice(1);
-      }
+      for (const [name, record] of page) if (unpackDocument(record).kind !== "filtered") yield name.slice(1);
   }
 
   idOf(key: ByteString): number | undefined {
-    const record = this.#records.get(`k${key}`);
-    return record === undefined ? undefined : new Unpacker(record).varint();
+    return this.#document(key)?.id;
   }
 
   #document(key: ByteString): StoredDocument | undefined {
@@ -177,54 +212,56 @@ export class SearchIndex {
     return record === undefined ? undefined : unpackDocument(record);
   }
 
+  /** The first key that must be read again. */
+  get staleKey(): ByteString | undefined {
+    return this.#records.range({ from: "r", to: `r${u48(this.state.meta.time + 1)}`, limit: 1 })[0]?.[1];
+  }
+
   /**
-   * A commit removes a limited number of expired keys and fields, so a search can meet the others. This function indexes the
-   * hashes with such fields again. It returns the number of words of each expired document, by id.
+   * A commit does limited work for expired keys and fields, so a search can meet the others. This function indexes the hashes with
+   * such fields again. It returns the number of words of each expired or removed document, by id.
    */
   expired(): ReadonlyMap<number, number> {
     const { keys, meta } = this.state;
-    const future = deadlineKey(meta.time + 1, 0);
+    const future = u48(meta.time + 1);
+    for (const kind of "rx")
+      for (const [name] of this.#records.range({ from: kind + future, to: afterPrefix(kind), limit: 1 }))
+        keys.checkDeadline(readU48(name, 1));
+    for (let key = this.staleKey; key !== undefined; key = this.staleKey) this.update(key, keys.read(key));
     const expired = new Map<number, number>();
-    for (const page of pagesOf(this.#records, "x", future))
-      for (const [name, record] of page) {
-        if (record[0] === "k") expired.set(readU48(name, 7), new Unpacker(record, 1).varint());
-        else this.update(record.slice(1), keys.read(record.slice(1)));
-      }
-    const [next] = this.#records.range({ from: future, to: "y", limit: 1 });
-    if (next !== undefined) keys.checkDeadline(readU48(next[0], 1));
+    for (const page of pagesOf(this.#records, "x", `x${future}`))
+      for (const [name, record] of page) expired.set(readU48(name, 7), new Unpacker(record).varint());
     return expired;
   }
 }
 
-const deadlineKey = (at: number, id: number): ByteString => `x${u48(at)}${u48(id)}`;
-
-function count(status: Status, document: Entries | StoredDocument | undefined, sign: 1 | -1): void {
-  if (document === undefined) return;
-  status[document.kind] += sign;
-  status.length += sign * document.length;
-  status.entries += sign * document.lists.size;
+function deadlineKey({ id, kind, expireAt, fieldExpiry }: StoredDocument): ByteString | undefined {
+  if (fieldExpiry !== 0 && (expireAt === 0 || fieldExpiry < expireAt)) return `r${u48(fieldExpiry)}${u48(id)}`;
+  return expireAt === 0 ? undefined : `${kind === "indexed" ? "x" : "r"}${u48(expireAt)}${u48(id)}`;
 }
 
-function packDocument({
-  id,
-  kind,
-  length,
-  deadline,
-  lists,
-}: Entries & Pick<StoredDocument, "id" | "deadline">): ByteString {
-  const parts = [id, KINDS.indexOf(kind), length, deadline].map(varint);
-  for (const [name, payload] of lists)
-    parts.push(sized(name), payload.length > KEPT_PAYLOAD_BYTES ? "\0" : sized(`=${payload}`));
-  return parts.join("");
-}
+const packDocument = (document: StoredDocument): ByteString =>
+  varint(KINDS.indexOf(document.kind)) + NUMBERS.map((name) => varint(document[name])).join("");
 
 function unpackDocument(record: ByteString): StoredDocument {
   const from = new Unpacker(record);
-  const [id, kind, length, deadline] = [from.varint(), KINDS[from.varint()]!, from.varint(), from.varint()];
+  const document = { kind: KINDS[from.varint()] } as StoredDocument;
+  for (const name of NUMBERS) document[name] = from.varint();
+  return document;
+}
+
+const packEntries = (lists: Entries["lists"]): ByteString =>
+  Array.from(
+    lists,
+    ([name, payload]) => sized(name) + sized(payload.length > KEPT_PAYLOAD_BYTES ? "" : `=${payload}`),
+  ).join("");
+
+/** A long payload is only in its list, and undefined here. */
+function unpackEntries(record: ByteString): ByteMap<ByteString | undefined> {
   const lists = new ByteMap<ByteString | undefined>();
-  while (!from.done) {
+  for (const from = new Unpacker(record); !from.done; ) {
     const [name, kept] = [from.sized(), from.sized()];
     lists.set(name, kept === "" ? undefined : kept.slice(1));
   }
-  return { id, kind, length, deadline, lists };
+  return lists;
 }

@@ -7,7 +7,7 @@ import {
   NO_KEYS,
   type Reply,
 } from "@quorate/machine";
-import { define } from "../definition.ts";
+import { define, withoutChanges } from "../definition.ts";
 import { CREATE_BOOKS } from "../indexes/commands.ts";
 import { LIST } from "../indexes/entries.ts";
 import { aggregate } from "./aggregate.ts";
@@ -48,7 +48,7 @@ export const queryCommands: readonly CommandDefinition[] = [
         '1) (integer) 1\n2) "book:1"\n3) 1) "title"\n   2) "The Time Machine"',
       ],
     ],
-    run: search,
+    run: withoutChanges(search),
   }),
   define({
     syntax:
@@ -64,7 +64,7 @@ export const queryCommands: readonly CommandDefinition[] = [
         '1) (integer) 1\n2) 1) "genre"\n   2) "essay"\n   3) "books"\n   4) "1"',
       ],
     ],
-    run: aggregate,
+    run: withoutChanges(aggregate),
   }),
   define({
     syntax: "FT.EXPLAIN index query [option ...]",
@@ -72,7 +72,7 @@ export const queryCommands: readonly CommandDefinition[] = [
     keys: NO_KEYS,
     summary: "Returns the tree of a query as text. It has the options of FT.SEARCH.",
     examples: [CREATE_BOOKS, ["FT.EXPLAIN books machines", '"WORD @title machines stem machin\\n"']],
-    run: explainSearch,
+    run: withoutChanges(explainSearch),
   }),
   define({
     syntax: "FT.TAGVALS index field",
@@ -80,6 +80,6 @@ export const queryCommands: readonly CommandDefinition[] = [
     keys: NO_KEYS,
     summary: "Returns the different tags of a field.",
     examples: [...BOOKS, ["FT.TAGVALS books genre", '1) "essay"\n2) "novel"']],
-    run: tagValues,
+    run: withoutChanges(tagValues),
   }),
 ];
