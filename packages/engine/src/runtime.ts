@@ -645,19 +645,19 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
   #takeState(now: Millis): void {
     const taken = this.#receiver.finish();
     if (taken === undefined) return;
-    this.#continueAfter(taken.point, now, now - taken.startedAt);
+    this.#continueAfter(taken.point, now, now - taken.startedAt, taken.from);
     this.#core.mark("snapshot-restored", { commit: taken.point.index });
   }
 
   /** A snapshot of this commit has replaced the state. Its transfer took `stateMs`. */
-  #continueAfter(point: CommitPoint, now: Millis, stateMs: Millis): void {
+  #continueAfter(point: CommitPoint, now: Millis, stateMs: Millis, source?: AuthorIndex): void {
     this.#appendRecords();
     this.#core.restore(point);
     this.#appliedPoint = point;
     this.#progress = "done";
     this.#comparison.replaced();
     this.#checkpoints.restored(point);
-    this.#catchUp.restored(now + replayMs(stateMs));
+    this.#catchUp.restored(now + replayMs(stateMs), source);
     this.#writeCheckpoint(point);
   }
 

@@ -31,6 +31,7 @@ export class CatchUp {
   readonly #forgotten = new Map<AuthorIndex, CommitIndex>();
   /** After a restore: the time until which the source keeps the blocks since the snapshot. */
   #replayUntil: Millis = 0;
+  #snapshotSource: AuthorIndex | undefined;
   #pauseUntil: Millis = 0;
   wakeAt: Millis = Number.POSITIVE_INFINITY;
 
@@ -91,7 +92,8 @@ export class CatchUp {
   }
 
   /** Call it after a restore. The source keeps the blocks since the snapshot until `replayUntil`. */
-  restored(replayUntil: Millis): void {
+  restored(replayUntil: Millis, source: AuthorIndex | undefined): void {
+    this.#snapshotSource = source;
     this.#replayUntil = replayUntil;
   }
 
@@ -101,12 +103,16 @@ export class CatchUp {
    * behind.
    */
   needsState(now: Millis): boolean {
-    const { committee, log } = this.#core;
+    const { committee, log, pace } = this.#core;
     const hasForgotten = (member: AuthorIndex) => this.#forgotten.get(member) === log.point.index;
     let stake = 0;
     for (const member of this.#forgotten.keys()) if (hasForgotten(member)) stake += committee.stakes[member]!;
     if (stake < honestStake(committee.thresholds)) return false;
-    return now >= this.#replayUntil || this.#sources().every(hasForgotten);
+    if (now >= this.#replayUntil) return true;
+    // The snapshot's source counts before its next report too: its last `GONE` has removed it from the sources.
+    const keeper = this.#snapshotSource;
+    if (keeper !== undefined && pace.linked[keeper] && !hasForgotten(keeper)) return false;
+    return this.#sources().every(hasForgotten);
   }
 
   /** Call it for each received block. A block from the source restarts the timeout. */

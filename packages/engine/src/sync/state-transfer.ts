@@ -302,8 +302,8 @@ export class StateReceiver {
       this.#giveUp("snapshot-refused");
   }
 
-  /** Restores a complete and confirmed snapshot. Returns its commit point and the start of the transfer. */
-  finish(): { readonly point: CommitPoint; readonly startedAt: Millis } | undefined {
+  /** Restores a complete and confirmed snapshot. Returns its source, its commit point and the start of the transfer. */
+  finish(): { readonly from: AuthorIndex; readonly point: CommitPoint; readonly startedAt: Millis } | undefined {
     const transfer = this.#transfer;
     if (transfer?.point === undefined || !transfer.isComplete || !this.isConfirmed(transfer)) return undefined;
     const { from, point, restore, startedAt, state } = transfer;
@@ -311,7 +311,7 @@ export class StateReceiver {
     this.wakeAt = Number.POSITIVE_INFINITY;
     // The commit log may have advanced during the copy.
     if (!this.isAhead(point)) restore.abort();
-    else if (restore.finish(point.index, state)) return { point, startedAt };
+    else if (restore.finish(point.index, state)) return { from, point, startedAt };
     this.#core.mark("snapshot-refused", { member: from });
     return undefined;
   }
