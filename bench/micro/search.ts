@@ -18,6 +18,7 @@ const ROUNDS = 3;
 const COMMIT_COMMANDS = 500;
 const FLUSH_COMMANDS = 5000;
 const PLAIN_WRITES = 20_000;
+const PLAIN_PAIRS = 7;
 const VECTORS = 10_000;
 const DIMENSIONS = 384;
 
@@ -141,8 +142,11 @@ async function measurePlainWrites(indexed: Machine, plain: Machine): Promise<obj
     ["HSET", "field", "value"],
   ]) {
     const on = (feeder: Machine) => () => write(feeder, PLAIN_WRITES, (n) => [name!, `${name}:${n % 5000}`, ...args]);
-    const [own, other] = await fastest(on(indexed), on(plain));
-    rows.push(row(`${name} of a key outside of the index, µs`, own!, other!, "no index"));
+    const pairs: [number, number][] = [];
+    while (pairs.length < PLAIN_PAIRS) pairs.push([await on(indexed)(), await on(plain)()]);
+    // The pair with the median ratio.
+    const [own, other] = pairs.sort((a, b) => a[0] / a[1] - b[0] / b[1])[PLAIN_PAIRS >> 1]!;
+    rows.push(row(`${name} of a key outside of the index, µs`, own, other, "no index"));
   }
   return rows;
 }
