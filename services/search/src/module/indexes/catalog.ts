@@ -44,7 +44,7 @@ export function readFilter(
   return keyTest(context, command, index, "prefix")("") ? undefined : keyTest(context, command, index, "read");
 }
 
-/** The counts of an index with a FILTER show the content of its keys. So only a user who may read those keys defines or changes it. */
+/** The counts of an index with a FILTER reveal its keys. So a user needs read permission for them to define or change the index. */
 export function checkPrefixes(
   context: CommandContext,
   command: string,
