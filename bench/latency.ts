@@ -4,6 +4,9 @@ import { encodeCommand, encodeUtf8, type FaultBounds } from "@quorate/core";
 import { encodeMessage, FETCH } from "@quorate/engine/internals";
 import { type Adversaries, committeeOf, equalStakes, World } from "@quorate/sim";
 
+/** Of all simulated benchmarks. */
+export const SEED = 1;
+
 export interface LatencyOptions {
   readonly members: number;
   readonly fault: FaultBounds;
@@ -88,7 +91,7 @@ class Measurement {
   readonly #live: readonly number[];
   readonly #latencies: number[] = [];
 
-  constructor({ adversaries, fault, last, members, passesOn = [], seed = 1, sync = 0, withholds }: LatencyOptions) {
+  constructor({ adversaries, fault, last, members, passesOn = [], seed = SEED, sync = 0, withholds }: LatencyOptions) {
     this.#world = new World({
       seed,
       committee: committeeOf({ stakes: equalStakes(members), fault }),

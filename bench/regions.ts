@@ -2,7 +2,7 @@
 // exact delays and disks that take no time. docs/comparison.md contains the table.
 import { encodeCommand, encodeUtf8, oneWayDelayMs, type RegionName } from "@quorate/core";
 import { committeeOf, equalStakes, World } from "@quorate/sim";
-import { mean } from "./latency.ts";
+import { mean, SEED } from "./latency.ts";
 
 const REGIONS: readonly RegionName[] = ["virginia", "washington", "dublin", "tokyo", "saopaulo"];
 const MEMBERS = [...REGIONS.keys()];
@@ -45,7 +45,7 @@ function withLeader(leader: RegionName, client: RegionName): number {
 function simulate(writers: readonly number[]): readonly number[] {
   const matrix = REGIONS.map((from) => REGIONS.map((to) => oneWayDelayMs(from, to)));
   const { events, replicas } = new World({
-    seed: 1,
+    seed: SEED,
     committee: committeeOf({ stakes: equalStakes(REGIONS.length), fault: { crash: 2, byzantine: 0 } }),
     delays: { kind: "places", places: MEMBERS, matrix, jitter: 0 },
     disk: { syncMs: 0, syncTailMs: 0, flushEveryMs: 50 },

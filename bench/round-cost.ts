@@ -2,7 +2,7 @@
 // on the machine. docs/performance.md contains the table.
 import { encodeCommand, encodeUtf8, type Level } from "@quorate/core";
 import { committeeOf, type DelayModel, equalStakes, regionDelays, World } from "@quorate/sim";
-import { mean } from "./latency.ts";
+import { mean, SEED } from "./latency.ts";
 
 export interface RoundCostOptions {
   readonly members: number;
@@ -49,7 +49,7 @@ export function benchRoundCost(sizes: readonly number[]): readonly object[] {
 
 export function roundCost({ level, members, place, rounds, writers = members }: RoundCostOptions): RoundCost {
   const { events, network, replicas } = new World({
-    seed: 1,
+    seed: SEED,
     committee: committeeOf({
       stakes: equalStakes(members),
       fault: { byzantine: Math.floor((members - 1) / 3), crash: 0 },

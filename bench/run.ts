@@ -1,4 +1,4 @@
-// Prints the figures of docs/performance.md as Markdown tables.
+// Prints the figures of docs/performance.md as Markdown tables. `--out FILE` also writes them as JSON.
 //
 //   npm run bench                      latency in message delays
 //   npm run bench -- regions           latency of five simulated members on four continents, beside a leader
@@ -32,6 +32,9 @@
 //   npm run bench -- start             starts of a replica with 20 MiB and with 2 GiB of state (`start 200`: 200 MiB)
 //   npm run bench -- lost-disk         a member copies 2 GiB of state after it lost its disk (`lost-disk 200`: 200 MiB)
 //   npm run bench -- endurance         CPU, memory and disk during an hour of load (`endurance 10`: ten minutes)
+import { existsSync } from "node:fs";
+import { dirname, resolve } from "node:path";
+import { type Findings, writeExperiment } from "../packages/sim/src/cli/experiment.ts";
 import { benchEndurance } from "./cluster/endurance.ts";
 import { benchFailover, benchPauses, benchPeer } from "./cluster/failover.ts";
 import { benchFlood } from "./cluster/flood.ts";
@@ -47,13 +50,14 @@ import { benchLargeValues } from "./compare/large-values.ts";
 import { benchMediumValues } from "./compare/medium-values.ts";
 import { benchPermissions } from "./compare/permissions.ts";
 import { benchVersions } from "./compare/versions.ts";
-import { benchLatency } from "./latency.ts";
+import { benchLatency, SEED } from "./latency.ts";
 import { benchKeySpace } from "./micro/key-space.ts";
 import { benchCollections, benchKeys, benchLongest, benchMap } from "./micro/machine.ts";
 import { benchPlainCommands } from "./micro/plain-commands.ts";
 import { benchStorage } from "./micro/storage.ts";
 import { benchRegions } from "./regions.ts";
 import { benchRoundCost } from "./round-cost.ts";
+import { printTable } from "./tables.ts";
 
 const MILLION = 1_000_000;
 const FAILOVER_RUNS = 5;
@@ -66,72 +70,79 @@ const LONGEST_ENTRIES = 100_000;
 
 const committeesUpTo = (most: number): readonly number[] => [4, 10, 19, 30, 43, 100].filter((size) => size <= most);
 
-const sections: Readonly<Record<string, (argument: string | undefined) => Promise<string> | string>> = {
-  latency: () => table(benchLatency()),
-  regions: () => table(benchRegions()),
-  plain: async () => table(await benchPlainCommands()),
+type Result = readonly object[] | Findings;
+const several = (tables: Findings["tables"]): Findings => ({ tables, notes: [] });
+
+const sections: Readonly<Record<string, (argument: string | undefined) => Promise<Result> | Result>> = {
+  latency: () => benchLatency(),
+  regions: () => benchRegions(),
+  plain: () => benchPlainCommands(),
   machine: (keys) => {
     const most = keys === undefined ? MILLION : Number(keys);
     const sizes = [1000, 10_000, 100_000, MILLION].filter((size) => size <= most);
-    return [benchKeys(sizes), benchMap(sizes), benchCollections(sizes)].map(table).join("\n\n");
+    return several({ keys: benchKeys(sizes), map: benchMap(sizes), collections: benchCollections(sizes) });
   },
-  longest: () => table(benchLongest(LONGEST_ENTRIES)),
-  keys: async (keys) => {
+  longest: () => benchLongest(LONGEST_ENTRIES),
+  keys: (keys) => {
     const most = keys === undefined ? 10 * MILLION : Number(keys);
-    return table(await benchKeySpace([1000, 10_000, 100_000, MILLION, 10 * MILLION].filter((size) => size <= most)));
+    return benchKeySpace([1000, 10_000, 100_000, MILLION, 10 * MILLION].filter((size) => size <= most));
   },
-  search: async (texts) => table(await (await import("./micro/search.ts")).benchSearch(Number(texts ?? 100_000))),
-  storage: async () => table(await benchStorage()),
+  search: async (texts) => (await import("./micro/search.ts")).benchSearch(Number(texts ?? 100_000)),
+  storage: () => benchStorage(),
   evm: async () => {
     const { benchExecution, benchSteps } = await import("../packages/evm/test/programs/bench.ts");
-    return [await benchExecution(), benchSteps()].map(table).join("\n\n");
+    return several({ execution: await benchExecution(), steps: benchSteps() });
   },
   compare: (runs) => benchCompare(runs === undefined ? COMPARE_RUNS : Number(runs)),
-  jobs: async (runs) => table(await benchJobs(runs === undefined ? COMPARE_RUNS : Number(runs))),
+  jobs: (runs) => benchJobs(runs === undefined ? COMPARE_RUNS : Number(runs)),
   large: async (mib) =>
-    [await benchMediumValues(), await benchLargeValues(Number(mib ?? VALUE_MIB))].map(table).join("\n\n"),
-  medium: async () => table(await benchMediumValues()),
-  version: async (otherEntry) => table(await benchVersions(otherEntry)),
-  permissions: async () => table(await benchPermissions()),
-  byzantine: async (runs) => table(await benchByzantine(Number(runs ?? COMPARE_RUNS))),
-  validators: async (most = "30") => table(await benchValidators(committeesUpTo(Number(most)), COMPARE_RUNS)),
-  "round-cost": (most = "100") => table(benchRoundCost(committeesUpTo(Number(most)))),
-  flood: async (runs) => table(await benchFlood(Number(runs ?? COMPARE_RUNS))),
-  encryption: async (pairs) => table(await benchEncryption(Number(pairs ?? ENCRYPTION_PAIRS))),
-  ledger: async () => table(await (await import("./compare/ledger.ts")).benchLedger()),
-  five: async (runs) => table(await benchFive(Number(runs ?? COMPARE_RUNS))),
-  killed: async (runs) => table(await benchKilled(Number(runs ?? COMPARE_RUNS))),
-  votes: async (runs) => table(await benchVotes(Number(runs ?? COMPARE_RUNS))),
+    several({ medium: await benchMediumValues(), large: await benchLargeValues(Number(mib ?? VALUE_MIB)) }),
+  medium: () => benchMediumValues(),
+  version: (otherEntry) => benchVersions(otherEntry),
+  permissions: () => benchPermissions(),
+  byzantine: (runs) => benchByzantine(Number(runs ?? COMPARE_RUNS)),
+  validators: (most = "30") => benchValidators(committeesUpTo(Number(most)), COMPARE_RUNS),
+  "round-cost": (most = "100") => benchRoundCost(committeesUpTo(Number(most))),
+  flood: (runs) => benchFlood(Number(runs ?? COMPARE_RUNS)),
+  encryption: (pairs) => benchEncryption(Number(pairs ?? ENCRYPTION_PAIRS)),
+  ledger: async () => (await import("./compare/ledger.ts")).benchLedger(),
+  five: (runs) => benchFive(Number(runs ?? COMPARE_RUNS)),
+  killed: (runs) => benchKilled(Number(runs ?? COMPARE_RUNS)),
+  votes: (runs) => benchVotes(Number(runs ?? COMPARE_RUNS)),
   failover: (runs) => benchFailover(runs === undefined ? FAILOVER_RUNS : Number(runs)),
   "failover-peer": (runs) => benchPeer(runs === undefined ? FAILOVER_RUNS : Number(runs)),
   pauses: (runs) => benchPauses(Number(runs ?? FAILOVER_RUNS)),
-  members: async (runs) => table(await benchMemberChanges(Number(runs ?? COMPARE_RUNS))),
+  members: (runs) => benchMemberChanges(Number(runs ?? COMPARE_RUNS)),
   "lost-disk": (mib) => benchLostDisk(mib === undefined ? LARGE_MIB : Number(mib)),
   start: (mib) => benchStart(mib === undefined ? LARGE_MIB : Number(mib)),
   endurance: (minutes) => benchEndurance(minutes === undefined ? HOUR_MIN : Number(minutes)),
 };
 const SHORT = ["latency"];
 
-function table(rows: readonly object[]): string {
-  const columns = Object.keys(rows[0] ?? {});
-  const cell = (value: unknown): string =>
-    typeof value === "number" && !Number.isInteger(value) ? value.toFixed(1) : String(value);
-  return [
-    `| ${columns.join(" | ")} |`,
-    `|${columns.map(() => "---").join("|")}|`,
-    ...rows.map((row) => `| ${Object.values(row).map(cell).join(" | ")} |`),
-  ].join("\n");
+function fail(message: string): never {
+  console.error(`bench: ${message}`);
+  process.exit(2);
 }
 
 const words = process.argv.slice(2);
+const [flag, out] = words.includes("--out") ? words.splice(words.indexOf("--out"), 2) : [];
+if (flag !== undefined && out === undefined) fail("--out needs the name of a file");
+const file = out === undefined ? undefined : resolve(process.env["INIT_CWD"] ?? ".", out);
+if (file !== undefined && !existsSync(dirname(file))) fail(`the folder ${dirname(file)} does not exist; create it`);
 const wanted = words.filter((word) => !/^\d+$|\.mjs$/.test(word));
+for (const name of wanted)
+  if (!Object.hasOwn(sections, name)) fail(`unknown benchmark ${name}; use one of ${Object.keys(sections).join(", ")}`);
+
+const all = { tables: {} as Record<string, readonly object[]>, notes: [] as string[] };
 for (const name of wanted.length === 0 ? SHORT : wanted) {
-  const section = sections[name];
-  if (section === undefined) {
-    console.error(`bench: unknown benchmark ${name}; use one of ${Object.keys(sections).join(", ")}`);
-    process.exit(2);
+  const result = await sections[name]!(words[words.indexOf(name) + 1]?.match(/^\d+$|.*\.mjs$/)?.[0]);
+  const { notes, tables } = "tables" in result ? result : several({ "": result });
+  for (const [part, rows] of Object.entries(tables)) {
+    const title = part === "" ? name : `${name}: ${part}`;
+    all.tables[title] = rows;
+    console.log(`## ${title}\n\n${printTable(rows)}\n`);
   }
-  console.log(`## ${name}\n`);
-  console.log(await section(words[words.indexOf(name) + 1]));
-  console.log();
+  all.notes.push(...notes);
+  if (notes.length > 0) console.log(`${notes.map((note) => `- ${note}`).join("\n")}\n`);
 }
+if (file !== undefined) await writeExperiment(file, ["npm run bench --", ...words].join(" "), String(SEED), all);

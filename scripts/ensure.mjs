@@ -20,6 +20,8 @@ const TOOLS = "scripts";
 const tool = (name, ...args) => [process.execPath, join(root, TOOLS, "node_modules", name), ...args];
 /** The folder with the contracts of stake and their compiler. */
 const CONTRACTS = "services/ledger/contracts";
+/** The folder with the generator of the website. */
+const SITE = "site";
 const tsc = (project) => tool("typescript/bin/tsc", "-p", project, "--noEmit");
 
 const tasks = {
@@ -41,7 +43,7 @@ const tasks = {
   "release:publish": () => [node(join(root, "scripts/release/publish.ts"), ...rest)],
   contracts: () => [],
   screenshots: () => [node(join(root, "scripts/screenshots.ts"))],
-  docs: () => [node(join(root, "scripts/command-reference.ts"))],
+  docs: () => [node(join(root, "scripts/write-docs.ts"))],
   "level:keep": () => [node(join(root, "scripts/keep-level.ts"))],
   example: ([name = ""] = rest) => {
     const names = readdirSync(join(root, "examples"));
@@ -49,6 +51,8 @@ const tasks = {
     return [node(join(root, "examples", name, "main.ts"))];
   },
   bench: () => [node("--expose-gc", join(root, "bench/run.ts"), ...rest)],
+  "bench:diff": () => [node(join(root, "bench/diff.ts"), ...rest)],
+  site: () => [node(join(root, SITE, "build.mjs"), ...rest)],
   check: () => [
     ...workspacesOf(root).map(({ folder }) => tsc(`${folder}/tsconfig.json`)),
     tsc("tsconfig.tests.json"),
@@ -79,6 +83,7 @@ const needs = {
   fix: () => [TOOLS],
   build: () => [TOOLS, CONTRACTS],
   contracts: () => [CONTRACTS],
+  site: () => [SITE],
   quorate: () => (usesStake() ? [CONTRACTS] : []),
   screenshots: () => ["packages/console/test/browser"],
   bench: () => ["bench", ...rest.flatMap((name) => PROGRAMS_OF_BENCHMARKS.get(name) ?? [])],
@@ -106,9 +111,9 @@ function lockedFolders(parent = "") {
     .flatMap((folder) => [...(existsSync(join(root, folder, LOCK)) ? [folder] : []), ...lockedFolders(folder)]);
 }
 
-/** A folder with the name `long` has large programs, which only `test:long` runs and no file imports. */
+/** A folder with the name `long` has large programs, which only `test:long` runs and no file imports. Only `test:long` builds the site. */
 function usualFolders() {
-  return lockedFolders().filter((folder) => basename(folder) !== "long");
+  return lockedFolders().filter((folder) => basename(folder) !== "long" && folder !== SITE);
 }
 
 /** The command of a package, bundled for a quick start. */

@@ -1,9 +1,11 @@
 // Resources of a running cluster: CPU time while it is idle, then memory and disk under an hour of load. The load overwrites
 // the same keys or lets them expire, so any unlimited growth is a defect.
+
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { endScope } from "@quorate/test-kit";
 import { type ProcessCluster, startProcessCluster } from "@quorate/test-kit/process-cluster";
+import type { Findings } from "../../packages/sim/src/cli/experiment.ts";
 import { cpuSeconds } from "./cpu-seconds.ts";
 import { now, pause } from "./load/clock.ts";
 import { ConnectionEnded, RedisClient, RespError } from "./load/redis.ts";
@@ -20,7 +22,7 @@ const RESIDENT_MIB_MAX = 400;
 const IDLE_PERCENT_MAX = 1;
 const VALUE = "v".repeat(200);
 
-export async function benchEndurance(minutes: number): Promise<string> {
+export async function benchEndurance(minutes: number): Promise<Findings> {
   try {
     return await measure(await startProcessCluster({ replicas: REPLICAS }), minutes * 60_000);
   } finally {
@@ -28,7 +30,7 @@ export async function benchEndurance(minutes: number): Promise<string> {
   }
 }
 
-async function measure(cluster: ProcessCluster, durationMs: number): Promise<string> {
+async function measure(cluster: ProcessCluster, durationMs: number): Promise<Findings> {
   const idle = await measureIdle(cluster);
   const load = new Load(cluster);
   const running = load.run(durationMs);
@@ -58,14 +60,13 @@ async function measure(cluster: ProcessCluster, durationMs: number): Promise<str
   await running;
   const isWithinLimits = highest <= RESIDENT_MIB_MAX && Math.max(...idle) <= IDLE_PERCENT_MAX && load.errors.size === 0;
   if (!isWithinLimits) process.exitCode = 1;
-  return [
-    printTable(rows),
-    "",
-    `- idle for ${IDLE_MS / 1_000} s: ${idle.map((percent) => percent.toFixed(2)).join(", ")} % of a core per replica (limit: ${IDLE_PERCENT_MAX} %)`,
-    `- highest resident memory: ${highest.toFixed(0)} MiB (limit: ${RESIDENT_MIB_MAX} MiB)`,
-    `- errors: ${JSON.stringify(Object.fromEntries(load.errors))}`,
-    `- ${isWithinLimits ? "within the limits" : "LIMIT EXCEEDED"}`,
-  ].join("\n");
+  const notes = [
+    `idle for ${IDLE_MS / 1_000} s: ${idle.map((percent) => percent.toFixed(2)).join(", ")} % of a core per replica (limit: ${IDLE_PERCENT_MAX} %)`,
+    `highest resident memory: ${highest.toFixed(0)} MiB (limit: ${RESIDENT_MIB_MAX} MiB)`,
+    `errors: ${JSON.stringify(Object.fromEntries(load.errors))}`,
+    isWithinLimits ? "within the limits" : "LIMIT EXCEEDED",
+  ];
+  return { tables: { "": rows }, notes };
 }
 
 async function measureIdle(cluster: ProcessCluster): Promise<readonly number[]> {
@@ -148,13 +149,4 @@ function diskMib(cluster: ProcessCluster, index: number): number {
   for (const entry of readdirSync(cluster.directoryOf(index), { recursive: true, withFileTypes: true }))
     if (entry.isFile()) blocks += statSync(join(entry.parentPath, entry.name), { throwIfNoEntry: false })?.blocks ?? 0;
   return (blocks * 512) / 2 ** 20;
-}
-
-function printTable(rows: readonly object[]): string {
-  const columns = Object.keys(rows[0] ?? {});
-  return [
-    `| ${columns.join(" | ")} |`,
-    `|${columns.map(() => "---:").join("|")}|`,
-    ...rows.map((row) => `| ${Object.values(row).join(" | ")} |`),
-  ].join("\n");
 }

@@ -24,43 +24,30 @@ export function printRun({ faults, load, machineLoad, most }: FaultRunReport): s
   ].join("\n");
 }
 
-const COLUMNS = [
-  "fault",
-  "longest pause of a replica, ms: median",
-  "worst",
-  "of a connection: median",
-  "worst",
-  "slowest write: median",
-  "after the fault, of a replica: median",
-  "of a connection: median",
-  "worst",
-  "the affected replica serves again after: median",
-  "errors at healthy replicas",
-];
-
-export function failoverTable(reports: readonly FaultRunReport[]): string {
-  const rows = (reports[0]?.faults ?? []).map(({ fault }) => {
+export function failoverTable(reports: readonly FaultRunReport[]): readonly object[] {
+  return (reports[0]?.faults ?? []).map(({ fault }) => {
     const all = reports.flatMap(({ faults }) => faults.filter((other) => other.fault === fault));
     const during = all.map((one) => one.during);
     const after = all.flatMap((one) => (one.after === undefined ? [] : [one.after]));
     const replicaPauses = during.map(({ replicaPauseMs }) => replicaPauseMs);
     const pauses = during.map(({ pauseMs }) => pauseMs);
     const pausesAfter = after.map(({ pauseMs }) => pauseMs);
-    return [
+    return {
       fault,
-      ...[median(replicaPauses), max(replicaPauses), median(pauses), max(pauses)].map(print),
-      print(median(during.map(({ slowestMs }) => slowestMs))),
-      print(median(after.map(({ replicaPauseMs }) => replicaPauseMs))),
-      ...[median(pausesAfter), max(pausesAfter)].map(print),
-      print(median(after.map(({ backMs }) => (backMs < 0 ? Number.POSITIVE_INFINITY : backMs)))),
-      printErrors(all),
-    ];
+      "longest pause, ms": print(median(replicaPauses)),
+      "in the worst run": print(max(replicaPauses)),
+      "of a connection": print(median(pauses)),
+      "of a connection, in the worst run": print(max(pauses)),
+      "slowest write, ms": print(median(during.map(({ slowestMs }) => slowestMs))),
+      "pause when it returns, ms": print(median(after.map(({ replicaPauseMs }) => replicaPauseMs))),
+      "of a connection when it returns": print(median(pausesAfter)),
+      "of a connection when it returns, in the worst run": print(max(pausesAfter)),
+      "it serves again after, ms": print(
+        median(after.map(({ backMs }) => (backMs < 0 ? Number.POSITIVE_INFINITY : backMs))),
+      ),
+      "errors at healthy members": printErrors(all),
+    };
   });
-  return [
-    `| ${COLUMNS.join(" | ")} |`,
-    `|---|${"---:|".repeat(COLUMNS.length - 2)}---|`,
-    ...rows.map((row) => `| ${row.join(" | ")} |`),
-  ].join("\n");
 }
 
 function print(ms: number | undefined): string {
@@ -80,12 +67,12 @@ export function commonNotes(reports: readonly FaultRunReport[], planned: number)
   const controlStalls = reports.flatMap(({ faults }) => faults.slice(0, 1).map(({ during }) => during.stallMs));
   const skipped = reports[0]?.skipped;
   return [
-    `- ${reports.length} runs${reports.length < planned ? ` (of ${planned}: out of time)` : ""}`,
-    `- maximum: ${list(({ most }) => most.toFixed(0))} writes per second over ${CONNECTIONS} connections; half of that is scheduled during the faults`,
-    `- time between two writes of a connection, which is the shortest possible pause: ${list(({ rate }) => ((1_000 * CONNECTIONS) / rate).toFixed(0))} ms`,
-    `- acknowledged writes: ${sum(reports, ({ load }) => load.acknowledged)}, lost: ${sum(reports, ({ load }) => load.lost)}; rejected reads at the end, which were repeated: ${sum(reports, ({ load }) => load.refusedReads)}`,
-    `- without a fault, the load generator itself was delayed by up to ${Math.max(0, ...controlStalls).toFixed(0)} ms; load average at the start: ${list(({ machineLoad }) => machineLoad.toFixed(1))}`,
-    ...(skipped === undefined ? [] : [`- **${skipped}**`]),
+    `${reports.length} runs${reports.length < planned ? ` (of ${planned}: out of time)` : ""}`,
+    `maximum: ${list(({ most }) => most.toFixed(0))} writes per second over ${CONNECTIONS} connections; half of that is scheduled during the faults`,
+    `time between two writes of a connection, which is the shortest possible pause: ${list(({ rate }) => ((1_000 * CONNECTIONS) / rate).toFixed(0))} ms`,
+    `acknowledged writes: ${sum(reports, ({ load }) => load.acknowledged)}, lost: ${sum(reports, ({ load }) => load.lost)}; rejected reads at the end, which were repeated: ${sum(reports, ({ load }) => load.refusedReads)}`,
+    `without a fault, the load generator itself was delayed by up to ${Math.max(0, ...controlStalls).toFixed(0)} ms; load average at the start: ${list(({ machineLoad }) => machineLoad.toFixed(1))}`,
+    ...(skipped === undefined ? [] : [`**${skipped}**`]),
   ];
 }
 

@@ -1,8 +1,10 @@
 // Availability: what the clients of healthy replicas observe while other replicas are killed, frozen and disconnected. If etcd
 // is installed, it gets the same load and faults. The runs of both systems alternate, because the load of the machine changes.
+
 import { rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import type { Findings } from "../../packages/sim/src/cli/experiment.ts";
 import { main as runSimCommand } from "../../packages/sim/src/cli/main.ts";
 import { type Bundle, copyBundle } from "./bundle.ts";
 import { etcdVersion, startEtcd } from "./etcd.ts";
@@ -43,9 +45,9 @@ const ETCD_INJECTIONS: readonly Injection[] = [
 
 /** Per system. No run starts that would probably end later. */
 const TOTAL_MS_MAX = 800_000;
-const NOT_INSTALLED = "etcd is not installed";
+const NOT_INSTALLED: Findings = { tables: {}, notes: ["etcd is not installed"] };
 
-export async function benchFailover(runs: number): Promise<string> {
+export async function benchFailover(runs: number): Promise<Findings> {
   const bundle = await copyBundle();
   process.once("exit", bundle.remove);
   const version = etcdVersion();
@@ -59,14 +61,15 @@ export async function benchFailover(runs: number): Promise<string> {
     console.error(`  history ${report.isRight ? "linearizable" : "NOT LINEARIZABLE"}: ${report.verdict}`);
     if (version !== undefined) etcdReports.push(await runEtcd(run));
   });
-  return [
-    ...[failoverTable(reports), "", ...commonNotes(reports, runs), ...quorateNotes(reports), ""],
-    version === undefined ? NOT_INSTALLED : etcdSection(etcdReports, runs, version),
-  ].join("\n");
+  const peer = version === undefined ? NOT_INSTALLED : etcdFindings(etcdReports, runs, version);
+  return {
+    tables: { Quorate: failoverTable(reports), ...peer.tables, kill: killCourse(reports, etcdReports) },
+    notes: [...commonNotes(reports, runs), ...quorateNotes(reports), ...peer.notes],
+  };
 }
 
 /** Three replicas, of which the two healthy ones are needed for every write. */
-export async function benchPauses(runs: number): Promise<string> {
+export async function benchPauses(runs: number): Promise<Findings> {
   const bundle = await copyBundle();
   process.once("exit", bundle.remove);
   const faults = ["none", "kill", "freeze", "both ways"] as const;
@@ -76,15 +79,15 @@ export async function benchPauses(runs: number): Promise<string> {
     reports.push(report);
     console.error(`run ${run + 1}: ${printRun(report)}`);
   });
-  return [failoverTable(reports), "", ...commonNotes(reports, runs), ...quorateNotes(reports)].join("\n");
+  return { tables: { "": failoverTable(reports) }, notes: [...commonNotes(reports, runs), ...quorateNotes(reports)] };
 }
 
-export async function benchPeer(runs: number): Promise<string> {
+export async function benchPeer(runs: number): Promise<Findings> {
   const version = etcdVersion();
   if (version === undefined) return NOT_INSTALLED;
   const reports: FaultRunReport[] = [];
   await repeat(runs, TOTAL_MS_MAX, async (run) => void reports.push(await runEtcd(run)));
-  return etcdSection(reports, runs, version);
+  return etcdFindings(reports, runs, version);
 }
 
 async function repeat(runs: number, totalMs: number, once: (run: number) => Promise<void>): Promise<void> {
@@ -132,22 +135,39 @@ async function runEtcd(run: number): Promise<FaultRunReport> {
   return report;
 }
 
+/** The rate of acknowledged writes around the kill of a replica and of etcd's leader, in the run with the median pause. */
+function killCourse(own: readonly FaultRunReport[], etcd: readonly FaultRunReport[]): readonly object[] {
+  const [ours = [], theirs] = [own, etcd].map((reports) => {
+    const kills = reports.flatMap(({ faults }) =>
+      faults.filter(({ fault }) => /kill.* (one replica|leader)$/.test(fault)),
+    );
+    const windows = kills.map(({ during }) => during).sort((a, b) => a.replicaPauseMs - b.replicaPauseMs);
+    return windows[windows.length >> 1]?.course;
+  });
+  return ours.map(({ afterMs, share }, at) => ({
+    s: afterMs / 1_000,
+    "Quorate, %": Math.round(100 * share),
+    "etcd, %": theirs && Math.round(100 * theirs[at]!.share),
+  }));
+}
+
 function quorateNotes(reports: readonly RunReport[]): readonly string[] {
   const linearizable = reports.filter(({ isRight }) => isRight).length;
   const sessions = reports.map(({ load }) => load.session);
   return [
-    `- writes through sessions: ${sum(sessions, (one) => one.acknowledged)}, sent again to another replica: ${sum(sessions, (one) => one.sentAgain)}, lost: ${sum(sessions, (one) => one.lost)}, applied twice: ${sum(sessions, (one) => one.doubled)}`,
-    `- linearizable histories: ${linearizable} of ${reports.length} (${sum(reports, ({ load }) => load.recorded)} operations)`,
+    `writes through sessions: ${sum(sessions, (one) => one.acknowledged)}, sent again to another replica: ${sum(sessions, (one) => one.sentAgain)}, lost: ${sum(sessions, (one) => one.lost)}, applied twice: ${sum(sessions, (one) => one.doubled)}`,
+    `linearizable histories: ${linearizable} of ${reports.length} (${sum(reports, ({ load }) => load.recorded)} operations)`,
   ];
 }
 
-function etcdSection(reports: readonly FaultRunReport[], runs: number, version: string): string {
-  return [
-    ...[`### etcd ${version}, five members`, "", failoverTable(reports), "", ...commonNotes(reports, runs), ""],
-    "etcd ran with its default settings (heartbeat 100 ms, election after 1000 ms, fsync) and with TLS between its members.",
-    "Each system gets half of its own maximum. Do not compare the writes per second of the two tables: a gRPC client in",
-    "Node.js takes more CPU time than a Redis client, and the session clients and recorded clients run only with Quorate.",
-    "A connection to etcd may have 256 open writes (Quorate: 64), because etcd rejects the open writes of a failed leader",
-    "only after seven seconds. These errors count for the fault during which the write was due.",
-  ].join("\n");
+function etcdFindings(reports: readonly FaultRunReport[], runs: number, version: string): Findings {
+  const notes = [
+    `version ${version}, five members, default settings (heartbeat 100 ms, election after 1000 ms, fsync), TLS between members`,
+    ...commonNotes(reports, runs),
+    "Each system gets half of its own maximum. Do not compare these rates: a gRPC client in Node.js takes more CPU time " +
+      "than a Redis client, and the session clients and recorded clients run only with Quorate.",
+    "A connection may have 256 open writes (Quorate: 64), because etcd rejects the open writes of a failed leader only " +
+      "after seven seconds. These errors count for the fault during which the write was due.",
+  ];
+  return { tables: { etcd: failoverTable(reports) }, notes: notes.map((note) => `etcd: ${note}`) };
 }

@@ -13,7 +13,7 @@ const WRITERS = 16;
 const WRITES_PER_SECOND = 300;
 const BEFORE_MS = 15_000;
 
-export async function benchLostDisk(mib: number): Promise<string> {
+export async function benchLostDisk(mib: number): Promise<readonly object[]> {
   try {
     const cluster = await startProcessCluster({ replicas: 3, durability: "fsync", readyMs: 900_000 });
     await fill(cluster, (mib * MIB) / VALUE.length);
@@ -29,10 +29,16 @@ export async function benchLostDisk(mib: number): Promise<string> {
     const during = load.take();
     await load.stop();
     return [
-      "| state | serves again after, s | writes/s of the others | median latency before, ms | meanwhile | p99 before | meanwhile |",
-      "|---:|---:|---:|---:|---:|---:|---:|",
-      `| ${mib} MiB | ${seconds.toFixed(0)} | ${(during.length / seconds).toFixed(0)} | ${[0.5, 0.99].map((share) => [before, during].map((all) => at(all, share).toFixed(1)).join(" | ")).join(" | ")} |`,
-    ].join("\n");
+      {
+        state: `${mib} MiB`,
+        "serves again after, s": Math.round(seconds),
+        "writes/s of the others": Math.round(during.length / seconds),
+        "median latency before, ms": at(before, 0.5),
+        "median meanwhile": at(during, 0.5),
+        "p99 before": at(before, 0.99),
+        "p99 meanwhile": at(during, 0.99),
+      },
+    ];
   } finally {
     await endScope();
   }

@@ -24,10 +24,10 @@ interface Started {
   readonly readyMs: number;
 }
 
-export async function benchStart(largeMib: number): Promise<string> {
+export async function benchStart(largeMib: number): Promise<readonly object[]> {
   try {
     const cluster = await startProcessCluster({ replicas: 1, durability: "os", readyMs: 600_000 });
-    const rows: string[] = [];
+    const rows: object[] = [];
     const fastest: number[] = [];
     let written = 0;
     for (const mib of [SMALL_MIB, largeMib]) {
@@ -41,15 +41,16 @@ export async function benchStart(largeMib: number): Promise<string> {
         if (end === "stop") fastest.push(readyMs);
         if (liveMs > LIVE_MS_MAX) process.exitCode = 1;
         console.error(`${mib} MiB, ${end}: ${runs.map((run) => JSON.stringify(run)).join(" ")}`);
-        rows.push(`| ${mib} MiB | ${end === "stop" ? "SIGTERM" : "`kill -9`"} | ${liveMs} | ${readyMs} |`);
+        rows.push({
+          "values in the state": `${mib} MiB`,
+          "ended by": end === "stop" ? "SIGTERM" : "`kill -9`",
+          "`/livez` succeeds after, ms": liveMs,
+          "serves after, ms": readyMs,
+        });
       }
     }
     if (fastest[1]! - fastest[0]! > LONGER_MS_MAX) process.exitCode = 1;
-    return [
-      "| values in the state | ended by | `/livez` succeeds after, ms | serves after, ms |",
-      "|---:|---|---:|---:|",
-      ...rows,
-    ].join("\n");
+    return rows;
   } finally {
     await endScope();
   }

@@ -1,9 +1,11 @@
 // Three replicas of Quorate beside three members of etcd, under the same load on the same machine. The runs of both
 // alternate, because the load of the machine changes.
+
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { fileURLToPath, pathToFileURL } from "node:url";
+import type { Findings } from "../../packages/sim/src/cli/experiment.ts";
 import { copyBundle, ROOT } from "../cluster/bundle.ts";
 import { etcdVersion, startEtcd } from "../cluster/etcd.ts";
 import { type Members, startReplicas } from "../cluster/members.ts";
@@ -42,17 +44,17 @@ interface Measured extends LoadResult {
   readonly cpu: number;
 }
 
-/** Returns a Markdown table with the median of so many runs. */
-export function benchCompare(runs: number): Promise<string> {
+/** Each figure is the median of so many runs. */
+export function benchCompare(runs: number): Promise<Findings> {
   const exit = (): never => process.exit(130);
   process.once("SIGINT", exit).once("SIGTERM", exit);
   return withBoth(async (systems) => {
-    const lines: string[] = [];
+    const rows: object[] = [];
     for (const load of LOADS) {
-      lines.push(lineOf(load, await measureInTurns(systems, load, runs)));
-      console.error(lines.at(-1));
+      rows.push(rowOf(load, await measureInTurns(systems, load, runs)));
+      console.error(JSON.stringify(rows.at(-1)));
     }
-    return [...HEAD, ...lines, "", `Beside etcd ${etcdVersion() ?? "(not installed)"}.`].join("\n");
+    return { tables: { "": rows }, notes: [`etcd ${etcdVersion() ?? "is not installed"}`] };
   });
 }
 
@@ -103,27 +105,19 @@ export async function measureInTurns(systems: readonly System[], load: Load, run
   };
 }
 
-const HEAD = [
-  "| load | commands/s | etcd | ratio | median ms | etcd | p99 ms | etcd | CPU µs/command | etcd |",
-  "|---|---:|---:|---:|---:|---:|---:|---:|---:|---:|",
-];
-
-function lineOf({ connections, operation, pipeline }: Load, { medians: [own, peer], ratio }: Comparison): string {
-  const name = `${operation}s, ${connections} connection${connections === 1 ? "" : "s"}${pipeline === 1 ? "" : ` × ${pipeline}`}`;
-  const pair = (of: (one: Measured) => number, digits: number): readonly string[] =>
-    [own, peer].map((one) => (one === undefined ? "–" : of(one).toFixed(digits)));
-  const rates = pair(({ perSecond }) => perSecond, 0);
-  const cells = [
-    ...[
-      name,
-      ...rates,
-      peer === undefined ? "–" : ratio.toFixed(2),
-      ...pair(({ median }) => median, 2),
-      ...pair(({ p99 }) => p99, 2),
-    ],
-    ...pair(({ cpu }) => cpu, 0),
-  ];
-  return `| ${cells.join(" | ")} |`;
+function rowOf({ connections, operation, pipeline }: Load, { medians: [own, peer], ratio }: Comparison): object {
+  return {
+    load: `${operation}s, ${connections} connection${connections === 1 ? "" : "s"}${pipeline === 1 ? "" : ` × ${pipeline}`}`,
+    "commands/s": Math.round(own!.perSecond),
+    "etcd: commands/s": peer && Math.round(peer.perSecond),
+    ratio: peer && ratio,
+    "median ms": own!.median,
+    "etcd: median ms": peer?.median,
+    "p99 ms": own!.p99,
+    "etcd: p99 ms": peer?.p99,
+    "CPU µs": Math.round(own!.cpu),
+    "etcd: CPU µs": peer && Math.round(peer.cpu),
+  };
 }
 
 export const medianOf = (values: readonly number[]): number => values.toSorted((a, b) => a - b)[values.length >> 1]!;

@@ -57,6 +57,8 @@ export interface WindowReport {
   readonly slowestMs: number;
   /** The time from the start of the window until a replica with a fault answered a write again; -1 if it did not. */
   readonly backMs: number;
+  /** Acknowledged writes of healthy replicas around the start of the window, as a share of the writes that were due. */
+  readonly course: readonly { readonly afterMs: number; readonly share: number }[];
   /** The longest time for which the load generator itself was delayed. */
   readonly stallMs: number;
   /** Errors on connections to healthy replicas, by kind. */

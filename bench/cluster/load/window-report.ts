@@ -16,6 +16,8 @@ export interface Seen {
   readonly windows: readonly Window[];
 }
 
+const COURSE = { fromMs: -1_000, stepMs: 100, steps: 40 };
+
 export function reportWindow(window: Window, seen: Seen): WindowReport {
   const { errors, stalls, writers } = seen;
   const { from, name, to, unhealthy } = window;
@@ -45,10 +47,24 @@ export function reportWindow(window: Window, seen: Seen): WindowReport {
     replicaPauseMs: longestPause(window, seen, replicas).ms,
     slowestMs,
     backMs: firstAnswerAfterFault(window, seen),
+    course: courseAround(from, healthyWriters),
     stallMs: Math.max(0, ...stalls.filter(({ at, ms }) => at + ms > from && at < to).map(({ ms }) => ms)),
     errors: countByKind(inWindow.filter((error) => !hadFault(error, seen))),
     errorsElsewhere: countByKind(inWindow.filter((error) => hadFault(error, seen))),
   };
+}
+
+function courseAround(start: number, writers: Seen["writers"]): WindowReport["course"] {
+  const { fromMs, stepMs, steps } = COURSE;
+  const count = (times: readonly number[], afterMs: number, ms: number): number =>
+    times.filter((at) => at >= start + afterMs && at < start + afterMs + ms).length;
+  const [dueAt, doneAt] = [writers.flatMap((writer) => writer.dueAt), writers.flatMap((writer) => writer.doneAt)];
+  // Failed writes are not recorded, so the time before the window gives the scheduled rate.
+  const duePerStep = (count(dueAt, fromMs, -fromMs) * stepMs) / -fromMs;
+  return Array.from({ length: steps }, (_, step) => {
+    const afterMs = fromMs + step * stepMs;
+    return { afterMs, share: count(doneAt, afterMs, stepMs) / duePerStep };
+  });
 }
 
 /** Only writes that were due in the window count. Returns -1 if none was answered in it. */

@@ -41,6 +41,17 @@ function jsonLines(text: string) {
 }
 
 describe("the command line", () => {
+  it("--out records the seeds, the machine and the command that gives the same figures again", async () => {
+    const record = async (name: string, ...argv: readonly string[]) => {
+      await run(...argv, "--out", join(directory, name));
+      return JSON.parse(readFileSync(join(directory, name), "utf8"));
+    };
+    const first = await record("first.json", "--scenario", "lost-wakeup", "--seeds", "1..2");
+    expect(first).toMatchObject({ seed: "1..2", machine: { node: process.versions.node } });
+    expect(first.tables["lost-wakeup"]).toMatchObject([{ seed: "1", verdict: "held" }, { seed: "2" }]);
+    expect((await record("second.json", ...first.command.split(" -- ")[1].split(" "))).tables).toEqual(first.tables);
+  });
+
   it.each(["run", "decide", "check"])("%s has help with its options", async (name) => {
     const { code, stdout } = await run(name, "--help");
     expect(code).toBe(EXIT.ok);

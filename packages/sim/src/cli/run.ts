@@ -8,6 +8,7 @@ import { type Outcome, runScenario } from "../run/run-scenario.ts";
 import type { RandomOptions } from "../scenario/random-scenario.ts";
 import { findScenario, RANDOM, RANDOM_SCENARIOS, SCENARIOS } from "../scenario/registry.ts";
 import { type ExitCode, exitCodeOf } from "./exit-code.ts";
+import { writeExperiment } from "./experiment.ts";
 import { type LiveOptions, runLive, sleepUntil } from "./live.ts";
 import { columns, counted, type Io, whole } from "./text.ts";
 
@@ -48,6 +49,7 @@ interface Flags {
   readonly steps?: number;
   readonly history?: string;
   readonly trace?: string;
+  readonly out?: string;
   readonly live?: boolean;
   readonly for?: number;
   readonly json?: boolean;
@@ -65,9 +67,10 @@ export function runCommand(command: Command, io: Io, finish: (code: ExitCode) =>
     .option("--steps <n>", "minimum number of rounds (200)", whole(1, 1_000_000))
     .option("--history <file>", `write the operations of the clients, for "check"`)
     .option("--trace <file>", "write every event, one line each")
+    .option("--out <file>", "write the figures of each seed, with the commit and the machine, as JSON")
     .addOption(
       new Option("--live", "run in real time and print one line a second").conflicts([
-        ...["seeds", "scenario", "steps", "history", "trace", "json"],
+        ...["seeds", "scenario", "steps", "history", "trace", "out", "json"],
       ]),
     )
     .option("--for <seconds>", "duration of --live (16)", whole(1, 3_600))
@@ -78,12 +81,19 @@ export function runCommand(command: Command, io: Io, finish: (code: ExitCode) =>
       if (flags.live) return finish(runLive(liveOptions(flags), io, sleepUntil()));
       if (flags.for !== undefined) fail("option '--for' needs '--live'");
       const scenarios = new ScenarioRunner(flags, fail);
-      if (flags.seeds === undefined) return finish(await runSeed(scenarios, flags, io));
-      const [, first, last] = /^(\d+)\.\.(\d+)$/.exec(flags.seeds) ?? [];
-      const [from, to] = [Number(first), Number(last)];
-      if (!(from <= to && to <= Number.MAX_SAFE_INTEGER)) fail("option '--seeds' needs a range such as 1..500");
-      finish(runSeeds(scenarios, { from, to }, io, flags.json === true));
+      const { json = false, out, seed, seeds } = flags;
+      const code =
+        seeds === undefined ? await runSeed(scenarios, flags, io) : runSeeds(scenarios, rangeOf(seeds, fail), io, json);
+      if (out !== undefined) await scenarios.write(out, seeds ?? String(seed));
+      finish(code);
     });
+}
+
+function rangeOf(seeds: string, fail: (message: string) => never): { from: number; to: number } {
+  const [, first, last] = /^(\d+)\.\.(\d+)$/.exec(seeds) ?? [];
+  const [from, to] = [Number(first), Number(last)];
+  if (!(from <= to && to <= Number.MAX_SAFE_INTEGER)) fail("option '--seeds' needs a range such as 1..500");
+  return { from, to };
 }
 
 function liveOptions({ byzantine = 0, for: seconds = 16, replicas: members = 5, seed, ...flags }: Flags): LiveOptions {
@@ -99,10 +109,13 @@ class ScenarioRunner {
   private readonly options: RandomOptions;
   private readonly words: readonly string[];
   private readonly fail: (message: string) => never;
+  /** Only with `--out`, because a range of seeds can be endless. */
+  private readonly rows: object[] | undefined;
 
-  constructor({ byzantine, crash, replicas, scenario, steps }: Flags, fail: (message: string) => never) {
+  constructor({ byzantine, crash, out, replicas, scenario, steps }: Flags, fail: (message: string) => never) {
     this.name = scenario;
     this.fail = fail;
+    this.rows = out === undefined ? undefined : [];
     const shape = Object.entries({ replicas, crash, byzantine, steps }).filter(([, value]) => value !== undefined);
     if (shape.length > 0 && !RANDOM_SCENARIOS.some(({ name }) => name === scenario)) {
       fail(`option '--${shape[0]![0]}' cannot be used with the scenario ${scenario}, which has a fixed shape`);
@@ -117,12 +130,19 @@ class ScenarioRunner {
   run(seed: number, sink?: (line: string) => void): Outcome {
     const scenario = findScenario(this.name, seed, this.options);
     if (scenario === undefined) return this.fail(`unknown scenario '${this.name}'; "help run" lists the scenarios`);
-    return runScenario(scenario, { seed, ...(sink === undefined ? {} : { sink }) });
+    const outcome = runScenario(scenario, { seed, ...(sink === undefined ? {} : { sink }) });
+    this.rows?.push(rowOf(outcome));
+    return outcome;
+  }
+
+  write(file: string, seeds: string): Promise<void> {
+    const command = this.replay(seeds);
+    return writeExperiment(file, command, seeds, { tables: { [this.name]: this.rows ?? [] }, notes: [] });
   }
 
   /** The command that repeats a run. */
   replay(seed: string): string {
-    return ["npm run sim --", ...this.words, `--seed ${seed}`].join(" ");
+    return ["npm run sim --", ...this.words, `${seed.includes("..") ? "--seeds" : "--seed"} ${seed}`].join(" ");
   }
 }
 
@@ -180,6 +200,18 @@ function runSeeds(
     noProgress: seeds.noProgress.length > 0,
     incomplete: undecided.length + short.length > 0,
   });
+}
+
+function rowOf(outcome: Outcome): object {
+  const { bytes, commits, frames, latency, members, operations, rounds } = outcome.stats;
+  return {
+    seed: outcome.seed,
+    verdict: outcome.verdict === "held" && isIncomplete(outcome) ? "incomplete" : outcome.verdict,
+    ...{ members, rounds, commits, operations, frames, bytes },
+    "median latency, δ": latency?.p50 ?? null,
+    "p99 latency, δ": latency?.p99 ?? null,
+    trace: outcome.traceHash,
+  };
 }
 
 function isIncomplete({ short, undecided }: Outcome): boolean {

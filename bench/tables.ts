@@ -1,0 +1,74 @@
+// Prints tables of figures as Markdown, and compares the tables of two experiments.
+import type { Experiment } from "../packages/sim/src/cli/experiment.ts";
+
+/** Timings of one build differ by this much between runs. */
+const NOISE = 0.1;
+
+/** Many benchmarks round their figures to text. */
+export function numberOf(cell: unknown): number | undefined {
+  const isNumber = typeof cell === "number" || (typeof cell === "string" && /^-?\d+(\.\d+)?$/.test(cell));
+  return isNumber ? Number(cell) : undefined;
+}
+
+export function printCell(cell: unknown): string {
+  if (typeof cell !== "number" || Number.isInteger(cell)) return String(cell ?? "");
+  return cell.toFixed(Math.abs(cell) < 10 ? 2 : 1);
+}
+
+export function printTable(rows: readonly object[]): string {
+  const cells = rows.map((row) => Object.values(row).map(printCell));
+  const columns = Object.keys(rows[0] ?? {});
+  const rules = columns.map((_, at) => (cells.some((row) => numberOf(row[at]) !== undefined) ? "---:" : "---"));
+  const line = (row: readonly string[]): string => `| ${row.join(" | ")} |`;
+  return [line(columns), `|${rules.join("|")}|`, ...cells.map(line)].join("\n");
+}
+
+export function printOrigin({ command, commit, date, machine, seed }: Experiment): string {
+  const { cores, memoryGiB, node, processor, system } = machine;
+  const source = commit === null ? "no commit" : `commit ${commit.replace(/^(.{8})[0-9a-f]*/, "$1")}`;
+  const host = `${cores} cores (${processor}), ${memoryGiB} GiB, ${system}, Node.js ${node}`;
+  return `\`${command}\`: ${source}, seed ${seed}, ${date.slice(0, 10)}; ${host}`;
+}
+
+export interface Difference {
+  readonly table: string;
+  readonly row: string;
+  readonly column: string;
+  readonly before: unknown;
+  readonly after: unknown;
+  readonly ratio: string;
+}
+
+/** Texts that differ, numbers that differ by more than the noise, and rows that only one experiment has. */
+export function differences(before: Experiment, after: Experiment): readonly Difference[] {
+  return keysOfBoth(before.tables, after.tables).flatMap((table) => {
+    const [rowsBefore, rowsAfter] = [byName(before.tables[table]), byName(after.tables[table])];
+    return keysOfBoth(rowsBefore, rowsAfter).flatMap((row): Difference[] => {
+      const [old, now] = [rowsBefore[row], rowsAfter[row]];
+      if (old === undefined || now === undefined)
+        return [{ table, row, column: "all", before: presence(old), after: presence(now), ratio: "" }];
+      return keysOfBoth(old, now).flatMap((column) => {
+        const ratio = (numberOf(now[column]) ?? Number.NaN) / (numberOf(old[column]) ?? Number.NaN);
+        if (old[column] === now[column] || Math.abs(ratio - 1) <= NOISE) return [];
+        const cells = { before: old[column], after: now[column] };
+        return [{ table, row, column, ...cells, ratio: Number.isFinite(ratio) ? ratio.toFixed(2) : "" }];
+      });
+    });
+  });
+}
+
+const keysOfBoth = (one: object, other: object): string[] => Object.keys({ ...one, ...other });
+const presence = (row: object | undefined): string => (row === undefined ? "missing" : "present");
+
+/** Rows with the same first cell get numbers. */
+function byName(rows: readonly object[] = []): Record<string, Record<string, unknown>> {
+  const counts = new Map<string, number>();
+  return Object.fromEntries(
+    rows.map((row) => {
+      const name = printCell(Object.values(row)[0]);
+      const count = (counts.get(name) ?? 0) + 1;
+      counts.set(name, count);
+      return [count === 1 ? name : `${name} (${count})`, { ...row }];
+    }),
+  );
+}

@@ -1,0 +1,140 @@
+// Draws tables and plots from the files in docs/experiments. In a page, `<!-- table NAME -->` and `<!-- end -->` enclose the table
+// of that name. `<!-- table NAME | column | column -->` selects columns, and `<!-- origin NAME -->` says how the table was measured.
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { readExperiment } from "../../bench/read-experiment.ts";
+import { numberOf, printOrigin, printTable } from "../../bench/tables.ts";
+import type { Experiment } from "../../packages/sim/src/cli/experiment.ts";
+import { barChart, lineChart, printNumber } from "./plots.ts";
+
+type Row = Readonly<Record<string, unknown>>;
+
+const ROOT = fileURLToPath(new URL("../..", import.meta.url));
+const EXPERIMENTS = join(ROOT, "docs/experiments");
+const BLOCK = /(<!-- (table|origin|summary) (.+?) -->\n)[\s\S]*?(<!-- end -->)/g;
+
+/** The new text of each plot, and of each page with figures, by its path in the repository. */
+export function figureFiles(): ReadonlyMap<string, string> {
+  const tables = new Tables(readdirSync(EXPERIMENTS).map((name) => readExperiment(join(EXPERIMENTS, name))));
+  const draw = (kind: string, words: string): string => {
+    const [name = "", ...columns] = words.split(" | ");
+    if (kind === "summary") return summary(tables, name === "zh" ? 1 : 0);
+    if (kind === "origin") return `Measured with ${printOrigin(tables.experimentOf(name))}.`;
+    const select = (row: Row): Row => Object.fromEntries(columns.map((column) => [column, cellOf(row, column)]));
+    return printTable(columns.length === 0 ? tables.rows(name) : tables.rows(name).map(select));
+  };
+  const paths = ["", "docs"].flatMap((folder) => readdirSync(join(ROOT, folder)).map((name) => join(folder, name)));
+  const pages = paths
+    .filter((path) => path.endsWith(".md"))
+    .map((path) => [path, readFileSync(join(ROOT, path), "utf8")] as const)
+    .filter(([, text]) => text.search(BLOCK) >= 0)
+    .map(([path, text]) => {
+      const drawn = text.replace(BLOCK, (_, start, kind, words, end) => `${start}\n${draw(kind, words)}\n\n${end}`);
+      return [path, drawn] as const;
+    });
+  const pictures = Object.entries(plots(tables)).map(([name, svg]) => [`docs/pictures/${name}.svg`, svg] as const);
+  return new Map([...pages, ...pictures]);
+}
+
+class Tables {
+  readonly #experiments: readonly Experiment[];
+
+  constructor(experiments: readonly Experiment[]) {
+    this.#experiments = experiments;
+  }
+
+  experimentOf(name: string): Experiment {
+    const found = this.#experiments.filter(({ tables }) => name in tables);
+    if (found.length !== 1)
+      throw new Error(`${found.length} files of docs/experiments have the table "${name}"; one must`);
+    return found[0]!;
+  }
+
+  rows(name: string): readonly Row[] {
+    return this.experimentOf(name).tables[name] as readonly Row[];
+  }
+
+  column(name: string, column: string): readonly number[] {
+    return this.rows(name).map((row) => numberOf(cellOf(row, column))!);
+  }
+
+  /** The number in the first row whose cells, joined by spaces, match the pattern. */
+  figure(name: string, pattern: RegExp, column: string): number {
+    const row = this.rows(name).find((cells) => pattern.test(Object.values(cells).join(" ")));
+    if (row === undefined) throw new Error(`the table "${name}" has no row ${pattern}`);
+    return numberOf(cellOf(row, column))!;
+  }
+
+  get etcd(): string {
+    return this.experimentOf("compare").notes.find((note) => /^etcd \d/.test(note))!;
+  }
+}
+
+function cellOf(row: Row, column: string): unknown {
+  if (!(column in row)) throw new Error(`no column "${column}"; use one of ${Object.keys(row).join(" | ")}`);
+  return row[column];
+}
+
+function plots(tables: Tables): Readonly<Record<string, string>> {
+  const loads = tables.rows("compare").map(({ load }) => String(load));
+  const beside = (column: string) => [
+    { name: "Quorate", values: tables.column("compare", column) },
+    { name: tables.etcd, values: tables.column("compare", `etcd: ${column}`) },
+  ];
+  const kill = (column: string): readonly number[] => tables.column("failover: kill", column);
+  return {
+    rate: barChart("Commands per second", loads, beside("commands/s")),
+    latency: barChart("Median latency, ms", loads, beside("median ms")),
+    failover: lineChart(
+      "Acknowledged writes, % of the scheduled rate",
+      "seconds after kill -9 of a replica; for etcd, of the leader",
+      kill("s"),
+      200,
+      [
+        { name: "Quorate", values: kill("Quorate, %") },
+        { name: tables.etcd, values: kill("etcd, %") },
+      ],
+    ),
+  };
+}
+
+/** The table of the READMEs. Each text is in English and in Chinese. */
+function summary(tables: Tables, language: 0 | 1): string {
+  const rate = (load: RegExp) =>
+    ["commands/s", "etcd: commands/s"].map((column) => tables.figure("compare", load, column));
+  const pause = (system: string, fault: RegExp) => tables.figure(`failover: ${system}`, fault, "longest pause, ms");
+  const ledger = (clients: number, column: string) =>
+    ["ERC-20 transfer", "CometBFT"].map((load) =>
+      tables.figure("ledger", new RegExp(`^4 of 4 ${clients} ${load}`), column),
+    );
+  const cometBft = tables
+    .rows("ledger")
+    .map(({ load }) => String(load))
+    .find((load) => load.startsWith("CometBFT"))!;
+  const rows: readonly (readonly [readonly [string, string], readonly number[], string])[] = [
+    [["writes per second, 1 connection", "每秒写入，1 个连接"], rate(/^writes, 1 conn/), tables.etcd],
+    [["writes per second, 64 connections", "每秒写入，64 个连接"], rate(/^writes, 64 conn/), tables.etcd],
+    [
+      ["linearizable reads per second, 64 connections", "每秒线性一致读取，64 个连接"],
+      rate(/^reads, 64 conn/),
+      tables.etcd,
+    ],
+    [
+      ["pause after `kill -9` of a replica or the leader, ms", "`kill -9` 一个副本或领导者后的停顿，毫秒"],
+      [pause("Quorate", /^`kill -9` of one/), pause("etcd", /^`kill -9` of the leader/)],
+      tables.etcd,
+    ],
+    [
+      ["time of a ledger transaction, 1 client, ms", "一笔账本交易的耗时，1 个客户端，毫秒"],
+      ledger(1, "median ms"),
+      cometBft,
+    ],
+    [["ledger transactions per second, 64 clients", "每秒账本交易，64 个客户端"], ledger(64, "per second"), cometBft],
+  ];
+  return [
+    ["| | Quorate | peer | |", "| | Quorate | 同类系统 | |"][language],
+    "|---|---:|---:|---|",
+    ...rows.map(([label, figures, peer]) => `| ${[label[language], ...figures.map(printNumber), peer].join(" | ")} |`),
+  ].join("\n");
+}
