@@ -32,6 +32,14 @@ describe("examples", () => {
     expect(runExample("presence")).toMatch(/the valve is lost once[\s\S]*seed 3: held/);
   });
 
+  it.runIf(atScale("long")).each<[string, RegExp]>([
+    ["bank", /A replica is killed[\s\S]*the same balances/],
+    ["cache", /stays warm[\s\S]*price 5; queries of the database: 2/],
+    ["market", /alerts: seoul reports 135\n.*alerts: the market moves to 88.4/],
+  ])("%s: the result is right although a replica is killed", (name, output) => {
+    expect(runExample(name)).toMatch(output);
+  });
+
   // These examples check their own results.
   const votes: [string, RegExp][] = [
     ["approval", /release container-7: approved[\s\S]*release container-8: rejected[\s\S]*the diagnosis is migraine/],

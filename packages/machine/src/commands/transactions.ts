@@ -87,7 +87,7 @@ export const transactionCommands: CommandFamily = {
       rules: { keys: ["read"] },
       keys: (words) => parse(words.slice(1), true).keyPositions.map((position) => position + 1),
       summary:
-        "Runs the commands after THEN if all conditions are true, otherwise those after ELSE. Returns 1 or 0, and the replies. If a command fails, the whole transaction is undone.",
+        "Runs the commands after THEN if all conditions are true, otherwise those after ELSE. Returns 1 or 0, and the replies. If a command fails, the whole transaction is undone. VALUE compares bytes, not numbers.",
       syntax:
         "TXN [IF {VALUE key = | != | < | > value | REVISION key = | != | < | > revision | EXISTS key | MISSING key | FENCE key token} ...] [THEN words command [argument ...] ...] [ELSE words command [argument ...] ...]",
       examples: [
