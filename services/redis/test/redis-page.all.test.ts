@@ -25,8 +25,8 @@ import { startRedisServer } from "../src/server/redis-server.ts";
 import { SERVER_COMMANDS } from "../src/server/router.ts";
 import { has, run } from "./programs/tools.ts";
 
-const page = readFileSync(new URL("../../../docs/redis.md", import.meta.url), "utf8");
-const tenantsPage = readFileSync(new URL("../../../docs/tenants.md", import.meta.url), "utf8");
+const read = (name: string): string => readFileSync(new URL(`../../../docs/${name}`, import.meta.url), "utf8");
+const page = read("redis.md");
 
 /** A new cluster of three; answers the ports of its Redis servers. */
 async function openCluster(): Promise<readonly number[]> {
@@ -68,7 +68,8 @@ const REASONS = Object.keys({
 describe("docs/redis.md", () => {
   it.skipIf(!has("redis-cli")).for([
     ["itself", page, 12],
-    ["docs/tenants.md", tenantsPage, 5],
+    ["docs/tenants.md", read("tenants.md"), 5],
+    ["docs/users.md", read("users.md"), 3],
   ] as const)("shows what the examples print in %s", async ([, text, least]) => {
     const [ports, examples] = [await openCluster(), consoleExamples(text)];
     expect(examples.length).toBeGreaterThan(least);
