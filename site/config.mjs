@@ -1,0 +1,52 @@
+// The settings of VitePress. The sidebar comes from the index of the documentation.
+import { readFileSync } from "node:fs";
+import { posix } from "node:path";
+import { anchorOf } from "../scripts/anchor.mjs";
+
+export function configure({ base, outDir }) {
+  const lesson = (text, name) => ({ text, link: `/learn/#/${name}`, target: "_self" });
+  return {
+    base,
+    outDir,
+    title: "Quorate",
+    description: "A cluster without a leader, for data, decisions and contracts",
+    head: [["link", { rel: "icon", href: `${base}learn/console/icon.svg` }]],
+    ignoreDeadLinks: [/^http:\/\/(127\.0\.0\.1|localhost)/],
+    markdown: { html: false, attrs: { disable: true }, anchor: { slugify: anchorOf }, config: keepBraces },
+    themeConfig: {
+      logo: "/learn/console/icon.svg",
+      nav: [
+        { text: "Docs", link: "/docs/" },
+        lesson("Tour", "tour"),
+        lesson("Playground", "playground"),
+        { text: "中文", link: "/README.zh" },
+      ],
+      sidebar: sidebar(),
+      search: { provider: "local", options: { detailedView: true, miniSearch: { options: { tokenize } } } },
+    },
+  };
+}
+
+/** Chinese has no spaces between words. The browser gets this function as text, so it uses no other function. */
+function tokenize(text) {
+  const segments = [...new Intl.Segmenter("zh", { granularity: "word" }).segment(text)];
+  return segments.filter(({ isWordLike }) => isWordLike).map(({ segment }) => segment);
+}
+
+/** Vue would evaluate `{{ }}` in code. */
+function keepBraces(markdown) {
+  markdown.renderer.rules.code_inline = (tokens, at) =>
+    `<code v-pre>${markdown.utils.escapeHtml(tokens[at].content)}</code>`;
+}
+
+function sidebar() {
+  const [, ...sections] = readFileSync(new URL("../docs/README.md", import.meta.url), "utf8").split(/^## /m);
+  return sections.map((section) => ({
+    text: section.slice(0, section.indexOf("\n")),
+    collapsed: false,
+    items: [...section.matchAll(/\[([^\]]+)\]\(([^)#]+)\)/g)].map(([, text, target]) => ({
+      text,
+      link: posix.join("/docs", target).replace(/README\.md$|\.md$/, ""),
+    })),
+  }));
+}
