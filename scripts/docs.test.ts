@@ -7,6 +7,9 @@ import { describe, expect, it } from "vitest";
 import { EXIT } from "../packages/node/src/cli/exit-code.ts";
 import { createProgram, runCommand } from "../packages/node/src/cli/program.ts";
 import { main as runSim } from "../packages/sim/src/cli/main.ts";
+import { anchorOf } from "./anchor.mjs";
+import { commandPages } from "./command-pages.ts";
+import { figureFiles } from "./figures/figures.ts";
 import { workspacesOf } from "./workspaces.mjs";
 
 const root = join(dirname(fileURLToPath(import.meta.url)), "..");
@@ -29,13 +32,6 @@ const pages = markdownIn(".").map((path) => ({
 function anchorsOf(text: string): ReadonlySet<string> {
   const headings = [...text.replace(/```[\s\S]*?```/g, "").matchAll(/^#+ (.*)$/gm)];
   return new Set(headings.map(([, heading = ""]) => anchorOf(heading)));
-}
-
-function anchorOf(heading: string): string {
-  return heading
-    .toLowerCase()
-    .replace(/[^\p{Letter}\p{Number}\- _]/gu, "")
-    .replaceAll(" ", "-");
 }
 
 /** Lines of the code blocks that a shell runs, without prompts and comments. */
@@ -62,6 +58,45 @@ describe("documentation", () => {
       if (anchor === undefined) continue;
       expect([...anchorsOf(readFileSync(file, "utf8"))], `${path} links to ${target}#${anchor}`).toContain(anchor);
     }
+  });
+
+  const textOf = (path: string): string => readFileSync(join(root, path), "utf8");
+
+  it("has the tables and plots of the recorded experiments (run `npm run docs` to draw them again)", () => {
+    for (const [path, text] of figureFiles()) expect(textOf(path), path).toBe(text);
+  });
+
+  it.each([
+    ["README.zh.md", "README.md"],
+    ["docs/zh/getting-started.md", "docs/getting-started.md"],
+    ["docs/zh/quorums.md", "docs/quorums.md"],
+  ])("%s has the code, the sections, the figures and the links of %s", (...paths) => {
+    const [chinese, english] = paths.map((path) => {
+      const text = textOf(path);
+      return {
+        code: text
+          .match(/```[\s\S]*?```|`[^`\n]+`/g)
+          ?.map((code) => code.replace(/ +# .*/g, ""))
+          .sort(),
+        sections: text.match(/^#+ /gm),
+        figures: text.match(/(?<=\| )[\d,.]+(?= \|)/g),
+        links: [...text.matchAll(/\]\((.+?)\)/g)].map(([, target]) => basename(target!).replace(".zh", "")).sort(),
+      };
+    });
+    expect(chinese).toEqual(english);
+  });
+
+  it("has each page in the index", () => {
+    const guides = pages.map(({ path }) => path).filter((path) => /^docs\/(?!README|decisions)/.test(path));
+    expect(guides.filter((path) => !textOf("docs/README.md").includes(`(${relative("docs", path)})`))).toEqual([]);
+  });
+
+  it("leads from a use to each example, and names only commands that exist", () => {
+    const uses = textOf("docs/uses.md");
+    for (const { path } of pages) if (/^examples\/.*README/.test(path)) expect(uses).toContain(`(../${path})`);
+    const reference = [...commandPages().values(), textOf("docs/redis.md")].join("\n");
+    for (const [, name] of uses.matchAll(/`([A-Z.]+)`/g))
+      expect(reference).toMatch(new RegExp(`### ${name}\n|\`${name}\``));
   });
 
   it("names only scripts that package.json has", () => {

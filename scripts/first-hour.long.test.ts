@@ -1,0 +1,102 @@
+// Follows the README and the guide for getting started in a new copy of the repository, with the ports that they name.
+// `docs.test.ts` checks that the Chinese pages have the same commands.
+import { execFile, execFileSync } from "node:child_process";
+import { cpSync, existsSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { atEnd, endProcess, isFree, startProcess, temporaryDirectory, waitUntil } from "@quorate/test-kit";
+import { expect, it } from "vitest";
+import { consoleExamples, outputPattern } from "../packages/node/test/cli/console-examples.ts";
+
+const ROOT = fileURLToPath(new URL("..", import.meta.url));
+const START_MS = 600_000;
+/** The process id that the pages show for the first replica. */
+const SHOWN_ID = "7201";
+/** A reader's shell has none of the variables that npm and Vitest set. */
+const env = Object.fromEntries(
+  Object.entries(process.env).filter(
+    ([name]) => !/^(npm_(?!config_(registry|cache|cafile))|VITEST|TEST_|NODE_ENV|INIT_CWD)/.test(name),
+  ),
+);
+
+const read = (path: string): string => readFileSync(join(ROOT, path), "utf8");
+const blocksOf = (page: string, language: string): string[] =>
+  [...page.matchAll(new RegExp(`^\`\`\`${language}\n([\\s\\S]*?)^\`\`\``, "gm"))].map(([, block]) => block!.trim());
+
+function copyRepository(): string {
+  const clone = join(temporaryDirectory("first-hour"), "quorate");
+  const files = execFileSync("git", ["ls-files", "-z", "-co", "--exclude-standard"], { cwd: ROOT, encoding: "utf8" });
+  for (const file of files.split("\0").filter((path) => path !== "" && existsSync(join(ROOT, path))))
+    cpSync(join(ROOT, file), join(clone, file));
+  return clone;
+}
+
+async function shell(script: string, cwd: string): Promise<string> {
+  // The output goes into a pipe, but the pages show that of a terminal.
+  const text = script.replaceAll("redis-cli ", "redis-cli --no-raw ");
+  return (await promisify(execFile)("bash", ["-ec", text], { cwd, env, maxBuffer: 2 ** 26 })).stdout.trim();
+}
+
+/** Starts a command that runs until Ctrl-C, and waits for the text that says so. */
+async function serve(command: string, cwd: string) {
+  const child = startProcess(["bash", "-c", `exec ${command}`], { cwd, env, stdio: ["ignore", "pipe", "pipe"] });
+  atEnd(() => endProcess(child));
+  let output = "";
+  for (const stream of [child.stdout!, child.stderr!]) stream.on("data", (text) => (output += text));
+  await waitUntil(
+    () => output.includes("Ctrl-C") || child.exitCode !== null,
+    () => `${command}: ${output}`,
+    START_MS,
+  );
+  expect(child.exitCode, output).toBeNull();
+  return { output, firstId: /^ +r1 .* (\d+)$/m.exec(output)?.[1] ?? "", stop: () => endProcess(child) };
+}
+
+async function startCluster(page: string, clone: string) {
+  expect(await isFree(7001), "this test needs the ports of npm start").toBe(true);
+  const cluster = await serve("npm start", clone);
+  const withoutIds = (text: string): string => text.replace(/ +\d+$/gm, "");
+  expect(withoutIds(cluster.output)).toContain(withoutIds(blocksOf(page, "text")[0]!).replace(/\s*…$/, ""));
+  for (const { line, output } of consoleExamples(page))
+    expect(await shell(line.replace(SHOWN_ID, cluster.firstId), clone), line).toMatch(outputPattern(output));
+  return cluster;
+}
+
+it("the commands of the README work in a new clone", { timeout: 3 * START_MS }, async () => {
+  const [page, clone] = [read("README.md"), copyRepository()];
+  const [first, contract, ...others] = blocksOf(page, "sh");
+  // `.ci/run` runs `npm test` in a new clone.
+  expect([first!.replace(/ +#.*/g, ""), ...others]).toEqual(["npm start\nnpm test"]);
+  const cluster = await startCluster(page, clone);
+  expect(await (await fetch("http://127.0.0.1:8002/")).text()).toContain("<title>Quorate");
+  await cluster.stop();
+
+  const exchange = await serve(contract!, clone);
+  expect((await fetch(exchange.output.match(/http:\/\/[\d.:]+\/?(?=\s|$)/g)!.at(-1)!)).status).toBe(200);
+  await exchange.stop();
+
+  expect(page).toContain("`npm start -- --ledger`");
+  expect((await serve("npm start -- --ledger", clone)).output).toContain("http://127.0.0.1:8001/eth");
+});
+
+it("the guide for getting started sells each seat once while a replica is killed", {
+  timeout: 2 * START_MS,
+}, async () => {
+  const [page, clone] = [read("docs/getting-started.md"), copyRepository()];
+  const [start, install, sell, kill, ...others] = blocksOf(page, "sh");
+  expect([start, ...others]).toEqual(["npm start"]);
+  const cluster = await startCluster(page, clone);
+  for (const [, line] of page.matchAll(/`((?:curl|npm run quorate) [^`]*greeting)`/g))
+    expect(await shell(line!, clone)).toContain("hello");
+
+  await shell(install!, clone);
+  const shop = join(clone, "../shop");
+  writeFileSync(join(shop, "shop.mjs"), blocksOf(page, "js")[0]!);
+  const seatsOf = (output: string): number =>
+    [...output.matchAll(/has (\d+) seats/g)].reduce((sum, [, seats]) => sum + Number(seats), 0);
+  expect(seatsOf(await shell(sell!, shop))).toBe(10);
+  const output = await shell(kill!.replace(SHOWN_ID, cluster.firstId), shop);
+  expect(seatsOf(output)).toBe(1000);
+  expect(output).toMatch(/\(integer\) 1010$/);
+});
