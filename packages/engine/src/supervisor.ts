@@ -165,8 +165,8 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
       handover,
       loop,
       isBarred,
-      sources: () => observation.feed.sources(members(), observation.isCurrent, loop.now()),
-      misbehaved: (source) => observation.feed.avoid(source, loop.now()),
+      sources: () => observation.choice.sources(members(), observation.isCurrent, loop.now()),
+      misbehaved: (source) => observation.choice.avoid(source, loop.now()),
       verified: (batch, epoch) => observation.verified(batch, epoch),
     });
     this.#source = new Source({
@@ -209,7 +209,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
 
   get peers(): readonly Peer[] {
     const isNeeded = ({ role }: Peer): boolean =>
-      this.#observation.feed.usesMembers || role === "feeder" || role === "observer";
+      this.#observation.choice.usesMembers || role === "feeder" || role === "observer";
     return [...this.#peers.known.values()].filter(isNeeded);
   }
 

@@ -6,11 +6,11 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Fault, MemberCondition } from "@quorate/client/api";
 import type { Access, ClientServer, Instruments, Log, RunningReplica } from "@quorate/server";
 import type { z } from "zod";
-import type { ChangeFeed } from "./change-feed.ts";
 import { percentDecoded } from "./json-reply.ts";
 import type { ClientMemory, HttpLimits, MemoryUser } from "./limits.ts";
 import type { MemberUrls } from "./member-urls.ts";
 import { badRequest, type HttpProblem, problem, type RefusalLog } from "./problem.ts";
+import type { Watches } from "./watches.ts";
 
 /** Causes faults in a local cluster, and starts its new replicas. */
 export interface FaultControls {
@@ -30,7 +30,7 @@ export interface ServerContext {
   readonly access: Access;
   readonly limits: HttpLimits;
   readonly log: Log;
-  readonly feed: ChangeFeed;
+  readonly watches: Watches;
   readonly instruments: Instruments;
   readonly urls: MemberUrls;
   /** Sends a request to the HTTP server of another replica. */

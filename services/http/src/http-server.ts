@@ -23,7 +23,6 @@ import {
   tlsOptions,
 } from "@quorate/server";
 import { WebSocketServer } from "ws";
-import { ChangeFeed } from "./change-feed.ts";
 import { ClientGone, Exchange, type FaultControls, hasBody, type ServerContext } from "./exchange.ts";
 import { authenticate, certifiedUser, Guard } from "./guard.ts";
 import { Admission, ClientMemory, Connections, DEFAULT_HTTP_LIMITS, type HttpLimits } from "./limits.ts";
@@ -32,6 +31,7 @@ import { badRequest, HttpProblem, noSuchPath, problem, RefusalLog } from "./prob
 import { matchRoute, openApiDocument, type RouteMatch } from "./routes.ts";
 import { postToRoute, RouteClient } from "./service-routes.ts";
 import { ClientSocket } from "./socket.ts";
+import { Watches } from "./watches.ts";
 
 const STOPPING = "this replica is stopping; resume on another replica";
 
@@ -111,10 +111,10 @@ class HttpServer implements ClientServer {
     ]);
     this.#log = log;
     this.#fetchOther = fetchForOthers(tls);
-    const feed = new ChangeFeed({ replica, access, limits: this.#limits });
-    instruments.gauge("watchers", "Open watches over HTTP and WebSocket.", (set) => set(feed.count));
+    const watches = new Watches({ replica, access, limits: this.#limits });
+    instruments.gauge("watchers", "Open watches over HTTP and WebSocket.", (set) => set(watches.count));
     instruments.gauge("watch_lag_revisions", "Revisions by which the slowest watch is behind.", (set) =>
-      set(feed.lagRevisions),
+      set(watches.lagRevisions),
     );
     let openApi: string | undefined;
     this.#context = {
@@ -128,7 +128,7 @@ class HttpServer implements ClientServer {
       servers,
       consoleDirectory,
       faults,
-      feed,
+      watches,
       bodies: { bytes: 0 },
       memory,
       refusals: this.#refusals,
@@ -200,7 +200,7 @@ class HttpServer implements ClientServer {
 
   /** Returns the timer that ends the remaining connections. */
   dismiss(): NodeJS.Timeout {
-    this.#context.feed.dismiss(STOPPING);
+    this.#context.watches.dismiss(STOPPING);
     for (const socket of this.#sockets) socket.end();
     return setTimeout(() => {
       for (const socket of this.#sockets) socket.terminate();
@@ -216,7 +216,7 @@ class HttpServer implements ClientServer {
     this.#server.closeIdleConnections();
     clearInterval(this.#pinging);
     this.#context.urls.close();
-    this.#context.feed.close(STOPPING);
+    this.#context.watches.close(STOPPING);
     const cut = this.dismiss();
     // Node does not close connections that become idle after their last response.
     const sweep = setInterval(() => this.#server.closeIdleConnections(), 20);

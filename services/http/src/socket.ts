@@ -7,13 +7,13 @@ import type { ChangeStreamEnd, ChangeStreamEvent, SocketRequest, SocketResponse 
 import { CommandError, type Reply, utf8 } from "@quorate/machine";
 import { auditTo, Connection, type LocalOptions } from "@quorate/server";
 import type { RawData, WebSocket } from "ws";
-import type { Watch } from "./change-feed.ts";
 import { parseJson, type ServerContext } from "./exchange.ts";
 import { replyBytes } from "./json-reply.ts";
 import type { MemoryUser } from "./limits.ts";
 import { badRequest, HttpProblem, WRONG_SECRET } from "./problem.ts";
 import { type FinishedCommand, prepareCommand, toAnswer } from "./run-commands.ts";
 import { socketRequest } from "./schemas.ts";
+import type { Watch } from "./watches.ts";
 
 /** Unanswered commands of one WebSocket, and their bytes. Beyond it, the server stops reading. */
 const PENDING = { pendingMax: 256, pendingBytesMax: 2 * 1024 * 1024 };
@@ -224,7 +224,7 @@ export class ClientSocket implements MemoryUser {
   }
 
   async #startWatch({ id, from, key, prefix, values }: WatchRequest, open: OpenWatch): Promise<void> {
-    const { feed, limits } = this.#server;
+    const { watches, limits } = this.#server;
     const user = this.#connection.actor;
     const isOpen = (): boolean => this.#watches.get(id) === open;
     const send = (event: ChangeStreamEvent | ChangeStreamEnd): boolean => {
@@ -240,7 +240,7 @@ export class ClientSocket implements MemoryUser {
     const refusal = this.#connection.signInRefusal;
     const start: number | ChangeStreamEnd =
       refusal === undefined
-        ? await feed.findStart(user, from, filter)
+        ? await watches.findStart(user, from, filter)
         : { kind: "end", code: "not-allowed", message: refusal };
     if (!isOpen()) return;
     if (typeof start !== "number") {
@@ -248,7 +248,7 @@ export class ClientSocket implements MemoryUser {
       return;
     }
     // Pings already show that the connection works, so a watch needs no heartbeats.
-    open.watch = feed.watch(start, user, filter, { send, heartbeat() {}, end: send });
+    open.watch = watches.watch(start, user, filter, { send, heartbeat() {}, end: send });
     if (!isOpen()) open.watch.stop();
   }
 

@@ -1,15 +1,15 @@
 // `/v1/watch`: changes as server-sent events. A client resumes with the id of the last event, on any replica.
 import type { ChangeStreamEnd, ChangeStreamEvent } from "@quorate/client/api";
 import { byteString } from "@quorate/machine";
-import type { WatchSink } from "./change-feed.ts";
 import type { Exchange } from "./exchange.ts";
 import { badRequest, type HttpProblem, problem } from "./problem.ts";
+import type { WatchSink } from "./watches.ts";
 
 /** How long a client has to read the end of its stream before the connection is cut. */
 const END_TIMEOUT_MS = 2000;
 
 export async function getWatch(exchange: Exchange): Promise<void> {
-  const { feed, limits } = exchange.server;
+  const { watches, limits } = exchange.server;
   const { response } = exchange;
   const user = exchange.user ?? "";
   const key = exchange.queryBytes("key");
@@ -23,13 +23,13 @@ export async function getWatch(exchange: Exchange): Promise<void> {
     prefix: prefix && byteString(prefix),
     values: exchange.queryFlag("values"),
   };
-  const start = await feed.findStart(user, from, filter);
+  const start = await watches.findStart(user, from, filter);
   if (typeof start !== "number") throw problemOfEnd(start);
   if (response.destroyed) return;
   exchange.beginStream("text/event-stream");
   response.socket?.setNoDelay(true);
   const sink = new EventStream(exchange, limits.sendBufferBytesMax);
-  const watch = feed.watch(start, user, filter, sink);
+  const watch = watches.watch(start, user, filter, sink);
   response.on("drain", () => {
     exchange.reserveMemory(response.writableLength);
     watch.resume();

@@ -9,9 +9,9 @@ import type { Tuning } from "../options.ts";
 import { type Divergence, encodeVerdict } from "../order/divergence.ts";
 import type { Log, Loop, Ticket } from "../ports.ts";
 import type { Keys } from "../supervisor-interface.ts";
-import { Feed } from "./feed.ts";
 import { Forwarder } from "./forwarder.ts";
 import { type Batch, Relay } from "./relay.ts";
+import { UpstreamChoice } from "./upstream-choice.ts";
 
 /** The age of a state that no source has confirmed. */
 export const AGE_MS_MAX: Millis = 2 ** 40;
@@ -34,7 +34,7 @@ interface ObservationPorts<T extends Ticket> {
 
 export class Observation<T extends Ticket> {
   readonly #ports: ObservationPorts<T>;
-  readonly feed: Feed;
+  readonly choice: UpstreamChoice;
   readonly forwarder: Forwarder;
   readonly #relay: Relay;
   /** Undefined unless the state names a key of this replica as an observer, also as a removed one. */
@@ -46,13 +46,13 @@ export class Observation<T extends Ticket> {
   constructor(ports: ObservationPorts<T>) {
     const { ends, history, keys, loop, peers, setClock, tuning } = ports;
     this.#ports = ports;
-    this.feed = new Feed(ends, peers, tuning.feederCheckMs, () => (this.self?.feeders.length ?? 0) > 0);
+    this.choice = new UpstreamChoice(ends, peers, tuning.feederCheckMs, () => (this.self?.feeders.length ?? 0) > 0);
     this.#relay = new Relay(ends, keys, tuning.followedBytesMax / 4);
     this.forwarder = new Forwarder({
       loop,
       send: peers.send,
       waitingBytesMax: tuning.waitingBytesMax,
-      upstreams: () => this.feed.upstreams(loop.now()),
+      upstreams: () => this.choice.upstreams(loop.now()),
       isByzantine: () => ends.epoch.fault.byzantine > 0,
       applied: () => ({ index: history.index, isPartial: history.partial !== undefined }),
       setClock,
@@ -76,7 +76,7 @@ export class Observation<T extends Ticket> {
 
   get wakeAt(): Millis {
     const staleAt = this.isCurrent ? this.#ports.follower().currentAt + CURRENT_MS : Number.POSITIVE_INFINITY;
-    return this.self ? Math.min(staleAt, this.feed.wakeAt, this.forwarder.wakeAt) : Number.POSITIVE_INFINITY;
+    return this.self ? Math.min(staleAt, this.choice.wakeAt, this.forwarder.wakeAt) : Number.POSITIVE_INFINITY;
   }
 
   /** Call it when the membership has changed, unless this replica is a member or a learner. */
@@ -118,8 +118,8 @@ export class Observation<T extends Ticket> {
     this.#wasCurrent = this.isCurrent;
     this.forwarder.run(now);
     const follower = this.#ports.follower();
-    const isChanged = this.feed.run(now, this.isCurrent && (follower.isCaughtUp || !follower.needsState));
-    if (isChanged && this.feed.usesMembers) mark("follower-falls-back", { commit: history.index });
+    const isChanged = this.choice.run(now, this.isCurrent && (follower.isCaughtUp || !follower.needsState));
+    if (isChanged && this.choice.usesMembers) mark("follower-falls-back", { commit: history.index });
     return isChanged;
   }
 

@@ -13,7 +13,7 @@ const FALLBACK_MS: Millis = 5000;
 /** While the observer is up to date, it does not ask a source that was silent or sent a false proof. */
 const AVOID_MS: Millis = 60_000;
 
-export class Feed {
+export class UpstreamChoice {
   readonly #ends: Ends;
   readonly #peers: Peers;
   readonly #avoidedUntil = new Map<MemberNumber, Millis>();

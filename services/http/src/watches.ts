@@ -29,7 +29,7 @@ export interface ChangeFilter {
 
 /** The client's side of a watch. */
 export interface WatchSink {
-  /** Returns false if the client's send buffer is full. The feed then waits for `Watch.resume`. */
+  /** Returns false if the client's send buffer is full. The server then waits for `Watch.resume`. */
   send(event: ChangeStreamEvent): boolean;
   /** Called when there was nothing to send for a while. */
   heartbeat(): void;
@@ -44,7 +44,7 @@ export interface Watch {
   stop(): void;
 }
 
-export interface FeedOptions {
+export interface WatchesOptions {
   readonly replica: RunningReplica;
   readonly access: Access;
   readonly limits: Pick<HttpLimits, "deadlineMs" | "heartbeatMs" | "slowMs" | "watchesMax">;
@@ -72,10 +72,10 @@ interface Watcher {
   disconnect?: () => void;
 }
 
-export class ChangeFeed {
+export class Watches {
   readonly #replica: RunningReplica;
   readonly #access: Access;
-  readonly #limits: FeedOptions["limits"];
+  readonly #limits: WatchesOptions["limits"];
   readonly #command: TableEntry;
   readonly #valueCommand: TableEntry;
   readonly #watchers = new Set<Watcher>();
@@ -89,7 +89,7 @@ export class ChangeFeed {
   #wasUnready = false;
   #ended: ChangeStreamEnd | undefined;
 
-  constructor({ replica, access, limits }: FeedOptions) {
+  constructor({ replica, access, limits }: WatchesOptions) {
     this.#replica = replica;
     this.#access = access;
     this.#limits = limits;
