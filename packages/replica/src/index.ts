@@ -36,6 +36,7 @@ export { nodeFiles } from "./disk/log/node-files.ts";
 export { StorageError, type StorageErrorCode } from "./disk/log/storage-error.ts";
 export { SUPERSEDED_FILE, successorOf } from "./disk/log/superseded.ts";
 export { bestState, openStopped, type StoppedState, verifyStates } from "./disk/state/stopped-states.ts";
+export { syncPath } from "./disk/sync-path.ts";
 export type { Cipher } from "./encryption/cipher.ts";
 export { type EncryptionKeys, makeEncryptionKey, parseEncryptionKeys } from "./encryption/encryption-key.ts";
 export type { NextKey } from "./members/key-ring.ts";

@@ -61,6 +61,6 @@ export function messageOf(body: Record<string, unknown>, code: string): string {
   return (text as string).startsWith(`${code} `) ? (text as string).slice(code.length + 1) : (text as string);
 }
 
-function isObject(value: unknown): value is Record<string, unknown> {
+export function isObject(value: unknown): value is Record<string, unknown> {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }

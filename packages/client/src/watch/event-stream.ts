@@ -1,7 +1,9 @@
 // Reads the messages of a watch from a response with server-sent events. It reads only when the caller asks for the next
 // message, so a slow caller applies back-pressure.
+
 import type { Change, ChangeStreamEnd, ChangeStreamEvent } from "../base/api.ts";
 import { orAborted } from "../base/clock.ts";
+import { isObject } from "../request/answers.ts";
 
 export type StreamMessage = ChangeStreamEvent | ChangeStreamEnd;
 
@@ -52,8 +54,4 @@ function isMessage({ changes, code, kind, message, next }: Record<string, unknow
 
 function isChange(change: unknown): change is Change {
   return isObject(change) && Number.isSafeInteger(change["revision"]);
-}
-
-function isObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === "object" && value !== null;
 }

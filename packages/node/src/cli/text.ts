@@ -14,3 +14,8 @@ export function columns(rows: readonly (readonly string[])[]): readonly string[]
 export function counted(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? "" : "s"}`;
 }
+
+/** `2027-01-31 12:00:00 UTC`. */
+export function printTime(unixMs: number): string {
+  return `${new Date(unixMs).toISOString().slice(0, 19).replace("T", " ")} UTC`;
+}

@@ -3,7 +3,7 @@ import type { KeyObject } from "node:crypto";
 import { existsSync } from "node:fs";
 import { open, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
-import { makeKeyPair, readPrivateKey, writePrivateKey } from "@quorate/replica";
+import { makeKeyPair, readPrivateKey, syncPath, writePrivateKey } from "@quorate/replica";
 
 export function writeWholeFile(path: string, text: string): Promise<void> {
   return viaDraft(path, async (draft) => {
@@ -31,6 +31,5 @@ export async function viaDraft(path: string, write: (draft: string) => Promise<v
   await rm(draft, { force: true });
   await write(draft);
   await rename(draft, path);
-  const folder = await open(dirname(path), "r");
-  await folder.sync().finally(() => folder.close());
+  syncPath(dirname(path));
 }

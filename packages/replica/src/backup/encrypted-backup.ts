@@ -7,9 +7,9 @@ import { createWriteStream } from "node:fs";
 import { rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import { pipeline } from "node:stream/promises";
+import { sodium } from "../crypto/sodium.ts";
 import { nodeFiles } from "../disk/log/node-files.ts";
 import { type EncryptionKey, type EncryptionKeys, findKey } from "../encryption/encryption-key.ts";
-import { sodium } from "../encryption/sodium.ts";
 import { ByteReader, fileChunks } from "./byte-reader.ts";
 import { changed, checkHash, frameOf, HASH_BYTES, parseHead, takeFrame } from "./framing.ts";
 

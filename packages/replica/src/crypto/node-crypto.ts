@@ -4,9 +4,9 @@
 // stream of 2 KiB. Only Byzantine mode and changes of members need these functions,
 // so libsodium is loaded at their first use.
 import { hash as digest, type KeyObject } from "node:crypto";
-import { createRequire } from "node:module";
 import { allocateBytes, type Crypto, invariant, SIGNATURE_BYTES } from "@quorate/core";
 import { checkPublicKey, PUBLIC_KEY_BYTES, publicKeyOf } from "./keys.ts";
+import { sodium } from "./sodium.ts";
 
 export interface NodeCryptoOptions {
   /** Left out if nothing is signed: with crash faults only, and in tools that only verify. */
@@ -15,19 +15,9 @@ export interface NodeCryptoOptions {
   readonly publicKeys: readonly Uint8Array[];
 }
 
-interface Sodium {
-  crypto_sign_detached(signature: Uint8Array, message: Uint8Array, secretKey: Uint8Array): void;
-  crypto_sign_verify_detached(signature: Uint8Array, message: Uint8Array, publicKey: Uint8Array): boolean;
-  crypto_stream_chacha20(stream: Uint8Array, nonce: Uint8Array, key: Uint8Array): void;
-}
-
 const HASH_BYTES = 32;
 const SEED_BYTES = 32;
 const NONCE = new Uint8Array(8);
-
-const require = createRequire(import.meta.url);
-let loaded: Sodium | undefined;
-const sodium = (): Sodium => (loaded ??= require("sodium-native") as Sodium);
 
 /** Returns plain arrays: `slice` of a Buffer would share its memory. */
 export function createNodeCrypto({ privateKey, publicKeys }: NodeCryptoOptions): Crypto {

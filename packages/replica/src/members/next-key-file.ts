@@ -1,7 +1,8 @@
 // The next key of a rotation waits in a file beside the key file, and replaces that file when an epoch names it.
-import { closeSync, existsSync, fsyncSync, openSync, renameSync } from "node:fs";
+import { existsSync, renameSync } from "node:fs";
 import { dirname } from "node:path";
 import { readPrivateKeyNow } from "../crypto/keys.ts";
+import { syncPath } from "../disk/sync-path.ts";
 import type { NextKey } from "./key-ring.ts";
 
 export function nextKeyPath(keyPath: string): string {
@@ -15,12 +16,7 @@ export function nextKeyFile(keyPath: string): NextKey {
     adopt(key) {
       if (!readPrivateKeyNow(path).equals(key)) throw new Error(`${path} has changed during the rotation`);
       renameSync(path, keyPath);
-      const directory = openSync(dirname(keyPath), "r");
-      try {
-        fsyncSync(directory);
-      } finally {
-        closeSync(directory);
-      }
+      syncPath(dirname(keyPath));
     },
   };
 }

@@ -2,10 +2,10 @@
 // So a key beside it has never signed a block, and the replica may start a new history with it.
 import type { KeyObject } from "node:crypto";
 import { existsSync, readFileSync, statSync } from "node:fs";
-import { chmod, mkdir, open, rename, rm } from "node:fs/promises";
+import { chmod, mkdir, rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { Genesis } from "@quorate/core";
-import { KeyError, nextKeyPath, readPrivateKey } from "@quorate/replica";
+import { KeyError, nextKeyPath, readPrivateKey, syncPath } from "@quorate/replica";
 import type { Log } from "@quorate/server";
 import { z } from "zod";
 import { printGenesis, readGenesis } from "../../config/genesis-file.ts";
@@ -74,7 +74,7 @@ export class Volume {
   async complete(genesis: Genesis): Promise<void> {
     await writeWholeFile(this.#config.genesis, printGenesis(genesis));
     await rm(this.#record);
-    await sync(dirname(this.#record));
+    syncPath(dirname(this.#record));
   }
 
   get #hasData(): boolean {
@@ -114,7 +114,7 @@ export class Volume {
     const paths = [data, nextKeyPath(key), key].filter((path) => existsSync(path));
     for (const path of paths) {
       await rename(path, path + suffix);
-      await sync(dirname(path));
+      syncPath(dirname(path));
     }
     const moved = paths.map((path) => path + suffix);
     log.warn({ moved, todo: "delete these files when the replica is ready" }, "joining again with a new key");
@@ -143,9 +143,4 @@ async function repairMode(path: string): Promise<void> {
   const found = statSync(path, { throwIfNoEntry: false });
   if (found === undefined || found.uid !== process.getuid?.() || !process.getgroups?.().includes(found.gid)) return;
   if ((found.mode & 0o070) !== 0 && (found.mode & 0o007) === 0) await chmod(path, 0o600);
-}
-
-async function sync(path: string): Promise<void> {
-  const file = await open(path, "r");
-  await file.sync().finally(() => file.close());
 }

@@ -8,7 +8,7 @@ import type {
   ObserverReport,
   PlanStage,
 } from "@quorate/client/api";
-import { columns, counted } from "../text.ts";
+import { columns, counted, printTime } from "../text.ts";
 
 export function printMembers({ epoch, joining, members, observers, tolerance }: MembersReport): string {
   const hasStakes = tolerance.quorum.unit === "stake";
@@ -34,9 +34,9 @@ function observerText({ feeders, up }: ObserverReport): string {
 }
 
 function joiningText({ expiresAt, isObserver, replaces, spareAfterMs, up }: JoiningReport): string {
-  if (isObserver) return `observer, invited until ${timeText(expiresAt!)}`;
+  if (isObserver) return `observer, invited until ${printTime(expiresAt!)}`;
   if (spareAfterMs !== null && expiresAt === null) return `spare after ${spareAfterMs / 1000} s, ${up ? "up" : "down"}`;
-  const state = expiresAt === null ? `learner, ${up ? "catches up" : "down"}` : `invited until ${timeText(expiresAt)}`;
+  const state = expiresAt === null ? `learner, ${up ? "catches up" : "down"}` : `invited until ${printTime(expiresAt)}`;
   return replaces === null ? state : `${state}, replaces ${replaces}`;
 }
 
@@ -91,7 +91,7 @@ export function printChanged(
       ? `${name} is invited as an observer.`
       : `${invitation.name} is invited. When ${when}, it becomes a member${leaves}.`,
     `On its machine, run: ${command} join TOKEN --dir ${invitation.name}`,
-    `The token gives access to all data. It works once, until ${timeText(invitation.expiresAt)}:`,
+    `The token gives access to all data. It works once, until ${printTime(invitation.expiresAt)}:`,
     invitation.token,
     "",
   ].join("\n");
@@ -103,8 +103,4 @@ export function printVote(vote: number, command: string): string {
 
 function quorumText({ quorum: { needed, of, unit } }: PlanStage): string {
   return `${unit === "stake" ? "stake " : ""}${needed} of ${of}`;
-}
-
-function timeText(unixMs: number): string {
-  return `${new Date(unixMs).toISOString().slice(0, 16).replace("T", " ")} UTC`;
 }

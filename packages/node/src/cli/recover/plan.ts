@@ -1,6 +1,6 @@
 // The plan of a recovery: which survivor has the newest data, what may be lost, and what speaks against it.
 import { z } from "zod";
-import { columns } from "../text.ts";
+import { columns, printTime } from "../text.ts";
 
 export interface SurvivorReport {
   readonly name: string;
@@ -115,5 +115,3 @@ export function printPlan(plan: Plan): readonly string[] {
 }
 
 const namesOf = (members: OldCluster["members"]): string => members.map(({ name }) => name).join(", ");
-
-const printTime = (time: number): string => `${new Date(time).toISOString().slice(0, 23).replace("T", " ")} UTC`;

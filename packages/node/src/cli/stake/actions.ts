@@ -14,8 +14,8 @@ import { type Context, commandName } from "../io.ts";
 import { type JoinRequest, joinCluster } from "../join/join-cluster.ts";
 import { bodyOf } from "../member.ts";
 import { RemoteError, type RemoteOptions } from "../remote.ts";
-import { columns } from "../text.ts";
-import { ether, printStake, timeOf } from "./print.ts";
+import { columns, printTime } from "../text.ts";
+import { ether, printStake } from "./print.ts";
 import { Validators } from "./validators.ts";
 
 export interface Options extends RemoteOptions {
@@ -82,7 +82,7 @@ export class StakeActions {
     const unbonding = withdrawals.map(({ amount, candidate, releasedAt }) => [
       nameOf(candidate),
       ether(amount),
-      releasedAt === 0 ? "after the next selection and the unbonding time" : timeOf(releasedAt),
+      releasedAt === 0 ? "after the next selection and the unbonding time" : printTime(1000 * releasedAt),
     ]);
     const lines = [
       ...columns([["candidate", "bonded", "lock", "weight", "fees"], ...bonded]),

@@ -1,6 +1,6 @@
 // The texts of `quorate stake`.
 import type { CandidateReport, StakeReport } from "@quorate/ledger/stake";
-import { columns, counted } from "../text.ts";
+import { columns, counted, printTime } from "../text.ts";
 
 const AWAITS_USERS =
   "No selection changes the seats until an administrator has a key, and each other user has a key or is bound to a member; see docs/stake.md";
@@ -11,9 +11,6 @@ export function ether(wei: bigint | string): string {
   const text = `${digits.slice(0, -18)}.${digits.slice(-18, -12)}`.replace(/\.?0*$/, "");
   return text === "0" && BigInt(wei) > 0n ? "< 0.000001" : text;
 }
-
-export const timeOf = (seconds: bigint | number): string =>
-  `${new Date(1000 * Number(seconds)).toISOString().slice(0, 19).replace("T", " ")} UTC`;
 
 function stateOf({ isActive, isReady, isSlashed, role }: CandidateReport): string {
   const remark = isSlashed ? "slashed" : !isActive ? "leaving" : isReady ? "" : "not ready";
@@ -42,7 +39,7 @@ export function printStake(report: StakeReport): readonly string[] {
     ? `draws ${parameters.seats} candidates`
     : `takes the ${parameters.seats} heaviest candidates`;
   return [
-    `term ${committee.term}: ${counted(committee.stakes.length, "member")}; the selection at ${timeOf(nextSelectionAt)} ${rule}`,
+    `term ${committee.term}: ${counted(committee.stakes.length, "member")}; the selection at ${printTime(1000 * Number(nextSelectionAt))} ${rule}`,
     `owner: ${owner}`,
     ...(report.awaitsUsers ? [AWAITS_USERS] : []),
     "",

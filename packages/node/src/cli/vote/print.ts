@@ -1,7 +1,7 @@
 // Votes as text. A voter decides by this text, so every control character of an opener is escaped.
 import type { Ballot, Vote, VoteSummary } from "@quorate/client/votes";
 import { byteString, quote } from "@quorate/machine";
-import { columns } from "../text.ts";
+import { columns, printTime } from "../text.ts";
 
 type Bytes = string | Uint8Array;
 
@@ -14,13 +14,12 @@ function printWord(word: Bytes): string {
 }
 
 const progress = ({ support, threshold }: VoteSummary): string => `${support} of ${threshold}`;
-const timeOf = (unixMs: number): string => new Date(unixMs).toISOString().replace(/\.\d+Z$/, "Z");
 
 export function printVotes(votes: readonly VoteSummary[]): string {
   if (votes.length === 0) return "no votes";
   const rows = votes.map((vote) => {
     const { id, state, panel, deadline, subject } = vote;
-    return [String(id), state, panel, progress(vote), timeOf(deadline), visible(subject)];
+    return [String(id), state, panel, progress(vote), printTime(deadline), visible(subject)];
   });
   return columns([["id", "state", "panel", "weight", "deadline", "subject"], ...rows]).join("\n");
 }
@@ -35,7 +34,7 @@ export function printVote(vote: Vote): string {
     ["panel", `${vote.panel}, revision ${vote.revision}`],
     ["rule", rule === "median" ? `median of ${length} numbers, tolerates the weight ${tolerated}` : rule],
     ["weight", `${progress(vote)} needed; ${cast} of ${total} has voted`],
-    ["deadline", timeOf(vote.deadline)],
+    ["deadline", printTime(vote.deadline)],
     ...row("opener", opener || null),
     ...row("database", database === 0 ? null : String(database)),
     ...commands("on approval", vote.onApproval),

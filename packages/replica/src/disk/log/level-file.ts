@@ -1,8 +1,9 @@
 // The file `level`: the highest feature level that the replica has seen in its cluster. It is missing until the first raise. It is
 // durable before any data of that level, so an older build can refuse the directory before it opens anything else.
-import { closeSync, existsSync, fsyncSync, openSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { checkLevel, type Level } from "@quorate/core";
+import { syncPath } from "../sync-path.ts";
 import { deviceError } from "./storage-error.ts";
 
 const NAME = "level";
@@ -17,9 +18,9 @@ export function keepLevel(directory: string, level: Level): void {
   try {
     if (readLevel(directory) >= level) return;
     writeFileSync(`${path}.tmp`, `${level}\n`, { mode: 0o600 });
-    sync(`${path}.tmp`);
+    syncPath(`${path}.tmp`);
     renameSync(`${path}.tmp`, path);
-    sync(directory);
+    syncPath(directory);
   } catch (cause) {
     throw deviceError(`write ${path}`, cause);
   }
@@ -28,13 +29,4 @@ export function keepLevel(directory: string, level: Level): void {
 function readLevel(directory: string): Level {
   const path = join(directory, NAME);
   return existsSync(path) ? Number(readFileSync(path, "utf8")) || 0 : 0;
-}
-
-function sync(path: string): void {
-  const file = openSync(path, "r");
-  try {
-    fsyncSync(file);
-  } finally {
-    closeSync(file);
-  }
 }

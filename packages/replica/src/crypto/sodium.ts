@@ -1,9 +1,12 @@
-// The ciphers of libsodium for encryption at rest. The library is loaded at its first use.
+// The functions of libsodium for signatures and for encryption at rest. The library is loaded at its first use.
 import { createRequire } from "node:module";
 
 type Bytes = Uint8Array;
 
 interface Sodium {
+  crypto_sign_detached(signature: Bytes, message: Bytes, secretKey: Bytes): void;
+  crypto_sign_verify_detached(signature: Bytes, message: Bytes, publicKey: Bytes): boolean;
+  crypto_stream_chacha20(stream: Bytes, nonce: Bytes, key: Bytes): void;
   readonly crypto_secretstream_xchacha20poly1305_STATEBYTES: number;
   readonly crypto_secretstream_xchacha20poly1305_HEADERBYTES: number;
   readonly crypto_secretstream_xchacha20poly1305_ABYTES: number;
