@@ -40,7 +40,7 @@ const tasks = {
   release: () => [node(join(root, "scripts/release/prepare.ts"), ...rest)],
   "release:publish": () => [node(join(root, "scripts/release/publish.ts"), ...rest)],
   contracts: () => [],
-  screenshots: () => [node(join(root, "scripts/screenshots.ts"))],
+  screenshots: () => [node(join(root, "scripts/screenshots.ts"), ...rest)],
   docs: () => [node(join(root, "scripts/command-reference.ts"))],
   "level:keep": () => [node(join(root, "scripts/keep-level.ts"))],
   example: ([name = ""] = rest) => {

@@ -3,7 +3,7 @@ import { expect, it } from "vitest";
 import { flawsOf } from "./picture-health.ts";
 
 const HEALTHY = { writes: [0, 400, 410, 390], writeMs: [90, 8, 9, 8], failed: [9, 0, 0, 0] };
-const WARNING: Finding = { severity: "warning", what: "The event loop is late.", todo: "" };
+const WARNING: Finding = { kind: "event-loop-lag", severity: "warning", what: "The event loop is late.", todo: "" };
 
 const flaws = (samples: object, findings: readonly Finding[] = []): readonly string[] =>
   flawsOf({ findings }, { member: "r1", samples: { ...HEALTHY, ...samples } } as unknown as FiguresReport);

@@ -1,10 +1,14 @@
-// Makes the pictures of the documentation: three screenshots of the console, and three rounds of the block graph. It saves
-// none of them unless the cluster is healthy and fast, so run it on an idle machine.
+// Makes the pictures of the documentation in English and Chinese: three screenshots of the console, and three rounds of the block
+// graph. It saves none of them unless the cluster is healthy and fast, so run it on an idle machine.
+//
+// With `--all FOLDER`, it writes every page there instead: in both languages, light and dark, at desktop and phone width. It then
+// fails if a page has a script error or scrolls sideways.
 import { spawnSync } from "node:child_process";
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
+import { parseArgs } from "node:util";
 import type { ExplainReport, FiguresReport } from "@quorate/client/api";
 import { endScope } from "@quorate/test-kit";
 import { findChromium } from "../packages/client/test/browser/chromium.ts";
@@ -19,54 +23,117 @@ const CLIENTS_PER_REPLICA = 4;
 /** Each client sends so many writes and reads at once. */
 const BATCH = 5;
 
+const LANGUAGES = [
+  { locale: "en-GB", folder: "" },
+  { locale: "zh-CN", folder: "zh" },
+] as const;
+const TOUR_STEPS = 12;
+const PAGES = [
+  ...["", "data?key=user:1001", "search", "commands", "votes", "members", "ledger", "administration", "audit"],
+  ...["agreement", "break", "playground", "calculator"],
+  ...Array.from({ length: TOUR_STEPS }, (_, at) => `tour?step=${at + 1}`),
+];
+/** Time in which a page loads its data. */
+const SETTLE_MS = 700;
+
+type Browser = Awaited<ReturnType<typeof openBrowser>>;
+
+const { all } = parseArgs({ options: { all: { type: "string" } } }).values;
 const chromium = findChromium();
 if (chromium === undefined) throw new Error("install Chromium, for example with apt-get install chromium");
-// The console shows the name of its other language.
 if (spawnSync("fc-list", [":lang=zh"], { encoding: "utf8" }).stdout === "")
-  throw new Error("install a font for Chinese, for example with apt-get install fonts-wqy-microhei");
-const pictures = new Map<string, Buffer>();
+  throw new Error("install a font for Chinese, for example with apt-get install fonts-noto-cjk");
 try {
   const [cluster, browser] = await Promise.all([LocalCluster.start(REPLICAS), openBrowser(chromium)]);
   await writeExamples(cluster);
-  // The browser starts before the load, because its start would slow the replicas down.
-  const console = await ConsolePage.open(browser, cluster.url(1), { deviceScaleFactor: 1.5 });
-  const { page } = console;
-  const shoot = async (name: string): Promise<void> => void pictures.set(name, await page.screenshot());
-  await console.go("");
+  if (all === undefined) await shootForDocs(cluster, browser);
+  else await shootAll(cluster, browser, resolve(process.env["INIT_CWD"] ?? "", all));
+} finally {
+  await endScope();
+}
+
+function save(path: string, bytes: Buffer): void {
+  mkdirSync(dirname(path), { recursive: true });
+  writeFileSync(path, bytes);
+}
+
+async function shootForDocs(cluster: LocalCluster, browser: Browser): Promise<void> {
+  const pictures = new Map<string, Buffer>();
+  // The pages open before the load, because their start would slow the replicas down.
+  const consoles = await Promise.all(
+    LANGUAGES.map(async ({ folder, locale }) => {
+      const console = await ConsolePage.open(browser, cluster.url(1), { deviceScaleFactor: 1.5, locale });
+      await console.go("");
+      const shoot = async (name: string, options = {}): Promise<void> =>
+        void pictures.set(join(PICTURES, folder, `${name}.png`), await console.page.screenshot(options));
+      return { console, page: console.page, shoot };
+    }),
+  );
   const stop = new AbortController();
   const loading = load(cluster, stop.signal);
   try {
     await pause(LOAD_MS);
-    await page.locator(".chart canvas").first().waitFor();
     await checkHealth(cluster);
-    await shoot("overview");
+    for (const { page, shoot } of consoles) {
+      await page.locator(".chart canvas").first().waitFor();
+      await shoot("overview");
+    }
     await checkHealth(cluster);
-    await console.go("#/data?key=user:1001");
-    await page.getByText("Format JSON").waitFor();
-    await shoot("data");
+    for (const { console, page, shoot } of consoles) {
+      await console.go("#/data?key=user:1001");
+      await page.locator(".string input[type=checkbox]").waitFor();
+      await page.locator(".tree .size").first().waitFor();
+      await pause(SETTLE_MS);
+      await shoot("data");
+    }
   } finally {
     stop.abort();
     await loading;
   }
-  await console.go("#/playground?seed=3&stakes=1-1-1-1-1&crash=2&delay=25&clients=4&do=900.crash.2");
-  await page.getByRole("button", { name: "Pause" }).click();
-  await page.getByRole("slider", { name: /Time/ }).fill("2600");
-  await shoot("playground");
-
-  await console.go("#/playground?seed=2&stakes=1-1-1-1&crash=1&delay=25&clients=4");
-  await page.getByRole("button", { name: "Pause" }).click();
-  await page.getByRole("slider", { name: /Time/ }).fill("200");
-  const graph = page.locator(".stage canvas").nth(1);
-  await graph.click({ position: { x: 137, y: 95 } });
-  const box = (await graph.boundingBox())!;
-  const text = (await page.locator(".explain-slot").boundingBox())!;
-  const clip = { x: box.x - 8, y: box.y - 4, width: 560, height: text.y - box.y + 34 };
-  pictures.set("three-rounds", await page.screenshot({ clip }));
-  await page.context().close();
-} finally {
-  await endScope();
+  for (const { console, page, shoot } of consoles) {
+    const play = async (run: string, untilMs: number): Promise<void> => {
+      await console.go(`#/playground?${run}&delay=25&clients=4`);
+      await page.getByRole("button", { name: /Pause|暂停/ }).click();
+      await page.locator(".controls input[type=range]").first().fill(String(untilMs));
+    };
+    await play("seed=3&stakes=1-1-1-1-1&crash=2&do=900.crash.2", 2600);
+    await shoot("playground");
+    await play("seed=2&stakes=1-1-1-1&crash=1", 200);
+    const graph = page.locator(".stage canvas").nth(1);
+    await graph.click({ position: { x: 137, y: 95 } });
+    const box = (await graph.boundingBox())!;
+    const text = (await page.locator(".explain-slot").boundingBox())!;
+    await shoot("three-rounds", { clip: { x: box.x - 8, y: box.y - 4, width: 560, height: text.y - box.y + 34 } });
+    await console.close();
+  }
+  for (const [path, bytes] of pictures) save(path, bytes);
 }
-for (const [name, bytes] of pictures) writeFileSync(join(PICTURES, `${name}.png`), bytes);
+
+async function shootAll(cluster: LocalCluster, browser: Browser, folder: string): Promise<void> {
+  const problems: string[] = [];
+  const views = LANGUAGES.flatMap(({ locale }) => [1280, 390].map((width) => ({ locale, width })));
+  await Promise.all(
+    views.map(async ({ locale, width }) => {
+      const console = await ConsolePage.open(browser, cluster.url(1), { locale, viewport: { width, height: 860 } });
+      const { page } = console;
+      for (const path of PAGES) {
+        const name = `${path.replace(/\?(step=|.*)/, "") || "overview"}-${locale.slice(0, 2)}-${width}`;
+        await console.go(`#/${path}`);
+        await page.locator("main h1").waitFor();
+        await pause(SETTLE_MS);
+        for (const colorScheme of ["light", "dark"] as const) {
+          await page.emulateMedia({ colorScheme });
+          save(join(folder, `${name}-${colorScheme}.png`), await page.screenshot({ fullPage: true }));
+        }
+        if (Number(await page.evaluate("document.documentElement.scrollWidth")) > width)
+          problems.push(`${name}: it scrolls sideways`);
+        problems.push(...console.problems.splice(0).map((problem) => `${name}: ${problem}`));
+      }
+      await console.close();
+    }),
+  );
+  if (problems.length > 0) throw new Error(`pages have defects:\n${problems.join("\n")}`);
+}
 
 async function checkHealth(cluster: LocalCluster): Promise<void> {
   const flaws: string[] = [];
@@ -87,6 +154,7 @@ async function writeExamples(cluster: LocalCluster): Promise<void> {
   await cluster.redis(3, "ZADD", "board", "120", "ada", "95", "grace", "80", "linus");
   await cluster.redis(4, "RPUSH", "queue:mail", "welcome 1001", "invoice 1002");
   await cluster.redis(5, "LOCK.TRY", "job:report", "worker-3", "3600000");
+  await cluster.redis(1, "XADD", "orders", "*", "item", "tea", "count", "2");
   for (let session = 1; session <= 30; session++) await cluster.redis(1, "SET", `session:${session}`, "open");
 }
 

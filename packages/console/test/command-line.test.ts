@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest";
+import { ReplyParser } from "../src/cluster/resp.ts";
 import { printReply } from "../src/command-line/print-reply.ts";
 import { wordsOf } from "../src/command-line/words.ts";
 
@@ -13,6 +14,20 @@ describe("a command line", () => {
   it.each(['GET "a', "GET 'a", 'GET "a"b'])("refuses %s", (line) => {
     expect(() => wordsOf(line)).toThrow(/quote|missing/);
   });
+});
+
+it("the parser of replies returns the same wherever the bytes are split", () => {
+  const bytes = Buffer.from("+OK\r\n%1\r\n$3\r\na\r\n\r\n*2\r\n,inf\r\n_\r\n>1\r\n$1\r\n\xff\r\n=6\r\ntxt:hi\r\n-ERR no\r\n", "latin1");
+  for (let at = 0; at <= bytes.length; at++) {
+    const parser = new ReplyParser();
+    expect([...parser.push(bytes.subarray(0, at)), ...parser.push(bytes.subarray(at))]).toEqual([
+      { kind: "text", value: "OK" },
+      { kind: "value", value: { map: [["a\r\n", [{ double: "inf" }, null]]] } },
+      { kind: "push", value: [{ base64: "/w==" }] },
+      { kind: "text", value: "hi" },
+      { kind: "value", value: { error: "ERR no" } },
+    ]);
+  }
 });
 
 describe("printReply", () => {

@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { findConflict, survivors } from "../src/learn/counterexample.ts";
+import { followWrite } from "../src/learn/one-write.ts";
 import { parseRun, printRun } from "../src/simulation/link.ts";
 import { Run } from "../src/simulation/run.ts";
 
@@ -41,6 +42,11 @@ describe("the counterexamples of the tour", () => {
     expect(survivors([3, 1, 1, 1, 1], 3)).toEqual([1, 2, 3, 4]);
     expect(survivors(equal(5), 2)).toEqual([0, 1, 2]);
   });
+});
+
+it("the lesson on blocks shows a write with one vote, with two, and committed by three", () => {
+  const states = followWrite().moments.map(([first]) => [first!.blocks[0]!.votes, first!.slots[0]]);
+  expect(states).toEqual([[1, "open"], [2, "open"], [3, "direct"]]);
 });
 
 describe("a link to a run", () => {

@@ -92,6 +92,7 @@ export {
   type Receipt,
 } from "./committee/receipts.ts";
 export { isRegion, oneWayDelayMs, REGIONS, type RegionName } from "./committee/regions.ts";
+export { printTolerance, type StakeWords, stakeWords } from "./committee/stake-words.ts";
 export { type CryptoTask, ProofError, ReceiptVerifier, type Verification } from "./committee/verifier.ts";
 export {
   encodeGenesis,

@@ -129,7 +129,7 @@ describe("a change of the members", () => {
     ["MEMBER.REMOVE r1", /lowers the tolerance from 1 stopped and 0 Byzantine members to 0 and 0/],
     ["MEMBER.SET r1 STAKE 5", /lowers the tolerance/],
     ["MEMBER.REMOVE r9", /no member 'r9'; the members are r1, r2, r3/],
-    ["MEMBER.FAULTS 2 0", /need a total stake of 5, but the members would have 3/],
+    ["MEMBER.FAULTS 2 0", /need 5 members, but the cluster would have 3/],
     ["MEMBER.SET r1 STAKE 2147483647 FORCE", /stakes may add up/],
     ["MEMBER.SET r1 ADDRESS host", /host:port/],
     [`MEMBER.SET r1 KEY ${key(2)} ${signature(2)}`, /belongs to 'r2'/],

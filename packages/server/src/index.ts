@@ -74,6 +74,7 @@ export {
   listenAt,
   mayHaveClient,
   ServerError,
+  type Tunnel,
 } from "./server.ts";
 export type { Founder, GenesisSection, RouteHost, ServerDefinition, ServerHost, Service } from "./service.ts";
 export { addressSchema, commaList, listenSchema, MEMBER_ADDRESSES, type Setting } from "./settings.ts";

@@ -1,6 +1,7 @@
 // A server accepts clients for a replica, in one protocol.
-import type { Server } from "node:net";
-import type { ClientsReport } from "@quorate/client/api";
+import type { Server, Socket } from "node:net";
+import type { Duplex } from "node:stream";
+import type { ClientsReport, CommandSummary } from "@quorate/client/api";
 import type { MemberNumber } from "@quorate/core";
 import { printAddress } from "./address.ts";
 import type { ServerTls } from "./certificates.ts";
@@ -15,12 +16,22 @@ export interface ClientServer {
   readonly connections: number;
   /** Set if administrators can list and disconnect the clients. */
   readonly clients?: ClientControls;
+  /** Set if clients can reach the server through a WebSocket of the HTTP server. */
+  readonly tunnel?: Tunnel;
   /** Uses this certificate for new connections. Throws if it is invalid, or if the server has no TLS. */
   renewCertificate(tls: ServerTls): void;
   /** Gives running commands a moment to finish, then closes the present connections. Called when the replica is removed. */
   dismiss?(): void;
   /** Accepts no new clients, gives running commands a moment to finish, then closes. May be called twice. */
   close(): Promise<void>;
+}
+
+/** Takes connections that another server carries. They are clients like those of the server's own port. */
+export interface Tunnel {
+  /** The commands that the server answers itself. */
+  readonly commands: readonly CommandSummary[];
+  /** `carrier` has the client's address and certificate. Returns undefined if the server refuses the client, and ends the stream. */
+  accept(stream: Duplex, carrier: Socket): { readonly isAllowedIn: boolean } | undefined;
 }
 
 /** What administrators see of a server's clients. */

@@ -3,7 +3,7 @@
 // Node.js offers this as the option `onread`, but only for sockets that a program dials. This module sets the same fields on any
 // socket. If a version of Node.js lacks them, the socket stays a plain stream.
 import { Socket } from "node:net";
-import { Readable } from "node:stream";
+import { type Duplex, Readable } from "node:stream";
 
 interface SocketInternals {
   readonly _handle?: { useUserBuffer?(buffer: Uint8Array): void } | null;
@@ -16,7 +16,7 @@ const [BUFFER, CALLBACK] = ["kBuffer", "kBufferCb"].map((name) => fields.find((f
 
 /** As `socket.on("data", listener)`. Other listeners of this event do not get all data. With `borrows`, the bytes are valid only during the call. */
 export function onInput(
-  socket: Socket,
+  socket: Duplex,
   listener: (bytes: Buffer) => void,
   { borrows = false }: { readonly borrows?: boolean } = {},
 ): void {

@@ -342,7 +342,7 @@ class Solo implements SoloReplica {
     return {
       healthy: false,
       summary: what,
-      findings: [{ severity: "critical", what, todo: "call refuse(undefined)" }],
+      findings: [{ kind: "not-ready", severity: "critical", what, todo: "call refuse(undefined)" }],
       waiting: [],
     };
   }

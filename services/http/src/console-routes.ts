@@ -1,5 +1,5 @@
 // Routes for the console: figures of this replica and of the others, and the list of commands.
-import type { ClusterReport, CommandSummary, FiguresReport } from "@quorate/client/api";
+import type { ClusterReport, CommandList, CommandSummary, FiguresReport } from "@quorate/client/api";
 import type { EpochMember } from "@quorate/core";
 import { isGuarded } from "@quorate/server";
 import type { Exchange } from "./exchange.ts";
@@ -63,7 +63,8 @@ export function getCommands(exchange: Exchange): void {
   const commands = [...exchange.server.replica.commands.values()].map(
     ({ flags, name, summary, syntax }): CommandSummary => ({ name, syntax, summary, isWrite: flags.includes("write") }),
   );
-  exchange.sendJson(200, { commands });
+  const tunnels = exchange.server.servers.flatMap(({ name, tunnel }) => (tunnel ? [[name, tunnel.commands]] : []));
+  exchange.sendJson(200, { commands, tunnels: Object.fromEntries(tunnels) } satisfies CommandList);
 }
 
 function ownFigures(exchange: Exchange): FiguresReport {

@@ -22,7 +22,7 @@ import {
   showCertificate,
   tlsOptions,
 } from "@quorate/server";
-import { WebSocketServer } from "ws";
+import { type WebSocket, WebSocketServer } from "ws";
 import { ChangeFeed } from "./change-feed.ts";
 import { ClientGone, Exchange, type FaultControls, hasBody, type ServerContext } from "./exchange.ts";
 import { authenticate, certifiedUser, Guard } from "./guard.ts";
@@ -32,6 +32,7 @@ import { badRequest, HttpProblem, noSuchPath, problem, RefusalLog } from "./prob
 import { matchRoute, openApiDocument, type RouteMatch } from "./routes.ts";
 import { postToRoute, RouteClient } from "./service-routes.ts";
 import { ClientSocket } from "./socket.ts";
+import { isTunnelPath, TunnelClient, tunnelAt } from "./tunnel.ts";
 
 const STOPPING = "this replica is stopping; resume on another replica";
 
@@ -60,6 +61,8 @@ export async function startHttpServer(options: HttpServerOptions): Promise<Clien
 
 const SOCKET_PATH = "/v1/ws";
 
+type SocketClient = ClientSocket | RouteClient | TunnelClient;
+
 class HttpServer implements ClientServer {
   readonly name = "http";
   address = "";
@@ -75,7 +78,7 @@ class HttpServer implements ClientServer {
   readonly #upgrades: WebSocketServer;
   /** The routes of other services, by path. */
   readonly #routes: ReadonlyMap<string, Route>;
-  readonly #sockets = new Set<ClientSocket | RouteClient>();
+  readonly #sockets = new Set<SocketClient>();
   #fetchOther: typeof fetch;
   #pinging: NodeJS.Timeout | undefined;
   #closing: Promise<void> | undefined;
@@ -327,8 +330,8 @@ class HttpServer implements ClientServer {
     socket.on("error", () => socket.destroy());
     // Clients may offer other protocols, such as h2c. Answer those in HTTP/1.1.
     const exchange = new Exchange(this.#context, request, responseOn(request, socket));
-    const served = this.#routes.get(exchange.path);
-    if (!isForSockets(request) || (exchange.path !== SOCKET_PATH && served === undefined)) {
+    const { path } = exchange;
+    if (!isForSockets(request) || !(path === SOCKET_PATH || isTunnelPath(path) || this.#routes.has(path))) {
       // Node does not parse the body of an upgrade request.
       if (hasBody(request)) exchange.sendProblem(badRequest("send requests with a body without an Upgrade header"));
       else await this.#handle(request, exchange.response);
@@ -342,25 +345,35 @@ class HttpServer implements ClientServer {
           problem("OVERLOADED", "this replica accepts no more WebSockets; use another one"),
           request,
         );
-      // Browsers cannot send this header with a WebSocket; at `/v1/ws`, they sign in by a message.
-      const signsInLater = served === undefined && request.headers.authorization === undefined;
-      const user = signsInLater ? certifiedUser(exchange) : await this.#authenticate(exchange);
+      const serve = await this.#admitSocket(exchange);
       this.#connections.begin(socket);
       exchange.response.detachSocket(socket);
       socket.setTimeout(0);
       this.#upgrades.handleUpgrade(request, socket, head, (webSocket) => {
-        const client =
-          served !== undefined
-            ? new RouteClient(served, webSocket, this.#context, user)
-            : new ClientSocket(webSocket, request.socket.remoteAddress, this.#context, user);
+        const client = serve(webSocket);
         this.#sockets.add(client);
         webSocket.once("close", () => this.#sockets.delete(client));
-        this.#requests.inc({ route: exchange.path, code: "101" });
+        this.#requests.inc({ route: path, code: "101" });
         if (this.#closing !== undefined) client.end();
       });
     } catch (error) {
       this.#sendError(exchange, error);
     }
+  }
+
+  /** Returns the function that serves the WebSocket. Throws an `HttpProblem` if the client may not open it. */
+  async #admitSocket(exchange: Exchange): Promise<(webSocket: WebSocket) => SocketClient> {
+    const { path, request, server } = exchange;
+    if (isTunnelPath(path)) {
+      const tunnel = tunnelAt(path, server);
+      return (webSocket) => new TunnelClient(tunnel, webSocket, request.socket, server);
+    }
+    const served = this.#routes.get(path);
+    // Browsers cannot send this header with a WebSocket; at `/v1/ws`, they sign in by a message.
+    const signsInLater = served === undefined && request.headers.authorization === undefined;
+    const user = signsInLater ? certifiedUser(exchange) : await this.#authenticate(exchange);
+    if (served !== undefined) return (webSocket) => new RouteClient(served, webSocket, server, user);
+    return (webSocket) => new ClientSocket(webSocket, request.socket.remoteAddress, server, user);
   }
 
   /** Answers bytes that Node could not parse as a request. */

@@ -9,6 +9,7 @@ import {
   createCommittee,
   type EpochMember,
   lowersTolerance,
+  stakeWords,
   toleranceOf,
 } from "@quorate/core";
 import { problem } from "./problem.ts";
@@ -42,13 +43,12 @@ export function stageOf({ failed, ...composition }: Situation): PlanStage {
   const { members } = composition;
   const { quorum, total } = createCommittee(composition).thresholds;
   const stakes = members.filter(({ number }) => !failed.has(number)).map(({ stake }) => stake);
+  const { atLeast, atMost, isWeighted } = stakeWords(members);
   const spare = stakes.reduce((sum, stake) => sum + stake, 0) - quorum;
   return {
     members: members.map(({ name }) => name),
     failed: members.filter(({ number }) => failed.has(number)).map(({ name }) => name),
-    quorum: members.some(({ stake }) => stake !== members[0]!.stake)
-      ? { unit: "stake", needed: quorum, of: total }
-      : { unit: "members", needed: Math.ceil(quorum / members[0]!.stake), of: members.length },
+    quorum: { unit: isWeighted ? "stake" : "members", needed: atLeast(quorum), of: atMost(total) },
     tolerates: toleranceOf(composition).stopped.any,
     failuresLeft: spare < 0 ? -1 : countWithin(stakes, spare).any,
   };

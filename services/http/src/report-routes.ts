@@ -4,6 +4,7 @@
 // its quorum, one after the other.
 import { once } from "node:events";
 import { setImmediate } from "node:timers/promises";
+import { stakeWords } from "@quorate/core";
 import type { Exchange } from "./exchange.ts";
 import { refuseKeySignIn } from "./guard.ts";
 import { problem } from "./problem.ts";
@@ -30,14 +31,15 @@ export async function getLive(exchange: Exchange): Promise<void> {
 export function getReady(exchange: Exchange): void {
   const { replica, isClosing } = exchange.server;
   const { ready, why } = replica.ready();
-  const { mode, quorum, storage } = replica.status();
+  const { members, mode, quorum, storage } = replica.status();
+  const { atLeast, atMost, print } = stakeWords(members);
   sendChecks(exchange, [
     { name: "serving", ok: !isClosing(), why: "the server is closing" },
     { name: "mode", ok: mode === "normal", why: `the replica is ${mode}` },
     {
       name: "quorum",
       ok: quorum.reached,
-      why: `stake ${quorum.reachable} of the ${quorum.needed} needed is reachable`,
+      why: `the replica reaches ${print(atMost(quorum.reachable))} of the ${atLeast(quorum.needed)} needed`,
     },
     { name: "storage", ok: storage.pressure !== "hard", why: "the disk is full" },
     { name: "ready", ok: ready, why },

@@ -310,6 +310,21 @@ export const ROUTES: readonly Route[] = [
   },
   {
     method: "GET",
+    path: "/v1/tunnels/{server}",
+    summary: "Open a WebSocket that carries a connection to another server of this replica. Sign in as on its port.",
+    parameters: [{ name: "server", in: "path", type: "string", description: "The name of the server: redis." }],
+    responses: {
+      101: { description: "The WebSocket is open. Its messages are the bytes of the connection." },
+      426: {
+        description: "The request is not a WebSocket upgrade.",
+        content: { "application/problem+json": "Problem" },
+      },
+    },
+    isPublic: true,
+    handle: refuseWithoutUpgrade,
+  },
+  {
+    method: "GET",
     path: "/v1/status",
     summary: "Get the status of this replica, and of the other members as it sees them.",
     responses: { 200: json("The status.", "StatusReport") },
@@ -373,7 +388,7 @@ export const ROUTES: readonly Route[] = [
   {
     method: "GET",
     path: "/v1/figures",
-    summary: "Get samples of rates, latencies and sizes of the last hour.",
+    summary: "Get samples of rates, latencies and sizes of the last hour, and recent events.",
     parameters: [AFTER],
     responses: { 200: json("The samples, oldest first.", "FiguresReport") },
     handle: getFigures,

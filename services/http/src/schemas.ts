@@ -5,15 +5,17 @@ import type {
   ChangeStreamEnd,
   ChangeStreamEvent,
   ClientsReport,
+  ClusterEvent,
   ClusterReport,
+  CommandList,
   CommandRequest,
-  CommandSummary,
   CommandsRequest,
   CommandsResponse,
   EndsReport,
   ExplainReport,
   FaultRequest,
   FiguresReport,
+  FindingKind,
   GraphReport,
   JsonReply,
   JsonWord,
@@ -350,11 +352,13 @@ export const explainReport: z.ZodType<ExplainReport> = z.strictObject({
   summary: z.string(),
   findings: z.array(
     z.strictObject({
+      kind: z.string() as z.ZodType<FindingKind>,
       severity: z.enum(["critical", "warning", "note"]),
       what: z.string(),
       rule: z.exactOptional(z.string()),
       members: z.exactOptional(z.array(z.string())),
       forMs: z.exactOptional(z.number()),
+      amount: z.exactOptional(z.number()),
       todo: z.string(),
     }),
   ),
@@ -363,8 +367,24 @@ export const explainReport: z.ZodType<ExplainReport> = z.strictObject({
 
 const column = z.array(z.number().nullable());
 
+const clusterEvent: z.ZodType<ClusterEvent> = z.union([
+  z.strictObject({ time: whole, kind: z.enum(["started", "quorum-lost", "quorum-regained"]) }),
+  z.strictObject({ time: whole, kind: z.enum(["member-down", "member-up"]), name: z.string() }),
+  z.strictObject({
+    time: whole,
+    kind: z.literal("epoch"),
+    epoch: whole,
+    added: z.array(z.string()),
+    removed: z.array(z.string()),
+  }),
+  z.strictObject({ time: whole, kind: z.literal("level"), level: whole }),
+]);
+
 const figuresReport: z.ZodType<FiguresReport> = z.strictObject({
   member: z.string(),
+  version: z.exactOptional(z.string()),
+  freeBytes: z.exactOptional(z.number()),
+  events: z.exactOptional(z.array(clusterEvent)),
   ready: z.boolean(),
   mode: z.enum(MODES),
   appliedIndex: whole,
@@ -447,10 +467,13 @@ const clientsReport: z.ZodType<ClientsReport> = z.strictObject({
   slow: z.array(z.strictObject({ at: whole, tookMs: z.number(), address: z.string(), command: z.string() })),
 });
 
-const commandList: z.ZodType<{ readonly commands: readonly CommandSummary[] }> = z.strictObject({
-  commands: z.array(
-    z.strictObject({ name: z.string(), syntax: z.string(), summary: z.string(), isWrite: z.boolean() }),
-  ),
+const commandSummaries = z.array(
+  z.strictObject({ name: z.string(), syntax: z.string(), summary: z.string(), isWrite: z.boolean() }),
+);
+
+const commandList: z.ZodType<CommandList> = z.strictObject({
+  commands: commandSummaries,
+  tunnels: z.record(z.string(), commandSummaries),
 });
 
 /** The schemas by their names in `/openapi.json`. */

@@ -29,7 +29,7 @@ describe("health checks", () => {
     const { fetch, replica } = await openServer({ members: 3, fault: { crash: 1, byzantine: 0 } });
     replica.refuse("no-quorum");
     const { text } = await fetch("/readyz?verbose");
-    expect(text).toContain("[+] mode\n[-] quorum: stake 1 of the 2 needed is reachable\n[+] storage\n");
+    expect(text).toContain("[+] mode\n[-] quorum: the replica reaches 1 member of the 2 needed\n[+] storage\n");
     expect(text.endsWith("not ok\n")).toBe(true);
     expect((await fetch("/livez?verbose=true")).text).toBe("[+] alive\nok\n");
   });
@@ -253,6 +253,7 @@ async function requestAll({ fetch, command }: OpenServer): Promise<readonly (rea
     ["delete", "/v1/votes/{id}", await fetch("/v1/votes/1", { method: "DELETE" })],
     ["get", "/v1/watch", await fetch("/v1/watch?from=9999")],
     ["get", "/v1/ws", await fetch("/v1/ws")],
+    ["get", "/v1/tunnels/{server}", await fetch("/v1/tunnels/redis")],
     ["get", "/v1/status", await fetch("/v1/status")],
     ["get", "/v1/explain", await fetch("/v1/explain")],
     ["get", "/v1/figures", await fetch("/v1/figures")],

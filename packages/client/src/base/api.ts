@@ -389,9 +389,27 @@ export type FigureName =
   | "logBytes"
   | "keys";
 
-/** The response of `GET /v1/figures`: samples of the last hour, oldest first. */
+/** What a replica has seen. `time` is in Unix milliseconds. */
+export type ClusterEvent = { readonly time: number } & (
+  | { readonly kind: "started" | "quorum-lost" | "quorum-regained" }
+  | { readonly kind: "member-down" | "member-up"; readonly name: string }
+  | {
+      readonly kind: "epoch";
+      readonly epoch: number;
+      readonly added: readonly string[];
+      readonly removed: readonly string[];
+    }
+  | { readonly kind: "level"; readonly level: number }
+);
+
+/** The response of `GET /v1/figures`: samples of the last hour, oldest first. Older versions lack the optional fields. */
 export interface FiguresReport {
   readonly member: string;
+  readonly version?: string;
+  /** On the file system of the data directory; missing if it cannot be read. */
+  readonly freeBytes?: number;
+  /** The newest events since the replica started, oldest first. */
+  readonly events?: readonly ClusterEvent[];
   readonly ready: boolean;
   readonly mode: StatusReport["mode"];
   readonly appliedIndex: number;
@@ -496,7 +514,13 @@ export interface GraphReport {
   readonly rounds: readonly GraphRound[];
 }
 
-/** An element of the response of `GET /v1/commands`. */
+/** The response of `GET /v1/commands`. */
+export interface CommandList {
+  readonly commands: readonly CommandSummary[];
+  /** By the name of a server: the further commands at `/v1/tunnels/NAME`. */
+  readonly tunnels: Readonly<Record<string, readonly CommandSummary[]>>;
+}
+
 export interface CommandSummary {
   readonly name: string;
   readonly syntax: string;
@@ -504,8 +528,52 @@ export interface CommandSummary {
   readonly isWrite: boolean;
 }
 
+/** Identifies a finding for programs. The words of a finding may change. */
+export type FindingKind =
+  | "no-quorum"
+  | "members-down"
+  | "equivocation"
+  | "false-signature"
+  | "member-behind"
+  | "slow-link"
+  | "late-blocks"
+  | "clock-offset"
+  | "not-ready"
+  | "logs-lost"
+  | "halted"
+  | "suspicious"
+  | "recovering"
+  | "restoring"
+  | "disk-full"
+  | "disk-nearly-full"
+  | "undecided"
+  | "applying-behind"
+  | "log-time-ahead"
+  | "event-loop-lag"
+  | "low-durability"
+  | "spare"
+  | "retired"
+  | "leaving"
+  | "epoch-behind"
+  | "unknown-key"
+  | "learner"
+  | "successor"
+  | "successor-claimed"
+  | "learner-catches-up"
+  | "learner-down"
+  | "spare-down"
+  | "feeder-down"
+  | "observer-stale"
+  | "level-possible"
+  | "level-mixed"
+  | "encryption-pending"
+  | "encryption-incomplete"
+  | "unguarded"
+  | "default-user-open";
+
 /** One reason why a replica is slow or does not make progress. */
 export interface Finding {
+  readonly kind: FindingKind;
   readonly severity: "critical" | "warning" | "note";
   /** The problem in one sentence that names members and numbers. */
   readonly what: string;
@@ -514,6 +582,8 @@ export interface Finding {
   readonly members?: readonly string[];
   /** How long the problem has lasted. */
   readonly forMs?: number;
+  /** The measured value in `what`: milliseconds, rounds or commits. */
+  readonly amount?: number;
   /** The recommended action. */
   readonly todo: string;
 }

@@ -67,14 +67,10 @@ export async function run(...words: readonly JsonWord[]): Promise<JsonReply> {
   return reply;
 }
 
-/** Runs the commands atomically if the conditions of TXN hold. Returns whether they did. */
-export async function runIf(
-  conditions: readonly JsonWord[],
-  ...commands: readonly (readonly JsonWord[])[]
-): Promise<boolean> {
-  const then = commands.flatMap((words) => [words.length, ...words]);
-  const reply = await run("TXN", ...(conditions.length > 0 ? ["IF", ...conditions] : []), "THEN", ...then);
-  return (reply as readonly JsonReply[])[0] === 1;
+/** A map of the machine as an object. */
+export function fieldsOf(reply: JsonReply): Readonly<Record<string, JsonReply>> {
+  const { map } = reply as unknown as { readonly map: readonly (readonly [string, JsonReply])[] };
+  return Object.fromEntries(map);
 }
 
 export async function signIn(user: string, secret: string): Promise<void> {
@@ -109,13 +105,15 @@ export function signOut(): void {
   location.reload();
 }
 
-/** Calls `onChange` for the changes of keys with a prefix, from now on. Returns when the stream ends. */
+/** Calls `onChange` for the changes of keys with a prefix, from the call of `onStarted` on. Returns when the stream ends. */
 export async function watch(
   prefix: string,
+  onStarted: () => void,
   onChange: (changes: readonly Change[]) => void,
   stop: AbortSignal,
 ): Promise<void> {
   const response = await send(`v1/watch?prefix=${encodeURIComponent(prefix)}`, undefined, stop);
+  onStarted();
   const decoder = new TextDecoder();
   let text = "";
   for await (const piece of response.body as unknown as AsyncIterable<Uint8Array>) {

@@ -1,11 +1,19 @@
 // The state of the cluster, which every page of the console shows. While the browser tab is hidden, nothing is requested.
 import { computed, signal } from "@preact/signals";
-import type { ClusterReport, ExplainReport, FigureName, FiguresReport, StatusReport } from "@quorate/client/api";
+import type {
+  ClusterEvent,
+  ClusterReport,
+  ExplainReport,
+  FigureName,
+  FiguresReport,
+  StatusReport,
+} from "@quorate/client/api";
 import { isSignInNeeded, RequestError, request } from "./api.ts";
 import { failuresLeft } from "./tolerance.ts";
 
 const REFRESH_MS = 2_000;
 const HISTORY_MS = 3_600_000;
+const EVENTS_MAX = 200;
 
 export type Samples = FiguresReport["samples"];
 
@@ -20,6 +28,8 @@ export interface ReplicaFigures {
 export const status = signal<StatusReport | undefined>(undefined);
 export const explain = signal<ExplainReport | undefined>(undefined);
 export const samples = signal<Samples | undefined>(undefined);
+/** Oldest first. */
+export const events = signal<readonly ClusterEvent[]>([]);
 export const replicas = signal<readonly ReplicaFigures[]>([]);
 /** Null unless `quorate local` runs the cluster. */
 export const conditions = signal<ClusterReport["conditions"]>(null);
@@ -49,6 +59,9 @@ export async function refresh(): Promise<void> {
     status.value = newStatus;
     explain.value = newExplain;
     samples.value = joined(samples.peek(), figures.samples);
+    // Two requests can be under way, and return the same events.
+    const added = figures.events?.filter(({ time }) => time > (events.peek().at(-1)?.time ?? 0)) ?? [];
+    if (added.length > 0) events.value = [...events.peek(), ...added].slice(-EVENTS_MAX);
     replicas.value = cluster.replicas.map((replica) => {
       const before = replicas.peek().find(({ name }) => name === replica.name)?.samples;
       return { ...replica, samples: replica.figures === null ? before : joined(before, replica.figures.samples) };

@@ -1,6 +1,8 @@
 // How to read and change the entries of each type of collection. An entry is a row of cells.
 import type { JsonReply, JsonWord } from "@quorate/client/api";
-import { run, runIf } from "../cluster/api.ts";
+import { printReply } from "../command-line/print-reply.ts";
+import { wordsOf } from "../command-line/words.ts";
+import { run, runIf } from "./database.ts";
 
 export type Cell = JsonWord;
 export type Row = readonly Cell[];
@@ -104,4 +106,23 @@ const list: Collection = {
   },
 };
 
-export const COLLECTIONS: Readonly<Record<string, Collection>> = { hash, list, set, zset };
+/** Newest first. The fields of an entry are written as on the command line. */
+const stream: Collection = {
+  columns: [
+    ["ID, newest first", "ID（从新到旧）"],
+    ["Fields and values", "字段与值"],
+  ],
+  added: [1],
+  sizeCommand: "XLEN",
+  async load(key, from) {
+    const reply = await run("XREVRANGE", key, from === "0" ? "+" : `(${from}`, "-", "COUNT", PAGE);
+    const entries = reply as readonly (readonly [id: string, fields: readonly Cell[]])[];
+    const print = (word: Cell) => (typeof word === "string" && /^[^\s"'\\]+$/.test(word) ? word : printReply(word));
+    const rows = entries.map(([id, fields]) => [id, fields.map(print).join(" ")]);
+    return { rows, next: entries.length < PAGE ? undefined : entries.at(-1)![0] };
+  },
+  put: async (key, [, fields]) => await run("XADD", key, "*", ...wordsOf(String(fields))),
+  remove: (key, [id]) => run("XDEL", key, id!),
+};
+
+export const COLLECTIONS: Readonly<Record<string, Collection>> = { hash, list, set, zset, stream };

@@ -1,9 +1,11 @@
-// Keys on the left, the chosen key on the right. Filter and key are part of the URL.
+// Keys on the left, the chosen key on the right. Database, filter and key are part of the URL.
 import { useSignal } from "@preact/signals";
 import { useEffect, useMemo } from "preact/hooks";
-import { timeOfDay } from "../format.ts";
+import { count, timeOfDay } from "../format.ts";
 import { t } from "../preferences.ts";
 import { query, replaceQuery } from "../route.ts";
+import { countKeys, database, disconnect } from "./database.ts";
+import { KeyTree } from "./key-tree.tsx";
 import { idOf, KeyList, nameOf, TYPES } from "./keys.ts";
 import { NewKey } from "./new-key.tsx";
 import { Value } from "./value.tsx";
@@ -13,16 +15,20 @@ export function DataBrowser() {
   const type = query.value.get("type") ?? "";
   const key = query.value.get("key");
   const isCreating = useSignal(false);
-  const list = useMemo(() => new KeyList({ prefix, type }), [prefix, type]);
+  const db = database.value === 0 ? "" : String(database.value);
+  const loads = useSignal(0);
+  const list = useMemo(() => new KeyList({ prefix, type }), [db, prefix, type, loads.value]);
+  useEffect(() => disconnect, []);
   useEffect(() => () => list.close(), [list]);
-  const change = (state: { prefix?: string; type?: string; key?: string }) => {
+  const change = (state: { db?: string; prefix?: string; type?: string; key?: string }) => {
     isCreating.value = false;
-    replaceQuery({ prefix, type, key: key ?? "", ...state });
+    replaceQuery({ db, prefix, type, key: key ?? "", ...state });
   };
   return (
     <>
-      <div class="title-row">
+      <div class="title-row data-title">
         <h1>{t("Data", "数据")}</h1>
+        <Databases choose={(index) => change({ db: index, key: "" })} />
         <button type="button" class="primary" onClick={() => (isCreating.value = true)}>
           {t("New key", "新建键")}
         </button>
@@ -50,16 +56,35 @@ export function DataBrowser() {
               ))}
             </select>
           </search>
-          <Keys list={list} chosen={key} choose={(id) => change({ key: id })} />
-          <Changes list={list} choose={(id) => change({ key: id })} />
+          <KeyTree
+            key={`${db} ${prefix}`}
+            list={list}
+            prefix={prefix}
+            chosen={key}
+            choose={(id) => change({ key: id })}
+            reload={() => (loads.value += 1)}
+          />
+          {db === "" && <Changes list={list} choose={(id) => change({ key: id })} />}
         </section>
         <section class="card value" aria-live="polite">
           {isCreating.value ? (
-            <NewKey onDone={(id) => change({ key: id })} onCancel={() => (isCreating.value = false)} />
+            <NewKey
+              onDone={(id) => {
+                list.touch(id);
+                change({ key: id });
+              }}
+              onCancel={() => (isCreating.value = false)}
+            />
           ) : key === null ? (
             <p class="soft hint">{t("Choose a key to see and edit its value.", "选择一个键以查看和编辑其值。")}</p>
           ) : (
-            <Value key={key} name={nameOf(key)} changes={list.changes} onClose={() => change({ key: "" })} />
+            <Value
+              key={`${db} ${loads.value} ${key}`}
+              name={nameOf(key)}
+              changes={list.changes}
+              onChanged={() => list.touch(key)}
+              onClose={() => change({ key: "" })}
+            />
           )}
         </section>
       </div>
@@ -67,47 +92,47 @@ export function DataBrowser() {
   );
 }
 
-interface KeysProps {
-  readonly list: KeyList;
-  readonly chosen: string | null;
-  readonly choose: (id: string) => void;
-}
+const COUNT_EVERY_MS = 3_000;
 
-function Keys({ choose, chosen, list }: KeysProps) {
-  const keys = list.keys.value;
+/** The databases that have keys, with their numbers of keys. */
+function Databases({ choose }: { readonly choose: (index: string) => void }) {
+  const counts = useSignal<ReadonlyMap<number, number> | undefined>(undefined);
+  useEffect(() => {
+    const load = () => {
+      if (!document.hidden)
+        countKeys()
+          .then((found) => (counts.value = found))
+          .catch(() => undefined);
+    };
+    load();
+    const timer = setInterval(load, COUNT_EVERY_MS);
+    return () => clearInterval(timer);
+  }, []);
+  const indexes = [...new Set([0, database.value, ...(counts.value?.keys() ?? [])])].sort((a, b) => a - b);
   return (
-    <div class="card key-list">
-      {list.problem.value !== "" && <p class="problem">{list.problem.value}</p>}
-      {keys.length === 0 && !list.isLoading.value && list.problem.value === "" && (
-        <p class="soft hint">
-          {list.hasMore.value ? t("Nothing found yet.", "尚未找到。") : t("No keys.", "没有键。")}
-        </p>
-      )}
-      <ul>
-        {keys.map(({ name, type }) => {
-          const id = idOf(name);
-          return (
-            <li key={id}>
-              <button type="button" aria-pressed={id === chosen} onClick={() => choose(id)}>
-                <span>{id}</span>
-                <i class={`type ${type}`}>{type}</i>
-              </button>
-            </li>
-          );
-        })}
-      </ul>
-      {(list.hasMore.value || list.isLoading.value) && (
-        <button type="button" class="more" disabled={list.isLoading.value} onClick={() => void list.load()}>
-          {list.isLoading.value ? t("Loading …", "加载中 …") : t("Load more", "加载更多")}
-        </button>
-      )}
-    </div>
+    <select
+      aria-label={t("Database", "数据库")}
+      value={database.value}
+      onChange={(event) => choose(event.currentTarget.value)}
+    >
+      {indexes.map((index) => {
+        const keys = counts.value === undefined ? null : (counts.value.get(index) ?? 0);
+        return (
+          <option key={index} value={index}>
+            {t(
+              `Database ${index}: ${count(keys)} ${keys === 1 ? "key" : "keys"}`,
+              `数据库 ${index}：${count(keys)} 个键`,
+            )}
+          </option>
+        );
+      })}
+    </select>
   );
 }
 
 const SHOWN_CHANGES = 8;
 
-function Changes({ choose, list }: Omit<KeysProps, "chosen">) {
+function Changes({ choose, list }: { readonly list: KeyList; readonly choose: (id: string) => void }) {
   const changes = list.changes.value;
   return (
     <div class="changes">

@@ -2,9 +2,9 @@
 import { useSignal } from "@preact/signals";
 import type { JsonWord } from "@quorate/client/api";
 import { useEffect } from "preact/hooks";
-import { run, runIf } from "../cluster/api.ts";
 import { bytes } from "../format.ts";
 import { t } from "../preferences.ts";
+import { run, runIf } from "./database.ts";
 import type { Attempt } from "./value.tsx";
 
 /** A longer text would make the page slow. A path selects a part of it. */

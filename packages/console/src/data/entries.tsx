@@ -1,11 +1,11 @@
-// The entries of a hash, a list, a set or a sorted set, in pages.
+// The entries of a hash, a list, a set, a sorted set or a stream, in pages.
 import { useSignal } from "@preact/signals";
 import type { JsonWord } from "@quorate/client/api";
 import { useEffect } from "preact/hooks";
-import { run } from "../cluster/api.ts";
 import { count } from "../format.ts";
 import { t } from "../preferences.ts";
 import type { Collection, Row } from "./collections.ts";
+import { run } from "./database.ts";
 import { idOf } from "./keys.ts";
 import type { Attempt } from "./value.tsx";
 
@@ -77,7 +77,7 @@ export function Entries({ attempt, collection, name, revision }: EntriesProps) {
                         }}
                       />
                     ) : (
-                      <span>{idOf(cell)}</span>
+                      <span title={idOf(cell)}>{idOf(cell)}</span>
                     )}
                   </td>
                 ))}

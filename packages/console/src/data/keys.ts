@@ -1,7 +1,8 @@
-// The list of keys: pages of a SCAN, and the live changes that reach it.
-import { signal } from "@preact/signals";
-import type { Answer, Change, JsonReply, JsonWord } from "@quorate/client/api";
-import { request, run, watch } from "../cluster/api.ts";
+// The names of the keys: a SCAN, and the live changes that reach it. The list knows whether it is complete and up to date.
+import { batch, signal } from "@preact/signals";
+import type { Change, JsonWord } from "@quorate/client/api";
+import { watch } from "../cluster/api.ts";
+import { database, readAll, run } from "./database.ts";
 
 export const DOCUMENT = "ReJSON-RL";
 export const TYPES = [
@@ -17,22 +18,30 @@ export const TYPES = [
   "semaphore",
 ] as const;
 
-export interface Key {
-  readonly name: JsonWord;
-  readonly type: string;
-}
-
 export interface Filter {
   readonly prefix: string;
   /** Empty for all types. */
   readonly type: string;
 }
 
-const PAGE = 100;
+export interface KeyFacts {
+  readonly type: string;
+  /** Null if the user may not ask for it. */
+  readonly bytes: number | null;
+  /** In the browser's clock; undefined for a key that never expires. */
+  readonly expiresAt: number | undefined;
+}
+
 const SCANNED_AT_ONCE = 1000;
+/** Without a request for all keys, a scan pauses after so many names, or after this time. */
+const SAMPLE = 5_000;
+const SAMPLE_MS = 3_000;
+/** The memory of the page. */
+export const NAMES_MAX = 500_000;
 const CHANGES_MAX = 50;
-/** A search over many keys pauses after this time, with what it has found. */
-const SEARCH_MS = 2_000;
+/** The list takes in changes at this interval. With more changed keys than the limit, it stops following them. */
+const UPDATE_MS = 500;
+const CHANGED_MAX = 2_000;
 const RETRY_MS = 2_000;
 
 /** Text that identifies a key, also one that is not UTF-8. */
@@ -45,99 +54,154 @@ export function nameOf(id: string): JsonWord {
 }
 
 export class KeyList {
-  readonly keys = signal<readonly Key[]>([]);
+  /** Sorted only if `isComplete`; a sample stays in the order of the scan. */
+  readonly ids = signal<readonly string[]>([]);
+  /** The scan has ended. */
+  readonly isComplete = signal(false);
+  readonly isLoading = signal(true);
+  /** Since when the list misses changes of other clients; undefined while it follows them. */
+  readonly frozenAt = signal<number | undefined>(undefined);
+  /** Of the keys that were shown. */
+  readonly facts = signal<ReadonlyMap<string, KeyFacts>>(new Map());
   readonly changes = signal<readonly Change[]>([]);
-  readonly isLoading = signal(false);
-  /** More keys may follow. */
-  readonly hasMore = signal(false);
   readonly problem = signal("");
   readonly #filter: Filter;
   readonly #stop = new AbortController();
+  readonly #known = new Set<string>();
+  readonly #changed = new Set<string>();
+  /** The keys whose facts were requested, and those for which that is still to do. */
+  readonly #described = new Set<string>();
+  readonly #wanted = new Set<string>();
   #cursor = "0";
 
   constructor(filter: Filter) {
     this.#filter = filter;
-    void this.load();
-    void this.#watch();
+    void this.#start();
   }
 
   close(): void {
     this.#stop.abort();
   }
 
-  /** Adds the next page. */
-  async load(): Promise<void> {
+  /** Continues the scan: for a sample, or to its end. */
+  async load(wantsAll: boolean): Promise<void> {
     const { prefix, type } = this.#filter;
     const pattern = `${prefix.replace(/[\\*?[\]]/g, "\\$&")}*`;
-    const found: JsonWord[] = [];
-    const until = Date.now() + SEARCH_MS;
+    const options = ["MATCH", pattern, "COUNT", SCANNED_AT_ONCE, ...(type === "" ? [] : ["TYPE", type])];
+    const [namesMax, until] = wantsAll ? [NAMES_MAX, Infinity] : [SAMPLE, Date.now() + SAMPLE_MS];
+    let shownAt = 0;
     this.isLoading.value = true;
     this.problem.value = "";
     try {
       do {
-        const words = [
-          "SCAN",
-          this.#cursor,
-          "MATCH",
-          pattern,
-          "COUNT",
-          prefix === "" && type === "" ? PAGE : SCANNED_AT_ONCE,
-        ];
-        const reply = await run(...words, ...(type === "" ? [] : ["TYPE", type]));
-        const [cursor, names] = reply as readonly [string, readonly JsonWord[]];
+        const [cursor, names] = (await run("SCAN", this.#cursor, ...options)) as readonly [string, readonly JsonWord[]];
+        // The page may show another database now.
+        if (this.#stop.signal.aborted) return;
         this.#cursor = cursor;
-        found.push(...names);
-      } while (this.#cursor !== "0" && found.length < PAGE && Date.now() < until);
-      await this.#add(found);
-      this.hasMore.value = this.#cursor !== "0";
+        for (const name of names) this.#known.add(idOf(name));
+        if (cursor !== "0" && Date.now() > shownAt + UPDATE_MS) {
+          this.ids.value = [...this.#known];
+          shownAt = Date.now();
+        }
+      } while (this.#cursor !== "0" && this.#known.size < namesMax && Date.now() < until);
+      const isComplete = this.#cursor === "0";
+      batch(() => {
+        this.ids.value = isComplete ? [...this.#known].sort() : [...this.#known];
+        this.isComplete.value = isComplete;
+      });
     } catch (error) {
       this.problem.value = (error as Error).message;
     }
     this.isLoading.value = false;
   }
 
-  async #add(names: readonly JsonWord[]): Promise<void> {
-    const known = new Set(this.keys.value.map(({ name }) => idOf(name)));
-    const added = names.filter((name) => !known.has(idOf(name)));
-    const types = await typesOf(added);
-    const { type } = this.#filter;
-    const keys = added
-      .map((name, at) => ({ name, type: types[at]! }))
-      .filter((key) => key.type !== "none" && (type === "" || key.type === type));
-    // Another page or change may have brought the same keys in the meantime.
-    const all = new Map([...this.keys.value, ...keys].map((key) => [idOf(key.name), key]));
-    this.keys.value = [...all.values()].toSorted((a, b) => (idOf(a.name) < idOf(b.name) ? -1 : 1));
+  /** Requests the facts of keys that are shown. */
+  describe(ids: readonly string[]): void {
+    const isIdle = this.#wanted.size === 0;
+    for (const id of ids) if (!this.#described.has(id)) this.#wanted.add(id);
+    if (isIdle && this.#wanted.size > 0) queueMicrotask(() => void this.#describeWanted());
   }
 
-  async #watch(): Promise<void> {
+  /** The key may have been created, changed or deleted. */
+  touch(id: string): void {
+    if (id.startsWith(this.#filter.prefix) || typeof nameOf(id) === "object") this.#changed.add(id);
+  }
+
+  async #describeWanted(): Promise<void> {
+    const ids = [...this.#wanted];
+    this.#wanted.clear();
+    for (const id of ids) this.#described.add(id);
+    const reads = ids.map(nameOf).flatMap((name) => [
+      ["TYPE", name],
+      ["MEMORY", "USAGE", name],
+      ["PTTL", name],
+    ]);
+    const replies = await readAll(reads).catch(() => []);
+    const facts = new Map(this.facts.peek());
+    for (const [at, id] of ids.entries()) {
+      const [type, bytes = null, leftMs = -1] = replies.slice(3 * at, 3 * at + 3) as [string?, number?, number?];
+      if (type === undefined) this.#described.delete(id);
+      else facts.set(id, { type, bytes, expiresAt: leftMs < 0 ? undefined : Date.now() + leftMs });
+      if (type === "none") this.#changed.add(id);
+    }
+    this.facts.value = facts;
+  }
+
+  /** The scan begins after the watch, so that the list misses no change. */
+  async #start(): Promise<void> {
+    if (database.peek() === 0) await new Promise<void>((resolve) => void this.#watch(resolve));
+    else this.#freeze();
+    void this.load(false);
     while (!this.#stop.signal.aborted) {
-      await watch(this.#filter.prefix, (changes) => this.#apply(changes), this.#stop.signal).catch(() => undefined);
-      if (!this.#stop.signal.aborted) await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+      await this.#update().catch(() => this.#freeze());
+      await pause(UPDATE_MS);
     }
   }
 
-  #apply(changes: readonly Change[]): void {
-    this.changes.value = [...changes.toReversed(), ...this.changes.value].slice(0, CHANGES_MAX);
-    if (changes.some(({ event }) => event === "flushall")) this.keys.value = [];
-    const gone = new Set(changes.filter(({ event }) => REMOVALS.has(event)).map(({ key }) => idOf(key)));
-    if (gone.size > 0) this.keys.value = this.keys.value.filter(({ name }) => !gone.has(idOf(name)));
-    // A key that was removed and written again in this group exists; its type decides.
-    const names = new Map(changes.slice(-PAGE).map(({ key }) => [idOf(key), key]));
-    names.delete("");
-    void this.#add([...names.values()]).catch(() => undefined);
+  async #watch(onStarted: () => void): Promise<void> {
+    const { signal } = this.#stop;
+    while (!signal.aborted) {
+      await watch(this.#filter.prefix, onStarted, (changes) => this.#receive(changes), signal).catch(() => undefined);
+      this.#freeze();
+      onStarted();
+      await pause(RETRY_MS);
+    }
+  }
+
+  #freeze(): void {
+    this.frozenAt.value ??= Date.now();
+  }
+
+  #receive(changes: readonly Change[]): void {
+    this.changes.value = [...changes.slice(-CHANGES_MAX).toReversed(), ...this.changes.value].slice(0, CHANGES_MAX);
+    for (const { event, key } of changes) {
+      if (key === "" && event.startsWith("flush")) {
+        this.#known.clear();
+        this.ids.value = [];
+      } else if ((key === "" && event.startsWith("swap")) || this.#changed.size >= CHANGED_MAX) this.#freeze();
+      else if (this.frozenAt.peek() === undefined) this.#changed.add(idOf(key));
+    }
+  }
+
+  /** The type of a changed key shows whether it exists, whichever events it had. */
+  async #update(): Promise<void> {
+    const ids = [...this.#changed];
+    if (ids.length === 0) return;
+    this.#changed.clear();
+    const types = await readAll(ids.map((id) => ["TYPE", nameOf(id)]));
+    if (types.includes(undefined)) throw new Error("the type of a key is not known");
+    const belongs = (at: number) => types[at] !== "none" && ["", types[at]].includes(this.#filter.type);
+    const added = ids.filter((id, at) => belongs(at) && !this.#known.has(id));
+    const removed = ids.filter((id, at) => !belongs(at) && this.#known.delete(id));
+    const shown = ids.filter((id) => this.#described.delete(id) && this.#known.has(id));
+    this.describe(shown);
+    if (this.#known.size + added.length > NAMES_MAX + SCANNED_AT_ONCE) this.#freeze();
+    else for (const id of added) this.#known.add(id);
+    if (added.length + removed.length === 0) return;
+    // The names are nearly sorted, so this takes little time.
+    const next = [...this.ids.peek(), ...added].filter((id) => this.#known.has(id));
+    this.ids.value = this.isComplete.peek() ? next.sort() : next;
   }
 }
 
-const REMOVALS: ReadonlySet<string> = new Set(["del", "expired", "rename_from"]);
-
-/** Answered from the local state, because the types of a hundred keys need no quorum. */
-async function typesOf(names: readonly JsonWord[]): Promise<readonly string[]> {
-  if (names.length === 0) return [];
-  const types: string[] = [];
-  for (let at = 0; at < names.length; at += SCANNED_AT_ONCE) {
-    const commands = names.slice(at, at + SCANNED_AT_ONCE).map((name) => ({ words: ["TYPE", name], stale: true }));
-    const { answers } = await request<{ answers: readonly Answer[] }>("v1/commands", { commands });
-    types.push(...answers.map((answer) => String((answer as { reply?: JsonReply }).reply ?? "none")));
-  }
-  return types;
-}
+const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));

@@ -2,9 +2,9 @@
 import { useSignal } from "@preact/signals";
 import type { JsonWord } from "@quorate/client/api";
 import { useEffect } from "preact/hooks";
-import { run } from "../cluster/api.ts";
 import { duration } from "../format.ts";
 import { t } from "../preferences.ts";
+import { run } from "./database.ts";
 
 /** The command that lists the holders, by type. */
 export const LEASES: Readonly<Record<string, string>> = {

@@ -1,8 +1,8 @@
 import { useSignal } from "@preact/signals";
 import type { JsonWord } from "@quorate/client/api";
-import { run } from "../cluster/api.ts";
 import { t } from "../preferences.ts";
 import { COLLECTIONS, type Collection, type Row } from "./collections.ts";
+import { run } from "./database.ts";
 import { NewEntry } from "./entries.tsx";
 
 interface NewKeyProps {

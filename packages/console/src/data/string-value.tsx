@@ -1,11 +1,11 @@
 // A string: text, JSON or bytes. Large values are loaded in parts, and only complete texts can be edited.
 import { useSignal } from "@preact/signals";
-import type { JsonReply, JsonWord } from "@quorate/client/api";
+import type { JsonWord } from "@quorate/client/api";
 import { useEffect } from "preact/hooks";
-import { run, runIf } from "../cluster/api.ts";
 import { bytes } from "../format.ts";
 import { t } from "../preferences.ts";
-import { asText, formatJson, hexDump, joinBytes } from "./text.ts";
+import { run, runIf } from "./database.ts";
+import { asText, bytesOf, formatJson, hexDump, joinBytes } from "./text.ts";
 import type { Attempt } from "./value.tsx";
 
 const PART_BYTES = 64 * 1024;
@@ -105,10 +105,4 @@ export function StringValue({ attempt, name, revision }: StringValueProps) {
       </footer>
     </div>
   );
-}
-
-function bytesOf(reply: JsonReply): Uint8Array<ArrayBuffer> {
-  if (typeof reply === "object" && reply !== null && "base64" in reply)
-    return Uint8Array.from(atob(reply.base64), (character) => character.charCodeAt(0));
-  return new TextEncoder().encode(String(reply ?? ""));
 }

@@ -1,4 +1,11 @@
 // Bytes as text, JSON and hexadecimal digits.
+import type { JsonReply } from "@quorate/client/api";
+
+export function bytesOf(word: JsonReply): Uint8Array<ArrayBuffer> {
+  if (typeof word === "object" && word !== null && "base64" in word)
+    return Uint8Array.from(atob(word.base64), (character) => character.charCodeAt(0));
+  return new TextEncoder().encode(String(word ?? ""));
+}
 
 export function joinBytes(left: Uint8Array, right: Uint8Array): Uint8Array<ArrayBuffer> {
   const joined = new Uint8Array(left.length + right.length);

@@ -2,12 +2,13 @@
 import { type ReadonlySignal, useSignal } from "@preact/signals";
 import type { Change, JsonWord } from "@quorate/client/api";
 import { useEffect } from "preact/hooks";
-import { run } from "../cluster/api.ts";
-import { duration } from "../format.ts";
+import { bytes, duration } from "../format.ts";
 import { t } from "../preferences.ts";
 import { COLLECTIONS } from "./collections.ts";
+import { run } from "./database.ts";
 import { DocumentValue } from "./document-value.tsx";
 import { Entries } from "./entries.tsx";
+import { Groups } from "./groups.tsx";
 import { DOCUMENT, idOf } from "./keys.ts";
 import { LEASES, Lease } from "./lease.tsx";
 import { StringValue } from "./string-value.tsx";
@@ -15,19 +16,24 @@ import { StringValue } from "./string-value.tsx";
 interface ValueProps {
   readonly name: JsonWord;
   readonly changes: ReadonlySignal<readonly Change[]>;
+  /** The page may have changed the key. */
+  readonly onChanged: () => void;
   readonly onClose: () => void;
 }
 
-export function Value({ changes, name, onClose }: ValueProps) {
+export function Value({ changes, name, onChanged, onClose }: ValueProps) {
   const type = useSignal("");
   const expiresInMs = useSignal(-1);
+  const size = useSignal<number | null>(null);
   const problem = useSignal("");
   const id = idOf(name);
   const revision = changes.value.find(({ key }) => idOf(key) === id)?.revision ?? 0;
 
   const load = async () => {
     try {
-      const [newType, left] = await Promise.all([run("TYPE", name), run("PTTL", name)]);
+      const usage = run("MEMORY", "USAGE", name).catch(() => null);
+      const [newType, left, used] = await Promise.all([run("TYPE", name), run("PTTL", name), usage]);
+      size.value = used as number | null;
       type.value = String(newType);
       expiresInMs.value = Number(left);
     } catch (error) {
@@ -41,6 +47,7 @@ export function Value({ changes, name, onClose }: ValueProps) {
     problem.value = "";
     try {
       await change();
+      onChanged();
       await load();
       return true;
     } catch (error) {
@@ -68,6 +75,7 @@ export function Value({ changes, name, onClose }: ValueProps) {
         </button>
         <h2>{id}</h2>
         <i class={`type ${type.value}`}>{type.value}</i>
+        {size.value !== null && <i class="type">{bytes(size.value)}</i>}
         {type.value !== "none" && type.value !== "" && (
           <span class="actions">
             <button type="button" onClick={expire}>
@@ -89,6 +97,7 @@ export function Value({ changes, name, onClose }: ValueProps) {
       {type.value === "none" && <p class="soft hint">{t("The key does not exist.", "键不存在。")}</p>}
       {type.value === "string" && <StringValue name={name} revision={revision} attempt={attempt} />}
       {type.value === DOCUMENT && <DocumentValue name={name} revision={revision} attempt={attempt} />}
+      {type.value === "stream" && <Groups name={name} revision={revision} />}
       {collection !== undefined && (
         <Entries name={name} collection={collection} revision={revision} attempt={attempt} />
       )}

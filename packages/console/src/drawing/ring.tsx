@@ -98,5 +98,10 @@ function drawMember(
   if (!hasNote) return;
   context.fillStyle = colors.soft;
   context.font = `12px ${font}`;
-  context.fillText(member.note, x, y + RADIUS + 13);
+  const roles = {
+    follower: t("follower", "跟随者"),
+    candidate: t("candidate", "候选者"),
+    leader: t("leader", "领导者"),
+  };
+  context.fillText(member.role === undefined ? member.note : roles[member.role], x, y + RADIUS + 13);
 }

@@ -12,16 +12,18 @@ export interface Votes {
   readonly isShrinking: boolean;
 }
 
-export interface Conflict {
+export interface Pair {
   readonly left: readonly number[];
   readonly right: readonly number[];
-  /** Members of both quorums. All of them are Byzantine. */
+  /** Members of both quorums. */
   readonly shared: readonly number[];
 }
 
 export interface Search {
-  /** Undefined if any two quorums share a correct member. */
-  readonly conflict: Conflict | undefined;
+  /** Two quorums that share only Byzantine members. Undefined if any two share a correct member. */
+  readonly conflict: Pair | undefined;
+  /** The two quorums that share the least stake. */
+  readonly closest: Pair | undefined;
   /** Pairs of quorums that were compared. */
   readonly pairs: number;
 }
@@ -30,17 +32,18 @@ export function findConflict(votes: Votes): Search {
   const { byzantine, stakes } = votes;
   const quorums = minimalQuorums(votes);
   let pairs = 0;
-  let conflict: Conflict | undefined;
+  let closest: Pair | undefined;
+  let least = Infinity;
   for (const [at, left] of quorums.entries()) {
     // A quorum shares all members with itself: only with so many Byzantine members it could accept two values.
     for (const right of quorums.slice(at)) {
       pairs += 1;
       const shared = left.filter((member) => right.includes(member));
-      if (stakeOf(shared, stakes) > byzantine) continue;
-      if (conflict === undefined || shared.length < conflict.shared.length) conflict = { left, right, shared };
+      const stake = stakeOf(shared, stakes);
+      if (stake < least) [closest, least] = [{ left, right, shared }, stake];
     }
   }
-  return { conflict, pairs };
+  return { conflict: least <= byzantine ? closest : undefined, closest, pairs };
 }
 
 /** The members that are left if the heaviest ones that fit into the stake `crash` stop. */

@@ -29,7 +29,7 @@ export function LeaderComparison() {
       player.play();
     }
   };
-  const names = [t("Raft, with a leader", "Raft(有领导者)"), t("Quorate, without a leader", "Quorate(无领导者)")];
+  const names = [t("Raft, with a leader", "Raft（有领导者）"), t("Quorate, without a leader", "Quorate（无领导者）")];
   return (
     <div class="figure">
       <div class="pair">

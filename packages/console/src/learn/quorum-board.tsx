@@ -1,4 +1,5 @@
 // Members as circles. The board looks for two quorums that accept different values, and shows them if they exist.
+// Otherwise it shows who is down, or the two quorums that overlap least.
 import { useSignal } from "@preact/signals";
 import { t } from "../preferences.ts";
 import { memberName } from "../simulation/cluster.ts";
@@ -33,13 +34,18 @@ export function QuorumBoard({
     groups: groups ?? [[...stakes.keys()]],
     isShrinking,
   };
-  const { conflict, pairs } = findConflict(votes);
+  const { closest, conflict, pairs } = findConflict(votes);
   const left = survivors(stakes, crash);
   const isStopped = crash > 0 && stakeOf(left, stakes) < quorum.value;
   const acceptedBy = (member: number): string => {
     if (conflict === undefined) return "";
     if (conflict.shared.includes(member)) return "x · y";
     return conflict.left.includes(member) ? "x" : conflict.right.includes(member) ? "y" : "";
+  };
+  const overlapping = conflict === undefined && crash === 0 ? closest : undefined;
+  const placeOf = (member: number): readonly [x: number, y: number] => {
+    const angle = (2 * Math.PI * member) / stakes.length - Math.PI / 2;
+    return [SIZE / 2 + 105 * Math.cos(angle), SIZE / 2 + 105 * Math.sin(angle)];
   };
   return (
     <div class="board">
@@ -48,16 +54,17 @@ export function QuorumBoard({
         role="img"
         aria-label={t("Members and the values that they accepted", "成员及其接受的值")}
       >
+        {overlapping !== undefined &&
+          (["left", "right"] as const).map((side) => (
+            <polygon key={side} class={side} points={overlapping[side].flatMap(placeOf).join(" ")} />
+          ))}
         {stakes.map((stake, member) => {
-          const angle = (2 * Math.PI * member) / stakes.length - Math.PI / 2;
-          const [x, y] = [SIZE / 2 + 105 * Math.cos(angle), SIZE / 2 + 105 * Math.sin(angle)];
+          const [x, y] = placeOf(member);
+          const isShared = overlapping?.shared.includes(member) === true;
           const isDown = conflict === undefined && crash > 0 && !left.includes(member);
           const value = isDown ? "" : acceptedBy(member);
           return (
-            <g
-              key={member}
-              class={isDown ? "down" : value === "" ? "" : value === "x" ? "x" : value === "y" ? "y" : "both"}
-            >
+            <g key={member} class={isDown ? "down" : isShared ? "shared" : value.length > 1 ? "both" : value}>
               <circle cx={x} cy={y} r={20 + 2.5 * Math.min(6, stake)} />
               <text x={x} y={y - (value === "" ? 0 : 6)}>
                 {memberName(member)}
@@ -84,6 +91,14 @@ export function QuorumBoard({
               onInput={(event) => (quorum.value = event.currentTarget.valueAsNumber)}
             />
           </label>
+        )}
+        {overlapping !== undefined && (
+          <p>
+            {t(
+              `The blue quorum is ${namesOf(overlapping.left)}, and the orange one is ${namesOf(overlapping.right)}. They share ${namesOf(overlapping.shared)}.`,
+              `蓝色的法定多数是 ${namesOf(overlapping.left)}，橙色的是 ${namesOf(overlapping.right)}。它们的共同成员是 ${namesOf(overlapping.shared)}。`,
+            )}
+          </p>
         )}
         <p class={conflict === undefined ? "good" : "bad"} aria-live="polite">
           {conflict === undefined

@@ -1,4 +1,5 @@
 // A simulated cluster in a lesson: it plays by itself, and one button breaks or repairs it.
+import { createCommittee } from "@quorate/core";
 import { useEffect, useMemo } from "preact/hooks";
 import { Latencies } from "../drawing/latencies.tsx";
 import { Ring } from "../drawing/ring.tsx";
@@ -10,6 +11,8 @@ import type { Simulation } from "../simulation/scene.ts";
 
 interface SimulatedProps {
   readonly members: number;
+  /** The first letter after those of the members can join. */
+  readonly hasSpare?: boolean;
   /** What the buttons do: all their actions at once. */
   readonly buttons: readonly { readonly text: string; readonly actions: readonly Pick<Action, "kind" | "member">[] }[];
 }
@@ -19,7 +22,7 @@ const END_MS = 60_000;
 const SPAN_MS = 3_000;
 const SPEED = 0.15;
 
-export function LessonCluster({ buttons, members }: SimulatedProps) {
+export function LessonCluster({ buttons, hasSpare = false, members }: SimulatedProps) {
   const { act, player } = useMemo(() => {
     let actions: readonly Action[] = [];
     const player = new Player(
@@ -31,6 +34,7 @@ export function LessonCluster({ buttons, members }: SimulatedProps) {
             fault: { byzantine: 0, crash: Math.floor((members - 1) / 2) },
             delayMs: 25,
             clients: members,
+            spares: Number(hasSpare),
           },
           actions,
         );
@@ -64,9 +68,27 @@ export function LessonCluster({ buttons, members }: SimulatedProps) {
           </button>
         ))}
         <Acknowledged player={player} />
+        {hasSpare && <Membership player={player} />}
       </div>
       <Latencies height={120} simulation={current} spanMs={SPAN_MS} marks={marks} />
     </div>
+  );
+}
+
+function Membership({ player }: { readonly player: Player<Run> }) {
+  player.time.value;
+  const { cluster, members } = player.simulation.value;
+  const { epoch } = cluster;
+  const { quorum, total } = createCommittee(epoch).thresholds;
+  const learner = members.find(({ isLearner }) => isLearner)?.name;
+  return (
+    <output>
+      {t(
+        `Epoch ${epoch.epoch}: a quorum is ${quorum} of ${total}.`,
+        `纪元 ${epoch.epoch}：法定多数为 ${quorum}/${total}。`,
+      )}
+      {learner !== undefined && t(` ${learner} catches up.`, `${learner} 正在追赶。`)}
+    </output>
   );
 }
 

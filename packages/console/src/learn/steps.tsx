@@ -1,6 +1,7 @@
-// The ten steps of the tour.
+// The steps of the tour.
 import type { ComponentChild } from "preact";
 import { t } from "../preferences.ts";
+import { BlockLesson } from "./block-lesson.tsx";
 import { LeaderComparison } from "./leader-comparison.tsx";
 import { QuorumBoard } from "./quorum-board.tsx";
 import { crashButtons, LessonCluster } from "./simulated-cluster.tsx";
@@ -86,6 +87,41 @@ export const STEPS: readonly Step[] = [
     figure: () => <LeaderComparison key="leader" />,
   },
   {
+    title: () => t("Blocks and votes", "区块与投票"),
+    text: () => [
+      t(
+        "Quorate needs no leader, because each member proposes its own blocks. A row shows the blocks of one member, and a column shows one round.",
+        "Quorate 不需要领导者，因为每个成员都提出自己的区块。每一行是一个成员的区块，每一列是一轮。",
+      ),
+      t(
+        "A block is a proposal and a vote at once. All members order the committed blocks by the same rule, so all get the same log. Follow one write through its three moments.",
+        "区块既是提案，也是投票。所有成员按同一规则为已提交的区块排序，因此得到相同的日志。请分三步跟随一次写入。",
+      ),
+    ],
+    figure: () => <BlockLesson key="blocks" />,
+  },
+  {
+    title: () => t("A member joins", "成员加入"),
+    text: () => [
+      t(
+        "A new replica begins as a learner: it copies the state and follows the log, but does not vote. When it has caught up, a command in the log makes it a member.",
+        "新副本最初是学习者：它复制状态并跟随日志，但不投票。追上之后，日志中的一条命令使它成为成员。",
+      ),
+      t(
+        "All members change the quorum at that same command, which begins a new epoch. Add E, and watch its counter. The writes go on.",
+        "所有成员都在这同一条命令处更改法定多数，新的纪元由此开始。添加 E，观察它的计数器。写入不会停止。",
+      ),
+    ],
+    figure: () => (
+      <LessonCluster
+        key="join"
+        members={4}
+        hasSpare
+        buttons={[{ text: t("Add E", "添加 E"), actions: [{ kind: "add", member: 4 }] }]}
+      />
+    ),
+  },
+  {
     title: () => t("Stake", "权益"),
     text: () => [
       t(
@@ -148,7 +184,7 @@ export const STEPS: readonly Step[] = [
     text: () => [
       t(
         "Members seem to be down, so why not count a majority of the others? Because the missing members may think the same.",
-        "有些成员似乎宕机了，为什么不按其余成员计算多数?因为失联的成员可能也这么想。",
+        "有些成员似乎宕机了，为什么不按其余成员计算多数？因为失联的成员可能也这么想。",
       ),
       t(
         "Here A, B and C see each other, and so do D and E. Both groups accept a value.",

@@ -1,9 +1,9 @@
-// Locks, sessions, timers, users and backups. The replica decides what the signed-in user may see and do.
-import { useSignal } from "@preact/signals";
-import type { ClientsReport, JsonReply, JsonWord } from "@quorate/client/api";
+// Users, backups, locks, sessions and timers. The replica decides what the signed-in user may see and do.
+import { signal, useSignal } from "@preact/signals";
+import type { ClientsReport, JsonWord } from "@quorate/client/api";
 import { toHex } from "@quorate/core";
 import { useEffect } from "preact/hooks";
-import { download, remove, request, run, signingFetch } from "../cluster/api.ts";
+import { download, fieldsOf, remove, request, run, signingFetch } from "../cluster/api.ts";
 import { LEASES } from "../data/lease.tsx";
 import { duration, milliseconds, timeOfDay } from "../format.ts";
 import { t } from "../preferences.ts";
@@ -15,6 +15,8 @@ const REFRESH_MS = 5_000;
 const SHORT_CELL_MAX = 32;
 /** Leases are found with SCAN, which visits all keys. */
 const SCAN_STEPS_MAX = 20;
+/** Of each list, until the user asks for all. */
+const SHOWN_LINES = 8;
 
 interface Action {
   readonly label: readonly [en: string, zh: string];
@@ -34,7 +36,12 @@ interface List {
   readonly title: readonly [en: string, zh: string];
   readonly columns: readonly (readonly [en: string, zh: string])[];
   load(): Promise<readonly Line[]>;
+  /** Why the list may lack entries; empty if it has all. */
+  caveat?(): string;
 }
+
+/** The search for leases has ended before the last key. */
+const areLeasesPartial = signal(false);
 
 type Holder = readonly [owner: string, token: number, leftMs: number];
 
@@ -63,6 +70,13 @@ const LOCKS: List = {
       }
     return found;
   },
+  caveat: () =>
+    areLeasesPartial.value
+      ? t(
+          "There are too many keys to search them all here. To find all, select the type on the page Data.",
+          "键太多，此处无法全部搜索。要查找全部，请在“数据”页面按类型筛选。",
+        )
+      : "",
 };
 
 async function keysOf(type: string): Promise<readonly string[]> {
@@ -74,6 +88,7 @@ async function keysOf(type: string): Promise<readonly string[]> {
     cursor = next;
     names.push(...page.map(String));
   }
+  areLeasesPartial.value = cursor !== "0";
   return names.sort();
 }
 
@@ -214,22 +229,16 @@ const TENANTS: List = {
   },
 };
 
-/** A map of the machine as an object. */
-function fieldsOf(reply: JsonReply): Readonly<Record<string, JsonReply>> {
-  const { map } = reply as unknown as { readonly map: readonly (readonly [string, JsonReply])[] };
-  return Object.fromEntries(map);
-}
-
 export function Administration() {
   return (
     <>
       <h1>{t("Administration", "管理")}</h1>
-      {[LOCKS, CLIENTS, SLOW_COMMANDS, SESSIONS, TIMERS, USERS].map((list) => (
+      <Entries list={USERS} />
+      <NewUser />
+      <Backup />
+      {[TENANTS, LOCKS, CLIENTS, SESSIONS, TIMERS, SLOW_COMMANDS].map((list) => (
         <Entries key={list.title[0]} list={list} />
       ))}
-      <NewUser />
-      <Entries list={TENANTS} />
-      <Backup />
     </>
   );
 }
@@ -237,6 +246,7 @@ export function Administration() {
 function Entries({ list }: { readonly list: List }) {
   const lines = useSignal<readonly Line[] | undefined>(undefined);
   const problem = useSignal("");
+  const showsAll = useSignal(false);
   const load = async (before?: () => Promise<unknown>) => {
     try {
       await before?.();
@@ -253,6 +263,7 @@ function Entries({ list }: { readonly list: List }) {
     }, REFRESH_MS);
     return () => clearInterval(timer);
   }, []);
+  const caveat = list.caveat?.() ?? "";
   return (
     <section aria-label={t(...list.title)}>
       <h2>{t(...list.title)}</h2>
@@ -261,7 +272,8 @@ function Entries({ list }: { readonly list: List }) {
           {problem.value}
         </p>
       )}
-      {lines.value?.length === 0 && <p class="soft">{t("None", "无")}</p>}
+      {caveat !== "" && <p class="banner">{caveat}</p>}
+      {lines.value?.length === 0 && caveat === "" && <p class="soft">{t("None", "无")}</p>}
       {lines.value !== undefined && lines.value.length > 0 && (
         <div class="card scroll">
           <table>
@@ -274,7 +286,7 @@ function Entries({ list }: { readonly list: List }) {
               </tr>
             </thead>
             <tbody>
-              {lines.value.map(({ actions, cells, id, link }) => (
+              {lines.value.slice(0, showsAll.value ? undefined : SHOWN_LINES).map(({ actions, cells, id, link }) => (
                 <tr key={id}>
                   {cells.map((cell, at) => (
                     <td key={list.columns[at]![0]} class={cell.length > SHORT_CELL_MAX ? "wraps" : undefined}>
@@ -297,6 +309,11 @@ function Entries({ list }: { readonly list: List }) {
               ))}
             </tbody>
           </table>
+          {!showsAll.value && lines.value.length > SHOWN_LINES && (
+            <button type="button" class="more" onClick={() => (showsAll.value = true)}>
+              {t(`Show all ${lines.value.length}`, `显示全部 ${lines.value.length} 条`)}
+            </button>
+          )}
         </div>
       )}
     </section>

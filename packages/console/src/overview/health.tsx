@@ -1,7 +1,9 @@
 // Whether the cluster serves, and how many members may fail now.
 import type { MemberReport, StatusReport } from "@quorate/client/api";
+import { stakeWords } from "@quorate/core";
 import { tolerance } from "../cluster/live.ts";
 import { t } from "../preferences.ts";
+import { stakeInChinese } from "./findings-zh.ts";
 
 export function Health({ report }: { readonly report: StatusReport }) {
   const { members, quorum, ready } = report;
@@ -23,11 +25,15 @@ export function Health({ report }: { readonly report: StatusReport }) {
 
 const isUp = ({ self, up }: MemberReport) => self || up;
 
+export function modeName(mode: Exclude<StatusReport["mode"], "normal">): string {
+  return t(mode, { recovering: "正在恢复", restoring: "正在获取快照", suspicious: "状态存疑", halted: "已停止" }[mode]);
+}
+
 function headline({ members, mode, quorum, ready, replica }: StatusReport, down: readonly MemberReport[]): string {
   const names = down.map(({ name }) => name).join(", ");
   if (!quorum.reached) return t(`No quorum: reads and writes wait for ${names}`, `没有法定多数：读写在等待 ${names}`);
   if (mode !== "normal")
-    return t(`${replica.name} is ${mode}; use another replica`, `${replica.name} 处于 ${mode} 状态；请使用其他副本`);
+    return t(`${replica.name} is ${mode}; use another replica`, `${replica.name} ${modeName(mode)}；请使用其他副本`);
   if (!ready) return t(`${replica.name} is not ready yet`, `${replica.name} 尚未就绪`);
   if (down.length > 0) return t(`Serving without ${names}`, `正常服务，但缺少 ${names}`);
   return members.length === 1
@@ -35,19 +41,18 @@ function headline({ members, mode, quorum, ready, replica }: StatusReport, down:
     : t(`All ${members.length} replicas are healthy`, `全部 ${members.length} 个副本健康`);
 }
 
-function toleranceText(left: number, { cluster, quorum }: StatusReport): string {
+function toleranceText(left: number, { cluster, members, quorum }: StatusReport): string {
+  const { atLeast, atMost, isWeighted, print } = stakeWords(members);
+  const [reached, needed, faulty] = [atMost(quorum.reachable), atLeast(quorum.needed), atMost(cluster.fault.byzantine)];
   if (left < 0)
     return t(
-      `This replica reaches a stake of ${quorum.reachable}; a quorum needs ${quorum.needed}. Nothing that was acknowledged is lost.`,
-      `本副本可达权益为 ${quorum.reachable}；法定多数需要 ${quorum.needed}。已确认的写入不会丢失。`,
+      `This replica reaches ${print(reached)}; a quorum needs ${needed}. Nothing that was acknowledged is lost.`,
+      `本副本只能联系到 ${stakeInChinese(reached, isWeighted)}；法定多数需要 ${stakeInChinese(needed, isWeighted)}。已确认的写入不会丢失。`,
     );
   const byzantine =
     cluster.fault.byzantine === 0
       ? ""
-      : t(
-          ` Up to ${cluster.fault.byzantine} may be Byzantine.`,
-          ` 其中最多 ${cluster.fault.byzantine} 个可以是拜占庭的。`,
-        );
+      : t(` Up to ${print(faulty)} may be Byzantine.`, ` 最多 ${stakeInChinese(faulty, isWeighted)}可以是拜占庭的。`);
   if (left === 0)
     return (
       t(
@@ -67,7 +72,8 @@ function toleranceText(left: number, { cluster, quorum }: StatusReport): string 
 function QuorumBar({ members, needed }: { readonly members: readonly MemberReport[]; readonly needed: number }) {
   const total = members.reduce((sum, { stake }) => sum + stake, 0);
   const upFirst = members.toSorted((left, right) => Number(isUp(right)) - Number(isUp(left)));
-  const label = t(`quorum ${needed} of ${total}`, `法定多数 ${needed}/${total}`);
+  const { atLeast, atMost } = stakeWords(members);
+  const label = t(`quorum ${atLeast(needed)} of ${atMost(total)}`, `法定多数 ${atLeast(needed)}/${atMost(total)}`);
   return (
     <div class="quorum-bar" role="img" aria-label={label}>
       <div class="boxes">

@@ -1,9 +1,11 @@
 // The first page: is the cluster healthy, what may fail now, what is slow and why.
-import type { Finding } from "@quorate/client/api";
+import type { Finding, StatusReport } from "@quorate/client/api";
 import { explain, status } from "../cluster/live.ts";
 import { duration } from "../format.ts";
-import { t } from "../preferences.ts";
+import { language, t } from "../preferences.ts";
 import { Charts } from "./charts.tsx";
+import { Events } from "./events.tsx";
+import { inChinese } from "./findings-zh.ts";
 import { Health } from "./health.tsx";
 import { Replicas } from "./replicas.tsx";
 
@@ -13,14 +15,17 @@ export function Overview() {
   return (
     <>
       <Health report={report} />
-      <Findings />
+      <div class="news">
+        <Findings report={report} />
+        <Events replica={report.replica.name} />
+      </div>
       <Replicas report={report} />
       <Charts />
     </>
   );
 }
 
-function Findings() {
+function Findings({ report }: { readonly report: StatusReport }) {
   const findings = explain.value?.findings ?? [];
   return (
     <section>
@@ -30,7 +35,7 @@ function Findings() {
       ) : (
         <ul class="findings">
           {findings.map((finding) => (
-            <FindingItem key={finding.what} finding={finding} />
+            <FindingItem key={`${finding.kind} ${finding.members}`} finding={finding} report={report} />
           ))}
         </ul>
       )}
@@ -38,22 +43,30 @@ function Findings() {
   );
 }
 
-function FindingItem({ finding }: { readonly finding: Finding }) {
-  const { forMs, severity, todo, what } = finding;
+function FindingItem({ finding, report }: { readonly finding: Finding; readonly report: StatusReport }) {
+  const { forMs, severity } = finding;
+  const [what, todo] = inChinese(finding, report);
   const severities = { critical: t("Critical", "严重"), warning: t("Warning", "警告"), note: t("Note", "提示") };
   const sentence = (text: string) => `${text[0]!.toUpperCase()}${text.slice(1)}${/[.!?]$/.test(text) ? "" : "."}`;
   return (
     <li>
       <p>
         <b class={severity === "critical" ? "bad" : severity === "warning" ? "warn" : "soft"}>{severities[severity]}</b>
-        {sentence(what)}
+        {t(sentence(finding.what), `${what}。`)}
         {forMs === undefined ? (
           ""
         ) : (
           <span class="soft"> {t(`For ${duration(forMs)}.`, `已持续 ${duration(forMs)}。`)}</span>
         )}
       </p>
-      <p class="soft">{sentence(todo)}</p>
+      <p class="soft">{t(sentence(finding.todo), `${todo}。`)}</p>
+      {/* The original also quotes the errors of the operating system. */}
+      {language.value === "zh" && (
+        <details class="soft">
+          <summary>英文原文与细节</summary>
+          <p lang="en">{sentence(finding.what)}</p>
+        </details>
+      )}
     </li>
   );
 }

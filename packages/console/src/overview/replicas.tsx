@@ -1,15 +1,26 @@
 // All replicas in one table. What a replica reports itself comes from that replica; link and distance are as seen from here.
 import type { MemberReport, StatusReport } from "@quorate/client/api";
-import { type ReplicaFigures, replicas } from "../cluster/live.ts";
+import { stakeWords } from "@quorate/core";
+import { type ReplicaFigures, replicas, samples } from "../cluster/live.ts";
 import { bytes, count, duration, milliseconds, rate } from "../format.ts";
 import { t } from "../preferences.ts";
+import { modeName } from "./health.tsx";
 
 export function Replicas({ report }: { readonly report: StatusReport }) {
-  const isWeighted = new Set(report.members.map(({ stake }) => stake)).size > 1;
+  const { isWeighted } = stakeWords(report.members);
+  const keys = samples.value?.keys.at(-1) ?? null;
   return (
     <section>
-      <h2>{t("Replicas", "副本")}</h2>
-      <div class="card scroll">
+      <div class="title-row">
+        <h2>{t("Replicas", "副本")}</h2>
+        <span class="soft">
+          {t(
+            `${count(keys)} keys · epoch ${report.epoch} · feature level ${report.level.current}`,
+            `${count(keys)} 个键 · 纪元 ${report.epoch} · 功能级别 ${report.level.current}`,
+          )}
+        </span>
+      </div>
+      <div class="card scroll replicas">
         <table>
           <thead>
             <tr>
@@ -22,8 +33,10 @@ export function Replicas({ report }: { readonly report: StatusReport }) {
               <th class="number">{t("Write latency", "写延迟")}</th>
               <th class="number">{t("Sync", "落盘")}</th>
               <th class="number">{t("Memory", "内存")}</th>
+              <th class="number">{t("Free disk", "磁盘剩余")}</th>
               <th class="number">{t("Distance", "距离")}</th>
               <th class="number">{t("Behind", "落后")}</th>
+              <th>{t("Version", "版本")}</th>
             </tr>
           </thead>
           <tbody>
@@ -69,10 +82,12 @@ function Row({ isWeighted, member, report }: RowProps) {
       <td class="number">{milliseconds(last("writeMs"))}</td>
       <td class="number">{milliseconds(last("syncMs"))}</td>
       <td class="number">{bytes(last("memoryBytes"))}</td>
+      <td class="number">{bytes(figures?.freeBytes ?? null)}</td>
       <td class="number">{member.up ? milliseconds(member.rttMs) : "–"}</td>
       <td class="number">
         {kind === "bad" || figures === null ? "–" : count(Math.max(0, report.appliedIndex - figures.appliedIndex))}
       </td>
+      <td>{figures?.version ?? "–"}</td>
     </tr>
   );
 }
@@ -83,7 +98,7 @@ function stateOf(member: MemberReport, replica: ReplicaFigures | undefined): rea
   if (!member.self && !member.up)
     return ["bad", t(`unreachable for ${duration(member.silentMs)}`, `失联 ${duration(member.silentMs)}`)];
   const figures = replica?.figures;
-  if (figures && figures.mode !== "normal") return ["warn", figures.mode];
+  if (figures && figures.mode !== "normal") return ["warn", modeName(figures.mode)];
   if (figures && !figures.ready) return ["warn", t("not ready", "未就绪")];
   return ["good", t("healthy", "健康")];
 }
@@ -92,14 +107,13 @@ const POINTS = 60;
 
 /** Commands per second of the replica's own clients. */
 function Sparkline({ replica }: { readonly replica: ReplicaFigures | undefined }) {
-  const samples = replica?.samples;
-  if (samples === undefined) return null;
-  const { time } = samples;
+  if (replica?.samples === undefined) return null;
+  const { reads, time, writes } = replica.samples;
   const first = Math.max(
     0,
     time.findIndex((each) => each! > Date.now() - 600_000),
   );
-  const loads = time.slice(first).map((_, at) => samples.writes[first + at]! + samples.reads[first + at]!);
+  const loads = time.slice(first).map((_, at) => writes[first + at]! + reads[first + at]!);
   const size = Math.max(1, Math.ceil(loads.length / POINTS));
   const points = Array.from({ length: Math.ceil(loads.length / size) }, (_, at) => {
     const group = loads.slice(at * size, (at + 1) * size);

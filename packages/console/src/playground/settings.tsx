@@ -30,14 +30,16 @@ export function Settings({ conductor: { change, player } }: { readonly conductor
           onChange={(count) => withStakes(Array.from({ length: count }, (_, at) => stakes[at] ?? 1))}
         />
         <NumberField
-          label={t("May crash (stake)", "可崩溃的权益")}
+          label={
+            stakes.every((stake) => stake === 1) ? t("May crash", "可崩溃") : t("May crash (stake)", "可崩溃的权益")
+          }
           value={fault.crash}
           min={0}
           max={most(stakes)}
           onChange={(crash) => attempt({ fault: { byzantine: 0, crash } })}
         />
         <NumberField
-          label={t("Message delay, ms", "消息延迟(毫秒)")}
+          label={t("Message delay, ms", "消息延迟（毫秒）")}
           value={delayMs}
           min={1}
           max={300}

@@ -303,7 +303,8 @@ export class Raft implements Simulation {
       name: String.fromCharCode(65 + member.self),
       state: !member.isUp ? "down" : leader === undefined ? "waiting" : "serving",
       group: 0,
-      note: !member.isUp ? "" : member.role,
+      note: "",
+      ...(member.isUp ? { role: member.role } : {}),
       isLeader: member === leader,
     }));
   }

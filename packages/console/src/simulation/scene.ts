@@ -7,6 +7,8 @@ export interface SceneMember {
   readonly group: number;
   /** A short text below the member, such as the value that it stores. */
   readonly note: string;
+  /** In Raft. It is shown instead of the note. */
+  readonly role?: "follower" | "candidate" | "leader";
   readonly isLeader?: boolean;
 }
 

@@ -5,7 +5,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { extname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { MemberChanged } from "@quorate/client/api";
+import type { CommandList, MemberChanged } from "@quorate/client/api";
 import { checkBackup } from "@quorate/replica";
 import { atEnd, atScale, startProcess, temporaryDirectory } from "@quorate/test-kit";
 import { quorateCommand } from "@quorate/test-kit/process-cluster";
@@ -59,7 +59,7 @@ describe.skipIf(chromium === undefined)("the console", () => {
     await page.getByRole("button", { name: "Save" }).waitFor({ state: "detached" });
     expect(await cluster.redis(3, "GET", "from:page")).toBe(JSON.stringify('{"a":7}'));
     await cluster.redis(5, "HSET", "from:redis", "city", "Paris");
-    await page.locator(".key-list").getByText("from:redis").click();
+    await page.locator(".key-list").getByTitle("from:redis").click();
     await page.getByText("Paris").waitFor();
     await cluster.redis(2, "HSET", "from:redis", "city", "Rome");
     await page.getByText("Rome").waitFor();
@@ -84,6 +84,24 @@ describe.skipIf(chromium === undefined)("the console", () => {
     await expect.poll(() => cluster.redis(2, "ZSCORE", "all:zset", "ada"), { timeout: 60_000 }).toBe('"2.5"');
   });
 
+  it("shows a stream of another database, and marks a sample of its keys until all are loaded", async () => {
+    const client = await cluster.connect(1);
+    await client.run("SELECT", "3");
+    await client.run("XADD", "orders", "1-1", "item", "green tea");
+    await client.run("EXPIRE", "orders", "6000");
+    for (let at = 0; at < 7; at++)
+      await client.run("MSET", ...Array.from({ length: 1000 }, (_, nth) => [`user:${at}:${nth}`, "x"]).flat());
+    client.close();
+    const { page } = await visit("#/data?db=3&key=orders");
+    await page.getByText('item "green tea"').waitFor();
+    await page.getByRole("option", { name: /Database 3: 7\s001 keys/ }).waitFor({ state: "attached" });
+    await page.getByText(/A sample of .* unsorted/).waitFor();
+    await page.getByTitle("user:").getByText("≥").waitFor();
+    await page.getByRole("button", { name: "Load all" }).click();
+    await page.getByText(/All 7\s001 keys, sorted/).waitFor();
+    await page.getByTitle("orders").getByText("min left").waitFor();
+  });
+
   it("runs commands and transactions with completion and history", async () => {
     const { page } = await visit("#/commands");
     const log = page.getByRole("log");
@@ -102,6 +120,20 @@ describe.skipIf(chromium === undefined)("the console", () => {
     await log.getByText("1) (integer) 42").waitFor();
     await page.keyboard.press("ArrowUp");
     expect(await page.getByRole("textbox", { name: "Command" }).inputValue()).toBe("EXEC");
+    await page.getByRole("textbox", { name: "Command" }).fill("");
+    for (const line of ["INFO server", "SELECT 2", "SUBSCRIBE news", "MONITOR"]) await type(line);
+    await log.getByText("redis_version:").waitFor();
+    await page.getByText("r1[2]>").waitFor();
+    await expect.poll(() => log.getByText("OK", { exact: true }).count(), { timeout: 60_000 }).toBe(4);
+    await cluster.redis(1, "PUBLISH", "news", "hello");
+    await log.getByText('3) "hello"').waitFor();
+    await log.getByText('"PUBLISH" "news"').waitFor();
+    await page.keyboard.press("Escape");
+    await log.getByText("Disconnected.").waitFor();
+    const { commands, tunnels } = (await (await fetch(`${cluster.url(1)}v1/commands`)).json()) as CommandList;
+    const offered = new Set([...commands, ...tunnels["redis"]!].map(({ name }) => name.toLowerCase()));
+    const ofPort = (await cluster.redis(1, "COMMAND", "LIST")).toLowerCase().match(/(?<=")[^" |]+(?=")/g);
+    expect(offered).toEqual(new Set(ofPort));
   });
 
   it("kills a replica while writes go on, and cuts off a majority with an explanation", {
@@ -112,6 +144,7 @@ describe.skipIf(chromium === undefined)("the console", () => {
     await console.row("r3").getByText("Kill").click();
     await page.getByRole("heading", { name: "Serving without r3" }).waitFor();
     await page.getByText("Any one of them may fail now").waitFor();
+    expect(await page.locator(".members").evaluate((table) => table.scrollWidth - table.clientWidth)).toBe(0);
     const count = async () => Number.parseInt((await page.locator("output").innerText()).replaceAll(/\D/g, ""), 10);
     const before = await count();
     await expect.poll(count, { timeout: 60_000 }).toBeGreaterThan(before);
@@ -120,6 +153,12 @@ describe.skipIf(chromium === undefined)("the console", () => {
     await page.getByRole("heading", { name: /No quorum/ }).waitFor();
     await page.getByRole("link", { name: "Overview" }).click();
     await page.getByText("Critical").first().waitFor();
+    expect(await page.locator("main").innerText()).not.toMatch(/stake/i);
+    await page.getByRole("button", { name: "中文" }).click();
+    await page.getByText("没有法定多数：r1 只能联系到").waitFor();
+    await page.getByRole("button", { name: "English" }).click();
+    await page.reload();
+    await page.getByText("r1 lost the quorum.").waitFor();
     await page.getByRole("link", { name: "Break it" }).click();
     for (const name of ["r3", "r4", "r5"]) await console.row(name).getByText("Heal").click();
     await page.getByRole("heading", { name: "All 5 replicas are healthy" }).waitFor();
@@ -208,8 +247,8 @@ describe.skipIf(chromium === undefined)("the console", () => {
 
   it.each(["en-GB", "zh-CN"])("has a tour that runs to its end in %s, also on a phone", async (locale) => {
     const { page } = await visit("#/tour", { locale, viewport: { width: 390, height: 800 } });
-    for (let step = 1; step < 10; step++) await page.locator(".steps .next").click();
-    await page.locator('.steps a[aria-current="step"]', { hasText: "10" }).waitFor();
+    for (let step = 1; step < 12; step++) await page.locator(".steps .next").click();
+    await page.locator('.steps a[aria-current="step"]', { hasText: "12" }).waitFor();
     expect(await page.evaluate("document.documentElement.scrollWidth")).toBe(390);
     await page.locator(".steps .next").click();
     await page.locator(".stage canvas").first().waitFor();
@@ -229,6 +268,13 @@ describe.skipIf(chromium === undefined)("the console", () => {
     await page.getByRole("heading", { name: "All 5 replicas are healthy" }).waitFor();
     await page.reload();
     await page.getByRole("heading", { name: "All 5 replicas are healthy" }).waitFor();
+    await page.getByRole("link", { name: "Command line" }).click();
+    for (const line of ["ACL WHOAMI", "RESET", "CLIENT LIST"]) {
+      await page.getByRole("textbox", { name: "Command" }).fill(line);
+      await page.keyboard.press("Enter");
+    }
+    await page.getByRole("log").getByText('"root"').waitFor();
+    await page.getByRole("log").getByText("NOAUTH").waitFor();
     // The browser logs each refused request.
     console.problems.splice(
       0,

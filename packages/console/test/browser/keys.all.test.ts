@@ -29,6 +29,13 @@ it.skipIf(chromium === undefined)("a key user signs in with its file, and create
   await page.getByRole("row", { name: /^shop .* r2/ }).waitFor();
   await expect.poll(() => cluster.redis(2, "AUTH", token)).toBe("OK");
   expect(await cluster.redis(1, "AUTH", token)).toContain("not bound to r1");
+  await page.getByRole("link", { name: "Command line" }).click();
+  for (const line of ["INCRBY n 42", "MONITOR"]) {
+    await page.getByRole("textbox", { name: "Command" }).fill(line);
+    await page.keyboard.press("Enter");
+  }
+  await page.getByText("(integer) 42").waitFor();
+  await page.getByText("accepts no key users").waitFor();
   await console.close();
   // The browser logs each refused request.
   expect(console.problems.filter((text) => !text.includes("status of 401"))).toEqual([]);

@@ -134,12 +134,12 @@ describe("the model of all sets of members", () => {
 
 describe("a ConfigurationError", () => {
   it.each([
-    [4, 2, 0, ["add 1 more member of stake 1", "lower crash to 1"]],
-    [2, 2, 0, ["add 3 more members of stake 1", "lower crash to 0"]],
-    [3, 0, 1, ["add 1 more member of stake 1", "lower byzantine to 0"]],
-    [6, 1, 2, ["add 3 more members of stake 1", "lower byzantine to 1"]],
-    [8, 3, 1, ["add 2 more members of stake 1", "lower crash to 2", "lower byzantine to 0"]],
-    [2, 5, 5, ["add 24 more members of stake 1", "set crash to 0 and byzantine to 0"]],
+    [4, 2, 0, ["add 1 more member", "lower crash to 1"]],
+    [2, 2, 0, ["add 3 more members", "lower crash to 0"]],
+    [3, 0, 1, ["add 1 more member", "lower byzantine to 0"]],
+    [6, 1, 2, ["add 3 more members", "lower byzantine to 1"]],
+    [8, 3, 1, ["add 2 more members", "lower crash to 2", "lower byzantine to 0"]],
+    [2, 5, 5, ["add 24 more members", "set crash to 0 and byzantine to 0"]],
   ])("lists sufficient changes for n = %i, c = %i, f = %i", (total, crash, byzantine, remedies) => {
     expect(refusal(() => thresholds(ones(total), { crash, byzantine })).remedies).toEqual(remedies);
   });

@@ -70,7 +70,7 @@ export function totalStake(stakes: readonly number[]): number {
 /** Throws a `ConfigurationError` unless n ≥ 3f + 2c + 1. */
 export function thresholds(stakes: readonly number[], { byzantine, crash }: FaultBounds): Thresholds {
   const total = totalStake(stakes);
-  checkBounds({ total, crash, byzantine });
+  checkBounds({ total, crash, byzantine }, total === stakes.length);
   // Blocks that a quorum has signed cannot equivocate, so a Byzantine member does no more harm to the order than one that is down.
   const down = byzantine + crash;
   const result = {
@@ -100,7 +100,8 @@ interface Bounds extends FaultBounds {
   readonly total: number;
 }
 
-function checkBounds({ total, crash, byzantine }: Bounds): void {
+/** `countsMembers`: each member has stake 1. */
+function checkBounds({ total, crash, byzantine }: Bounds, countsMembers: boolean): void {
   for (const [name, value] of Object.entries({ crash, byzantine })) {
     if (!Number.isSafeInteger(value) || value < 0 || value > STAKE_TOTAL_MAX) {
       throw new ConfigurationError(`${name} is ${value}`, [`give a whole number from 0 to ${STAKE_TOTAL_MAX}`]);
@@ -109,14 +110,17 @@ function checkBounds({ total, crash, byzantine }: Bounds): void {
   const needed = 3 * byzantine + 2 * crash + 1;
   if (total >= needed) return;
   const [formula, given] = byzantine === 0 ? ["2c + 1", ""] : ["3f + 2c + 1", `, f = ${byzantine}`];
-  throw new ConfigurationError(
-    `the fault bounds need a total stake of n ≥ ${formula} = ${needed}, but n = ${total}, c = ${crash}${given}`,
-    remediesFor({ total, crash, byzantine }, needed - total),
-  );
+  const size = countsMembers ? `n ≥ ${formula} = ${needed} members` : `a total stake of n ≥ ${formula} = ${needed}`;
+  const missing = needed - total;
+  const add = `add ${missing} more ${missing === 1 ? "member" : "members"}${countsMembers ? "" : " of stake 1"}`;
+  throw new ConfigurationError(`the fault bounds need ${size}, but n = ${total}, c = ${crash}${given}`, [
+    add,
+    ...lowerBounds({ total, crash, byzantine }),
+  ]);
 }
 
-function remediesFor({ total, crash, byzantine }: Bounds, missing: number): string[] {
-  const remedies = [`add ${missing} more ${missing === 1 ? "member" : "members"} of stake 1`];
+function lowerBounds({ total, crash, byzantine }: Bounds): string[] {
+  const remedies: string[] = [];
   const crashMax = Math.floor((total - 3 * byzantine - 1) / 2);
   const byzantineMax = Math.floor((total - 2 * crash - 1) / 3);
   if (crash > 0 && crashMax >= 0) remedies.push(`lower crash to ${crashMax}`);

@@ -51,6 +51,8 @@ const WORDS = {
   memberStakeTotal: "ERR the stakes may add up to at most {0}; divide them by a common factor",
   memberBounds:
     "ERR a crash bound of {0} and a Byzantine bound of {1} need a total stake of {2}, but the members would have {3}; add a member first, or lower the bounds",
+  memberBoundsCount:
+    "ERR a crash bound of {0} and a Byzantine bound of {1} need {2} members, but the cluster would have {3}; add a member first, or lower the bounds",
   memberLowers:
     "ERR the change lowers the tolerance from {0} stopped and {1} Byzantine members to {2} and {3}; repeat it with FORCE if that is intended",
   memberOperatorsMissing: "ERR Byzantine mode needs operators; add OPERATORS with a threshold and their keys",
@@ -142,15 +144,18 @@ function authorize(context: CommandContext): Roster {
 }
 
 /** The committee after a change. Throws if it cannot work, or tolerates less without force. */
-function changed(before: Composition, change: Change, isForced: boolean): Composition {
-  const after = possible(before, change);
+function changed(before: Composition, change: Change, isForced: boolean, level: number): Composition {
+  const after = possible(before, change, level);
   if (isForced || !lowersTolerance(before, after)) return after;
   const [was, is] = [toleranceOf(before), toleranceOf(after)];
   throw errors.memberLowers(was.stopped.any, was.byzantine.any, is.stopped.any, is.byzantine.any);
 }
 
+/** From this level on, the error about the bounds does not speak of stake if each member has stake 1. */
+const COUNTED_BOUNDS_LEVEL = 2;
+
 /** The words of a `ConfigurationError` must not enter the digests, so this finds the cause again. */
-function possible(before: Composition, change: Change): Composition {
+function possible(before: Composition, change: Change, level: number): Composition {
   try {
     return applyChange(before, change);
   } catch (error) {
@@ -162,12 +167,18 @@ function possible(before: Composition, change: Change): Composition {
   if (members.length > MEMBERS_MAX) throw errors.memberTooMany(MEMBERS_MAX);
   if (total > STAKE_TOTAL_MAX) throw errors.memberStakeTotal(STAKE_TOTAL_MAX);
   const { byzantine, crash } = change.kind === "fault" ? change.fault : { ...before.fault, crash: 0 };
-  throw errors.memberBounds(crash, byzantine, 3 * byzantine + 2 * crash + 1, total);
+  const isCounted = total === members.length && level >= COUNTED_BOUNDS_LEVEL;
+  throw errors[isCounted ? "memberBoundsCount" : "memberBounds"](
+    crash,
+    byzantine,
+    3 * byzantine + 2 * crash + 1,
+    total,
+  );
 }
 
 /** Returns the number of the new epoch. */
-function beginEpoch({ index, state }: CommandContext, change: Change, isForced: boolean): Reply {
-  state.members.beginEpoch(index, changed(state.members.roster, change, isForced));
+function beginEpoch({ index, level, state }: CommandContext, change: Change, isForced: boolean): Reply {
+  state.members.beginEpoch(index, changed(state.members.roster, change, isForced, level));
   return integer(state.members.roster.epoch);
 }
 
@@ -205,7 +216,7 @@ function invite(context: CommandContext, [name, token, ...rest]: Arguments): Rep
   if (pending.length >= PENDING_MAX) throw errors.memberTooManyPending(PENDING_MAX);
   checkNewKey(roster, invitation.publicKey);
   checkNoObserver(roster, name!);
-  if (spare === undefined && !isObserver) changed(roster, promotionOf(invitation), invitation.isForced);
+  if (spare === undefined && !isObserver) changed(roster, promotionOf(invitation), invitation.isForced, context.level);
   const feeders = isObserver ? feedersOf(roster, invitations.length, options.get("from")?.[0]) : undefined;
   context.state.members.update({
     invitations: [...invitations, { ...invitation, feeders }],
@@ -359,7 +370,7 @@ function setFaults(context: CommandContext, [crash, byzantine, ...rest]: Argumen
   const isEntering = isByzantine && roster.fault.byzantine === 0;
   if (isEntering && keyword === undefined) throw errors.memberOperatorsMissing();
   if (!isEntering && keyword !== undefined) throw errors.memberOperatorsNotNow();
-  changed(roster, change, isForced);
+  changed(roster, change, isForced, context.level);
   if (isEntering) checkMayEnterByzantineMode(context);
   const isPrepared = prepareDigester(state, isByzantine) || !isEntering;
   const found = (): void => foundOperators(state, keys, thresholdArgument(threshold!));

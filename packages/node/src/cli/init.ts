@@ -2,7 +2,7 @@
 // one starts with the content of a backup.
 import { resolve } from "node:path";
 import { type Command, Option } from "@commander-js/extra-typings";
-import { checkLevel, defaultCrash, STAKE_TOTAL_MAX, totalStake } from "@quorate/core";
+import { checkLevel, defaultCrash, printTolerance, STAKE_TOTAL_MAX, stakeWords, totalStake } from "@quorate/core";
 import { checkBackup } from "@quorate/replica";
 import { isLoopback, parseAddress, printAddress } from "@quorate/server";
 import { ADMIN_KEY_FILE, AUTHORITY_FILES, isHost, type SecureOptions, TOKEN_FILE } from "../config/credentials.ts";
@@ -24,7 +24,7 @@ import { UsageError } from "./exit-code.ts";
 import type { Context } from "./io.ts";
 import { servicesWithLedger } from "./ledger-option.ts";
 import { JSON_HELP, list, operatorKey, operatorsOf, text, VALUE_MIB_HELP, valueMib, wholeNumber } from "./options.ts";
-import { columns } from "./text.ts";
+import { memberColumns } from "./text.ts";
 
 const SERVER_NAMES = SERVERS.map(({ name }) => name);
 
@@ -162,16 +162,19 @@ async function createCluster(
     return;
   }
   const lines = [
-    `cluster ${clusterId}: ${members.length} members, tolerates ${crash} crashed and ${byzantine} Byzantine stake`,
+    `cluster ${clusterId}: ${members.length} members, ${printTolerance(members, fault)}`,
     "",
-    ...columns([
-      ["member", "stake", "peers", ...SERVER_NAMES],
-      ...members.map(({ name, stake, peer, servers }) => [
-        name,
-        String(stake),
-        ...[peer, ...Object.values(servers)].map(printAddress),
-      ]),
-    ]),
+    ...memberColumns(
+      [
+        ["member", "stake", "peers", ...SERVER_NAMES],
+        ...members.map(({ name, stake, peer, servers }) => [
+          name,
+          String(stake),
+          ...[peer, ...Object.values(servers)].map(printAddress),
+        ]),
+      ],
+      stakeWords(members).isWeighted,
+    ),
     "",
     "Copy each folder to the machine of its member, keep the mode of the key, and delete the folder here:",
     ...members.map(({ name }) => `  ${directory}/${name}`),

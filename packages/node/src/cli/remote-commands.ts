@@ -10,13 +10,14 @@ import type {
   Problem,
   StatusReport,
 } from "@quorate/client/api";
+import { printTolerance, stakeWords } from "@quorate/core";
 import { byteString, printReply, type Reply, utf8 } from "@quorate/machine";
 import { isUndecided, printDuration } from "@quorate/replica";
 import { EXIT, exitCodeOf } from "./exit-code.ts";
 import type { Context } from "./io.ts";
 import { JSON_HELP } from "./options.ts";
 import { problemError, Remote } from "./remote.ts";
-import { columns } from "./text.ts";
+import { columns, memberColumns } from "./text.ts";
 import { withHashedSecrets } from "./user.ts";
 
 export const URL_HELP = "HTTP API of a replica (QUORATE_URL; default: the local cluster, ports 8001 to 8009)";
@@ -72,17 +73,16 @@ Examples:
 
 function printStatus(report: StatusReport, url: string): string {
   const { cluster, replica, quorum, storage } = report;
-  const { crash, byzantine } = cluster.fault;
+  const { atLeast, atMost, isWeighted, print } = stakeWords(report.members);
   const pressure = storage.pressure === "none" ? "" : `; disk pressure ${storage.pressure}`;
   const feeders = report.feeders.map(({ name, up }) => (up ? name : `${name} (down)`));
-  const tolerates = `tolerates ${crash} crashed and ${byzantine} Byzantine of ${cluster.stake} stake`;
   return [
     `${replica.name} at ${url}: ${report.ready ? "ready" : "NOT ready; run quorate explain for the reason"}`,
     "",
     ...columns([
-      ["cluster", `${cluster.id}: ${tolerates}`],
+      ["cluster", `${cluster.id}: ${print(atMost(cluster.stake))}, ${printTolerance(report.members, cluster.fault)}`],
       report.ageMs === null
-        ? ["quorum", `stake ${quorum.reachable} reachable, ${quorum.needed} needed`]
+        ? ["quorum", `${print(atMost(quorum.reachable))} reachable, ${atLeast(quorum.needed)} needed`]
         : [
             "observer",
             `last up to date ${printDuration(report.ageMs)} ago${feeders.length > 0 ? `; fed by ${feeders.join(", ")}` : ""}`,
@@ -101,10 +101,10 @@ function printStatus(report: StatusReport, url: string): string {
       ...report.servers.map(({ name, address, connections }) => [name, `${address}, ${connections} connections`]),
     ]),
     "",
-    ...columns([
-      ["member", "stake", "state", "round", "last message", "round trip", "clock"],
-      ...report.members.map(memberRow),
-    ]),
+    ...memberColumns(
+      [["member", "stake", "state", "round", "last message", "round trip", "clock"], ...report.members.map(memberRow)],
+      isWeighted,
+    ),
     "",
   ].join("\n");
 }
@@ -152,7 +152,7 @@ Exit codes:
 
 --json prints the response of /v1/explain:
   { healthy, summary,
-    findings: [{ severity: "critical" | "warning" | "note", what, rule?, members?, forMs?, todo }],
+    findings: [{ kind, severity: "critical" | "warning" | "note", what, rule?, members?, forMs?, amount?, todo }],
     waiting: [{ round, because: [text] }] }
 
 Examples:
@@ -171,13 +171,16 @@ Examples:
 const isCritical = ({ severity }: Finding) => severity === "critical";
 
 function printExplain({ summary, findings, waiting }: ExplainReport): string {
-  const lines = [summary];
+  // After its first words, such a summary repeats the first finding.
+  const lines = [findings.some(isCritical) ? `${summary.split(":")[0]}.` : summary];
   for (const { severity, what, rule, forMs, todo } of findings) {
     const since = forMs === undefined ? "" : ` (for ${printDuration(forMs)})`;
     lines.push("", `${severity}${since}: ${what}`, ...(rule === undefined ? [] : [`  rule: ${rule}`]), `  do: ${todo}`);
   }
   const undecided = waiting.flatMap(({ because }) => because.filter(isUndecided));
-  if (findings.some(isCritical) && undecided.length > 0) {
+  // Without a quorum, no slot can be decided.
+  const hasQuorum = findings.every(({ kind }) => kind !== "no-quorum");
+  if (findings.some(isCritical) && hasQuorum && undecided.length > 0) {
     lines.push("", "oldest undecided slots", ...undecided.map((slot) => `  ${slot}`));
   }
   return `${lines.join("\n")}\n`;

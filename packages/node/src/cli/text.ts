@@ -10,6 +10,11 @@ export function columns(rows: readonly (readonly string[])[]): readonly string[]
   });
 }
 
+/** A table whose second column has the stakes. It is left out if the members have equal stakes. */
+export function memberColumns(rows: readonly (readonly string[])[], isWeighted: boolean): readonly string[] {
+  return columns(isWeighted ? rows : rows.map((row) => row.toSpliced(1, 1)));
+}
+
 /** A count with its noun: `1 member`, `2 members`. */
 export function counted(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? "" : "s"}`;

@@ -91,7 +91,7 @@ describe("quorate init", () => {
     const dir = join(fresh(), "none");
     const { code, stderr } = await run("init", "--members", THREE, "--crash", "2", "--dir", dir);
     expect(code).toBe(7);
-    expect(stderr).toContain("the fault bounds need a total stake of n ≥ 2c + 1 = 5, but n = 3, c = 2. Instead: ");
+    expect(stderr).toContain("the fault bounds need n ≥ 2c + 1 = 5 members, but n = 3, c = 2. Instead: ");
     expect(() => statSync(dir)).toThrow();
   });
 

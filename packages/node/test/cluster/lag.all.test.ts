@@ -57,7 +57,7 @@ describe.each([
     expect(await within(READY_MS, () => back.status().quorum.reached)).toBe(true);
     expect(back.ready()).toEqual({
       ready: false,
-      why: `it reaches stake ${replicas}, but has not heard from a quorum`,
+      why: `it reaches ${replicas} members, but has not heard from a quorum`,
     });
     withheld = "history";
     expect(await within(READY_MS, () => /is \d+ rounds behind/.test(back.ready().why))).toBe(true);

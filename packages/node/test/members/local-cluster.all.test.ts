@@ -49,7 +49,7 @@ it("a removed member refuses and disconnects its clients, says what it waits for
       kind: "rejected",
       error: { message: expect.stringContaining("was removed from the cluster") },
     });
-  expect(leaving.explain().summary).toMatch(/r1 was removed .* stake 2 run epoch 1; it has no link to r3/);
+  expect(leaving.explain().summary).toMatch(/r1 was removed .* \(2 members\) runs epoch 1; it has no link to r3/);
   expect(namesOf(cluster.replica(1).status().leaving)).toBe("r1");
   await cluster.start(2);
   expect(await leaving.stopped).toEqual({ failure: undefined });

@@ -1,6 +1,6 @@
 // Describes where a replica stands, from the status of the engine's runtime.
 import type { ExplainReport, MemberReport, StatusReport } from "@quorate/client/api";
-import type { Committee, Millis } from "@quorate/core";
+import { type Committee, type Millis, stakeWords } from "@quorate/core";
 import type { Availability, Role, RuntimeStatus } from "@quorate/engine";
 import { describeDivergence } from "./divergence.ts";
 
@@ -89,14 +89,15 @@ export function readinessOf({ committee, isChanging, isStopped, role, roundsBehi
   const { quorum } = committee.thresholds;
   const linked = stakeOf(committee, (member) => members[member]!.linked);
   const recovering = stakeOf(committee, (member) => members[member]!.linked && members[member]!.recovers);
+  const { atLeast, atMost, print } = stakeWords(committee.members);
   if (linked - recovering >= quorum) {
     // Without the clocks of a quorum, the replica cannot stamp blocks.
     if (availability !== "no-quorum") return { ready: true, why: "" };
-    return { ready: false, why: `it reaches stake ${linked}, but has not heard from a quorum` };
+    return { ready: false, why: `it reaches ${print(atMost(linked))}, but has not heard from a quorum` };
   }
   const names = committee.members.filter((_, member) => members[member]!.recovers).map(({ name }) => name);
-  const voteless = `, of which ${recovering} recovers from a lost disk and cannot vote yet (${names.join(", ")}),`;
-  const why = `it reaches stake ${linked}${recovering > 0 ? voteless : ""} and a quorum is ${quorum}`;
+  const voteless = `, of which ${atMost(recovering)} recovers from a lost disk and cannot vote yet (${names.join(", ")}),`;
+  const why = `it reaches ${print(atMost(linked))}${recovering > 0 ? voteless : ""} and a quorum is ${atLeast(quorum)}`;
   return { ready: false, why };
 }
 

@@ -1,10 +1,11 @@
 // Findings about changes of the members: what a learner, a late member or a removed one waits for.
 import type { Finding } from "@quorate/client/api";
+import { stakeWords } from "@quorate/core";
 import { RECOVERED, RECOVERED_TODO } from "../transport/facts.ts";
 import type { ExplainInput } from "./explain.ts";
 import { downMembers } from "./explain-members.ts";
 
-type Wait = Pick<Finding, "rule" | "todo" | "what">;
+type Wait = Pick<Finding, "kind" | "rule" | "todo" | "what">;
 
 /** Undefined if the replica takes part in the newest epoch that it knows. */
 export function findOutsideEpoch(input: ExplainInput): Finding | undefined {
@@ -17,24 +18,32 @@ export function findOutsideEpoch(input: ExplainInput): Finding | undefined {
 function waitOf(input: ExplainInput): (Wait & Partial<Pick<Finding, "severity">>) | undefined {
   const { epochStart = 0, status } = input;
   const { appliedIndex, epoch, quorum, replica, role } = status;
+  const { atLeast, print } = stakeWords(status.members);
   if (role === "learner") return waitOfLearner(input);
   if (role === "spare")
     return {
+      kind: "spare",
       severity: status.members.some(({ up }) => up) ? "note" : "critical",
       what: `${replica.name} is a spare, and follows the log, at commit ${appliedIndex}${describeMissing(input)}`,
       rule: "a spare serves no clients until it takes the seat of a dead member",
       todo: "send clients to the members; if the spare has no link, check the network, and that member list names it",
     };
   if (role === "retired")
-    return { what: `${replica.name} was removed from the cluster, and stops`, todo: "delete its data and its key" };
+    return {
+      kind: "retired",
+      what: `${replica.name} was removed from the cluster, and stops`,
+      todo: "delete its data and its key",
+    };
   if (role === "leaving")
     return {
-      what: `${replica.name} was removed from the cluster, and waits until members with stake ${quorum.needed} run epoch ${epoch}${describeMissing(input)}`,
+      kind: "leaving",
+      what: `${replica.name} was removed from the cluster, and waits until a quorum (${print(atLeast(quorum.needed))}) runs epoch ${epoch}${describeMissing(input)}`,
       rule: "a removed member stays until the new members do not need its state",
       todo: "send clients to other members, and start the members that are down; the replica then ends by itself",
     };
   if (appliedIndex >= epochStart || status.ready) return undefined;
   return {
+    kind: "epoch-behind",
     what: `${replica.name} fetches the state with which epoch ${epoch} begins: it has commit ${appliedIndex} of ${epochStart}${describeMissing(input)}`,
     todo: "wait if it has links; otherwise start the other members, or check the network",
   };
@@ -44,11 +53,13 @@ function waitOfLearner(input: ExplainInput): Wait {
   const { appliedIndex, members, mode, replica } = input.status;
   if (members.every(({ up }) => !up))
     return {
+      kind: "unknown-key",
       what: `no epoch that ${replica.name} knows names its key, and no member has accepted it as a learner${describeMissing(input)}`,
       todo: `if ${replica.name} is a member, give it the key of that member; if it is new, check that its invitation was not cancelled, and that peers.addresses names a present member`,
     };
   const progress = mode === "restoring" ? "fetches a snapshot" : `follows the log, at commit ${appliedIndex}`;
   return {
+    kind: "learner",
     what: `${replica.name} is a learner, and ${progress}${describeMissing(input)}`,
     rule: "a learner becomes a member when it has caught up",
     todo: "wait; if the commit does not grow, run explain on a member, because the promotion needs a quorum",
@@ -68,6 +79,7 @@ export function findSuccessor({ linkProblems = {}, status }: ExplainInput): Find
   if (name === undefined) return undefined;
   if (status.cluster.fault.byzantine > 0 && (status.ready || status.quorum.reached))
     return {
+      kind: "successor-claimed",
       severity: "warning",
       members: [name],
       what: `${name} says that it has continued as a new cluster, but this cluster works`,
@@ -75,6 +87,7 @@ export function findSuccessor({ linkProblems = {}, status }: ExplainInput): Find
       todo: `if an operator has run quorate recover on ${name}, two clusters serve: stop one of them; otherwise run quorate member replace ${name}`,
     };
   return {
+    kind: "successor",
     severity: "critical",
     members: [name],
     what: `${name} has continued as a new cluster after quorate recover, and ${status.replica.name} belongs to the old one`,
@@ -85,6 +98,7 @@ export function findSuccessor({ linkProblems = {}, status }: ExplainInput): Find
 
 export function findInLearners({ linkProblems = {}, status }: ExplainInput): readonly Finding[] {
   return status.learners.map(({ name, up }) => ({
+    kind: up ? "learner-catches-up" : "learner-down",
     severity: "note",
     members: [name],
     what: up
@@ -98,6 +112,7 @@ export function findInSpares({ status }: ExplainInput): readonly Finding[] {
   return status.spares
     .filter(({ up }) => !up)
     .map(({ name }) => ({
+      kind: "spare-down",
       severity: "warning",
       members: [name],
       what: `the spare ${name} has no link to ${status.replica.name}, so it cannot replace a dead member`,

@@ -9,6 +9,7 @@ export function findInEncryption({ status }: ExplainInput): readonly Finding[] {
   const isRecovery = remaining.every((name) => /^(?:log|state)-\d+$/.test(name));
   return [
     {
+      kind: isRecovery ? "encryption-pending" : "encryption-incomplete",
       severity: isRecovery ? "note" : "warning",
       members: [status.replica.name],
       what: `files of ${status.replica.name} may hold plain text, or need an earlier encryption key: ${remaining.join(", ")}`,

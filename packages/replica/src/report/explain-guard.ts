@@ -7,6 +7,7 @@ export function findInGuard({ hasUnguardedUsers, status: { cluster, level } }: E
   if (hasUnguardedUsers !== true || cluster.fault.byzantine === 0 || level.current < GUARD_LEVEL) return [];
   return [
     {
+      kind: "unguarded",
       severity: "warning",
       what: "each member can act as any user",
       rule: "replicas check the author of a command only if an administrator has a key",

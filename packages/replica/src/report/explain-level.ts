@@ -10,6 +10,7 @@ export function findInLevel({ status }: ExplainInput): readonly Finding[] {
   if (possible > current)
     return [
       {
+        kind: "level-possible",
         severity: "note",
         what: `all members support feature level ${possible}, and the cluster has level ${current}`,
         rule,
@@ -19,6 +20,7 @@ export function findInLevel({ status }: ExplainInput): readonly Finding[] {
   const lacking = members.filter(({ level }) => level === current).map(({ name }) => name);
   return [
     {
+      kind: "level-mixed",
       severity: "note",
       members: lacking,
       what: `some members support feature level ${highest}, and others only level ${current} (${lacking.join(", ")})`,

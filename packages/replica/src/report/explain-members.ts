@@ -1,5 +1,6 @@
 // Findings about the other members: those that are missing, behind, slow or Byzantine, or whose clocks differ.
 import type { Finding, MemberReport, StatusReport } from "@quorate/client/api";
+import { type StakeWords, stakeWords } from "@quorate/core";
 import type { ExplainInput } from "./explain.ts";
 import { printDuration } from "./print-duration.ts";
 
@@ -29,13 +30,16 @@ function explainQuorum({ status, since, linkProblems = {} }: ExplainInput): read
   const down = downMembers(members);
   const names = down.map(({ name }) => name);
   const longestSilenceMs = down.length === 0 ? undefined : Math.max(...down.map(({ silentMs }) => silentMs));
-  const rule = quorumRule(status);
+  const words = stakeWords(members);
+  const { atLeast, atMost, print } = words;
+  const rule = quorumRule(status, words);
   if (!quorum.reached) {
     const forMs = since?.withoutQuorumMs ?? longestSilenceMs;
     return [
       {
+        kind: "no-quorum",
         severity: "critical",
-        what: `no quorum: ${replica.name} reaches stake ${quorum.reachable} of the ${quorum.needed} needed; ${describeDown(down, status, linkProblems)}`,
+        what: `no quorum: ${replica.name} reaches ${print(atMost(quorum.reachable))} of the ${atLeast(quorum.needed)} needed; ${describeDown(down, status, linkProblems)}`,
         rule,
         members: names,
         ...(forMs === undefined ? {} : { forMs }),
@@ -44,10 +48,11 @@ function explainQuorum({ status, since, linkProblems = {} }: ExplainInput): read
     ];
   }
   if (down.length === 0) return [];
-  const spare = quorum.reachable - quorum.needed;
-  const margin = spare > 0 ? `stake ${spare} more may fail` : "no further member may fail";
+  const spare = atMost(quorum.reachable - quorum.needed);
+  const margin = spare > 0 ? `${print(spare)} more may fail` : "no further member may fail";
   return [
     {
+      kind: "members-down",
       severity: "warning",
       what: `${describeDown(down, status, linkProblems)}; the cluster still commits, but ${margin}`,
       rule,
@@ -59,19 +64,22 @@ function explainQuorum({ status, since, linkProblems = {} }: ExplainInput): read
 }
 
 function explainByzantine({ status }: ExplainInput): readonly Finding[] {
-  const rule = `members with stake ${status.cluster.fault.byzantine} may be Byzantine`;
+  const { atMost, print } = stakeWords(status.members);
+  const rule = `${print(atMost(status.cluster.fault.byzantine))} may be Byzantine`;
   return status.members.flatMap(({ equivocations, isIgnored, name }) => {
-    const offences = [
-      ...(equivocations > 0 ? ["proposed different blocks for the same round"] : []),
-      ...(isIgnored ? [`sent a false signature, so ${status.replica.name} reads nothing of it until it restarts`] : []),
-    ];
-    return offences.map((offence) => ({
-      severity: "warning" as const,
+    const offence = (kind: Finding["kind"], what: string): Finding => ({
+      kind,
+      severity: "warning",
       members: [name],
-      what: `${name} ${offence}`,
+      what: `${name} ${what}`,
       rule,
       todo: `look for a second process with the key of ${name}; if there is none, take ${name} out of service and find out who controls it`,
-    }));
+    });
+    const ignored = `sent a false signature, so ${status.replica.name} reads nothing of it until it restarts`;
+    return [
+      ...(equivocations > 0 ? [offence("equivocation", "proposed different blocks for the same round")] : []),
+      ...(isIgnored ? [offence("false-signature", ignored)] : []),
+    ];
   });
 }
 
@@ -82,8 +90,10 @@ function explainPace({ status }: ExplainInput): readonly Finding[] {
     const rounds = status.round - round;
     if (rounds < BEHIND_ROUNDS) continue;
     findings.push({
+      kind: "member-behind",
       severity: "warning",
       members: [name],
+      amount: rounds,
       what: `${name} is connected, but ${rounds} rounds behind ${status.replica.name}`,
       todo: `check the disk, the CPU and the network of ${name}; the other members do not wait for it`,
     });
@@ -93,8 +103,10 @@ function explainPace({ status }: ExplainInput): readonly Finding[] {
   for (const { name, rttMs, up } of others) {
     if (!up || rttMs === null || rttMs < SLOW_RTT_MS || rttMs < median * SLOW_RTT_FACTOR) continue;
     findings.push({
+      kind: "slow-link",
       severity: "note",
       members: [name],
+      amount: Math.round(rttMs),
       what: `the round trip to ${name} takes ${Math.round(rttMs)} ms; the median is ${median.toFixed(median < 10 ? 1 : 0)} ms`,
       todo: `nothing, if ${name} is far away; otherwise check its load and its network`,
     });
@@ -107,6 +119,7 @@ function explainSlots({ status }: ExplainInput): readonly Finding[] {
   return status.members
     .filter(({ ownsSlots, self, up }) => !ownsSlots && (self || up))
     .map(({ name }) => ({
+      kind: "late-blocks",
       severity: "note",
       members: [name],
       what: `the blocks of ${name} were late, so commits do not wait for them`,
@@ -120,8 +133,10 @@ function explainClocks({ status }: ExplainInput): readonly Finding[] {
     if (clockOffsetMs === null || Math.abs(clockOffsetMs) < CLOCK_NOTE_MS) return [];
     const direction = clockOffsetMs > 0 ? "ahead of" : "behind";
     return {
+      kind: "clock-offset" as const,
       severity: "warning" as const,
       members: [name],
+      amount: clockOffsetMs,
       what: `the clock of ${name} is ${Math.abs(clockOffsetMs)} ms ${direction} the clock of ${status.replica.name}`,
       rule: "log time follows the majority of the clocks, so a minority of wrong clocks cannot move it ahead",
       todo: "synchronize the clocks of all members with NTP or chrony",
@@ -131,16 +146,17 @@ function explainClocks({ status }: ExplainInput): readonly Finding[] {
 
 function describeDown(
   down: readonly MemberReport[],
-  { replica }: StatusReport,
+  { members, replica }: StatusReport,
   problems: NonNullable<ExplainInput["linkProblems"]>,
 ): string {
+  const { isWeighted } = stakeWords(members);
   const uptimeMs = replica.uptimeSeconds * 1000;
   const descriptions = down.map(({ name, rttMs, stake, silentMs }) => {
     // A member that has ever answered has a round-trip time, even if that was just after the start.
     const hasNeverAnswered = rttMs === null && silentMs + 1_000 >= uptimeMs;
     const silence = `has been silent for ${printDuration(silentMs)}${hasNeverAnswered ? `, since ${replica.name} started` : ""}`;
     const problem = problems[name] === undefined ? "" : ` (${problems[name]})`;
-    return `${name}${stake === 1 ? "" : ` (stake ${stake})`} ${silence}${problem}`;
+    return `${name}${stake === 1 || !isWeighted ? "" : ` (stake ${stake})`} ${silence}${problem}`;
   });
   return join(descriptions);
 }
@@ -157,11 +173,12 @@ function startEnough(down: readonly MemberReport[], missingStake: number): strin
   return `start ${join(names.slice(0, count))}, or others with stake ${missingStake} together`;
 }
 
-function quorumRule({ cluster }: StatusReport): string {
-  const { fault, stake, quorum } = cluster;
-  return fault.byzantine === 0
-    ? `a quorum is n − c = ${stake} − ${fault.crash} = ${quorum}`
-    : `a quorum is n − f − c = ${stake} − ${fault.byzantine} − ${fault.crash} = ${quorum}`;
+function quorumRule({ cluster }: StatusReport, { atLeast, atMost }: StakeWords): string {
+  const [total, quorum, byzantine] = [atMost(cluster.stake), atLeast(cluster.quorum), atMost(cluster.fault.byzantine)];
+  const crash = total - quorum - byzantine;
+  return byzantine === 0
+    ? `a quorum is n − c = ${total} − ${crash} = ${quorum}`
+    : `a quorum is n − f − c = ${total} − ${byzantine} − ${crash} = ${quorum}`;
 }
 
 /** `a, b and c` */

@@ -11,12 +11,22 @@ export function findInObserver({ linkProblems = {}, status }: ExplainInput): rea
   if (ready && missing.length === 0) return [];
   if (ready) {
     const todo = "start the feeder, or check the network; without any feeder, the observer follows the members";
-    return [{ severity: "warning", members: missing, what: `the observer ${replica.name} ${noLink}`, todo }];
+    return [
+      {
+        kind: "feeder-down",
+        severity: "warning",
+        members: missing,
+        what: `the observer ${replica.name} ${noLink}`,
+        todo,
+      },
+    ];
   }
   return [
     {
+      kind: "observer-stale",
       severity: "critical",
       members: [replica.name],
+      amount: ageMs ?? 0,
       what: `the observer ${replica.name} was last up to date ${printDuration(ageMs ?? 0)} ago${missing.length > 0 ? `, and ${noLink}` : ""}`,
       rule: "an observer that is not up to date answers only stale reads",
       todo: `check the network; run explain on a member, and check that quorate member list still has ${replica.name}`,

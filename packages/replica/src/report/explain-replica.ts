@@ -1,6 +1,6 @@
 // Findings about the replica itself: its mode, its disk, undecided rounds, and the load of its process.
 import type { Finding, StatusReport } from "@quorate/client/api";
-import { thresholds } from "@quorate/core";
+import { stakeWords, thresholds } from "@quorate/core";
 import { catchUpMs } from "@quorate/engine";
 import { CONTINUE_FROM_ONE } from "../ports/divergence.ts";
 import type { ExplainInput } from "./explain.ts";
@@ -33,11 +33,13 @@ function explainLostLogs({ status, recovering = [] }: ExplainInput): readonly Fi
   const { needed } = recoveryStake(status, recovering);
   const intact = status.members.reduce((sum, { name, stake }) => sum + (recovering.includes(name) ? 0 : stake), 0);
   if (recovering.length === 0 || intact >= needed || status.ready) return [];
+  const { atLeast, atMost, print } = stakeWords(status.members);
   return [
     {
+      kind: "logs-lost",
       severity: "critical",
       members: recovering,
-      what: `too many members have lost their logs (${recovering.join(", ")}): a recovery needs replies of stake ${needed}, and the other members have stake ${intact}`,
+      what: `too many members have lost their logs (${recovering.join(", ")}): a recovery needs replies of ${print(atLeast(needed))}, but the others are only ${print(atMost(intact))}`,
       rule: RECOVERY_RULE,
       todo: `if this lasts, keep the data directories and stop all members; run quorate recover plan on each, then quorate recover apply on the newest survivor; ${NEW_CLUSTER_TODO}`,
     },
@@ -57,6 +59,7 @@ function explainMode({ status, since, dump, notReadyBecause, recovering = [] }: 
     case "halted":
       return [
         {
+          kind: "halted",
           severity: "critical",
           ...common,
           what: `${replica.name} has stopped itself to avoid wrong results${reason}`,
@@ -66,6 +69,7 @@ function explainMode({ status, since, dump, notReadyBecause, recovering = [] }: 
     case "suspicious":
       return [
         {
+          kind: "suspicious",
           severity: "critical",
           ...common,
           what: `${replica.name} answers nothing, because another member reports a different state for the same commit${notReadyBecause === undefined ? reason : `: ${notReadyBecause}`}`,
@@ -76,15 +80,17 @@ function explainMode({ status, since, dump, notReadyBecause, recovering = [] }: 
     case "recovering": {
       const { needed, reachable } = recoveryStake(status, recovering);
       const missing = needed - reachable;
+      const { atLeast, atMost, print } = stakeWords(members);
       return [
         {
+          kind: "recovering",
           severity: "critical",
           ...common,
-          what: `${replica.name} has lost its disk, and answers nothing until other members report its earlier votes: it needs replies of stake ${needed}, and stake ${reachable} is reachable`,
+          what: `${replica.name} has lost its disk, and answers nothing until other members report its earlier votes: it needs replies of ${print(atLeast(needed))}, and reaches ${print(atMost(reachable))}`,
           rule: RECOVERY_RULE,
           todo:
             missing > 0
-              ? `start members with stake ${missing} or more${downNames}; ${NEW_CLUSTER_TODO}`
+              ? `start ${print(atLeast(missing))} or more${downNames}; ${NEW_CLUSTER_TODO}`
               : "wait until it has recovered",
         },
       ];
@@ -92,6 +98,7 @@ function explainMode({ status, since, dump, notReadyBecause, recovering = [] }: 
     case "restoring":
       return [
         {
+          kind: "restoring",
           severity: status.ready ? "warning" : "critical",
           ...common,
           what: `${replica.name} fetches a snapshot, because the other members have deleted the blocks that it missed`,
@@ -109,6 +116,7 @@ export function explainSpace({ status, since }: ExplainInput): readonly Finding[
   return pressure === "hard"
     ? [
         {
+          kind: "disk-full",
           severity: "critical",
           ...common,
           what: `the disk of ${status.replica.name} is full`,
@@ -117,6 +125,7 @@ export function explainSpace({ status, since }: ExplainInput): readonly Finding[
       ]
     : [
         {
+          kind: "disk-nearly-full",
           severity: "warning",
           ...common,
           what: `the disk of ${status.replica.name} is nearly full: its servers refuse commands that add data`,
@@ -133,6 +142,7 @@ function explainUndecided({ status, since, waiting }: ExplainInput): readonly Fi
   const reason = slot === undefined ? "" : `: ${slot}`;
   return [
     {
+      kind: "undecided",
       severity: "critical",
       forMs,
       what: `nothing was committed for ${printDuration(forMs)}, although a quorum is connected; round ${oldest?.round ?? status.undecidedRound} is the oldest undecided one${reason}`,
@@ -151,8 +161,10 @@ function explainApplying({ status }: ExplainInput): readonly Finding[] {
   if (behind < BEHIND_COMMITS) return [];
   return [
     {
+      kind: "applying-behind",
       severity: "warning",
       members: [status.replica.name],
+      amount: behind,
       what: `${status.replica.name} has ${behind} decided commits that are not applied yet`,
       todo: "look for commands that take long, and check the disk of the state",
     },
@@ -163,7 +175,9 @@ function explainLogTime({ logTimeAheadMs = 0 }: ExplainInput): readonly Finding[
   if (logTimeAheadMs === 0) return [];
   return [
     {
+      kind: "log-time-ahead",
       severity: "warning",
+      amount: logTimeAheadMs,
       what: `log time is ${printDuration(logTimeAheadMs)} ahead of the clocks: it jumped while most clocks were ahead, or most clocks are behind now`,
       rule: `log time never goes back; it runs 5 % slower until it meets the clocks in ${printDuration(catchUpMs(logTimeAheadMs))}, and meanwhile keys, locks and timers last 5 % longer`,
       todo: "correct the clocks with NTP or chrony, and find out why they were wrong; keys and locks may have expired early at the jump",
@@ -176,8 +190,10 @@ function explainLag({ status, eventLoopLagMs }: ExplainInput): readonly Finding[
   const { p99, max } = eventLoopLagMs;
   return [
     {
+      kind: "event-loop-lag",
       severity: "warning",
       members: [status.replica.name],
+      amount: Math.round(p99),
       what: `the event loop of ${status.replica.name} is late by ${Math.round(p99)} ms (99th percentile; maximum ${Math.round(max)} ms)`,
       todo: "look for other load on its CPU, very large commands, and slow modules",
     },
@@ -193,6 +209,7 @@ function explainDurability({ status }: ExplainInput): readonly Finding[] {
       : "all data are lost if a quorum stops at the same time";
   return [
     {
+      kind: "low-durability",
       severity: "note",
       members: [name],
       what: `${name} runs with durability ${durability}: ${risk}`,

@@ -89,6 +89,8 @@ describe("explainReport for any status", () => {
         const order: readonly Finding["severity"][] = ["critical", "warning", "note"];
         const ranks = findings.map(({ severity }) => order.indexOf(severity));
         expect(ranks).toEqual(ranks.toSorted((left, right) => left - right));
+        if (new Set(input.status.members.map(({ stake }) => stake)).size === 1)
+          expect(JSON.stringify(findings)).not.toMatch(/stake/i);
         expect(healthy).toBe(!ranks.some((rank) => rank < 2));
         for (const { what, todo } of findings) {
           expect(todo.length).toBeGreaterThan(3);
@@ -118,8 +120,9 @@ describe("explainReport", () => {
       status: status({ members: [{}, {}, down(12_000), down(300_000), { ...down(600_000), rttMs: null }] }),
     });
     expect(found).toEqual({
+      kind: "no-quorum",
       severity: "critical",
-      what: "no quorum: a reaches stake 2 of the 3 needed; c has been silent for 12 s, d has been silent for 5 min and e has been silent for 10 min, since a started",
+      what: "no quorum: a reaches 2 members of the 3 needed; c has been silent for 12 s, d has been silent for 5 min and e has been silent for 10 min, since a started",
       rule: "a quorum is n − c = 5 − 2 = 3",
       members: ["c", "d", "e"],
       forMs: 600_000,
@@ -142,11 +145,11 @@ describe("explainReport", () => {
     );
   });
 
-  it("warns about a missing member, and says how much more stake may fail", () => {
+  it("warns about a missing member, and says how many more may fail", () => {
     const one = explainReport({ status: status({ members: [{}, {}, {}, {}, down(9_000)] }) });
     expect(one.summary).toMatch(/^Works with 1 warning: 4 of 5 members/);
     expect(one.findings[0]).toMatchObject({ severity: "warning", members: ["e"], forMs: 9_000 });
-    expect(one.findings[0]!.what).toMatch(/stake 1 more may fail$/);
+    expect(one.findings[0]!.what).toMatch(/1 member more may fail$/);
     const two = first({ status: status({ members: [{}, {}, {}, down(1), down(9_000)] }) });
     expect(two?.what).toMatch(/no further member may fail$/);
   });
@@ -174,8 +177,8 @@ describe("explainReport", () => {
     const found = first({
       status: status({ mode: "recovering", ready: false, members: [{}, {}, {}, down(1), down(1)] }),
     });
-    expect(found?.what).toContain("needs replies of stake 3, and stake 2 is reachable");
-    expect(found?.todo).toMatch(/^start members with stake 1 or more \(d, e\)/);
+    expect(found?.what).toContain("needs replies of 3 members, and reaches 2 members");
+    expect(found?.todo).toMatch(/^start 1 member or more \(d, e\)/);
   });
 
   it("advises to stop after a recovery of another member, unless one Byzantine member says so in a cluster that works", () => {

@@ -79,6 +79,7 @@ function findInUsers({ isOpenBesideUsers }: ExplainInput): readonly Finding[] {
   if (isOpenBesideUsers !== true) return [];
   return [
     {
+      kind: "default-user-open",
       severity: "warning",
       what: "clients need not sign in, although the cluster has users: the user default has no password",
       rule: "as in Redis, ACL SETUSER of another user does not lock out existing clients",
@@ -91,6 +92,7 @@ function explainUnready({ status, notReadyBecause, since }: ExplainInput): Findi
   const forMs = since?.notReadyMs;
   const reason = notReadyBecause === undefined || notReadyBecause === "" ? "" : `: ${notReadyBecause}`;
   return {
+    kind: "not-ready",
     severity: "critical",
     members: [status.replica.name],
     ...(forMs === undefined ? {} : { forMs }),

@@ -1,7 +1,9 @@
-// Samples of the last hour for the console: rates, latencies, memory and disk. Longer history is the task of Prometheus.
+// Samples of the last hour for the console: rates, latencies, memory and disk, and recent events.
+// Longer history is the task of Prometheus.
 import type { FigureName, FiguresReport, StatusReport } from "@quorate/client/api";
 import type { Census } from "@quorate/machine";
 import { Durations } from "./durations.ts";
+import { Events } from "./events.ts";
 import type { ReplicaObserver } from "./observer.ts";
 
 export const SAMPLE_MS = 2_000;
@@ -11,6 +13,8 @@ export interface FiguresSources {
   status(): StatusReport;
   /** Undefined while there is no state. */
   census(): Census | undefined;
+  /** Undefined without a data directory, or if its disk fails. */
+  freeBytes(): number | undefined;
 }
 
 type Observed = Pick<ReplicaObserver, "answered" | "committed" | "read" | "synced">;
@@ -18,6 +22,7 @@ type Sample = Readonly<Record<FigureName, number | null>>;
 
 export class Figures {
   readonly #samples: Sample[] = [];
+  readonly #events = new Events(Date.now());
   readonly #writes = new Durations();
   readonly #reads = new Durations();
   readonly #syncs = new Durations();
@@ -52,15 +57,26 @@ export class Figures {
     clearInterval(this.#timer);
   }
 
-  /** The samples after a time in Unix milliseconds. */
+  /** The samples and events after a time in Unix milliseconds. */
   report(after: number): FiguresReport | undefined {
     if (this.#sources === undefined) return undefined;
-    const { appliedIndex, mode, ready, replica } = this.#sources.status();
+    const { appliedIndex, mode, ready, replica, version } = this.#sources.status();
+    const freeBytes = this.#sources.freeBytes();
     const first = this.#samples.findIndex(({ time }) => time! > after);
     const samples = first < 0 ? [] : this.#samples.slice(first);
     const column = (name: FigureName) => [name, samples.map((sample) => sample[name])] as const;
     const columns = Object.fromEntries(FIGURES.map(column)) as Record<FigureName, (number | null)[]>;
-    return { member: replica.name, ready, mode, appliedIndex, sampleMs: SAMPLE_MS, samples: columns };
+    return {
+      member: replica.name,
+      version,
+      ...(freeBytes === undefined ? {} : { freeBytes }),
+      events: this.#events.after(after),
+      ready,
+      mode,
+      appliedIndex,
+      sampleMs: SAMPLE_MS,
+      samples: columns,
+    };
   }
 
   #sample(): void {
@@ -68,8 +84,10 @@ export class Figures {
     const seconds = (now - this.#sampledAt) / 1000;
     const cpu = cpuTime();
     const sources = this.#sources!;
+    const [time, status] = [Date.now(), sources.status()];
+    this.#events.observe(status, time);
     this.#samples.push({
-      time: Date.now(),
+      time,
       writes: rate(this.#writes.count, seconds),
       writeMs: this.#writes.percentile(50),
       writeSlowMs: this.#writes.percentile(99),
@@ -82,7 +100,7 @@ export class Figures {
       syncSlowMs: this.#syncs.percentile(99),
       cpu: rate((cpu - this.#cpuMicroseconds) / 1e6, seconds),
       memoryBytes: process.memoryUsage.rss(),
-      logBytes: sources.status().storage.logBytes,
+      logBytes: status.storage.logBytes,
       keys: sources.census()?.keys ?? null,
     });
     if (this.#samples.length > SAMPLES_MAX) this.#samples.shift();

@@ -13,6 +13,7 @@ import {
   addStateMetrics,
   addStatusMetrics,
   addTransportMetrics,
+  freeBytesIn,
 } from "./replica-metrics.ts";
 
 /** Read at each scrape. */
@@ -44,7 +45,11 @@ export function createMetrics(): Metrics {
     instruments,
     stop: () => figures.stop(),
     watch({ census, directory, status, transport }) {
-      figures.start({ census, status });
+      figures.start({
+        census,
+        status,
+        freeBytes: () => (directory === undefined ? undefined : freeBytesIn(directory)),
+      });
       if (directory !== undefined) addDiskMetrics(instruments, directory);
       addStatusMetrics(instruments, oncePerScrape(status));
       addStateMetrics(instruments, oncePerScrape(census));

@@ -103,12 +103,20 @@ export function addStateMetrics({ counterOf, gauge }: Instruments, census: () =>
 
 export function addDiskMetrics({ gauge }: Instruments, directory: string): void {
   gauge("store_bytes", "Size of the state on disk.", (set) => ignoreErrors(() => set(storeBytes(directory))));
-  gauge("disk_free_bytes", "Free space on the file system of the data directory.", (set) =>
-    ignoreErrors(() => {
-      const { bavail, bsize } = statfsSync(directory);
-      set(bavail * bsize);
-    }),
-  );
+  gauge("disk_free_bytes", "Free space on the file system of the data directory.", (set) => {
+    const bytes = freeBytesIn(directory);
+    if (bytes !== undefined) set(bytes);
+  });
+}
+
+/** Undefined if the disk fails. */
+export function freeBytesIn(directory: string): number | undefined {
+  try {
+    const { bavail, bsize } = statfsSync(directory);
+    return bavail * bsize;
+  } catch {
+    return undefined;
+  }
 }
 
 /** A failing disk must not hide the other metrics. The replica logs the failure. */

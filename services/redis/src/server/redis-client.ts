@@ -6,6 +6,7 @@
 
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
+import type { Duplex } from "node:stream";
 import {
   attemptOf,
   ByteMap,
@@ -128,7 +129,7 @@ export class RedisClient implements ClientView {
   libraryVersion: ByteString = "";
   activeAt: number;
   lastCommand = "NULL";
-  readonly #socket: Socket;
+  readonly #socket: Duplex;
   readonly #host: ClientHost;
   readonly #audit: Audit;
   readonly #parser: RequestParser;
@@ -160,19 +161,20 @@ export class RedisClient implements ClientView {
   #turnCommands = 0;
   #accountedBytes = 0;
 
-  constructor(id: number, socket: Socket, host: ClientHost) {
+  /** `carrier` is `socket` itself, unless the client uses a tunnel. */
+  constructor(id: number, socket: Duplex, carrier: Socket, host: ClientHost) {
     this.id = id;
     this.#socket = socket;
     this.#host = host;
-    this.address = endpoint(socket.remoteAddress, socket.remotePort);
-    this.localAddress = endpoint(socket.localAddress, socket.localPort);
+    this.address = endpoint(carrier.remoteAddress, carrier.remotePort);
+    this.localAddress = endpoint(carrier.localAddress, carrier.localPort);
     this.connectedAt = performance.now();
     this.activeAt = this.connectedAt;
     this.#writtenAt = this.connectedAt;
     this.#parser = new RequestParser(host.limits);
     const { replica, access, limits, deadlineMs } = host;
     this.#audit = auditTo(host.log, { server: "redis", client: this.id, address: this.address });
-    const certificate = clientCertificate(socket);
+    const certificate = clientCertificate(carrier);
     if (certificate?.kind === "invalid") this.#audit("a sign-in failed", { certificate: certificate.why });
     this.#certified = certificate?.kind === "valid" ? certificate.user : undefined;
     this.connection = new Connection({

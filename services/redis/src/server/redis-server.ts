@@ -2,6 +2,7 @@
 
 import { createServer, type Server, type Socket } from "node:net";
 import { performance } from "node:perf_hooks";
+import type { Duplex } from "node:stream";
 import { createServer as createTlsServer, type TlsOptions } from "node:tls";
 import type { ClientsReport } from "@quorate/client/api";
 import {
@@ -19,6 +20,7 @@ import {
   type ServerHost,
   type ServerTls,
   showCertificate,
+  type Tunnel,
   tlsOptions,
   WorkQueue,
 } from "@quorate/server";
@@ -68,7 +70,7 @@ export async function startRedisServer(options: RedisServerOptions): Promise<Cli
   const limits = { ...DEFAULT_REDIS_LIMITS, requestBytesMax, ...options.limits };
   const clients = new Clients(options, limits);
   const socketOptions = { allowHalfOpen: true, noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS };
-  const accept = (socket: Socket): void => clients.accept(socket);
+  const accept = (socket: Socket): void => void clients.accept(socket, socket);
   const server =
     options.tls === undefined
       ? createServer(socketOptions, accept)
@@ -88,6 +90,19 @@ class RedisServer implements ClientServer, ClientControls {
   readonly name = SERVICE;
   readonly address: string;
   readonly clients: ClientControls = this;
+  readonly tunnel: Tunnel = {
+    commands: [...SERVER_COMMANDS.values()].map(({ name, summary, syntax }) => ({
+      name,
+      syntax,
+      summary,
+      isWrite: false,
+    })),
+    accept: (stream, carrier) => {
+      if (this.#closed === undefined) return this.#clients.accept(stream, carrier)?.connection;
+      stream.destroy();
+      return undefined;
+    },
+  };
   readonly #server: Server;
   readonly #tls: TlsOptions;
   readonly #clients: Clients;
@@ -329,7 +344,8 @@ class Clients implements ClientHost {
     this.#reportCalls();
   }
 
-  accept(socket: Socket): void {
+  /** Returns undefined if there are too many clients. */
+  accept(socket: Duplex, carrier: Socket): RedisClient | undefined {
     this.statistics.connectionsReceived++;
     if (this.open.size >= this.limits.clientsMax) {
       this.statistics.connectionsRejected++;
@@ -337,12 +353,13 @@ class Clients implements ClientHost {
       socket.on("error", () => {});
       socket.end(TOO_MANY);
       // Disconnect clients that do not close the connection themselves.
-      socket.setTimeout(SWEEP_MS, () => socket.destroy());
-      return;
+      carrier.setTimeout(SWEEP_MS, () => socket.destroy());
+      return undefined;
     }
-    const client = new RedisClient(this.#nextId(), socket, this);
+    const client = new RedisClient(this.#nextId(), socket, carrier, this);
     this.clients.set(client.id, client);
     this.open.add(client);
+    return client;
   }
 
   closed(client: RedisClient): void {

@@ -8,7 +8,7 @@ import type {
   ObserverReport,
   PlanStage,
 } from "@quorate/client/api";
-import { columns, counted } from "../text.ts";
+import { columns, counted, memberColumns } from "../text.ts";
 
 export function printMembers({ epoch, joining, members, observers, tolerance }: MembersReport): string {
   const hasStakes = tolerance.quorum.unit === "stake";
@@ -23,7 +23,7 @@ export function printMembers({ epoch, joining, members, observers, tolerance }: 
   return [
     `epoch ${epoch}: ${counted(members.length, "member")}, quorum ${quorumText(tolerance)}; tolerates ${counted(tolerates, "failure")}, and ${left}`,
     "",
-    ...columns(hasStakes ? rows : rows.map((row) => row.toSpliced(1, 1))),
+    ...memberColumns(rows, hasStakes),
     "",
   ].join("\n");
 }

@@ -1,0 +1,53 @@
+import type { StatusReport } from "@quorate/client/api";
+import { expect, it } from "vitest";
+import { statusReport } from "../../test/status-report.ts";
+import { Events } from "./events.ts";
+
+const DOWN = { up: false };
+
+/** The events after the start, as texts. */
+function eventsOf(...statuses: readonly StatusReport[]): readonly string[] {
+  const events = new Events(0);
+  for (const [at, status] of statuses.entries()) events.observe(status, at + 1);
+  return events.after(0).map((event) => Object.values(event).join(" ").trim());
+}
+
+const upFor = (uptimeSeconds: number, status: StatusReport) => ({
+  ...status,
+  replica: { ...status.replica, uptimeSeconds },
+});
+
+it("events name each member and each quorum that is lost or returns, once", () => {
+  const lost = statusReport({ members: [{}, {}, DOWN, DOWN, DOWN] });
+  expect(eventsOf(statusReport(), lost, lost, statusReport({ members: [{}, {}, {}, DOWN, DOWN] }))).toEqual([
+    "2 member-down c",
+    "2 member-down d",
+    "2 member-down e",
+    "2 quorum-lost",
+    "4 member-up c",
+    "4 quorum-regained",
+  ]);
+});
+
+it("a start is no loss, unless a member stays away", () => {
+  const alone = statusReport({ members: [{}, DOWN, DOWN, DOWN, DOWN] });
+  const most = statusReport({ members: [{}, {}, {}, {}, DOWN] });
+  expect(eventsOf(upFor(1, alone), upFor(3, most), upFor(30, most), statusReport())).toEqual([
+    "3 member-down e",
+    "4 member-up e",
+  ]);
+});
+
+it("events name new epochs and levels, but not those through which a replica catches up", () => {
+  const at = (epoch: number, current: number, count: number, ready = true): StatusReport => {
+    const status = statusReport({ count });
+    return { ...status, epoch, ready, level: { ...status.level, current } };
+  };
+  const statuses = [at(0, 1, 3, false), at(1, 1, 4), at(2, 1, 5), at(2, 2, 5), at(0, 1, 3, false), at(2, 2, 5)];
+  expect(eventsOf(...statuses, at(3, 2, 4))).toEqual(["3 epoch 2 e", "4 level 2", "7 epoch 3  e"]);
+});
+
+it("a member that comes and goes cannot fill the memory with events", () => {
+  const statuses = Array.from({ length: 300 }, (_, at) => statusReport({ members: [{}, { up: at % 2 === 0 }] }));
+  expect(eventsOf(...statuses)).toHaveLength(200);
+});

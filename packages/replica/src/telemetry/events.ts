@@ -1,0 +1,58 @@
+// What has happened to the cluster since this replica started: the differences between its statuses.
+import type { ClusterEvent, StatusReport } from "@quorate/client/api";
+
+const EVENTS_MAX = 200;
+/** Links need a moment after a start. So long, a member or a quorum that was never there does not count as lost. */
+const STARTING_SECONDS = 30;
+/** No member has this number. */
+const QUORUM = -1;
+
+export class Events {
+  readonly #events: ClusterEvent[] = [];
+  /** Whether the quorum and each member were reachable, by the number of the member. */
+  #reachable = new Map<number, boolean>();
+  /** Undefined until the replica was ready: until then, it learns of old changes. */
+  #known: { readonly epoch: number; readonly level: number; readonly names: readonly string[] } | undefined;
+
+  constructor(startedAt: number) {
+    this.#events.push({ time: startedAt, kind: "started" });
+  }
+
+  /** Oldest first. Times are Unix milliseconds. */
+  after(time: number): readonly ClusterEvent[] {
+    return this.#events.filter((event) => event.time > time);
+  }
+
+  observe(status: StatusReport, time: number): void {
+    if (status.role === "member") this.#observeLinks(status, time);
+    if (status.ready || this.#known !== undefined) this.#observeChanges(status, time);
+    this.#events.splice(0, this.#events.length - EVENTS_MAX);
+  }
+
+  #observeLinks({ members, quorum, replica }: StatusReport, time: number): void {
+    const before = this.#reachable;
+    this.#reachable = new Map();
+    const hasChanged = (id: number, isReachable: boolean): boolean => {
+      if (!isReachable && !before.has(id) && replica.uptimeSeconds < STARTING_SECONDS) return false;
+      this.#reachable.set(id, isReachable);
+      return isReachable !== (before.get(id) ?? true);
+    };
+    for (const { name, number, self, up } of members)
+      if (hasChanged(number, self || up)) this.#events.push({ time, kind: up ? "member-up" : "member-down", name });
+    if (hasChanged(QUORUM, quorum.reached))
+      this.#events.push({ time, kind: quorum.reached ? "quorum-regained" : "quorum-lost" });
+  }
+
+  #observeChanges({ epoch, level: { current: level }, members }: StatusReport, time: number): void {
+    const names = members.map(({ name }) => name);
+    const known = this.#known ?? { epoch, level, names };
+    if (epoch > known.epoch) {
+      const added = names.filter((name) => !known.names.includes(name));
+      const removed = known.names.filter((name) => !names.includes(name));
+      this.#events.push({ time, kind: "epoch", epoch, added, removed });
+    }
+    if (level > known.level) this.#events.push({ time, kind: "level", level });
+    // A replica that rebuilds its state passes through old levels and epochs again.
+    this.#known = { ...(epoch > known.epoch ? { epoch, names } : known), level: Math.max(level, known.level) };
+  }
+}
