@@ -182,7 +182,9 @@ describe("status", () => {
     const report = JSON.parse(json);
     expect(report).toMatchObject({ replica: { name: replica.name }, members: { length: 3 } });
     expect(stdout).toContain(`${replica.name} at ${url}`);
-    for (const { name } of report.members) expect(stdout).toMatch(new RegExp(`^  ${name} +1 `, "m"));
+    for (const { name } of report.members) expect(stdout).toMatch(new RegExp(`^  ${name} +(self|up|down) `, "m"));
+    expect(stdout).toContain("3 members, tolerates the crash of 1 member");
+    expect(stdout).not.toMatch(/stake/i);
     expect(report.ready).toBe(true);
     expect([code, again]).toEqual([0, 0]);
   });
