@@ -119,7 +119,7 @@ async function shootAll(cluster: LocalCluster, browser: Browser, folder: string)
       for (const path of PAGES) {
         const name = `${path.replace(/\?(step=|.*)/, "") || "overview"}-${locale.slice(0, 2)}-${width}`;
         await console.go(`#/${path}`);
-        await page.locator("main h1").waitFor();
+        await page.locator("main h1").first().waitFor();
         await pause(SETTLE_MS);
         for (const colorScheme of ["light", "dark"] as const) {
           await page.emulateMedia({ colorScheme });

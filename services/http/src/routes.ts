@@ -312,7 +312,6 @@ export const ROUTES: readonly Route[] = [
     method: "GET",
     path: "/v1/tunnels/{server}",
     summary: "Open a WebSocket that carries a connection to another server of this replica. Sign in as on its port.",
-    parameters: [{ name: "server", in: "path", type: "string", description: "The name of the server: redis." }],
     responses: {
       101: { description: "The WebSocket is open. Its messages are the bytes of the connection." },
       426: {

@@ -75,7 +75,7 @@ export function Value({ changes, name, onChanged, onClose }: ValueProps) {
         </button>
         <h2>{id}</h2>
         <i class={`type ${type.value}`}>{type.value}</i>
-        {size.value !== null && <i class="type">{bytes(size.value)}</i>}
+        {size.value !== null && <i class="type">{t(`uses ${bytes(size.value)}`, `占用 ${bytes(size.value)}`)}</i>}
         {type.value !== "none" && type.value !== "" && (
           <span class="actions">
             <button type="button" onClick={expire}>
