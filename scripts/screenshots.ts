@@ -127,7 +127,9 @@ async function shootAll(cluster: LocalCluster, browser: Browser, folder: string)
         }
         if (Number(await page.evaluate("document.documentElement.scrollWidth")) > width)
           problems.push(`${name}: it scrolls sideways`);
-        problems.push(...console.problems.splice(0).map((problem) => `${name}: ${problem}`));
+        // That page learns from a 404 that the cluster has no ledger, and the browser logs it.
+        const found = console.problems.splice(0).filter((text) => path !== "ledger" || !text.includes("status of 404"));
+        problems.push(...found.map((problem) => `${name}: ${problem}`));
       }
       await console.close();
     }),
