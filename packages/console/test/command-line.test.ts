@@ -17,7 +17,10 @@ describe("a command line", () => {
 });
 
 it("the parser of replies returns the same wherever the bytes are split", () => {
-  const bytes = Buffer.from("+OK\r\n%1\r\n$3\r\na\r\n\r\n*2\r\n,inf\r\n_\r\n>1\r\n$1\r\n\xff\r\n=6\r\ntxt:hi\r\n-ERR no\r\n", "latin1");
+  const bytes = Buffer.from(
+    "+OK\r\n%1\r\n$3\r\na\r\n\r\n*2\r\n,inf\r\n_\r\n>1\r\n$1\r\n\xff\r\n=6\r\ntxt:hi\r\n-ERR no\r\n",
+    "latin1",
+  );
   for (let at = 0; at <= bytes.length; at++) {
     const parser = new ReplyParser();
     expect([...parser.push(bytes.subarray(0, at)), ...parser.push(bytes.subarray(at))]).toEqual([

@@ -46,7 +46,11 @@ describe("the counterexamples of the tour", () => {
 
 it("the lesson on blocks shows a write with one vote, with two, and committed by three", () => {
   const states = followWrite().moments.map(([first]) => [first!.blocks[0]!.votes, first!.slots[0]]);
-  expect(states).toEqual([[1, "open"], [2, "open"], [3, "direct"]]);
+  expect(states).toEqual([
+    [1, "open"],
+    [2, "open"],
+    [3, "direct"],
+  ]);
 });
 
 describe("a link to a run", () => {

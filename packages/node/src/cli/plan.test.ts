@@ -97,11 +97,7 @@ describe("omitted flags of quorate plan", () => {
 
 describe("quorate plan", () => {
   it.each([
-    [
-      ["--members", "4", "--crash", "2"],
-      "need n ≥ 2c + 1 = 5 members",
-      "add 1 more member; or lower crash to 1",
-    ],
+    [["--members", "4", "--crash", "2"], "need n ≥ 2c + 1 = 5 members", "add 1 more member; or lower crash to 1"],
     [["--members", "3", "--byzantine", "1"], "need n ≥ 3f + 2c + 1 = 4 members", "lower byzantine to 0"],
     [["--members", "2", "--byzantine", "3"], "= 10", "add 8 more members"],
   ])("%j exits 7 with the problem and a remedy", async (argv, problem, remedy) => {
