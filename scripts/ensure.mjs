@@ -44,9 +44,11 @@ const tasks = {
   docs: () => [node(join(root, "scripts/command-reference.ts"))],
   "level:keep": () => [node(join(root, "scripts/keep-level.ts"))],
   example: ([name = ""] = rest) => {
-    const names = readdirSync(join(root, "examples"));
+    const names = readdirSync(join(root, "examples")).filter((name) =>
+      existsSync(join(root, "examples", name, "main.ts")),
+    );
     if (!names.includes(name)) fail(`unknown example ${JSON.stringify(name)}; use one of ${names.join(", ")}`, 2);
-    return [node(join(root, "examples", name, "main.ts"))];
+    return [node(join(root, "examples", name, "main.ts"), ...rest.slice(1))];
   },
   bench: () => [node("--expose-gc", join(root, "bench/run.ts"), ...rest)],
   check: () => [
@@ -66,9 +68,15 @@ const tasks = {
   fix: () => [tool("@biomejs/biome/bin/biome", "check", "--write")],
 };
 
+/** These examples share their packages. */
+const LEDGER_EXAMPLES = new Map([
+  ["staking", ["examples", CONTRACTS]],
+  ...["bridge", "exchange", "lending"].map((name) => [name, ["examples", "examples/shared/long", CONTRACTS]]),
+]);
+
 const PROGRAMS_OF_BENCHMARKS = new Map([
   ["evm", "packages/evm/test/programs"],
-  ["ledger", "services/ledger/test/programs"],
+  ["ledger", ["services/ledger/test/programs", "packages/evm/test/programs", CONTRACTS]],
 ]);
 
 const needs = {
@@ -84,7 +92,7 @@ const needs = {
   bench: () => ["bench", ...rest.flatMap((name) => PROGRAMS_OF_BENCHMARKS.get(name) ?? [])],
   example: () => [
     ...lockedFolders("examples").filter((folder) => folder === join("examples", rest[0] ?? "")),
-    ...(rest[0] === "staking" ? [CONTRACTS] : []),
+    ...(LEDGER_EXAMPLES.get(rest[0]) ?? []),
   ],
 };
 
@@ -94,7 +102,9 @@ function usesStake() {
     rest[at - 1] === "--ledger" ? word : (/^--ledger=(.+)/.exec(word)?.[1] ?? []),
   );
   const paths = files.map((file) => resolve(process.env.INIT_CWD ?? ".", file)).filter(existsSync);
-  const isNamed = rest[0] === "stake" || (rest[0] === "local" && rest.some((word) => word.startsWith("--candidates")));
+  const isNamed =
+    ["stake", "bridge", "relay"].includes(rest[0]) ||
+    (rest[0] === "local" && rest.some((word) => word.startsWith("--candidates")));
   return isNamed || paths.some((path) => statSync(path).isFile() && readFileSync(path, "utf8").includes('"stake"'));
 }
 
@@ -171,7 +181,9 @@ if (!Object.hasOwn(tasks, task))
 const folders = [".", ...(needs[task]?.() ?? [])].map((folder) => join(folder));
 for (const folder of folders) installIfMissing(folder);
 const compiles = folders.includes(join(CONTRACTS)) && task !== "check";
-const compile = compiles ? [[process.execPath, join(root, CONTRACTS, "compile.mjs")]] : [];
+// Each contract takes seconds, and most verbs need only one.
+const contracts = task === "quorate" && !["bridge", "relay"].includes(rest[0]) ? ["Validators"] : [];
+const compile = compiles ? [[process.execPath, join(root, CONTRACTS, "compile.mjs"), ...contracts]] : [];
 for (const [command, ...args] of [...compile, ...(await tasks[task]())]) {
   // npm changes to the root directory. File names in the arguments are relative to INIT_CWD.
   const cwd = task === "quorate" || task === "sim" ? (process.env.INIT_CWD ?? process.cwd()) : root;

@@ -51,6 +51,8 @@ export function httpService(consoleDirectory?: string): Service<"http", HttpSett
   };
 }
 
+/** `URL.origin` is "null" for the schemes of browser extensions, which send their origin too. */
 function isOrigin(input: string): boolean {
+  if (/^(chrome|moz|safari-web)-extension:\/\/[\w-]+$/.test(input)) return true;
   return URL.canParse(input) && new URL(input).origin === input;
 }

@@ -4,5 +4,4 @@ export interface Artifact {
   readonly deployedBytecode: `0x${string}`;
 }
 
-export function compile(name: string, content: string): Artifact;
-export function artifactOf(name: "Validators" | "Governance"): Artifact;
+export function artifactOf(name: string, source?: string): Artifact;

@@ -3,18 +3,20 @@
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const require = createRequire(import.meta.url);
 const HERE = fileURLToPath(new URL(".", import.meta.url));
 const ARTIFACTS = join(HERE, "..", "artifacts");
-const NAMES = ["Validators", "Governance"];
+/** For the contracts of tests and examples, which no release contains. */
+const CACHE = join(HERE, "node_modules", ".cache");
+const NAMES = ["Validators", "Governance", "LightClient", "Gateway", "TokenVault", "BridgedToken", "MedianOracle"];
 
 const read = (path) => readFileSync(path, "utf8");
 
 /** The contract `name` of a source, which may import the files of this folder and of OpenZeppelin. */
-export function compile(name, content) {
+function compile(name, content) {
   const file = `${name}.sol`;
   const outputSelection = { [file]: { [name]: ["abi", "evm.bytecode.object", "evm.deployedBytecode.object"] } };
   const settings = { optimizer: { enabled: true }, evmVersion: "osaka", outputSelection };
@@ -28,19 +30,21 @@ export function compile(name, content) {
   return { abi, bytecode: `0x${evm.bytecode.object}`, deployedBytecode: `0x${evm.deployedBytecode.object}` };
 }
 
-/** Returns the artifact of `Validators` or `Governance`. */
-export function artifactOf(name) {
+/** Returns the artifact of a contract of this folder, or of the contract `name` in `source`. */
+export function artifactOf(name, source) {
   const inputs = readdirSync(HERE).filter((file) => /\.(sol|mjs|json)$/.test(file));
   const sources = inputs.sort().reduce((hash, file) => hash.update(read(join(HERE, file))), createHash("sha256"));
-  const [path, sourceHash] = [join(ARTIFACTS, `${name}.json`), sources.digest("hex")];
+  const sourceHash = sources.update(source ?? "").digest("hex");
+  const path = source === undefined ? join(ARTIFACTS, `${name}.json`) : join(CACHE, `${sourceHash}-${name}.json`);
   const kept = existsSync(path) ? JSON.parse(read(path)) : undefined;
   if (kept?.sourceHash === sourceHash) return kept;
-  const artifact = { ...compile(name, read(join(HERE, `${name}.sol`))), sourceHash };
-  mkdirSync(ARTIFACTS, { recursive: true });
+  const artifact = { ...compile(name, source ?? read(join(HERE, `${name}.sol`))), sourceHash };
+  mkdirSync(dirname(path), { recursive: true });
   // Another process may read the file meanwhile.
   writeFileSync(`${path}.${process.pid}`, JSON.stringify(artifact));
   renameSync(`${path}.${process.pid}`, path);
   return artifact;
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) for (const name of NAMES) artifactOf(name);
+if (process.argv[1] === fileURLToPath(import.meta.url))
+  for (const name of process.argv.length > 2 ? process.argv.slice(2) : NAMES) artifactOf(name);

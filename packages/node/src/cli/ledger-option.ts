@@ -27,6 +27,12 @@ export function servicesWithCandidates(
   return { ledger: { ...DEVELOPMENT_LEDGER, stake: developmentStake(candidates, seats) } };
 }
 
+export function withChainId(services: Genesis["services"], chainId: number | undefined): Genesis["services"] {
+  if (chainId === undefined) return services;
+  if (services === undefined) throw new UsageError("--chain-id needs --ledger");
+  return { ledger: { ...(services["ledger"] as object), chainId } };
+}
+
 export const hasStake = ({ services }: Genesis): boolean =>
   (services?.["ledger"] as LedgerGenesis | undefined)?.stake !== undefined;
 

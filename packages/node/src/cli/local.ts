@@ -13,7 +13,7 @@ import { printServers } from "../config/new-cluster.ts";
 import { readReplicaFiles } from "../config/replica-files.ts";
 import { SERVERS } from "../services.ts";
 import { type Context, commandName, type Io } from "./io.ts";
-import { describeLedger, hasStake, servicesWithCandidates, servicesWithLedger } from "./ledger-option.ts";
+import { describeLedger, hasStake, servicesWithCandidates, servicesWithLedger, withChainId } from "./ledger-option.ts";
 import {
   checkPorts,
   flagsOf,
@@ -64,6 +64,11 @@ export function addLocal(program: Command, context: Context): void {
       "with --ledger: run so many replicas, and let stake select --replicas of them every 10 s",
       wholeNumber(4, 10),
     )
+    .option(
+      "--chain-id <n>",
+      "with --ledger: the chain id, for a second ledger (default: 1337)",
+      wholeNumber(1, 2 ** 47),
+    )
     .option("--value-mib <MiB>", VALUE_MIB_HELP, valueMib)
     .option("--port-offset <n>", "add this to every port, for a second cluster", wholeNumber(0, PORT_OFFSET_MAX))
     .addOption(new Option("--no-restart", "do not restart a replica whose process ended").conflicts("inProcess"))
@@ -91,7 +96,7 @@ Examples:
   quorate local
   quorate local --replicas 4 --byzantine 1 --dir cluster`,
     )
-    .action(async ({ dir, json, inProcess, restart, ledger, for: seconds, ...options }) => {
+    .action(async ({ dir, json, inProcess, restart, ledger, chainId, for: seconds, ...options }) => {
       const isTemporary = dir === undefined;
       const directory = isTemporary ? await mkdtemp(join(tmpdir(), "quorate-")) : resolve(dir);
       const stop = listenForStop(context, seconds);
@@ -100,7 +105,7 @@ Examples:
           options.candidates === undefined
             ? await servicesWithLedger(ledger)
             : servicesWithCandidates(ledger, options.candidates, options.replicas);
-        const cluster = await openLocalCluster({ ...options, directory, services });
+        const cluster = await openLocalCluster({ ...options, directory, services: withChainId(services, chainId) });
         await checkPorts(cluster.members);
         const show = (running: RunningCluster) =>
           context.stdout(

@@ -3,6 +3,7 @@ import { Command, CommanderError } from "@commander-js/extra-typings";
 import { readVersion } from "@quorate/replica";
 import { addAudit } from "./audit.ts";
 import { addBackup } from "./backup.ts";
+import { addBridge } from "./bridge.ts";
 import { addCertificate } from "./certificate.ts";
 import { addEncryption } from "./encryption.ts";
 import { EXIT, EXIT_MEANINGS, errorCode, exitCodeOf, UsageError } from "./exit-code.ts";
@@ -75,6 +76,7 @@ export function createProgram(context: Context): Command {
     addMember,
     addJoin,
     addStake,
+    addBridge,
     addKey,
     addCertificate,
     addLevel,

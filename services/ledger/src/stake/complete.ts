@@ -1,26 +1,8 @@
 // Adds to the stake of a new genesis what its author cannot know: the code of the contract, and the keys of the replicas.
-import { existsSync, readFileSync } from "node:fs";
-import { createRequire } from "node:module";
-import { ConfigurationError } from "@quorate/core";
-import { type Hex, toHex, unlessRefused } from "@quorate/evm";
+import { type Hex, toHex } from "@quorate/evm";
 import type { Founder } from "@quorate/server";
+import { readArtifact } from "../artifacts.ts";
 import { Attester } from "../module/stake/index.ts";
-
-export interface Artifact {
-  readonly abi: readonly {
-    readonly type: string;
-    readonly name?: string;
-    readonly inputs?: readonly { readonly name: string; readonly type: string }[];
-  }[];
-  readonly deployedBytecode: Hex;
-}
-
-/** A release contains the compiled contract. In the repository, `scripts/ensure.mjs` compiles it on first use. */
-export function readValidators(): Artifact {
-  const path = unlessRefused(() => createRequire(import.meta.url).resolve("@quorate/ledger/artifacts/Validators.json"));
-  if (path !== undefined && existsSync(path)) return JSON.parse(readFileSync(path, "utf8"));
-  throw new ConfigurationError("the contract Validators is not compiled", ["run npm run contracts"]);
-}
 
 /** The data of a restored cluster have their code and their candidates already. */
 export function completeStake(stake: Readonly<Record<string, unknown>>, founders: readonly Founder[]): object {
@@ -38,6 +20,6 @@ export function completeStake(stake: Readonly<Record<string, unknown>>, founders
     candidates: Array.isArray(candidates) ? candidates.map(withKeys) : candidates,
     attesters: founders.filter(({ isMember }) => isMember).map(attesterOf),
     createdAt: Math.floor(Date.now() / 1000),
-    code: stake["code"] ?? readValidators().deployedBytecode,
+    code: stake["code"] ?? readArtifact("Validators").deployedBytecode,
   };
 }

@@ -1,5 +1,4 @@
 // Calls the contract `Validators` through JSON-RPC.
-import { readFileSync } from "node:fs";
 import {
   type AbiValue,
   type Address,
@@ -7,27 +6,13 @@ import {
   encodeCall,
   fromHex,
   type Hex,
-  hashSignature,
-  keccak,
-  Signer,
+  type Signer,
   toHex,
-  unlessRefused,
 } from "@quorate/evm";
-import { readValidators, type StakeReport, VALIDATORS } from "@quorate/ledger/stake";
-import { UsageError } from "../exit-code.ts";
+import { errorIn, readArtifact, type StakeReport, VALIDATORS } from "@quorate/ledger/stake";
 import type { Context } from "../io.ts";
-import { problemError, Remote, RemoteError, type RemoteOptions } from "../remote.ts";
-
-interface RpcAnswer {
-  readonly result?: unknown;
-  readonly error?: { readonly code: number; readonly message: string; readonly data?: Hex };
-}
-
-interface Receipt {
-  readonly transactionHash: Hex;
-  readonly failure?: string;
-  readonly revertReason?: Hex;
-}
+import { ledgerOf, RevertError, readSigner } from "../ledger-remote.ts";
+import { Remote, RemoteError, type RemoteOptions } from "../remote.ts";
 
 /** What to do about the errors that a user of the command line can meet. */
 const REMEDIES: Readonly<Record<string, string>> = {
@@ -45,24 +30,16 @@ const REMEDIES: Readonly<Record<string, string>> = {
 
 export class Validators {
   readonly remote: Remote;
-  readonly #readKey: () => string | undefined;
+  readonly #readSigner: () => Signer;
   #signer: Signer | undefined;
 
   constructor(options: RemoteOptions & { readonly account?: string }, { env }: Context) {
-    const { account } = options;
     this.remote = new Remote(options, env);
-    this.#readKey = () =>
-      account === undefined ? env["QUORATE_ACCOUNT_KEY"] : unlessRefused(() => readFileSync(account, "utf8"));
+    this.#readSigner = () => readSigner(options.account, env);
   }
 
   get signer(): Signer {
-    const digits = /^(?:0x)?([\da-f]{64})$/i.exec(this.#readKey()?.trim() ?? "")?.[1];
-    this.#signer ??= unlessRefused(() => new Signer(fromHex(`0x${digits}`)));
-    if (this.#signer === undefined)
-      throw new UsageError(
-        "give a private key of 64 hexadecimal digits, in the file of --account or in QUORATE_ACCOUNT_KEY",
-      );
-    return this.#signer;
+    return (this.#signer ??= this.#readSigner());
   }
 
   report(): Promise<StakeReport> {
@@ -99,46 +76,25 @@ export class Validators {
     ];
     const fields = { chainId: BigInt(chainId), nonce, maxFeePerGas: price, maxPriorityFeePerGas: price, gas };
     const raw = signer.signTransaction({ ...fields, to: VALIDATORS, value, data });
-    const receipt = await this.#run(raw);
+    const receipt = await ledgerOf(this.remote).run(raw);
     if (receipt.failure === undefined) return receipt.transactionHash;
     throw refusalOf(receipt.revertReason, `the transaction has failed: ${receipt.failure}`);
   }
 
-  /** A key user writes only through `/v1/commands`. That also works at a candidate without a seat. */
-  async #run(raw: Hex): Promise<Receipt> {
-    if (!this.remote.signs) return await this.#rpc("eth_sendRawTransactionSync", raw);
-    const response = await this.remote.post("/v1/commands", { words: ["ETH.SEND", raw] });
-    if (response.status !== 200) throw problemError(response);
-    return await this.#rpc("eth_getTransactionReceipt", toHex(keccak(fromHex(raw))));
-  }
-
   async #rpc<Result>(method: string, ...params: readonly unknown[]): Promise<Result> {
-    const response = await this.remote.post("/eth", { jsonrpc: "2.0", id: 1, method, params });
-    if (response.status === 404)
-      throw new RemoteError("failed", `the cluster of ${response.url} has no ledger; see docs/stake.md`);
-    if (response.status !== 200) throw problemError(response);
-    const { error, result } = response.body as RpcAnswer;
-    if (error === undefined) return result as Result;
-    if (error.code === 3) throw refusalOf(error.data, error.message);
-    const isUnknown = error.code === 4 || error.message.startsWith("INDETERMINATE");
-    throw new RemoteError(
-      isUnknown ? "indeterminate" : error.code === -32603 ? "unavailable" : "failed",
-      error.message,
-    );
+    try {
+      return await ledgerOf(this.remote).request<Result>(method, ...params);
+    } catch (error) {
+      throw error instanceof RevertError ? refusalOf(error.data, error.message) : error;
+    }
   }
 }
 
 function refusalOf(data: Hex | undefined, otherwise: string): RemoteError {
-  for (const { inputs = [], name = "", type } of readValidators().abi) {
-    const types = `(${inputs.map((input) => input.type).join(",")})`;
-    if (type !== "error" || !data?.startsWith(hashSignature(name + types).slice(0, 10))) continue;
-    const values = decodeAbi<AbiValue[]>(types, fromHex(data).subarray(4)).map(
-      (value, at) => `${inputs[at]!.name} ${value}`,
-    );
-    return new RemoteError(
-      "failed",
-      [`the contract refuses it: ${name}(${values.join(", ")})`, REMEDIES[name] ?? []].flat().join("; "),
-    );
-  }
-  return new RemoteError("failed", otherwise);
+  const error = errorIn(readArtifact("Validators").abi, data);
+  if (error === undefined) return new RemoteError("failed", otherwise);
+  return new RemoteError(
+    "failed",
+    [`the contract refuses it: ${error.text}`, REMEDIES[error.name] ?? []].flat().join("; "),
+  );
 }

@@ -1,13 +1,10 @@
-// The light client, and a contract, verify the proofs of a machine.
-import { readFileSync } from "node:fs";
+// The light client verifies the proofs of a machine.
 import { type Checkpoint, createLightClient, type ReceiptProof, sourceOf } from "@quorate/client/light";
-import { decodeAbi, encodeAbi, encodeCall, fromHex, hashCommittee, toHex } from "@quorate/evm";
+import { hashCommittee } from "@quorate/evm";
 import { atScale, scaled } from "@quorate/test-kit";
 import { beforeAll, expect, it, onTestFinished, vi } from "vitest";
-import { compile } from "../../../contracts/compile.mjs";
 import { COUNTER, REVERTER, type Signed, word } from "../../wallet.ts";
 import { StakeDriver, UNBONDING } from "./driver.ts";
-import { CERTIFICATE_TYPE, certificateValue } from "./genesis.ts";
 
 let driver: StakeDriver;
 let first: Checkpoint;
@@ -140,34 +137,3 @@ it("an update renews the checkpoint although the first replica repeats an old he
   await sourceOf(client, Object.keys(headers)).update();
   expect(client.checkpoint.time).toBe(Math.floor(driver.time / 1000));
 });
-
-// The compiler takes seconds.
-it.runIf(atScale("long"))(
-  "a contract follows the committees, and reads a receipt with OpenZeppelin's TrieProof",
-  () => {
-    const { bytecode } = compile("Follower", readFileSync(new URL("Follower.sol", import.meta.url), "utf8"));
-    const values = toHex(encodeAbi("(bytes32,uint256,bytes32)", [first.cluster, first.chainId, first.committee]));
-    const to = driver.transact(driver.owner, { data: bytecode + values.slice(2), gas: 10_000_000 }).contractAddress;
-    const data = toHex(
-      encodeCall(`receipt(${CERTIFICATE_TYPE},bytes,uint256,bytes[])`, [
-        certificateValue(proof.certificate),
-        proof.header,
-        proof.index,
-        proof.receiptPath,
-      ]),
-    );
-    expect(() => driver.rpc("eth_call", { to, data })).toThrow("reverted");
-    for (const { certificate, header, next } of proof.handovers) {
-      const follow = encodeCall(`follow(${CERTIFICATE_TYPE},bytes,uint64,address[],uint32[])`, [
-        certificateValue(certificate),
-        header,
-        next.term,
-        next.attesters,
-        next.stakes,
-      ]);
-      expect(driver.transact(driver.owner, { to, data: toHex(follow), gas: 1_000_000 }).status).toBe("0x1");
-    }
-    const [receipt] = decodeAbi<[string]>("(bytes)", fromHex(driver.rpc("eth_call", { to, data })));
-    expect(receipt).toContain(COUNTER.slice(2));
-  },
-);

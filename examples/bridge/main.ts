@@ -1,0 +1,101 @@
+// Tokens cross between two ledgers, while validators change, a replica dies, and the relayer is killed.
+import assert from "node:assert/strict";
+import { setTimeout as pause } from "node:timers/promises";
+import { VALIDATORS } from "@quorate/ledger/stake";
+import { type Hex, maxUint256, parseEther } from "viem";
+import { ownArtifact } from "../shared/artifacts.ts";
+import { accountOf, founder, kill, seated, startCluster } from "../shared/cluster.ts";
+import { callOf, until } from "../shared/connection.ts";
+import { runExample } from "../shared/processes.ts";
+import { followOnAnvil } from "./anvil.ts";
+import { addressOn, type End, openBridge, startRelayer } from "./bridge.ts";
+
+/** In each direction. */
+const TRANSFERS = Number(process.argv[2] ?? 1000);
+const HOLDERS = [5, 6, 7, 8].map(accountOf);
+const FUNDS = parseEther("1000");
+
+if (!Number.isInteger(TRANSFERS) || TRANSFERS < 20 || TRANSFERS > 5000) {
+  console.error("give the number of transfers, from 20 to 5000: npm run example -- bridge 100");
+  process.exit(2);
+}
+
+const sentAt = ({ gateway, ledger }: End) => ledger.read(gateway, "sentCount");
+const deliveredAt = ({ gateway, ledger }: End) => ledger.read(gateway, "deliveredCount");
+const hashes: Hex[] = [];
+
+/** The holders send to each other, each through another replica, until `from` has sent so many transfers in all. */
+async function transfer(from: End, to: End, total: number, amountOf = (number: number) => BigInt(number)) {
+  let next = Number(await sentAt(from));
+  const sending = HOLDERS.map(async (holder, at) => {
+    const [ledger, friend] = [from.ledger.through(at), HOLDERS[(at + 1) % HOLDERS.length]!];
+    while (next < total) {
+      const call = callOf(from.bridge, "crosschainTransfer", addressOn(to.ledger, friend.address), amountOf(++next));
+      hashes.push((await ledger.send(holder, call)).transactionHash);
+    }
+  });
+  await Promise.all(sending);
+}
+
+async function arrival(from: End, to: End): Promise<void> {
+  for (let seen = await deliveredAt(to); seen < (await sentAt(from)); seen = await deliveredAt(to))
+    await until("a delivery", async () => (await deliveredAt(to)) > seen);
+}
+
+async function check(from: End, to: End): Promise<void> {
+  type Event = { sendId?: Hex; receiveId?: Hex; amount: bigint };
+  const listed = (events: Event[]) => events.map((each) => `${each.sendId ?? each.receiveId} ${each.amount}`).sort();
+  const sent = listed(await from.ledger.events(from.bridge, "CrosschainFungibleTransferSent"));
+  assert.equal(sent.length, TRANSFERS);
+  assert.deepEqual(listed(await to.ledger.events(to.bridge, "CrosschainFungibleTransferReceived")), sent);
+  console.log(`each of ${sent.length} transfers from chain ${from.ledger.chainId} has arrived once`);
+}
+
+await runExample(async () => {
+  const [a, b] = await Promise.all([
+    startCluster(["--candidates", "5"]),
+    startCluster(["--candidates", "4"], { chainId: 1338 }),
+  ]);
+  const [{ away, home, token }, verifyOnAnvil] = [await openBridge(a, b), await followOnAnvil(a)];
+  let relayer = startRelayer(home, away);
+  for (const holder of HOLDERS) {
+    await a.ledger.send(founder, callOf(token, "transfer", holder.address, 2n * FUNDS));
+    await a.ledger.send(holder, callOf(token, "approve", home.bridge.address, maxUint256));
+  }
+  await transfer(home, away, HOLDERS.length, () => FUNDS);
+  await arrival(home, away);
+  console.log("four holders lock tokens on chain 1337, and get bridged tokens on chain 1338");
+
+  const faults: Record<string, () => Promise<void> | void> = {
+    async "r5 bonds more tokens, and replaces a validator of chain 1337"() {
+      const validators = { abi: ownArtifact("Validators").abi, address: VALIDATORS };
+      await a.ledger.send(accountOf(4), { ...callOf(validators, "bond", 0), value: parseEther("300") });
+      await seated(a, "r1 r2 r3 r5");
+      await verifyOnAnvil(hashes[0]!);
+    },
+    "r2 of chain 1338 is killed": () => kill(b, "r2"),
+    async "the relayer is killed, and starts again after two seconds"() {
+      relayer.kill("SIGKILL");
+      await pause(2000);
+      relayer = startRelayer(home, away);
+    },
+    "a second relayer starts": () => void startRelayer(home, away, accountOf(1)),
+  };
+  for (const [at, [text, fault]] of Object.entries(faults).entries()) {
+    const [total, before] = [Math.ceil((TRANSFERS * (at + 1)) / 4), await deliveredAt(away)];
+    const disturb = async (): Promise<void> => {
+      await until("a delivery", async () => (await deliveredAt(away)) > before);
+      console.log(text);
+      await fault();
+    };
+    await Promise.all([transfer(home, away, total), transfer(away, home, total), disturb()]);
+    await Promise.all([arrival(home, away), arrival(away, home)]);
+    console.log(`  ${total} transfers have arrived in each direction`);
+  }
+
+  await check(home, away);
+  await check(away, home);
+  const locked = await a.ledger.read(token, "balanceOf", home.bridge.address);
+  assert.equal(await b.ledger.read(away.bridge, "totalSupply"), locked);
+  console.log(`locked on chain 1337 and minted on chain 1338: ${locked} units each`);
+});

@@ -1,0 +1,43 @@
+// Starts a cluster with a ledger, as `npm start -- --ledger` does.
+import { randomInt } from "node:crypto";
+import { DEVELOPMENT_MNEMONIC } from "@quorate/ledger";
+import type { StakeReport } from "@quorate/ledger/stake";
+import { mnemonicToAccount } from "viem/accounts";
+import { Connection, until } from "./connection.ts";
+import { lineOf, quorate } from "./processes.ts";
+
+export interface Cluster {
+  readonly ledger: Connection;
+  readonly directory: string;
+  readonly members: readonly { readonly name: string; readonly pid: number; readonly http: string }[];
+}
+
+/** The first ten accounts have ether. With `--candidates`, account i has bonded for the replica r(i + 1). */
+export const accountOf = (addressIndex: number) => mnemonicToAccount(DEVELOPMENT_MNEMONIC, { addressIndex });
+
+/** It deploys the contracts. */
+export const founder = accountOf(0);
+
+/** The ports of a second cluster follow those of the first one. */
+let portOffset = 20 * randomInt(500, 1000);
+
+export async function startCluster(flags: readonly string[] = [], { chainId = 1337, env = {} } = {}): Promise<Cluster> {
+  const own = ["--chain-id", `${chainId}`, "--port-offset", `${(portOffset += 10)}`, "--no-restart", "--json"];
+  const started = JSON.parse(await lineOf(quorate(["local", "--ledger", ...own, ...flags], env)));
+  if (started.error !== undefined) throw new Error(started.error.message);
+  const urls = (started as Cluster).members.map(({ http }) => `http://${http}/eth`);
+  return { ...started, ledger: new Connection(urls, chainId) };
+}
+
+export function kill({ members }: Cluster, name: string): void {
+  process.kill(members.find((member) => member.name === name)!.pid, "SIGKILL");
+}
+
+/** Waits until these candidates have the seats: `r1 r2 r3 r4`. */
+export async function seated({ ledger }: Cluster, expected: string): Promise<void> {
+  await until(`the members ${expected}`, async () => {
+    const { candidates } = await ledger.request<StakeReport>("quorate_getStake");
+    const names = candidates.filter(({ role }) => role === "member").map(({ name }) => name);
+    return names.sort().join(" ") === expected;
+  });
+}

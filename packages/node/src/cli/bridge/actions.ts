@@ -1,0 +1,97 @@
+// What `quorate bridge` and `quorate relay` do.
+import type { Address } from "@quorate/evm";
+import { deployGateways, openGateways, type Progress, presentCheckpoint, Relayer } from "@quorate/ledger/bridge";
+import { type Context, commandName } from "../io.ts";
+import { readSigner } from "../ledger-remote.ts";
+import { columns } from "../text.ts";
+import { serveMetrics } from "./metrics.ts";
+import { ledgerBehind } from "./replicas.ts";
+
+type Clusters = readonly [readonly string[], readonly string[]];
+
+interface Options {
+  readonly account?: string;
+  readonly maxGwei: number;
+  readonly json?: true;
+}
+
+const NO_GUARDIAN: Address = `0x${"0".repeat(40)}`;
+const PROGRESS_MS = 1000;
+
+const ledgersOf = ([a, b]: Clusters, { env }: Context) =>
+  [ledgerBehind(a, "A", env), ledgerBehind(b, "B", env)] as const;
+
+const payerOf = ({ account, maxGwei }: Options, { env }: Context) => {
+  return { signer: readSigner(account, env), gasPriceMax: BigInt(maxGwei) * 10n ** 9n };
+};
+
+export async function deployBridge(
+  clusters: Clusters,
+  options: Options & { readonly guardian?: Address },
+  context: Context,
+): Promise<void> {
+  const payer = payerOf(options, context);
+  const [a, b] = ledgersOf([clusters[0].slice(0, 1), clusters[1].slice(0, 1)], context);
+  const checkpoints = await Promise.all([presentCheckpoint(a, Date.now()), presentCheckpoint(b, Date.now())]);
+  const guardian = options.guardian ?? NO_GUARDIAN;
+  const gateways = await deployGateways(ledgersOf(clusters, context), checkpoints, payer, guardian);
+  const ends = checkpoints.map(({ chainId, cluster, term }, at) => ({
+    chainId,
+    cluster,
+    term,
+    gateway: gateways[at]!,
+  }));
+  const seconds = Math.min(...checkpoints.map(({ trustSeconds }) => trustSeconds));
+  const lines = [
+    ...columns([
+      ["chain", "gateway", "hash of the genesis"],
+      ...ends.map(({ chainId, cluster, gateway }) => [`${chainId}`, gateway, cluster]),
+    ]),
+    "",
+    `The bridge expires after ${seconds} s without a relayer. Start one:`,
+    `  ${commandName(context.env)} relay ${clusters.join(" ")} --gateways ${gateways}`,
+  ];
+  context.stdout(`${options.json ? JSON.stringify({ ends }) : lines.join("\n")}\n`);
+}
+
+export async function relay(
+  clusters: Clusters,
+  options: Options & {
+    readonly gateways: readonly [Address, Address];
+    readonly gas: number;
+    readonly metrics?: string;
+  },
+  context: Context,
+): Promise<void> {
+  const payer = payerOf(options, context);
+  const [a, b] = await openGateways(ledgersOf(clusters, context), options.gateways);
+  const relayers = [[a, b] as const, [b, a] as const].map(([source, target]) => {
+    const warn = (text: string) => context.stderr(`quorate: ${source.chainId} → ${target.chainId}: ${text}\n`);
+    return new Relayer(source, target, { ...payer, gas: options.gas, warn, now: Date.now });
+  });
+  const directions = relayers.map(({ progress }) => progress);
+  const server = options.metrics === undefined ? undefined : await serveMetrics(options.metrics, directions);
+  const shown = new Map<Progress, string>();
+  const show = (): void => {
+    for (const progress of directions.filter(({ expiresAt }) => expiresAt > 0)) {
+      const line = options.json ? JSON.stringify(progress) : describe(progress);
+      if (line !== shown.get(progress)) context.stdout(`${line}\n`);
+      shown.set(progress, line);
+    }
+  };
+  const [timer, stop] = [setInterval(show, PROGRESS_MS), new AbortController()];
+  // A round may wait for a replica, so a second signal ends the process at once. No state is lost.
+  const onSignal = () => (stop.signal.aborted ? context.host?.exit(0) : stop.abort());
+  const removals = (["SIGINT", "SIGTERM", "orphaned"] as const).map((event) => context.host?.on(event, onSignal));
+  await Promise.all(relayers.map((relayer) => relayer.run(stop.signal)));
+  for (const remove of removals) remove?.();
+  clearInterval(timer);
+  server?.close().closeAllConnections();
+  show();
+}
+
+function describe({ attempts, delivered, expiresAt, from, sent, term, to }: Progress): string {
+  const until = new Date(1000 * expiresAt).toISOString().slice(0, 16).replace("T", " ");
+  const messages = `${Math.min(delivered, sent)} of ${sent} messages delivered, ${attempts.delivered} by this relayer`;
+  return `${from} → ${to}: ${messages}; term ${term} is trusted until ${until} UTC`;
+}

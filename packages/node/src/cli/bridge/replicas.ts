@@ -1,0 +1,51 @@
+// A ledger behind several replicas. They take turns, because each member has its own allowance of steps.
+import { type Chain, revertOf } from "@quorate/ledger/bridge";
+import type { Context } from "../io.ts";
+import { ledgerOf } from "../ledger-remote.ts";
+import { Remote, RemoteError } from "../remote.ts";
+
+/** For so long after a failure, a replica is asked last. */
+const AVOID_MS = 10_000;
+
+/** `QUORATE_A_TOKEN` becomes `QUORATE_TOKEN`. One cluster never gets the secrets of the other one. */
+function environmentOf(side: string, env: Context["env"]): Context["env"] {
+  const prefix = `QUORATE_${side}_`;
+  const own = Object.entries(env).filter(([name]) => name.startsWith(prefix));
+  return Object.fromEntries(own.map(([name, value]) => [name.replace(prefix, "QUORATE_"), value]));
+}
+
+/** If a replica fails, the next one gets the request. That is safe, because a transaction runs at most once. */
+export function ledgerBehind(urls: readonly string[], side: string, env: Context["env"]): Chain {
+  const replicas = urls.map((url) => {
+    const remote = new Remote({ url }, environmentOf(side, env));
+    return { ledger: ledgerOf(remote), signs: remote.signs, avoidedUntil: 0 };
+  });
+  const inTurn = async <Result>(ask: (ledger: Chain) => Promise<Result>): Promise<Result> => {
+    replicas.push(replicas.shift()!);
+    const now = performance.now();
+    const errors: RemoteError[] = [];
+    for (const replica of replicas.toSorted((a, b) => Number(a.avoidedUntil > now) - Number(b.avoidedUntil > now))) {
+      try {
+        return await ask(replica.ledger);
+      } catch (error) {
+        if (revertOf(error) !== undefined) throw error;
+        replica.avoidedUntil = performance.now() + AVOID_MS;
+        errors.push(error instanceof RemoteError ? error : new RemoteError("failed", (error as Error).message));
+      }
+    }
+    // A replica that has answered says more than one that is down.
+    const { code, message } = errors.find((error) => error.code !== "unavailable") ?? errors[0]!;
+    const text = message.replace("QUORATE_TOKEN, or give --token", `QUORATE_${side}_TOKEN`);
+    throw new RemoteError(code, `cluster ${side}: ${text}`);
+  };
+  // The transactions of a key user are not parked, so each waits for the one with the nonce before it.
+  let previous: Promise<unknown> = Promise.resolve();
+  return {
+    request: (method, ...parameters) => inTurn((ledger) => ledger.request(method, ...parameters)),
+    run(raw) {
+      const receipt = previous.then(() => inTurn((ledger) => ledger.run(raw)));
+      if (replicas[0]!.signs) previous = receipt.catch(() => undefined);
+      return receipt;
+    },
+  };
+}

@@ -1,0 +1,42 @@
+// The compiled contracts, and the names of their errors.
+import { existsSync, readFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { ConfigurationError } from "@quorate/core";
+import { type AbiValue, decodeAbi, fromHex, type Hex, hashSignature, unlessRefused } from "@quorate/evm";
+
+export interface Artifact {
+  readonly abi: readonly {
+    readonly type: string;
+    readonly name?: string;
+    readonly inputs?: readonly { readonly name: string; readonly type: string }[];
+  }[];
+  readonly bytecode: Hex;
+  readonly deployedBytecode: Hex;
+}
+
+/** A release contains the compiled contracts. In the repository, `scripts/ensure.mjs` compiles them on first use. */
+export function readArtifact(name: "Validators" | "Gateway" | "LightClient"): Artifact {
+  const path = unlessRefused(() => createRequire(import.meta.url).resolve(`@quorate/ledger/artifacts/${name}.json`));
+  if (path !== undefined && existsSync(path)) return JSON.parse(readFileSync(path, "utf8"));
+  throw new ConfigurationError(`the contract ${name} is not compiled`, ["run npm run contracts"]);
+}
+
+export interface ContractError {
+  readonly name: string;
+  /** With its values: `Expired(since 1700000000)`. */
+  readonly text: string;
+}
+
+const VALUE_CHARS_MAX = 200;
+
+/** Undefined if the data of the revert is no error of this ABI. */
+export function errorIn(abi: Artifact["abi"], data: Hex | undefined): ContractError | undefined {
+  for (const { inputs = [], name = "", type } of abi) {
+    const types = `(${inputs.map((input) => input.type).join(",")})`;
+    if (type !== "error" || !data?.startsWith(hashSignature(name + types).slice(0, 10))) continue;
+    const values = unlessRefused(() => decodeAbi<AbiValue[]>(types, fromHex(data).subarray(4))) ?? [];
+    const texts = values.map((value, at) => `${inputs[at]!.name} ${`${value}`.slice(0, VALUE_CHARS_MAX)}`);
+    return { name, text: `${name}(${texts.join(", ")})` };
+  }
+  return undefined;
+}

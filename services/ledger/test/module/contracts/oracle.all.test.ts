@@ -1,0 +1,77 @@
+// `MedianOracle` with five reporters, of which one may be false.
+import { encodeAbi, fromBigInt, fromHex, hashSignature, keccak, Signer, toHex } from "@quorate/evm";
+import fc from "fast-check";
+import { beforeEach, expect, it } from "vitest";
+import { artifactOf } from "../../../contracts/compile.mjs";
+import { CHAIN_ID } from "../../wallet.ts";
+import { StakeDriver } from "../stake/driver.ts";
+import { Contract } from "./contract.ts";
+
+const MAX_AGE = 60;
+const signers = [1n, 2n, 3n, 4n, 5n, 6n].map((secret) => new Signer(fromBigInt(secret)));
+const [stranger, ...reporters] = signers.toSorted((a, b) => (a.address < b.address ? -1 : 1)) as [Signer, ...Signer[]];
+let driver: StakeDriver;
+let oracle: Contract;
+
+const deploy = (given: readonly Signer[], faults: number) =>
+  Contract.deploy(
+    driver,
+    artifactOf("MedianOracle"),
+    "(address[],uint256,uint256)",
+    given.map(({ address }) => address),
+    faults,
+    MAX_AGE,
+  );
+
+beforeEach(() => {
+  driver = new StakeDriver();
+  oracle = deploy(reporters, 1);
+});
+
+const hashOf = (type: string, ...fields: (bigint | number | string)[]): string =>
+  toHex(keccak(encodeAbi(`(${["bytes32", ...fields.map(() => "uint256")]})`, [hashSignature(type), ...fields])));
+
+function report(signer: Signer, price: bigint, { age = 0, chainId = CHAIN_ID, to = oracle.address } = {}) {
+  const time = Math.floor(driver.time / 1000) - age;
+  const domainType = "EIP712Domain(string name,string version,uint256 chainId,address verifyingContract)";
+  const domain = hashOf(domainType, hashSignature("MedianOracle"), hashSignature("1"), chainId, to);
+  const message = hashOf("Report(uint64 round,uint128 price,uint64 time)", oracle.view("round()") + 1n, price, time);
+  return [price, time, signer.sign(keccak(fromHex(`0x1901${domain.slice(2)}${message.slice(2)}`)))];
+}
+
+const submit = (...reports: ReturnType<typeof report>[]) => oracle.call("submit((uint128,uint64,bytes)[])", [reports]);
+
+it("one false reporter cannot move the price outside the honest range", () => {
+  const lies = fc.constantFrom(1n, 150n, 2n ** 128n - 1n);
+  const prices = fc.array(fc.bigInt(100n, 200n), { minLength: 2, maxLength: 4 });
+  fc.assert(
+    fc.property(prices, lies, fc.nat(4), (honest, lie, place) => {
+      const all = honest.toSpliced(place, 0, lie);
+      expect(submit(...all.map((price, at) => report(reporters[at]!, price)))).toBe("ok");
+      const price = oracle.view("latestAnswer()");
+      expect(honest.some((each) => each <= price) && honest.some((each) => each >= price)).toBe(true);
+    }),
+    { numRuns: 30 },
+  );
+});
+
+it("the oracle refuses too few, repeated, foreign, altered and old reports", () => {
+  const [a, b, c] = reporters.map((reporter) => report(reporter, 100n)) as [never, never, never];
+  const third = (changes: Parameters<typeof report>[2]) => submit(a, b, report(reporters[2]!, 100n, changes));
+  expect(submit(a, b)).toBe("TooFewReports");
+  expect(submit(a, b, b)).toBe("RepeatedOrUnsorted");
+  expect(submit(a, b, a)).toBe("RepeatedOrUnsorted");
+  expect(submit(report(stranger, 100n), a, b)).toBe("UnknownReporter");
+  expect(submit(a, b, report(reporters[2]!, 100n).with(0, 101n))).toBe("UnknownReporter");
+  expect([third({ chainId: 1 }), third({ to: stranger.address })]).toEqual(["UnknownReporter", "UnknownReporter"]);
+  expect([third({ age: MAX_AGE + 1 }), third({ age: -31 })]).toEqual(["InvalidReport", "InvalidReport"]);
+  expect(submit(a, b, report(reporters[2]!, 0n))).toBe("InvalidReport");
+  expect(oracle.call("latestAnswer()")).toBe("StalePrice");
+  expect([submit(a, b, c), submit(a, b, c)]).toEqual(["ok", "UnknownReporter"]);
+  driver.time += 1000 * MAX_AGE;
+  expect(oracle.view("latestAnswer()")).toBe(100n);
+  driver.time += 1000;
+  expect(oracle.call("latestAnswer()")).toBe("StalePrice");
+  expect(() => deploy(reporters.slice(0, 4), 2)).toThrow("InvalidReporters");
+  expect(() => deploy([stranger, stranger, stranger], 1)).toThrow("InvalidReporters");
+});
