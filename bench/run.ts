@@ -21,7 +21,7 @@
 //   npm run bench -- round-cost        signature checks and bytes of a round, for 4 to 100 simulated members (`round-cost 30`: up to 30)
 //   npm run bench -- flood             writes of three members of a guarded cluster while the fourth one floods, three runs
 //   npm run bench -- encryption        writes with and without encryption at rest, five pairs of runs (`encryption 1`: one pair)
-//   npm run bench -- ledger            ERC-20 transfers through JSON-RPC beside SET and CometBFT, also with a killed replica
+//   npm run bench -- ledger            ERC-20 transfers and swaps beside SET and CometBFT, also with a killed replica; a bridge
 //   npm run bench -- five              writes of five replicas beside three, three runs
 //   npm run bench -- killed            writes of three replicas before and after one is killed, three runs
 //   npm run bench -- votes             CPU time of a ballot beside that of a SET, three runs

@@ -1,6 +1,6 @@
 // The examples run, by the one command that their pages tell, and show what they say they show.
 import { spawnSync } from "node:child_process";
-import { readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { atScale } from "@quorate/test-kit";
@@ -60,13 +60,26 @@ describe("examples", () => {
     900_000,
   );
 
+  const ledgers: [string, RegExp][] = [
+    ["bridge", /on anvil[\s\S]*relayer is killed[\s\S]*1000 transfers from chain 1338 has arrived once\nlocked/],
+    ["exchange", /r3 is killed[\s\S]*invariants of both pools hold[\s\S]*the same balances/],
+    ["lending", /a liquidation is refused[\s\S]*a liquidator pays/],
+  ];
+  it.runIf(atScale("long")).each(ledgers)(
+    "%s: the example passes its own checks, although a replica is killed",
+    (name, output) => {
+      expect(runExample(name, 1_800_000)).toMatch(output);
+    },
+    1_800_000,
+  );
+
   it("search: the index of the documentation answers while a replica is killed", () => {
     expect(runExample("search")).toMatch(/A replica is killed[\s\S]*«副本»[\s\S]*\.md: \d+/);
   });
 
   it("tell how to run each of them", () => {
-    const folders = readdirSync(join(root, "examples"), { withFileTypes: true }).filter((entry) => entry.isDirectory());
-    for (const { name } of folders)
+    const names = readdirSync(join(root, "examples")).filter((name) => existsSync(join(root, "examples", name, "main.ts")));
+    for (const name of names)
       expect(readFileSync(join(root, "examples", name, "README.md"), "utf8")).toContain(`npm run example ${name}`);
   });
 });

@@ -1,16 +1,19 @@
 // Signed ERC-20 transfers through JSON-RPC, each until its receipt, on four Byzantine-tolerant replicas. Beside them: SET on the
-// same replicas, and unsigned writes to four validators of CometBFT. The three loads take turns.
+// same replicas, and unsigned writes to four validators of CometBFT. The loads take turns. Further rows have swaps, and
+// the time of a message to another chain.
 import { once } from "node:events";
 import { connect } from "node:net";
 import type { Address } from "@quorate/server";
 import { tokenCreationCode } from "../../services/ledger/test/programs/token.ts";
 import { request, rpc } from "../../services/ledger/test/rpc.ts";
-import { ledgerOf, Wallet, word } from "../../services/ledger/test/wallet.ts";
+import { type Fields, ledgerOf, Wallet, word } from "../../services/ledger/test/wallet.ts";
 import { copyBundle } from "../cluster/bundle.ts";
 import { buildCometBft, COMETBFT_VERSION, startCometBft } from "../cluster/cometbft.ts";
 import { startReplicas } from "../cluster/members.ts";
 import { onLoopback } from "../cluster/network.ts";
 import { cpuMicros, measure, medianOf, type System } from "./compare.ts";
+import { messageRow } from "./bridge.ts";
+import { openPool } from "./uniswap.ts";
 
 const MEMBERS = 4;
 const CLIENTS = 64;
@@ -52,10 +55,15 @@ export async function benchLedger(): Promise<object[]> {
       clusters.push({ network: other, members: await startCometBft(other) });
       loads.push(unsignedWrites(clusters[1]!));
     }
-    for (let turn = 0; turn < WARMING_TURNS; turn++) await rowsOf(loads, MEMBERS, [CLIENTS]);
-    const rows = await rowsOf(loads, MEMBERS, [CLIENTS, 1]);
+    const swapOf = await openPool(urlOf({ network, members }), wallets);
+    const all = loads.toSpliced(2, 0, transactions("swap in Uniswap v2", { network, members }, wallets, swapOf));
+    for (let turn = 0; turn < WARMING_TURNS; turn++) await rowsOf(all, MEMBERS, [CLIENTS]);
+    const rows = await rowsOf(all, MEMBERS, [CLIENTS, 1]);
     for (const cluster of clusters) await cluster.members.kill(MEMBERS - 1);
-    return [...rows, ...(await rowsOf(loads, MEMBERS - 1, [CLIENTS, 1]))];
+    rows.push(...(await rowsOf(loads, MEMBERS - 1, [CLIENTS, 1])));
+    await Promise.all(clusters.splice(0).map(({ members }) => members.close()));
+    const empty = Object.fromEntries(Object.keys(rows[0]!).map((column) => [column, ""]));
+    return [...rows, { ...empty, ...(await messageRow(bundle)) }];
   } finally {
     await Promise.all(clusters.map(({ members }) => members.close()));
     bundle.remove();
@@ -99,17 +107,26 @@ const sets = (cluster: Cluster): Load => ({
     ),
 });
 
+function urlOf({ network }: Cluster): string {
+  const { host, port } = network.members[0]!.http;
+  return `http://${host}:${port}`;
+}
+
 async function transfers(cluster: Cluster, wallets: readonly Wallet[]): Promise<Load> {
-  const { host, port } = cluster.network.members[0]!.http;
   const { raw } = wallets[0]!.sign({ data: tokenCreationCode(wallets.map(({ address }) => address)), gas: 10_000_000 });
-  const token: string = (await rpc(`http://${host}:${port}`, "eth_sendRawTransactionSync", raw)).contractAddress;
+  const token: string = (await rpc(urlOf(cluster), "eth_sendRawTransactionSync", raw)).contractAddress;
+  return transactions("ERC-20 transfer", cluster, wallets, (_, at) => {
+    return { to: token, data: TRANSFER + word(at + 1).slice(2) + word(1).slice(2) };
+  });
+}
+
+function transactions(name: string, cluster: Cluster, wallets: readonly Wallet[], fieldsOf: (wallet: Wallet, at: number) => Fields): Load {
   const requestOf = (client: number, at: number): object => {
     const wallet = wallets[client]!;
-    const data = TRANSFER + word(at + 1).slice(2) + word(1).slice(2);
-    return request("eth_sendRawTransactionSync", [wallet.sign({ nonce: wallet.nonce + at, to: token, data }).raw]);
+    return request("eth_sendRawTransactionSync", [wallet.sign({ ...fieldsOf(wallet, at), nonce: wallet.nonce + at }).raw]);
   };
   return {
-    name: "ERC-20 transfer",
+    name,
     async run(running, clients) {
       const calls = { path: "/eth", success: /"status":"0x1"/, requestOf };
       const { counts, ...figures } = await measureCalls(firstOf(cluster, running), clients, calls);

@@ -12,7 +12,7 @@ export const FIRST_PRICE = 2000n;
 export type Treasury = Awaited<ReturnType<typeof createTreasury>>;
 
 /** Both tokens have 18 decimals. */
-export const tokens = (count: number | bigint): bigint => parseEther(`${count}`);
+export const tokens = (count: number | bigint | string): bigint => parseEther(`${count}`);
 export const print = (amount: bigint): string =>
   Number(formatEther(amount)).toLocaleString("en", { maximumFractionDigits: 2 });
 

@@ -67,7 +67,7 @@ describe("loadConfig", () => {
       "join.cluster": ["1".repeat(32), "2".repeat(32), "3".repeat(32)],
       "http.others": ["x=h:1", "y=h:2", "z=h:3"],
       "http.hosts": ["one", "two", "three"],
-      "http.origins": ["https://one", "https://two", "https://three"],
+      "http.origins": ["https://one", "chrome-extension://two", "moz-extension://3-a"],
       "backup.s3.url": ["s3://one", "s3://two/a", "s3://three/a/"],
       "backup.s3.endpoint": ["https://one", "https://two", "http://three:1"],
       durability: ["fsync", "os", "memory"],

@@ -1,0 +1,55 @@
+// The time of a message between two ledgers of four replicas each: from its transaction until the other ledger shows the delivery.
+import { execFileSync } from "node:child_process";
+import { setTimeout as pause } from "node:timers/promises";
+import { encodeCall, toHex } from "@quorate/evm";
+import { endProcess, startProcess } from "@quorate/test-kit";
+import { rpcWithRetries as rpc } from "../../services/ledger/test/rpc.ts";
+import { CHAIN_ID, Wallet, word } from "../../services/ledger/test/wallet.ts";
+import type { Bundle } from "../cluster/bundle.ts";
+import { type Members, startReplicas } from "../cluster/members.ts";
+import { onLoopback } from "../cluster/network.ts";
+import { medianOf } from "./compare.ts";
+
+const [MEMBERS, MESSAGES, POLL_MS, WAIT_MS] = [4, 30, 5, 60_000];
+const RECIPIENT = `0x${"c1".repeat(20)}`;
+/** Returns the selector of the call, which accepts a message. */
+const ACCEPTS = "0x5f3560e01c60e01b5f5260205ff3";
+
+export async function messageRow(bundle: Bundle): Promise<object> {
+  const [wallet, env] = [new Wallet(1), { QUORATE_ACCOUNT_KEY: word(2) }];
+  const [clusters, urls]: [Members[], string[][]] = [[], []];
+  try {
+    for (const chainId of [CHAIN_ID, CHAIN_ID + 1]) {
+      const network = await onLoopback(MEMBERS);
+      const ledger = { chainId, allocations: { [RECIPIENT]: { code: ACCEPTS } }, stake: { owner: wallet.address } };
+      clusters.push(await startReplicas(network, bundle, 1, undefined, { ledger }));
+      urls.push(network.members.map(({ http }) => `http://${http.host}:${http.port}`));
+    }
+    const words = (verb: string, ...flags: string[]) => [bundle.entry, verb, ...urls.map(String), ...flags];
+    const { ends } = JSON.parse(execFileSync(process.execPath, words("bridge", "--json"), { env, encoding: "utf8" }));
+    const [from, to] = [ends[0].gateway, ends[1].gateway];
+    const relay = [process.execPath, ...words("relay", "--gateways", `${from},${to}`)];
+    const relayer = startProcess(relay, { env, stdio: ["ignore", "ignore", "inherit"] });
+    const recipient = `0x0001000002${word(CHAIN_ID + 1).slice(-4)}14${RECIPIENT.slice(2)}`;
+    const data = toHex(encodeCall("sendMessage(bytes,bytes,bytes[])", [recipient, word(0), []]));
+    const count = { to, data: toHex(encodeCall("deliveredCount()")) };
+    const latencies: number[] = [];
+    try {
+      for (let sent = 1; sent <= MESSAGES; sent++) {
+        // The relayer polls, so a message must not arrive in step with it.
+        await pause(100 * Math.random());
+        const start = performance.now();
+        await rpc(urls[0]![0]!, "eth_sendRawTransaction", wallet.sign({ to: from, data }).raw);
+        for (; Number(await rpc(urls[1]![0]!, "eth_call", count)) < sent; await pause(POLL_MS))
+          if (performance.now() > start + WAIT_MS) throw new Error(`message ${sent} has not arrived`);
+        latencies.push(performance.now() - start);
+      }
+    } finally {
+      await endProcess(relayer);
+    }
+    const median = medianOf(latencies).toFixed(1);
+    return { running: `2 × ${MEMBERS}`, clients: 1, load: "message to another chain", "median ms": median };
+  } finally {
+    await Promise.all(clusters.map((members) => members.close()));
+  }
+}

@@ -1,0 +1,10 @@
+// Uniswap on four replicas: traders and checks, or with `--serve` a page.
+import { parseArgs } from "node:util";
+import { runExample } from "../shared/processes.ts";
+import { serve } from "./serve.ts";
+import { trade } from "./trade.ts";
+
+await runExample(() => {
+  const { values } = parseArgs({ options: { serve: { type: "boolean" }, port: { type: "string", default: "8545" } } });
+  return values.serve ? serve(Number(values.port)) : trade();
+});
