@@ -78,7 +78,9 @@ describe("examples", () => {
   });
 
   it("tell how to run each of them", () => {
-    const names = readdirSync(join(root, "examples")).filter((name) => existsSync(join(root, "examples", name, "main.ts")));
+    const names = readdirSync(join(root, "examples")).filter((name) =>
+      existsSync(join(root, "examples", name, "main.ts")),
+    );
     for (const name of names)
       expect(readFileSync(join(root, "examples", name, "README.md"), "utf8")).toContain(`npm run example ${name}`);
   });

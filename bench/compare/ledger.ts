@@ -120,10 +120,17 @@ async function transfers(cluster: Cluster, wallets: readonly Wallet[]): Promise<
   });
 }
 
-function transactions(name: string, cluster: Cluster, wallets: readonly Wallet[], fieldsOf: (wallet: Wallet, at: number) => Fields): Load {
+function transactions(
+  name: string,
+  cluster: Cluster,
+  wallets: readonly Wallet[],
+  fieldsOf: (wallet: Wallet, at: number) => Fields,
+): Load {
   const requestOf = (client: number, at: number): object => {
     const wallet = wallets[client]!;
-    return request("eth_sendRawTransactionSync", [wallet.sign({ ...fieldsOf(wallet, at), nonce: wallet.nonce + at }).raw]);
+    return request("eth_sendRawTransactionSync", [
+      wallet.sign({ ...fieldsOf(wallet, at), nonce: wallet.nonce + at }).raw,
+    ]);
   };
   return {
     name,

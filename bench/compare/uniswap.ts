@@ -20,7 +20,10 @@ export async function openPool(url: string, wallets: readonly Wallet[]): Promise
     const values = toHex(encodeAbi(`(${addresses.map(() => "address")})`, addresses)).slice(2);
     return send(first, { data: `0x${require(`@uniswap/${path}.json`).bytecode}${values}` });
   };
-  const call = (to: string, signature: string, ...values: AbiValue[]) => ({ to, data: toHex(encodeCall(signature, values)) });
+  const call = (to: string, signature: string, ...values: AbiValue[]) => ({
+    to,
+    data: toHex(encodeCall(signature, values)),
+  });
   const data = tokenCreationCode(wallets.map(({ address }) => address));
   const path = [await send(first, { data }), await send(first, { data })];
   const factory = await deploy("v2-core/build/UniswapV2Factory", first.address);

@@ -50,7 +50,11 @@ export async function replay({ chainId, client }: Connection) {
       await anvil.client.sendRawTransaction({ serializedTransaction });
     }
     await anvil.request("evm_mine", Number(block.timestamp));
-    assert.equal((await anvil.client.getBlock({ blockNumber })).receiptsRoot, block.receiptsRoot, `block ${blockNumber}`);
+    assert.equal(
+      (await anvil.client.getBlock({ blockNumber })).receiptsRoot,
+      block.receiptsRoot,
+      `block ${blockNumber}`,
+    );
   }
   return { anvil, blocks };
 }

@@ -54,9 +54,14 @@ async function openMarket(ledger: Connection) {
 }
 
 function validatorsOf({ directory, members }: Cluster) {
-  const running = new Map<string, () => void>(members.map(({ name, pid }) => [name, () => process.kill(pid, "SIGKILL")]));
+  const running = new Map<string, () => void>(
+    members.map(({ name, pid }) => [name, () => process.kill(pid, "SIGKILL")]),
+  );
   const isReady = (http: string) =>
-    fetch(`http://${http}/readyz`, { signal: AbortSignal.timeout(1000) }).then(({ ok }) => ok, () => false);
+    fetch(`http://${http}/readyz`, { signal: AbortSignal.timeout(1000) }).then(
+      ({ ok }) => ok,
+      () => false,
+    );
   const stateOf = async ({ http, name }: Cluster["members"][number]) => {
     return { name, state: !running.has(name) ? "killed" : (await isReady(http)) ? "running" : "waiting" };
   };
@@ -74,7 +79,9 @@ function validatorsOf({ directory, members }: Cluster) {
     async forward(body: string): Promise<string> {
       for (const { http } of members) {
         const init = { method: "POST", body, headers: { "content-type": "application/json" } };
-        const answer = await fetch(`http://${http}/eth`, { ...init, signal: AbortSignal.timeout(8000) }).catch(() => undefined);
+        const answer = await fetch(`http://${http}/eth`, { ...init, signal: AbortSignal.timeout(8000) }).catch(
+          () => undefined,
+        );
         if (answer?.ok) return await answer.text();
       }
       throw new Error("no validator answers");
@@ -83,9 +90,16 @@ function validatorsOf({ directory, members }: Cluster) {
 }
 
 /** Pages of other sites may not use this server. Extensions may, because wallets are extensions. */
-function isAllowed({ headers: { host = "", origin, "content-length": length, "transfer-encoding": coding } }: IncomingMessage) {
+function isAllowed({
+  headers: { host = "", origin, "content-length": length, "transfer-encoding": coding },
+}: IncomingMessage) {
   const isOwn = origin === undefined || origin === `http://${host}` || /^[\w-]+-extension:/.test(origin);
-  return /^(127\.0\.0\.1|localhost):\d+$/.test(host) && isOwn && coding === undefined && Number(length ?? 0) <= BODY_BYTES_MAX;
+  return (
+    /^(127\.0\.0\.1|localhost):\d+$/.test(host) &&
+    isOwn &&
+    coding === undefined &&
+    Number(length ?? 0) <= BODY_BYTES_MAX
+  );
 }
 
 export async function serve(port: number): Promise<void> {

@@ -51,14 +51,22 @@ export async function trade(): Promise<void> {
   await Promise.all(trading);
   console.log(`${TRADERS} traders have made ${tried - slipped} swaps; ${slipped} more have met their slippage limit`);
 
-  assert.equal((await checkV2(ledger, treasury, v2.pool)) + (await checkV3(ledger, treasury, v3.pool)), tried - slipped);
+  assert.equal(
+    (await checkV2(ledger, treasury, v2.pool)) + (await checkV3(ledger, treasury, v3.pool)),
+    tried - slipped,
+  );
   const holders = [safe, v2.pool, v3.pool, ...traders].map(({ address }) => address);
   const balancesOn = (chain: typeof ledger) =>
     Promise.all([gold, usd].map((token) => Promise.all(holders.map((each) => chain.read(token, "balanceOf", each)))));
   const balances = await balancesOn(ledger);
   for (const [at, token] of [gold, usd].entries())
-    assert.equal(balances[at]!.reduce((sum, each) => sum + each), await ledger.read(token, "totalSupply"));
-  console.log(`the invariants of both pools hold; v2 has ${print(balances[0]![1]!)} GOLD and ${print(balances[1]![1]!)} USD`);
+    assert.equal(
+      balances[at]!.reduce((sum, each) => sum + each),
+      await ledger.read(token, "totalSupply"),
+    );
+  console.log(
+    `the invariants of both pools hold; v2 has ${print(balances[0]![1]!)} GOLD and ${print(balances[1]![1]!)} USD`,
+  );
   const { anvil, blocks } = await replay(ledger);
   assert.deepEqual(await balancesOn(anvil), balances);
   console.log(`anvil replays ${blocks} blocks: the same receipt roots, and the same balances`);

@@ -25,7 +25,8 @@ await runExample(async () => {
     assert.ok(Math.min(...honest) <= price && price <= Math.max(...honest));
     console.log(`three parties report ${honest.join(", ")}, and a false one ${lie}: the price is ${price}`);
   };
-  const borrow = (count: number) => callOf(pool, "borrow", usd.address, tokens(count), VARIABLE_RATE, 0, borrower.address);
+  const borrow = (count: number) =>
+    callOf(pool, "borrow", usd.address, tokens(count), VARIABLE_RATE, 0, borrower.address);
   const liquidate = callOf(pool, "liquidationCall", gold.address, usd.address, borrower.address, tokens(7000), false);
 
   await treasury.pay(gold, borrower.address, tokens(10));
@@ -49,5 +50,7 @@ await runExample(async () => {
   await ledger.send(liquidator, liquidate);
   const [taken, after] = [await ledger.read(gold, "balanceOf", liquidator.address), await health()];
   assert.ok(before < tokens(1) && after > tokens(1) && taken > tokens(7000) / 1703n);
-  console.log(`  a liquidator pays 7,000 USD for ${print(taken)} GOLD; the health rises from ${print(before)} to ${print(after)}`);
+  console.log(
+    `  a liquidator pays 7,000 USD for ${print(taken)} GOLD; the health rises from ${print(before)} to ${print(after)}`,
+  );
 });

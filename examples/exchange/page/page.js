@@ -77,9 +77,14 @@ async function drawChart() {
   const block = await ledger.client.getBlockNumber();
   const fromBlock = block > BLOCKS ? block - BLOCKS : 0n;
   const logs = await ledger.client.getContractEvents({ ...pair, eventName: "Sync", fromBlock });
-  const prices = logs.slice(-POINTS).map(({ args }) => (Number(args.reserve1) / Number(args.reserve0)) ** (isGoldFirst ? 1 : -1));
+  const prices = logs
+    .slice(-POINTS)
+    .map(({ args }) => (Number(args.reserve1) / Number(args.reserve0)) ** (isGoldFirst ? 1 : -1));
   const [low, high] = [Math.min(...prices) - 1, Math.max(...prices) + 1];
-  const points = prices.map((price, at) => [(580 * at) / (prices.length - 1), 15 + (200 * (high - price)) / (high - low)]);
+  const points = prices.map((price, at) => [
+    (580 * at) / (prices.length - 1),
+    15 + (200 * (high - price)) / (high - low),
+  ]);
   element("line").setAttribute("d", `M${points.join("L")}`);
   element("area").setAttribute("d", `M${points.join("L")}V215H0Z`);
   for (const [at, label] of document.querySelectorAll("text").entries())
@@ -123,7 +128,10 @@ const action = (act) => async (event) => {
   const buttons = document.querySelectorAll("form button, #connect");
   for (const button of buttons) button.disabled = true;
   show("status", "Waiting for a quorum…");
-  const result = await act().then((text) => [text, "done"], (error) => [error.shortMessage ?? error.message, "failed"]);
+  const result = await act().then(
+    (text) => [text, "done"],
+    (error) => [error.shortMessage ?? error.message, "failed"],
+  );
   await refresh();
   show("status", ...result);
   for (const button of buttons) button.disabled = false;
