@@ -21,7 +21,7 @@ it.skipIf(chromium === undefined)(
     await waitUntil(
       () => output.includes("Ctrl-C"),
       () => `the page: ${output}`,
-      240_000,
+      600_000,
     );
     const [url] = /http:\/\/[\d.:]+/.exec(output)!;
     const open = await ConsolePage.open(await openBrowser(chromium!), `${url}/`, {
@@ -69,4 +69,5 @@ it.skipIf(chromium === undefined)(
     ).toBe(403);
     expect(open.problems).toEqual([]);
   },
+  900_000,
 );

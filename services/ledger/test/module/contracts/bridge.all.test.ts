@@ -56,8 +56,8 @@ const addressOn = (chainId: number, address: Address): Hex =>
 function chainOf(driver: StakeDriver): Chain {
   return {
     async request(method, ...parameters) {
-      if (method === "quorate_getReceiptProof") return driver.prove(parameters[0] as Hex);
-      if (method === "quorate_getCertificate") return driver.certify(parameters[0]);
+      if (method === "quorate_getReceiptProof") return driver.prove(parameters[0] as Hex) as never;
+      if (method === "quorate_getCertificate") return driver.certify(parameters[0]) as never;
       try {
         return driver.rpc(method, ...parameters);
       } catch (error) {
