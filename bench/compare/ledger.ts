@@ -11,8 +11,8 @@ import { copyBundle } from "../cluster/bundle.ts";
 import { buildCometBft, COMETBFT_VERSION, startCometBft } from "../cluster/cometbft.ts";
 import { startReplicas } from "../cluster/members.ts";
 import { onLoopback } from "../cluster/network.ts";
-import { cpuMicros, measure, medianOf, type System } from "./compare.ts";
 import { messageRow } from "./bridge.ts";
+import { cpuMicros, measure, medianOf, type System } from "./compare.ts";
 import { openPool } from "./uniswap.ts";
 
 const MEMBERS = 4;
