@@ -24,6 +24,7 @@ export const SLOW = [
   "packages/node/test/cluster/large-commands.all.test.ts",
   "packages/node/test/cluster/legal-commands.all.test.ts",
   "packages/node/test/deploy/proxies.all.test.ts",
+  "packages/node/test/feeds/forward.all.test.ts",
   "packages/node/test/members/faults.all.test.ts",
   "packages/node/test/members/founding-backups.all.test.ts",
   "packages/node/test/members/founding-kills.all.test.ts",

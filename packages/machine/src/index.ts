@@ -109,7 +109,7 @@ export {
   type ModuleOptions,
 } from "./modules/define-module.ts";
 export { guardModules } from "./modules/guard.ts";
-export type { Module, Records } from "./modules/module.ts";
+export type { JournalCounts, JournalHooks, Module, Records } from "./modules/module.ts";
 export { type EntriesOptions, type Json, type ModuleState, Refusal } from "./modules/module-state.ts";
 export { isApprovedBy } from "./polls/authority.ts";
 export { foundPanel, type SystemPanel } from "./polls/panels.ts";
@@ -138,7 +138,7 @@ export {
 export { NO_MEMBER } from "./state/allowances.ts";
 export { Budget, COMPILED_BYTES_MAX, COMPILED_MAX, SCRIPT_BYTES_MAX } from "./state/budget.ts";
 export { configOf, DEFAULT_CONFIG, type MachineConfig } from "./state/config.ts";
-export { CountedIndex, filtered, isBulk, isLargePart, type TreeEntry } from "./state/counted-index.ts";
+export { CountedIndex, filtered, isBulk, isLargePart, type TreeEdit, type TreeEntry } from "./state/counted-index.ts";
 export {
   DATABASES,
   databaseAt,
@@ -160,7 +160,7 @@ export { commonLevel, type LevelRecord, supportOf } from "./state/levels.ts";
 export type { Cluster, Invitation, Learner, Roster } from "./state/members.ts";
 export { PARTS_MAX } from "./state/parts.ts";
 export { POSTPONED, RESUME } from "./state/postponed.ts";
-export type { ProjectedChange, Projection, ProjectionRecords } from "./state/projections.ts";
+export type { JournalChange, Note, ProjectedChange, Projection, ProjectionRecords } from "./state/projections.ts";
 export { State } from "./state/state.ts";
 export { STEP_LIMIT_MAX, STEP_LIMIT_MIN } from "./state/step-limits.ts";
 export { USER_NAME } from "./state/users.ts";

@@ -40,9 +40,9 @@ import { type CommandTable, commandTable } from "./commands/table.ts";
 import { type Digester, fastDigester } from "./digest/digester.ts";
 import { type Digesters, Digests } from "./digest/digests.ts";
 import { Restoration, snapshotOf, verify } from "./machine-snapshot.ts";
-import type { Module } from "./modules/module.ts";
+import type { JournalCounts, Module } from "./modules/module.ts";
 import { ownerOfDeadline, ownerOfProjection } from "./modules/module-records.ts";
-import { continueProjections } from "./modules/projection-work.ts";
+import { continueProjections, deliverNotes } from "./modules/projection-work.ts";
 import { processPollDeadline } from "./polls/decide.ts";
 import { foundFirstOperators } from "./polls/operators.ts";
 import { type PollCensus, pollCensus } from "./polls/polls.ts";
@@ -55,7 +55,7 @@ import { processLeaseDeadline } from "./state/leases.ts";
 import { LEVELS_KEY, type LevelRecord, levelIn, levelOfEpoch, nextSupport, supportOf } from "./state/levels.ts";
 import type { Cluster, Roster } from "./state/members.ts";
 import { POSTPONED } from "./state/postponed.ts";
-import type { ProjectionCensus } from "./state/projections.ts";
+import { isJournal, type ProjectionCensus } from "./state/projections.ts";
 import { State } from "./state/state.ts";
 import { processTimerDeadline } from "./state/timers.ts";
 import { runSteps } from "./steps.ts";
@@ -113,6 +113,7 @@ export interface Census {
   readonly allowanceWaitMs?: ReadonlyMap<string, Millis>;
   readonly audit: AuditCensus;
   readonly projections: ProjectionCensus;
+  readonly journals?: readonly JournalCounts[];
 }
 
 /** Opens the machine with the state in `store`. Throws a `LevelError` if the build lacks the level of the state. */
@@ -168,6 +169,8 @@ export class Machine {
     state.audit.actor = runner;
     state.projections.onChange = (change) =>
       ownerOfProjection(this.#modules, change.projection).onKeyChange!(state, change);
+    state.projections.onJournalChange = (journal, change) =>
+      ownerOfProjection(this.#modules, journal).journals!.onChange(runner, journal, change);
     const reader = new Runner(commands, state, verifyClient);
     for (const each of [runner, reader]) each.scriptObserver = this.#scriptObserver;
     return { index: this.#store.index, state, runner, reader };
@@ -263,6 +266,9 @@ export class Machine {
       allowanceWaitMs: new Map(isByzantine ? members.roster.members.map(waitOf) : []),
       audit: auditCensus(this.#state),
       projections: this.#state.projections.census,
+      journals: [...meta.projections.values()]
+        .flatMap((all) => all.filter(isJournal))
+        .map((journal) => ownerOfProjection(this.#modules, journal).journals!.countsOf(journal)),
     };
   }
 
@@ -359,7 +365,7 @@ export class Machine {
     const projected = state.projections.steps - projectedBefore;
     const projectionSteps = state.projections.stepsPerCommit + projected;
     if (projected > 0) yield* processDeadlines(state, deadlines, runner, this.#modules, false, projected);
-    if (state.meta.projections.size > 0) yield* continueProjections(state, this.#modules, projectionSteps);
+    if (state.meta.projections.size > 0) yield* continueProjections(runner, this.#modules, projectionSteps);
     for (const module of this.#modules) {
       if (module.endCommit === undefined || !runner.recordsInUse.has(module.name)) continue;
       runner.runHook((hookContext) => module.endCommit?.(hookContext));
@@ -373,6 +379,7 @@ export class Machine {
       yield* evict(state, new Random(`${context.chainDigest}/eviction`), limit, projectionSteps);
       state.mark();
     }
+    if (state.projections.noteCount > 0) yield* deliverNotes(runner, this.#modules);
     // One command can remove many large values. Each of them is one entry of the garbage list.
     const added = state.meta.garbageNext - garbageNext;
     const records = reclaimPerCommit + reclaimPerCommand * upkeepCount + added;
@@ -520,6 +527,7 @@ function* processDeadlines(
     if (isOfNoMember && state.allowances.readyAt(NO_MEMBER) > state.meta.time) continue;
     const { grownBytes, stepsUsed } = state.budget;
     const projected = state.projections.steps;
+    state.projections.transaction++;
     if (kind === "k" || kind === "l") state.selectKeyspace(readU48(ident, 0));
     const fieldWorkMax = fieldWork < 2 * budget ? Math.max(1, budget - fieldWork) : 0;
     if (kind === "k") fieldWork += state.keys.expireDue(ident, at, fieldWorkMax);

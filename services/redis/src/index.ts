@@ -4,6 +4,8 @@ import { redisExtension } from "./connection/handler.ts";
 import { redisModule } from "./module/index.ts";
 import type { RedisSettings } from "./server/redis-server.ts";
 
+export { type ForwardCounts, forward } from "./forward/forward.ts";
+export { type Endpoint, ForwardError } from "./forward/sides.ts";
 export { type ImportCounts, importRedis } from "./import/import-redis.ts";
 export { ConnectionLost, type RespAddress, RespError } from "./import/resp-client.ts";
 export { type RedisSettings, redisExtension };

@@ -117,6 +117,7 @@ function counterOf(matchers: readonly Matcher[]): (name: ByteString, steps: Step
 
 function grants({ isOpenEnded, reads, writes }: Patterns["keys"][number], access: KeyAccess): boolean {
   if (access === "prefix") return reads && isOpenEnded;
+  if (access === "prefix-both") return reads && writes && isOpenEnded;
   return access === "any" || (access === "read" ? reads : access === "write" ? writes : reads && writes);
 }
 

@@ -6,8 +6,8 @@ import type { ByteString } from "../bytes/byte-string.ts";
 import type { Arguments } from "../commands/command.ts";
 import type { TableEntry } from "../commands/table.ts";
 
-/** The permission that a key needs. `any`: to read or to write. `prefix`: to read all keys that begin with it. */
-export type KeyAccess = "read" | "write" | "both" | "any" | "prefix";
+/** The permission that a key needs. `any`: to read or to write. `prefix`: to read all keys that begin with it; `prefix-both`: also to write them. */
+export type KeyAccess = "read" | "write" | "both" | "any" | "prefix" | "prefix-both";
 
 /** The facts of a command that do not follow from its flags. */
 export interface RuleFacts {

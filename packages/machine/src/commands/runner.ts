@@ -283,6 +283,7 @@ export class Runner implements CommandContext {
 
   #beginCommand(): Savepoint {
     this.#ordinal++;
+    if (!this.#query) this.state.projections.transaction++;
     this.#random = undefined;
     this.innerReplyBytes = 0;
     return this.state.mark();

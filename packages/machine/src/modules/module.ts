@@ -4,7 +4,7 @@
 import type { Millis } from "@quorate/core";
 import type { ByteString } from "../bytes/byte-string.ts";
 import type { CommandContext, CommandFamily } from "../commands/command.ts";
-import type { ProjectedChange, Projection } from "../state/projections.ts";
+import type { JournalChange, Note, ProjectedChange, Projection } from "../state/projections.ts";
 import type { State } from "../state/state.ts";
 import type { StoreReader } from "../store/store.ts";
 
@@ -38,6 +38,29 @@ export interface Module {
    * schedules the rest, and returns its work in steps. The database of the projection is selected.
    */
   onProjectionDue?(state: State, projection: Projection, stepsMax: number): number;
+  /** For a module that creates journals. They use these hooks instead of the two above. */
+  readonly journals?: JournalHooks;
+}
+
+/** The database of the journal is selected. The hooks must not call commands. */
+export interface JournalHooks {
+  /** As `onKeyChange`. Without a change, a flush or SWAPDB has given the database other keys. */
+  onChange(context: CommandContext, journal: Projection, change: JournalChange | undefined): number;
+  /** As `onProjectionDue`. */
+  onDue(context: CommandContext, journal: Projection, stepsMax: number): number;
+  /**
+   * Gets the notes of a commit at its end, in parts, without a budget. `next` follows the part. The hook may write keys that no
+   * journal takes notes of.
+   */
+  onNotes(context: CommandContext, journal: Projection, notes: readonly Note[], next: Note | undefined): void;
+  /** For metrics. */
+  countsOf(journal: Projection): JournalCounts;
+}
+
+export interface JournalCounts {
+  /** Since its creation. */
+  readonly notes: number;
+  readonly isStopped: boolean;
 }
 
 /**

@@ -97,6 +97,24 @@ export interface NodeStore {
 
 export type TreeEntry = readonly [key: ByteString, value: ByteString];
 
+/** A change of a tree. `size` is that before the change. */
+export type TreeEdit =
+  /** The entry was set or removed. */
+  | { readonly kind: "key"; readonly key: ByteString }
+  | { readonly kind: "insert"; readonly rank: number; readonly size: number; readonly entry: TreeEntry }
+  | { readonly kind: "set"; readonly rank: number; readonly value: ByteString }
+  /** `key` is known if a single entry was removed. */
+  | {
+      readonly kind: "remove";
+      readonly rank: number;
+      readonly size: number;
+      readonly count: number;
+      readonly key?: ByteString;
+    }
+  /** A command has replaced the edits by its own words, without the key. */
+  | { readonly kind: "command"; readonly words: readonly ByteString[] }
+  | { readonly kind: "all" };
+
 interface Child {
   readonly id: number;
   readonly count: number;
@@ -126,6 +144,8 @@ interface Position {
 }
 
 export class CountedIndex {
+  /** If it is a list, the tree adds its changes. */
+  edits: TreeEdit[] | undefined = undefined;
   readonly #nodes: NodeStore;
   readonly #prefix: ByteString;
   readonly #startsUnsorted: boolean;
@@ -159,6 +179,11 @@ export class CountedIndex {
 
   get size(): number {
     return this.#size;
+  }
+
+  /** Approximate after `removeRange`. */
+  get bytes(): number {
+    return Math.max(0, this.#bytes);
   }
 
   /** Whether the entries are in the order in which they were added. */
@@ -196,6 +221,7 @@ export class CountedIndex {
 
   /** Sets the value of a key. Returns true if the key is new. */
   put(key: ByteString, value: ByteString = ""): boolean {
+    this.edits?.push({ kind: "key", key });
     if (this.#size === 0) {
       this.#plant(key, value);
       return true;
@@ -213,7 +239,8 @@ export class CountedIndex {
       for (let count = 0; count < entries.length; count++) this.#nodes.sort();
       const present = this.isUnsorted ? inOrder([...this.walk()]) : undefined;
       const changes = changesOf(present ?? this.walk(), inOrder(entries));
-      if (changes.length > 0) this.replaceAll(merged(present ?? this.walk(), changes));
+      if (this.edits !== undefined) for (const [key] of entries) this.edits.push({ kind: "key", key });
+      if (changes.length > 0) this.#rewrite(merged(present ?? this.walk(), changes));
     } else for (const [key, value] of entries) this.put(key, value);
     return this.#size - before;
   }
@@ -222,8 +249,10 @@ export class CountedIndex {
   delete(key: ByteString): boolean {
     if (this.#size === 0) return false;
     const position = this.#seek(key);
-    if (position.found) this.#remove(position);
-    return position.found;
+    if (!position.found) return false;
+    this.edits?.push({ kind: "key", key });
+    this.#remove(position);
+    return true;
   }
 
   /** The number of keys below `key`. */
@@ -290,12 +319,15 @@ export class CountedIndex {
   /** Inserts a value before the entry with this rank, or at the end. Only for trees ordered by position. */
   insertAt(rank: number, value: ByteString): void {
     invariant(rank >= 0 && rank <= this.#size, "an insertion is outside of the tree");
-    if (rank < this.#size) this.#insert(this.#select(rank), "", value);
-    else this.putLast("", value);
+    if (rank < this.#size) {
+      this.edits?.push({ kind: "insert", rank, size: this.#size, entry: ["", value] });
+      this.#insert(this.#select(rank), "", value);
+    } else this.putLast("", value);
   }
 
   /** Adds an entry at the end. Its key must be above all others. This is faster than a search for its place. */
   putLast(key: ByteString, value: ByteString): void {
+    this.edits?.push({ kind: "insert", rank: this.#size, size: this.#size, entry: [key, value] });
     if (this.#size === 0) {
       this.#plant(key, value);
       return;
@@ -305,26 +337,41 @@ export class CountedIndex {
 
   /** Adds values at the end. Only for trees ordered by position. */
   append(values: readonly ByteString[]): void {
-    if (isBulk(values.length, this.#size)) this.replaceAll(chained(this.walk(), valuesOnly(values)));
-    else for (const value of values) this.insertAt(this.#size, value);
+    if (isBulk(values.length, this.#size)) {
+      this.#noteInsertions(values, true);
+      this.#rewrite(chained(this.walk(), valuesOnly(values)));
+    } else for (const value of values) this.insertAt(this.#size, value);
   }
 
   /** Adds values before the first one, one after the other. Only for trees ordered by position. */
   prepend(values: readonly ByteString[]): void {
-    if (isBulk(values.length, this.#size)) this.replaceAll(chained(valuesOnly(values.toReversed()), this.walk()));
-    else for (const value of values) this.insertAt(0, value);
+    if (isBulk(values.length, this.#size)) {
+      this.#noteInsertions(values, false);
+      this.#rewrite(chained(valuesOnly(values.toReversed()), this.walk()));
+    } else for (const value of values) this.insertAt(0, value);
+  }
+
+  #noteInsertions(values: readonly ByteString[], isAtEnd: boolean): void {
+    if (this.edits === undefined) return;
+    for (const [at, value] of values.entries()) {
+      const size = this.#size + at;
+      this.edits.push({ kind: "insert", rank: isAtEnd ? size : 0, size, entry: ["", value] });
+    }
   }
 
   /** Replaces the value of the entry with this rank. */
   setAt(rank: number, value: ByteString): void {
     invariant(rank >= 0 && rank < this.#size, "a change is outside of the tree");
+    this.edits?.push({ kind: "set", rank, value });
     this.#set(this.#select(rank), value);
   }
 
   /** Removes the entry with this rank. */
   removeAt(rank: number): void {
     invariant(rank >= 0 && rank < this.#size, "a removal is outside of the tree");
-    this.#remove(this.#select(rank));
+    const position = this.#select(rank);
+    this.edits?.push({ kind: "remove", rank, size: this.#size, count: 1, key: keyAt(position.leaf, position.offset) });
+    this.#remove(position);
   }
 
   /** Removes `count` entries, starting at `rank`. Subtrees inside the range are dropped as a whole. */
@@ -335,6 +382,7 @@ export class CountedIndex {
       this.removeAt(rank);
       return;
     }
+    this.edits?.push({ kind: "remove", rank, size: this.#size, count });
     this.#lastSearch = undefined;
     const entryBytes = this.#bytes / this.#size;
     const left = this.#cut(
@@ -353,6 +401,11 @@ export class CountedIndex {
    * large, scattered part of the tree entry by entry. The entries may come from an iteration over this tree.
    */
   replaceAll(entries: Iterable<TreeEntry>): void {
+    this.edits?.push({ kind: "all" });
+    this.#rewrite(entries);
+  }
+
+  #rewrite(entries: Iterable<TreeEntry>): void {
     this.#bytes = 0;
     let children = this.#writeLeaves(entries);
     if (this.#size > 0) this.#dropNode(this.#root, this.#height);

@@ -63,6 +63,7 @@ export function* evict(
     failures = sample.length === 0 ? failures + 1 : 0;
     for (const [key] of sample.slice(0, Math.ceil(sample.length * REMOVED_SHARE))) {
       if (!exceedsLimit(meta)) break;
+      state.projections.transaction++;
       state.keys.remove(key, "evicted");
       meta.evictedCount++;
       left--;

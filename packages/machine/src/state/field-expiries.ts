@@ -33,6 +33,12 @@ export class FieldExpiries {
     return this.#tree.size / 2;
   }
 
+  /** The fields whose expiry has changed since the last call, if the tree keeps its edits. */
+  takeEdited(): readonly ByteString[] {
+    const edits = this.#tree.edits?.splice(0) ?? [];
+    return edits.flatMap((edit) => (edit.kind === "key" && edit.key[0] === "f" ? [edit.key.slice(1)] : []));
+  }
+
   /** 0: never. */
   get(field: ByteString): Millis {
     const at = this.#tree.get(`f${field}`);

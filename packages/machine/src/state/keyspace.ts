@@ -37,7 +37,7 @@ import { afterUses, useOrder } from "./key-uses.ts";
 import { endOf, generationPrefix, HEADER_KEY_PREFIX_BYTES, headerKey, keyspacePrefix, tombstoneKey } from "./layout.ts";
 import type { Levels } from "./levels.ts";
 import type { Meta } from "./meta.ts";
-import type { Projections } from "./projections.ts";
+import { isJournal, type Projections } from "./projections.ts";
 
 /** The types of leases.ts. */
 export const LEASES: ReadonlySet<KeyType> = new Set(["lock", "election", "semaphore"]);
@@ -206,10 +206,9 @@ export class Keyspace {
 
   /** The hash with a tree for the expiries of its fields. The hash keeps that tree, so that no number of a node is used twice. */
   withExpiries(hash: Collection): Collection & { readonly expiries: FieldExpiries } {
-    return {
-      ...hash,
-      expiries: hash.expiries ?? new FieldExpiries(secondIndex(this.#nodes, hash.generation, undefined)),
-    };
+    const expiries =
+      hash.expiries ?? new FieldExpiries(this.#noting(secondIndex(this.#nodes, hash.generation, undefined)));
+    return { ...hash, expiries };
   }
 
   /** The collection of an entry. */
@@ -231,11 +230,11 @@ export class Keyspace {
       return this.remove(key, emptied);
     }
     const trees = { generation, index: index.save(), scores: scores?.save(), expiries: expiries?.save(index.size) };
-    return this.write(key, { type, body: "", trees, expireAt }, event);
+    return this.write(key, { type, body: "", trees, expireAt }, event, false, collection);
   }
 
   /** Sets the content of a key and logs the change. The previous collection is deleted, unless it is the same one. */
-  write(key: ByteString, now: Content, event: string, keepsContent = false): number {
+  write(key: ByteString, now: Content, event: string, keepsContent = false, edited?: Collection): number {
     const before = this.#headers.get(key);
     if (before === undefined) this.checkName(key);
     const revision = this.#log.record(event, this.#nameOf(key), before === undefined ? "created" : "changed");
@@ -252,7 +251,7 @@ export class Keyspace {
     const use = isUse ? afterUses(before?.use, this.#meta.time, 1) : before?.use;
     const entry = { type, revision, expireAt, body, trees, use };
     this.#headers.set(key, entry);
-    this.#project(key, before, entry, event, keepsContent);
+    this.#project(key, before, entry, event, keepsContent, edited);
     return revision;
   }
 
@@ -338,7 +337,8 @@ export class Keyspace {
   flush(): void {
     // Clients of the change log know this event as the end of all keys.
     const event = this.#meta.database === 0 || isTenant(this.#meta.database) ? "flushall" : "flushdb";
-    for (const projection of this.#projections.all) this.#projections.drop(projection);
+    for (const projection of this.#projections.all) if (!isJournal(projection)) this.#projections.drop(projection);
+    const journals = this.#projections.detachJournals();
     this.#garbage.add({ kind: "keyspace", prefix: keyspacePrefix(this.#meta.keyspace) });
     this.#meta.keyspace = ++this.#meta.generation;
     this.#headers.use(this.#meta.keyspace);
@@ -346,6 +346,7 @@ export class Keyspace {
     this.#meta.leaseCount = 0;
     this.#meta.dataBytes = 0;
     this.#meta.flushRevision = this.#log.record(event, this.#nameOf(""), "removed");
+    this.#projections.attachJournals(journals);
   }
 
   #project(
@@ -354,10 +355,17 @@ export class Keyspace {
     entry: KeyEntry | undefined,
     event: string,
     keepsContent = false,
+    edited?: Collection,
   ): void {
     if (this.#meta.projections.size === 0) return;
     const kind = keepsContent ? "expiry" : event === FIELDS_EXPIRED ? "fields" : "content";
-    this.#projections.report(key, before?.type, entry, kind);
+    this.#projections.report({ key, before, entry, kind, event, edited });
+  }
+
+  /** Journals need the changed elements. */
+  #noting(tree: CountedIndex): CountedIndex {
+    if (this.#meta.projections.size > 0 && this.#projections.all.some(isJournal)) tree.edits = [];
+    return tree;
   }
 
   /** In the change log. */
@@ -472,7 +480,9 @@ export class Keyspace {
     const prefix = generationPrefix(generation);
     const index = new CountedIndex(nodes, `${prefix}a`, trees?.index, type === "hash" || type === "set");
     const scores = hasScores(type) ? secondIndex(nodes, generation, trees?.scores) : undefined;
-    const expiries = trees?.expiries && new FieldExpiries(secondIndex(nodes, generation, trees.expiries.tree));
+    const expiries =
+      trees?.expiries && new FieldExpiries(this.#noting(secondIndex(nodes, generation, trees.expiries.tree)));
+    this.#noting(scores ?? index);
     return { type, generation, expireAt, index, scores, expiries };
   }
 

@@ -6,7 +6,10 @@
 //
 // Work that does not fit into a command is scheduled, and runs after the commands of a commit (modules/projection-work.ts).
 //
-//   d d keyspace id         module, name, type, prefixes and the time of scheduled work
+// A journal is a projection of the keys of all types, such as a feed. It has no records. Instead it leaves notes, which the module gets
+// back at the end of the commit, unless their command was undone. A journal stays with the number of its database after a flush or SWAPDB.
+//
+//   d d keyspace id         module, name, type, prefixes, the time of scheduled work, and the state of a journal
 //   d r keyspace id         size of the records
 //   d r keyspace id key     record
 import type { Millis } from "@quorate/core";
@@ -16,8 +19,10 @@ import type { Batch } from "../store/batch.ts";
 import { type Entry, pagesOf, type Range, type StoreReader } from "../store/store.ts";
 import type { Budget } from "./budget.ts";
 import type { MachineConfig } from "./config.ts";
+import type { TreeEdit } from "./counted-index.ts";
 import type { Garbage } from "./garbage.ts";
 import type { KeyEntry, KeyType } from "./headers.ts";
+import type { Collection } from "./keyspace.ts";
 import { endOf } from "./layout.ts";
 import type { Meta } from "./meta.ts";
 
@@ -26,11 +31,37 @@ export interface Projection {
   readonly id: number;
   readonly module: string;
   readonly name: ByteString;
-  /** It covers the keys of this type that begin with one of the prefixes. */
-  readonly type: KeyType;
+  /** It covers the keys of this type that begin with one of the prefixes. `all` makes it a journal. */
+  readonly type: KeyType | "all";
   readonly prefixes: readonly ByteString[];
   /** The log time from which it has scheduled work; 0: none. */
   readonly dueAt: Millis;
+  /** What the module keeps about a journal. */
+  readonly state?: ByteString;
+}
+
+export const isJournal = ({ type }: Projection): boolean => type === "all";
+
+/** What the keyspace knows about a change. */
+interface Report extends Pick<ProjectedChange, "key" | "entry" | "kind"> {
+  readonly before: KeyEntry | undefined;
+  readonly event: string;
+  /** The collection that a command has saved. */
+  readonly edited: Collection | undefined;
+}
+
+/** For a journal. `edits` lead from `before` to `entry`; they are undefined if the key has got another value as a whole. */
+export interface JournalChange extends Omit<Report, "edited"> {
+  /** Of the tree with the elements: in a sorted set and a stream, the second one. */
+  readonly edits: readonly TreeEdit[] | undefined;
+}
+
+export interface Note {
+  readonly words: readonly ByteString[];
+  /** Equal for the notes of one transaction. */
+  readonly transaction: number;
+  /** The size of the journal's notes in this commit, up to this one. */
+  readonly total: number;
 }
 
 /** `entry` is undefined if the key is gone, or has another type now. */
@@ -58,6 +89,8 @@ interface ProjectionParts {
 }
 
 const DEFINITIONS = "dd";
+const NOTE_STEPS = 12;
+const NOTE_WORD_BYTES = 2;
 const NONE: readonly Projection[] = [];
 const PREFIXES_PER_STEP = 16;
 /** Bytes that each record adds to the size of the data, besides its key and value. */
@@ -72,8 +105,14 @@ export const isDue = ({ dueAt }: Projection, time: Millis): boolean => dueAt !==
 export class Projections {
   /** Returns its work in steps. */
   onChange: (change: ProjectedChange) => number = () => 0;
+  onJournalChange: (journal: Projection, change: JournalChange | undefined) => number = () => 0;
+  /** Grows between transactions. Its value differs between replicas. */
+  transaction = 0;
   /** The sum of these results in this process, without work that was undone. Only a difference is the same on all replicas. */
   steps = 0;
+  #notes = new Map<number, Note[]>();
+  /** For each note, the list that contains it. */
+  readonly #noteOrder: Note[][] = [];
   readonly #state: ProjectionParts;
 
   constructor(state: ProjectionParts) {
@@ -112,7 +151,7 @@ export class Projections {
   get census(): ProjectionCensus {
     const { batch, meta } = this.#state;
     const sizes = [...meta.projections].flatMap(([keyspace, all]) =>
-      all.map(({ id }) => sizeIn(batch.peek(recordsPrefix(keyspace, id)))),
+      all.filter((each) => !isJournal(each)).map(({ id }) => sizeIn(batch.peek(recordsPrefix(keyspace, id)))),
     );
     return { count: sizes.length, bytes: sizes.reduce((sum, bytes) => sum + bytes, 0) };
   }
@@ -140,6 +179,64 @@ export class Projections {
     return projection;
   }
 
+  /** The command pays for the note as for a record. */
+  note({ id }: Projection, words: readonly ByteString[]): number {
+    const { budget } = this.#state;
+    let bytes = 0;
+    for (const word of words) bytes += word.length + NOTE_WORD_BYTES;
+    budget.write(bytes);
+    budget.step(words.length >>> 1);
+    if (budget.countsGrowth) budget.grownBytes += bytes;
+    let notes = this.#notes.get(id);
+    if (notes === undefined) this.#notes.set(id, (notes = []));
+    notes.push({ words, transaction: this.transaction, total: (notes.at(-1)?.total ?? 0) + bytes });
+    this.#noteOrder.push(notes);
+    return NOTE_STEPS + words.length + (bytes >>> 7);
+  }
+
+  /** The notes of a journal in this commit. */
+  notesOf({ id }: Projection): readonly Note[] {
+    return this.#notes.get(id) ?? [];
+  }
+
+  /** The position for `undoNotes`. */
+  get noteCount(): number {
+    return this.#noteOrder.length;
+  }
+
+  undoNotes(count: number): void {
+    while (this.#noteOrder.length > count) this.#noteOrder.pop()!.pop();
+  }
+
+  /** The notes of this commit by the id of their journal. */
+  takeNotes(): ReadonlyMap<number, readonly Note[]> {
+    const notes = this.#notes;
+    this.#notes = new Map();
+    this.#noteOrder.length = 0;
+    return notes;
+  }
+
+  /** Replaces the state of a journal. */
+  keep({ id }: Projection, state: ByteString): void {
+    this.#update({ ...this.all.find((each) => each.id === id)!, state });
+  }
+
+  /** Call it before the current database gets another keyspace, and `attachJournals` afterwards. */
+  detachJournals(): readonly Projection[] {
+    const journals = this.all.filter(isJournal);
+    for (const journal of journals) this.#state.batch.delete(this.#definitionKey(journal));
+    if (journals.length > 0) this.#replace(this.all.filter((each) => !isJournal(each)));
+    return journals;
+  }
+
+  attachJournals(journals: readonly Projection[]): void {
+    for (const journal of journals) {
+      this.#state.batch.put(this.#definitionKey(journal), pack(journal));
+      this.#replace([...this.all, journal].sort((one, other) => one.id - other.id));
+      this.steps += this.onJournalChange(journal, undefined);
+    }
+  }
+
   #update(projection: Projection): void {
     this.#state.batch.put(this.#definitionKey(projection), pack(projection));
     this.#replace(this.all.map((each) => (each.id === projection.id ? projection : each)));
@@ -158,21 +255,22 @@ export class Projections {
     return new ProjectionRecords(this.#state, recordsPrefix(this.#state.meta.keyspace, id));
   }
 
-  /** The keyspace calls it after each change. `before` is the type that the key had. */
-  report(
-    key: ByteString,
-    before: KeyType | undefined,
-    entry: KeyEntry | undefined,
-    kind: ProjectedChange["kind"],
-  ): void {
+  /** The keyspace calls it after each change. */
+  report(report: Report): void {
+    const { key, before, entry, kind } = report;
+    let change: JournalChange | undefined;
     const { budget, config } = this.#state;
     const removalEnd = this.steps + Math.min(config.stepsPerCommit, Math.floor(REMOVAL_SHARE * budget.steps));
     let compared = 0;
     for (const projection of this.all) {
       const { prefixes, type } = projection;
-      if (type !== before && type !== entry?.type) continue;
+      if (type !== "all" && type !== before?.type && type !== entry?.type) continue;
       compared += prefixes.length;
       if (!prefixes.some((prefix) => key.startsWith(prefix))) continue;
+      if (type === "all") {
+        this.steps += this.onJournalChange(projection, (change ??= journalChange(report)));
+        continue;
+      }
       const covered = entry?.type === type ? entry : undefined;
       this.steps += this.onChange({ projection, key, entry: covered, kind, stepsMax: removalEnd - this.steps });
     }
@@ -192,6 +290,14 @@ export class Projections {
     else byKeyspace.delete(meta.keyspace);
     meta.projections = byKeyspace;
   }
+}
+
+/** Takes the edits, because a command can save a collection again. */
+function journalChange({ key, before, entry, kind, event, edited }: Report): JournalChange {
+  let edits = kind === "expiry" ? [] : (edited?.scores ?? edited?.index)?.edits?.splice(0);
+  for (const field of edited?.expiries?.takeEdited() ?? []) edits?.push({ kind: "key", key: field });
+  if (before?.trees === undefined || before.trees.generation !== entry?.trees?.generation) edits = undefined;
+  return { key, before, entry, kind, event, edits };
 }
 
 /** The records of one projection. A key is not empty, and has room for 1,486 bytes. Call `save` after the last write. */
@@ -243,11 +349,11 @@ export class ProjectionRecords implements StoreReader {
 
 const sizeIn = (record: ByteString | undefined): number => (record === undefined ? 0 : new Unpacker(record).varint());
 
-const pack = ({ id, module, name, type, prefixes, dueAt }: Projection): ByteString =>
-  varint(id) + sized(module) + sized(name) + sized(type) + packList(prefixes) + varint(dueAt);
+const pack = ({ id, module, name, type, prefixes, dueAt, state = "" }: Projection): ByteString =>
+  varint(id) + sized(module) + sized(name) + sized(type) + packList(prefixes) + varint(dueAt) + state;
 
 function unpack(record: ByteString): Projection {
   const from = new Unpacker(record);
-  const [id, module, name, type] = [from.varint(), from.sized(), from.sized(), from.sized() as KeyType];
-  return { id, module, name, type, prefixes: from.list(), dueAt: from.varint() };
+  const [id, module, name, type] = [from.varint(), from.sized(), from.sized(), from.sized() as Projection["type"]];
+  return { id, module, name, type, prefixes: from.list(), dueAt: from.varint(), state: from.rest() };
 }

@@ -51,6 +51,7 @@ export interface Savepoint {
   readonly meta: Meta;
   readonly renewals: number;
   readonly projectionSteps: number;
+  readonly notes: number;
 }
 
 export class State {
@@ -148,10 +149,12 @@ export class State {
       meta: copyMeta(this.meta),
       renewals: this.headers.renewals,
       projectionSteps: this.projections.steps,
+      notes: this.projections.noteCount,
     };
   }
 
-  rollback({ batch, headers, log, meta, renewals, projectionSteps }: Savepoint): void {
+  rollback({ batch, headers, log, meta, renewals, projectionSteps, notes }: Savepoint): void {
+    this.projections.undoNotes(notes);
     this.projections.steps = projectionSteps;
     if (this.batch.undo.length > batch) this.deadlines.rollback();
     this.batch.rollback(batch);
@@ -212,11 +215,16 @@ export class State {
     const revision = this.log.record("swapdb", "", "removed");
     this.select(one);
     const first = { ...databaseFields(this.meta), swapRevision: revision };
+    const ofOne = this.projections.detachJournals();
     this.select(other);
+    const ofOther = this.projections.detachJournals();
     const second = { ...databaseFields(this.meta), swapRevision: revision };
     this.#replace(first);
     this.select(one);
     this.#replace(second);
+    this.projections.attachJournals(ofOne);
+    this.select(other);
+    this.projections.attachJournals(ofOther);
     this.select(current);
   }
 

@@ -9,7 +9,10 @@ import type { Tenant } from "./tenants.ts";
 const TIMERS_PER_COMMIT = 256;
 
 export function removeTenant(state: State, tenant: Tenant): void {
-  state.visit(tenant.database, () => state.keys.flush());
+  state.visit(tenant.database, () => {
+    state.projections.detachJournals();
+    state.keys.flush();
+  });
   state.tenants.remove(tenant);
   continueRemoval(state, tenant.database);
 }

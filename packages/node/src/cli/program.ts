@@ -6,6 +6,7 @@ import { addBackup } from "./backup.ts";
 import { addCertificate } from "./certificate.ts";
 import { addEncryption } from "./encryption.ts";
 import { EXIT, EXIT_MEANINGS, errorCode, exitCodeOf, UsageError } from "./exit-code.ts";
+import { addForward } from "./forward.ts";
 import { addImport } from "./import.ts";
 import { addInit, addRestore } from "./init.ts";
 import type { Context, Io } from "./io.ts";
@@ -84,6 +85,7 @@ export function createProgram(context: Context): Command {
     addRecover,
     addEncryption,
     addImport,
+    addForward,
     addPlan,
   ])
     add(program, context);

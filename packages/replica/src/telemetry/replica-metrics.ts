@@ -43,6 +43,15 @@ export function addStateMetrics({ counterOf, gauge }: Instruments, census: () =>
   count("sessions", "Open client sessions.", ({ sessions }) => sessions);
   count("indexes", "Search indexes of all databases.", ({ projections }) => projections.count);
   count("index_bytes", "Size of the search indexes.", ({ projections }) => projections.bytes);
+  count("feeds", "Feeds of all databases.", ({ journals = [] }) => journals.length);
+  count(
+    "feeds_stopped",
+    "Feeds that have stopped and missed a change.",
+    ({ journals = [] }) => journals.filter(({ isStopped }) => isStopped).length,
+  );
+  count("feed_entries", "Entries that the present feeds have recorded since their creation.", ({ journals = [] }) =>
+    journals.reduce((sum, { notes }) => sum + notes, 0),
+  );
   count("panels", "Panels of voters.", ({ polls }) => polls.panels);
   count("votes_open", "Open votes.", ({ polls }) => polls.open);
   count(

@@ -111,7 +111,7 @@ async function* pages(source: RespClient, command: readonly ByteString[]): Async
 }
 
 /** Redis 5 and 6.0 have no exclusive ranges. */
-function idAfter(id: string): string {
+export function idAfter(id: string): string {
   const [time = "0", sequence = "0"] = id.split("-");
   const next = BigInt(sequence) + 1n;
   return next < 2n ** 64n ? `${time}-${next}` : `${BigInt(time) + 1n}-0`;
@@ -134,7 +134,7 @@ function* parts(elements: readonly ByteString[], width: number): Generator<reado
   if (part.length > 0) yield part;
 }
 
-function itemsOf(reply: RespReply | undefined): readonly RespReply[] {
+export function itemsOf(reply: RespReply | undefined): readonly RespReply[] {
   return Array.isArray(reply) ? (reply as readonly RespReply[]) : [];
 }
 
@@ -146,7 +146,7 @@ function textsOf(reply: RespReply | undefined): readonly ByteString[] {
   return itemsOf(reply).map(textOf);
 }
 
-function fieldsOf(reply: RespReply): ReadonlyMap<string, RespReply> {
+export function fieldsOf(reply: RespReply): ReadonlyMap<string, RespReply> {
   const items = itemsOf(reply);
   return new Map(items.flatMap((name, at) => (at % 2 === 0 ? [[textOf(name), items[at + 1]!] as const] : [])));
 }

@@ -40,7 +40,7 @@ export class RespClient {
     this.#name = name;
     this.#reader = this.#read();
     this.#reader.next();
-    socket.setEncoding("latin1");
+    socket.setEncoding("latin1").setNoDelay();
     socket.on("data", (chunk: string) => {
       this.#text = this.#text.slice(this.#at) + chunk;
       this.#at = 0;

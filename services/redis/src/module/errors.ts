@@ -194,6 +194,18 @@ const WORDS = {
   registerUnknownFlag: "ERR unknown flag given",
   registrationFailed: "ERR Error registering functions: {0}",
   scriptMemory: "ERR the script exceeds the limit of {0} bytes of memory",
+  feedName: "ERR the name of a feed has 1 to 64 letters, digits, dots, dashes and underscores",
+  feedPrefix: "ERR a feed needs one PREFIX of at most {0} bytes; an empty prefix covers all keys",
+  feedLimit: "ERR MAXLEN must be from 10 to 2^40, and MAXBYTES from 10000 to 2^40",
+  feedExists: "ERR the feed '{0}' exists already",
+  feedStreamExists: "ERR the key '{0}' exists already; delete it, or give the feed another name",
+  noFeed: "ERR there is no feed '{0}' in this database",
+  tooManyFeeds: "ERR a database may have {0} feeds; drop one first",
+  feedPermission: "NOPERM a feed needs permission to read all keys with its prefix, and to write '{0}'",
+  feedRefusalPermission:
+    "NOPERM a feed that refuses writes needs permission to read and write all keys with its prefix, and to write '{0}'",
+  feedStreamPermission: "NOPERM this user has no permission for '{0}', the stream of the feed",
+  feedFull: "FEEDFULL the feed '{0}' is full; trim its stream after reading it, or drop the feed",
 } as const;
 
 export const errors: DeclaredErrors<typeof WORDS> = declareErrors("redis", WORDS);

@@ -16,6 +16,8 @@ import { streamCommands } from "./commands/streams.ts";
 import { stringCommands } from "./commands/strings.ts";
 import { transactionCommands } from "./commands/transactions.ts";
 import { sortedSetCommands } from "./commands/zsets.ts";
+import { feedCommands } from "./feeds/commands.ts";
+import { feedHooks } from "./feeds/record.ts";
 import { SERVER_CATEGORIES, withRuleFacts } from "./rule-facts.ts";
 
 export const redisModule: Module = {
@@ -30,6 +32,7 @@ export const redisModule: Module = {
     { ...sortedSetCommands, commands: [...sortedSetCommands.commands, ...blockingSortedSetCommands] },
     messageCommands,
     streamCommands,
+    feedCommands,
     geoCommands,
     hyperLogLogCommands,
     scriptCommands,
@@ -37,4 +40,5 @@ export const redisModule: Module = {
     transactionCommands,
   ].map(withRuleFacts),
   serverCommands: [...SERVER_CATEGORIES.keys()],
+  journals: feedHooks,
 };

@@ -63,6 +63,11 @@ function pushToExisting(
   return pushElements(context, key, elements, end);
 }
 
+/** For feeds: no command changes the middle of a list by position. */
+function describeEdits({ index }: Collection, ...words: readonly ByteString[]): void {
+  if (index.edits !== undefined) index.edits = [{ kind: "command", words }];
+}
+
 function push({ index }: Collection, element: ByteString, end: ListEnd): void {
   index.insertAt(end === "left" ? 0 : index.size, element);
 }
@@ -306,6 +311,7 @@ export const listCommands: CommandFamily = {
         const [position] = list.index.ranksOf(pivot!);
         if (position === undefined) return integer(-1);
         list.index.insertAt(side === "before" ? position : position + 1, element!);
+        describeEdits(list, "LINSERT", side.toUpperCase(), pivot!, element!);
         keys.saveCollection(key!, list, "linsert");
         return integer(list.index.size);
       },
@@ -333,6 +339,7 @@ export const listCommands: CommandFamily = {
           const gone = new Set(positions);
           list.index.replaceAll(filtered(list.index.walk(), (_, position) => !gone.has(position)));
         } else removePositions(list.index, count >= 0 ? positions.reverse() : positions);
+        describeEdits(list, "LREM", String(Math.sign(count) * positions.length), element!);
         keys.saveCollection(key!, list, "lrem");
         return integer(positions.length);
       },

@@ -21,6 +21,8 @@ export function idAt(ms: number): StreamId {
   return packHalf(ms) + LOWEST_SEQUENCE;
 }
 
+export const idOf = (ms: number, sequence: number): StreamId => packHalf(ms) + packHalf(sequence);
+
 export function formatId(id: StreamId): ByteString {
   return `${readHalf(id, 0)}-${readHalf(id, HALF_BYTES)}`;
 }

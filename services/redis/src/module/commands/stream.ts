@@ -107,6 +107,11 @@ export class Stream {
     return this.#entries.size;
   }
 
+  /** The approximate size of the entries. */
+  get bytes(): number {
+    return this.#entries.bytes;
+  }
+
   /** The ID of the first entry; 0-0 if there is none. */
   get firstId(): StreamId {
     return this.#entries.at(0)?.[0] ?? LOWEST_ID;

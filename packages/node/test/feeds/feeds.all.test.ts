@@ -1,0 +1,78 @@
+import { readFileSync } from "node:fs";
+import { expect, it } from "vitest";
+import { FeedDriver } from "./copy.ts";
+
+const HASH = `#${"0".repeat(64)}`;
+
+function withFeed(options = ""): FeedDriver {
+  const driver = new FeedDriver();
+  driver.cli(`FEED.CREATE f PREFIX a ${options}`);
+  expect(driver.take("f")).toEqual(["RESET a; READY a"]);
+  return driver;
+}
+
+it("the commands of docs/feeds.md print what the page shows", () => {
+  const page = readFileSync(new URL("../../../../docs/feeds.md", import.meta.url), "utf8");
+  const driver = new FeedDriver();
+  for (const [, line, output] of page.matchAll(/^\$ redis-cli -p 700\d (.*)\n(.*)/gm)) expect(driver.cli(line!)).toBe(output);
+  expect(driver.take("users")).toEqual(["RESET user:; SET user:1 Ada; READY user:", "HSET user:2 name Bo"]);
+});
+
+it("a feed marks transactions, omits undone ones, and records votes, timers and expiry", () => {
+  const driver = withFeed();
+  driver.commit(["MSET a1 x b y a2 z", "TXN THEN 3 SET a3 x 2 INCR a3", "SET a1 y PX 50"].map((line) => line.split(" ")));
+  for (const line of ["PANEL.SET p VOTERS v", "VOTE.OPEN p x 600 THEN 3 SET a4 v", "VOTE.CAST 1 v yes", "TIMER.SET t 9 INCR a5"]) driver.cli(line);
+  driver.passDeadlines(100);
+  expect(driver.take("f")).toEqual(["SET a1 x; SET a2 z", "SET a1 y PXAT 1000050", "SET a4 v", "SET a5 1", "DEL a1"]);
+});
+
+it("a hash of 100,000 fields arrives over several commits, and one HSET then takes under 1 kB", () => {
+  const [source, copy] = [new FeedDriver(), new FeedDriver()];
+  for (let part = 0; part < 4; part++) source.run("HSET", "a", ...Array.from({ length: 50_000 }, (_, at) => `${part}:${at}`));
+  source.cli("FEED.CREATE f PREFIX a");
+  expect(source.info("f", "state")).toBe("copying");
+  while (source.info("f", "state") === "copying") source.commit([]);
+  copy.replay(source.feed("f"));
+  expect(copy.read("HLEN", "a")).toBe(100_000);
+  source.take("f");
+  source.cli("HSET a 0:0 new");
+  expect(source.info("f", "bytes")).toBeLessThan(1000);
+  expect(source.take("f")).toEqual(["HSET a 0:0 new"]);
+});
+
+it("a full feed trims or refuses, and a foreign entry stops it", () => {
+  const [trimming, refusing] = [withFeed("MAXLEN 10"), withFeed("MAXLEN 10 WHENFULL REFUSE")];
+  for (let at = 0; at < 12; at++) for (const driver of [trimming, refusing]) driver.cli("INCR a");
+  expect(trimming.feed("f")[0]!.id).toBe("1000000-5");
+  expect(refusing.cli("INCR a")).toContain("FEEDFULL");
+  expect(refusing.take("f")).toHaveLength(10);
+  expect(refusing.cli("INCR a")).toBe("(integer) 11");
+  for (const line of ["XADD quorate:feed:f * x y", "INCR a"]) trimming.cli(line);
+  expect(trimming.info("f", "reason")).toBe("stream-changed");
+});
+
+it.each(["%R~a1* ~quorate:*", "%R~a*"])("a feed stops when its owner has only %s", (rules) => {
+  const driver = new FeedDriver();
+  driver.cli(`USER.RULES ann on ${HASH} +@all %R~a* ~quorate:*`);
+  driver.user = "ann";
+  for (const options of ["PREFIX b", "PREFIX a WHENFULL REFUSE"]) expect(driver.cli(`FEED.CREATE f ${options}`)).toContain("NOPERM");
+  expect(driver.cli("FEED.CREATE f PREFIX a")).toBe("OK");
+  driver.user = "";
+  for (const line of ["SET a 1", `USER.RULES ann resetkeys ${rules}`, "SET a 2", "SET a 3"]) driver.cli(line);
+  expect(driver.take("f").slice(1)).toEqual(["SET a 1", "STOP a permission"]);
+});
+
+it("a feed stays inside its tenant, and ends with it", () => {
+  const driver = new FeedDriver();
+  for (const line of ["USER.RULES root on nopass +@all ~*", "TENANT.SET shop", "USER.SET web ALLOW all TENANT shop"]) driver.cli(line);
+  driver.user = "web";
+  for (const line of ['FEED.CREATE f PREFIX ""', "SET a 1"]) driver.cli(line);
+  driver.user = "";
+  driver.cli("SET b 2");
+  expect(driver.read("FEED.LIST")).toEqual([]);
+  driver.user = "web";
+  expect(driver.take("f").slice(1)).toEqual(["SET a 1"]);
+  driver.user = "";
+  for (const line of ["USER.DROP web", "TENANT.DROP shop"]) driver.cli(line);
+  expect(driver.machine.census.journals).toEqual([]);
+});

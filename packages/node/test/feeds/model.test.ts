@@ -1,0 +1,114 @@
+// Random commands change a machine. A second machine gets only the feed, late and by its own clock, and must reach the same contents.
+import { SEED, scaled } from "@quorate/test-kit";
+import { FEW_STEPS } from "@quorate/test-kit/driver";
+import { expect, it } from "vitest";
+import { Chance } from "../../../../services/redis/test/module/compare/chance.ts";
+import type { Generator, Words } from "../../../../services/redis/test/module/compare/compare.ts";
+import { GENERATORS, largeValues } from "../../../../services/redis/test/module/compare/families.ts";
+import { type Entry, FeedDriver } from "./copy.ts";
+
+const SEEDS = scaled({ small: 2, all: 4, long: 600 });
+const COMMITS = 120;
+const KEYS = 8;
+const PREFIX = "in:";
+
+/** A quarter of the keys is outside of the feed. */
+const placed = (word: string): string => (/^k[0-5]$/.test(word) ? PREFIX + word : word);
+const counted = (words: Words): Words => [String(words.length), ...words];
+
+const expiries: Generator = (chance) => {
+  const [key, ms, field] = [chance.key(), String(chance.between(1, 400)), `v${chance.below(30)}`];
+  return [
+    chance.pick([
+      ["PEXPIRE", key, ms],
+      ["PEXPIRE", key, ms],
+      ["PERSIST", key],
+      ["SET", key, "brief", "PX", ms],
+      ["HPEXPIRE", key, ms, "FIELDS", "2", field, String(chance.between(-20, 20))],
+      ["HPERSIST", key, "FIELDS", "1", field],
+    ]),
+  ];
+};
+
+const others: Generator = (chance) => {
+  const [key, other, write] = [chance.key(), chance.key(), GENERATORS["lists"]!(chance)[0]!];
+  return [
+    chance.weighted<Words>(
+      [4, ["JSON.SET", key, "$", `{"a":[${chance.below(9)}],"b":"é"}`]],
+      [4, ["JSON.ARRAPPEND", key, "$.a", "1.50"]],
+      [2, ["JSON.DEL", key, chance.pick(["$.b", "$"])]],
+      [4, ["EVAL", "return redis.call('RESTORE', KEYS[2], 0, redis.call('DUMP', KEYS[1]), 'REPLACE')", "2", key, other]],
+      [3, ["MOVE", key, "1"]],
+      [3, ["\0\x01", "MOVE", key, "0"]],
+      [2, ["\0\x01", "COPY", key, other, "DB", "0", "REPLACE"]],
+      [1, ["SWAPDB", "0", "1"]],
+      [1, ["FEED.RESTART", "all"]],
+      [2, ["RATE.TAKE", key, "5", "100"]],
+      [3, ["TIMER.SET", `t${chance.below(3)}`, String(chance.below(200)), ...write]],
+      [4, ["TXN", "THEN", ...counted(write), ...counted(["INCR", other])]],
+      [4, ["TXN.EXEC", "0", ...counted(write), ...counted(["INCR", other]), ...counted(["RENAME", key, other])]],
+    ),
+  ];
+};
+
+/** The copy of such a key takes several commits. */
+const FILL = `redis.call('DEL', KEYS[1])
+for at = 1, 400 do
+  local word, long = 'v' .. at, string.rep('x', 100)
+  local words = ({HSET = {word, long}, SADD = {word .. long}, ZADD = {at % 20, word .. long}, RPUSH = {'v' .. at % 30}, XADD = {'1-' .. at, word, long}})[ARGV[1]]
+  redis.call(ARGV[1], KEYS[1], unpack(words))
+end`;
+const FAMILIES = { HSET: "hashes", SADD: "sets", ZADD: "zsets", RPUSH: "lists", XADD: "streams" } as const;
+
+function* commitsOf(chance: Chance): Iterable<readonly Words[]> {
+  const all = [...Object.values(GENERATORS), largeValues];
+  const draw = (family: Generator): readonly Words[] =>
+    chance.weighted([14, family], [1, GENERATORS["keys"]!], [3, expiries], [2, others], [1, chance.pick(all)])(chance);
+  for (let commit = 0; commit < COMMITS; commit += 20) {
+    let family = chance.pick(all);
+    if (chance.once(2)) {
+      const [command, name] = chance.pick(Object.entries(FAMILIES));
+      family = GENERATORS[name]!;
+      for (let key = 0; key < KEYS; key += 3) yield [["EVAL", FILL, "1", `k${key}`, command]];
+      yield [["FEED.RESTART", "all"]];
+    } else if (chance.once(2)) yield [[chance.pick(["FLUSHDB", "FLUSHALL"])]];
+    for (let left = 20; left > 0; left--) yield chance.some(1, 12, () => draw(family)).flat();
+  }
+}
+
+it.each(Array.from({ length: SEEDS }, (_, at) => SEED + at))("a copy that applies the feed late equals the source, in seed %i", (seed) => {
+  const chance = new Chance(seed);
+  const config = { ...FEW_STEPS, stepsPerCommit: 2000, deadlinesPerCommit: 2 };
+  const [source, twin, copy] = [new FeedDriver({ config }), new FeedDriver({ config }), new FeedDriver()];
+  twin.paused = () => void twin.query(["XLEN", "quorate:feed:all"]);
+  const commit = (commands: readonly Words[]): void => {
+    copy.time = twin.time = source.time += chance.below(60);
+    for (const driver of [source, twin]) driver.commit(commands.map((words) => words.map(placed)));
+  };
+  const unapplied: Entry[] = [];
+  let position = "0-0";
+  const follow = (): void => {
+    const entries = source.feed("all", position);
+    const numbers = [position, ...entries.map(({ id }) => id)].map((id) => Number(id.split("-")[1]));
+    // Only a RESET makes entries unnecessary.
+    if (numbers.some((number, at) => number !== numbers[0]! + at)) expect(entries.map(({ words }) => words[0])).toContain("RESET");
+    position = entries.at(-1)?.id ?? position;
+    unapplied.push(...entries.slice(Math.max(0, entries.findLastIndex(({ words }) => words[0] === "RESET"))));
+  };
+  const compare = (): void => {
+    copy.replay(unapplied.splice(0));
+    expect(copy.contents("")).toEqual(source.contents(PREFIX));
+  };
+  commit([["FEED.CREATE", "all", "PREFIX", PREFIX]]);
+  if (seed % 4 === 3) commit([["EVICTION.SET", "60000", "volatile-random"]]);
+  for (const commands of commitsOf(chance)) {
+    commit(commands);
+    follow();
+    if (source.info("all", "state") === "following" && chance.once(5)) compare();
+  }
+  commit([["EVICTION.SET", "0", "noeviction"]]);
+  while (source.info("all", "state") !== "following") commit([]);
+  follow();
+  compare();
+  expect(twin.machine.digest).toBe(source.machine.digest);
+});

@@ -1,0 +1,106 @@
+// The connection to one of the Redis ports of a side. It sorts errors into those that may pass and those that the user must repair.
+import { type ByteString, textOf } from "@quorate/machine";
+import { ConnectionLost, RespClient, RespError, type RespReply } from "../import/resp-client.ts";
+import { ForwardError, Interrupted, printServer, type RedisEndpoint } from "./sides.ts";
+
+/** A broken network can leave a connection open. */
+const REPLY_MS = 30_000;
+
+const NESTED = "^(ABORTED '[^']*': |EXECABORT [^:]*: )?";
+const TEMPORARY = new RegExp(
+  `${NESTED}(TRYAGAIN|NOQUORUM|LOADING|OVERLOADED|REJECTED|WINDOW|INDETERMINATE|UNBLOCKED|OOM|QUOTA|FEEDFULL|BUSY|READONLY|MASTERDOWN|MISCONF|NOREPLICAS) |; retry$|max number of clients`,
+);
+const DENIED = new RegExp(`${NESTED}(NOAUTH|WRONGPASS|NOPERM) `);
+
+export const wordsOf = ({ message }: RespError): string => textOf(message) ?? message;
+
+export class Link {
+  readonly #endpoint: RedisEndpoint;
+  readonly #side: string;
+  #client: RespClient | undefined;
+  #at = 0;
+
+  constructor(endpoint: RedisEndpoint, side: "source" | "target") {
+    this.#endpoint = endpoint;
+    this.#side = side;
+  }
+
+  get #server(): string {
+    return `the ${this.#side} ${printServer(this.#endpoint.addresses[this.#at]!)}`;
+  }
+
+  async open(): Promise<void> {
+    const { addresses, database, password, tls, user } = this.#endpoint;
+    try {
+      this.#client = await RespClient.connect({ ...addresses[this.#at]!, tls, user: "", password: "" });
+    } catch (error) {
+      throw this.#lost(error);
+    }
+    if (password !== "") {
+      const [reply] = await this.send([
+        ["AUTH", ...[user, password].filter(Boolean).map((word) => Buffer.from(word).toString("latin1"))],
+      ]);
+      if (reply instanceof RespError) throw this.#denied(reply);
+    }
+    if (database !== 0) await this.run("SELECT", String(database));
+  }
+
+  /** Sends commands together. Errors that concern only their command are replies. */
+  async send(commands: readonly (readonly ByteString[])[]): Promise<readonly RespReply[]> {
+    const client = this.#client;
+    if (client === undefined) throw new Interrupted(`the connection to the ${this.#side} is closed`);
+    let isLate = false;
+    const timer = setTimeout(() => {
+      isLate = true;
+      client.close();
+    }, REPLY_MS);
+    try {
+      return (await Promise.all(commands.map((words) => client.send(words)))).map((reply) => this.check(reply));
+    } catch (error) {
+      if (client !== this.#client) throw new Interrupted(`the connection to the ${this.#side} is closed`);
+      throw isLate ? this.#interrupted(`${this.#server} has not answered for ${REPLY_MS / 1000} s`) : this.#lost(error);
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  async run(...words: readonly ByteString[]): Promise<Exclude<RespReply, RespError>> {
+    const [reply = null] = await this.send([words]);
+    if (reply instanceof RespError) throw this.failure(words[0]!, reply);
+    return reply;
+  }
+
+  /** Throws if the reply is an error that does not depend on the data. */
+  check(reply: RespReply): RespReply {
+    if (!(reply instanceof RespError)) return reply;
+    if (TEMPORARY.test(reply.message)) throw this.#interrupted(`${this.#server} answered: ${wordsOf(reply)}`);
+    if (DENIED.test(reply.message)) throw this.#denied(reply);
+    return reply;
+  }
+
+  failure(command: string, reply: RespError): ForwardError {
+    return new ForwardError(`${this.#server} refused ${command}: ${wordsOf(reply)}`);
+  }
+
+  close(): void {
+    this.#client?.close();
+    this.#client = undefined;
+  }
+
+  #denied(reply: RespError): ForwardError {
+    const advice = `check the user, its permissions, and FORWARD_${this.#side.toUpperCase()}_PASSWORD`;
+    return new ForwardError(
+      `${this.#server} denied access: ${wordsOf(reply).replace(/\.$/, "")}; ${advice}`,
+      "not-allowed",
+    );
+  }
+
+  #lost(error: unknown): unknown {
+    return error instanceof ConnectionLost ? this.#interrupted(`${this.#side}: ${error.message}`) : error;
+  }
+
+  #interrupted(message: string): Interrupted {
+    this.#at = (this.#at + 1) % this.#endpoint.addresses.length;
+    return new Interrupted(message);
+  }
+}

@@ -1,0 +1,262 @@
+// The commands of feeds.
+import {
+  type Arguments,
+  array,
+  type ByteString,
+  bulk,
+  type CommandContext,
+  type CommandFamily,
+  integer,
+  type KeyAccess,
+  NO_KEYS,
+  OK,
+  type Projection,
+  type Reply,
+  rangedInteger,
+  syntaxError,
+  word,
+} from "@quorate/machine";
+import { editStream } from "../commands/stream.ts";
+import { errors } from "../errors.ts";
+import {
+  currentJournal,
+  type Feed,
+  feedOf,
+  fullness,
+  isPermitted,
+  MODULE,
+  mayOwn,
+  packFeed,
+  permissionsOf,
+  streamOf,
+  streamSize,
+  updateFeed,
+} from "./feed.ts";
+import { COPY_SHARE, reset } from "./record.ts";
+
+/** In one database. A write pays for each feed that covers its key. */
+const FEEDS_MAX = 16;
+const NAME = /^[A-Za-z0-9._-]{1,64}$/;
+const LIMIT_MAX = 2 ** 40;
+
+type Options = Pick<Feed, "lengthMax" | "bytesMax" | "refuses" | "hasExpiries"> & { readonly prefix: ByteString };
+
+const DEFAULTS: Options = {
+  prefix: "",
+  lengthMax: 1_000_000,
+  bytesMax: 256 * 2 ** 20,
+  refuses: false,
+  hasExpiries: true,
+};
+
+function optionsOf({ config }: CommandContext, args: Arguments): Options {
+  const options = { ...DEFAULTS };
+  let hasPrefix = false;
+  for (let at = 0; at < args.length; at++) {
+    const option = word(args[at]);
+    if (option === "nottl") {
+      options.hasExpiries = false;
+      continue;
+    }
+    const value = args[++at];
+    if (value === undefined) throw syntaxError();
+    if (option === "prefix" && !hasPrefix) [options.prefix, hasPrefix] = [value, true];
+    else if (option === "maxlen") options.lengthMax = rangedInteger(value, 10, LIMIT_MAX, errors.feedLimit);
+    else if (option === "maxbytes") options.bytesMax = rangedInteger(value, 10_000, LIMIT_MAX, errors.feedLimit);
+    else if (option === "whenfull" && ["trim", "refuse"].includes(word(value)))
+      options.refuses = word(value) === "refuse";
+    else throw syntaxError();
+  }
+  if (!hasPrefix || options.prefix.length > config.keyBytesMax) throw errors.feedPrefix(config.keyBytesMax);
+  return options;
+}
+
+const journalsOf = ({ state }: CommandContext): readonly Projection[] =>
+  state.projections.all.filter(({ module }) => module === MODULE);
+
+/** The permissions decide as if the stream were an argument. */
+function permitsStream(context: CommandContext, command: string, name: ByteString, access: KeyAccess): boolean {
+  const entry = { ...context.find(command)!, keys: { first: 1, last: 1, step: 1 }, rules: { keys: [access] } };
+  return context.permits(entry, [command, streamOf({ name })]);
+}
+
+function existing(context: CommandContext, command: string, name: ByteString, access: KeyAccess): Projection {
+  if (!NAME.test(name)) throw errors.feedName();
+  if (!permitsStream(context, command, name, access)) throw errors.feedStreamPermission(streamOf({ name }));
+  const journal = journalsOf(context).find((each) => each.name === name);
+  if (journal === undefined) throw errors.noFeed(name);
+  return journal;
+}
+
+/** The feed has the permissions of the user, never those of a panel. */
+function ownership(context: CommandContext, journal: Pick<Projection, "name" | "prefixes">, refuses: boolean) {
+  const { author, state, user } = context;
+  if (!mayOwn(context, permissionsOf(context, user), journal, refuses))
+    throw (refuses ? errors.feedRefusalPermission : errors.feedPermission)(streamOf(journal));
+  return { owner: user, ownedSince: state.users.revision, payer: author, stop: "" } as const;
+}
+
+/** The stream exists from the start, so that quotas count it and consumer groups can be created. */
+function start(context: CommandContext, journal: Projection): Reply {
+  editStream(context, streamOf(journal)).save(context, streamOf(journal), "xadd");
+  context.state.projections.steps += reset(context, currentJournal(context, journal));
+  return OK;
+}
+
+function removeStream({ keys }: CommandContext, journal: Projection): void {
+  if (keys.read(streamOf(journal)) !== undefined) keys.remove(streamOf(journal), "del");
+}
+
+function stateOf(context: CommandContext, journal: Projection): string {
+  const { copy, refuses } = feedOf(journal);
+  if (stopOf(context, journal) !== "") return "stopped";
+  if (refuses && fullness(context, journal) >= 1) return "full";
+  if (copy === undefined) return "following";
+  return fullness(context, journal) >= COPY_SHARE ? "waiting" : "copying";
+}
+
+const stopOf = (context: CommandContext, journal: Projection): string =>
+  feedOf(journal).stop || (isPermitted(context, journal) ? "" : "permission");
+
+function infoOf(context: CommandContext, journal: Projection): Reply {
+  const feed = feedOf(journal);
+  const { bytes, size } = streamSize(context, journal);
+  const fields = {
+    name: journal.name,
+    id: `${context.cluster.slice(0, 16)}-${journal.id}`,
+    prefix: journal.prefixes[0]!,
+    stream: streamOf(journal),
+    owner: feed.owner,
+    state: stateOf(context, journal),
+    reason: stopOf(context, journal),
+    entries: feed.count,
+    "last-id": `${feed.time}-${feed.count}`,
+    "last-reset": feed.lastReset,
+    length: size,
+    bytes,
+    "max-length": feed.lengthMax,
+    "max-bytes": feed.bytesMax,
+    "when-full": feed.refuses ? "refuse" : "trim",
+    ttl: Number(feed.hasExpiries),
+  };
+  const entries = Object.entries(fields).map(
+    ([name, value]) => [bulk(name), typeof value === "number" ? integer(value) : bulk(value)] as const,
+  );
+  return { kind: "map", entries };
+}
+
+const CREATE = { run: "FEED.CREATE users PREFIX user:", reply: "OK" };
+
+export const feedCommands: CommandFamily = {
+  name: "feed",
+  title: "Feeds",
+  commands: [
+    {
+      name: "FEED.CREATE",
+      since: 2,
+      arity: -4,
+      flags: ["write", "grows"],
+      keys: NO_KEYS,
+      summary:
+        "Records the existing keys with a prefix, and then all their changes, in the stream `quorate:feed:NAME`. A full stream loses its oldest entries, or with REFUSE makes writes fail. NOTTL leaves out expiry times.",
+      syntax: "FEED.CREATE name PREFIX prefix [MAXLEN entries] [MAXBYTES bytes] [WHENFULL TRIM | REFUSE] [NOTTL]",
+      examples: [
+        CREATE,
+        { run: "SET user:1 Ada", reply: "OK" },
+        {
+          run: "XREVRANGE quorate:feed:users + - COUNT 1",
+          reply:
+            '1) 1) "1000000-3"\n   2) 1) "command"\n      2) "SET"\n      3) "key"\n      4) "user:1"\n      5) "1"\n      6) "Ada"\n      7) "last"\n      8) "1"',
+        },
+      ],
+      run(context, [name, ...args]) {
+        if (!NAME.test(name!)) throw errors.feedName();
+        const { prefix, ...options } = optionsOf(context, args);
+        const definition = { module: MODULE, name: name!, type: "all", prefixes: [prefix] } as const;
+        const owned = ownership(context, definition, options.refuses);
+        const journals = journalsOf(context);
+        if (journals.some((each) => each.name === name)) throw errors.feedExists(name!);
+        if (journals.length >= FEEDS_MAX) throw errors.tooManyFeeds(FEEDS_MAX);
+        if (context.keys.read(streamOf(definition)) !== undefined) throw errors.feedStreamExists(streamOf(definition));
+        const state = packFeed({
+          ...options,
+          ...owned,
+          copy: undefined,
+          time: 0,
+          count: 0,
+          lastReset: "0-0",
+          replacesStream: true,
+        });
+        return start(context, context.state.projections.create({ ...definition, state }));
+      },
+    },
+    {
+      name: "FEED.RESTART",
+      since: 2,
+      arity: 2,
+      flags: ["write", "grows"],
+      keys: NO_KEYS,
+      summary:
+        "Empties the stream of a feed, and records the existing keys again. Use it after a gap, or if the feed has stopped. The user becomes the owner.",
+      syntax: "FEED.RESTART name",
+      examples: [CREATE, { run: "FEED.RESTART users", reply: "OK" }],
+      run(context, [name]) {
+        const journal = existing(context, "feed.restart", name!, "write");
+        updateFeed(context, journal, ownership(context, journal, feedOf(journal).refuses));
+        removeStream(context, journal);
+        return start(context, journal);
+      },
+    },
+    {
+      name: "FEED.DROP",
+      since: 2,
+      arity: 2,
+      flags: ["write"],
+      keys: NO_KEYS,
+      summary: "Removes a feed and its stream.",
+      syntax: "FEED.DROP name",
+      examples: [
+        CREATE,
+        { run: "FEED.DROP users", reply: "OK" },
+        { run: "EXISTS quorate:feed:users", reply: "(integer) 0" },
+      ],
+      run(context, [name]) {
+        const journal = existing(context, "feed.drop", name!, "write");
+        context.state.projections.drop(journal);
+        removeStream(context, journal);
+        return OK;
+      },
+    },
+    {
+      name: "FEED.LIST",
+      since: 2,
+      arity: 1,
+      flags: ["readonly"],
+      keys: NO_KEYS,
+      summary: "Returns the names of the feeds whose streams the user may read or write.",
+      syntax: "FEED.LIST",
+      examples: [CREATE, { run: "FEED.LIST", reply: '1) "users"' }],
+      run(context) {
+        const names = journalsOf(context).map(({ name }) => name);
+        return array(
+          names
+            .filter((name) => permitsStream(context, "feed.list", name, "any"))
+            .sort()
+            .map(bulk),
+        );
+      },
+    },
+    {
+      name: "FEED.INFO",
+      since: 2,
+      arity: 2,
+      flags: ["readonly"],
+      keys: NO_KEYS,
+      summary:
+        "Describes a feed. Its `state` is `copying`, `waiting` (for room in the stream), `following`, `full`, or `stopped` with a `reason`. `entries` is the number of the last entry.",
+      syntax: "FEED.INFO name",
+      examples: [{ run: "FEED.INFO users", reply: "(error) ERR there is no feed 'users' in this database" }],
+      run: (context, [name]) => infoOf(context, existing(context, "feed.info", name!, "any")),
+    },
+  ],
+};

@@ -1,0 +1,139 @@
+// A feed records the changes under a prefix in a stream. It is a journal of the kernel; this file has its state.
+import type { Millis } from "@quorate/core";
+import {
+  type ByteString,
+  type CommandContext,
+  type KeyAccess,
+  type Permissions,
+  type Projection,
+  sized,
+  Unpacker,
+  varint,
+} from "@quorate/machine";
+import { FEED_KEYS } from "./format.ts";
+
+export const MODULE = "redis";
+
+/** Why a feed has stopped; empty while it runs. */
+export type Stop = "" | "permission" | "stream-changed";
+
+/** How far the existing keys are copied. */
+export interface Copy {
+  /** Keys before this one are complete, in the order of `memberKey`. */
+  readonly next: ByteString;
+  /** If that key is copied in part: the first missing element. In a list, the number of copied elements. */
+  readonly part: ByteString | undefined;
+}
+
+export interface Feed {
+  readonly owner: string;
+  /** The revision of the users when the owner got the feed. */
+  readonly ownedSince: number;
+  /** The member that pays for the copy. */
+  readonly payer: number;
+  readonly lengthMax: number;
+  readonly bytesMax: number;
+  /** A full feed refuses writes, instead of removing its oldest entries. */
+  readonly refuses: boolean;
+  readonly hasExpiries: boolean;
+  readonly stop: Stop;
+  /** Undefined: complete. */
+  readonly copy: Copy | undefined;
+  /** The two parts of the ID of the last entry. `count` is also the number of all entries so far. */
+  readonly time: Millis;
+  readonly count: number;
+  /** The ID of the last RESET, as text. */
+  readonly lastReset: string;
+  /** The next entries replace another stream under the feed's key. */
+  readonly replacesStream: boolean;
+}
+
+const unpacked = new WeakMap<Projection, Feed>();
+
+export function feedOf(journal: Projection): Feed {
+  let feed = unpacked.get(journal);
+  if (feed === undefined) unpacked.set(journal, (feed = unpack(journal.state!)));
+  return feed;
+}
+
+/** Each change of its state makes a new journal. */
+export const currentJournal = ({ state }: CommandContext, { id }: Projection): Projection =>
+  state.projections.all.find((each) => each.id === id)!;
+
+export function updateFeed(context: CommandContext, journal: Projection, change: Partial<Feed>): void {
+  context.state.projections.keep(journal, packFeed({ ...feedOf(currentJournal(context, journal)), ...change }));
+}
+
+export const streamOf = ({ name }: Pick<Projection, "name">): ByteString => FEED_KEYS + name;
+
+/** The size of the stream, without the changes of this commit. */
+export function streamSize({ state }: CommandContext, journal: Projection): { size: number; bytes: number } {
+  const entry = state.headers.get(streamOf(journal));
+  return entry?.type === "stream" ? entry.trees!.scores! : { size: 0, bytes: 0 };
+}
+
+/** The used share of the lower limit, with the changes of this commit. */
+export function fullness(context: CommandContext, journal: Projection): number {
+  const { bytes, size } = streamSize(context, journal);
+  const notes = context.state.projections.notesOf(journal);
+  const { bytesMax, lengthMax } = feedOf(journal);
+  return Math.max((size + notes.length) / lengthMax, (bytes + (notes.at(-1)?.total ?? 0)) / bytesMax);
+}
+
+/** A feed that refuses writes can stop other users, so its owner must be a writer of the prefix too. */
+export function mayOwn(
+  context: CommandContext,
+  permissions: Permissions | undefined,
+  journal: Pick<Projection, "name" | "prefixes">,
+  refuses: boolean,
+): boolean {
+  const keys: readonly KeyAccess[] = [refuses ? "prefix-both" : "prefix", "write"];
+  const command = { ...context.find("feed.create")!, keys: { first: 1, last: 2, step: 1 }, rules: { keys } };
+  return permissions?.denialOf(command, [command.name, journal.prefixes[0]!, streamOf(journal)]) === undefined;
+}
+
+export const permissionsOf = ({ state }: CommandContext, user: string): Permissions | undefined =>
+  user === "" ? undefined : state.users.permissionsOf(user);
+
+/** The permissions that were last found sufficient. A changed user has another object. */
+const permitted = new WeakMap<Feed, Permissions>();
+
+/** Uses no steps, so its cache has no effect on the state. */
+export function isPermitted(context: CommandContext, journal: Projection): boolean {
+  const feed = feedOf(journal);
+  if (feed.owner === "") return true;
+  const permissions = permissionsOf(context, context.state.users.nameSince(feed.owner, feed.ownedSince));
+  if (permissions === undefined || permitted.get(feed) === permissions) return true;
+  if (!mayOwn(context, permissions, journal, feed.refuses)) return false;
+  permitted.set(feed, permissions);
+  return true;
+}
+
+export function packFeed(feed: Feed): ByteString {
+  const { copy } = feed;
+  const numbers = [feed.ownedSince, feed.payer + 1, feed.lengthMax, feed.bytesMax, feed.time, feed.count];
+  const flags = [feed.refuses, feed.hasExpiries, feed.replacesStream].map(Number);
+  const copied = copy === undefined ? [] : copy.part === undefined ? [copy.next] : [copy.next, copy.part];
+  return (
+    [...numbers, ...flags].map(varint).join("") + [feed.owner, feed.stop, feed.lastReset, ...copied].map(sized).join("")
+  );
+}
+
+function unpack(record: ByteString): Feed {
+  const from = new Unpacker(record);
+  return {
+    ownedSince: from.varint(),
+    payer: from.varint() - 1,
+    lengthMax: from.varint(),
+    bytesMax: from.varint(),
+    time: from.varint(),
+    count: from.varint(),
+    refuses: from.varint() === 1,
+    hasExpiries: from.varint() === 1,
+    replacesStream: from.varint() === 1,
+    owner: from.sized(),
+    stop: from.sized() as Stop,
+    lastReset: from.sized(),
+    copy: from.done ? undefined : { next: from.sized(), part: from.done ? undefined : from.sized() },
+  };
+}

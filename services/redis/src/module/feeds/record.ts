@@ -1,0 +1,203 @@
+// The hooks of feeds. A change leaves notes inside its command, so undo and budgets cover them. The end of the commit appends all
+// notes to the stream, so the stream is opened and saved once for many writes.
+//
+// While the existing keys are copied, a change of a key that the copy has not reached is not recorded: the copy will contain it.
+import {
+  type ByteString,
+  type CommandContext,
+  type JournalChange,
+  type JournalCounts,
+  type JournalHooks,
+  type KeyEntry,
+  keyBytes,
+  memberKey,
+  type Note,
+  type Projection,
+  readU48,
+  u48,
+} from "@quorate/machine";
+import { Stream } from "../commands/stream.ts";
+import { idOf, LOWEST_ID } from "../commands/stream-id.ts";
+import { errors } from "../errors.ts";
+import { type Copy, currentJournal, feedOf, fullness, isPermitted, streamOf, updateFeed } from "./feed.ts";
+import { entryFields, isBookkeeping, READY, RESET, STOP } from "./format.ts";
+import { isRecorded, KeyWriter } from "./key-writer.ts";
+
+/** The copy leaves the rest of a feed's room to new changes. */
+export const COPY_SHARE = 1 / 2;
+/** A paused copy continues after so much time. */
+const WAIT_MS = 250;
+const SCANNED_KEYS = 64;
+const KEY_STEPS = 8;
+/** One transaction of the copy. It has about 1 MiB at most, besides its last value. */
+const TURN_STEPS = 8000;
+/** A command leaves a larger key to the end of the commit, where it cannot make the command fail. */
+const SMALL_KEY_BYTES = 8192;
+
+const mark = ({ state }: CommandContext, journal: Projection, name: string, ...args: readonly ByteString[]): number =>
+  state.projections.note(journal, [name, journal.prefixes[0]!, ...args]);
+
+/** Stops a feed whose owner has lost a permission. */
+function isRunning(context: CommandContext, journal: Projection): boolean {
+  if (feedOf(journal).stop !== "") return false;
+  if (isPermitted(context, journal)) return true;
+  updateFeed(context, journal, { stop: "permission" });
+  mark(context, journal, STOP, "permission");
+  return false;
+}
+
+/** Starts the copy of the existing keys. The command copies the first ones, so the feed of a small database is ready at once. */
+export function reset(context: CommandContext, journal: Projection): number {
+  const { budget, projections } = context.state;
+  updateFeed(context, journal, { copy: { next: u48(0), part: undefined }, replacesStream: true });
+  const steps = mark(context, journal, RESET);
+  const stepsMax = Math.min(TURN_STEPS, budget.steps / 4);
+  const copied = copyKeys(context, currentJournal(context, journal), stepsMax, SMALL_KEY_BYTES);
+  if (feedOf(currentJournal(context, journal)).copy !== undefined) projections.schedule(journal);
+  return steps + copied;
+}
+
+function onChange(context: CommandContext, journal: Projection, change: JournalChange | undefined): number {
+  if (change === undefined) return isRunning(context, journal) ? reset(context, journal) : 0;
+  const { key, before, entry, kind } = change;
+  if (isBookkeeping(key) || !(isRecorded(before) || isRecorded(entry)) || !isRunning(context, journal)) return 0;
+  const { copy, refuses } = feedOf(journal);
+  const writer = new KeyWriter(context, journal, key);
+  const isFull = refuses && entry !== undefined && kind !== "fields" && fullness(context, journal) >= 1;
+  if (copy === undefined || memberKey(key) < copy.next) writeChange(writer, change);
+  else if (memberKey(key) === copy.next && copy.part !== undefined) {
+    const part = writePartialChange(writer, change, copy.part);
+    if (part !== copy.part) updateFeed(context, journal, { copy: { ...copy, part } });
+  }
+  // Work without a budget cannot be refused.
+  if (isFull && writer.steps > 0 && context.state.budget.steps !== Infinity) throw errors.feedFull(journal.name);
+  return writer.steps;
+}
+
+function writeChange(writer: KeyWriter, { before, entry, edits, event, kind }: JournalChange): void {
+  if (!isRecorded(entry)) {
+    writer.write("DEL");
+    return;
+  }
+  const isExtended =
+    before !== undefined && writer.expires(before) && (entry.expireAt === 0 || entry.expireAt > before.expireAt);
+  if (kind === "expiry" && !isExtended) writer.writeExpiry(entry);
+  else if (edits !== undefined && !isExtended && event !== "xsetid" && writer.canWrite(entry, edits, false)) {
+    writer.writeEdits(entry, edits, undefined);
+    if (writer.steps > 0) writer.writeExpiry(entry);
+  } else {
+    // SET replaces any key, and JSON.SET a document, but not its expiry.
+    const isDocument = entry.trees === undefined && before?.type === entry.type;
+    if (isRecorded(before) && entry.type !== "string" && (!isDocument || isExtended)) writer.write("DEL");
+    if (entry.trees === undefined) writer.writeValue(entry);
+    else writer.writeElements(entry, undefined);
+  }
+}
+
+/** Returns the position of the copy in the key; undefined if the copy has to start the key again. */
+function writePartialChange(
+  writer: KeyWriter,
+  { entry, edits, event }: JournalChange,
+  part: ByteString,
+): ByteString | undefined {
+  if (entry !== undefined && edits !== undefined && event !== "xsetid" && writer.canWrite(entry, edits, true))
+    return writer.writeEdits(entry, edits, part);
+  writer.write("DEL");
+  return undefined;
+}
+
+/** Copies keys until the steps are used, the stream has no room, or a key is larger than `bytesMax`. Returns the steps. */
+function copyKeys(context: CommandContext, journal: Projection, stepsMax: number, bytesMax = Infinity): number {
+  const start = feedOf(journal).copy!;
+  let steps = 0;
+  const pause = (copy: Copy): number => {
+    updateFeed(context, journal, { copy });
+    return steps;
+  };
+  const copyKey = (key: ByteString, entry: KeyEntry, from: ByteString | undefined): ByteString | undefined => {
+    const writer = new KeyWriter(context, journal, key);
+    let part: ByteString | undefined;
+    if (entry.trees === undefined) writer.writeValue(entry);
+    else part = writer.writeElements(entry, from, stepsMax - steps);
+    steps += writer.steps;
+    return part;
+  };
+  for (let cursor = readU48(start.next, 0), isFirst = true; ; isFirst = false) {
+    const page = context.keys.scan(cursor, SCANNED_KEYS);
+    // The first page is free, so that each turn advances.
+    if (!isFirst) steps += KEY_STEPS * SCANNED_KEYS;
+    for (const [key, entry] of page.keys) {
+      const next = memberKey(key);
+      if (next < start.next || !key.startsWith(journal.prefixes[0]!) || isBookkeeping(key) || !isRecorded(entry))
+        continue;
+      const from = next === start.next ? start.part : undefined;
+      if (steps >= stepsMax || keyBytes(key, entry) > bytesMax || fullness(context, journal) >= COPY_SHARE)
+        return pause({ next, part: from });
+      const part = copyKey(key, entry, from);
+      if (part !== undefined) return pause({ next, part });
+    }
+    cursor = page.next;
+    if (cursor === 0) break;
+    if (steps >= stepsMax) return pause({ next: u48(cursor), part: undefined });
+  }
+  updateFeed(context, journal, { copy: undefined });
+  return steps + mark(context, journal, READY);
+}
+
+/** The tenant and the member of the command pay for the copy. It pauses at `maxmemory` and at the quota of bytes. */
+function onDue(context: CommandContext, journal: Projection, stepsMax: number): number {
+  const { allowances, budget, meta, projections, tenants } = context.state;
+  const { copy, payer } = feedOf(journal);
+  if (copy === undefined || !isRunning(context, journal)) return 0;
+  const tenant = tenants.at(meta.database);
+  const isOverQuota = tenant !== undefined && tenant.bytes > 0 && tenants.usageOf(meta.database).bytes > tenant.bytes;
+  const readyAt =
+    meta.isFull !== 0 || isOverQuota || fullness(context, journal) >= COPY_SHARE
+      ? Infinity
+      : Math.max(meta.time, allowances.readyAt(payer), tenant === undefined ? 0 : tenants.readyAt(tenant, false));
+  projections.schedule(journal, Math.min(meta.time + WAIT_MS, Math.ceil(readyAt)));
+  if (readyAt > meta.time) return 0;
+  const { grownBytes } = budget;
+  const steps = KEY_STEPS * SCANNED_KEYS + copyKeys(context, journal, Math.min(stepsMax, TURN_STEPS));
+  allowances.spend(payer, steps);
+  allowances.spendBytes(payer, budget.grownBytes - grownBytes);
+  if (tenant !== undefined) tenants.spend(tenant, steps, meta.time, false);
+  return steps;
+}
+
+function onNotes(context: CommandContext, journal: Projection, notes: readonly Note[], next: Note | undefined): void {
+  const { aheadMs, keys, state } = context;
+  const [feed, key] = [feedOf(journal), streamOf(journal)];
+  if (feed.stop === "stream-changed") return;
+  const entry = keys.read(key);
+  const found = entry?.type === "stream" ? keys.open(entry) : undefined;
+  const lastId = found && new Stream(found, state.budget).lastId;
+  const isOwn = lastId === LOWEST_ID || lastId === idOf(feed.time, feed.count);
+  if (entry !== undefined && !isOwn && !feed.replacesStream) {
+    updateFeed(context, journal, { stop: "stream-changed" });
+    return;
+  }
+  const collection = isOwn ? found! : keys.newCollection("stream");
+  const stream = new Stream(collection, state.budget);
+  const time = Math.max(feed.time, context.time - aheadMs);
+  let { count, lastReset } = feed;
+  for (let at = 0; at < notes.length; at++) {
+    const { transaction, words } = notes[at]!;
+    stream.append(idOf(time, ++count), entryFields(words, (notes[at + 1] ?? next)?.transaction !== transaction));
+    if (words[0] === RESET) lastReset = `${time}-${count}`;
+  }
+  if (!feed.refuses) {
+    const { length, bytes } = stream;
+    const excess = Math.max(length - feed.lengthMax, Math.ceil(length * (1 - feed.bytesMax / bytes)));
+    if (excess > 0) stream.trim(Math.min(excess, length - 1));
+  }
+  stream.save(context, key, "xadd");
+  updateFeed(context, journal, { time, count, lastReset, replacesStream: false });
+}
+
+function countsOf(journal: Projection): JournalCounts {
+  const { count, stop } = feedOf(journal);
+  return { notes: count, isStopped: stop !== "" };
+}
+
+export const feedHooks: JournalHooks = { onChange, onDue, onNotes, countsOf };
