@@ -14,21 +14,31 @@ function withFeed(options = ""): FeedDriver {
 it("the commands of docs/feeds.md print what the page shows", () => {
   const page = readFileSync(new URL("../../../../docs/feeds.md", import.meta.url), "utf8");
   const driver = new FeedDriver();
-  for (const [, line, output] of page.matchAll(/^\$ redis-cli -p 700\d (.*)\n(.*)/gm)) expect(driver.cli(line!)).toBe(output);
+  for (const [, line, output] of page.matchAll(/^\$ redis-cli -p 700\d (.*)\n(.*)/gm))
+    expect(driver.cli(line!)).toBe(output);
   expect(driver.take("users")).toEqual(["RESET user:; SET user:1 Ada; READY user:", "HSET user:2 name Bo"]);
 });
 
 it("a feed marks transactions, omits undone ones, and records votes, timers and expiry", () => {
   const driver = withFeed();
-  driver.commit(["MSET a1 x b y a2 z", "TXN THEN 3 SET a3 x 2 INCR a3", "SET a1 y PX 50"].map((line) => line.split(" ")));
-  for (const line of ["PANEL.SET p VOTERS v", "VOTE.OPEN p x 600 THEN 3 SET a4 v", "VOTE.CAST 1 v yes", "TIMER.SET t 9 INCR a5"]) driver.cli(line);
+  driver.commit(
+    ["MSET a1 x b y a2 z", "TXN THEN 3 SET a3 x 2 INCR a3", "SET a1 y PX 50"].map((line) => line.split(" ")),
+  );
+  for (const line of [
+    "PANEL.SET p VOTERS v",
+    "VOTE.OPEN p x 600 THEN 3 SET a4 v",
+    "VOTE.CAST 1 v yes",
+    "TIMER.SET t 9 INCR a5",
+  ])
+    driver.cli(line);
   driver.passDeadlines(100);
   expect(driver.take("f")).toEqual(["SET a1 x; SET a2 z", "SET a1 y PXAT 1000050", "SET a4 v", "SET a5 1", "DEL a1"]);
 });
 
 it("a hash of 100,000 fields arrives over several commits, and one HSET then takes under 1 kB", () => {
   const [source, copy] = [new FeedDriver(), new FeedDriver()];
-  for (let part = 0; part < 4; part++) source.run("HSET", "a", ...Array.from({ length: 50_000 }, (_, at) => `${part}:${at}`));
+  for (let part = 0; part < 4; part++)
+    source.run("HSET", "a", ...Array.from({ length: 50_000 }, (_, at) => `${part}:${at}`));
   source.cli("FEED.CREATE f PREFIX a");
   expect(source.info("f", "state")).toBe("copying");
   while (source.info("f", "state") === "copying") source.commit([]);
@@ -55,7 +65,8 @@ it.each(["%R~a1* ~quorate:*", "%R~a*"])("a feed stops when its owner has only %s
   const driver = new FeedDriver();
   driver.cli(`USER.RULES ann on ${HASH} +@all %R~a* ~quorate:*`);
   driver.user = "ann";
-  for (const options of ["PREFIX b", "PREFIX a WHENFULL REFUSE"]) expect(driver.cli(`FEED.CREATE f ${options}`)).toContain("NOPERM");
+  for (const options of ["PREFIX b", "PREFIX a WHENFULL REFUSE"])
+    expect(driver.cli(`FEED.CREATE f ${options}`)).toContain("NOPERM");
   expect(driver.cli("FEED.CREATE f PREFIX a")).toBe("OK");
   driver.user = "";
   for (const line of ["SET a 1", `USER.RULES ann resetkeys ${rules}`, "SET a 2", "SET a 3"]) driver.cli(line);
@@ -64,7 +75,8 @@ it.each(["%R~a1* ~quorate:*", "%R~a*"])("a feed stops when its owner has only %s
 
 it("a feed stays inside its tenant, and ends with it", () => {
   const driver = new FeedDriver();
-  for (const line of ["USER.RULES root on nopass +@all ~*", "TENANT.SET shop", "USER.SET web ALLOW all TENANT shop"]) driver.cli(line);
+  for (const line of ["USER.RULES root on nopass +@all ~*", "TENANT.SET shop", "USER.SET web ALLOW all TENANT shop"])
+    driver.cli(line);
   driver.user = "web";
   for (const line of ['FEED.CREATE f PREFIX ""', "SET a 1"]) driver.cli(line);
   driver.user = "";

@@ -4,7 +4,8 @@ import { expect, it } from "vitest";
 import { RedisServer, redisVersion } from "../../../../services/redis/test/module/compare/redis-server.ts";
 import { run, start } from "../cli/run.ts";
 
-const startOne = async (): Promise<number> => (await startCluster({ replicas: 1, durability: "memory", redis: {} })).redisPort(0);
+const startOne = async (): Promise<number> =>
+  (await startCluster({ replicas: 1, durability: "memory", redis: {} })).redisPort(0);
 
 it.each(redisVersion() === undefined ? ["a cluster"] : ["a cluster", "Redis"])(
   "a connector to %s resumes, is fenced, and reports refused entries and gaps",

@@ -37,7 +37,10 @@ const others: Generator = (chance) => {
       [4, ["JSON.SET", key, "$", `{"a":[${chance.below(9)}],"b":"é"}`]],
       [4, ["JSON.ARRAPPEND", key, "$.a", "1.50"]],
       [2, ["JSON.DEL", key, chance.pick(["$.b", "$"])]],
-      [4, ["EVAL", "return redis.call('RESTORE', KEYS[2], 0, redis.call('DUMP', KEYS[1]), 'REPLACE')", "2", key, other]],
+      [
+        4,
+        ["EVAL", "return redis.call('RESTORE', KEYS[2], 0, redis.call('DUMP', KEYS[1]), 'REPLACE')", "2", key, other],
+      ],
       [3, ["MOVE", key, "1"]],
       [3, ["\0\x01", "MOVE", key, "0"]],
       [2, ["\0\x01", "COPY", key, other, "DB", "0", "REPLACE"]],
@@ -76,39 +79,50 @@ function* commitsOf(chance: Chance): Iterable<readonly Words[]> {
   }
 }
 
-it.each(Array.from({ length: SEEDS }, (_, at) => SEED + at))("a copy that applies the feed late equals the source, in seed %i", (seed) => {
-  const chance = new Chance(seed);
-  const config = { ...FEW_STEPS, stepsPerCommit: 2000, deadlinesPerCommit: 2 };
-  const [source, twin, copy] = [new FeedDriver({ config }), new FeedDriver({ config }), new FeedDriver()];
-  twin.paused = () => void twin.query(["XLEN", "quorate:feed:all"]);
-  const commit = (commands: readonly Words[]): void => {
-    copy.time = twin.time = source.time += chance.below(60);
-    for (const driver of [source, twin]) driver.commit(commands.map((words) => words.map(placed)));
-  };
-  const unapplied: Entry[] = [];
-  let position = "0-0";
-  const follow = (): void => {
-    const entries = source.feed("all", position);
-    const numbers = [position, ...entries.map(({ id }) => id)].map((id) => Number(id.split("-")[1]));
-    // Only a RESET makes entries unnecessary.
-    if (numbers.some((number, at) => number !== numbers[0]! + at)) expect(entries.map(({ words }) => words[0])).toContain("RESET");
-    position = entries.at(-1)?.id ?? position;
-    unapplied.push(...entries.slice(Math.max(0, entries.findLastIndex(({ words }) => words[0] === "RESET"))));
-  };
-  const compare = (): void => {
-    copy.replay(unapplied.splice(0));
-    expect(copy.contents("")).toEqual(source.contents(PREFIX));
-  };
-  commit([["FEED.CREATE", "all", "PREFIX", PREFIX]]);
-  if (seed % 4 === 3) commit([["EVICTION.SET", "60000", "volatile-random"]]);
-  for (const commands of commitsOf(chance)) {
-    commit(commands);
+it.each(Array.from({ length: SEEDS }, (_, at) => SEED + at))(
+  "a copy that applies the feed late equals the source, in seed %i",
+  (seed) => {
+    const chance = new Chance(seed);
+    const config = { ...FEW_STEPS, stepsPerCommit: 2000, deadlinesPerCommit: 2 };
+    const [source, twin, copy] = [new FeedDriver({ config }), new FeedDriver({ config }), new FeedDriver()];
+    twin.paused = () => void twin.query(["XLEN", "quorate:feed:all"]);
+    const commit = (commands: readonly Words[]): void => {
+      copy.time = twin.time = source.time += chance.below(60);
+      for (const driver of [source, twin]) driver.commit(commands.map((words) => words.map(placed)));
+    };
+    const unapplied: Entry[] = [];
+    let position = "0-0";
+    const follow = (): void => {
+      const entries = source.feed("all", position);
+      const numbers = [position, ...entries.map(({ id }) => id)].map((id) => Number(id.split("-")[1]));
+      // Only a RESET makes entries unnecessary.
+      if (numbers.some((number, at) => number !== numbers[0]! + at))
+        expect(entries.map(({ words }) => words[0])).toContain("RESET");
+      position = entries.at(-1)?.id ?? position;
+      unapplied.push(
+        ...entries.slice(
+          Math.max(
+            0,
+            entries.findLastIndex(({ words }) => words[0] === "RESET"),
+          ),
+        ),
+      );
+    };
+    const compare = (): void => {
+      copy.replay(unapplied.splice(0));
+      expect(copy.contents("")).toEqual(source.contents(PREFIX));
+    };
+    commit([["FEED.CREATE", "all", "PREFIX", PREFIX]]);
+    if (seed % 4 === 3) commit([["EVICTION.SET", "60000", "volatile-random"]]);
+    for (const commands of commitsOf(chance)) {
+      commit(commands);
+      follow();
+      if (source.info("all", "state") === "following" && chance.once(5)) compare();
+    }
+    commit([["EVICTION.SET", "0", "noeviction"]]);
+    while (source.info("all", "state") !== "following") commit([]);
     follow();
-    if (source.info("all", "state") === "following" && chance.once(5)) compare();
-  }
-  commit([["EVICTION.SET", "0", "noeviction"]]);
-  while (source.info("all", "state") !== "following") commit([]);
-  follow();
-  compare();
-  expect(twin.machine.digest).toBe(source.machine.digest);
-});
+    compare();
+    expect(twin.machine.digest).toBe(source.machine.digest);
+  },
+);
