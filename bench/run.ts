@@ -8,6 +8,7 @@
 //   npm run bench -- longest           the commits that take longest, in memory
 //   npm run bench -- keys              commands on LMDB, up to ten million keys
 //   npm run bench -- search            queries of 100,000 texts beside MiniSearch, vectors, and writes outside of an index
+//   npm run bench -- feeds             writes with and without a feed, and the rate of a connector between two clusters
 //   npm run bench -- storage           the block log
 //   npm run bench -- evm               transactions beside EthereumJS, and the time of a step in the slowest contracts
 //   npm run bench -- compare           writes and reads beside etcd, three runs (`compare 1`: one run)
@@ -42,6 +43,7 @@ import { benchVotes } from "./cluster/votes.ts";
 import { benchByzantine, benchFive, benchKilled, benchValidators } from "./compare/committees.ts";
 import { benchCompare } from "./compare/compare.ts";
 import { benchEncryption } from "./compare/encryption.ts";
+import { benchFeeds } from "./compare/feeds.ts";
 import { benchJobs } from "./compare/jobs.ts";
 import { benchLargeValues } from "./compare/large-values.ts";
 import { benchMediumValues } from "./compare/medium-values.ts";
@@ -81,6 +83,7 @@ const sections: Readonly<Record<string, (argument: string | undefined) => Promis
     return table(await benchKeySpace([1000, 10_000, 100_000, MILLION, 10 * MILLION].filter((size) => size <= most)));
   },
   search: async (texts) => table(await (await import("./micro/search.ts")).benchSearch(Number(texts ?? 100_000))),
+  feeds: async () => table(await benchFeeds()),
   storage: async () => table(await benchStorage()),
   evm: async () => {
     const { benchExecution, benchSteps } = await import("../packages/evm/test/programs/bench.ts");

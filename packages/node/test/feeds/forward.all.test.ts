@@ -35,7 +35,8 @@ it.each(redisVersion() === undefined ? ["a cluster"] : ["a cluster", "Redis"])(
     expect((await run(...argv)).stderr).toContain("gap: entries 7 to 7");
     await send("FEED.RESTART f");
     expect((await run(...argv, "--catch-up")).code).toBe(0);
-    expect([await target.run("LLEN", "a:list"), await target.run("KEYS", "a:*")]).toEqual([":4", '["a:list"]']);
+    target.send(["LLEN", "a:list"], ["TYPE", "a:set"], ["EXISTS", "a:old"]);
+    expect(await target.replies(3)).toEqual([":4", "set", ":0"]);
 
     const streams = ["forward", `${from}/stream/s`, `${to}/stream/t`, "--catch-up", "--trim"];
     expect((await run(...streams)).stdout).toContain("forwarded 2 entries");
