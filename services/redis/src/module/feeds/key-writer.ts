@@ -70,7 +70,7 @@ export class KeyWriter {
   }
 
   /** Writes the elements from a position on. Returns the position at which `stepsMax` was reached; undefined at the end. */
-  writeElements(entry: KeyEntry, from: ByteString | undefined, stepsMax = Infinity): ByteString | undefined {
+  writeElements(entry: KeyEntry, from: ByteString | undefined, stepsMax: number = Infinity): ByteString | undefined {
     const collection = this.#context.keys.open(entry);
     const tree = collection.scores ?? collection.index;
     const isList = entry.type === "list";

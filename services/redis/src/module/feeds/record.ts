@@ -24,7 +24,7 @@ import { entryFields, isBookkeeping, READY, RESET, STOP } from "./format.ts";
 import { isRecorded, KeyWriter } from "./key-writer.ts";
 
 /** The copy leaves the rest of a feed's room to new changes. */
-export const COPY_SHARE = 1 / 2;
+export const COPY_SHARE = 0.5;
 /** A paused copy continues after so much time. */
 const WAIT_MS = 250;
 const SCANNED_KEYS = 64;
