@@ -74,7 +74,7 @@ function* commitsOf(chance: Chance): Iterable<readonly Words[]> {
       family = GENERATORS[name]!;
       for (let key = 0; key < KEYS; key += 3) yield [["EVAL", FILL, "1", `k${key}`, command]];
       yield [["FEED.RESTART", "all"]];
-    } else if (chance.once(2)) yield [[chance.pick(["FLUSHDB", "FLUSHALL"])]];
+    } else if (chance.below(2) === 0) yield [[chance.pick(["FLUSHDB", "FLUSHALL"])]];
     for (let left = 20; left > 0; left--) yield chance.some(1, 12, () => draw(family)).flat();
   }
 }

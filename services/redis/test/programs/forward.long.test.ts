@@ -70,6 +70,9 @@ it("100,000 changes arrive once and in order in a cluster and in Kafka, despite 
   const kafka = new Kafka({ brokers: [broker], logLevel: 0, retry: { retries: 12, maxRetryTime: 2000 } });
   const consumer = kafka.consumer({ groupId: "test", maxWaitTimeInMs: 200 });
   atEnd(() => consumer.disconnect());
+  const admin = kafka.admin();
+  atEnd(() => admin.disconnect());
+  await waitUntil(async () => (await admin.listTopics()).includes("changes"), "the topic", WAIT_MS);
   await consumer.subscribe({ topic: "changes", fromBeginning: true });
   const seen: string[] = [];
   await consumer.run({
