@@ -56,6 +56,7 @@ import { LEVELS_KEY, type LevelRecord, levelIn, levelOfEpoch, nextSupport, suppo
 import type { Cluster, Roster } from "./state/members.ts";
 import { POSTPONED } from "./state/postponed.ts";
 import type { ProjectionCensus } from "./state/projections.ts";
+import { processRequestDeadline } from "./state/request-ids.ts";
 import { State } from "./state/state.ts";
 import { processTimerDeadline } from "./state/timers.ts";
 import { runSteps } from "./steps.ts";
@@ -527,6 +528,7 @@ function* processDeadlines(
     else if (kind === "p") state.parts.remove(ident);
     else if (kind === "y") processTenantDeadline(state, ident, at);
     else if (kind === "s") state.sessions.processDeadline(ident, at);
+    else if (kind === "r") processRequestDeadline(state, ident, at);
     else if (kind === "l") processLeaseDeadline(state, ident, at);
     else if (kind === "t") processTimerDeadline(state, (words, user) => runner.runDue(words, user), ident, at);
     else if (kind === "v") processPollDeadline(state, (hook) => runner.runHook(hook), ident, at);

@@ -193,6 +193,7 @@ describe("commandsWithin", () => {
     const takers = [...table.values()].filter(({ syntax }) => /\bcommand \[argument/.test(syntax));
     expect(takers.map(({ name }) => name).sort()).toEqual([
       "FENCE",
+      "ONCE",
       "RECEIPT.RUN",
       "TIMER.AT",
       "TIMER.SET",

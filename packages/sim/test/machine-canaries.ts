@@ -12,6 +12,7 @@ import { expiringKeys, timers } from "../src/machine/exercises/deadlines.ts";
 import { elections, locks } from "../src/machine/exercises/leases.ts";
 import { limits } from "../src/machine/exercises/limits.ts";
 import { polls } from "../src/machine/exercises/polls.ts";
+import { retries } from "../src/machine/exercises/retries.ts";
 import { tenants } from "../src/machine/exercises/tenants.ts";
 import { consumerGroup, numberedQueue, reliableQueue, WORKER_EXERCISES } from "../src/machine/exercises/workers.ts";
 import { machineWorkload } from "../src/machine/machine-workload.ts";
@@ -146,6 +147,18 @@ export const MACHINE_CANARIES: readonly Canary[] = [
       }
     }),
     report: /the audit log has \d+ entries for \d+ changes/,
+  }),
+  canary({
+    name: "once-forgets",
+    about: "ONCE keeps an id for one millisecond",
+    exercises: [retries],
+    report: /ONCE id\d+ returned \d+, and then/,
+    prepare: redefine(
+      "ONCE",
+      ({ run }) =>
+        (context, args) =>
+          run(context, args.with(2, "1")),
+    ),
   }),
   canary({
     name: "fence-ignored",

@@ -6,6 +6,7 @@ import { afterArgument, LISTED_MAX, rangedInteger, word } from "./arguments.ts";
 import { type CommandContext, type CommandFamily, NO_KEYS } from "./command.ts";
 import { DeclaredError } from "./command-error.ts";
 import { errors, syntaxError } from "./errors.ts";
+import { onceCommand } from "./once.ts";
 
 /** The session, if the user may use it. */
 function ownSession({ state, user }: CommandContext, id: ByteString): Session {
@@ -39,6 +40,7 @@ export const sessionCommands: CommandFamily = {
   title: "Sessions",
   isForTenants: true,
   commands: [
+    onceCommand,
     {
       name: "SESSION.CLOSE",
       arity: 2,

@@ -74,6 +74,12 @@ export interface MachineConfig {
   readonly sessionTimeoutMs: number;
   /** Size of the kept replies of one session. */
   readonly sessionReplyBytesMax: number;
+  /** Default log time for which the id of `ONCE` is kept. */
+  readonly onceKeepMs: number;
+  /** Size of the ids of one user, with their replies. */
+  readonly onceBytesPerUserMax: number;
+  /** Size of one reply of `ONCE`. A commit that removes `deadlinesPerCommit` ids reads all their replies. */
+  readonly onceReplyBytesMax: number;
 }
 
 export const DEFAULT_CONFIG: MachineConfig = {
@@ -112,6 +118,9 @@ export const DEFAULT_CONFIG: MachineConfig = {
   sessionWindow: 1024,
   sessionTimeoutMs: 600_000,
   sessionReplyBytesMax: 4 * 1024 * 1024,
+  onceKeepMs: 600_000,
+  onceBytesPerUserMax: 256 * 1024 * 1024,
+  onceReplyBytesMax: 64 * 1024,
 };
 
 /** The limits of a cluster. Commands can write, read and return its largest values as they can those of the default size. */

@@ -11,7 +11,7 @@ export interface Deadline {
   readonly at: Millis;
   /**
    * `k`: key, `l`: lease, `o`: used signature, `p`: parts of a command, `t`: timer, `s`: session, `u`: module, `v`: vote,
-   * `w`: late deadlines of a tenant, `y`: removed tenant.
+   * `r`: id of ONCE, `w`: late deadlines of a tenant, `y`: removed tenant.
    */
   readonly kind: string;
   readonly ident: ByteString;

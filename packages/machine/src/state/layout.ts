@@ -30,10 +30,11 @@
 //   e generation l sha1            mark of a script that SCRIPT LOAD keeps
 //   e generation q sequence        script that EVAL has run, oldest first
 //   f l name                       function library
+//   o user created id              id of ONCE, with its reply (request-ids.ts)
 //   p id                           when the parts of a large command expire
 //   p id number                    part of a large command
 //   f f name                       the library of a function
-//   q kind user                    number of the user's sessions, timers, panels or votes; bytes of a member's parts
+//   q kind user                    number of the user's sessions, timers, panels or votes; bytes of its ids of ONCE, or of a member's parts
 //   v ...                          panels and votes (polls/layout.ts)
 //   w                              the work that members have used of their allowances
 //   w b                            the same for bytes

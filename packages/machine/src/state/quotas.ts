@@ -5,7 +5,15 @@ import type { Batch } from "../store/batch.ts";
 import type { ScopedRecords } from "../tenants/scoped.ts";
 
 /** The first letter is the code in records. */
-export type Counted = "session" | "timer" | "panel" | "vote" | "open vote" | "cluster vote" | "bytes of parts";
+export type Counted =
+  | "session"
+  | "timer"
+  | "panel"
+  | "vote"
+  | "open vote"
+  | "cluster vote"
+  | "bytes of parts"
+  | "request bytes";
 
 export class Quotas {
   readonly #batch: Batch;

@@ -17,9 +17,12 @@ export const forward: Module = defineModule({
 });
 export const COMMANDS: readonly TableEntry[] = [...commandTable([redisModule]).values()];
 
+let requests = 0;
+
 /** The words before those of the inner command, which has `count` words. */
 const WRAPPERS: Readonly<Record<string, (count: string) => Words>> = {
   FENCE: () => ["lock", "1"],
+  ONCE: () => [`id${++requests}`],
   "RECEIPT.RUN": () => ["tag"],
   TXN: (count) => ["THEN", count],
   "TXN.EXEC": (count) => ["0", count],

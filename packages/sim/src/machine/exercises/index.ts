@@ -7,6 +7,7 @@ import { expiringKeys, timers } from "./deadlines.ts";
 import { elections, locks, semaphores } from "./leases.ts";
 import { limits } from "./limits.ts";
 import { polls } from "./polls.ts";
+import { retries } from "./retries.ts";
 
 export const EXERCISES: readonly ExerciseFactory[] = [
   registers,
@@ -24,4 +25,5 @@ export const EXERCISES: readonly ExerciseFactory[] = [
   semaphores,
   polls,
   audit,
+  retries,
 ];

@@ -1,0 +1,138 @@
+import { type DriveOptions, Driver } from "@quorate/test-kit/driver";
+import fc from "fast-check";
+import { describe, expect, it } from "vitest";
+import { DEFAULT_CONFIG } from "../src/index.ts";
+
+const HASH = "scrypt$15$8$1$c2FsdHNhbHRzYWx0$aGFzaGhhc2hoYXNo";
+const ONE = "(integer) 1";
+const TWO = "(integer) 2";
+
+/** `ann` and `bob` share their keys. `cat` belongs to a tenant. */
+function withUsers(options: DriveOptions = {}): { driver: Driver; as: (user: string, line: string) => string } {
+  const driver = new Driver(options);
+  const as = (user: string, line: string): string => {
+    driver.user = user;
+    return driver.cli(line);
+  };
+  as("", "TENANT.SET shop");
+  for (const user of [`root HASH ${HASH} ALLOW all`, "ann ALLOW all", "bob ALLOW all", "cat ALLOW all TENANT shop"])
+    expect(as("", `USER.SET ${user}`)).toBe("OK");
+  return { driver, as };
+}
+
+describe("ONCE", () => {
+  it("applies each id of each user once until it expires, and then leaves no record", () => {
+    const request = fc.record({
+      user: fc.constantFrom("ann", "bob", "cat"),
+      id: fc.constantFrom("a", "b"),
+      by: fc.constantFrom(1, 2),
+      keepMs: fc.constantFrom(1, 10, 100),
+      afterMs: fc.constantFrom(0, 1, 9, 50),
+    });
+    const property = fc.property(fc.array(request, { maxLength: 30 }), (requests) => {
+      const { as, driver } = withUsers();
+      const kept = new Map<string, { by: number; reply: string; until: number }>();
+      const sums = { shared: 0, tenant: 0 };
+      for (const { afterMs, by, id, keepMs, user } of requests) {
+        driver.passDeadlines(afterMs);
+        let first = kept.get(user + id);
+        if (first === undefined || first.until <= driver.time) {
+          const sum = (sums[user === "cat" ? "tenant" : "shared"] += by);
+          kept.set(user + id, (first = { by, reply: `(integer) ${sum}`, until: driver.time + keepMs }));
+        }
+        const reply = as(user, `ONCE ${id} PX ${keepMs} INCRBY n ${by}`);
+        if (first.by === by) expect(reply).toBe(first.reply);
+        else expect(reply).toContain("was used for another command");
+      }
+      as("cat", "DEL n");
+      driver.passDeadlines(100);
+      expect(driver.entries().filter(([key]) => /^(yr.{6})?(o|qr)|^x/s.test(key))).toEqual([]);
+      expect(driver.machine.census.tenants[0]!.bytes).toBe(0);
+    });
+    fc.assert(property, { numRuns: 30 });
+  });
+
+  it("keeps an id for ten minutes by default, also after FLUSHALL and a restart", () => {
+    const before = new Driver();
+    before.cli("ONCE a INCRBY n 2");
+    before.cli("FLUSHALL");
+    const driver = new Driver({ store: before.store, time: before.time + 599_999 });
+    expect([driver.cli("ONCE a incrby n 2"), driver.cli("INCR n")]).toEqual([TWO, ONE]);
+    driver.passDeadlines(1);
+    expect(driver.cli("ONCE a INCRBY n 2")).toBe("(integer) 3");
+  });
+
+  it("repeats an error, so a delayed attempt cannot succeed later", () => {
+    const driver = new Driver();
+    expect(driver.cli("ONCE a FENCE door 1 INCR n")).toContain("FENCED");
+    expect(driver.cli("LOCK.TRY door ann 1000")).toBe(ONE);
+    expect(driver.cli("ONCE a FENCE door 1 INCR n")).toContain("FENCED");
+    expect(driver.cli("ONCE b FENCE door 1 INCR n")).toBe(ONE);
+  });
+
+  it("runs transactions and scripts, but not inside of them", () => {
+    const driver = new Driver();
+    for (const line of ["ONCE a TXN THEN 2 INCR n", "ONCE b EVAL \"return redis.call('INCR', 'n')\" 0"])
+      expect(driver.cli(line)).toBe(driver.cli(line));
+    for (const line of ["TXN THEN 4 ONCE c INCR n", "ONCE d ONCE d INCR n", "ONCE e USER.SET ann ALLOW all"])
+      expect(driver.cli(line)).toContain("cannot be run inside");
+    expect(driver.cli("GET n")).toBe('"2"');
+  });
+
+  it("treats the same words in another database as another command", () => {
+    const driver = new Driver();
+    driver.cli("ONCE a INCR n");
+    expect(JSON.stringify(driver.run("\0\x01", "ONCE", "a", "INCR", "n"))).toContain("another command");
+  });
+
+  it("gives a new user no id of a removed user with the same name", () => {
+    const { as } = withUsers();
+    as("root", "SET secret classified");
+    as("ann", "ONCE a GET secret");
+    as("root", "USER.DROP ann");
+    as("root", "USER.SET ann ALLOW session");
+    expect(as("ann", "ONCE a GET secret")).toContain("NOPERM");
+  });
+
+  it("refuses new ids above the quota of a user, and still repeats replies", () => {
+    const { as, driver } = withUsers({ config: { ...DEFAULT_CONFIG, onceBytesPerUserMax: 150 } });
+    expect([as("ann", "ONCE a PX 5 INCR n"), as("ann", "ONCE b INCR n")]).toEqual([ONE, TWO]);
+    expect(as("ann", "ONCE c INCR n")).toMatch(/^\(error\) OOM .* 150 bytes/);
+    expect([as("ann", "ONCE a INCR n"), as("bob", "ONCE c INCR n")]).toEqual([ONE, "(integer) 3"]);
+    driver.passDeadlines(5);
+    expect(as("ann", "ONCE c INCR n")).toBe("(integer) 4");
+  });
+
+  it("counts for the bytes of a tenant, and its ids end with the tenant", () => {
+    const { as, driver } = withUsers();
+    as("root", "TENANT.SET shop BYTES 150");
+    expect(as("cat", "ONCE a PING")).toBe("PONG");
+    expect(as("cat", "ONCE b PING")).toContain("OOM");
+    as("root", "USER.DROP cat");
+    expect(as("root", "TENANT.DROP shop")).toBe(ONE);
+    driver.passDeadlines(DEFAULT_CONFIG.onceKeepMs);
+    expect(driver.entries().filter(([key]) => /^(yr|x)/.test(key))).toEqual([]);
+  });
+
+  it("repeats replies and removes keys at maxmemory", () => {
+    const driver = new Driver();
+    driver.cli("ONCE a INCR n");
+    driver.cli("EVICTION.SET 1 noeviction");
+    expect(driver.cli("ONCE b INCR n")).toContain("OOM");
+    expect([driver.cli("ONCE a INCR n"), driver.cli("ONCE c DEL n")]).toEqual([ONE, ONE]);
+  });
+
+  it("undoes a command whose reply is too large to keep", () => {
+    const driver = new Driver();
+    driver.run("RPUSH", "list", "x".repeat(DEFAULT_CONFIG.onceReplyBytesMax));
+    expect(driver.cli("ONCE a LPOP list")).toContain("so the command is undone");
+    expect(driver.cli("ONCE a LLEN list")).toBe(ONE);
+  });
+
+  it.each([
+    ['ONCE "" PING', "1 to 256 bytes"],
+    [`ONCE ${"x".repeat(257)} PING`, "1 to 256 bytes"],
+    ["ONCE a PX 0 PING", "from 1 ms to 30 days"],
+    ["ONCE a PX 5", "syntax error"],
+  ])("refuses invalid arguments (%#)", (line, error) => expect(new Driver().cli(line)).toContain(error));
+});
