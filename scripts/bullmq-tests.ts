@@ -6,9 +6,9 @@ import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { endScope, isFree, startProcess } from "@quorate/test-kit";
+import { hasHaproxy, startHaproxy } from "@quorate/test-kit/haproxy";
 import { startProcessCluster } from "@quorate/test-kit/process-cluster";
-import { hasHaproxy, startHaproxy } from "../services/redis/test/programs/haproxy.ts";
-import { RollingKills } from "../services/redis/test/programs/rolling-kills.ts";
+import { RollingKills } from "@quorate/test-kit/rolling-kills";
 
 const USAGE = "use: npm run test:bullmq -- CLONE [--replicas N] [--kills] [FILE ...]";
 /** Most of the tests cannot use another port. */

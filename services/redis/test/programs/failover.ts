@@ -6,9 +6,9 @@ import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import type { StatusReport } from "@quorate/client/api";
 import { pause, RespClient, startProcess, waitUntil } from "@quorate/test-kit";
+import { hasHaproxy, startHaproxy } from "@quorate/test-kit/haproxy";
 import { type ProcessCluster, startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { expect } from "vitest";
-import { hasHaproxy, startHaproxy } from "./haproxy.ts";
 
 export const CLIENTS: string = fileURLToPath(new URL("clients/", import.meta.url));
 export const MODES: readonly string[] = hasHaproxy ? ["sentinel", "proxy"] : ["sentinel"];

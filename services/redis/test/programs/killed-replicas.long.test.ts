@@ -2,9 +2,9 @@
 // themselves, with Sentinel settings.
 import { pause } from "@quorate/test-kit";
 import { startProcessCluster } from "@quorate/test-kit/process-cluster";
+import { RollingKills } from "@quorate/test-kit/rolling-kills";
 import { Queue, Worker } from "bullmq";
 import { expect, it } from "vitest";
-import { RollingKills } from "./rolling-kills.ts";
 
 const JOBS = 10_000;
 const TIMEOUT_MS = 1_800_000;

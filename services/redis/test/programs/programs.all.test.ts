@@ -1,13 +1,13 @@
 // Programs for Redis, unmodified and behind HAProxy with one address: first quietly, then while a replica is killed every five
 // seconds.
 import { pause } from "@quorate/test-kit";
+import { hasHaproxy, startHaproxy } from "@quorate/test-kit/haproxy";
 import { type ProcessCluster, startProcessCluster } from "@quorate/test-kit/process-cluster";
+import { RollingKills } from "@quorate/test-kit/rolling-kills";
 import { beforeAll, describe, expect, it } from "vitest";
-import { hasHaproxy, startHaproxy } from "./haproxy.ts";
 import { NODE_PROGRAMS } from "./node-programs.ts";
 import { processPrograms } from "./process-programs.ts";
 import type { Program } from "./program.ts";
-import { RollingKills } from "./rolling-kills.ts";
 
 const COUNT = 20;
 /** Long enough for several kills. */

@@ -1,6 +1,6 @@
 // Kills replicas in turn while programs run. Each serves again before the next one is killed, so there is always a quorum.
-import { pause } from "@quorate/test-kit";
-import type { ProcessCluster } from "@quorate/test-kit/process-cluster";
+import { pause } from "./index.ts";
+import type { ProcessCluster } from "./process-cluster.ts";
 
 /** Long enough for the other replicas to notice. */
 const DOWN_MS = 300;

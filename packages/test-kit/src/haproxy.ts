@@ -2,10 +2,10 @@
 import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { freePorts, RespClient, startProcess, temporaryDirectory, waitUntil } from "@quorate/test-kit";
-import type { ProcessCluster } from "@quorate/test-kit/process-cluster";
+import { freePorts, RespClient, startProcess, temporaryDirectory, waitUntil } from "./index.ts";
+import type { ProcessCluster } from "./process-cluster.ts";
 
-const PAGE = new URL("../../../../docs/redis.md", import.meta.url);
+const PAGE = new URL("../../../docs/redis.md", import.meta.url);
 const BLOCK = /^```haproxy\n(.*?)^```$/ms;
 const SERVER = /^ +server r(\d) 127\.0\.0\.1:700\1 port 800\1\n/gm;
 
