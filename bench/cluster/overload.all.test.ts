@@ -64,7 +64,9 @@ it.each(scaled({ small: [3], all: [3], long: [3, 5] }))(
       for (const replies of await Promise.all(clients))
         for (const [text, count] of replies) texts.set(text, (texts.get(text) ?? 0) + count);
       expect(texts.get("+OK")).toBeGreaterThan(CONNECTIONS);
-      expect([...texts.keys()].filter((text) => text !== "+OK" && !text.startsWith("-OVERLOADED "))).toEqual([]);
+      expect([...texts.keys()].filter((text) => text !== "+OK" && !text.startsWith("-TRYAGAIN OVERLOADED "))).toEqual(
+        [],
+      );
       console.log(`${size} replicas: at most ${Math.round(highest)} MiB each`);
       expect(highest).toBeLessThan(MEMORY_MIB_MAX);
     } finally {

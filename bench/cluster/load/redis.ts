@@ -43,13 +43,13 @@ function reader({ redis: address }: Target): Reader {
 export type Reply = string | number | null | RespError | readonly Reply[];
 
 export class RespError {
-  /** The first word. */
+  /** The first word, or the reason after `TRYAGAIN`. */
   readonly code: string;
   readonly message: string;
 
   constructor(message: string) {
     this.message = message;
-    this.code = message.split(" ", 1)[0]!;
+    this.code = message.replace(/^TRYAGAIN /, "").split(" ", 1)[0]!;
   }
 }
 

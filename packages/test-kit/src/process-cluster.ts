@@ -294,7 +294,7 @@ export class ProcessCluster {
     let reply = "";
     const isAnswered = async (): Promise<boolean> => {
       reply = await client.run(...words);
-      return !reply.startsWith("-NOQUORUM");
+      return !reply.startsWith("-TRYAGAIN NOQUORUM");
     };
     await waitUntil(isAnswered, () => `a quorum: ${reply}`, this.#parts.readyMs);
     client.close();

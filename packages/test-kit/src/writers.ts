@@ -130,6 +130,6 @@ export class Writers {
       return { type: "ok", reply };
     }
     if (counts && this.errors.length < 10) this.errors.push(`r${replica + 1}: ${words[0]}: ${reply.value}`);
-    return { type: /^(NOQUORUM|OVERLOADED|LOADING) /.test(reply.value) ? "fail" : "info" };
+    return { type: /^(TRYAGAIN (NOQUORUM|OVERLOADED)|LOADING) /.test(reply.value) ? "fail" : "info" };
   }
 }

@@ -64,7 +64,7 @@ async function redis({ redis: address }: Shown["members"][number], ...words: rea
     if (client === undefined) return false;
     reply = await client.run(...words);
     client.close();
-    return !/^-(LOADING|NOQUORUM)/.test(reply);
+    return !/^-(LOADING|TRYAGAIN NOQUORUM)/.test(reply);
   };
   await waitUntil(serves, () => `${address}: ${reply}`, 60_000);
   return reply;

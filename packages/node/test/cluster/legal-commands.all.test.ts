@@ -236,7 +236,7 @@ class Writer {
       this.slowestMs = Math.max(this.slowestMs, performance.now() - began);
       return;
     }
-    if (!/^-(LOADING|NOQUORUM|REJECTED|INDETERMINATE|OVERLOADED)/.test(reply)) this.refusals.push(reply);
+    if (!/^-(LOADING|TRYAGAIN|INDETERMINATE)/.test(reply)) this.refusals.push(reply);
     client.close();
     throw new Error(reply);
   }

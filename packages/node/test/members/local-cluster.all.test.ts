@@ -38,7 +38,7 @@ it("a removed member refuses and disconnects its clients, says what it waits for
   // The new epoch needs r3.
   await cluster.stop(2);
   await call(leaving, "MEMBER.REMOVE", "r1", "FORCE");
-  expect(await popped).toMatch(/disconnected|^-NOQUORUM/);
+  expect(await popped).toMatch(/disconnected|^-TRYAGAIN NOQUORUM/);
   await waitUntil(() => leaving.status().servers[0]!.connections === 0, "the end of the connections");
   for (const [words, stale] of [
     [["SET", "a", "1"], false],

@@ -37,7 +37,7 @@ const RETRY_MS_MAX = 2000;
 const RETRIES = 12;
 
 /** Refusals after which the same command may succeed a little later. It was not applied. */
-const TEMPORARY = /^(NOQUORUM|OVERLOADED|LOADING|REJECTED|WINDOW) |; retry$/;
+const TEMPORARY = /^(TRYAGAIN|LOADING|WINDOW) |; retry$/;
 
 /** `counts` changes while the import runs. */
 export async function importRedis(options: ImportOptions, counts: ImportCounts): Promise<void> {

@@ -31,7 +31,7 @@ import {
   type WorkQueue,
 } from "@quorate/server";
 import { RedisHandler } from "../connection/handler.ts";
-import { error, OK, wrongArity } from "./replies.ts";
+import { error, markedForRetry, OK, wrongArity } from "./replies.ts";
 import { RequestParser } from "./request-parser.ts";
 import { type Protocol, writeReply } from "./resp-writer.ts";
 import type { Route, Router } from "./router.ts";
@@ -543,7 +543,7 @@ export class RedisClient implements ClientView {
 
   readonly #reply = (reply: Reply): void => {
     if (reply.kind === "error") countError(this.#host.statistics, reply.text);
-    this.#write(writeReply(reply, this.protocol));
+    this.#write(writeReply(markedForRetry(reply), this.protocol));
   };
 
   #write(text: ByteString): void {

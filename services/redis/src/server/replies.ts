@@ -22,6 +22,13 @@ export function map(entries: Readonly<Record<string, Reply>>): Reply {
 export const SYNTAX_ERROR: Reply = error("ERR syntax error");
 export const NOT_AN_INTEGER: Reply = error("ERR value is not an integer or out of range");
 
+/** The command was not applied, and may succeed a moment later. */
+const PASSING = /^(NOQUORUM|OVERLOADED|REJECTED) /;
+
+/** Clients such as go-redis repeat a command only after an error word that Redis has. */
+export const markedForRetry = (reply: Reply): Reply =>
+  reply.kind === "error" && PASSING.test(reply.text) ? error(`TRYAGAIN ${reply.text}`) : reply;
+
 export const unknownSubcommand = (command: string, subcommand: ByteString): Reply =>
   error(`ERR unknown subcommand '${subcommand.slice(0, 128)}'. Try ${command} HELP.`);
 

@@ -165,7 +165,7 @@ describe("a pop that waits for missing keys", () => {
   it("fails on a replica without a quorum", async () => {
     const { connect, replica } = await openTestServer();
     replica.refuse("no-quorum");
-    expect(await (await connect()).run("BLPOP", "missing", "0")).toMatch(/^-NOQUORUM/);
+    expect(await (await connect()).run("BLPOP", "missing", "0")).toMatch(/^-TRYAGAIN NOQUORUM/);
   });
 
   it.each([

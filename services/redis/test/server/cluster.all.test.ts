@@ -94,10 +94,10 @@ describe("Redis servers of a cluster", () => {
     const client = await connect(0);
     expect(await client.run("SET", "a", "1")).toBe("OK");
     cluster.links.isolate(0);
-    expect(await client.run("SET", "a", "2")).toMatch(/^-(NOQUORUM|INDETERMINATE) /);
+    expect(await client.run("SET", "a", "2")).toMatch(/^-(TRYAGAIN NOQUORUM|INDETERMINATE) /);
     const later = await connect(0);
-    await expect.poll(() => later.run("SET", "a", "3"), { timeout: 20_000 }).toMatch(/^-NOQUORUM /);
-    await expect.poll(() => later.run("GET", "a"), { timeout: 20_000 }).toMatch(/^-NOQUORUM /);
+    await expect.poll(() => later.run("SET", "a", "3"), { timeout: 20_000 }).toMatch(/^-TRYAGAIN NOQUORUM /);
+    await expect.poll(() => later.run("GET", "a"), { timeout: 20_000 }).toMatch(/^-TRYAGAIN NOQUORUM /);
     expect(await later.run("READ.MODE", "STALE")).toBe("OK");
     expect(await later.run("GET", "a")).toBe('"1"');
     const other = await connect(1);

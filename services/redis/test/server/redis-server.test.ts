@@ -144,22 +144,22 @@ describe("Redis server", () => {
     expect(await client.replies(3)).toEqual(["OK", "PONG", '"1"']);
     // Later, commands without a quorum are refused at once.
     replica.refuse("no-quorum");
-    expect(await client.run("SET", "a", "2")).toMatch(/^-NOQUORUM /);
-    expect(await (await connect()).run("SET", "a", "2")).toMatch(/^-NOQUORUM /);
+    expect(await client.run("SET", "a", "2")).toMatch(/^-TRYAGAIN NOQUORUM /);
+    expect(await (await connect()).run("SET", "a", "2")).toMatch(/^-TRYAGAIN NOQUORUM /);
   });
 
   it("refuses delayed commands after openingMs, and when it closes", async () => {
     const starting = await openTestServer({ makeAccess: beforeItServes, limits: { openingMs: 50 } });
     const client = await starting.connect();
     client.send(["SET", "a", "1"], ["PING"]);
-    expect(await client.replies(2)).toEqual([expect.stringMatching(/^-NOQUORUM /), "PONG"]);
+    expect(await client.replies(2)).toEqual([expect.stringMatching(/^-TRYAGAIN NOQUORUM /), "PONG"]);
     const stopping = await openTestServer({ makeAccess: beforeItServes, limits: { openingMs: 60_000 } });
     const other = await stopping.connect();
     other.send(["SET", "a", "1"]);
     await waitUntil(() => stopping.server.connections === 1);
     for (let turn = 0; turn < 20; turn++) await new Promise(setImmediate);
     const closed = stopping.server.close();
-    expect(await other.reply()).toMatch(/^-NOQUORUM /);
+    expect(await other.reply()).toMatch(/^-TRYAGAIN NOQUORUM /);
     await closed;
   });
 
@@ -419,9 +419,9 @@ describe("Redis server", () => {
     const { replica, connect } = await openTestServer();
     const client = await connect();
     const cases: [RefusalReason, RegExp][] = [
-      ["no-quorum", /^-NOQUORUM /],
-      ["overloaded", /^-OVERLOADED /],
-      ["recovering", /^-NOQUORUM /],
+      ["no-quorum", /^-TRYAGAIN NOQUORUM /],
+      ["overloaded", /^-TRYAGAIN OVERLOADED /],
+      ["recovering", /^-TRYAGAIN NOQUORUM /],
       ["too-large", /^-ERR .*16777216 bytes/],
     ];
     for (const [reason, pattern] of cases) {
@@ -476,7 +476,7 @@ describe("Redis server", () => {
       /^\["mode" "stale" "last-index" :1 "applied-index" :1 "age-ms" :(5\d{3}|6\d{3})\]$/,
     );
     await client.run("READ.MODE", "linearizable");
-    expect(await client.run("GET", "a")).toMatch(/^-NOQUORUM/);
+    expect(await client.run("GET", "a")).toMatch(/^-TRYAGAIN NOQUORUM/);
   });
 
   it("returns the fault bounds and the fields of a Redis primary in INFO", async () => {
