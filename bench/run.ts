@@ -12,6 +12,7 @@
 //   npm run bench -- evm               transactions beside EthereumJS, and the time of a step in the slowest contracts
 //   npm run bench -- compare           writes and reads beside etcd, three runs (`compare 1`: one run)
 //   npm run bench -- jobs              jobs of BullMQ beside a Redis server, three runs
+//   npm run bench -- files             small synced files in JuiceFS beside a Redis server, three runs
 //   npm run bench -- large             writes of 100 KiB; commands on 1,600 MiB in values of 8 MiB, beside Redis (`large 32`: 32 MiB)
 //   npm run bench -- medium            only the writes of 100 KiB
 //   npm run bench -- version PATH      small and large commands beside another version; PATH is its bundled command
@@ -88,6 +89,7 @@ const sections: Readonly<Record<string, (argument: string | undefined) => Promis
   },
   compare: (runs) => benchCompare(runs === undefined ? COMPARE_RUNS : Number(runs)),
   jobs: async (runs) => table(await benchJobs(runs === undefined ? COMPARE_RUNS : Number(runs))),
+  files: async (runs) => table(await (await import("./compare/files.ts")).benchFiles(Number(runs ?? COMPARE_RUNS))),
   large: async (mib) =>
     [await benchMediumValues(), await benchLargeValues(Number(mib ?? VALUE_MIB))].map(table).join("\n\n"),
   medium: async () => table(await benchMediumValues()),

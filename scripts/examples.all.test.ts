@@ -4,6 +4,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { atScale } from "@quorate/test-kit";
+import { installSeaweedfs } from "@quorate/test-kit/seaweedfs";
 import { describe, expect, it } from "vitest";
 import { checkAuction, checkJobRunner } from "./check-examples.ts";
 
@@ -63,6 +64,31 @@ describe("examples", () => {
   it("search: the index of the documentation answers while a replica is killed", () => {
     expect(runExample("search")).toMatch(/A replica is killed[\s\S]*«副本»[\s\S]*\.md: \d+/);
   });
+
+  it.runIf(atScale("long"))(
+    "retries: Python and Go count each retried INCR once while replicas are killed",
+    () => {
+      const output = runExample("retries", 900_000);
+      for (const name of ["Python", "Go"]) {
+        const lines = [
+          "the counter is 10000",
+          "ann is too late: FENCED",
+          "the vote is open, then approved; releases: 1",
+        ];
+        for (const line of lines) expect(output).toContain(`${name}: ${line}`);
+        expect(output).toMatch(new RegExp(`${name}: killed replicas: [1-9]`));
+      }
+    },
+    900_000,
+  );
+
+  it.runIf(atScale("long") && installSeaweedfs() !== undefined)(
+    "files: SeaweedFS lists and returns every file after kills of replicas",
+    () => {
+      expect(runExample("files", 900_000)).toMatch(/replicas were killed\nall files are listed/);
+    },
+    900_000,
+  );
 
   it("tell how to run each of them", () => {
     const folders = readdirSync(join(root, "examples"), { withFileTypes: true }).filter((entry) => entry.isDirectory());

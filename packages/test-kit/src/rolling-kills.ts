@@ -6,18 +6,21 @@ import type { ProcessCluster } from "./process-cluster.ts";
 const DOWN_MS = 300;
 /** Long enough for programs to connect again. */
 const UP_MS = 300;
-/** In the background, a replica is killed this often. Starting it takes CPU time from the tests. */
+/** Starting a replica takes CPU time from the tests. */
 const BACKGROUND_EVERY_MS = 5_000;
 
 export class RollingKills {
   readonly #cluster: ProcessCluster;
   readonly #victims: readonly number[];
+  readonly #everyMs: number;
   /** Replicas killed so far. */
   count = 0;
   #isStopping = false;
   #loop: Promise<void> = Promise.resolve();
 
-  constructor(cluster: ProcessCluster, victims: readonly number[]) {
+  /** In the background, a replica is killed every `everyMs`, or as soon as the one before serves again. */
+  constructor(cluster: ProcessCluster, victims: readonly number[], everyMs: number = BACKGROUND_EVERY_MS) {
+    this.#everyMs = everyMs;
     this.#cluster = cluster;
     this.#victims = victims;
   }
@@ -43,7 +46,7 @@ export class RollingKills {
 
   async #repeat(): Promise<void> {
     for (let turn = 0; !this.#isStopping; turn++) {
-      const every = pause(BACKGROUND_EVERY_MS);
+      const every = pause(this.#everyMs);
       await this.#restart(this.#victims[turn % this.#victims.length]!, UP_MS);
       if (!this.#isStopping) await every;
     }

@@ -1,7 +1,6 @@
 // Backups to SeaweedFS, and restores from there. The commands are those of docs/s3.md.
-import { spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer, request as httpRequest } from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
@@ -10,66 +9,25 @@ import { buffer } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
 import { S3Objects } from "@quorate/replica";
 import { sendToS3 } from "@quorate/replica/internals";
-import { atEnd, freePorts, RespClient, startProcess, temporaryDirectory, waitUntil } from "@quorate/test-kit";
+import { atEnd, freePorts, RespClient, temporaryDirectory, waitUntil } from "@quorate/test-kit";
+import { installSeaweedfs, S3_KEY as KEY, startSeaweedfs } from "@quorate/test-kit/seaweedfs";
 import { beforeAll, describe, expect, it, vi } from "vitest";
 import { start } from "../cli/run.ts";
 import { createFounders, formed, TOKENS, valueAt } from "../members/founders.ts";
 
 const ROOT = fileURLToPath(new URL("../../../..", import.meta.url));
-const TOOLS = join(ROOT, ".campaign/seaweedfs");
-const WEED = join(TOOLS, "bin/weed");
-if (!existsSync(WEED)) spawnSync("micromamba", ["create", "-y", "-q", "-p", TOOLS, "-c", "conda-forge", "seaweedfs"]);
-if (!existsSync(WEED)) console.warn("SeaweedFS is not installed: its tests are skipped");
+const WEED = installSeaweedfs();
 
 const MIB = 2 ** 20;
 const bucket = "backups";
-const KEY = { AWS_ACCESS_KEY_ID: "quorate", AWS_SECRET_ACCESS_KEY: "a/secret+key" };
 
-describe.runIf(existsSync(WEED))("with SeaweedFS", () => {
+describe.runIf(WEED !== undefined)("with SeaweedFS", () => {
   let endpoint: string;
   let objects: S3Objects;
 
   beforeAll(async () => {
-    const dir = temporaryDirectory("seaweedfs");
-    const credentials = [{ accessKey: KEY.AWS_ACCESS_KEY_ID, secretKey: KEY.AWS_SECRET_ACCESS_KEY }];
-    const identities = [{ name: "quorate", credentials, actions: ["Admin", "Read", "Write", "List"] }];
-    writeFileSync(join(dir, "s3.json"), JSON.stringify({ identities }));
-    const ports = await freePorts(8);
-    const listeners = ["master", "volume", "filer", "s3"].flatMap((name, at) => [
-      `-${name}.port=${ports[at]}`,
-      `-${name}.port.grpc=${ports[at + 4]}`,
-    ]);
-    const flags = [
-      "-ip=127.0.0.1",
-      "-ip.bind=127.0.0.1",
-      "-s3",
-      "-s3.config=s3.json",
-      "-s3.port.iceberg=0",
-      "-filer.localSocket=filer.sock",
-      "-s3.localSocket=s3.sock",
-    ];
-    const sizes = ["-master.volumeSizeLimitMB=256", "-volume.max=100", "-volume.minFreeSpace=0"];
-    // No flag moves these sockets, and a killed server leaves them.
-    const sockets = ["master", "volume", "filer", "s3"].map(
-      (name, at) => `/tmp/seaweedfs-${name}-grpc-${ports[at + 4]}.sock`,
-    );
-    atEnd(() => {
-      for (const path of sockets) rmSync(path, { force: true });
-    });
-    startProcess([WEED, "server", `-dir=${dir}`, "-master.telemetry=false", ...flags, ...sizes, ...listeners], {
-      cwd: dir,
-      env: { TMPDIR: dir },
-    });
-    endpoint = `http://127.0.0.1:${ports[3]}`;
+    endpoint = await startSeaweedfs(WEED!, { bucket });
     objects = new S3Objects({ endpoint, env: KEY });
-    const succeeds = (work: Promise<unknown>) =>
-      work.then(
-        () => true,
-        () => false,
-      );
-    const create = () => sendToS3({ method: "PUT", bucket, key: "" }, { endpoint, env: KEY });
-    await waitUntil(() => succeeds(create()), "the bucket", 240_000);
-    await waitUntil(() => succeeds(objects.write({ bucket, key: "probe" }, [randomBytes(MIB)])), "a volume", 240_000);
   }, 600_000);
 
   const keysIn = async (key: string) => (await objects.list({ bucket, key })).map((object) => object.key).sort();

@@ -1,0 +1,62 @@
+// SeaweedFS serves S3, and three replica processes store its metadata. Files are written while each replica is killed once.
+import assert from "node:assert/strict";
+import { buffer } from "node:stream/consumers";
+import { S3Objects } from "@quorate/replica";
+import { endScope, pause } from "@quorate/test-kit";
+import { startProcessCluster } from "@quorate/test-kit/process-cluster";
+import { RollingKills } from "@quorate/test-kit/rolling-kills";
+import { findSeaweedfs, INSTALL_SEAWEEDFS, S3_KEY, startSeaweedfs } from "@quorate/test-kit/seaweedfs";
+
+const bucket = "photos";
+const KILLS = 3;
+const ATTEMPTS = 30;
+
+const weed = findSeaweedfs();
+if (weed === undefined) {
+  console.error(`This example needs SeaweedFS. Put weed on the PATH, or run:\n\n  ${INSTALL_SEAWEEDFS.join(" ")}`);
+  process.exit(1);
+}
+
+const contentOf = (key: string): Buffer => Buffer.alloc(16_384, key);
+
+/** A failed PUT can leave an object that no listing shows, also after a second PUT. So remove the object first. */
+async function put(objects: S3Objects, key: string): Promise<void> {
+  const location = { bucket, key };
+  for (let attempt = 1; ; attempt++) {
+    try {
+      if (attempt > 1) await objects.remove(location);
+      await objects.write(location, [contentOf(key)]);
+      // The S3 client may have repeated the PUT by itself.
+      assert.equal((await objects.list(location)).length, 1);
+      return;
+    } catch (error) {
+      if (attempt === ATTEMPTS) throw error;
+      await pause(200);
+    }
+  }
+}
+
+try {
+  const cluster = await startProcessCluster({ replicas: 3 });
+  const addresses = cluster.serving.map((index) => `127.0.0.1:${cluster.redisPort(index)}`);
+  const filer = `[redis2_sentinel]\nenabled = true\naddresses = ${JSON.stringify(addresses)}\nmasterName = "quorate"\n`;
+  const objects = new S3Objects({ endpoint: await startSeaweedfs(weed, { bucket, filer }), env: S3_KEY });
+  console.log("SeaweedFS stores its metadata in three replicas");
+
+  const kills = new RollingKills(cluster, [0, 1, 2], 0);
+  const keys: string[] = [];
+  kills.start();
+  while (kills.count <= KILLS) {
+    keys.push(`album/${keys.length}.jpg`);
+    await put(objects, keys.at(-1)!);
+  }
+  await kills.stop();
+  console.log(`wrote ${keys.length} files while ${kills.count} replicas were killed`);
+
+  const listed = await objects.list({ bucket, key: "album/" });
+  assert.deepEqual(listed.map(({ key }) => key).sort(), keys.toSorted());
+  for (const object of listed) assert.deepEqual(await buffer(objects.read(object)), contentOf(object.key));
+  console.log("all files are listed, and have their contents");
+} finally {
+  await endScope();
+}

@@ -1,0 +1,49 @@
+// Runs retries.py and retries.go against three replica processes, and kills one replica after the other.
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { fileURLToPath } from "node:url";
+import { endScope, startProcess, temporaryDirectory } from "@quorate/test-kit";
+import { startProcessCluster } from "@quorate/test-kit/process-cluster";
+import { RollingKills } from "@quorate/test-kit/rolling-kills";
+
+const cwd = fileURLToPath(new URL(".", import.meta.url));
+const built = temporaryDirectory("retries");
+
+const LANGUAGES = [
+  {
+    name: "Python",
+    needs: "Python 3.10 or newer, with pip",
+    install: ["python3", "-m", "pip", "install", "--quiet", "--target", built, "-r", "requirements.txt"],
+    command: ["python3", "retries.py"],
+  },
+  { name: "Go", needs: "Go", install: ["go", "build", "-o", built, "."], command: [join(built, "retries")] },
+];
+
+const installed = LANGUAGES.filter(({ install: [program, ...args], name, needs }) => {
+  const { error, status, stderr } = spawnSync(program!, args, { cwd, encoding: "utf8" });
+  if (status === 0) return true;
+  console.error(`${name} is skipped. It needs ${needs}, and downloads its Redis client.\n${error?.message ?? stderr}`);
+  process.exitCode = 1;
+  return false;
+});
+
+try {
+  const cluster = await startProcessCluster({ replicas: 3 });
+  const addresses = cluster.serving.map((index) => `127.0.0.1:${cluster.redisPort(index)}`);
+  for (const { command, name } of installed) {
+    const kills = new RollingKills(cluster, [0, 1, 2], 0);
+    const env = { ...process.env, PYTHONPATH: built };
+    const child = startProcess([...command, ...addresses], { cwd, env, stdio: ["ignore", "pipe", "inherit"] });
+    createInterface(child.stdout!)
+      .on("line", (line) => console.log(`${name}: ${line}`))
+      .once("line", () => setTimeout(() => child.exitCode === null && kills.start(), 200));
+    assert.deepEqual(await once(child, "close"), [0, null]);
+    console.log(`${name}: killed replicas: ${kills.count}`);
+    await kills.stop();
+  }
+} finally {
+  await endScope();
+}
