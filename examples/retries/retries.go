@@ -21,18 +21,23 @@ const count, workers = 10_000, 100
 
 var replicas []*redis.Client
 
-// onceAs sends a command to random replicas until one answers. The cluster applies it once.
-func onceAs(id string, command ...any) *redis.Cmd {
+// send sends a command to random replicas until one answers.
+func send(command ...any) *redis.Cmd {
 	// Stop long before the cluster forgets the id.
 	deadline := time.Now().Add(2 * time.Minute)
 	for pause := 5 * time.Millisecond; ; pause = min(2*pause, time.Second) {
 		replica := replicas[mathrand.IntN(len(replicas))]
-		result := replica.Do(context.Background(), append([]any{"ONCE", id}, command...)...)
+		result := replica.Do(context.Background(), command...)
 		if isFinal(result.Err()) || time.Now().After(deadline) {
 			return result
 		}
 		time.Sleep(pause)
 	}
+}
+
+// The cluster applies the command once, however often it arrives.
+func onceAs(id string, command ...any) *redis.Cmd {
+	return send(append([]any{"ONCE", id}, command...)...)
 }
 
 func once(command ...any) *redis.Cmd { return onceAs(rand.Text(), command...) }
@@ -95,19 +100,19 @@ func fence() {
 	check(slices.Equal(must(once("LRANGE", "go:room", 0, -1).StringSlice()), []string{"bob"}), "ann has written")
 }
 
-// Without ONCE, a retry could open a second vote.
+// Without ONCE, a retry could open a second vote. A ballot is safe to repeat without it.
 func vote() {
 	must(once("PANEL.SET", "go:release", "VOTERS", "ann", "bob", "cy").Int())
 	id := must(once("VOTE.OPEN", "go:release", "ship it", 600_000, "THEN", 2, "INCR", "go:releases").Int())
-	first := must(once("VOTE.CAST", id, "ann", "yes").Text())
-	second := must(once("VOTE.CAST", id, "cy", "yes").Text())
+	first := must(send("VOTE.CAST", id, "ann", "yes").Text())
+	second := must(send("VOTE.CAST", id, "cy", "yes").Text())
 	fmt.Printf("the vote is %s, then %s; releases: %s\n", first, second, must(once("GET", "go:releases").Text()))
 }
 
 func main() {
 	logging.Disable()
 	for _, address := range os.Args[1:] {
-		// onceAs tries another replica instead.
+		// send tries another replica instead.
 		options := redis.Options{Addr: address, MaxRetries: -1, DialerRetries: 1, PoolSize: workers, ReadTimeout: 15 * time.Second}
 		replicas = append(replicas, redis.NewClient(&options))
 	}

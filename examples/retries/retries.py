@@ -19,14 +19,18 @@ replicas = [
 
 
 def once(*command, request_id=None):
-    """Sends a command to random replicas until one answers. The cluster applies it once."""
-    request_id = request_id or uuid.uuid4().hex
+    """The cluster applies the command once, however often it arrives."""
+    return send("ONCE", request_id or uuid.uuid4().hex, *command)
+
+
+def send(*command):
+    """Sends a command to random replicas until one answers."""
     # Stop long before the cluster forgets the id.
     deadline = time.monotonic() + 120
     pause = 0.005
     while True:
         try:
-            return random.choice(replicas).execute_command("ONCE", request_id, *command)
+            return random.choice(replicas).execute_command(*command)
         except (ConnectionError, TimeoutError, ResponseError) as error:
             is_final = isinstance(error, ResponseError) and not isinstance(error, TryAgainError)
             if (is_final and not str(error).startswith("INDETERMINATE")) or time.monotonic() > deadline:
@@ -62,8 +66,8 @@ except ResponseError as error:
     print(f"ann is too late: {error}")
 assert once("LRANGE", "python:room", 0, -1) == ["bob"]
 
-# Without ONCE, a retry could open a second vote.
+# Without ONCE, a retry could open a second vote. A ballot is safe to repeat without it.
 once("PANEL.SET", "python:release", "VOTERS", "ann", "bob", "cy")
 vote = once("VOTE.OPEN", "python:release", "ship it", 600_000, "THEN", 2, "INCR", "python:releases")
-states = [once("VOTE.CAST", vote, voter, "yes") for voter in ("ann", "cy")]
+states = [send("VOTE.CAST", vote, voter, "yes") for voter in ("ann", "cy")]
 print(f"the vote is {states[0]}, then {states[1]}; releases: {once('GET', 'python:releases')}")
