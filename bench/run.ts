@@ -13,6 +13,7 @@
 //   npm run bench -- evm               transactions beside EthereumJS, and the time of a step in the slowest contracts
 //   npm run bench -- compare           writes and reads beside etcd, three runs (`compare 1`: one run)
 //   npm run bench -- jobs              jobs of BullMQ beside a Redis server, three runs
+//   npm run bench -- files             small synced files in JuiceFS beside a Redis server, three runs
 //   npm run bench -- large             writes of 100 KiB; commands on 1,600 MiB in values of 8 MiB, beside Redis (`large 32`: 32 MiB)
 //   npm run bench -- medium            only the writes of 100 KiB
 //   npm run bench -- version PATH      small and large commands beside another version; PATH is its bundled command
@@ -91,6 +92,7 @@ const sections: Readonly<Record<string, (argument: string | undefined) => Promis
   },
   search: async (texts) => (await import("./micro/search.ts")).benchSearch(Number(texts ?? 100_000)),
   feeds: () => benchFeeds(),
+  files: async (runs) => (await import("./compare/files.ts")).benchFiles(Number(runs ?? COMPARE_RUNS)),
   storage: () => benchStorage(),
   evm: async () => {
     const { benchExecution, benchSteps } = await import("../packages/evm/test/programs/bench.ts");

@@ -49,6 +49,7 @@ const tasks = {
     const names = readdirSync(join(root, "examples")).filter((name) =>
       existsSync(join(root, "examples", name, "main.ts")),
     );
+    if (name === "") return listExamples(names);
     if (!names.includes(name)) fail(`unknown example ${JSON.stringify(name)}; use one of ${names.join(", ")}`, 2);
     return [node(join(root, "examples", name, "main.ts"), ...rest.slice(1))];
   },
@@ -100,6 +101,17 @@ const needs = {
     ...(LEDGER_EXAMPLES.get(rest[0]) ?? []),
   ],
 };
+
+/** Prints the title of each example's page. */
+function listExamples(names) {
+  const width = Math.max(...names.map((name) => name.length));
+  console.log("Run an example with: npm run example -- NAME\n");
+  for (const name of names) {
+    const [, title] = /^# (.*)/.exec(readFileSync(join(root, "examples", name, "README.md"), "utf8"));
+    console.log(`  ${name.padEnd(width)}   ${title}`);
+  }
+  return [];
+}
 
 /** Whether the command creates a ledger with stake, or calls its contract. */
 function usesStake() {
