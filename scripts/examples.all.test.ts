@@ -103,6 +103,14 @@ describe("examples", () => {
     900_000,
   );
 
+  it.runIf(atScale("long"))(
+    "edge: a site that was offline catches up in both directions, and no acknowledged reading is lost",
+    () => {
+      expect(runExample("edge", 900_000)).toMatch(/acknowledged 50000 readings[\s\S]*each reading once and in order/);
+    },
+    900_000,
+  );
+
   it.runIf(atScale("long") && installSeaweedfs() !== undefined)(
     "files: SeaweedFS lists and returns every file after kills of replicas",
     () => {

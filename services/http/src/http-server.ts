@@ -31,8 +31,8 @@ import { badRequest, HttpProblem, noSuchPath, problem, RefusalLog } from "./prob
 import { matchRoute, openApiDocument, type RouteMatch } from "./routes.ts";
 import { postToRoute, RouteClient } from "./service-routes.ts";
 import { ClientSocket } from "./socket.ts";
-import { Watches } from "./watches.ts";
 import { isTunnelPath, TunnelClient, tunnelAt } from "./tunnel.ts";
+import { Watches } from "./watches.ts";
 
 const STOPPING = "this replica is stopping; resume on another replica";
 
