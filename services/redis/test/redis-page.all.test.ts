@@ -70,6 +70,7 @@ describe("docs/redis.md", () => {
     ["itself", page, 12],
     ["docs/tenants.md", read("tenants.md"), 5],
     ["docs/users.md", read("users.md"), 3],
+    ["docs/retries.md", read("retries.md"), 1],
   ] as const)("shows what the examples print in %s", async ([, text, least]) => {
     const [ports, examples] = [await openCluster(), consoleExamples(text)];
     expect(examples.length).toBeGreaterThan(least);

@@ -15,6 +15,8 @@ const grows = ({ flags }: CommandDefinition): boolean => flags.includes("grows")
 const OWN = [
   "COUNTER.ADD",
   "ELECTION.STAND",
+  "FEED.CREATE",
+  "FEED.RESTART",
   "LOCK.TRY",
   "LOCK.WAIT",
   "PANEL.SET",
