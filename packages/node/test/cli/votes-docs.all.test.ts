@@ -1,4 +1,4 @@
-// Runs the examples of votes in the README and in docs/votes.md, on three replicas.
+// Runs the examples of votes in the README and in docs/votes.md, on five replicas, as `npm start` has.
 import { execFile, spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -20,6 +20,7 @@ const read = (path: string): string => readFileSync(new URL(`../../../../${path}
 async function runExamples(page: string): Promise<string> {
   const listen = { host: "127.0.0.1", port: 0 };
   const cluster = await createLocalCluster({
+    replicas: 5,
     durability: "memory",
     openServers: (replica) => openServers(replica, { redis: { listen }, http: { listen } }),
   });
