@@ -3,6 +3,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { type CertifiedHeader, encodeCall, type Handover, type ReceiptProof, toHex } from "@quorate/evm";
 import { type Artifact, errorIn, readArtifact } from "../artifacts.ts";
+import { TRANSACTION_BYTES_MAX } from "../module/commands.ts";
 import { BridgeError, openSender, type Payer, quantity, revertOf } from "./chain.ts";
 import { certifiedValue, committeeValue, DELIVER, type Gateway, HAND_OVER, RENEW } from "./gateway.ts";
 
@@ -18,6 +19,8 @@ const [PAUSE_MS_MIN, ROUND_PAUSE_MS_MAX, MESSAGE_PAUSE_MS_MAX] = [250, 30_000, 6
 const FAILURES_MAX = 10_000;
 /** A handover with 100 members needs less. */
 const FOLLOW_GAS = 2_000_000;
+/** The other fields of a transaction need less than 256 bytes. */
+const DATA_BYTES_MAX = TRANSACTION_BYTES_MAX - 256;
 
 const REMEDIES: Readonly<Record<string, string>> = {
   Expired: "no relayer has renewed the light client in time; its guardian must call revive, see docs/bridge.md",
@@ -190,7 +193,11 @@ export class Relayer {
     const hash = await this.#source.transactionOf(sequence);
     const proof = await this.#source.chain.request<ReceiptProof | null>("quorate_getReceiptProof", hash);
     if (proof === null) throw new BridgeError(`the transaction ${hash} has no receipt`);
-    return encodeCall(DELIVER, [sequence, certifiedValue(proof), proof.index, proof.receiptPath]);
+    const data = encodeCall(DELIVER, [sequence, certifiedValue(proof), proof.index, proof.receiptPath]);
+    // `eth_call` accepts more. A refused transaction would leave a gap in the nonces, and stop the later deliveries.
+    if (data.length > DATA_BYTES_MAX)
+      throw new BridgeError(`its proof has ${data.length} bytes, too many for a transaction; call repeatMessage`);
+    return data;
   }
 
   #postpone(sequence: number): number {

@@ -13,6 +13,7 @@ export const MODULE: Pick<Module, "name"> = { name: "ledger" };
 
 /** A transaction that needs more steps fails as out of gas. */
 export const EXECUTION_STEPS_MAX = 1_500_000;
+export const TRANSACTION_BYTES_MAX: number = 128 * 1024;
 
 export type Verb = "send" | "call" | "balance" | "query" | "follow" | "unfollow" | "follows" | "ready" | "attest";
 

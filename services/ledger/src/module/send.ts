@@ -27,7 +27,7 @@ import {
 } from "@quorate/machine";
 import { Accounts, applyChanges } from "./accounts.ts";
 import { emptyBlock, type Head, packOpenBlock, packTransaction, readHead, readOpenBlock } from "./blocks.ts";
-import { EXECUTION_STEPS_MAX } from "./commands.ts";
+import { EXECUTION_STEPS_MAX, TRANSACTION_BYTES_MAX } from "./commands.ts";
 import { hashOf, hexOf, packHex, packWord } from "./encoding.ts";
 import { errors } from "./errors.ts";
 import { blockAfter } from "./header.ts";
@@ -37,7 +37,6 @@ import { addPayer, isNext, NONCES_AHEAD_MAX, park, unpark, wake } from "./parkin
 import { noteEvents } from "./stake/changes.ts";
 import { rulesOf } from "./stake/rules.ts";
 
-const TRANSACTION_BYTES_MAX = 128 * 1024;
 /** Recovers the sender, and later makes the roots of the block. */
 const TRANSACTION_STEPS = 300;
 const LOOK_UP_STEPS = 20;

@@ -35,8 +35,14 @@ const TOKEN = artifactOf(
     uint256 public received;
     constructor() { _mint(msg.sender, 1e9); }
     function open() external { isOpen = true; }
+    // Makes a call in a receipt that is too large for a delivery.
+    function pad(address target, bytes calldata data) external {
+      (bool isDone,) = target.call(data);
+      require(isDone);
+      assembly { log0(0x10000, 0x20000) }
+    }
     function receiveMessage(bytes32, bytes calldata, bytes calldata) external returns (bytes4) {
-      require(isOpen);
+      require(isOpen && tx.gasprice == 0);
       received++;
       return msg.sig;
     }
@@ -44,6 +50,8 @@ const TOKEN = artifactOf(
 );
 const [HOME, AWAY] = [1337, 1338];
 const SEND = "sendMessage(bytes,bytes,bytes[])";
+const REPEAT = "repeatMessage(uint256,bytes,bytes,bytes)";
+const PAD = "pad(address,bytes)";
 const REVIVE = "revive(uint64,bytes32,uint64)";
 const TRUST_MS = 500 * UNBONDING;
 const payerOf = (secret: number) => ({ signer: new Signer(fromBigInt(BigInt(secret))), gasPriceMax: 0n });
@@ -311,8 +319,24 @@ describe("the relayer", () => {
     const running = relayer();
     await running.round();
     expect(warnings).toEqual([expect.stringContaining("message 1:")]);
-    const repeat = (payload: Hex) => outbox.call("repeatMessage(uint256,bytes,bytes,bytes)", [1, ...message, payload]);
+    const repeat = (payload: Hex) => outbox.call(REPEAT, [1, ...message, payload]);
     expect([repeat("0x02"), repeat("0x01")]).toEqual(["UnknownMessage", "ok"]);
+    pass(1000);
+    await running.round();
+    expect(recipient.view("received()")).toBe(1n);
+  });
+
+  it("delivers the messages after one whose receipt is too large, and that one after it is repeated", async () => {
+    const { away, minted, outbox, pass, relayer, token, transfer, warnings } = await bridge();
+    const recipient = Contract.deploy(away, TOKEN, "()");
+    recipient.call("open()");
+    const to = addressOn(AWAY, recipient.address);
+    expect(token.call(PAD, [outbox.address, toHex(encodeCall(SEND, [to, "0x", []]))])).toBe("ok");
+    transfer(3);
+    const running = relayer();
+    await running.round();
+    expect([minted(), warnings]).toEqual([3n, [expect.stringMatching(/^message 1: .*call repeatMessage/)]]);
+    expect(outbox.call(REPEAT, [1, addressOn(HOME, token.address), to, "0x"])).toBe("ok");
     pass(1000);
     await running.round();
     expect(recipient.view("received()")).toBe(1n);
