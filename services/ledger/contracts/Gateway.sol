@@ -40,6 +40,7 @@ contract Gateway is IERC7786GatewaySource {
     error WrongDestination();
     error UnknownMessage(uint256 sequence);
     error AlreadyDelivered(uint256 sequence);
+    error CallerHasCode();
     /// The message stays undelivered, so the delivery can be repeated.
     error RecipientFailed(address recipient, bytes reason);
 
@@ -70,6 +71,8 @@ contract Gateway is IERC7786GatewaySource {
 
     /// Puts a message into a new receipt: for one whose receipt is too large, or is no longer in the history.
     function repeatMessage(uint256 sequence, bytes calldata sender, bytes calldata recipient, bytes calldata payload) external {
+        // Relayers use the newest event. Code could put it into a receipt that is too large, and so block the message.
+        require(msg.sender == tx.origin && msg.sender.code.length == 0, CallerHasCode());
         require(sent[sequence].digest == keccak256(abi.encode(sender, recipient, payload)), UnknownMessage(sequence));
         sent[sequence].blockNumber = block.number;
         emit MessageRepeated(bytes32(sequence), sender, recipient, payload, 0, new bytes[](0));

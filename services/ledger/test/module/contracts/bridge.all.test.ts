@@ -1,4 +1,5 @@
 // The contracts of the bridge, and the relayer, between two machines.
+import { type Input, RLP } from "@ethereumjs/rlp";
 import {
   type AbiValue,
   type Address,
@@ -12,7 +13,9 @@ import {
   keccak,
   type ReceiptProof,
   Signer,
+  toBigInt,
   toHex,
+  typed,
 } from "@quorate/evm";
 import { printReply } from "@quorate/machine";
 import { waitUntil } from "@quorate/test-kit";
@@ -339,6 +342,27 @@ describe("the relayer", () => {
     expect(outbox.call(REPEAT, [1, addressOn(HOME, token.address), to, "0x"])).toBe("ok");
     pass(1000);
     await running.round();
+    expect(recipient.view("received()")).toBe(1n);
+  });
+
+  it("delivers a message that another account tries to repeat in a large receipt", async () => {
+    const { away, home, outbox, relayer, token } = await bridge();
+    const recipient = Contract.deploy(away, TOKEN, "()");
+    recipient.call("open()");
+    const to = addressOn(AWAY, recipient.address);
+    outbox.call(SEND, [to, "0x", []]);
+    const padded = [outbox.address, toHex(encodeCall(REPEAT, [1, addressOn(HOME, OWNER), to, "0x"]))];
+    token.call(PAD, padded);
+    // With EIP-7702, the sender of a transaction runs code too.
+    const { signer } = payerOf(999);
+    const signed = (type: number, fields: Input[]): Input[] => {
+      const bytes = fromHex(signer.sign(keccak(typed(type, RLP.encode(fields)))));
+      return [...fields, bytes[64]! - 27, toBigInt(bytes.subarray(0, 32)), toBigInt(bytes.subarray(32, 64))];
+    };
+    const call = [HOME, 0, 0, 0, 10_000_000, signer.address, 0, encodeCall(PAD, padded), []];
+    home.run("ETH.SEND", toHex(typed(4, RLP.encode(signed(4, [...call, [signed(5, [HOME, token.address, 1])]])))));
+    expect(home.rpc("eth_getCode", signer.address)).toContain(token.address.slice(2));
+    await relayer().round();
     expect(recipient.view("received()")).toBe(1n);
   });
 
