@@ -34,6 +34,9 @@ export class BridgeError extends Error {
   }
 }
 
+/** The transaction has run, so its gas is paid. */
+export class FailedTransaction extends BridgeError {}
+
 export const revertOf = (error: unknown): Hex | undefined => (error as { readonly data?: Hex } | undefined)?.data;
 
 export const quantity = (value: bigint | number): Hex => `0x${value.toString(16)}`;
@@ -81,7 +84,7 @@ export async function openSender(chain: Chain, chainId: number, { gasPriceMax, s
       const fees = { maxFeePerGas: price, maxPriorityFeePerGas: price, gas };
       const raw = signer.signTransaction({ ...fees, chainId: BigInt(chainId), nonce: nonce++, to, value: 0n, data });
       const { failure, revertReason } = await chain.run(raw);
-      if (failure !== undefined) throw new BridgeError(`the transaction has failed: ${failure}`, revertReason);
+      if (failure !== undefined) throw new FailedTransaction(`the transaction has failed: ${failure}`, revertReason);
     },
   };
 }

@@ -4,7 +4,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { type CertifiedHeader, encodeCall, type Handover, type ReceiptProof, toHex } from "@quorate/evm";
 import { type Artifact, errorIn, readArtifact } from "../artifacts.ts";
 import { TRANSACTION_BYTES_MAX } from "../module/commands.ts";
-import { BridgeError, openSender, type Payer, quantity, revertOf } from "./chain.ts";
+import { BridgeError, FailedTransaction, openSender, type Payer, quantity, revertOf } from "./chain.ts";
 import { certifiedValue, committeeValue, DELIVER, type Gateway, HAND_OVER, RENEW } from "./gateway.ts";
 
 const POLL_MS = 100;
@@ -15,7 +15,9 @@ const [NEW_MAX, OLD_MAX] = [32, 16];
 /** Between two searches from the first message on. They also find the messages that a replica has concealed. */
 const SWEEP_MS = 60_000;
 const [PAUSE_MS_MIN, ROUND_PAUSE_MS_MAX, MESSAGE_PAUSE_MS_MAX] = [250, 30_000, 600_000];
-/** Further messages that fail are tried in each search. */
+/** After a delivery that has failed at the relayer's cost. The pause doubles without a limit, which bounds that cost. */
+const LOSS_PAUSE_MS = 60_000;
+/** Further messages that fail at no cost are tried in each search. */
 const FAILURES_MAX = 10_000;
 /** A handover with 100 members needs less. */
 const FOLLOW_GAS = 2_000_000;
@@ -56,6 +58,7 @@ export interface Progress {
 interface Failure {
   readonly pauseMs: number;
   readonly dueAt: number;
+  readonly losses: number;
 }
 
 const longer = (pauseMs: number, max: number): number => Math.min(max, Math.max(PAUSE_MS_MIN, 2 * pauseMs));
@@ -177,10 +180,12 @@ export class Relayer {
         await sender.send(address, data, gas);
         attempts.delivered++;
       } catch (error) {
-        const isDuplicate = errorIn(this.#abi, revertOf(error))?.name === "AlreadyDelivered";
+        const refusal = errorIn(this.#abi, revertOf(error))?.name;
+        const isDuplicate = refusal === "AlreadyDelivered";
         attempts[isDuplicate ? "duplicate" : "failed"]++;
         if (isDuplicate) return;
-        const pauseMs = this.#postpone(sequence);
+        // A recipient can tell a simulation from a transaction.
+        const pauseMs = this.#postpone(sequence, error instanceof FailedTransaction && refusal !== "UnknownCommittee");
         problems.push(`message ${sequence}: ${this.#explain(error)}; trying again in ${pauseMs / 1000} s`);
       }
     };
@@ -200,11 +205,12 @@ export class Relayer {
     return data;
   }
 
-  #postpone(sequence: number): number {
-    const pauseMs = longer(this.#failures.get(sequence)?.pauseMs ?? 0, MESSAGE_PAUSE_MS_MAX);
+  #postpone(sequence: number, isLoss: boolean): number {
+    const { losses = 0, pauseMs: before = 0 } = this.#failures.get(sequence) ?? {};
+    const pauseMs = isLoss ? LOSS_PAUSE_MS * 2 ** losses : longer(before, MESSAGE_PAUSE_MS_MAX);
     const dueAt = this.#options.now() + pauseMs;
-    if (this.#failures.size >= FAILURES_MAX && !this.#failures.has(sequence)) return SWEEP_MS;
-    this.#failures.set(sequence, { pauseMs, dueAt });
+    if (!isLoss && this.#failures.size >= FAILURES_MAX && !this.#failures.has(sequence)) return SWEEP_MS;
+    this.#failures.set(sequence, { pauseMs, dueAt, losses: losses + Number(isLoss) });
     this.#sweep.dueAt = Math.min(this.#sweep.dueAt, dueAt);
     return pauseMs;
   }

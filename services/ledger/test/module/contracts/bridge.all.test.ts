@@ -57,7 +57,7 @@ const REPEAT = "repeatMessage(uint256,bytes,bytes,bytes)";
 const PAD = "pad(address,bytes)";
 const REVIVE = "revive(uint64,bytes32,uint64)";
 const TRUST_MS = 500 * UNBONDING;
-const payerOf = (secret: number) => ({ signer: new Signer(fromBigInt(BigInt(secret))), gasPriceMax: 0n });
+const payerOf = (secret: number) => ({ signer: new Signer(fromBigInt(BigInt(secret))), gasPriceMax: 1n });
 const OWNER = payerOf(OWNER_SECRET).signer.address;
 
 /** ERC-7930. */
@@ -364,6 +364,20 @@ describe("the relayer", () => {
     expect(home.rpc("eth_getCode", signer.address)).toContain(token.address.slice(2));
     await relayer().round();
     expect(recipient.view("received()")).toBe(1n);
+  });
+
+  it("pays ever more rarely for a recipient that accepts the simulation, and refuses the transaction", async () => {
+    const { away, chains, outbox, pass, relayer, warnings } = await bridge();
+    const recipient = Contract.deploy(away, TOKEN, "()");
+    recipient.call("open()");
+    outbox.call(SEND, [addressOn(AWAY, recipient.address), "0x", []]);
+    const { request } = chains[1];
+    chains[1].request = async (method, ...rest) =>
+      method === "eth_gasPrice" ? ("0x1" as never) : request(method, ...rest);
+    const running = relayer();
+    for (let at = 0; at < 8; at++, pass(60_000)) await running.round();
+    const pauses = warnings.map((text) => /RecipientFailed.* in (.*) s$/.exec(text)?.[1]);
+    expect(pauses).toEqual(["60", "120", "240", "480"]);
   });
 
   it("keeps the light client of an idle ledger alive, and reports its expiry", async () => {
