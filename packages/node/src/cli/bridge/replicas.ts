@@ -1,10 +1,12 @@
-// A ledger behind several replicas. They take turns, because each member has its own allowance of steps.
+// A ledger behind several replicas. They take turns, because a replica can lie, and each member has its own allowance of steps.
 import { type Chain, revertOf } from "@quorate/ledger/bridge";
 import type { Context } from "../io.ts";
 import { ledgerOf } from "../ledger-remote.ts";
 import { Remote, RemoteError } from "../remote.ts";
 
-/** For so long after a failure, a replica is asked last. */
+/** A delivery needs ten true answers in a row. With a turn for each request, one false replica would spoil each delivery. */
+const TURN_MS = 1000;
+/** For so long after it was unavailable, a replica is asked last. */
 const AVOID_MS = 10_000;
 
 /** `QUORATE_A_TOKEN` becomes `QUORATE_TOKEN`. One cluster never gets the secrets of the other one. */
@@ -20,17 +22,23 @@ export function ledgerBehind(urls: readonly string[], side: string, env: Context
     const remote = new Remote({ url }, environmentOf(side, env));
     return { ledger: ledgerOf(remote), signs: remote.signs, avoidedUntil: 0 };
   });
+  let turnEndsAt = 0;
   const inTurn = async <Result>(ask: (ledger: Chain) => Promise<Result>): Promise<Result> => {
-    replicas.push(replicas.shift()!);
     const now = performance.now();
+    if (now >= turnEndsAt) {
+      replicas.push(replicas.shift()!);
+      turnEndsAt = now + TURN_MS;
+    }
     const errors: RemoteError[] = [];
     for (const replica of replicas.toSorted((a, b) => Number(a.avoidedUntil > now) - Number(b.avoidedUntil > now))) {
       try {
         return await ask(replica.ledger);
       } catch (error) {
         if (revertOf(error) !== undefined) throw error;
-        replica.avoidedUntil = performance.now() + AVOID_MS;
-        errors.push(error instanceof RemoteError ? error : new RemoteError("failed", (error as Error).message));
+        const failure = error instanceof RemoteError ? error : new RemoteError("failed", (error as Error).message);
+        // All honest replicas refuse a wrong request. To avoid them would give all turns to a false one.
+        if (failure.code !== "failed") replica.avoidedUntil = performance.now() + AVOID_MS;
+        errors.push(failure);
       }
     }
     // A replica that has answered says more than one that is down.

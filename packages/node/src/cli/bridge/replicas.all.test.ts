@@ -1,0 +1,54 @@
+// The order in which a relayer asks the replicas of a cluster.
+import { afterEach, beforeEach, expect, it, vi } from "vitest";
+import { ledgerBehind } from "./replicas.ts";
+
+const NAMES = ["a", "b", "c", "d"];
+let now = 0;
+
+beforeEach(() => void vi.spyOn(performance, "now").mockImplementation(() => now));
+
+afterEach(() => {
+  vi.restoreAllMocks();
+  vi.unstubAllGlobals();
+});
+
+/** Each replica answers with its name, unless it has an error for the method. */
+function ledgerWith(errorOf: (name: string, method: string) => number | undefined) {
+  vi.stubGlobal("fetch", async (url: string, { body }: { body: string }) => {
+    const name = new URL(url).hostname;
+    const code = errorOf(name, JSON.parse(body).method);
+    return Response.json(code === undefined ? { result: name } : { error: { code, message: "refused" } });
+  });
+  const ledger = ledgerBehind(
+    NAMES.map((name) => `http://${name}`),
+    "A",
+    {},
+  );
+  /** The replicas that answer the five requests for one proof, in each of four seconds. */
+  const turns = async (): Promise<string[]> => {
+    const found: string[] = [];
+    for (; found.length < 4; now += 1000) {
+      const names = new Set<string>();
+      for (let at = 0; at < 5; at++) names.add(await ledger.request("read"));
+      found.push([...names].join(""));
+    }
+    return found.sort();
+  };
+  return { ledger, turns };
+}
+
+it("consecutive requests reach one replica, so a false replica cannot spoil each proof", async () => {
+  expect(await ledgerWith(() => undefined).turns()).toEqual(NAMES);
+});
+
+it("a replica that accepts a request that the others refuse does not get all further requests", async () => {
+  const { ledger, turns } = ledgerWith((name, method) => (method === "wrong" && name !== "a" ? -32000 : undefined));
+  expect(await ledger.request("wrong")).toBe("a");
+  expect(await turns()).toEqual(NAMES);
+});
+
+it("a replica without a quorum is asked last", async () => {
+  let asked = 0;
+  const { turns } = ledgerWith((name) => (name === "b" && ++asked > 0 ? -32603 : undefined));
+  expect([await turns(), asked]).toEqual([["a", "c", "c", "d"], 1]);
+});
