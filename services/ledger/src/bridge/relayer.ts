@@ -105,6 +105,8 @@ export class Relayer {
   async round(): Promise<boolean> {
     const [{ progress }, target] = [this, this.#target];
     const sent = await this.#source.count("sent");
+    // A replica has reported too many messages, so only a search finds the new ones.
+    if (sent !== progress.sent && sent < this.#next) this.#sweep.dueAt = 0;
     const isBehind = this.#next <= sent || this.#sweep.next !== undefined;
     if (isBehind || this.#options.now() >= this.#followAt) await this.#follow();
     const fresh = await target.undelivered(this.#next, sent, NEW_MAX);
@@ -161,8 +163,9 @@ export class Relayer {
     sweep.next = next > last ? undefined : next;
     for (const [sequence, { dueAt }] of this.#failures) {
       if (sequence < first || sequence >= next) continue;
-      if (!found.includes(sequence)) this.#failures.delete(sequence);
-      else if (dueAt > now) sweep.dueAt = Math.min(sweep.dueAt, dueAt);
+      // Also for a message that is due now, because this round can fail before its attempt.
+      if (found.includes(sequence)) sweep.dueAt = Math.min(sweep.dueAt, dueAt);
+      else this.#failures.delete(sequence);
     }
     return found.filter((sequence) => (this.#failures.get(sequence)?.dueAt ?? 0) <= now);
   }

@@ -380,6 +380,32 @@ describe("the relayer", () => {
     expect(pauses).toEqual(["60", "120", "240", "480"]);
   });
 
+  it.each([
+    ["a replica has reported too many messages", 0, "eth_call", async () => word(1000)],
+    ["the round of its second attempt has failed", 1, "eth_gasPrice", () => Promise.reject(new Error("NOQUORUM"))],
+  ] as const)("delivers a message within a second after %s", async (_, side, failing, answer) => {
+    const { away, chains, outbox, pass, relayer } = await bridge();
+    const [recipient, running, { request }] = [Contract.deploy(away, TOKEN, "()"), relayer(), chains[side]];
+    const send = () => outbox.call(SEND, [addressOn(AWAY, recipient.address), "0x", []]);
+    const round = async (): Promise<void> => {
+      await running.round().catch(() => undefined);
+      pass(250);
+    };
+    if (side === 1) send();
+    await round();
+    chains[side].request = (method, ...rest) => {
+      if (method !== failing) return request(method, ...rest);
+      chains[side].request = request;
+      return answer() as never;
+    };
+    await round();
+    await round();
+    if (side === 0) send();
+    recipient.call("open()");
+    for (let at = 0; at < 4; at++) await round();
+    expect(recipient.view("received()")).toBe(1n);
+  });
+
   it("keeps the light client of an idle ledger alive, and reports its expiry", async () => {
     const { away, home, light, pass, relayer, warnings } = await bridge();
     const running = relayer();
