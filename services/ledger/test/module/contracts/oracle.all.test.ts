@@ -75,3 +75,12 @@ it("the oracle refuses too few, repeated, foreign, altered and old reports", () 
   expect(() => deploy(reporters.slice(0, 4), 2)).toThrow("InvalidReporters");
   expect(() => deploy([stranger, stranger, stranger], 1)).toThrow("InvalidReporters");
 });
+
+it("a false reporter can keep an honest price in use for twice the age limit, and no longer", () => {
+  const [old, fresh] = [report(reporters[0]!, 100n, { age: MAX_AGE }), report(reporters[1]!, 50n)];
+  expect(submit(old, fresh, report(reporters[2]!, 100n))).toBe("ok");
+  driver.time += 1000 * MAX_AGE;
+  expect(oracle.view("latestAnswer()")).toBe(100n);
+  driver.time += 1000;
+  expect(oracle.call("latestAnswer()")).toBe("StalePrice");
+});
