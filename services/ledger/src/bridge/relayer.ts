@@ -3,7 +3,8 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { type CertifiedHeader, encodeCall, type Handover, type ReceiptProof, toHex } from "@quorate/evm";
 import { type Artifact, errorIn, readArtifact } from "../artifacts.ts";
-import { BridgeError, openSender, type Payer, quantity, revertOf } from "./chain.ts";
+import { TRANSACTION_BYTES_MAX } from "../module/commands.ts";
+import { BridgeError, FailedTransaction, openSender, type Payer, quantity, revertOf } from "./chain.ts";
 import { certifiedValue, committeeValue, DELIVER, type Gateway, HAND_OVER, RENEW } from "./gateway.ts";
 
 const POLL_MS = 100;
@@ -14,10 +15,14 @@ const [NEW_MAX, OLD_MAX] = [32, 16];
 /** Between two searches from the first message on. They also find the messages that a replica has concealed. */
 const SWEEP_MS = 60_000;
 const [PAUSE_MS_MIN, ROUND_PAUSE_MS_MAX, MESSAGE_PAUSE_MS_MAX] = [250, 30_000, 600_000];
-/** Further messages that fail are tried in each search. */
+/** After a delivery that has failed at the relayer's cost. The pause doubles without a limit, which bounds that cost. */
+const LOSS_PAUSE_MS = 60_000;
+/** Further messages that fail at no cost are tried in each search. */
 const FAILURES_MAX = 10_000;
 /** A handover with 100 members needs less. */
 const FOLLOW_GAS = 2_000_000;
+/** The other fields of a transaction need less than 256 bytes. */
+const DATA_BYTES_MAX = TRANSACTION_BYTES_MAX - 256;
 
 const REMEDIES: Readonly<Record<string, string>> = {
   Expired: "no relayer has renewed the light client in time; its guardian must call revive, see docs/bridge.md",
@@ -53,6 +58,7 @@ export interface Progress {
 interface Failure {
   readonly pauseMs: number;
   readonly dueAt: number;
+  readonly losses: number;
 }
 
 const longer = (pauseMs: number, max: number): number => Math.min(max, Math.max(PAUSE_MS_MIN, 2 * pauseMs));
@@ -99,6 +105,8 @@ export class Relayer {
   async round(): Promise<boolean> {
     const [{ progress }, target] = [this, this.#target];
     const sent = await this.#source.count("sent");
+    // A replica has reported too many messages, so only a search finds the new ones.
+    if (sent !== progress.sent && sent < this.#next) this.#sweep.dueAt = 0;
     const isBehind = this.#next <= sent || this.#sweep.next !== undefined;
     if (isBehind || this.#options.now() >= this.#followAt) await this.#follow();
     const fresh = await target.undelivered(this.#next, sent, NEW_MAX);
@@ -155,8 +163,9 @@ export class Relayer {
     sweep.next = next > last ? undefined : next;
     for (const [sequence, { dueAt }] of this.#failures) {
       if (sequence < first || sequence >= next) continue;
-      if (!found.includes(sequence)) this.#failures.delete(sequence);
-      else if (dueAt > now) sweep.dueAt = Math.min(sweep.dueAt, dueAt);
+      // Also for a message that is due now, because this round can fail before its attempt.
+      if (found.includes(sequence)) sweep.dueAt = Math.min(sweep.dueAt, dueAt);
+      else this.#failures.delete(sequence);
     }
     return found.filter((sequence) => (this.#failures.get(sequence)?.dueAt ?? 0) <= now);
   }
@@ -174,10 +183,12 @@ export class Relayer {
         await sender.send(address, data, gas);
         attempts.delivered++;
       } catch (error) {
-        const isDuplicate = errorIn(this.#abi, revertOf(error))?.name === "AlreadyDelivered";
+        const refusal = errorIn(this.#abi, revertOf(error))?.name;
+        const isDuplicate = refusal === "AlreadyDelivered";
         attempts[isDuplicate ? "duplicate" : "failed"]++;
         if (isDuplicate) return;
-        const pauseMs = this.#postpone(sequence);
+        // A recipient can tell a simulation from a transaction.
+        const pauseMs = this.#postpone(sequence, error instanceof FailedTransaction && refusal !== "UnknownCommittee");
         problems.push(`message ${sequence}: ${this.#explain(error)}; trying again in ${pauseMs / 1000} s`);
       }
     };
@@ -190,14 +201,19 @@ export class Relayer {
     const hash = await this.#source.transactionOf(sequence);
     const proof = await this.#source.chain.request<ReceiptProof | null>("quorate_getReceiptProof", hash);
     if (proof === null) throw new BridgeError(`the transaction ${hash} has no receipt`);
-    return encodeCall(DELIVER, [sequence, certifiedValue(proof), proof.index, proof.receiptPath]);
+    const data = encodeCall(DELIVER, [sequence, certifiedValue(proof), proof.index, proof.receiptPath]);
+    // `eth_call` accepts more. A refused transaction would leave a gap in the nonces, and stop the later deliveries.
+    if (data.length > DATA_BYTES_MAX)
+      throw new BridgeError(`its proof has ${data.length} bytes, too many for a transaction; call repeatMessage`);
+    return data;
   }
 
-  #postpone(sequence: number): number {
-    const pauseMs = longer(this.#failures.get(sequence)?.pauseMs ?? 0, MESSAGE_PAUSE_MS_MAX);
+  #postpone(sequence: number, isLoss: boolean): number {
+    const { losses = 0, pauseMs: before = 0 } = this.#failures.get(sequence) ?? {};
+    const pauseMs = isLoss ? LOSS_PAUSE_MS * 2 ** losses : longer(before, MESSAGE_PAUSE_MS_MAX);
     const dueAt = this.#options.now() + pauseMs;
-    if (this.#failures.size >= FAILURES_MAX && !this.#failures.has(sequence)) return SWEEP_MS;
-    this.#failures.set(sequence, { pauseMs, dueAt });
+    if (!isLoss && this.#failures.size >= FAILURES_MAX && !this.#failures.has(sequence)) return SWEEP_MS;
+    this.#failures.set(sequence, { pauseMs, dueAt, losses: losses + Number(isLoss) });
     this.#sweep.dueAt = Math.min(this.#sweep.dueAt, dueAt);
     return pauseMs;
   }

@@ -1,4 +1,5 @@
 // The contracts of the bridge, and the relayer, between two machines.
+import { type Input, RLP } from "@ethereumjs/rlp";
 import {
   type AbiValue,
   type Address,
@@ -12,7 +13,9 @@ import {
   keccak,
   type ReceiptProof,
   Signer,
+  toBigInt,
   toHex,
+  typed,
 } from "@quorate/evm";
 import { printReply } from "@quorate/machine";
 import { waitUntil } from "@quorate/test-kit";
@@ -35,8 +38,14 @@ const TOKEN = artifactOf(
     uint256 public received;
     constructor() { _mint(msg.sender, 1e9); }
     function open() external { isOpen = true; }
+    // Makes a call in a receipt that is too large for a delivery.
+    function pad(address target, bytes calldata data) external {
+      (bool isDone,) = target.call(data);
+      require(isDone);
+      assembly { log0(0x10000, 0x20000) }
+    }
     function receiveMessage(bytes32, bytes calldata, bytes calldata) external returns (bytes4) {
-      require(isOpen);
+      require(isOpen && tx.gasprice == 0);
       received++;
       return msg.sig;
     }
@@ -44,9 +53,11 @@ const TOKEN = artifactOf(
 );
 const [HOME, AWAY] = [1337, 1338];
 const SEND = "sendMessage(bytes,bytes,bytes[])";
+const REPEAT = "repeatMessage(uint256,bytes,bytes,bytes)";
+const PAD = "pad(address,bytes)";
 const REVIVE = "revive(uint64,bytes32,uint64)";
 const TRUST_MS = 500 * UNBONDING;
-const payerOf = (secret: number) => ({ signer: new Signer(fromBigInt(BigInt(secret))), gasPriceMax: 0n });
+const payerOf = (secret: number) => ({ signer: new Signer(fromBigInt(BigInt(secret))), gasPriceMax: 1n });
 const OWNER = payerOf(OWNER_SECRET).signer.address;
 
 /** ERC-7930. */
@@ -311,10 +322,87 @@ describe("the relayer", () => {
     const running = relayer();
     await running.round();
     expect(warnings).toEqual([expect.stringContaining("message 1:")]);
-    const repeat = (payload: Hex) => outbox.call("repeatMessage(uint256,bytes,bytes,bytes)", [1, ...message, payload]);
+    const repeat = (payload: Hex) => outbox.call(REPEAT, [1, ...message, payload]);
     expect([repeat("0x02"), repeat("0x01")]).toEqual(["UnknownMessage", "ok"]);
     pass(1000);
     await running.round();
+    expect(recipient.view("received()")).toBe(1n);
+  });
+
+  it("delivers the messages after one whose receipt is too large, and that one after it is repeated", async () => {
+    const { away, minted, outbox, pass, relayer, token, transfer, warnings } = await bridge();
+    const recipient = Contract.deploy(away, TOKEN, "()");
+    recipient.call("open()");
+    const to = addressOn(AWAY, recipient.address);
+    expect(token.call(PAD, [outbox.address, toHex(encodeCall(SEND, [to, "0x", []]))])).toBe("ok");
+    transfer(3);
+    const running = relayer();
+    await running.round();
+    expect([minted(), warnings]).toEqual([3n, [expect.stringMatching(/^message 1: .*call repeatMessage/)]]);
+    expect(outbox.call(REPEAT, [1, addressOn(HOME, token.address), to, "0x"])).toBe("ok");
+    pass(1000);
+    await running.round();
+    expect(recipient.view("received()")).toBe(1n);
+  });
+
+  it("delivers a message that another account tries to repeat in a large receipt", async () => {
+    const { away, home, outbox, relayer, token } = await bridge();
+    const recipient = Contract.deploy(away, TOKEN, "()");
+    recipient.call("open()");
+    const to = addressOn(AWAY, recipient.address);
+    outbox.call(SEND, [to, "0x", []]);
+    const padded = [outbox.address, toHex(encodeCall(REPEAT, [1, addressOn(HOME, OWNER), to, "0x"]))];
+    token.call(PAD, padded);
+    // With EIP-7702, the sender of a transaction runs code too.
+    const { signer } = payerOf(999);
+    const signed = (type: number, fields: Input[]): Input[] => {
+      const bytes = fromHex(signer.sign(keccak(typed(type, RLP.encode(fields)))));
+      return [...fields, bytes[64]! - 27, toBigInt(bytes.subarray(0, 32)), toBigInt(bytes.subarray(32, 64))];
+    };
+    const call = [HOME, 0, 0, 0, 10_000_000, signer.address, 0, encodeCall(PAD, padded), []];
+    home.run("ETH.SEND", toHex(typed(4, RLP.encode(signed(4, [...call, [signed(5, [HOME, token.address, 1])]])))));
+    expect(home.rpc("eth_getCode", signer.address)).toContain(token.address.slice(2));
+    await relayer().round();
+    expect(recipient.view("received()")).toBe(1n);
+  });
+
+  it("pays ever more rarely for a recipient that accepts the simulation, and refuses the transaction", async () => {
+    const { away, chains, outbox, pass, relayer, warnings } = await bridge();
+    const recipient = Contract.deploy(away, TOKEN, "()");
+    recipient.call("open()");
+    outbox.call(SEND, [addressOn(AWAY, recipient.address), "0x", []]);
+    const { request } = chains[1];
+    chains[1].request = async (method, ...rest) =>
+      method === "eth_gasPrice" ? ("0x1" as never) : request(method, ...rest);
+    const running = relayer();
+    for (let at = 0; at < 8; at++, pass(60_000)) await running.round();
+    const pauses = warnings.map((text) => /RecipientFailed.* in (.*) s$/.exec(text)?.[1]);
+    expect(pauses).toEqual(["60", "120", "240", "480"]);
+  });
+
+  it.each([
+    ["a replica has reported too many messages", 0, "eth_call", async () => word(1000)],
+    ["the round of its second attempt has failed", 1, "eth_gasPrice", () => Promise.reject(new Error("NOQUORUM"))],
+  ] as const)("delivers a message within a second after %s", async (_, side, failing, answer) => {
+    const { away, chains, outbox, pass, relayer } = await bridge();
+    const [recipient, running, { request }] = [Contract.deploy(away, TOKEN, "()"), relayer(), chains[side]];
+    const send = () => outbox.call(SEND, [addressOn(AWAY, recipient.address), "0x", []]);
+    const round = async (): Promise<void> => {
+      await running.round().catch(() => undefined);
+      pass(250);
+    };
+    if (side === 1) send();
+    await round();
+    chains[side].request = (method, ...rest) => {
+      if (method !== failing) return request(method, ...rest);
+      chains[side].request = request;
+      return answer() as never;
+    };
+    await round();
+    await round();
+    if (side === 0) send();
+    recipient.call("open()");
+    for (let at = 0; at < 4; at++) await round();
     expect(recipient.view("received()")).toBe(1n);
   });
 
