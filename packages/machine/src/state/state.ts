@@ -223,8 +223,8 @@ export class State {
     this.select(one);
     this.#replace(second);
     this.projections.attachJournals(ofOne);
-    this.select(other);
-    this.projections.attachJournals(ofOther);
+    // The order of selections is part of the state, and must stay that of feature level 1.
+    if (ofOther.length > 0) this.visit(other, () => this.projections.attachJournals(ofOther));
     this.select(current);
   }
 
