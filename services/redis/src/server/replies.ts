@@ -25,9 +25,12 @@ export const NOT_AN_INTEGER: Reply = error("ERR value is not an integer or out o
 /** The command was not applied, and may succeed a moment later. */
 const PASSING = /^(NOQUORUM|OVERLOADED|REJECTED) /;
 
-/** Clients such as go-redis repeat a command only after an error word that Redis has. */
+/**
+ * Clients such as go-redis repeat a command only after an error word that Redis has. A script can return any text after it has written,
+ * so the id decides for errors of the machine.
+ */
 export const markedForRetry = (reply: Reply): Reply =>
-  reply.kind === "error" && PASSING.test(reply.text) ? error(`TRYAGAIN ${reply.text}`) : reply;
+  reply.kind === "error" && PASSING.test(reply.id ?? reply.text) ? error(`TRYAGAIN ${reply.text}`) : reply;
 
 export const unknownSubcommand = (command: string, subcommand: ByteString): Reply =>
   error(`ERR unknown subcommand '${subcommand.slice(0, 128)}'. Try ${command} HELP.`);

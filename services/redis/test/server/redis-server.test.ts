@@ -435,6 +435,13 @@ describe("Redis server", () => {
     expect(await client.end()).toBe("");
   });
 
+  it("does not ask a client to repeat a script that has written and returns an error", async () => {
+    const client = await (await openTestServer()).connect();
+    const script = "redis.call('INCR', 'n') return redis.error_reply('REJECTED over the limit')";
+    expect(await client.run("EVAL", script, "0")).toBe("-REJECTED over the limit");
+    expect(await client.run("GET", "n")).toBe('"1"');
+  });
+
   it("refuses a value above 8 MiB", async () => {
     const { connect } = await openTestServer();
     const client = await connect();
