@@ -151,6 +151,7 @@ export {
   tenantPrefix,
   withoutTenant,
 } from "./state/databases.ts";
+export { spareBytes } from "./state/eviction.ts";
 export { DOCUMENT, type KeyEntry } from "./state/headers.ts";
 export { EVICTION_POLICIES, recentUses, useOrder } from "./state/key-uses.ts";
 export { type Collection, EXPIRE_AT_MAX, Keyspace, keyBytes } from "./state/keyspace.ts";

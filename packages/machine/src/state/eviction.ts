@@ -7,6 +7,7 @@ import type { Millis } from "@quorate/core";
 import { ByteMap } from "../bytes/byte-map.ts";
 import type { ByteString } from "../bytes/byte-string.ts";
 import type { Random } from "../commands/random.ts";
+import { BYTES_TOLERANCE } from "../tenants/tenants.ts";
 import type { KeyEntry } from "./headers.ts";
 import { EVICTION_POLICIES, type ReadCounts, recentUses } from "./key-uses.ts";
 import { LEASES } from "./keyspace.ts";
@@ -34,6 +35,18 @@ export function dataBytes(meta: Meta): number {
   let bytes = meta.dataBytes;
   for (const database of meta.databases.all.values()) bytes += database.dataBytes;
   return bytes;
+}
+
+/**
+ * For data that grows after the checks of a command, such as the notes of a journal: what the current database may still take, with
+ * the tolerance above the limit of the cluster and above the quota of its tenant.
+ */
+export function spareBytes({ meta, tenants }: State): number {
+  const quota = tenants.at(meta.database)?.bytes ?? 0;
+  return Math.min(
+    quota === 0 ? Infinity : BYTES_TOLERANCE * quota - tenants.usageOf(meta.database).bytes,
+    meta.dataBytesMax === 0 ? Infinity : BYTES_TOLERANCE * meta.dataBytesMax - dataBytes(meta),
+  );
 }
 
 const excessBytes = (meta: Meta): number => EMPTY_BYTES + dataBytes(meta) - meta.dataBytesMax;

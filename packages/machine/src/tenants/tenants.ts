@@ -34,7 +34,7 @@ export const TENANTS_MAX = 256;
 /** A tenant can save the steps of so much time. */
 const SAVED_MS = 1000;
 /** Commands that do not count as adding data, such as XREADGROUP, may exceed the quota of bytes up to this factor. */
-const BYTES_TOLERANCE = 2;
+export const BYTES_TOLERANCE = 2;
 
 const CREATED = "yc";
 const NAMES = "yn";

@@ -88,3 +88,24 @@ it("a feed stays inside its tenant, and ends with it", () => {
   for (const line of ["USER.DROP web", "TENANT.DROP shop"]) driver.cli(line);
   expect(driver.machine.census.journals).toEqual([]);
 });
+
+it.each(["TRIM", "REFUSE"])("a feed with %s stops growing at twice a quota or maxmemory", (policy) => {
+  const limits = [
+    ["USER.RULES root on nopass +@all ~*", "TENANT.SET shop BYTES 20000", "USER.SET web ALLOW all TENANT shop"],
+    ["EVICTION.SET 20000 noeviction"],
+  ];
+  for (const lines of limits) {
+    const driver = new FeedDriver();
+    for (const line of lines) driver.cli(line);
+    if (lines.length > 1) driver.user = "web";
+    for (const line of [`FEED.CREATE f PREFIX a WHENFULL ${policy}`, `SET a0 ${"x".repeat(5000)}`]) driver.cli(line);
+    // These commands add no data, so no limit refuses them.
+    const replies = Array.from({ length: 100 }, (_, at) => driver.cli(`RENAME a${at % 2} a${(at + 1) % 2}`));
+    expect(driver.info("f", "bytes")).toBeLessThan(50_000);
+    expect(replies.some((reply) => reply.includes("FEEDFULL"))).toBe(policy === "REFUSE");
+    expect(driver.info("f", "length") === driver.info("f", "entries")).toBe(policy === "REFUSE");
+    expect(driver.info("f", "state")).toBe(policy === "REFUSE" ? "full" : "following");
+    expect(driver.cli("DEL a0 a1")).toBe("(integer) 1");
+  }
+});
+

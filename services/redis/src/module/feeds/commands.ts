@@ -23,6 +23,7 @@ import {
   type Feed,
   feedOf,
   fullness,
+  isFull,
   isPermitted,
   MODULE,
   mayOwn,
@@ -110,7 +111,7 @@ function removeStream({ keys }: CommandContext, journal: Projection): void {
 function stateOf(context: CommandContext, journal: Projection): string {
   const { copy, refuses } = feedOf(journal);
   if (stopOf(context, journal) !== "") return "stopped";
-  if (refuses && fullness(context, journal) >= 1) return "full";
+  if (refuses && isFull(context, journal)) return "full";
   if (copy === undefined) return "following";
   return fullness(context, journal) >= COPY_SHARE ? "waiting" : "copying";
 }

@@ -7,6 +7,7 @@ import {
   type Permissions,
   type Projection,
   sized,
+  spareBytes,
   Unpacker,
   varint,
 } from "@quorate/machine";
@@ -78,6 +79,12 @@ export function fullness(context: CommandContext, journal: Projection): number {
   const notes = context.state.projections.notesOf(journal);
   const { bytesMax, lengthMax } = feedOf(journal);
   return Math.max((size + notes.length) / lengthMax, (bytes + (notes.at(-1)?.total ?? 0)) / bytesMax);
+}
+
+/** Commands that add no data also leave entries, so quotas and `maxmemory` do not bound a feed by themselves. */
+export function isFull(context: CommandContext, journal: Projection): boolean {
+  const noted = context.state.projections.notesOf(journal).at(-1)?.total ?? 0;
+  return fullness(context, journal) >= 1 || noted >= spareBytes(context.state);
 }
 
 /** A feed that refuses writes can stop other users, so its owner must be a writer of the prefix too. */

@@ -14,12 +14,13 @@ import {
   type Note,
   type Projection,
   readU48,
+  spareBytes,
   u48,
 } from "@quorate/machine";
 import { Stream } from "../commands/stream.ts";
 import { idOf, LOWEST_ID } from "../commands/stream-id.ts";
 import { errors } from "../errors.ts";
-import { type Copy, currentJournal, feedOf, fullness, isPermitted, streamOf, updateFeed } from "./feed.ts";
+import { type Copy, currentJournal, feedOf, fullness, isFull, isPermitted, streamOf, updateFeed } from "./feed.ts";
 import { entryFields, isBookkeeping, READY, RESET, STOP } from "./format.ts";
 import { isRecorded, KeyWriter } from "./key-writer.ts";
 
@@ -63,14 +64,14 @@ function onChange(context: CommandContext, journal: Projection, change: JournalC
   if (isBookkeeping(key) || !(isRecorded(before) || isRecorded(entry)) || !isRunning(context, journal)) return 0;
   const { copy, refuses } = feedOf(journal);
   const writer = new KeyWriter(context, journal, key);
-  const isFull = refuses && entry !== undefined && kind !== "fields" && fullness(context, journal) >= 1;
+  const isRefused = refuses && entry !== undefined && kind !== "fields" && isFull(context, journal);
   if (copy === undefined || memberKey(key) < copy.next) writeChange(writer, change);
   else if (memberKey(key) === copy.next && copy.part !== undefined) {
     const part = writePartialChange(writer, change, copy.part);
     if (part !== copy.part) updateFeed(context, journal, { copy: { ...copy, part } });
   }
   // Work without a budget cannot be refused.
-  if (isFull && writer.steps > 0 && context.state.budget.steps !== Infinity) throw errors.feedFull(journal.name);
+  if (isRefused && writer.steps > 0 && context.state.budget.steps !== Infinity) throw errors.feedFull(journal.name);
   return writer.steps;
 }
 
@@ -179,6 +180,7 @@ function onNotes(context: CommandContext, journal: Projection, notes: readonly N
   }
   const collection = isOwn ? found! : keys.newCollection("stream");
   const stream = new Stream(collection, state.budget);
+  const bytesMax = Math.min(feed.bytesMax, stream.bytes + spareBytes(state));
   const time = Math.max(feed.time, context.time - aheadMs);
   let { count, lastReset } = feed;
   for (let at = 0; at < notes.length; at++) {
@@ -188,7 +190,7 @@ function onNotes(context: CommandContext, journal: Projection, notes: readonly N
   }
   if (!feed.refuses) {
     const { length, bytes } = stream;
-    const excess = Math.max(length - feed.lengthMax, Math.ceil(length * (1 - feed.bytesMax / bytes)));
+    const excess = Math.max(length - feed.lengthMax, Math.ceil(length * (1 - bytesMax / bytes)));
     if (excess > 0) stream.trim(Math.min(excess, length - 1));
   }
   stream.save(context, key, "xadd");
