@@ -109,3 +109,10 @@ it.each(["TRIM", "REFUSE"])("a feed with %s stops growing at twice a quota or ma
   }
 });
 
+// Without users, a Byzantine member can state any name.
+it("the owner of a feed is the same after a restart, also if its name is not ASCII", () => {
+  const driver = new FeedDriver();
+  driver.user = "€";
+  driver.cli("FEED.CREATE f PREFIX a");
+  expect(new FeedDriver({ store: driver.store }).cli("FEED.INFO f")).toBe(driver.cli("FEED.INFO f"));
+});

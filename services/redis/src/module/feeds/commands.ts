@@ -14,6 +14,7 @@ import {
   type Reply,
   rangedInteger,
   syntaxError,
+  utf8,
   word,
 } from "@quorate/machine";
 import { editStream } from "../commands/stream.ts";
@@ -127,7 +128,7 @@ function infoOf(context: CommandContext, journal: Projection): Reply {
     id: `${context.cluster.slice(0, 16)}-${journal.id}`,
     prefix: journal.prefixes[0]!,
     stream: streamOf(journal),
-    owner: feed.owner,
+    owner: utf8(feed.owner),
     state: stateOf(context, journal),
     reason: stopOf(context, journal),
     entries: feed.count,

@@ -8,7 +8,9 @@ import {
   type Projection,
   sized,
   spareBytes,
+  textOf,
   Unpacker,
+  utf8,
   varint,
 } from "@quorate/machine";
 import { FEED_KEYS } from "./format.ts";
@@ -122,7 +124,7 @@ export function packFeed(feed: Feed): ByteString {
   const flags = [feed.refuses, feed.hasExpiries, feed.replacesStream].map(Number);
   const copied = copy === undefined ? [] : copy.part === undefined ? [copy.next] : [copy.next, copy.part];
   return (
-    [...numbers, ...flags].map(varint).join("") + [feed.owner, feed.stop, feed.lastReset, ...copied].map(sized).join("")
+    [...numbers, ...flags].map(varint).join("") + [utf8(feed.owner), feed.stop, feed.lastReset, ...copied].map(sized).join("")
   );
 }
 
@@ -138,7 +140,7 @@ function unpack(record: ByteString): Feed {
     refuses: from.varint() === 1,
     hasExpiries: from.varint() === 1,
     replacesStream: from.varint() === 1,
-    owner: from.sized(),
+    owner: textOf(from.sized())!,
     stop: from.sized() as Stop,
     lastReset: from.sized(),
     copy: from.done ? undefined : { next: from.sized(), part: from.done ? undefined : from.sized() },
