@@ -36,6 +36,7 @@ export class TunnelClient {
     socket.on("pong", () => {
       this.#isAlive = true;
     });
+    socket.on("error", () => socket.terminate());
     socket.once("close", () => {
       clearTimeout(signInTimer);
       stream.destroy();

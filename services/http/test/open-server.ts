@@ -49,7 +49,7 @@ export interface Response {
 
 export interface OpenOptions
   extends SoloOptions,
-    Partial<Pick<HttpServerOptions, "faults" | "hosts" | "origins" | "others" | "tls">> {
+    Partial<Pick<HttpServerOptions, "faults" | "hosts" | "origins" | "others" | "servers" | "tls">> {
   readonly limits?: Partial<HttpLimits>;
   readonly listen?: Listen;
 }
@@ -60,6 +60,7 @@ export async function openServer({
   origins,
   others,
   faults,
+  servers = [],
   tls,
   listen = { host: "127.0.0.1", port: 0 },
   ...solo
@@ -70,7 +71,7 @@ export async function openServer({
   metrics.watch({ status: () => replica.status(), census: () => undefined, transport: () => undefined });
   const lines: string[] = [];
   const server = await startHttpServer({
-    ...testHost(replica, { access, instruments: metrics.instruments, listen, log: logTo(lines), tls }),
+    ...testHost(replica, { access, instruments: metrics.instruments, listen, log: logTo(lines), servers, tls }),
     limits,
     hosts,
     origins,
