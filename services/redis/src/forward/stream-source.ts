@@ -39,6 +39,8 @@ abstract class StreamReader implements Source {
   protected position: string | undefined;
   readonly #key: ByteString;
   #confirmed: string | undefined;
+  /** The stored position, until a read has shown that it belongs to this stream. Trimming another stream would lose its entries. */
+  #unchecked: string | undefined;
   #count = 64;
 
   constructor(endpoint: RedisEndpoint, key: ByteString, options: SideOptions) {
@@ -54,7 +56,12 @@ abstract class StreamReader implements Source {
   protected abstract pageOf(info: RespReply, entries: readonly Entry[]): Page | undefined;
 
   async seek(position: string | undefined): Promise<void> {
-    this.position = this.#confirmed = position;
+    this.moveTo(position);
+  }
+
+  protected moveTo(position: string | undefined): void {
+    this.position = this.#unchecked = position;
+    this.#confirmed = undefined;
   }
 
   confirm(position: string): void {
@@ -79,7 +86,10 @@ abstract class StreamReader implements Source {
     const confirmed = this.options.trims ? this.#confirmed : undefined;
     this.#confirmed = undefined;
     const trimming = confirmed && this.link.run("XTRIM", this.#key, "MINID", idAfter(idIn(confirmed)));
-    return (await Promise.all([this.#range(), trimming]))[0];
+    const [page] = await Promise.all([this.#range(), trimming]);
+    this.#confirmed ??= this.#unchecked;
+    this.#unchecked = undefined;
+    return page;
   }
 
   async #range(): Promise<Page> {
@@ -145,6 +155,10 @@ export class FeedSource extends StreamReader {
         `the feed '${name}' was replaced by another one; to follow that, start the connector with --replace`,
       );
     const next = entries[0] === undefined ? total + 1 : numberIn(entries[0][0]);
+    if (entries.length > 0 && (next <= read || next > total))
+      throw new ForwardError(
+        `the feed '${name}' has not written the entry ${entries[0]![0]} of its stream; run FEED.RESTART ${name}`,
+      );
     if (next > read + 1) {
       this.#passGap(read, next, String(info.get("last-reset")), entries[0]?.[0] ?? String(info.get("last-id")));
       return undefined;
@@ -160,7 +174,7 @@ export class FeedSource extends StreamReader {
       );
     this.#isWaiting = isWaiting;
     // The next read begins with a gap in the middle of these entries.
-    const unbroken = entries.filter(([id], at) => numberIn(id) === next + at);
+    const unbroken = entries.filter(([id], at) => numberIn(id) === next + at && next + at <= total);
     const prefix = String(info.get("prefix"));
     const items = unbroken.map((entry) => changeItem(entry, prefix));
     return { items, left: total - read - items.length, isCopying: state === "copying" || state === "waiting" };
@@ -234,7 +248,7 @@ export class StreamSource extends StreamReader {
     let count = Number(counted);
     if (added < count || isBefore(String(info.get("last-generated-id") ?? START), id)) {
       this.options.onGap(`the stream ${name} was deleted after entry ${id}, and later entries may be lost`);
-      this.position = undefined;
+      this.moveTo(undefined);
       return undefined;
     }
     if (isBefore(id, deletedId) && isBefore(knownDeleted, deletedId))
