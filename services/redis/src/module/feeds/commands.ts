@@ -14,6 +14,7 @@ import {
   type Reply,
   rangedInteger,
   syntaxError,
+  utf8,
   word,
 } from "@quorate/machine";
 import { editStream } from "../commands/stream.ts";
@@ -23,6 +24,7 @@ import {
   type Feed,
   feedOf,
   fullness,
+  isFull,
   isPermitted,
   MODULE,
   mayOwn,
@@ -110,7 +112,7 @@ function removeStream({ keys }: CommandContext, journal: Projection): void {
 function stateOf(context: CommandContext, journal: Projection): string {
   const { copy, refuses } = feedOf(journal);
   if (stopOf(context, journal) !== "") return "stopped";
-  if (refuses && fullness(context, journal) >= 1) return "full";
+  if (refuses && isFull(context, journal)) return "full";
   if (copy === undefined) return "following";
   return fullness(context, journal) >= COPY_SHARE ? "waiting" : "copying";
 }
@@ -126,7 +128,7 @@ function infoOf(context: CommandContext, journal: Projection): Reply {
     id: `${context.cluster.slice(0, 16)}-${journal.id}`,
     prefix: journal.prefixes[0]!,
     stream: streamOf(journal),
-    owner: feed.owner,
+    owner: utf8(feed.owner),
     state: stateOf(context, journal),
     reason: stopOf(context, journal),
     entries: feed.count,

@@ -7,7 +7,10 @@ import {
   type Permissions,
   type Projection,
   sized,
+  spareBytes,
+  textOf,
   Unpacker,
+  utf8,
   varint,
 } from "@quorate/machine";
 import { FEED_KEYS } from "./format.ts";
@@ -80,6 +83,12 @@ export function fullness(context: CommandContext, journal: Projection): number {
   return Math.max((size + notes.length) / lengthMax, (bytes + (notes.at(-1)?.total ?? 0)) / bytesMax);
 }
 
+/** Commands that add no data also leave entries, so quotas and `maxmemory` do not bound a feed by themselves. */
+export function isFull(context: CommandContext, journal: Projection): boolean {
+  const noted = context.state.projections.notesOf(journal).at(-1)?.total ?? 0;
+  return fullness(context, journal) >= 1 || noted >= spareBytes(context.state);
+}
+
 /** A feed that refuses writes can stop other users, so its owner must be a writer of the prefix too. */
 export function mayOwn(
   context: CommandContext,
@@ -115,7 +124,7 @@ export function packFeed(feed: Feed): ByteString {
   const flags = [feed.refuses, feed.hasExpiries, feed.replacesStream].map(Number);
   const copied = copy === undefined ? [] : copy.part === undefined ? [copy.next] : [copy.next, copy.part];
   return (
-    [...numbers, ...flags].map(varint).join("") + [feed.owner, feed.stop, feed.lastReset, ...copied].map(sized).join("")
+    [...numbers, ...flags].map(varint).join("") + [utf8(feed.owner), feed.stop, feed.lastReset, ...copied].map(sized).join("")
   );
 }
 
@@ -131,7 +140,7 @@ function unpack(record: ByteString): Feed {
     refuses: from.varint() === 1,
     hasExpiries: from.varint() === 1,
     replacesStream: from.varint() === 1,
-    owner: from.sized(),
+    owner: textOf(from.sized())!,
     stop: from.sized() as Stop,
     lastReset: from.sized(),
     copy: from.done ? undefined : { next: from.sized(), part: from.done ? undefined : from.sized() },
