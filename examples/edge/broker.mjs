@@ -11,10 +11,13 @@ const [port, redisPort] = process.argv.slice(2).map(Number);
 const options = { host: "127.0.0.1", port: redisPort, maxRetriesPerRequest: null };
 const connect = () => new Redis(options).on("error", () => {});
 const redis = connect();
+const mq = redisEmitter({ subConn: connect(), pubConn: connect() });
+// Without a listener, a broken connection would end the process.
+mq.state.on("error", () => {});
 
 const broker = await Aedes.createBroker({
   persistence: redisPersistence({ conn: connect() }),
-  mq: redisEmitter({ subConn: connect(), pubConn: connect() }),
+  mq,
   // Aedes acknowledges QoS 1 before its persistence has the message, but after this hook. An error ends the connection of the
   // device, which then publishes the reading again.
   authorizePublish(_client, { payload, topic }, done) {

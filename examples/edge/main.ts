@@ -78,7 +78,7 @@ try {
       await startBroker(port, site.redisPort(at));
       return `broker ${at + 1}`;
     }),
-    ...site.serving.map((index) => async () => {
+    ...range(site.size).map((index) => async () => {
       await site.kill(index);
       await site.start(index);
       return `replica ${index + 1}`;
