@@ -124,7 +124,8 @@ export function packFeed(feed: Feed): ByteString {
   const flags = [feed.refuses, feed.hasExpiries, feed.replacesStream].map(Number);
   const copied = copy === undefined ? [] : copy.part === undefined ? [copy.next] : [copy.next, copy.part];
   return (
-    [...numbers, ...flags].map(varint).join("") + [utf8(feed.owner), feed.stop, feed.lastReset, ...copied].map(sized).join("")
+    [...numbers, ...flags].map(varint).join("") +
+    [utf8(feed.owner), feed.stop, feed.lastReset, ...copied].map(sized).join("")
   );
 }
 
