@@ -1,15 +1,17 @@
 // Follows the README and the guide for getting started in a new copy of the repository, with the ports that they name.
 // `docs.test.ts` checks that the Chinese pages have the same commands.
 import { execFile, execFileSync } from "node:child_process";
+import { once } from "node:events";
 import { cpSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { atEnd, endProcess, isFree, startProcess, temporaryDirectory, waitUntil } from "@quorate/test-kit";
+import { atEnd, isFree, startProcess, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 import { consoleExamples, outputPattern } from "../packages/node/test/cli/console-examples.ts";
 
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
+const CTRL_C = "\x03";
 const START_MS = 600_000;
 /** The process id that the pages show for the first replica. */
 const SHOWN_ID = "7201";
@@ -38,19 +40,26 @@ async function shell(script: string, cwd: string): Promise<string> {
   return (await promisify(execFile)("bash", ["-ec", text], { cwd, env, maxBuffer: 2 ** 26 })).stdout.trim();
 }
 
-/** Starts a command that runs until Ctrl-C, and waits for the text that says so. */
+/** Starts a command in a terminal, and waits for the text that says that Ctrl-C stops it. */
 async function serve(command: string, cwd: string) {
-  const child = startProcess(["bash", "-c", `exec ${command}`], { cwd, env, stdio: ["ignore", "pipe", "pipe"] });
-  atEnd(() => endProcess(child));
+  const terminal = ["script", "--quiet", "--return", "--command", command, "/dev/null"];
+  const child = startProcess(terminal, { cwd, env: { ...env, NO_COLOR: "1" }, stdio: "pipe" });
+  const exit = once(child, "exit");
+  const stop = async (): Promise<void> => {
+    if (child.exitCode === null) child.stdin!.write(CTRL_C);
+    await exit;
+  };
+  atEnd(stop);
   let output = "";
-  for (const stream of [child.stdout!, child.stderr!]) stream.on("data", (text) => (output += text));
+  for (const stream of [child.stdout!, child.stderr!])
+    stream.on("data", (text) => (output += String(text).replaceAll("\r", "")));
   await waitUntil(
     () => output.includes("Ctrl-C") || child.exitCode !== null,
     () => `${command}: ${output}`,
     START_MS,
   );
   expect(child.exitCode, output).toBeNull();
-  return { output, firstId: /^ +r1 .* (\d+)$/m.exec(output)?.[1] ?? "", stop: () => endProcess(child) };
+  return { output, firstId: /^ +r1 .* (\d+)$/m.exec(output)?.[1] ?? "", stop };
 }
 
 async function startCluster(page: string, clone: string) {
