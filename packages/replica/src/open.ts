@@ -12,7 +12,6 @@ export {
   requestJoin,
 } from "./members/join.ts";
 export { type OpenedReplica, openReplica, type ReplicaOptions } from "./replica.ts";
-export { createInstruments } from "./telemetry/instruments.ts";
 export { createMetrics, type Metrics } from "./telemetry/metrics.ts";
 export { peersByName } from "./transport/facts.ts";
 export { InquiryError } from "./transport/inquiry.ts";

@@ -2,8 +2,7 @@
 import { type Command, InvalidArgumentError } from "@commander-js/extra-typings";
 import type { Address } from "@quorate/evm";
 import type { Context } from "./io.ts";
-import { hostAndPort } from "./member.ts";
-import { JSON_HELP, list, text, wholeNumber } from "./options.ts";
+import { hostAndPort, JSON_HELP, list, METRICS_HELP, text, wholeNumber } from "./options.ts";
 
 const CLUSTERS_HELP = `
 A and B are URLs of replicas, with commas: http://10.0.0.1:8001,http://10.0.0.2:8001. See docs/bridge.md.
@@ -56,7 +55,7 @@ Examples:
   between("relay", "deliver the messages of a bridge in both directions, until it is stopped")
     .requiredOption("--gateways <a,b>", "addresses of the gateways on A and on B", twoAddresses)
     .option("--gas <n>", "gas for one delivery", wholeNumber(500_000, 2 ** 24), 3_000_000)
-    .option("--metrics <host:port>", "serve /metrics for Prometheus here", hostAndPort)
+    .option("--metrics <host:port>", METRICS_HELP, hostAndPort)
     .addHelpText(
       "after",
       `${CLUSTERS_HELP}

@@ -1,12 +1,12 @@
 // `quorate forward`: copies a feed, a stream or a topic to another place, exactly once and in order.
-import { once } from "node:events";
-import { createServer, type Server } from "node:http";
 import type { Command } from "@commander-js/extra-typings";
 import { utf8 } from "@quorate/machine";
-import { type Endpoint, type ForwardCounts, ForwardError, forward } from "@quorate/redis";
+import { type Endpoint, type ForwardCounts, forward } from "@quorate/redis";
+import { type Address, type Instruments, parseAddress } from "@quorate/server";
 import { EXIT, UsageError } from "./exit-code.ts";
 import type { Context } from "./io.ts";
-import { list, text, wholeNumber } from "./options.ts";
+import { hostAndPort, list, METRICS_HELP, text, wholeNumber } from "./options.ts";
+import { untilStopped } from "./until-stopped.ts";
 
 const PROGRESS_MS = 5000;
 const SASL = ["plain", "scram-sha-256", "scram-sha-512"];
@@ -46,7 +46,7 @@ export function addForward(program: Command, context: Context): void {
     .option("--skip <ids>", "leave out the transactions that begin with these entries", list(text))
     .option("--catch-up", "end when the source has no more entries")
     .option("--retry-for <seconds>", "end after failures for so long (default: never)", wholeNumber(0, 2 ** 31))
-    .option("--metrics <address>", "serve metrics for Prometheus at HOST:PORT", text)
+    .option("--metrics <host:port>", METRICS_HELP, hostAndPort)
     .addHelpText("after", HELP)
     .action(async (from, to, options) => {
       const source = readEndpoint(from, context.env["FORWARD_SOURCE_PASSWORD"]);
@@ -64,26 +64,18 @@ export function addForward(program: Command, context: Context): void {
         splits: 0,
       };
       const report = (message: string): void => context.stderr(`${message}\n`);
-      const metrics = options.metrics === undefined ? undefined : await serveMetrics(options.metrics, counts);
-      const stop = new AbortController();
-      const listeners = (["SIGINT", "SIGTERM", "orphaned"] as const).map((event) =>
-        context.host?.on(event, () => (stop.signal.aborted ? context.host!.exit(EXIT.failed) : stop.abort())),
-      );
+      const retryMs = 1000 * (options.retryFor ?? Infinity);
+      const settings = { source, target, name, trim, replace, acceptGaps, skip, catchUp, retryMs, report };
       let shown = "";
-      const timer = setInterval(() => {
-        if (counts.isConnected && progress(counts) !== shown) report((shown = progress(counts)));
-      }, PROGRESS_MS);
-      try {
-        const retryMs = 1000 * (options.retryFor ?? Infinity);
-        await forward(
-          { source, target, name, trim, replace, acceptGaps, skip, catchUp, retryMs, signal: stop.signal, report },
-          counts,
-        );
-      } finally {
-        clearInterval(timer);
-        for (const remove of listeners) remove?.();
-        metrics?.close().closeAllConnections();
-      }
+      await untilStopped(context, {
+        run: (signal) => forward({ ...settings, signal }, counts),
+        show() {
+          if (counts.isConnected && progress(counts) !== shown) report((shown = progress(counts)));
+        },
+        showMs: PROGRESS_MS,
+        metrics: options.metrics,
+        measure: (instruments) => measure(instruments, counts),
+      });
       context.stdout(`${progress(counts)}\n`);
     });
 }
@@ -108,10 +100,7 @@ function progress(counts: ForwardCounts): string {
   return `forwarded ${counts.entries} entries (${(counts.bytes / 2 ** 20).toFixed(1)} MiB), ${lag}`;
 }
 
-async function serveMetrics(address: string, counts: ForwardCounts): Promise<Server> {
-  const at = readServer(address);
-  if (at === undefined) throw new UsageError(`--metrics has the form HOST:PORT, not ${address}`);
-  const { counterOf, gauge, scrape } = (await import("@quorate/replica/open")).createInstruments(() => undefined);
+function measure({ counterOf, gauge }: Instruments, counts: ForwardCounts): void {
   counterOf("forward_entries_total", "Entries that the target has stored.", (set) => set(counts.entries));
   counterOf("forward_bytes_total", "Size of these entries.", (set) => set(counts.bytes));
   counterOf("forward_retries_total", "Failures after which the connector connected again.", (set) =>
@@ -124,24 +113,11 @@ async function serveMetrics(address: string, counts: ForwardCounts): Promise<Ser
   gauge("forward_lag_seconds", "Age of the oldest entry that was read and not stored.", (set) =>
     set(lagSeconds(counts)),
   );
-  const server = createServer(async (request, response) => {
-    if (request.url !== "/metrics") return void response.writeHead(404).end("the metrics are at /metrics\n");
-    const { contentType, text: body } = await scrape();
-    response.writeHead(200, { "content-type": contentType }).end(body);
-  });
-  await once(server.listen(at.port, at.host), "listening").catch((error: Error) => {
-    throw new ForwardError(`cannot serve metrics at ${address}: ${error.message}`, "configuration");
-  });
-  return server;
 }
 
-function readServer(
-  address: string,
-  defaultPort?: number,
-): { readonly host: string; readonly port: number } | undefined {
-  const [, bracketed, plain, digits] = /^(?:\[([\da-fA-F:.]+)\]|([\w.-]+))(?::(\d{1,5}))?$/.exec(address) ?? [];
-  const [host, port] = [bracketed ?? plain, Number(digits ?? defaultPort)];
-  return host !== undefined && port > 0 && port < 2 ** 16 ? { host, port } : undefined;
+function readServer(text: string, defaultPort: number): Address | undefined {
+  const address = parseAddress(text) ?? parseAddress(`${text}:${defaultPort}`);
+  return address?.port === 0 || /[@?#]/.test(text) ? undefined : address;
 }
 
 function readEndpoint(address: string, secret = ""): Endpoint {

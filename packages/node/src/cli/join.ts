@@ -7,8 +7,7 @@ import { CONFIG_FILE } from "../config/new-cluster.ts";
 import { variableOf } from "../config/settings.ts";
 import { UsageError } from "./exit-code.ts";
 import type { Context } from "./io.ts";
-import { hostAndPort } from "./member.ts";
-import { text } from "./options.ts";
+import { hostAndPort, text } from "./options.ts";
 import { addSettingOptions, runConfigured } from "./start.ts";
 
 /** The token and the folder determine these settings. */

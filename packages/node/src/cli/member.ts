@@ -1,5 +1,5 @@
 // `quorate member`: lists and changes the members through the HTTP API of a replica.
-import { type Command, InvalidArgumentError, Option } from "@commander-js/extra-typings";
+import { type Command, Option } from "@commander-js/extra-typings";
 import type {
   MemberChange,
   MemberChanged,
@@ -9,11 +9,11 @@ import type {
   Problem,
 } from "@quorate/client/api";
 import { operatorsVote, STAKE_TOTAL_MAX } from "@quorate/core";
-import { newSeed, parseAddress, parseJoinToken, printJoinToken, tokenKeyOf } from "@quorate/server";
+import { newSeed, parseJoinToken, printJoinToken, tokenKeyOf } from "@quorate/server";
 import { EXIT, UsageError } from "./exit-code.ts";
 import { type Context, commandName } from "./io.ts";
 import { printChanged, printMembers, printPlan, printVote } from "./member/print.ts";
-import { JSON_HELP, text, wholeNumber } from "./options.ts";
+import { hostAndPort, JSON_HELP, text, wholeNumber } from "./options.ts";
 import { problemError, Remote, RemoteError, type RemoteOptions, type RemoteResponse } from "./remote.ts";
 import { withRemoteOptions } from "./remote-commands.ts";
 
@@ -46,11 +46,6 @@ const feeders = () =>
   new Option("--from <names>", "for an observer: the observers that feed it, with commas").argParser(text);
 const minutes = () =>
   new Option("--minutes <n>", "how long the token is valid (default: 60)").argParser(wholeNumber(1, MINUTES_MAX));
-
-export function hostAndPort(value: string): string {
-  if ((parseAddress(value)?.port ?? 0) > 0) return value;
-  throw new InvalidArgumentError("Give host:port, as in 10.0.0.4:9001.");
-}
 
 export function addMember(program: Command, context: Context): void {
   const member = program

@@ -1,13 +1,20 @@
 // Parsers of option values, shared by the verbs.
 import { InvalidArgumentError } from "@commander-js/extra-typings";
 import { DEFAULT_LIMITS, type Operators, VALUE_BYTES_MAX } from "@quorate/core";
+import { parseAddress } from "@quorate/server";
 
 export const JSON_HELP = "print JSON to standard output";
+export const METRICS_HELP = "serve /metrics for Prometheus here";
 
 /** Refuses an empty value, and a flag where the value is missing. */
 export function text(value: string): string {
   if (value === "" || value.startsWith("--")) throw new InvalidArgumentError("The value is missing.");
   return value;
+}
+
+export function hostAndPort(value: string): string {
+  if ((parseAddress(value)?.port ?? 0) > 0) return value;
+  throw new InvalidArgumentError("Give host:port, as in 10.0.0.4:9001.");
 }
 
 export function wholeNumber(min: number, max: number): (value: string) => number {

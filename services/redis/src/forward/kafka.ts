@@ -1,7 +1,9 @@
 // The part of kafkajs that the connector uses. The package is optional, so it is loaded when a side is Kafka.
+
 import { randomUUID } from "node:crypto";
 import { createRequire } from "node:module";
-import { ForwardError, Interrupted, type KafkaEndpoint, printServer, Refused } from "./sides.ts";
+import { printAddress } from "@quorate/server";
+import { ForwardError, Interrupted, type KafkaEndpoint, Refused } from "./sides.ts";
 
 export interface KafkaRecord {
   readonly offset: string;
@@ -93,7 +95,7 @@ export class KafkaClients {
     this.#side = side;
     this.#kafka = new this.#library.Kafka({
       clientId: "quorate-forward",
-      brokers: addresses.map(printServer),
+      brokers: addresses.map(printAddress),
       ssl: tls,
       ...(password === "" ? {} : { sasl: { mechanism: sasl, username: user, password } }),
       connectionTimeout: 10_000,

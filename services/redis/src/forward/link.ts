@@ -1,7 +1,9 @@
 // The connection to one of the Redis ports of a side. It sorts errors into those that may pass and those that the user must repair.
+
 import { type ByteString, textOf } from "@quorate/machine";
+import { printAddress } from "@quorate/server";
 import { ConnectionLost, RespClient, RespError, type RespReply } from "../import/resp-client.ts";
-import { ForwardError, Interrupted, printServer, type RedisEndpoint } from "./sides.ts";
+import { ForwardError, Interrupted, type RedisEndpoint } from "./sides.ts";
 
 /** A broken network can leave a connection open. */
 const REPLY_MS = 30_000;
@@ -26,7 +28,7 @@ export class Link {
   }
 
   get #server(): string {
-    return `the ${this.#side} ${printServer(this.#endpoint.addresses[this.#at]!)}`;
+    return `the ${this.#side} ${printAddress(this.#endpoint.addresses[this.#at]!)}`;
   }
 
   async open(): Promise<void> {

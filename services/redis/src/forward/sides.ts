@@ -1,10 +1,11 @@
 // The two sides of a connector. After each failure, the connector closes both and opens them again.
 import type { ByteString } from "@quorate/machine";
+import type { Address } from "@quorate/server";
 import type { FeedChange } from "../module/feeds/format.ts";
 
 export interface Servers {
   /** The connector uses one at a time, and the next one after a failure. */
-  readonly addresses: readonly { readonly host: string; readonly port: number }[];
+  readonly addresses: readonly Address[];
   readonly tls: boolean;
   readonly user: string;
   readonly password: string;
@@ -127,6 +128,3 @@ export class Refused extends Error {
 
 export const fenced = (name: string): ForwardError =>
   new ForwardError(`another connector with the name '${name}' has taken over; this one has stopped`);
-
-export const printServer = ({ host, port }: Servers["addresses"][number]): string =>
-  `${host.includes(":") ? `[${host}]` : host}:${port}`;

@@ -1,18 +1,12 @@
 // Reads a feed or a plain stream. One transaction reads the entries and the counts of the stream, so missing entries are noticed.
+
 import { type ByteString, quote } from "@quorate/machine";
+import { printAddress } from "@quorate/server";
 import { fieldsOf, idAfter, itemsOf } from "../import/read-value.ts";
 import { RespError, type RespReply } from "../import/resp-client.ts";
 import { changeIn, FEED_KEYS, isBookkeeping, isMark } from "../module/feeds/format.ts";
 import { Link } from "./link.ts";
-import {
-  ForwardError,
-  type Item,
-  type Page,
-  printServer,
-  type RedisEndpoint,
-  type SideOptions,
-  type Source,
-} from "./sides.ts";
+import { ForwardError, type Item, type Page, type RedisEndpoint, type SideOptions, type Source } from "./sides.ts";
 
 const PAGE_ENTRIES = 4000;
 const PAGE_BYTES = 4 * 1024 * 1024;
@@ -227,7 +221,7 @@ export class StreamSource extends StreamReader {
   async open(): Promise<string> {
     await this.link.open();
     const { addresses, database, name } = this.endpoint;
-    const place = this.options.isNamed ? "" : ` at ${addresses.map(printServer).sort().join(",")}`;
+    const place = this.options.isNamed ? "" : ` at ${addresses.map(printAddress).sort().join(",")}`;
     return `stream ${quote(name)} in database ${database}${place}`;
   }
 

@@ -4,7 +4,8 @@ import { deployGateways, openGateways, type Progress, presentCheckpoint, Relayer
 import { type Context, commandName } from "../io.ts";
 import { readSigner } from "../ledger-remote.ts";
 import { columns } from "../text.ts";
-import { serveMetrics } from "./metrics.ts";
+import { untilStopped } from "../until-stopped.ts";
+import { measure } from "./metrics.ts";
 import { ledgerBehind } from "./replicas.ts";
 
 type Clusters = readonly [readonly string[], readonly string[]];
@@ -70,7 +71,6 @@ export async function relay(
     return new Relayer(source, target, { ...payer, gas: options.gas, warn, now: Date.now });
   });
   const directions = relayers.map(({ progress }) => progress);
-  const server = options.metrics === undefined ? undefined : await serveMetrics(options.metrics, directions);
   const shown = new Map<Progress, string>();
   const show = (): void => {
     for (const progress of directions.filter(({ expiresAt }) => expiresAt > 0)) {
@@ -79,14 +79,13 @@ export async function relay(
       shown.set(progress, line);
     }
   };
-  const [timer, stop] = [setInterval(show, PROGRESS_MS), new AbortController()];
-  // A round may wait for a replica, so a second signal ends the process at once. No state is lost.
-  const onSignal = () => (stop.signal.aborted ? context.host?.exit(0) : stop.abort());
-  const removals = (["SIGINT", "SIGTERM", "orphaned"] as const).map((event) => context.host?.on(event, onSignal));
-  await Promise.all(relayers.map((relayer) => relayer.run(stop.signal)));
-  for (const remove of removals) remove?.();
-  clearInterval(timer);
-  server?.close().closeAllConnections();
+  await untilStopped(context, {
+    run: (signal) => Promise.all(relayers.map((relayer) => relayer.run(signal))),
+    show,
+    showMs: PROGRESS_MS,
+    metrics: options.metrics,
+    measure: (instruments) => measure(instruments, directions),
+  });
   show();
 }
 

@@ -1,0 +1,49 @@
+// The frame of the verbs that copy between clusters: `forward` and `relay`. They keep no state, so a kill loses nothing.
+import { once } from "node:events";
+import { createServer, type Server } from "node:http";
+import { type Instruments, parseAddress } from "@quorate/server";
+import { EXIT, UsageError } from "./exit-code.ts";
+import type { Context } from "./io.ts";
+
+const CONNECTIONS_MAX = 32;
+
+interface Work {
+  run(signal: AbortSignal): Promise<unknown>;
+  /** Prints the progress, if it has changed. */
+  show(): void;
+  readonly showMs: number;
+  /** The value of `--metrics`. */
+  readonly metrics: string | undefined;
+  measure(instruments: Instruments): void;
+}
+
+/** The first signal aborts the work. The work may wait for a server, so a second signal ends the process at once. */
+export async function untilStopped({ host }: Context, work: Work): Promise<void> {
+  const server = work.metrics === undefined ? undefined : await serveMetrics(work.metrics, work);
+  const stop = new AbortController();
+  const onSignal = () => (stop.signal.aborted ? host?.exit(EXIT.failed) : stop.abort());
+  const removals = (["SIGINT", "SIGTERM", "orphaned"] as const).map((event) => host?.on(event, onSignal));
+  const timer = setInterval(work.show, work.showMs);
+  try {
+    await work.run(stop.signal);
+  } finally {
+    clearInterval(timer);
+    for (const remove of removals) remove?.();
+    server?.close().closeAllConnections();
+  }
+}
+
+async function serveMetrics(address: string, { measure }: Work): Promise<Server> {
+  const instruments = (await import("@quorate/replica/instruments")).createInstruments(() => undefined);
+  measure(instruments);
+  const server = createServer(async ({ url }, response) => {
+    if (url !== "/metrics") return void response.writeHead(404).end("the metrics are at /metrics\n");
+    const { contentType, text } = await instruments.scrape();
+    response.writeHead(200, { "content-type": contentType }).end(text);
+  });
+  server.maxConnections = CONNECTIONS_MAX;
+  await once(server.listen(parseAddress(address)), "listening").catch(({ code }: NodeJS.ErrnoException) => {
+    throw new UsageError(`cannot listen on ${address} (${code}); give another address to --metrics`);
+  });
+  return server;
+}
