@@ -1,12 +1,14 @@
 // A site and its centre have three replicas each. While the link between them is cut, devices publish readings at the site, and the
 // centre changes its settings. Meanwhile each broker and each replica of the site is killed.
+
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
-import { atEnd, endProcess, endScope, freePorts, startProcess, waitUntil } from "@quorate/test-kit";
+import { atEnd, endProcess, freePorts, startProcess, waitUntil } from "@quorate/test-kit";
 import { quorateCommand, startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { Redis } from "ioredis";
 import mqtt from "mqtt";
+import { runExample } from "../shared/processes.ts";
 import { Uplink } from "./uplink.ts";
 
 const DEVICES = 100;
@@ -39,7 +41,7 @@ async function connectDevice(ports: readonly number[]) {
   return device;
 }
 
-try {
+await runExample(async () => {
   const [site, centre] = [await startProcessCluster(), await startProcessCluster()];
   const [atSite, atCentre] = [openRedis(site.redisPort(2)), openRedis(centre.redisPort(0))];
   const uplink = new Uplink();
@@ -107,6 +109,4 @@ try {
   const settings = await atSite.mget(range(WRITES).map((at) => `setting:${at}`));
   assert.ok(settings.every((value, at) => value === `new ${at}`));
   console.log("The centre has each reading once and in order. The site has all settings.");
-} finally {
-  await endScope();
-}
+});

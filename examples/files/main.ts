@@ -1,11 +1,13 @@
 // SeaweedFS serves S3, and three replica processes store its metadata. Files are written while each replica is killed once.
+
 import assert from "node:assert/strict";
 import { buffer } from "node:stream/consumers";
 import { S3Objects } from "@quorate/replica";
-import { endScope, pause } from "@quorate/test-kit";
+import { pause } from "@quorate/test-kit";
 import { startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { RollingKills } from "@quorate/test-kit/rolling-kills";
 import { findSeaweedfs, INSTALL_SEAWEEDFS, S3_KEY, startSeaweedfs } from "@quorate/test-kit/seaweedfs";
+import { runExample } from "../shared/processes.ts";
 
 const bucket = "photos";
 const KILLS = 3;
@@ -36,7 +38,7 @@ async function put(objects: S3Objects, key: string): Promise<void> {
   }
 }
 
-try {
+await runExample(async () => {
   const cluster = await startProcessCluster({ replicas: 3 });
   const addresses = cluster.serving.map((index) => `127.0.0.1:${cluster.redisPort(index)}`);
   const filer = `[redis2_sentinel]\nenabled = true\naddresses = ${JSON.stringify(addresses)}\nmasterName = "quorate"\n`;
@@ -57,6 +59,4 @@ try {
   assert.deepEqual(listed.map(({ key }) => key).sort(), keys.toSorted());
   for (const object of listed) assert.deepEqual(await buffer(objects.read(object)), contentOf(object.key));
   console.log("all files are listed, and have their contents");
-} finally {
-  await endScope();
-}
+});

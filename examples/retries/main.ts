@@ -1,13 +1,15 @@
 // Runs retries.py and retries.go against three replica processes, and kills one replica after the other.
+
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
-import { endScope, startProcess, temporaryDirectory } from "@quorate/test-kit";
+import { startProcess, temporaryDirectory } from "@quorate/test-kit";
 import { startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { RollingKills } from "@quorate/test-kit/rolling-kills";
+import { runExample } from "../shared/processes.ts";
 
 const cwd = fileURLToPath(new URL(".", import.meta.url));
 const built = temporaryDirectory("retries");
@@ -30,7 +32,7 @@ const installed = LANGUAGES.filter(({ install: [program, ...args], name, needs }
   return false;
 });
 
-try {
+await runExample(async () => {
   const cluster = await startProcessCluster({ replicas: 3 });
   const addresses = cluster.serving.map((index) => `127.0.0.1:${cluster.redisPort(index)}`);
   for (const { command, name } of installed) {
@@ -44,6 +46,4 @@ try {
     console.log(`${name}: killed replicas: ${kills.count}`);
     await kills.stop();
   }
-} finally {
-  await endScope();
-}
+});

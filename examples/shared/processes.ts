@@ -3,14 +3,15 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
+import { atEnd, endProcess, endScope } from "@quorate/test-kit";
 import { bundleCommand } from "../../scripts/bundle.mjs";
 
 const QUORATE = await bundleCommand(fileURLToPath(new URL("../..", import.meta.url)), "node");
-const running = new Set<ChildProcess>();
 
+/** A cluster removes its files at SIGTERM, so the process does not get SIGKILL at once. */
 export function adopt(child: ChildProcess): ChildProcess {
-  running.add(child);
-  return child.once("exit", () => running.delete(child));
+  atEnd(() => endProcess(child));
+  return child;
 }
 
 /** Runs the command `quorate`. It ends when its channel to this process closes. */
@@ -29,11 +30,6 @@ export async function lineOf(child: ChildProcess, pattern = /./): Promise<string
   throw new Error(`${child.spawnargs.join(" ")} has ended`);
 }
 
-/** The newest process ends first. */
-async function stopAll(): Promise<void> {
-  for (const child of [...running].reverse()) if (running.has(child) && child.kill()) await once(child, "exit");
-}
-
 /** Runs an example. Its programs end with it, also after an error or a signal. */
 export async function runExample(main: () => Promise<void>): Promise<never> {
   const signals = ["SIGINT", "SIGTERM", "SIGHUP"].map((signal) => once(process, signal));
@@ -41,6 +37,6 @@ export async function runExample(main: () => Promise<void>): Promise<never> {
     console.error(error);
     process.exitCode = 1;
   });
-  await stopAll();
+  await endScope();
   process.exit();
 }
