@@ -61,7 +61,7 @@ import { Reports, type ReportTicket } from "./epochs/reports.ts";
 import { Source } from "./epochs/source.ts";
 import type { ReplyTicket } from "./machine-adapter.ts";
 import type { MarkListener } from "./marks.ts";
-import { Gateway } from "./observers/gateway.ts";
+import { ForwardedRequests } from "./observers/forwarded-requests.ts";
 import { AGE_MS_MAX, CURRENT_MS, Observation } from "./observers/observation.ts";
 import type { Channel, Counters, LogRecord, Read } from "./ports.ts";
 import { createRuntime, HANDOVER_PATIENCE_MS, newCounters } from "./runtime.ts";
@@ -107,7 +107,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   readonly #attester: Attester;
   readonly #prover: Prover;
   readonly #observation: Observation<ReplyTicket<Reply>>;
-  readonly #gateway: Gateway;
+  readonly #forwardedRequests: ForwardedRequests;
   readonly #reports: Reports;
   readonly #health = new Health();
   readonly counters: Counters = newCounters();
@@ -178,7 +178,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
       ageMs: () => (this.role === "observer" ? observation.ageMs : serves(this.availability) ? 0 : AGE_MS_MAX),
       relay: () => observation.relay,
     });
-    this.#gateway = new Gateway({
+    this.#forwardedRequests = new ForwardedRequests({
       peers,
       replica: this,
       execute: ports.execute,
@@ -323,7 +323,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     this.#source.end(member);
     this.#attester.linkDown(member);
     this.#observation.forwarder.linkDown(member);
-    this.#gateway.linkDown(member);
+    this.#forwardedRequests.linkDown(member);
     this.#linksChanged();
   }
 
@@ -436,10 +436,10 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
         this.#supply(from, frame, now);
         break;
       case FORWARD:
-        this.#gateway.requested(from, frame);
+        this.#forwardedRequests.requested(from, frame);
         break;
       case CONFIRM:
-        this.#gateway.confirmed(from, frame.size);
+        this.#forwardedRequests.confirmed(from, frame.size);
         break;
       case FORWARDED:
         this.#observation.forwarder.received(from, frame);

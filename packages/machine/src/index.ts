@@ -136,7 +136,7 @@ export {
   VALUE_BYTES,
 } from "./reply/reply.ts";
 export { NO_MEMBER } from "./state/allowances.ts";
-export { Budget, COMPILED_BYTES_MAX, COMPILED_MAX, SCRIPT_BYTES_MAX } from "./state/budget.ts";
+export { Budget, COMPILED_BYTES_MAX, COMPILED_MAX, SCRIPT_BYTES_MAX, SIGNATURE_STEPS } from "./state/budget.ts";
 export { configOf, DEFAULT_CONFIG, type MachineConfig } from "./state/config.ts";
 export { CountedIndex, filtered, isBulk, isLargePart, type TreeEdit, type TreeEntry } from "./state/counted-index.ts";
 export {

@@ -16,7 +16,7 @@ const UNSENT_BYTES_MAX = 128 * 1024 * 1024;
 const AHEAD_MS_MAX = 1000;
 const NO_BYTES = new Uint8Array(0);
 
-interface GatewayPorts extends Pick<SupervisorPorts, "execute"> {
+interface ForwardingPorts extends Pick<SupervisorPorts, "execute"> {
   readonly peers: Peers;
   readonly replica: Pick<Supervisor, "advanceTime" | "aheadMs" | "read" | "time">;
   readonly waitingBytesMax: number;
@@ -44,14 +44,14 @@ interface Command {
   answer(result: Forwarded): void;
 }
 
-export class Gateway {
-  readonly #ports: GatewayPorts;
+export class ForwardedRequests {
+  readonly #ports: ForwardingPorts;
   readonly #requests = new Map<MemberNumber, Requests>();
   #unsentBytes = 0;
   /** The commands that wait for a barrier. */
   #held: { readonly commands: Command[]; bytes: number } | undefined;
 
-  constructor(ports: GatewayPorts) {
+  constructor(ports: ForwardingPorts) {
     this.#ports = ports;
   }
 

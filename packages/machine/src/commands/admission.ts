@@ -6,10 +6,12 @@
 // - Without a user, a member can write only the commands that replicas write for themselves.
 //
 // Before a cluster in Byzantine mode is guarded, only a vote of the operators changes its users.
+
 import { encodeCommand, fromHex, GUARD_LEVEL, type MemberNumber, userCommandStatement } from "@quorate/core";
 import { byteString, bytesOf } from "../bytes/byte-string.ts";
 import type { LoggedCommand } from "../bytes/logged-command.ts";
 import { type Reply, replyBytes } from "../reply/reply.ts";
+import { SIGNATURE_STEPS } from "../state/budget.ts";
 import { databaseOf, withoutLocation } from "../state/databases.ts";
 import type { State } from "../state/state.ts";
 import { guardErrors as errors, USER_CHANGES, voteNeeded } from "./guard.ts";
@@ -31,7 +33,6 @@ const OF_REPLICAS: ReadonlySet<string> = new Set([
 /** WATCH sends it for the database of its connection. */
 const WATCH_READ = "CHANGES.RANGE";
 
-export const SIGNATURE_STEPS = 300;
 const KEPT_BYTES_MAX = 1024;
 /** Deadlines have 48 bits. */
 const NOT_AFTER_MAX = 2 ** 47;

@@ -1,8 +1,10 @@
 // Commands for the feature level. Their replies never depend on the build that runs them.
+
 import { fromHex, memberStatement, OPERATORS_PANEL, SIGNATURE_BYTES, supportStatement } from "@quorate/core";
 import { utf8 } from "../bytes/byte-string.ts";
 import { isApprovedBy } from "../polls/authority.ts";
 import { bulk, integer, OK, type Reply } from "../reply/reply.ts";
+import { SIGNATURE_STEPS } from "../state/budget.ts";
 import { commonLevel, nextSupport, supportOf } from "../state/levels.ts";
 import { rangedInteger } from "./arguments.ts";
 import { type Arguments, type CommandContext, type CommandFamily, NO_KEYS } from "./command.ts";
@@ -23,7 +25,6 @@ const WORDS = {
 const errors: DeclaredErrors<typeof WORDS> = declareErrors("kernel", WORDS);
 
 const LEVEL_LIMIT = 1_000_000;
-const SIGNATURE_STEPS = 300;
 
 function raise(context: CommandContext, [word]: Arguments): Reply {
   const { isByzantine, levels, members } = context.state;

@@ -1,4 +1,5 @@
 // Commands that change the members of the cluster. A refused command changes nothing.
+
 import {
   applyChange,
   type Change,
@@ -28,6 +29,7 @@ import { dismissOperators, foundOperators } from "../polls/operators.ts";
 import { readPanel } from "../polls/panels.ts";
 import { thresholdArgument } from "../polls/threshold.ts";
 import { array, bulk, bulkOrNull, integer, OK, type Reply, simple } from "../reply/reply.ts";
+import { SIGNATURE_STEPS } from "../state/budget.ts";
 import type { Cluster, DeathReport, Invitation, Learner, Roster } from "../state/members.ts";
 import { rangedInteger, word } from "./arguments.ts";
 import { type Arguments, type CommandContext, type CommandFamily, NO_KEYS } from "./command.ts";
@@ -78,7 +80,6 @@ const PENDING_MAX = 16;
 const INVITATION_MS = 3_600_000;
 const INVITATION_MS_MAX = 30 * 24 * 3_600_000;
 const DIRECTORY_BYTES = 16;
-const SIGNATURE_STEPS = 300;
 /** A report of dead members counts for so long. Members repeat it each second. */
 const REPORT_MS = 5000;
 

@@ -21,6 +21,7 @@ import type { LoggedCommand } from "../bytes/logged-command.ts";
 import type { Module, Records } from "../modules/module.ts";
 import { ModuleRecords } from "../modules/module-records.ts";
 import { copyOfReply, type ErrorReply, type Reply, replyBytes } from "../reply/reply.ts";
+import { SIGNATURE_STEPS } from "../state/budget.ts";
 import type { MachineConfig } from "../state/config.ts";
 import { databaseOf, isTenant } from "../state/databases.ts";
 import { ReadCounts, useOrder } from "../state/key-uses.ts";
@@ -31,7 +32,7 @@ import type { Savepoint, State } from "../state/state.ts";
 import { runSteps } from "../steps.ts";
 import { StoreFailure } from "../store/store.ts";
 import type { Tenant } from "../tenants/tenants.ts";
-import { admit, recordUse, SIGNATURE_STEPS } from "./admission.ts";
+import { admit, recordUse } from "./admission.ts";
 import { categoriesIn, permits } from "./categories.ts";
 import {
   type Authority,

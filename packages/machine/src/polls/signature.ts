@@ -16,7 +16,7 @@ hashes.sha512 = sha512;
 
 const KEY = "key:";
 /** A check takes three to four milliseconds. */
-const SIGNATURE_STEPS = 8000;
+const BALLOT_CHECK_STEPS = 8000;
 export const HASHED_BYTES_PER_STEP = 16;
 
 type Field = ByteString | number;
@@ -60,7 +60,7 @@ export function authenticate(
     return;
   }
   if (!/^[0-9a-f]{128}$/.test(signature)) throw pollErrors.ballotUnsigned();
-  state.budget.step(SIGNATURE_STEPS + Math.ceil(value.length / HASHED_BYTES_PER_STEP));
+  state.budget.step(BALLOT_CHECK_STEPS + Math.ceil(value.length / HASHED_BYTES_PER_STEP));
   const message = ballotMessage(cluster, readDigest(state, id), voter, value);
   if (!verify(fromHex(signature), message, fromHex(voter.slice(KEY.length)), { zip215: false }))
     throw pollErrors.ballotSignature();

@@ -47,6 +47,8 @@ export const SCRIPT_BYTES_MAX: number = 1024 * 1024;
 /** Limits for the number of scripts that a replica keeps compiled, and for the size of their sources. */
 export const COMPILED_MAX = 1000;
 export const COMPILED_BYTES_MAX: number = 2 * SCRIPT_BYTES_MAX;
+/** For a signature that the replica checks with its native library. */
+export const SIGNATURE_STEPS = 300;
 
 /** What the commands of a commit have left together. */
 interface Allowance {

@@ -1,5 +1,6 @@
 // The TLS certificate of a replica. The transport compares its key with the committee; name, dates and issuer do not matter. So
 // each start makes a new self-signed certificate without an end date.
+
 import { type KeyObject, sign, X509Certificate } from "node:crypto";
 import { AsnConvert } from "@peculiar/asn1-schema";
 import {
@@ -14,7 +15,8 @@ import {
   Validity,
   Version,
 } from "@peculiar/asn1-x509";
-import { PUBLIC_KEY_BYTES, publicKeyOf } from "./keys.ts";
+import { PUBLIC_KEY_BYTES } from "@quorate/core";
+import { publicKeyOf } from "./keys.ts";
 
 const ED25519 = "1.3.101.112";
 const COMMON_NAME = "2.5.4.3";

@@ -2,9 +2,11 @@
 // private key.
 //
 // A private key that other users of the machine can read is refused. Errors never contain a private key.
+
 import { createPrivateKey, createPublicKey, generateKeyPairSync, hkdfSync, type KeyObject } from "node:crypto";
 import { closeSync, fstatSync, openSync, readFileSync } from "node:fs";
 import { open } from "node:fs/promises";
+import { PUBLIC_KEY_BYTES } from "@quorate/core";
 
 export type KeyErrorCode =
   | "key-missing"
@@ -31,8 +33,6 @@ export interface KeyPair {
   readonly publicKey: Uint8Array;
 }
 
-export const PUBLIC_KEY_BYTES = 32;
-
 /** Much more than an Ed25519 key in PEM. Larger files are not read. */
 const KEY_FILE_BYTES_MAX = 16 * 1024;
 
@@ -57,13 +57,6 @@ export function checkPublicKey(raw: Uint8Array): void {
   if (raw.length !== PUBLIC_KEY_BYTES) {
     throw new KeyError("key-unreadable", `a public key has ${PUBLIC_KEY_BYTES} bytes, not ${raw.length}`);
   }
-}
-
-/** Prepares a public key for `verify`. This costs as much as verifying a signature, so do it once per key. */
-export function importPublicKey(raw: Uint8Array): KeyObject {
-  checkPublicKey(raw);
-  const x = Buffer.from(raw).toString("base64url");
-  return createPublicKey({ format: "jwk", key: { kty: "OKP", crv: "Ed25519", x } });
 }
 
 /** Creates a file that only its owner can read, and syncs it to disk. */

@@ -4,8 +4,8 @@
 // stream of 2 KiB. Only Byzantine mode and changes of members need these functions,
 // so libsodium is loaded at their first use.
 import { hash as digest, type KeyObject } from "node:crypto";
-import { allocateBytes, type Crypto, invariant, SIGNATURE_BYTES } from "@quorate/core";
-import { checkPublicKey, PUBLIC_KEY_BYTES, publicKeyOf } from "./keys.ts";
+import { allocateBytes, type Crypto, invariant, PUBLIC_KEY_BYTES, SIGNATURE_BYTES } from "@quorate/core";
+import { checkPublicKey, publicKeyOf } from "./keys.ts";
 import { sodium } from "./sodium.ts";
 
 export interface NodeCryptoOptions {

@@ -1,11 +1,11 @@
-import { X509Certificate } from "node:crypto";
+import { createPublicKey, X509Certificate } from "node:crypto";
 import { chmod, mkdtemp, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { toHex } from "@quorate/core";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { certificateKey, makeCertificate } from "../../src/crypto/certificate.ts";
-import { importPublicKey, makeKeyPair, publicKeyOf, readPrivateKey, writePrivateKey } from "../../src/crypto/keys.ts";
+import { makeKeyPair, publicKeyOf, readPrivateKey, writePrivateKey } from "../../src/crypto/keys.ts";
 
 let directory = "";
 let names = 0;
@@ -69,7 +69,7 @@ describe("certificates", () => {
     const { privateKey, publicKey } = makeKeyPair();
     const certificate = new X509Certificate(makeCertificate(privateKey));
     expect(toHex(certificateKey(certificate)!)).toBe(toHex(publicKey));
-    expect(certificate.verify(importPublicKey(publicKey))).toBe(true);
+    expect(certificate.verify(createPublicKey(privateKey))).toBe(true);
     expect(new Date(certificate.validFrom).getUTCFullYear()).toBe(2000);
     expect(new Date(certificate.validTo).getUTCFullYear()).toBe(9999);
   });

@@ -1,6 +1,6 @@
 // The methods of JSON-RPC that the server implements. `ETH.QUERY` answers all others. Each method returns JSON text.
 import type { RouteHost } from "@quorate/server";
-import type { Certifier } from "../stake/certify.ts";
+import type { CertificateCollector } from "../stake/certify.ts";
 import type { Caller } from "./caller.ts";
 import { Cursor, type Interest } from "./cursor.ts";
 import type { Filters } from "./filters.ts";
@@ -17,7 +17,7 @@ export interface MethodContext {
   readonly caller: Caller;
   readonly blocks: NewBlocks;
   readonly filters: Filters;
-  readonly certifier: Certifier;
+  readonly certificates: CertificateCollector;
   /** Undefined over HTTP. */
   readonly subscriptions: Subscriptions | undefined;
   /** Counts a transaction by the status of ETH.SEND, or as `rejected`. */
@@ -71,9 +71,10 @@ export const OTHERS: ReadonlyMap<string, Method> = new Map(
         subscriptions.add(await Cursor.open(caller, kind === "logs" ? logsOf(filter ?? {}) : { kind: "headers" })),
       );
     },
-    quorate_getCertificate: async ({ caller, certifier }, [block]) => json(await certifier.certificate(caller, block)),
-    quorate_getReceiptProof: async ({ caller, certifier }, [hash, fromTerm]) =>
-      json(await certifier.receiptProof(caller, hash, fromTerm)),
+    quorate_getCertificate: async ({ caller, certificates }, [block]) =>
+      json(await certificates.certificate(caller, block)),
+    quorate_getReceiptProof: async ({ caller, certificates }, [hash, fromTerm]) =>
+      json(await certificates.receiptProof(caller, hash, fromTerm)),
     eth_unsubscribe: ({ subscriptions }, [id]) => json(subscriptions?.remove(id) ?? false),
   }),
 );

@@ -1,6 +1,6 @@
 // JSON-RPC 2.0 at `/eth`: single requests and batches, over HTTP and WebSocket.
 import type { Route, RouteHost, RouteSession } from "@quorate/server";
-import { Certifier } from "../stake/certify.ts";
+import { CertificateCollector } from "../stake/certify.ts";
 import { Caller } from "./caller.ts";
 import { Filters } from "./filters.ts";
 import { type InTurn, type MethodContext, OTHERS, SENDS } from "./methods.ts";
@@ -34,7 +34,7 @@ export function createRpcRoute(host: RouteHost): Route {
   const { instruments, replica } = host;
   const blocks = new NewBlocks(replica);
   const filters = new Filters();
-  const certifier = new Certifier(replica);
+  const certificates = new CertificateCollector(replica);
   const total = { bytes: 0, waitingBytes: 0 };
   const sent = instruments.counter(
     "ledger_transactions_total",
@@ -48,7 +48,7 @@ export function createRpcRoute(host: RouteHost): Route {
     open(user, socket) {
       const caller = new Caller(host, user);
       const subscriptions = socket && new Subscriptions(socket, caller, blocks);
-      return new RpcSession({ host, caller, blocks, filters, certifier, subscriptions, count }, total);
+      return new RpcSession({ host, caller, blocks, filters, certificates, subscriptions, count }, total);
     },
   };
 }

@@ -24,7 +24,7 @@ const COLLECTIONS_MAX = 64;
 
 type Block = Pick<Certificate, "blockHash" | "number">;
 
-export class Certifier {
+export class CertificateCollector {
   readonly #replica: RunningReplica;
   readonly #recover = nativeRecover();
   readonly #collections = new Map<number, Promise<Certificate>>();

@@ -2,7 +2,7 @@
 // header. So each change of the members has a certificate in the state, and no certificate names a committee that never begins.
 import type { EpochMember } from "@quorate/core";
 import { fromHex, type Hex, hashAttestation, hashCommittee, isSupermajority, signerOf, toHex } from "@quorate/evm";
-import { type Arguments, OK, type Reply, rangedInteger, seatMembers } from "@quorate/machine";
+import { type Arguments, OK, type Reply, rangedInteger, SIGNATURE_STEPS, seatMembers } from "@quorate/machine";
 import { readBlock, readHead } from "../blocks.ts";
 import { hexOf } from "../encoding.ts";
 import { errors } from "../errors.ts";
@@ -26,7 +26,6 @@ import {
   type Term,
 } from "./records.ts";
 
-export const SIGNATURE_STEPS = 300;
 const NO_ACCOUNT = `0x${"0".repeat(40)}`;
 
 /** With the keys and the addresses that the contract has now. */

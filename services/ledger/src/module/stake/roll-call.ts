@@ -14,13 +14,14 @@ import {
   prepareDigester,
   type Reply,
   rangedInteger,
+  SIGNATURE_STEPS,
 } from "@quorate/machine";
 import { errors } from "../errors.ts";
 import type { Ledger } from "../ledger.ts";
 import { replicasOf } from "./candidates.ts";
 import { note } from "./changes.ts";
 import { Contract, openBlock } from "./contract.ts";
-import { announce, areEqual, beginTerm, SIGNATURE_STEPS, seatsOf } from "./handover.ts";
+import { announce, areEqual, beginTerm, seatsOf } from "./handover.ts";
 import {
   type Answer,
   answerOf,
