@@ -55,7 +55,7 @@ export async function runCommand(argv: readonly string[], io: Io): Promise<numbe
 
 export function createProgram(context: Context): Command {
   const program = new Command("quorate")
-    .description("A replicated key-value store without a leader: every replica accepts every write.")
+    .description("A cluster without a leader for data, joint decisions and smart contracts.")
     .version(readVersion(), "--version", "print the version")
     .helpOption("-h, --help", "print this help")
     .helpCommand("help [verb]", "print the help of a verb")
