@@ -1,6 +1,5 @@
 // `quorate backup`: copies the state of a running cluster, or of a stopped replica, into a file.
 import { createWriteStream, existsSync, statSync } from "node:fs";
-import { rename, rm } from "node:fs/promises";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import type { Command } from "@commander-js/extra-typings";
@@ -21,6 +20,7 @@ import {
   StorageError,
   statePaths,
   verifyStates,
+  viaDraft,
 } from "@quorate/replica";
 import { loadConfig } from "../config/load-config.ts";
 import { readReplicaFiles } from "../config/replica-files.ts";
@@ -67,21 +67,16 @@ Examples:
       }
       if (other !== undefined) throw new UsageError(`backup takes one file, not also ${JSON.stringify(other)}`);
       if (existsSync(file)) throw new UsageError(`${file} exists; name another file`);
-      const partial = `${file}.partial`;
-      try {
+      const description = await viaDraft(file, async (draft) => {
         if (options.config === undefined) {
           const bytes = await new Remote(options, context.env).download("/v1/backup");
-          await write(keys === undefined ? bytes : Readable.from(encryptDownload(bytes, keys[0])), partial, context);
-        } else keys = await copyStopped(options.config, keys, partial, context);
+          await write(keys === undefined ? bytes : Readable.from(encryptDownload(bytes, keys[0])), draft, context);
+        } else keys = await copyStopped(options.config, keys, draft, context);
         // The replica may have used another key than the given ones.
-        const id = backupKeyId(partial);
-        const description = await check(partial, keys?.some((key) => key.id === id) ? keys : undefined);
-        await rename(partial, file);
-        context.stdout(`${file}: ${description}\n`);
-      } catch (error) {
-        await rm(partial, { force: true });
-        throw error;
-      }
+        const id = backupKeyId(draft);
+        return await check(draft, keys?.some((key) => key.id === id) ? keys : undefined);
+      });
+      context.stdout(`${file}: ${description}\n`);
     });
 }
 

@@ -9,10 +9,10 @@ import {
   makeEncryptionKey,
   parseEncryptionKeys,
   reencryptBackup,
+  viaDraft,
 } from "@quorate/replica";
 import { type KeySource, keySources, readEncryptionKeys } from "../config/encryption-keys.ts";
 import { variableOf } from "../config/settings.ts";
-import { viaDraft } from "../config/whole-file.ts";
 import { UsageError } from "./exit-code.ts";
 import type { Context } from "./io.ts";
 import { text } from "./options.ts";

@@ -51,5 +51,5 @@ it("a new cluster starts with the content of a backup, also of one made from the
 
   appendFileSync(file, "x");
   await expect(quorate("backup", "verify", file)).rejects.toMatchObject({ code: 8 });
-  expect(existsSync(`${file}.partial`)).toBe(false);
+  expect(existsSync(`${file}.draft`)).toBe(false);
 });

@@ -68,7 +68,7 @@ describe("scheduled backups", () => {
     await cluster.end("a");
     const future = join(dirname(first), "quorate-2999-01-01T00-00-00Z.backup");
     renameSync(first, future);
-    writeFileSync(join(dirname(first), "quorate-2020-01-01T00-00-00Z.backup.partial"), "");
+    writeFileSync(join(dirname(first), "quorate-2020-01-01T00-00-00Z.backup.draft"), "");
     cluster.start("a", ...flags);
     await waitUntil(() => /made a backup/.test(cluster.logOf("a")), "a backup", 30_000);
     const second = await scheduled(cluster, "a");

@@ -1,14 +1,12 @@
 // The places for scheduled backups: a folder, or S3. A backup has its name only when it is complete.
 import { createWriteStream } from "node:fs";
-import { mkdir, readdir, rename, rm } from "node:fs/promises";
+import { mkdir, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import { nodeFiles } from "../disk/log/node-files.ts";
+import { DRAFT, viaDraft } from "../disk/draft.ts";
 import { printS3Url, type S3Location, type S3Options } from "./s3/location.ts";
 import { S3Objects } from "./s3/objects.ts";
-
-const PARTIAL = ".backup.partial";
 
 export interface BackupPlace {
   readonly kind: "directory" | "s3";
@@ -29,18 +27,13 @@ export function folderPlace(directory: string, signal: AbortSignal): BackupPlace
     },
     async write(name, bytes) {
       // A killed process leaves its file behind.
-      for (const left of await readdir(directory)) if (left.endsWith(PARTIAL)) await rm(join(directory, left));
+      for (const left of await readdir(directory))
+        if (left.endsWith(`.backup${DRAFT}`)) await rm(join(directory, left));
       const path = join(directory, name);
-      const partial = `${path}.partial`;
-      try {
-        await pipeline(Readable.from(bytes), createWriteStream(partial, { mode: 0o600, flush: true }), { signal });
-        await rename(partial, path);
-        // The caller deletes an older backup next.
-        await nodeFiles.syncDirectory(directory);
-        return path;
-      } finally {
-        await rm(partial, { force: true });
-      }
+      await viaDraft(path, (draft) =>
+        pipeline(Readable.from(bytes), createWriteStream(draft, { mode: 0o600, flush: true }), { signal }),
+      );
+      return path;
     },
     remove: (name) => rm(join(directory, name)),
   };

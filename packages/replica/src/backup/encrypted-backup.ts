@@ -4,11 +4,9 @@
 // check that a copy is complete.
 import { createHash } from "node:crypto";
 import { createWriteStream } from "node:fs";
-import { rename, rm } from "node:fs/promises";
-import { dirname } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { sodium } from "../crypto/sodium.ts";
-import { nodeFiles } from "../disk/log/node-files.ts";
+import { viaDraft } from "../disk/draft.ts";
 import { type EncryptionKey, type EncryptionKeys, findKey } from "../encryption/encryption-key.ts";
 import { ByteReader, fileChunks } from "./byte-reader.ts";
 import { changed, checkHash, frameOf, HASH_BYTES, parseHead, takeFrame } from "./framing.ts";
@@ -129,14 +127,7 @@ function* decrypted(path: string, key: EncryptionKey): Generator<Buffer, void> {
 /** Replaces a backup atomically by one that the first key encrypts. Returns false if it has that key already. */
 export async function reencryptBackup(path: string, keys: EncryptionKeys): Promise<boolean> {
   if (backupKeyId(path) === keys[0].id) return false;
-  const partial = `${path}.partial`;
-  try {
-    const bytes = encryptBackup(plainChunks(path, keys), keys[0]);
-    await pipeline(bytes, createWriteStream(partial, { mode: 0o600, flush: true }));
-    await rename(partial, path);
-    await nodeFiles.syncDirectory(dirname(path));
-    return true;
-  } finally {
-    await rm(partial, { force: true });
-  }
+  const bytes = encryptBackup(plainChunks(path, keys), keys[0]);
+  await viaDraft(path, (draft) => pipeline(bytes, createWriteStream(draft, { mode: 0o600, flush: true })));
+  return true;
 }

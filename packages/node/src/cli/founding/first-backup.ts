@@ -1,6 +1,5 @@
 // Brings the backup of `join.restore` to the volume. With encryption, the volume never has its plain text.
 import { createReadStream, createWriteStream } from "node:fs";
-import { rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import {
@@ -11,12 +10,12 @@ import {
   printS3Url,
   S3Objects,
   StorageError,
+  viaDraft,
 } from "@quorate/replica";
 import { readEncryptionKeys } from "../../config/encryption-keys.ts";
 import type { FirstBackup } from "../../config/join-config.ts";
 import type { LoadedConfig } from "../../config/load-config.ts";
 import { INITIAL_STATE_FILE } from "../../config/new-cluster.ts";
-import { viaDraft } from "../../config/whole-file.ts";
 import { findBackup } from "../s3.ts";
 import { configProblem } from "./problem.ts";
 
@@ -32,18 +31,14 @@ export async function copyFirstBackup(
   const path = join(dirname(config.genesis), INITIAL_STATE_FILE);
   const [source] = config.encryption;
   const keys = source && (await readEncryptionKeys(source, env));
-  let backup = hash === undefined ? undefined : await checkBackup(path, keys).catch(() => undefined);
+  const backup = hash === undefined ? undefined : await checkBackup(path, keys).catch(() => undefined);
   const restore = config.join?.restore;
   if (restore === undefined || (backup !== undefined && backup.hash === hash)) return backup;
-  await viaDraft(path, async (draft) => {
-    try {
-      backup = await copy(restore, draft, keys, signal);
-    } catch (error) {
-      await rm(draft, { force: true });
+  return await viaDraft(path, (draft) =>
+    copy(restore, draft, keys, signal).catch((error: unknown) => {
       throw explained(error, restore, draft);
-    }
-  });
-  return backup;
+    }),
+  );
 }
 
 async function copy(from: FirstBackup, to: string, keys: EncryptionKeys | undefined, signal: AbortSignal) {

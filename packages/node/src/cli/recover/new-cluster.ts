@@ -14,6 +14,7 @@ import {
   SUPERSEDED_FILE,
   secretOf,
   successorOf,
+  viaDraft,
   writePrivateKey,
 } from "@quorate/replica";
 import type { Survivor } from "@quorate/replica/open";
@@ -28,7 +29,7 @@ import {
   makeDataDirectory,
 } from "../../config/new-cluster.ts";
 import { ConfigProblems } from "../../config/problem.ts";
-import { viaDraft, writeWholeFile } from "../../config/whole-file.ts";
+import { writeWholeFile } from "../../config/whole-file.ts";
 import { completeServices } from "../../services.ts";
 import type { Member } from "./examine.ts";
 

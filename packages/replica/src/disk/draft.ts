@@ -1,0 +1,21 @@
+// Writes a file so that a crash leaves it complete or unchanged.
+import { rename, rm } from "node:fs/promises";
+import { dirname } from "node:path";
+import { nodeFiles } from "./log/node-files.ts";
+
+/** A killed process can leave a file with this ending. */
+export const DRAFT = ".draft";
+
+/** `write` must create the draft and sync it. Resolves when the file is durable under its name. */
+export async function viaDraft<Result>(path: string, write: (draft: string) => Promise<Result>): Promise<Result> {
+  const draft = path + DRAFT;
+  await rm(draft, { force: true });
+  try {
+    const result = await write(draft);
+    await rename(draft, path);
+    await nodeFiles.syncDirectory(dirname(path));
+    return result;
+  } finally {
+    await rm(draft, { force: true });
+  }
+}
