@@ -172,6 +172,8 @@ export class Machine {
       ownerOfProjection(this.#modules, change.projection).onKeyChange!(state, change);
     state.projections.onJournalChange = (journal, change) =>
       ownerOfProjection(this.#modules, journal).journals!.onChange(runner, journal, change);
+    state.projections.onJournalOverflow = (journal, change) =>
+      ownerOfProjection(this.#modules, journal).journals!.onOverflow(runner, journal, change);
     const reader = new Runner(commands, state, verifyClient);
     for (const each of [runner, reader]) each.scriptObserver = this.#scriptObserver;
     return { index: this.#store.index, state, runner, reader };

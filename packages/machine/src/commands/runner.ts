@@ -510,7 +510,7 @@ export class Runner implements CommandContext {
     const words = stated === 0 ? located : located.slice(1);
     const tenant = this.user === "" ? undefined : tenants.at(users.tenantOf(this.user));
     const database = tenant?.database ?? stated;
-    const { stepsUsed } = budget;
+    const { stepsBeside, stepsUsed } = budget;
     found ??= this.find(words[0] ?? "");
     const limit = this.#query ? stepLimits.ofQuery(this.user) : stepLimits.ofCommand(this.user, found?.stepsMax);
     budget.beginCommand(words, limit);
@@ -534,7 +534,7 @@ export class Runner implements CommandContext {
       budget.endCommand();
       // If refused commands counted, clients that repeat them would keep their tenant without steps.
       if (tenant !== undefined && hasSteps)
-        tenants.spend(tenant, budget.stepsUsed - stepsUsed, this.#tenantTime, this.#query);
+        tenants.spend(tenant, budget.stepsUsed - stepsUsed, this.#tenantTime, this.#query, budget.stepsBeside - stepsBeside);
     }
   }
 

@@ -46,6 +46,8 @@ export interface Module {
 export interface JournalHooks {
   /** As `onKeyChange`. Without a change, a flush or SWAPDB has given the database other keys. */
   onChange(context: CommandContext, journal: Projection, change: JournalChange | undefined): number;
+  /** For a passive journal whose `onChange` has exceeded its limits and was undone. It does a small, fixed amount of work. */
+  onOverflow(context: CommandContext, journal: Projection, change: JournalChange | undefined): number;
   /** As `onProjectionDue`. */
   onDue(context: CommandContext, journal: Projection, stepsMax: number): number;
   /**

@@ -108,8 +108,8 @@ export function processPollDeadline(
     return;
   }
   const verdict = poll.rule === "median" && poll.cast >= poll.threshold ? "approved" : "expired";
-  const { stepsUsed } = state.budget;
+  const { stepsBeside, stepsUsed } = state.budget;
   runHook((context) => decide(context, poll, verdict));
   const tenant = state.tenants.at(database);
-  if (tenant !== undefined) state.tenants.spend(tenant, state.budget.stepsUsed - stepsUsed, state.meta.time, false);
+  if (tenant !== undefined) state.tenants.spend(tenant, state.budget.stepsUsed - stepsUsed, state.meta.time, false, state.budget.stepsBeside - stepsBeside);
 }

@@ -61,6 +61,22 @@ interface Allowance {
   scripts?: ByteSet;
 }
 
+export interface Work {
+  readonly steps: number;
+  readonly bytes: number;
+}
+
+/** The work beside one command. */
+interface Beside {
+  steps: number;
+  /** The part that the limits of the command have not counted. */
+  extraSteps: number;
+  extraBytes: number;
+  readonly accounts: Work[];
+}
+
+const NO_WORK: Work = { steps: 0, bytes: 0 };
+
 /** The steps that one command may use. */
 export interface StepLimit {
   readonly steps: number;
@@ -73,6 +89,8 @@ export class Budget {
   onLong: (() => void) | undefined;
   /** The steps of all commands and queries that this process has ended. Only a difference is the same on all replicas. */
   stepsUsed = 0;
+  /** The part of `stepsUsed` that ran `beside` commands. */
+  stepsBeside = 0;
   /** The same for the bytes by which records have grown, also if that was undone. Only complete while `countsGrowth`. */
   grownBytes = 0;
   countsGrowth = false;
@@ -99,6 +117,7 @@ export class Budget {
   #loaded: Set<unknown> | undefined;
   /** Values that the current command has unpacked, and that make no whole step yet. */
   #unpaidValues = 0;
+  #beside: Beside | undefined;
 
   constructor(config: MachineConfig) {
     this.#config = config;
@@ -108,6 +127,12 @@ export class Budget {
   /** Steps that the current command may still use. */
   get steps(): number {
     return this.#steps;
+  }
+
+  /** Steps that the current command has used itself. */
+  get ownSteps(): number {
+    const { extraSteps = 0, steps = 0 } = this.#beside ?? {};
+    return this.#stepsGranted - this.#steps - (steps - extraSteps);
   }
 
   /** Bytes of large records that the current command may still read. */
@@ -195,9 +220,9 @@ export class Budget {
       this.#loaded,
     ] as const;
     const granted = [this.#stepsGranted, this.#bytesGranted, this.#readBytesGranted, this.#scriptBytesGranted] as const;
-    const limits = [this.#limit, this.#ordinarySteps, this.#ordinaryBytes, this.#longAt] as const;
+    const limits = [this.#limit, this.#ordinarySteps, this.#ordinaryBytes, this.#longAt, this.#beside] as const;
     return this.apart(() => {
-      this.#loaded = undefined;
+      this.#loaded = this.#beside = undefined;
       this.beginCommand([], limit);
       try {
         return run();
@@ -207,17 +232,60 @@ export class Budget {
         this.#shared.steps -= SCRIPT_BYTES_MAX - this.#shared.scriptBytes;
         [this.#steps, this.#bytes, this.#readBytes, this.#unpaidValues, this.#freeLoads, this.#loaded] = left;
         [this.#stepsGranted, this.#bytesGranted, this.#readBytesGranted, this.#scriptBytesGranted] = granted;
-        [this.#limit, this.#ordinarySteps, this.#ordinaryBytes, this.#longAt] = limits;
+        [this.#limit, this.#ordinarySteps, this.#ordinaryBytes, this.#longAt, this.#beside] = limits;
       }
     });
+  }
+
+  /** What an account has used beside the current command. */
+  usedBeside(account: number): Work {
+    return this.#beside?.accounts[account] ?? NO_WORK;
+  }
+
+  /**
+   * Runs work that the current command causes, but that must not make it fail. Returns undefined if the work exceeds `most`; the
+   * caller then undoes it. The commit and the allowances count the work. If the commit has no room for it, the command is postponed.
+   */
+  beside<T>(account: number, most: Work, run: () => T): T | undefined {
+    const { mayBeLarge } = this.#shared;
+    const [steps, bytes, readBytes, longAt] = [this.#steps, this.#bytes, this.#readBytes, this.#longAt];
+    const [unpaidValues, freeLoads] = [this.#unpaidValues, this.#freeLoads];
+    const stepsMax = (this.#steps = mayBeLarge ? most.steps : Math.min(most.steps, steps));
+    const bytesMax = (this.#bytes = this.#readBytes = mayBeLarge ? most.bytes : Math.min(most.bytes, bytes));
+    const beside = (this.#beside ??= { steps: 0, extraSteps: 0, extraBytes: 0, accounts: [] });
+    const innerLongAt = (this.#longAt = longAt === 0 ? 0 : Math.max(0, stepsMax - LONG_STEPS + beside.steps));
+    this.#freeLoads = Number.POSITIVE_INFINITY;
+    try {
+      return run();
+    } catch (error) {
+      if (error instanceof OverBudget && mayBeLarge) return undefined;
+      throw error;
+    } finally {
+      const [usedSteps, usedBytes] = [stepsMax - Math.max(0, this.#steps), bytesMax - Math.max(0, this.#bytes)];
+      const before = this.usedBeside(account);
+      beside.accounts[account] = { steps: before.steps + usedSteps, bytes: before.bytes + usedBytes };
+      beside.steps += usedSteps;
+      if (mayBeLarge) {
+        beside.extraSteps += usedSteps;
+        beside.extraBytes += usedBytes;
+      }
+      this.readOutside(bytesMax - Math.max(0, this.#readBytes));
+      this.#steps = mayBeLarge ? steps : steps - usedSteps;
+      this.#bytes = mayBeLarge ? bytes : bytes - usedBytes;
+      this.#readBytes = readBytes;
+      this.#longAt = this.#longAt === innerLongAt ? longAt : 0;
+      this.#unpaidValues = unpaidValues;
+      this.#freeLoads = freeLoads;
+    }
   }
 
   /** Runs a part of the current command, and then forgets its work. */
   rehearse<T>(run: () => T): T {
     const shared = this.#shared;
     const left = [this.#steps, this.#bytes, this.#readBytes, this.#unpaidValues, this.#freeLoads] as const;
-    const loaded = this.#loaded;
+    const [loaded, beside] = [this.#loaded, this.#beside];
     this.#loaded = loaded && new Set(loaded);
+    this.#beside = beside && { ...beside, accounts: [...beside.accounts] };
     const { records, scripts } = shared;
     this.#shared = { ...shared, records: new Map(records) };
     if (scripts !== undefined) this.#shared.scripts = new ByteSet(scripts);
@@ -227,6 +295,7 @@ export class Budget {
       this.#shared = shared;
       [this.#steps, this.#bytes, this.#readBytes, this.#unpaidValues, this.#freeLoads] = left;
       this.#loaded = loaded;
+      this.#beside = beside;
     }
   }
 
@@ -256,8 +325,14 @@ export class Budget {
   endCommand(): void {
     const shared = this.#shared;
     // Work beyond the limit was refused before it was done.
-    const steps = this.#stepsGranted - (this.#steps > 0 ? this.#steps : 0);
-    const bytes = this.#bytesGranted - Math.max(0, this.#bytes);
+    let steps = this.#stepsGranted - (this.#steps > 0 ? this.#steps : 0);
+    let bytes = this.#bytesGranted - Math.max(0, this.#bytes);
+    if (this.#beside !== undefined) {
+      steps += this.#beside.extraSteps;
+      bytes += this.#beside.extraBytes;
+      this.stepsBeside += this.#beside.steps;
+      this.#beside = undefined;
+    }
     if (steps > this.#ordinarySteps || bytes > this.#ordinaryBytes) shared.mayBeLarge = false;
     else {
       shared.steps -= steps;

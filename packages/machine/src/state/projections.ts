@@ -9,7 +9,10 @@
 // A journal is a projection of the keys of all types, such as a feed. It has no records. Instead it leaves notes, which the module gets
 // back at the end of the commit, unless their command was undone. A journal stays with the number of its database after a flush or SWAPDB.
 //
-//   d d keyspace id         module, name, type, prefixes, the time of scheduled work, and the state of a journal
+// A journal with an `output` is passive: it cannot make a command fail. It works beside the budget of the command, and the entries of
+// its output count neither for `maxmemory` nor for the quota of a tenant.
+//
+//   d d keyspace id         module, name, type, prefixes, the time of scheduled work, and the output and state of a journal
 //   d r keyspace id         size of the records
 //   d r keyspace id key     record
 import type { Millis } from "@quorate/core";
@@ -17,7 +20,8 @@ import type { ByteString } from "../bytes/byte-string.ts";
 import { packList, readU48, sized, Unpacker, u48, varint } from "../bytes/packing.ts";
 import type { Batch } from "../store/batch.ts";
 import { type Entry, pagesOf, type Range, type StoreReader } from "../store/store.ts";
-import type { Budget } from "./budget.ts";
+import type { Tenants } from "../tenants/tenants.ts";
+import type { Budget, Work } from "./budget.ts";
 import type { MachineConfig } from "./config.ts";
 import type { TreeEdit } from "./counted-index.ts";
 import type { Garbage } from "./garbage.ts";
@@ -25,6 +29,7 @@ import type { KeyEntry, KeyType } from "./headers.ts";
 import type { Collection } from "./keyspace.ts";
 import { endOf } from "./layout.ts";
 import type { Meta } from "./meta.ts";
+import type { StepLimits } from "./step-limits.ts";
 
 export interface Projection {
   /** Unique in the cluster. */
@@ -38,6 +43,8 @@ export interface Projection {
   readonly dueAt: Millis;
   /** What the module keeps about a journal. */
   readonly state?: ByteString;
+  /** Of a passive journal: the stream that gets its notes, and the size of the entries that do not count as data. */
+  readonly output?: { readonly key: ByteString; readonly bytes: number } | undefined;
 }
 
 export const isJournal = ({ type }: Projection): boolean => type === "all";
@@ -86,6 +93,8 @@ interface ProjectionParts {
   readonly config: MachineConfig;
   readonly garbage: Garbage;
   readonly meta: Meta;
+  readonly stepLimits: StepLimits;
+  readonly tenants: Tenants;
 }
 
 const DEFINITIONS = "dd";
@@ -97,7 +106,19 @@ const PREFIXES_PER_STEP = 16;
 const RECORD_BYTES = 24;
 /** For the removal of one key from all projections: this share of the steps that a command has left, and at most those of a commit. */
 const REMOVAL_SHARE = 1 / 4;
+/**
+ * The nth journal of a database has 1/n of these shares of a command's limits, so a later journal takes nothing from an earlier one.
+ * One change may use half of what is left.
+ */
+const PASSIVE_STEPS_SHARE = 1 / 2;
+const PASSIVE_BYTES_SHARE = 1 / 4;
+/** If the journals of a tenant have used up their steps, each has these, and 1/n of the steps that the command has used. */
+const PASSIVE_STEPS_MIN = 64;
+const OVERFLOW_STEPS = 100;
+/** For work whose size is fixed. */
+export const UNLIMITED: Work = { steps: 2 ** 40, bytes: 2 ** 40 };
 
+const definitionKey = (keyspace: number, id: number): ByteString => DEFINITIONS + u48(keyspace) + u48(id);
 const recordsPrefix = (keyspace: number, id: number): ByteString => `dr${u48(keyspace)}${u48(id)}`;
 
 export const isDue = ({ dueAt }: Projection, time: Millis): boolean => dueAt !== 0 && dueAt <= time;
@@ -106,6 +127,7 @@ export class Projections {
   /** Returns its work in steps. */
   onChange: (change: ProjectedChange) => number = () => 0;
   onJournalChange: (journal: Projection, change: JournalChange | undefined) => number = () => 0;
+  onJournalOverflow: Projections["onJournalChange"] = () => 0;
   /** Grows between transactions. Its value differs between replicas. */
   transaction = 0;
   /** The sum of these results in this process, without work that was undone. Only a difference is the same on all replicas. */
@@ -114,6 +136,8 @@ export class Projections {
   /** For each note, the list that contains it. */
   readonly #noteOrder: Note[][] = [];
   readonly #state: ProjectionParts;
+  /** At the end of the last commit. */
+  #sealed: Meta["projections"];
 
   constructor(state: ProjectionParts) {
     this.#state = state;
@@ -123,7 +147,7 @@ export class Projections {
         const keyspace = readU48(key, DEFINITIONS.length);
         byKeyspace.set(keyspace, [...(byKeyspace.get(keyspace) ?? []), unpack(record)]);
       }
-    state.meta.projections = byKeyspace;
+    state.meta.projections = this.#sealed = byKeyspace;
   }
 
   /** Those of the current database, oldest first. */
@@ -158,9 +182,8 @@ export class Projections {
 
   /** The module limits the number of its projections and the size of their definitions. It also adds the keys that exist already. */
   create(definition: Omit<Projection, "id" | "dueAt">): Projection {
-    const { batch, meta } = this.#state;
-    const projection = { ...definition, id: ++meta.generation, dueAt: 0 };
-    batch.put(this.#definitionKey(projection), pack(projection));
+    const projection = { ...definition, id: ++this.#state.meta.generation, dueAt: 0 };
+    this.#write(projection);
     this.#replace([...this.all, projection]);
     return projection;
   }
@@ -221,32 +244,50 @@ export class Projections {
     this.#update({ ...this.all.find((each) => each.id === id)!, state });
   }
 
-  /** Call it before the current database gets another keyspace, and `attachJournals` afterwards. */
+  /** So many bytes of the output of a passive journal do not count as data. The number follows if the stream shrinks. */
+  exempt({ id }: Projection, bytes: number): void {
+    const journal = this.all.find((each) => each.id === id)!;
+    const { output } = journal;
+    if (output === undefined || output.bytes === bytes) return;
+    this.#state.meta.dataBytes -= bytes - output.bytes;
+    this.#update({ ...journal, output: { ...output, bytes } });
+  }
+
+  /** The outputs have room of their own, as large as `maxmemory` and as the quota of a tenant. This is what is left of it. */
+  get spareOutputBytes(): number {
+    const { meta, tenants } = this.#state;
+    const spare = (limit: number, lists: Iterable<readonly Projection[]>): number => {
+      if (limit === 0) return Infinity;
+      let left = limit;
+      for (const all of lists) for (const { output } of all) left -= output?.bytes ?? 0;
+      return left;
+    };
+    const quota = tenants.at(meta.database)?.bytes ?? 0;
+    return Math.min(spare(quota, [this.all]), spare(meta.dataBytesMax, meta.projections.values()));
+  }
+
+  /** Call it before the current database gets another keyspace, and `attachJournals` afterwards. The outputs must be gone by then. */
   detachJournals(): readonly Projection[] {
     const journals = this.all.filter(isJournal);
-    for (const journal of journals) this.#state.batch.delete(this.#definitionKey(journal));
     if (journals.length > 0) this.#replace(this.all.filter((each) => !isJournal(each)));
-    return journals;
+    return journals.map((each) => (each.output?.bytes ? { ...each, output: { ...each.output, bytes: 0 } } : each));
   }
 
   attachJournals(journals: readonly Projection[]): void {
-    for (const journal of journals) {
-      this.#state.batch.put(this.#definitionKey(journal), pack(journal));
-      this.#replace([...this.all, journal].sort((one, other) => one.id - other.id));
-      this.steps += this.onJournalChange(journal, undefined);
-    }
+    if (journals.length > 0) this.#replace([...this.all, ...journals].sort((one, other) => one.id - other.id));
+    for (const [at, journal] of journals.entries()) this.steps += this.#tell(journal, at + 1, undefined);
   }
 
   #update(projection: Projection): void {
-    this.#state.batch.put(this.#definitionKey(projection), pack(projection));
+    this.#write(projection);
     this.#replace(this.all.map((each) => (each.id === projection.id ? projection : each)));
   }
 
   /** Later commits delete the records. */
   drop(projection: Projection): void {
     const { batch, garbage, meta } = this.#state;
-    meta.dataBytes -= this.open(projection).bytes;
-    batch.delete(this.#definitionKey(projection));
+    meta.dataBytes += (projection.output?.bytes ?? 0) - this.open(projection).bytes;
+    if (!isJournal(projection)) batch.delete(definitionKey(meta.keyspace, projection.id));
     garbage.add({ kind: "prefix", prefix: recordsPrefix(meta.keyspace, projection.id) });
     this.#replace(this.all.filter(({ id }) => id !== projection.id));
   }
@@ -262,13 +303,16 @@ export class Projections {
     const { budget, config } = this.#state;
     const removalEnd = this.steps + Math.min(config.stepsPerCommit, Math.floor(REMOVAL_SHARE * budget.steps));
     let compared = 0;
+    let journals = 0;
     for (const projection of this.all) {
-      const { prefixes, type } = projection;
+      const { output, prefixes, type } = projection;
       if (type !== "all" && type !== before?.type && type !== entry?.type) continue;
-      compared += prefixes.length;
-      if (!prefixes.some((prefix) => key.startsWith(prefix))) continue;
+      if (type === "all") journals++;
+      else compared += prefixes.length;
+      if (output?.key === key) this.exempt(projection, Math.min(output.bytes, entry?.trees?.scores?.bytes ?? 0));
+      if (output?.key === key || !prefixes.some((prefix) => key.startsWith(prefix))) continue;
       if (type === "all") {
-        this.steps += this.onJournalChange(projection, (change ??= journalChange(report)));
+        this.steps += this.#tell(projection, journals, (change ??= journalChange(report)));
         continue;
       }
       const covered = entry?.type === type ? entry : undefined;
@@ -278,8 +322,50 @@ export class Projections {
     budget.step(Math.floor(compared / PREFIXES_PER_STEP));
   }
 
-  #definitionKey({ id }: Projection): ByteString {
-    return DEFINITIONS + u48(this.#state.meta.keyspace) + u48(id);
+  /** `rank` counts the journals of the database from 1. */
+  #tell(journal: Projection, rank: number, change: JournalChange | undefined): number {
+    const { budget, meta } = this.#state;
+    if (journal.output === undefined || budget.steps === Infinity) return this.onJournalChange(journal, change);
+    const [notes, { projections }] = [this.noteCount, meta];
+    const steps = budget.beside(rank, this.#workLeft(rank), () => this.onJournalChange(journal, change));
+    if (steps !== undefined) return steps;
+    this.undoNotes(notes);
+    meta.projections = projections;
+    return budget.beside(0, UNLIMITED, () => {
+      budget.step(OVERFLOW_STEPS);
+      return OVERFLOW_STEPS + this.onJournalOverflow(journal, change);
+    })!;
+  }
+
+  #workLeft(rank: number): Work {
+    const { budget, config, meta, stepLimits, tenants } = this.#state;
+    const used = budget.usedBeside(rank);
+    let steps = ((PASSIVE_STEPS_SHARE * stepLimits.ofCluster) / rank - used.steps) / 2;
+    if (tenants.journalsReadyAt > meta.time)
+      steps = Math.min(steps, PASSIVE_STEPS_MIN + budget.ownSteps / rank - used.steps);
+    const bytes = ((PASSIVE_BYTES_SHARE * config.recordBytesPerCommand) / rank - used.bytes) / 2;
+    return { steps: Math.max(0, Math.floor(steps)), bytes: Math.floor(bytes) };
+  }
+
+  /** Ends a commit. Journals get their records only now, so that no command pays for them. */
+  seal(): void {
+    const { batch, meta } = this.#state;
+    const [before, after] = [this.#sealed, meta.projections];
+    if (before === after) return;
+    this.#sealed = after;
+    for (const keyspace of new Set([...before.keys(), ...after.keys()])) {
+      const [old = NONE, all = NONE] = [before.get(keyspace), after.get(keyspace)];
+      if (old === all) continue;
+      for (const { id } of old.filter(isJournal))
+        if (!all.some((each) => each.id === id)) batch.delete(definitionKey(keyspace, id));
+      for (const journal of all.filter(isJournal))
+        if (!old.includes(journal)) batch.put(definitionKey(keyspace, journal.id), pack(journal));
+    }
+  }
+
+  #write(projection: Projection): void {
+    const { batch, meta } = this.#state;
+    if (!isJournal(projection)) batch.put(definitionKey(meta.keyspace, projection.id), pack(projection));
   }
 
   /** Savepoints keep the previous map. */
@@ -349,11 +435,16 @@ export class ProjectionRecords implements StoreReader {
 
 const sizeIn = (record: ByteString | undefined): number => (record === undefined ? 0 : new Unpacker(record).varint());
 
-const pack = ({ id, module, name, type, prefixes, dueAt, state = "" }: Projection): ByteString =>
-  varint(id) + sized(module) + sized(name) + sized(type) + packList(prefixes) + varint(dueAt) + state;
+function pack({ id, module, name, type, prefixes, dueAt, output, state = "" }: Projection): ByteString {
+  const common = varint(id) + sized(module) + sized(name) + sized(type) + packList(prefixes) + varint(dueAt);
+  return type === "all" ? common + sized(output?.key ?? "") + varint(output?.bytes ?? 0) + state : common;
+}
 
 function unpack(record: ByteString): Projection {
   const from = new Unpacker(record);
   const [id, module, name, type] = [from.varint(), from.sized(), from.sized(), from.sized() as Projection["type"]];
-  return { id, module, name, type, prefixes: from.list(), dueAt: from.varint(), state: from.rest() };
+  const common = { id, module, name, type, prefixes: from.list(), dueAt: from.varint() };
+  if (type !== "all") return common;
+  const output = { key: from.sized(), bytes: from.varint() };
+  return { ...common, output: output.key === "" ? undefined : output, state: from.rest() };
 }

@@ -25,7 +25,7 @@ import { LimitedBatch } from "./limited-batch.ts";
 import { type Cluster, Members, SOLO_CLUSTER } from "./members.ts";
 import { copyMeta, type Meta, packMeta, unpackMeta } from "./meta.ts";
 import { Parts } from "./parts.ts";
-import { Projections } from "./projections.ts";
+import { Projections, UNLIMITED } from "./projections.ts";
 import { Quotas } from "./quotas.ts";
 import { Receipts } from "./receipts.ts";
 import { Scripts } from "./scripts.ts";
@@ -214,9 +214,11 @@ export class State {
     const current = this.meta.database;
     const revision = this.log.record("swapdb", "", "removed");
     this.select(one);
+    this.#removeOutputs();
     const first = { ...databaseFields(this.meta), swapRevision: revision };
     const ofOne = this.projections.detachJournals();
     this.select(other);
+    this.#removeOutputs();
     const ofOther = this.projections.detachJournals();
     const second = { ...databaseFields(this.meta), swapRevision: revision };
     this.#replace(first);
@@ -226,6 +228,13 @@ export class State {
     // The order of selections is part of the state, and must stay that of feature level 1.
     if (ofOther.length > 0) this.visit(other, () => this.projections.attachJournals(ofOther));
     this.select(current);
+  }
+
+  /** Without its journal, an output would count as data. */
+  #removeOutputs(): void {
+    for (const { output } of this.projections.all)
+      if (output !== undefined && output.bytes > 0)
+        this.budget.beside(0, UNLIMITED, () => this.keys.remove(output.key, "del"));
   }
 
   #replace(database: Database): void {
@@ -241,6 +250,7 @@ export class State {
   /** Ends a commit. */
   seal(index: CommitIndex): void {
     this.log.seal(index, this.meta.time);
+    this.projections.seal();
     this.allowances.seal();
     this.isByzantine = this.members.roster.fault.byzantine > 0;
   }

@@ -38,9 +38,13 @@ export class StepLimits {
     return Math.min(config.stepsPerCommand, Math.max(config.stepsPerByzantineCommand, affordable));
   }
 
+  get ofCluster(): number {
+    return this.#state.meta.stepsMax || this.standard;
+  }
+
   /** For a command in the log, of a timer, or of a hook. `own` is the limit of its definition. */
   ofCommand(user: string, own?: number): StepLimit {
-    return this.#lowest(own ?? (this.#state.meta.stepsMax || this.standard), user);
+    return this.#lowest(own ?? this.ofCluster, user);
   }
 
   ofQuery(user: string): StepLimit {

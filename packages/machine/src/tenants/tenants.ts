@@ -44,6 +44,8 @@ export const recordsPrefix = (database: number): ByteString => `yr${u48(database
 const storedKey = (database: number): ByteString => `${recordsPrefix(database)}!`;
 /** The log time, in microseconds, at which the tenant has all its steps again. */
 const stepsKey = (database: number): ByteString => `${recordsPrefix(database)}w`;
+/** The same for its journals. They have as many steps again, so that they cannot use up those of its commands. */
+const journalStepsKey = (database: number): ByteString => `${recordsPrefix(database)}j`;
 
 /** To look a tenant up costs no steps, so a command has the same budget for every user. */
 export class Tenants {
@@ -137,17 +139,30 @@ export class Tenants {
     return steps === 0 ? 0 : Math.ceil(this.#fullAt(database, isQuery) / 1000) - SAVED_MS;
   }
 
-  /** Counts the steps of a command afterwards, also if it was undone. */
-  spend({ database, steps }: Tenant, used: number, time: Millis, isQuery: boolean): void {
+  /** The same for the journals of the current database. */
+  get journalsReadyAt(): Millis {
+    const { database } = this.#meta;
+    if ((this.at(database)?.steps ?? 0) === 0) return 0;
+    return Math.ceil(numberIn(this.#batch.peek(journalStepsKey(database))) / 1000) - SAVED_MS;
+  }
+
+  /** Counts the steps of a command afterwards, also if it was undone. `ofJournals` is a part of `used`. */
+  spend({ database, steps }: Tenant, used: number, time: Millis, isQuery: boolean, ofJournals = 0): void {
     if (steps === 0) return;
-    const fullAt = Math.max(this.#fullAt(database, isQuery), Math.ceil(1000 * time)) + Math.ceil((1e6 * used) / steps);
+    const after = (fullAt: number, spent: number): number =>
+      Math.min(Math.max(fullAt, Math.ceil(1000 * time)) + Math.ceil((1e6 * spent) / steps), Number.MAX_SAFE_INTEGER);
+    const fullAt = after(this.#fullAt(database, isQuery), used - ofJournals);
     if (isQuery) this.#readsFullAt.set(database, fullAt);
-    else this.#batch.set(stepsKey(database), varint(Math.min(fullAt, Number.MAX_SAFE_INTEGER)));
+    else this.#batch.set(stepsKey(database), varint(fullAt));
+    if (ofJournals === 0) return;
+    const key = journalStepsKey(database);
+    this.#batch.set(key, varint(after(numberIn(this.#batch.peek(key)), ofJournals)));
   }
 
   /** A new quota of steps must not inherit the debt of a lower one. */
   forgive({ database }: Tenant): void {
     this.#batch.delete(stepsKey(database));
+    this.#batch.delete(journalStepsKey(database));
     this.#readsFullAt.delete(database);
   }
 

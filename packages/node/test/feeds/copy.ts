@@ -47,7 +47,7 @@ export class FeedDriver extends Driver {
   replay(entries: readonly Entry[]): void {
     for (const { words } of entries) {
       if (words[0] === "RESET") for (const key of this.keys(words[1]!)) this.run("DEL", key);
-      else if (words[0] !== "READY") {
+      else if (words[0] !== "READY" && words[0] !== "DEFER") {
         const reply = this.run(...words);
         if (reply.kind === "error") throw new Error(`${words.join(" ").slice(0, 200)}: ${printReply(reply)}`);
       }

@@ -1,4 +1,5 @@
 import { readFileSync } from "node:fs";
+import { FEW_STEPS } from "@quorate/test-kit/driver";
 import { expect, it } from "vitest";
 import { FeedDriver } from "./copy.ts";
 
@@ -107,6 +108,90 @@ it.each(["TRIM", "REFUSE"])("a feed with %s stops growing at twice a quota or ma
     expect(driver.info("f", "state")).toBe(policy === "REFUSE" ? "full" : "following");
     expect(driver.cli("DEL a0 a1")).toBe("(integer) 1");
   }
+});
+
+const SHOP = ["USER.RULES root on nopass +@all ~*", "TENANT.SET shop", "USER.SET web ALLOW all TENANT shop"];
+const numbers = (count: number): string[] => Array.from({ length: count }, (_, at) => String(at));
+
+function addFeeds(driver: FeedDriver, count: number): void {
+  for (const name of numbers(count)) expect(driver.cli(`FEED.CREATE f${name} PREFIX a`)).toBe("OK");
+}
+
+function expectCopy(source: FeedDriver, name: string): void {
+  for (let left = 1000; left > 0 && source.info(name, "state") !== "following"; left--) source.passDeadlines(250);
+  const copy = new FeedDriver();
+  copy.replay(source.feed(name));
+  expect(copy.contents("a")).toEqual(source.contents("a"));
+}
+
+it("feeds defer a key that is too large for them, and the write and the other keys stay", () => {
+  const driver = new FeedDriver({ config: { ...FEW_STEPS, stepsPerQuery: 5_000_000 } });
+  for (const part of ["x", "y", "z"]) driver.run("RPUSH", "big", ...numbers(10_000).map((at) => part + at));
+  driver.cli("SET a0 kept");
+  addFeeds(driver, 16);
+  expect(driver.cli("TXN THEN 3 RENAME big a1 3 RPUSH a1 more 3 SET a2 new")).not.toContain("error");
+  const shown = driver.feed("f0").map(({ words }) => words.slice(0, 3).join(" "));
+  expect(shown.slice(3, 7)).toEqual(["DEFER a a1", "DEL a1", "SET a2 new", "RPUSH a1 x0"]);
+  const restarted = new FeedDriver({ store: driver.store, time: driver.time });
+  restarted.commit([]);
+  for (const name of ["f0", "f15"]) {
+    expectCopy(restarted, name);
+    expect(restarted.info(name, "last-reset")).toBe("1000000-1");
+  }
+});
+
+it("the work of 16 feeds for one command is bounded, and a later feed takes no steps from an earlier one", () => {
+  const driver = new FeedDriver({ config: { ...FEW_STEPS, stepsPerQuery: 5_000_000 } });
+  addFeeds(driver, 16);
+  expect(driver.run("MSET", ...numbers(3000).flatMap((at) => [`a${at}`, "x"])).kind).toBe("simple");
+  const entries = numbers(16).map((name) => Number(driver.info(`f${name}`, "entries")));
+  expect([entries[0], entries.reduce((sum, count) => sum + count) < 30_000]).toEqual([3002, true]);
+  expect(driver.info("f15", "last-reset")).not.toBe("1000000-1");
+  expectCopy(driver, "f15");
+  expect(driver.cli("EVAL \"for _ = 1, 1500 do redis.call('FLUSHDB') end\" 0")).toBe("(nil)");
+  expectCopy(driver, "f15");
+});
+
+it("a feed that starts again does not wait for the room of its old entries", () => {
+  const driver = new FeedDriver({ config: { stepsPerCommand: 20_000 } });
+  for (const line of [...numbers(15).map((name) => `FEED.CREATE o${name} PREFIX b`), "FEED.CREATE f PREFIX a MAXLEN 1000"])
+    driver.cli(line);
+  for (let at = 0; at < 600; at++) driver.cli("INCR a");
+  driver.run("MSET", ...numbers(300).flatMap((at) => [`a${at}`, "x"]));
+  expect(driver.feed("f")[0]!.words[0]).toBe("RESET");
+  expectCopy(driver, "f");
+});
+
+it.each([
+  ["maxmemory", "", ["EVICTION.SET 20000 noeviction"]],
+  ["eviction", "", ["EVICTION.SET 20000 allkeys-random"]],
+  ["a quota of bytes", "web", [...SHOP, "TENANT.SET shop BYTES 20000"]],
+  ["a quota of steps", "web", [...SHOP, "TENANT.SET shop STEPS 20000"]],
+])("feeds that trim leave %s to the writers", (_, user, lines) => {
+  const driver = new FeedDriver();
+  for (const line of lines) driver.cli(line);
+  driver.user = user;
+  addFeeds(driver, 16);
+  driver.cli(`SET b ${"x".repeat(10_000)}`);
+  for (let at = 0; at < 300; at++) {
+    driver.time += 10;
+    expect(driver.cli(`SET a ${"x".repeat(3000)}`)).toBe("OK");
+  }
+  if (user === "") for (const line of ["SET b 1", "SWAPDB 0 1", "SWAPDB 0 1"]) driver.cli(line);
+  expect([driver.cli("SET a 1"), driver.read("EXISTS", "b")]).toEqual(["OK", 1]);
+  for (const name of numbers(16)) driver.cli(`FEED.DROP f${name}`);
+  driver.cli("DEL a b");
+  driver.user = "";
+  expect(driver.cli("EVICTION.GET")).toContain("3) (integer) 0\n4) (integer) 0");
+});
+
+it("entries that a client adds to the stream of a feed count for its quota", () => {
+  const driver = new FeedDriver();
+  for (const line of [...SHOP, "TENANT.SET shop BYTES 20000"]) driver.cli(line);
+  driver.user = "web";
+  addFeeds(driver, 1);
+  const replies = numbers(10).map(() => driver.cli(`XADD quorate:feed:f0 * x ${"x".repeat(3000)}`));
+  expect(replies.at(-1)).toContain("OOM");
 });
 
 // Without users, a Byzantine member can state any name.

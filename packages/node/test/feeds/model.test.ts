@@ -1,4 +1,7 @@
 // Random commands change a machine. A second machine gets only the feed, late and by its own clock, and must reach the same contents.
+//
+// In odd seeds, commands have few steps. Feeds then defer keys, and a machine without feeds must refuse the same writes and no fewer.
+import { printReply, type Reply } from "@quorate/machine";
 import { SEED, scaled } from "@quorate/test-kit";
 import { FEW_STEPS } from "@quorate/test-kit/driver";
 import { expect, it } from "vitest";
@@ -11,9 +14,11 @@ const SEEDS = scaled({ small: 2, all: 4, long: 600 });
 const COMMITS = 120;
 const KEYS = 8;
 const PREFIX = "in:";
+const TIGHT_STEPS = 1500;
 
 /** A quarter of the keys is outside of the feed. */
 const placed = (word: string): string => (/^k[0-5]$/.test(word) ? PREFIX + word : word);
+const errorOf = (reply: Reply): string => (reply.kind === "error" ? printReply(reply) : "");
 const counted = (words: Words): Words => [String(words.length), ...words];
 
 const expiries: Generator = (chance) => {
@@ -83,21 +88,41 @@ it.each(Array.from({ length: SEEDS }, (_, at) => SEED + at))(
   "a copy that applies the feed late equals the source, in seed %i",
   (seed) => {
     const chance = new Chance(seed);
-    const config = { ...FEW_STEPS, stepsPerCommit: 2000, deadlinesPerCommit: 2 };
+    const isTight = seed % 2 === 1;
+    const stepsPerCommand = isTight ? TIGHT_STEPS : FEW_STEPS.stepsPerCommand;
+    const config = { ...FEW_STEPS, stepsPerCommand, stepsPerCommit: 2000, deadlinesPerCommit: 2 };
+    const bare = new FeedDriver({ config });
     const [source, twin, copy] = [new FeedDriver({ config }), new FeedDriver({ config }), new FeedDriver()];
     twin.paused = () => void twin.query(["XLEN", "quorate:feed:all"]);
+    const apply = (commands: readonly Words[]): readonly Reply[] => {
+      twin.commit(commands);
+      return source.commit(commands);
+    };
+    const applyAlone = (words: Words): void => {
+      const [reply, isFeed] = [apply([words])[0]!, words[0]!.startsWith("FEED.")];
+      const expected = bare.run(...(isFeed ? ["PING"] : words));
+      // Reads also see the streams.
+      const isRead = source.machine.commands.get(words[0]!.toLowerCase())?.flags.includes("readonly");
+      if (!isFeed && !isRead) expect(errorOf(reply), words.join(" ").slice(0, 200)).toBe(errorOf(expected));
+    };
     const commit = (commands: readonly Words[]): void => {
-      copy.time = twin.time = source.time += chance.below(60);
-      for (const driver of [source, twin]) driver.commit(commands.map((words) => words.map(placed)));
+      bare.time = copy.time = twin.time = source.time += chance.below(60);
+      const located = commands.map((words) => words.map(placed));
+      if (!isTight || commands.length === 0) apply(located);
+      else
+        for (const words of located)
+          for (const each of words[1] === FILL ? [["STEPS.SET", "200000"], words, ["STEPS.SET", "0"]] : [words])
+            applyAlone(each);
     };
     const unapplied: Entry[] = [];
-    let position = "0-0";
+    let [position, lastMark] = ["0-0", ""];
     const follow = (): void => {
       const entries = source.feed("all", position);
       const numbers = [position, ...entries.map(({ id }) => id)].map((id) => Number(id.split("-")[1]));
       // Only a RESET makes entries unnecessary.
       if (numbers.some((number, at) => number !== numbers[0]! + at))
         expect(entries.map(({ words }) => words[0])).toContain("RESET");
+      lastMark = entries.findLast(({ words }) => ["RESET", "DEFER", "READY"].includes(words[0]!))?.words[0] ?? lastMark;
       position = entries.at(-1)?.id ?? position;
       unapplied.push(
         ...entries.slice(
@@ -113,11 +138,14 @@ it.each(Array.from({ length: SEEDS }, (_, at) => SEED + at))(
       expect(copy.contents("")).toEqual(source.contents(PREFIX));
     };
     commit([["FEED.CREATE", "all", "PREFIX", PREFIX]]);
-    if (seed % 4 === 3) commit([["EVICTION.SET", "60000", "volatile-random"]]);
+    if (isTight) commit([["FEED.CREATE", "other", "PREFIX", ""]]);
+    if (seed % 4 === 0) commit([["EVICTION.SET", "60000", "volatile-random"]]);
     for (const commands of commitsOf(chance)) {
       commit(commands);
       follow();
-      if (source.info("all", "state") === "following" && chance.once(5)) compare();
+      const isComplete = source.info("all", "state") === "following";
+      expect(lastMark === "READY").toBe(isComplete);
+      if (isComplete && chance.once(5)) compare();
     }
     commit([["EVICTION.SET", "0", "noeviction"]]);
     while (source.info("all", "state") !== "following") commit([]);

@@ -174,7 +174,7 @@ class Connector {
   /** The number of items for the next write; 0 if the first transaction is not complete. */
   #batchLength(pending: readonly Item[]): number {
     const { skip } = this.#options;
-    let [length, bytes] = [0, 0];
+    let [length, partLength, bytes] = [0, 0, 0];
     for (const [at, item] of pending.entries()) {
       bytes += item.bytes;
       // A skipped transaction is a batch of its own.
@@ -183,8 +183,9 @@ class Connector {
         (at >= this.#batchItems || bytes > BATCH_BYTES || skip.includes(pending[0]!.id) || skip.includes(item.id))
       )
         break;
-      if (at > 0 && (at >= this.#transactionItems || bytes > TRANSACTION_BYTES)) return length || at;
+      if (at > 0 && (at >= this.#transactionItems || bytes > TRANSACTION_BYTES)) return length || partLength || at;
       if (item.isLast) length = at + 1;
+      if (item.endsPart === true) partLength = at + 1;
     }
     return length;
   }

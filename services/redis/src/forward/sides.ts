@@ -39,6 +39,8 @@ export interface Item {
   readonly time: number;
   /** Ends a transaction. */
   readonly isLast: boolean;
+  /** From DEFER to READY, all items are one transaction. If that is too large, it is best split after such an item. */
+  readonly endsPart?: boolean;
   /** Only from a feed. */
   readonly change?: FeedChange | undefined;
   /** Why the item is malformed. */

@@ -2,7 +2,7 @@
 import { type ByteString, quote } from "@quorate/machine";
 import { fieldsOf, idAfter, itemsOf } from "../import/read-value.ts";
 import { RespError, type RespReply } from "../import/resp-client.ts";
-import { changeIn, FEED_KEYS, isBookkeeping, isMark } from "../module/feeds/format.ts";
+import { changeIn, DEFER, FEED_KEYS, isBookkeeping, isMark } from "../module/feeds/format.ts";
 import { Link } from "./link.ts";
 import {
   ForwardError,
@@ -121,6 +121,8 @@ const timeIn = (id: string): number => Number.parseInt(id, 10);
 export class FeedSource extends StreamReader {
   #id = "";
   #isWaiting = false;
+  /** A key of an earlier transaction has not arrived yet. */
+  #isDeferring = false;
 
   constructor(endpoint: RedisEndpoint, options: SideOptions) {
     super(endpoint, FEED_KEYS + endpoint.name, options);
@@ -131,6 +133,7 @@ export class FeedSource extends StreamReader {
   }
 
   async open(): Promise<string> {
+    this.#isDeferring = false;
     await this.link.open();
     const [info = null] = await this.link.send([this.infoCommand]);
     this.#id = String(this.#checked(info).get("id"));
@@ -176,12 +179,19 @@ export class FeedSource extends StreamReader {
     // The next read begins with a gap in the middle of these entries.
     const unbroken = entries.filter(([id], at) => numberIn(id) === next + at && next + at <= total);
     const prefix = String(info.get("prefix"));
-    const items = unbroken.map((entry) => changeItem(entry, prefix));
+    const items = unbroken.map((entry) => this.#joined(changeItem(entry, prefix)));
     return { items, left: total - read - items.length, isCopying: state === "copying" || state === "waiting" };
+  }
+
+  #joined(item: Item): Item {
+    const command = item.change?.words[0] ?? "";
+    if (isMark(command)) this.#isDeferring = command === DEFER;
+    return this.#isDeferring ? { ...item, isLast: false, endsPart: item.isLast } : item;
   }
 
   /** `known` is the ID of `next`, or of the last entry if the stream has none after the gap. */
   #passGap(read: number, next: number, lastReset: string, known: string): void {
+    this.#isDeferring = false;
     const isRepaired = numberIn(lastReset) >= next;
     const end = isRepaired ? numberIn(lastReset) : next;
     const what = `entries ${read + 1} to ${end - 1} of the feed '${this.endpoint.name}' are lost`;

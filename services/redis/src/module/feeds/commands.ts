@@ -28,6 +28,7 @@ import {
   isPermitted,
   MODULE,
   mayOwn,
+  NONE_DEFERRED,
   packFeed,
   permissionsOf,
   streamOf,
@@ -36,7 +37,7 @@ import {
 } from "./feed.ts";
 import { COPY_SHARE, reset } from "./record.ts";
 
-/** In one database. A write pays for each feed that covers its key. */
+/** In one database. */
 const FEEDS_MAX = 16;
 const NAME = /^[A-Za-z0-9._-]{1,64}$/;
 const LIMIT_MAX = 2 ** 40;
@@ -110,9 +111,10 @@ function removeStream({ keys }: CommandContext, journal: Projection): void {
 }
 
 function stateOf(context: CommandContext, journal: Projection): string {
-  const { copy, refuses } = feedOf(journal);
+  const { copy, deferred, refuses } = feedOf(journal);
   if (stopOf(context, journal) !== "") return "stopped";
   if (refuses && isFull(context, journal)) return "full";
+  if (deferred.keys.length > 0) return "copying";
   if (copy === undefined) return "following";
   return fullness(context, journal) >= COPY_SHARE ? "waiting" : "copying";
 }
@@ -184,12 +186,14 @@ export const feedCommands: CommandFamily = {
           ...options,
           ...owned,
           copy: undefined,
+          deferred: NONE_DEFERRED,
           time: 0,
           count: 0,
           lastReset: "0-0",
           replacesStream: true,
         });
-        return start(context, context.state.projections.create({ ...definition, state }));
+        const output = options.refuses ? undefined : { key: streamOf(definition), bytes: 0 };
+        return start(context, context.state.projections.create({ ...definition, output, state }));
       },
     },
     {

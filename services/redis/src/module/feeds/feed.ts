@@ -6,6 +6,7 @@ import {
   type KeyAccess,
   type Permissions,
   type Projection,
+  packList,
   sized,
   spareBytes,
   textOf,
@@ -28,6 +29,14 @@ export interface Copy {
   readonly part: ByteString | undefined;
 }
 
+/** Keys whose changes were too large. The copy lacks them, except for the elements of the first key before `part`. */
+interface Deferred {
+  readonly keys: readonly ByteString[];
+  readonly part: ByteString | undefined;
+}
+
+export const NONE_DEFERRED: Deferred = { keys: [], part: undefined };
+
 export interface Feed {
   readonly owner: string;
   /** The revision of the users when the owner got the feed. */
@@ -42,6 +51,7 @@ export interface Feed {
   readonly stop: Stop;
   /** Undefined: complete. */
   readonly copy: Copy | undefined;
+  readonly deferred: Deferred;
   /** The two parts of the ID of the last entry. `count` is also the number of all entries so far. */
   readonly time: Millis;
   readonly count: number;
@@ -75,15 +85,22 @@ export function streamSize({ state }: CommandContext, journal: Projection): { si
   return entry?.type === "stream" ? entry.trees!.scores! : { size: 0, bytes: 0 };
 }
 
+/** The limit for the size of the stream. A quota or `maxmemory` can lower it for a feed that trims. */
+export function bytesMaxOf(context: CommandContext, journal: Projection): number {
+  const { output } = journal;
+  const room = output === undefined ? Infinity : output.bytes + context.state.projections.spareOutputBytes;
+  return Math.max(1, Math.min(feedOf(journal).bytesMax, room));
+}
+
 /** The used share of the lower limit, with the changes of this commit. */
-export function fullness(context: CommandContext, journal: Projection): number {
+export function fullness(context: CommandContext, journal: Projection, bytesMax = bytesMaxOf(context, journal)): number {
   const { bytes, size } = streamSize(context, journal);
   const notes = context.state.projections.notesOf(journal);
-  const { bytesMax, lengthMax } = feedOf(journal);
+  const { lengthMax } = feedOf(journal);
   return Math.max((size + notes.length) / lengthMax, (bytes + (notes.at(-1)?.total ?? 0)) / bytesMax);
 }
 
-/** Commands that add no data also leave entries, so quotas and `maxmemory` do not bound a feed by themselves. */
+/** For a feed that refuses. Commands that add no data also leave entries, so quotas and `maxmemory` do not bound a feed by themselves. */
 export function isFull(context: CommandContext, journal: Projection): boolean {
   const noted = context.state.projections.notesOf(journal).at(-1)?.total ?? 0;
   return fullness(context, journal) >= 1 || noted >= spareBytes(context.state);
@@ -119,12 +136,14 @@ export function isPermitted(context: CommandContext, journal: Projection): boole
 }
 
 export function packFeed(feed: Feed): ByteString {
-  const { copy } = feed;
+  const { copy, deferred } = feed;
   const numbers = [feed.ownedSince, feed.payer + 1, feed.lengthMax, feed.bytesMax, feed.time, feed.count];
   const flags = [feed.refuses, feed.hasExpiries, feed.replacesStream].map(Number);
   const copied = copy === undefined ? [] : copy.part === undefined ? [copy.next] : [copy.next, copy.part];
   return (
     [...numbers, ...flags].map(varint).join("") +
+    packList(deferred.keys) +
+    packList(deferred.part === undefined ? [] : [deferred.part]) +
     [utf8(feed.owner), feed.stop, feed.lastReset, ...copied].map(sized).join("")
   );
 }
@@ -141,6 +160,7 @@ function unpack(record: ByteString): Feed {
     refuses: from.varint() === 1,
     hasExpiries: from.varint() === 1,
     replacesStream: from.varint() === 1,
+    deferred: { keys: from.list(), part: from.list()[0] },
     owner: textOf(from.sized())!,
     stop: from.sized() as Stop,
     lastReset: from.sized(),

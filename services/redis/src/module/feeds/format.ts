@@ -14,12 +14,14 @@ export const isBookkeeping = (key: ByteString): boolean => key.startsWith(FEED_K
 
 /** The key of a mark is the prefix. All keys under it are gone; the existing ones follow. */
 export const RESET = "RESET";
+/** A change was too large for its commit. The argument is its key, which follows as a whole before the next READY. */
+export const DEFER = "DEFER";
 /** All existing keys were recorded. */
 export const READY = "READY";
 /** Later changes are missing. The argument is the reason. */
 export const STOP = "STOP";
 
-export const isMark = (command: ByteString): boolean => command === RESET || command === READY || command === STOP;
+export const isMark = (command: ByteString): boolean => command === RESET || command === DEFER || command === READY || command === STOP;
 
 /** `words` are the command, the key and the arguments. */
 export function entryFields(words: readonly ByteString[], isLast: boolean): readonly ByteString[] {

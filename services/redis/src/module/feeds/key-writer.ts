@@ -52,8 +52,15 @@ export class KeyWriter {
     this.steps += this.#context.state.projections.note(this.#journal, [command, this.#key, ...args]);
   }
 
+  /** Writes a value, or the elements from a position on. Returns the position at which `stepsMax` was reached; undefined at the end. */
+  writeWhole(entry: KeyEntry, from?: ByteString, stepsMax: number = Infinity): ByteString | undefined {
+    if (entry.trees !== undefined) return this.#writeElements(entry, from, stepsMax);
+    this.#writeValue(entry);
+    return undefined;
+  }
+
   /** A string or a document. */
-  writeValue(entry: KeyEntry): void {
+  #writeValue(entry: KeyEntry): void {
     const body = this.#context.keys.bodyOf(entry);
     if (entry.type === DOCUMENT) {
       this.write("JSON.SET", ["$", body]);
@@ -69,8 +76,7 @@ export class KeyWriter {
     if (this.expires(entry)) this.write("PEXPIREAT", [this.#unixTime(entry.expireAt)]);
   }
 
-  /** Writes the elements from a position on. Returns the position at which `stepsMax` was reached; undefined at the end. */
-  writeElements(entry: KeyEntry, from: ByteString | undefined, stepsMax: number = Infinity): ByteString | undefined {
+  #writeElements(entry: KeyEntry, from: ByteString | undefined, stepsMax: number): ByteString | undefined {
     const collection = this.#context.keys.open(entry);
     const tree = collection.scores ?? collection.index;
     const isList = entry.type === "list";
@@ -110,7 +116,7 @@ export class KeyWriter {
     });
   }
 
-  /** `part` is the position of `writeElements` if the copy has only the elements before it. Returns that position afterwards. */
+  /** `part` is the position of `writeWhole` if the copy has only the elements before it. Returns that position afterwards. */
   writeEdits(entry: KeyEntry, edits: readonly TreeEdit[], part: ByteString | undefined): ByteString | undefined {
     const collection = this.#context.keys.open(entry);
     let position = part;

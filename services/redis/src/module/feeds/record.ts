@@ -2,6 +2,8 @@
 // notes to the stream, so the stream is opened and saved once for many writes.
 //
 // While the existing keys are copied, a change of a key that the copy has not reached is not recorded: the copy will contain it.
+//
+// A feed that trims is a passive journal. If a change exceeds its limits, it defers the key: later commits copy that key in the same way.
 import {
   type ByteString,
   type CommandContext,
@@ -14,14 +16,13 @@ import {
   type Note,
   type Projection,
   readU48,
-  spareBytes,
   u48,
 } from "@quorate/machine";
 import { Stream } from "../commands/stream.ts";
 import { idOf, LOWEST_ID } from "../commands/stream-id.ts";
 import { errors } from "../errors.ts";
-import { type Copy, currentJournal, feedOf, fullness, isFull, isPermitted, streamOf, updateFeed } from "./feed.ts";
-import { entryFields, isBookkeeping, READY, RESET, STOP } from "./format.ts";
+import { bytesMaxOf, type Copy, currentJournal, type Feed, feedOf, fullness, isFull, isPermitted, NONE_DEFERRED, streamOf, updateFeed } from "./feed.ts";
+import { DEFER, entryFields, isBookkeeping, READY, RESET, STOP } from "./format.ts";
 import { isRecorded, KeyWriter } from "./key-writer.ts";
 
 /** The copy leaves the rest of a feed's room to new changes. */
@@ -34,6 +35,10 @@ const KEY_STEPS = 8;
 const TURN_STEPS = 8000;
 /** A command leaves a larger key to the end of the commit, where it cannot make the command fail. */
 const SMALL_KEY_BYTES = 8192;
+/** For the names of the deferred keys, each with `DEFERRED_KEY_BYTES`. With more of them, the feed copies all keys again. */
+const DEFERRED_BYTES_MAX = 4096;
+const DEFERRED_KEY_BYTES = 16;
+const START: Copy = { next: u48(0), part: undefined };
 
 const mark = ({ state }: CommandContext, journal: Projection, name: string, ...args: readonly ByteString[]): number =>
   state.projections.note(journal, [name, journal.prefixes[0]!, ...args]);
@@ -48,30 +53,69 @@ function isRunning(context: CommandContext, journal: Projection): boolean {
 }
 
 /** Starts the copy of the existing keys. The command copies the first ones, so the feed of a small database is ready at once. */
-export function reset(context: CommandContext, journal: Projection): number {
+export function reset(context: CommandContext, journal: Projection, copies = true): number {
   const { budget, projections } = context.state;
-  updateFeed(context, journal, { copy: { next: u48(0), part: undefined }, replacesStream: true });
-  const steps = mark(context, journal, RESET);
-  const stepsMax = Math.min(TURN_STEPS, budget.steps / 4);
-  const copied = copyKeys(context, currentJournal(context, journal), stepsMax, SMALL_KEY_BYTES);
+  updateFeed(context, journal, { copy: START, deferred: NONE_DEFERRED, replacesStream: true });
+  let steps = mark(context, journal, RESET);
+  if (copies)
+    steps += copyKeys(context, currentJournal(context, journal), Math.min(TURN_STEPS, budget.steps / 4), SMALL_KEY_BYTES);
   if (feedOf(currentJournal(context, journal)).copy !== undefined) projections.schedule(journal);
-  return steps + copied;
+  return steps;
+}
+
+/** How much of a key the feed has recorded: all, nothing, or the elements before a position. */
+function recordedOf({ copy, deferred }: Feed, key: ByteString): boolean | ByteString {
+  if (deferred.keys.includes(key)) return key === deferred.keys[0] && (deferred.part ?? false);
+  if (copy === undefined) return true;
+  if (copy.next === START.next) return false;
+  const position = memberKey(key);
+  return position < copy.next || (position === copy.next && (copy.part ?? false));
+}
+
+/** For a key that is recorded in part. */
+function movePart(context: CommandContext, journal: Projection, key: ByteString, part: ByteString | undefined): void {
+  const { copy, deferred } = feedOf(journal);
+  updateFeed(context, journal, key === deferred.keys[0] ? { deferred: { ...deferred, part } } : { copy: { ...copy!, part } });
 }
 
 function onChange(context: CommandContext, journal: Projection, change: JournalChange | undefined): number {
-  if (change === undefined) return isRunning(context, journal) ? reset(context, journal) : 0;
+  if (change === undefined) {
+    // A transaction can flush many times.
+    const isReset = context.state.projections.notesOf(journal).at(-1)?.words[0] === RESET && feedOf(journal).copy?.next === START.next;
+    return !isReset && isRunning(context, journal) ? reset(context, journal) : 0;
+  }
   const { key, before, entry, kind } = change;
   if (isBookkeeping(key) || !(isRecorded(before) || isRecorded(entry)) || !isRunning(context, journal)) return 0;
-  const { copy, refuses } = feedOf(journal);
+  const feed = feedOf(journal);
   const writer = new KeyWriter(context, journal, key);
-  const isRefused = refuses && entry !== undefined && kind !== "fields" && isFull(context, journal);
-  if (copy === undefined || memberKey(key) < copy.next) writeChange(writer, change);
-  else if (memberKey(key) === copy.next && copy.part !== undefined) {
-    const part = writePartialChange(writer, change, copy.part);
-    if (part !== copy.part) updateFeed(context, journal, { copy: { ...copy, part } });
+  const isRefused = feed.refuses && entry !== undefined && kind !== "fields" && isFull(context, journal);
+  const recorded = recordedOf(feed, key);
+  if (recorded === true) writeChange(writer, change);
+  else if (recorded !== false) {
+    const part = writePartialChange(writer, change, recorded);
+    if (part !== recorded) movePart(context, journal, key, part);
   }
   // Work without a budget cannot be refused.
   if (isRefused && writer.steps > 0 && context.state.budget.steps !== Infinity) throw errors.feedFull(journal.name);
+  return writer.steps;
+}
+
+function onOverflow(context: CommandContext, journal: Projection, change: JournalChange | undefined): number {
+  if (!isRunning(context, journal)) return 0;
+  if (change === undefined) return reset(context, journal, false);
+  const [feed, { key }] = [feedOf(journal), change];
+  const writer = new KeyWriter(context, journal, key);
+  if (recordedOf(feed, key) !== true) movePart(context, journal, key, undefined);
+  else {
+    const keys = [...feed.deferred.keys, key];
+    if (keys.reduce((bytes, { length }) => bytes + length + DEFERRED_KEY_BYTES, 0) > DEFERRED_BYTES_MAX)
+      return reset(context, journal, false);
+    updateFeed(context, journal, { deferred: { ...feed.deferred, keys } });
+    context.state.projections.schedule(journal);
+    // After a RESET, readers know that keys are missing.
+    if (feed.copy === undefined) writer.steps += mark(context, journal, DEFER, key);
+  }
+  writer.write("DEL");
   return writer.steps;
 }
 
@@ -90,8 +134,7 @@ function writeChange(writer: KeyWriter, { before, entry, edits, event, kind }: J
     // SET replaces any key, and JSON.SET a document, but not its expiry.
     const isDocument = entry.trees === undefined && before?.type === entry.type;
     if (isRecorded(before) && entry.type !== "string" && (!isDocument || isExtended)) writer.write("DEL");
-    if (entry.trees === undefined) writer.writeValue(entry);
-    else writer.writeElements(entry, undefined);
+    writer.writeWhole(entry);
   }
 }
 
@@ -110,18 +153,11 @@ function writePartialChange(
 /** Copies keys until the steps are used, the stream has no room, or a key is larger than `bytesMax`. Returns the steps. */
 function copyKeys(context: CommandContext, journal: Projection, stepsMax: number, bytesMax = Infinity): number {
   const start = feedOf(journal).copy!;
+  const room = bytesMaxOf(context, journal);
   let steps = 0;
   const pause = (copy: Copy): number => {
     updateFeed(context, journal, { copy });
     return steps;
-  };
-  const copyKey = (key: ByteString, entry: KeyEntry, from: ByteString | undefined): ByteString | undefined => {
-    const writer = new KeyWriter(context, journal, key);
-    let part: ByteString | undefined;
-    if (entry.trees === undefined) writer.writeValue(entry);
-    else part = writer.writeElements(entry, from, stepsMax - steps);
-    steps += writer.steps;
-    return part;
   };
   for (let cursor = readU48(start.next, 0), isFirst = true; ; isFirst = false) {
     const page = context.keys.scan(cursor, SCANNED_KEYS);
@@ -132,9 +168,11 @@ function copyKeys(context: CommandContext, journal: Projection, stepsMax: number
       if (next < start.next || !key.startsWith(journal.prefixes[0]!) || isBookkeeping(key) || !isRecorded(entry))
         continue;
       const from = next === start.next ? start.part : undefined;
-      if (steps >= stepsMax || keyBytes(key, entry) > bytesMax || fullness(context, journal) >= COPY_SHARE)
+      if (steps >= stepsMax || keyBytes(key, entry) > bytesMax || fullness(context, journal, room) >= COPY_SHARE)
         return pause({ next, part: from });
-      const part = copyKey(key, entry, from);
+      const writer = new KeyWriter(context, journal, key);
+      const part = writer.writeWhole(entry, from, stepsMax - steps);
+      steps += writer.steps;
       if (part !== undefined) return pause({ next, part });
     }
     cursor = page.next;
@@ -145,24 +183,42 @@ function copyKeys(context: CommandContext, journal: Projection, stepsMax: number
   return steps + mark(context, journal, READY);
 }
 
-/** The tenant and the member of the command pay for the copy. It pauses at `maxmemory` and at the quota of bytes. */
+/** Copies the first deferred key, or a part of it. Returns the steps. */
+function copyDeferred(context: CommandContext, journal: Projection, stepsMax: number): number {
+  const [key = "", ...others] = feedOf(journal).deferred.keys;
+  // If the key has expired, this changes the feed.
+  const entry = context.keys.read(key);
+  const { copy, deferred } = feedOf(currentJournal(context, journal));
+  const writer = new KeyWriter(context, journal, key);
+  const part = isRecorded(entry) ? writer.writeWhole(entry, deferred.part, stepsMax) : undefined;
+  updateFeed(context, journal, { deferred: { keys: part === undefined ? others : deferred.keys, part } });
+  const isReady = part === undefined && others.length === 0 && copy === undefined;
+  return writer.steps + (isReady ? mark(context, journal, READY) : 0);
+}
+
+/**
+ * The tenant, and the member that has created the feed, pay for the copy. Deferred keys do not wait for room, as no change does. A
+ * feed that refuses counts as data, so it pauses at `maxmemory` and at the quota of bytes.
+ */
 function onDue(context: CommandContext, journal: Projection, stepsMax: number): number {
   const { allowances, budget, meta, projections, tenants } = context.state;
-  const { copy, payer } = feedOf(journal);
-  if (copy === undefined || !isRunning(context, journal)) return 0;
+  const { copy, deferred, payer, refuses } = feedOf(journal);
+  const hasDeferred = deferred.keys.length > 0;
+  if ((copy === undefined && !hasDeferred) || !isRunning(context, journal)) return 0;
   const tenant = tenants.at(meta.database);
   const isOverQuota = tenant !== undefined && tenant.bytes > 0 && tenants.usageOf(meta.database).bytes > tenant.bytes;
   const readyAt =
-    meta.isFull !== 0 || isOverQuota || fullness(context, journal) >= COPY_SHARE
+    (refuses && (meta.isFull !== 0 || isOverQuota)) || (!hasDeferred && fullness(context, journal) >= COPY_SHARE)
       ? Infinity
-      : Math.max(meta.time, allowances.readyAt(payer), tenant === undefined ? 0 : tenants.readyAt(tenant, false));
+      : Math.max(meta.time, allowances.readyAt(payer), tenants.journalsReadyAt);
   projections.schedule(journal, Math.min(meta.time + WAIT_MS, Math.ceil(readyAt)));
   if (readyAt > meta.time) return 0;
   const { grownBytes } = budget;
-  const steps = KEY_STEPS * SCANNED_KEYS + copyKeys(context, journal, Math.min(stepsMax, TURN_STEPS));
+  const turnSteps = Math.min(stepsMax, TURN_STEPS);
+  const steps = KEY_STEPS * SCANNED_KEYS + (hasDeferred ? copyDeferred : copyKeys)(context, journal, turnSteps);
   allowances.spend(payer, steps);
   allowances.spendBytes(payer, budget.grownBytes - grownBytes);
-  if (tenant !== undefined) tenants.spend(tenant, steps, meta.time, false);
+  if (tenant !== undefined) tenants.spend(tenant, steps, meta.time, false, steps);
   return steps;
 }
 
@@ -180,11 +236,14 @@ function onNotes(context: CommandContext, journal: Projection, notes: readonly N
   }
   const collection = isOwn ? found! : keys.newCollection("stream");
   const stream = new Stream(collection, state.budget);
-  const bytesMax = Math.min(feed.bytesMax, stream.bytes + spareBytes(state));
+  const bytesMax = bytesMaxOf(context, journal);
   const time = Math.max(feed.time, context.time - aheadMs);
   let { count, lastReset } = feed;
   for (let at = 0; at < notes.length; at++) {
     const { transaction, words } = notes[at]!;
+    // The copy would wait for room that entries take which it makes unnecessary.
+    if (words[0] === RESET && !feed.refuses && Math.max(stream.length / feed.lengthMax, stream.bytes / bytesMax) >= COPY_SHARE)
+      stream.trim(stream.length);
     stream.append(idOf(time, ++count), entryFields(words, (notes[at + 1] ?? next)?.transaction !== transaction));
     if (words[0] === RESET) lastReset = `${time}-${count}`;
   }
@@ -194,6 +253,7 @@ function onNotes(context: CommandContext, journal: Projection, notes: readonly N
     if (excess > 0) stream.trim(Math.min(excess, length - 1));
   }
   stream.save(context, key, "xadd");
+  state.projections.exempt(journal, stream.bytes);
   updateFeed(context, journal, { time, count, lastReset, replacesStream: false });
 }
 
@@ -202,4 +262,4 @@ function countsOf(journal: Projection): JournalCounts {
   return { notes: count, isStopped: stop !== "" };
 }
 
-export const feedHooks: JournalHooks = { onChange, onDue, onNotes, countsOf };
+export const feedHooks: JournalHooks = { onChange, onOverflow, onDue, onNotes, countsOf };
