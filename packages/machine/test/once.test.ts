@@ -1,7 +1,7 @@
 import { type DriveOptions, Driver } from "@quorate/test-kit/driver";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { DEFAULT_CONFIG } from "../src/index.ts";
+import { DEFAULT_CONFIG, POSTPONED } from "../src/index.ts";
 
 const HASH = "scrypt$15$8$1$c2FsdHNhbHRzYWx0$aGFzaGhhc2hoYXNo";
 const ONE = "(integer) 1";
@@ -126,7 +126,48 @@ describe("ONCE", () => {
     const driver = new Driver();
     driver.run("RPUSH", "list", "x".repeat(DEFAULT_CONFIG.onceReplyBytesMax));
     expect(driver.cli("ONCE a LPOP list")).toContain("so the command is undone");
-    expect(driver.cli("ONCE a LLEN list")).toBe(ONE);
+    driver.cli("LPUSH list short");
+    expect(driver.cli("ONCE a LPOP list")).toContain("so the command is undone");
+    expect(driver.cli("LLEN list")).toBe(TWO);
+  });
+
+  it.each([
+    ["steps", { stepsPerCommand: 2000 }],
+    ["memory", { recordBytesPerCommand: 20_000 }],
+    ["replies", { replyBytesMax: 20_000 }],
+  ])("repeats the error of the limit of %s, so a delayed attempt cannot succeed", (_, config) => {
+    const { as } = withUsers({ config });
+    const script = "for i = 1, redis.call('GET', 'n') do redis.call('SET', i, string.rep('x', 500)) redis.call('GET', i) end";
+    const line = `ONCE a EVAL "${script}" 0`;
+    for (const user of ["ann", "cat"]) {
+      as(user, "SET n 100");
+      const error = as(user, line);
+      expect(error).toMatch(/^\(error\) .*(exceeds|larger)/);
+      as(user, "SET n 1");
+      expect([as(user, line), as(user, "EXISTS 1")]).toEqual([error, "(integer) 0"]);
+    }
+  });
+
+  it("repeats a reply also if the user has too few steps for the retry", () => {
+    const { as } = withUsers();
+    const line = `ONCE a SET k ${"x".repeat(1_000_000)}`;
+    expect(as("ann", line)).toBe("OK");
+    expect(as("root", "USER.SET ann STEPS 20000")).toBe("OK");
+    expect(as("ann", line)).toBe("OK");
+  });
+
+  it("leaves the id of a postponed command unused", () => {
+    const driver = new Driver({ config: { stepsPerCommit: 1000 } });
+    const once = (id: string) => ["ONCE", id, "EVAL", "for i = 1, 500 do redis.call('INCR', 'n') end", "0"];
+    expect(driver.commit([once("a"), once("b")])[1]).toBe(POSTPONED);
+    driver.commit([once("b")]);
+    expect(driver.cli("GET n")).toBe('"1000"');
+  });
+
+  it("closes an unused id with another command", () => {
+    const driver = new Driver();
+    expect(driver.cli("ONCE a PING")).toBe("PONG");
+    expect(driver.cli("ONCE a INCR n")).toContain("was not applied");
   });
 
   it.each([

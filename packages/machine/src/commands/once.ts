@@ -1,5 +1,6 @@
 // `ONCE` makes retries safe for clients that have no sessions. As in a session, a command that fails counts as applied: otherwise a
-// delayed attempt could succeed after the client has seen the error.
+// delayed attempt could succeed after the client has seen the error. That includes the errors of limits, which undo
+// `ONCE` itself: `afterLimit` keeps them. Only a refusal of `ONCE`, by a permission or a quota, leaves the id unused.
 import { sha256 } from "@noble/hashes/sha2.js";
 import { type ByteString, byteString, bytesOf } from "../bytes/byte-string.ts";
 import { packList, varint } from "../bytes/packing.ts";
@@ -8,7 +9,7 @@ import { type Reply, replyBytes } from "../reply/reply.ts";
 import { keepRequest, readRequest } from "../state/request-ids.ts";
 import { rangedInteger, word } from "./arguments.ts";
 import { type Arguments, type CommandContext, type CommandDefinition, NO_KEYS } from "./command.ts";
-import { type DeclaredErrors, declareErrors } from "./command-error.ts";
+import { type DeclaredErrors, declareErrors, OverBudget } from "./command-error.ts";
 import { syntaxError } from "./errors.ts";
 
 const WORDS = {
@@ -39,7 +40,8 @@ function hashOf({ state }: CommandContext, [name, ...args]: Arguments): ByteStri
   return byteString(sha256(bytesOf(bytes)).subarray(0, HASH_BYTES));
 }
 
-function run(context: CommandContext, args: Arguments): Reply {
+/** `failure` stands for the reply of the command, which then does not run. */
+function run(context: CommandContext, args: Arguments, failure?: Reply): Reply {
   const { config, start, state, user } = context;
   const [id, words] = [args[0]!, commandIn(args)];
   if (words.length === 0) throw syntaxError();
@@ -51,8 +53,8 @@ function run(context: CommandContext, args: Arguments): Reply {
   if (kept !== undefined) return kept.reply;
   const { onceBytesPerUserMax, onceReplyBytesMax } = config;
   if (state.quotas.count("request bytes", user) >= onceBytesPerUserMax) throw errors.onceQuota(onceBytesPerUserMax);
-  const reply = context.call(words, undefined, true);
-  if (replyBytes(reply, onceReplyBytesMax) > onceReplyBytesMax) throw errors.onceReplyTooLarge(onceReplyBytesMax);
+  const reply = failure ?? context.call(words, undefined, true);
+  if (replyBytes(reply, onceReplyBytesMax) > onceReplyBytesMax) throw new OverBudget(errors.onceReplyTooLarge.reply(onceReplyBytesMax));
   keepRequest(state, user, id, { commandHash, reply }, start + keepMs);
   return reply;
 }
@@ -80,4 +82,5 @@ export const onceCommand: CommandDefinition = {
   ignoresMemoryLimit: () => true,
   within: (args) => [commandIn(args)],
   run,
+  afterLimit: run,
 };

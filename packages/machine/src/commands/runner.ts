@@ -21,6 +21,7 @@ import type { LoggedCommand } from "../bytes/logged-command.ts";
 import type { Module, Records } from "../modules/module.ts";
 import { ModuleRecords } from "../modules/module-records.ts";
 import { copyOfReply, type ErrorReply, type Reply, replyBytes } from "../reply/reply.ts";
+import type { StepLimit } from "../state/budget.ts";
 import type { MachineConfig } from "../state/config.ts";
 import { databaseOf, isTenant } from "../state/databases.ts";
 import { ReadCounts, useOrder } from "../state/key-uses.ts";
@@ -28,6 +29,7 @@ import { DeadlinePassed, type Keyspace } from "../state/keyspace.ts";
 import { isPostponing, POSTPONED, postpone } from "../state/postponed.ts";
 import { isForeign } from "../state/sessions.ts";
 import type { Savepoint, State } from "../state/state.ts";
+import { STEP_LIMIT_MAX } from "../state/step-limits.ts";
 import { runSteps } from "../steps.ts";
 import { StoreFailure } from "../store/store.ts";
 import type { Tenant } from "../tenants/tenants.ts";
@@ -66,6 +68,9 @@ const CALL_STEPS = 10;
 const FAILURE_STEPS = 30;
 /** To unpack a kept reply, and to hash it. */
 const KEPT_BYTES_PER_STEP = 32;
+
+/** Enough to hash the largest command. */
+const AFTER_LIMIT: StepLimit = { steps: STEP_LIMIT_MAX, exceeded: errors.commandSteps.reply };
 
 export class Runner implements CommandContext {
   readonly commands: CommandTable;
@@ -527,7 +532,11 @@ export class Runner implements CommandContext {
       this.state.rollback(before);
       this.messages.length = messages;
       if (error instanceof OverBudget && !budget.mayBeLarge) return POSTPONED;
-      return this.#failed(error, words, found, database);
+      const reply = this.#failed(error, words, found, database);
+      if (!(error instanceof OverBudget) || reply === POSTPONED || found?.afterLimit === undefined) return reply;
+      return this.#afterLimit(words, database, reply, () => {
+        if (isTenant(database) && this.user !== "") checkTenant(tenant, stated, hasSteps);
+      });
     } finally {
       this.#isInScript = false;
       this.state.select(0);
@@ -535,6 +544,23 @@ export class Runner implements CommandContext {
       // If refused commands counted, clients that repeat them would keep their tenant without steps.
       if (tenant !== undefined && hasSteps)
         tenants.spend(tenant, budget.stepsUsed - stepsUsed, this.#tenantTime, this.#query, budget.stepsBeside - stepsBeside);
+    }
+  }
+
+  /** The limit may have ended the command before its checks, so they run again. */
+  #afterLimit(words: readonly ByteString[], database: number, failure: Reply, check: () => void): Reply {
+    const before = this.state.mark();
+    this.state.select(database);
+    this.innerReplyBytes = 0;
+    try {
+      return this.state.budget.aside(AFTER_LIMIT, () => {
+        check();
+        const command = this.#checked(words);
+        return this.#run({ ...command, run: (context, args) => command.afterLimit!(context, args, failure) }, words);
+      });
+    } catch (error) {
+      this.state.rollback(before);
+      return this.#replyTo(error, words);
     }
   }
 
