@@ -111,8 +111,8 @@ export type TreeEdit =
       readonly count: number;
       readonly key?: ByteString;
     }
-  /** A command has replaced the edits by its own words, without the key. */
-  | { readonly kind: "command"; readonly words: readonly ByteString[] }
+  /** A command has replaced the edits by its own words, without the key. `ranks` are those of the entries that it has found. */
+  | { readonly kind: "command"; readonly words: readonly ByteString[]; readonly ranks: readonly number[] }
   | { readonly kind: "all" };
 
 interface Child {

@@ -194,6 +194,19 @@ it("entries that a client adds to the stream of a feed count for its quota", () 
   expect(replies.at(-1)).toContain("OOM");
 });
 
+it("a feed becomes ready although each commit changes the middle of a large list", () => {
+  const driver = new FeedDriver({ config: { stepsPerCommit: 10_000 } });
+  driver.run("RPUSH", "a", ...numbers(10_000).map((at) => String(Number(at) % 5000)));
+  addFeeds(driver, 1);
+  for (let at = 0; at < 200 && driver.info("f0", "state") === "copying"; at++)
+    driver.commit([
+      ["LINSERT", "a", at % 2 === 0 ? "BEFORE" : "AFTER", String(4999 - 37 * at), "new"],
+      ["LREM", "a", String((at % 5) - 2), String(25 * at)],
+    ]);
+  expect(driver.info("f0", "state")).toBe("following");
+  expectCopy(driver, "f0");
+});
+
 // Without users, a Byzantine member can state any name.
 it("the owner of a feed is the same after a restart, also if its name is not ASCII", () => {
   const driver = new FeedDriver();

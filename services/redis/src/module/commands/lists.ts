@@ -64,8 +64,8 @@ function pushToExisting(
 }
 
 /** For feeds: no command changes the middle of a list by position. */
-function describeEdits({ index }: Collection, ...words: readonly ByteString[]): void {
-  if (index.edits !== undefined) index.edits = [{ kind: "command", words }];
+function describeEdits({ index }: Collection, ranks: readonly number[], ...words: readonly ByteString[]): void {
+  if (index.edits !== undefined) index.edits = [{ kind: "command", words, ranks }];
 }
 
 function push({ index }: Collection, element: ByteString, end: ListEnd): void {
@@ -311,7 +311,7 @@ export const listCommands: CommandFamily = {
         const [position] = list.index.ranksOf(pivot!);
         if (position === undefined) return integer(-1);
         list.index.insertAt(side === "before" ? position : position + 1, element!);
-        describeEdits(list, "LINSERT", side.toUpperCase(), pivot!, element!);
+        describeEdits(list, [position], "LINSERT", side.toUpperCase(), pivot!, element!);
         keys.saveCollection(key!, list, "linsert");
         return integer(list.index.size);
       },
@@ -339,7 +339,7 @@ export const listCommands: CommandFamily = {
           const gone = new Set(positions);
           list.index.replaceAll(filtered(list.index.walk(), (_, position) => !gone.has(position)));
         } else removePositions(list.index, count >= 0 ? positions.reverse() : positions);
-        describeEdits(list, "LREM", String(Math.sign(count) * positions.length), element!);
+        describeEdits(list, positions, "LREM", String(Math.sign(count) * positions.length), element!);
         keys.saveCollection(key!, list, "lrem");
         return integer(positions.length);
       },

@@ -105,10 +105,9 @@ export class KeyWriter {
   canWrite(entry: KeyEntry, edits: readonly TreeEdit[], isPartial: boolean): boolean {
     return edits.every((edit) => {
       if (edit.kind === "all") return false;
-      if (edit.kind === "command") return !isPartial;
       // LSET fails if the copy has expired.
       if (edit.kind === "set") return isPartial || !this.expires(entry);
-      if (edit.kind === "key") return true;
+      if (edit.kind === "key" || edit.kind === "command") return true;
       const isAtEnd = edit.rank + (edit.kind === "remove" ? edit.count : 0) === edit.size;
       if (entry.type === "list") return edit.rank === 0 || isAtEnd;
       if (entry.type === "stream") return edit.kind === "insert" || edit.rank === 0;
@@ -146,8 +145,15 @@ export class KeyWriter {
 
   /** The copy has the first `copied` elements. Returns their number afterwards. */
   #editList(edit: TreeEdit, copied: number): number {
-    if (edit.kind === "command") this.write(edit.words[0]!, edit.words.slice(1));
-    else if (edit.kind === "set" && edit.rank < copied) this.write("LSET", [String(edit.rank), edit.value]);
+    if (edit.kind === "command") {
+      const [command = "", ...args] = edit.words;
+      const found = edit.ranks.filter((rank) => rank < copied).length;
+      if (found === 0) return copied;
+      // The sign of the count gives the direction of LREM.
+      this.write(command, command === "LREM" ? args.with(0, String(Math.sign(Number(args[0])) * found)) : args);
+      return command === "LREM" ? copied - found : copied + 1;
+    }
+    if (edit.kind === "set" && edit.rank < copied) this.write("LSET", [String(edit.rank), edit.value]);
     else if (edit.kind === "insert" && (edit.rank < edit.size || copied === Infinity)) {
       this.#add(edit.rank < edit.size ? "LPUSH" : "RPUSH", edit.entry[1]);
       return copied + 1;
