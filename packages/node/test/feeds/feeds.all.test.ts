@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import { FEW_STEPS } from "@quorate/test-kit/driver";
+import { clusterOf, FEW_STEPS } from "@quorate/test-kit/driver";
 import { expect, it } from "vitest";
 import { FeedDriver } from "./copy.ts";
 
@@ -205,6 +205,18 @@ it("a feed becomes ready although each commit changes the middle of a large list
     ]);
   expect(driver.info("f0", "state")).toBe("following");
   expectCopy(driver, "f0");
+});
+
+it.each([
+  ["crash", 0, "101000"],
+  ["Byzantine", 1, "1001000"],
+])("in %s mode, a feed believes the clock of an author only if all members are honest", (_, byzantine, at) => {
+  const driver = new FeedDriver({ cluster: clusterOf(4, byzantine) });
+  driver.cli("SET a 1 PX 1000");
+  addFeeds(driver, 1);
+  driver.aheadMs = 900_000;
+  driver.cli("INCR a");
+  expect(driver.take("f0").at(-1)).toBe(`SET a 2 PXAT ${at}`);
 });
 
 // Without users, a Byzantine member can state any name.

@@ -77,6 +77,10 @@ export function updateFeed(context: CommandContext, journal: Projection, change:
   context.state.projections.keep(journal, packFeed({ ...feedOf(currentJournal(context, journal)), ...change }));
 }
 
+/** A Byzantine member can state any `aheadMs`. A copy must not lose keys early by it, so that mode records log time. */
+export const unixTimeOf = ({ aheadMs, state }: CommandContext, at: Millis): Millis =>
+  state.isByzantine ? at : at - aheadMs;
+
 export const streamOf = ({ name }: Pick<Projection, "name">): ByteString => FEED_KEYS + name;
 
 /** The size of the stream, without the changes of this commit. */

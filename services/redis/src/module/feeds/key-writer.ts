@@ -18,7 +18,7 @@ import {
 import { readScore } from "../commands/sorted-set.ts";
 import { Stream } from "../commands/stream.ts";
 import { formatId } from "../commands/stream-id.ts";
-import { feedOf } from "./feed.ts";
+import { feedOf, unixTimeOf } from "./feed.ts";
 
 /** A command with more elements is split. */
 const WORDS_MAX = 512;
@@ -205,6 +205,6 @@ export class KeyWriter {
   }
 
   #unixTime(at: number): ByteString {
-    return String(Math.max(1, at - this.#context.aheadMs));
+    return String(Math.max(1, unixTimeOf(this.#context, at)));
   }
 }

@@ -21,7 +21,7 @@ import {
 import { Stream } from "../commands/stream.ts";
 import { idOf, LOWEST_ID } from "../commands/stream-id.ts";
 import { errors } from "../errors.ts";
-import { bytesMaxOf, type Copy, currentJournal, type Feed, feedOf, fullness, isFull, isPermitted, NONE_DEFERRED, streamOf, updateFeed } from "./feed.ts";
+import { bytesMaxOf, type Copy, currentJournal, type Feed, feedOf, fullness, isFull, isPermitted, NONE_DEFERRED, streamOf, unixTimeOf, updateFeed } from "./feed.ts";
 import { DEFER, entryFields, isBookkeeping, READY, RESET, STOP } from "./format.ts";
 import { isRecorded, KeyWriter } from "./key-writer.ts";
 
@@ -223,7 +223,7 @@ function onDue(context: CommandContext, journal: Projection, stepsMax: number): 
 }
 
 function onNotes(context: CommandContext, journal: Projection, notes: readonly Note[], next: Note | undefined): void {
-  const { aheadMs, keys, state } = context;
+  const { keys, state } = context;
   const [feed, key] = [feedOf(journal), streamOf(journal)];
   if (feed.stop === "stream-changed") return;
   const entry = keys.read(key);
@@ -237,7 +237,7 @@ function onNotes(context: CommandContext, journal: Projection, notes: readonly N
   const collection = isOwn ? found! : keys.newCollection("stream");
   const stream = new Stream(collection, state.budget);
   const bytesMax = bytesMaxOf(context, journal);
-  const time = Math.max(feed.time, context.time - aheadMs);
+  const time = Math.max(feed.time, unixTimeOf(context, context.time));
   let { count, lastReset } = feed;
   for (let at = 0; at < notes.length; at++) {
     const { transaction, words } = notes[at]!;
