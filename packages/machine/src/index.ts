@@ -94,6 +94,7 @@ export {
   commandTable,
   type InnerCommand,
   mayGrow,
+  mayGrowJournals,
   type TableEntry,
 } from "./commands/table.ts";
 export { type UserChange, userChanges } from "./commands/users.ts";

@@ -131,6 +131,8 @@ export interface CommandDefinition {
   onlyRemoves?(args: Arguments): boolean;
   /** For commands with the flag `grows`: whether they run at `maxmemory` with these arguments. */
   ignoresMemoryLimit?(args: Arguments): boolean;
+  /** For commands without the flag `grows`: a journal can take notes of whole values for it. */
+  readonly growsJournals?: boolean;
   /** Runs after a limit has ended and undone the outermost command, and returns the reply. It does little work, and calls no command. */
   afterLimit?(context: CommandContext, args: Arguments, failure: Reply): Reply;
   /** The commands of its script are checked when they run, so the command itself may run although the state is full. */

@@ -88,3 +88,8 @@ export function mayGrow(commands: CommandTable, command: CommandDefinition, args
   if (command.flags.includes("grows")) return command.onlyRemoves?.(args) !== true;
   return commandsWithin(commands, command, args).some((inner) => inner.command?.flags.includes("grows"));
 }
+
+/** Whether it can do so through a journal. */
+export function mayGrowJournals(commands: CommandTable, command: CommandDefinition, args: Arguments): boolean {
+  return [{ command }, ...commandsWithin(commands, command, args)].some((each) => each.command?.growsJournals);
+}

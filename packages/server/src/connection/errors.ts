@@ -1,6 +1,6 @@
 // Errors for commands without a reply. They say whether the command was not applied, or may have been applied, and what to do.
 import { WORDS_MAX } from "@quorate/core";
-import { byteString, type MachineConfig, mayGrow, type TableEntry } from "@quorate/machine";
+import { byteString, type MachineConfig, mayGrow, mayGrowJournals, type TableEntry } from "@quorate/machine";
 import type { RefusalReason, RunningReplica, Words } from "../running-replica.ts";
 import type { RunOptions } from "./entry.ts";
 
@@ -61,7 +61,11 @@ export const OUT_OF_SPACE =
 /** The error for a command that adds data while the disk is nearly full. */
 export function spaceRefusal(replica: RunningReplica, command: TableEntry, words: Words): string | undefined {
   if (replica.pressure === "none") return undefined;
-  return mayGrow(replica.commands, command, words.slice(1).map(byteString)) ? OUT_OF_SPACE : undefined;
+  const [{ commands }, args] = [replica, words.slice(1).map(byteString)];
+  const grows =
+    mayGrow(commands, command, args) ||
+    (mayGrowJournals(commands, command, args) && replica.census()?.journals?.some(({ isStopped }) => !isStopped));
+  return grows ? OUT_OF_SPACE : undefined;
 }
 
 export const ACCESS_REVOKED = "NOPERM the user was removed or changed; sign in again";

@@ -111,6 +111,20 @@ describe("a connection with transactions", () => {
     expect(codes).toEqual(["OK", "OOM", "EXECABORT", "OK", "QUEUED", "0"]);
   });
 
+  it("refuses commands that a feed records with whole values while the disk is nearly full", async () => {
+    const replica = createSoloReplica();
+    const { send, texts } = connect(replica);
+    replica.press("soft");
+    send("PERSIST a");
+    await texts(1);
+    replica.press("none");
+    send("FEED.CREATE f PREFIX a");
+    await texts(2);
+    replica.press("soft");
+    send("PERSIST a", "RENAME a a2", "TXN THEN 3 EXPIRE a 9", "DEL a");
+    expect((await texts(6)).map((text) => text.split(" ")[0])).toEqual(["0", "OK", "OOM", "OOM", "OOM", "0"]);
+  });
+
   it("starts no command before a numbered WATCH is answered, also if that follows an unanswered read", async () => {
     const { answer, connection, send, texts } = connect(createSoloReplica());
     send("SESSION.OPEN");
