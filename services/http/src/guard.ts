@@ -7,7 +7,8 @@ import type { IncomingMessage } from "node:http";
 import { isIPv4 } from "node:net";
 import { CommandError } from "@quorate/machine";
 import { clientCertificate, isGuarded, splitError, userOfSignIn } from "@quorate/server";
-import type { Exchange } from "./exchange.ts";
+import type { WebSocket } from "ws";
+import type { Exchange, ServerContext } from "./exchange.ts";
 import { type HttpProblem, problem, WRONG_SECRET } from "./problem.ts";
 
 export interface GuardOptions {
@@ -92,6 +93,30 @@ export function certifiedUser({ server, request }: Exchange): string | undefined
   return certificate?.kind === "valid" && server.access.acceptsCertificate(certificate.user)
     ? certificate.user
     : undefined;
+}
+
+/** A close code of RFC 6455. */
+const POLICY_VIOLATION = 1008;
+
+/**
+ * A request signs in each time, but a WebSocket only once. So it signs in again whenever its user loses something, and is closed if that
+ * fails. Returns a function that ends this.
+ */
+export function keepSignedIn(
+  socket: WebSocket,
+  { access }: Pick<ServerContext, "access">,
+  user: string | undefined,
+  signIn: () => Promise<string | undefined>,
+): () => void {
+  if (user === undefined || socket.readyState === socket.CLOSED) return () => {};
+  const stop = access.onRevoked(user, async () => {
+    if ((await signIn().catch(() => undefined)) !== user) socket.close(POLICY_VIOLATION, "access revoked");
+  });
+  socket.once("close", stop);
+  return () => {
+    socket.off("close", stop);
+    stop();
+  };
 }
 
 /** The user of the Authorization header, of the certificate, or of clients that need not sign in. Undefined if there are no users. */

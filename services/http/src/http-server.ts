@@ -24,7 +24,7 @@ import {
 } from "@quorate/server";
 import { type WebSocket, WebSocketServer } from "ws";
 import { ClientGone, Exchange, type FaultControls, hasBody, type ServerContext } from "./exchange.ts";
-import { authenticate, certifiedUser, Guard } from "./guard.ts";
+import { authenticate, certifiedUser, keepSignedIn, Guard } from "./guard.ts";
 import { Admission, ClientMemory, Connections, DEFAULT_HTTP_LIMITS, type HttpLimits } from "./limits.ts";
 import { MemberUrls } from "./member-urls.ts";
 import { badRequest, HttpProblem, noSuchPath, problem, RefusalLog } from "./problem.ts";
@@ -372,8 +372,12 @@ class HttpServer implements ClientServer {
     // Browsers cannot send this header with a WebSocket; at `/v1/ws`, they sign in by a message.
     const signsInLater = served === undefined && request.headers.authorization === undefined;
     const user = signsInLater ? certifiedUser(exchange) : await this.#authenticate(exchange);
-    if (served !== undefined) return (webSocket) => new RouteClient(served, webSocket, server, user);
-    return (webSocket) => new ClientSocket(webSocket, request.socket.remoteAddress, server, user);
+    return (webSocket) => {
+      const endSignIn = keepSignedIn(webSocket, server, user, () => authenticate(exchange));
+      return served === undefined
+        ? new ClientSocket(webSocket, request.socket.remoteAddress, server, user, endSignIn)
+        : new RouteClient(served, webSocket, server, user);
+    };
   }
 
   /** Answers bytes that Node could not parse as a request. */

@@ -8,6 +8,7 @@ import { CommandError, type Reply, utf8 } from "@quorate/machine";
 import { auditTo, Connection, type LocalOptions } from "@quorate/server";
 import type { RawData, WebSocket } from "ws";
 import { parseJson, type ServerContext } from "./exchange.ts";
+import { keepSignedIn } from "./guard.ts";
 import { replyBytes } from "./json-reply.ts";
 import type { MemoryUser } from "./limits.ts";
 import { badRequest, HttpProblem, WRONG_SECRET } from "./problem.ts";
@@ -50,8 +51,11 @@ export class ClientSocket implements MemoryUser {
   /** Time at which the send buffer became full. */
   #blockedAt: number | undefined;
   #isEnding = false;
+  /** The result of `keepSignedIn`. */
+  #endSignIn: () => void;
 
-  constructor(socket: WebSocket, remote: string | undefined, server: ServerContext, user: string | undefined) {
+  constructor(socket: WebSocket, remote: string | undefined, server: ServerContext, user: string | undefined, endSignIn: () => void) {
+    this.#endSignIn = endSignIn;
     this.#socket = socket;
     this.#server = server;
     this.#connection = new Connection({
@@ -216,7 +220,11 @@ export class ClientSocket implements MemoryUser {
   async #signIn(user: string | undefined, secret: string): Promise<Reply> {
     try {
       const isSignedIn = await this.#connection.signIn(user, secret);
-      return isSignedIn ? OK : { kind: "error", text: `WRONGPASS ${WRONG_SECRET}` };
+      if (!isSignedIn) return { kind: "error", text: `WRONGPASS ${WRONG_SECRET}` };
+      const server = this.#server;
+      this.#endSignIn();
+      this.#endSignIn = keepSignedIn(this.#socket, server, this.#connection.user, () => server.access.signIn(user, secret));
+      return OK;
     } catch (error) {
       if (error instanceof CommandError) return { kind: "error", text: error.reply };
       throw error;

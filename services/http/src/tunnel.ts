@@ -29,16 +29,19 @@ export class TunnelClient {
     this.#socket = socket;
     const stream = createWebSocketStream(socket);
     const connection = tunnel.accept(stream, carrier);
-    // Otherwise clients without credentials could hold all WebSockets.
-    const signInTimer = setTimeout(() => {
-      if (connection?.isAllowedIn !== true) socket.close(POLICY_VIOLATION, "not signed in");
+    // Otherwise clients without credentials could hold all WebSockets. A client can also sign out, and then has the same time again.
+    let wasAllowedIn = false;
+    const signInTimer = setInterval(() => {
+      const isAllowedIn = connection?.isAllowedIn === true;
+      if (!isAllowedIn && !wasAllowedIn) socket.close(POLICY_VIOLATION, "not signed in");
+      wasAllowedIn = isAllowedIn;
     }, limits.headTimeoutMs).unref();
     socket.on("pong", () => {
       this.#isAlive = true;
     });
     socket.on("error", () => socket.terminate());
     socket.once("close", () => {
-      clearTimeout(signInTimer);
+      clearInterval(signInTimer);
       stream.destroy();
     });
   }

@@ -1,3 +1,4 @@
+import { createHash } from "node:crypto";
 import type { SocketRequest, SocketResponse } from "@quorate/client/api";
 import { atScale, waitUntil } from "@quorate/test-kit";
 import { useTestClock } from "@quorate/test-kit/clock";
@@ -136,6 +137,21 @@ describe("/v1/ws", () => {
     expect(await byHeader.run("GET", "a")).toMatchObject({ outcome: "committed" });
     await expect(open(server, { authorization: "Bearer wrong" })).rejects.toThrow("401");
     expect(server.lines.join("\n")).not.toMatch(/open sesame|s{32}/);
+  });
+
+  it("closes the WebSockets that have signed in with a removed secret, and no others", async () => {
+    const server = await openServer();
+    const [old, token, first] = ["o".repeat(32), "t".repeat(32), await open(server)];
+    await first.run("USER.SET", "root", "TOKEN", old, "TOKEN", token, "PASSWORD", "old password", "ALLOW", "all");
+    const bearer = (secret: string) => open(server, { authorization: `Bearer ${secret}` });
+    const [leaked, byPassword, changed, kept] = [await bearer(old), await open(server), await bearer(old), await bearer(token)];
+    byPassword.send({ id: 1, kind: "auth", user: "root", secret: "old password" });
+    changed.send({ id: 1, kind: "auth", secret: token });
+    for (const client of [byPassword, changed]) expect(await client.run("PING")).toMatchObject({ reply: "PONG" });
+    await kept.run("USER.SET", "root", "NOPASSWORDS", "REVOKE", createHash("sha256").update(old).digest("hex"));
+    await waitUntil(() => leaked.closed !== undefined && byPassword.closed !== undefined);
+    expect(leaked.closed).toEqual({ code: 1008, reason: "access revoked" });
+    for (const client of [changed, kept]) expect(await client.run("PING")).toMatchObject({ reply: "PONG" });
   });
 
   it("closes a WebSocket whose client does not sign in", async () => {

@@ -1,6 +1,7 @@
 import { once } from "node:events";
 import { connect } from "node:net";
 import type { Duplex } from "node:stream";
+import { setTimeout as pause } from "node:timers/promises";
 import type { ClientServer } from "@quorate/server";
 import { expect, it, onTestFinished } from "vitest";
 import { openServer } from "./open-server.ts";
@@ -9,7 +10,8 @@ const UPGRADE =
   "GET /v1/tunnels/other HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n";
 
 /** The client never closes its side. `streams` are those that the other server has accepted. */
-async function upgrade(headers = "") {
+async function upgrade(headers = "", limits = {}) {
+  const connection = { isAllowedIn: true };
   const streams: Duplex[] = [];
   const other: ClientServer = {
     name: "other",
@@ -21,16 +23,23 @@ async function upgrade(headers = "") {
       commands: [],
       accept(stream) {
         streams.push(stream.on("error", () => {}).resume());
-        return { isAllowedIn: true };
+        return connection;
       },
     },
   };
-  const { port } = await openServer({ servers: [other] });
+  const { port } = await openServer({ servers: [other], limits });
   const socket = connect({ port, host: "127.0.0.1", allowHalfOpen: true }).on("error", () => {});
   onTestFinished(() => void socket.destroy());
   socket.write(`${UPGRADE}${headers}\r\n`);
-  return { answer: String(await once(socket, "data")), socket, streams };
+  return { answer: String(await once(socket, "data")), connection, socket, streams };
 }
+
+it("a tunnel closes after its client has signed out", async () => {
+  const { connection, socket } = await upgrade("", { headTimeoutMs: 50 });
+  await pause(120);
+  connection.isAllowedIn = false;
+  expect(String(await once(socket, "data"))).toContain("not signed in");
+});
 
 it("a page of another origin gets no tunnel", async () => {
   const { answer, streams } = await upgrade("Origin: https://evil.example.com\r\n");
