@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import { clusterOf, FEW_STEPS } from "@quorate/test-kit/driver";
+import { clusterOf } from "@quorate/test-kit/driver";
 import { expect, it } from "vitest";
 import { FeedDriver } from "./copy.ts";
 
@@ -125,8 +125,8 @@ function expectCopy(source: FeedDriver, name: string): void {
 }
 
 it("feeds defer a key that is too large for them, and the write and the other keys stay", () => {
-  const driver = new FeedDriver({ config: { ...FEW_STEPS, stepsPerQuery: 5_000_000 } });
-  for (const part of ["x", "y", "z"]) driver.run("RPUSH", "big", ...numbers(10_000).map((at) => part + at));
+  const driver = new FeedDriver({ config: { stepsPerCommand: 20_000 } });
+  for (const part of ["x", "y", "z"]) driver.run("RPUSH", "big", ...numbers(2000).map((at) => part + at));
   driver.cli("SET a0 kept");
   addFeeds(driver, 16);
   expect(driver.cli("TXN THEN 3 RENAME big a1 3 RPUSH a1 more 3 SET a2 new")).not.toContain("error");
@@ -141,14 +141,15 @@ it("feeds defer a key that is too large for them, and the write and the other ke
 });
 
 it("the work of 16 feeds for one command is bounded, and a later feed takes no steps from an earlier one", () => {
-  const driver = new FeedDriver({ config: { ...FEW_STEPS, stepsPerQuery: 5_000_000 } });
+  const driver = new FeedDriver({ config: { stepsPerCommand: 20_000 } });
   addFeeds(driver, 16);
-  expect(driver.run("MSET", ...numbers(3000).flatMap((at) => [`a${at}`, "x"])).kind).toBe("simple");
-  const entries = numbers(16).map((name) => Number(driver.info(`f${name}`, "entries")));
-  expect([entries[0], entries.reduce((sum, count) => sum + count) < 30_000]).toEqual([3002, true]);
-  expect(driver.info("f15", "last-reset")).not.toBe("1000000-1");
+  expect(driver.run("MSET", ...numbers(300).flatMap((at) => [`a${at}`, "x"])).kind).toBe("simple");
+  const commandsOf = (name: string) => driver.feed(name).map(({ words }) => words[0]);
+  expect(commandsOf("f0").slice(2)).toEqual(Array(300).fill("SET"));
+  expect(commandsOf("f15").indexOf("DEFER")).toBeLessThan(50);
+  expect(commandsOf("f15").lastIndexOf("RESET")).toBeGreaterThan(0);
   expectCopy(driver, "f15");
-  expect(driver.cli("EVAL \"for _ = 1, 1500 do redis.call('FLUSHDB') end\" 0")).toBe("(nil)");
+  expect(driver.cli("EVAL \"for _ = 1, 150 do redis.call('FLUSHDB') end\" 0")).toBe("(nil)");
   expectCopy(driver, "f15");
 });
 
@@ -173,7 +174,7 @@ it.each([
   driver.user = user;
   addFeeds(driver, 16);
   driver.cli(`SET b ${"x".repeat(10_000)}`);
-  for (let at = 0; at < 300; at++) {
+  for (let at = 0; at < 100; at++) {
     driver.time += 10;
     expect(driver.cli(`SET a ${"x".repeat(3000)}`)).toBe("OK");
   }

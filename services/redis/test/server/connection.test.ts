@@ -116,13 +116,13 @@ describe("a connection with transactions", () => {
     const { send, texts } = connect(replica);
     replica.press("soft");
     send("PERSIST a");
-    await texts(1);
+    expect(await texts(1)).toEqual(["0"]);
     replica.press("none");
     send("FEED.CREATE f PREFIX a");
-    await texts(2);
+    await texts(1);
     replica.press("soft");
     send("PERSIST a", "RENAME a a2", "TXN THEN 3 EXPIRE a 9", "DEL a");
-    expect((await texts(6)).map((text) => text.split(" ")[0])).toEqual(["0", "OK", "OOM", "OOM", "OOM", "0"]);
+    expect((await texts(4)).map((text) => text.split(" ")[0])).toEqual(["OOM", "OOM", "OOM", "0"]);
   });
 
   it("starts no command before a numbered WATCH is answered, also if that follows an unanswered read", async () => {

@@ -37,7 +37,7 @@ const TURN_STEPS = 8000;
 const SMALL_KEY_BYTES = 8192;
 /** For the names of the deferred keys, each with `DEFERRED_KEY_BYTES`. With more of them, the feed copies all keys again. */
 const DEFERRED_BYTES_MAX = 4096;
-const DEFERRED_KEY_BYTES = 16;
+const DEFERRED_KEY_BYTES = 64;
 const START: Copy = { next: u48(0), part: undefined };
 
 const mark = ({ state }: CommandContext, journal: Projection, name: string, ...args: readonly ByteString[]): number =>
