@@ -9,6 +9,7 @@ import { audit } from "../src/machine/exercises/audit.ts";
 import { changes } from "../src/machine/exercises/changes.ts";
 import { accounts, lists, once, queues, registers, transactions } from "../src/machine/exercises/data.ts";
 import { expiringKeys, timers } from "../src/machine/exercises/deadlines.ts";
+import { feeds } from "../src/machine/exercises/feeds.ts";
 import { elections, locks } from "../src/machine/exercises/leases.ts";
 import { limits } from "../src/machine/exercises/limits.ts";
 import { polls } from "../src/machine/exercises/polls.ts";
@@ -159,6 +160,16 @@ export const MACHINE_CANARIES: readonly Canary[] = [
         (context, args) =>
           run(context, args.with(2, "1")),
     ),
+  }),
+  canary({
+    name: "feed-keeps-undone",
+    about: "a feed records the changes of a transaction that was undone",
+    exercises: [feeds],
+    report: /the copy of the feed shows half a transaction/,
+    prepare: redefine("TXN", ({ run }) => (context, args) => {
+      context.state.projections.undoNotes = () => undefined;
+      return run(context, args);
+    }),
   }),
   canary({
     name: "fence-ignored",

@@ -4,6 +4,7 @@ import { audit } from "./audit.ts";
 import { changes } from "./changes.ts";
 import { accounts, lists, once, queues, registers, transactions } from "./data.ts";
 import { expiringKeys, timers } from "./deadlines.ts";
+import { feeds } from "./feeds.ts";
 import { elections, locks, semaphores } from "./leases.ts";
 import { limits } from "./limits.ts";
 import { polls } from "./polls.ts";
@@ -26,4 +27,5 @@ export const EXERCISES: readonly ExerciseFactory[] = [
   polls,
   audit,
   retries,
+  feeds,
 ];

@@ -1,0 +1,117 @@
+// Clients change the keys of a feed, and read its stream on changing replicas. The entries have no gap and no half transaction, and a
+// machine that applies them gets the same keys. A retried `ONCE` leaves one element.
+import { encodeCommand } from "@quorate/core";
+import { createMachine, MemoryStore, type Reply } from "@quorate/machine";
+import { redisModule } from "@quorate/redis/module";
+import type { Exercise, ExerciseContext, ExerciseEnd } from "../exercise.ts";
+import type { MachineClient, Step } from "../machine-client.ts";
+import { errorCode, listOf, nested, replyValue, type Words, wordsOf } from "../words.ts";
+
+const STREAM = "quorate:feed:copied";
+const [LEFT, RIGHT, ONCE] = ["fed:left", "fed:right", "fed:once"];
+const READS: readonly Words[] = [
+  ["MGET", LEFT, RIGHT, "fed:brief"],
+  ["HMGET", "fed:hash", "f0", "f1", "f2"],
+  ...["fed:list", "fed:moved", ONCE].map((key) => ["LRANGE", key, 0, -1]),
+];
+/** Longer than any run. */
+const KEEP_MS = 86_400_000;
+
+interface Entry {
+  readonly id: string;
+  readonly words: Words;
+  readonly isLast: boolean;
+}
+
+function entriesIn(reply: Reply): readonly Entry[] {
+  return (listOf(reply) as readonly (readonly [string, Words])[]).map(([id, fields]) => {
+    const values = fields.filter((_, at) => at % 2 === 1);
+    return { id, words: values.slice(0, -1), isLast: values.at(-1) === 1 };
+  });
+}
+
+export function feeds(context: ExerciseContext): Exercise {
+  const counts = { "entries of a feed": 0, "entries read from a feed": 0 };
+  let exists = false;
+  /** All entries up to the last one that a client has read. */
+  const seen: Entry[] = [];
+
+  function commandOf({ rng }: MachineClient): Words {
+    const [value, field] = [`v${rng.integer(4)}`, `f${rng.integer(3)}`];
+    return rng.pick([
+      ["TXN", "THEN", ...nested("INCR", LEFT), ...nested("INCR", RIGHT)],
+      ["TXN", "THEN", ...nested("INCR", LEFT), ...nested("LPOP", LEFT)],
+      ["SET", "fed:brief", value, "PX", 1 + rng.integer(100)],
+      ["HSET", "fed:hash", field, value],
+      ["HDEL", "fed:hash", field],
+      ["RPUSH", "fed:list", value, "v0"],
+      ["LREM", "fed:list", -1, value],
+      ["RENAME", "fed:list", "fed:moved"],
+      ["TIMER.SET", `fed:${context.unique()}`, 1 + rng.integer(50), "LPUSH", "fed:list", value],
+    ]);
+  }
+
+  function* follow(client: MachineClient): Step {
+    const from = seen.length;
+    const result = yield* client.read(["XRANGE", STREAM, `(${seen.at(-1)?.id ?? "0-0"}`, "+"]);
+    if (result.kind !== "reply") return;
+    const entries = entriesIn(result.reply);
+    counts["entries read from a feed"] += entries.length;
+    if (entries.at(-1)?.isLast === false) context.fail(`a read of the feed ends inside a transaction, at ${entries.at(-1)!.id}`);
+    seen.push(...entries.slice(seen.length - from));
+  }
+
+  function* retry(client: MachineClient): Step {
+    const id = `fed${context.unique()}`;
+    for (let attempt = 0; attempt < 2 && !context.closing; attempt++) {
+      // The duration makes the words of each attempt unique.
+      yield* client.command(["ONCE", id, "PX", KEEP_MS + context.unique(), "RPUSH", ONCE, id], { raw: true });
+      client.switchReplica();
+    }
+  }
+
+  function* run(client: MachineClient): Step {
+    if (exists && client.rng.chance(0.4)) return yield* (client.rng.chance(0.5) ? follow : retry)(client);
+    yield* client.command(commandOf(client), { expects: ["ABORTED", "ERR"] });
+    if (exists || client.rng.chance(0.5)) return;
+    // A cluster of feature level 1 does not know the command.
+    const created = yield* client.command(["FEED.CREATE", "copied", "PREFIX", "fed:", "NOTTL"], { expects: ["ERR"] });
+    exists ||= created.kind === "reply" && errorCode(created.reply) === undefined;
+  }
+
+  function check({ fail, query }: ExerciseEnd): void {
+    if (!exists) return;
+    const entries = entriesIn(query("XRANGE", STREAM, "-", "+"));
+    counts["entries of a feed"] = entries.length;
+    const gap = entries.find(({ id }, at) => !id.endsWith(`-${at + 1}`));
+    if (gap !== undefined) fail(`the feed has a gap before ${gap.id}`);
+    const changed = seen.find((entry, at) => JSON.stringify(entry) !== JSON.stringify(entries[at]));
+    if (changed !== undefined) fail(`a client has read the entry ${changed.id}, which the feed does not have in that place`);
+    const copy = copyOf(entries, fail);
+    for (const words of READS) {
+      const [copied, original] = [copy(words), query(...words)].map((reply) => JSON.stringify(replyValue(reply)));
+      if (copied !== original) fail(`the copy of the feed answers ${words.join(" ")} with ${copied}, not with ${original}`);
+    }
+    const ids = listOf(copy(["LRANGE", ONCE, 0, -1]));
+    if (new Set(ids).size !== ids.length) fail("the feed has an id of ONCE twice");
+  }
+
+  return { run, check, counts };
+}
+
+/** Applies the entries to a new machine. Returns a function that runs a command there. */
+function copyOf(entries: readonly Entry[], fail: ExerciseEnd["fail"]): (words: Words) => Reply {
+  const machine = createMachine({ store: new MemoryStore(), modules: [redisModule] });
+  const plain = { notAfter: Number.MAX_SAFE_INTEGER, session: undefined, user: "", clientSignature: undefined };
+  const apply = (words: Words): Reply => {
+    const group = { author: 0, timestamp: 1, payload: [encodeCommand({ ...plain, words: wordsOf(words) })] };
+    return machine.apply({ index: machine.index + 1, time: 1, chainDigest: "" }, [group]).replies[0]![0]!;
+  };
+  for (const { id, isLast, words } of entries) {
+    if (words[0] === "RESET" || words[0] === "READY") continue;
+    if (apply(words).kind === "error") fail(`the copy of the feed refuses the entry ${id}`);
+    const [left, right] = isLast ? listOf(apply(["MGET", LEFT, RIGHT])) : [];
+    if (left !== right) fail(`the copy of the feed shows half a transaction after ${id}`);
+  }
+  return apply;
+}
