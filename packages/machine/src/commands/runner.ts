@@ -639,8 +639,10 @@ export class Runner implements CommandContext {
     const denial = this.#denialOf(command, words, authority);
     if (denial !== undefined && this.#isBarred(command.categories))
       throw guardErrors.guardAdministration(command.name.toLowerCase());
-    if (denial !== undefined) throw this.#isInScript ? scriptRefusal(denial) : new DeclaredError(denialReply(denial));
-    return command;
+    if (denial === undefined) return command;
+    if (this.#isInScript) throw scriptRefusal(denial);
+    // Feature level 1 has no names of Redis, also for a user that does not exist.
+    throw this.level < 2 ? errors.noPermission(command.name.toLowerCase()) : new DeclaredError(denialReply(denial));
   }
 
   #failed(error: unknown, words: readonly ByteString[], command: TableEntry | undefined, database: number): Reply {
