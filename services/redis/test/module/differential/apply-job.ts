@@ -1,9 +1,9 @@
-// The program of a child process. It reads a `Job` from one file, applies it to new machines, and writes a line for each step to another.
+// The work of a child process. It reads a `Job` from one file, applies it to new machines, and writes a line for each step to another.
+// It also runs in earlier builds, so it may use only what they have.
 import { createHash } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
-import { Budget, packReply, printReply, type Reply } from "@quorate/machine";
-import { searchModule } from "@quorate/search/module";
-import { Driver } from "@quorate/test-kit/driver";
+import { Budget, type Module, packReply, printReply, type Reply } from "@quorate/machine";
+import { clusterOf, Driver } from "@quorate/test-kit/driver";
 import type { Job, Step } from "./processes.ts";
 
 const SHOWN_BYTES = 2000;
@@ -26,15 +26,17 @@ function apply(driver: Driver, step: Step): string {
   if (step.kind === "digest") return driver.machine.digest;
   stepsLeft = [];
   driver.time += 100;
+  driver.user = step.user ?? "";
   const reply = step.kind === "query" ? driver.query(step.words) : driver.connection(step.words);
   return `${"kind" in reply ? show(reply) : `deadline ${reply.deadline}`} (steps left: ${stepsLeft.join()})`;
 }
 
-function run({ cacheBytes, config, runs }: Job): string[] {
+function run({ cacheBytes, cluster, config, runs }: Job, modules: readonly Module[]): string[] {
+  const options = cluster && { cluster: { ...clusterOf(4, cluster.byzantine), level: cluster.level } };
   const lines: string[] = [];
   try {
     for (const steps of runs) {
-      const driver = new Driver({ cacheBytes, config, modules: [searchModule] });
+      const driver = new Driver({ ...options, cacheBytes, config, modules });
       for (const step of steps) lines.push(apply(driver, step));
     }
   } catch (error) {
@@ -43,6 +45,8 @@ function run({ cacheBytes, config, runs }: Job): string[] {
   return lines;
 }
 
-const job = JSON.parse(readFileSync(process.argv[2]!, "utf8")) as Job;
-if (job.warmsUp) run(job);
-writeFileSync(process.argv[3]!, JSON.stringify(run(job)));
+export function applyJob(modules: readonly Module[]): void {
+  const job = JSON.parse(readFileSync(process.argv[2]!, "utf8")) as Job;
+  if (job.warmsUp) run(job, modules);
+  writeFileSync(process.argv[3]!, JSON.stringify(run(job, modules)));
+}

@@ -8,22 +8,28 @@ import type { MachineConfig } from "@quorate/machine";
 import { build } from "esbuild";
 
 export type Step =
-  | { readonly kind: "command" | "query"; readonly words: readonly string[] }
+  | { readonly kind: "command" | "query"; readonly words: readonly string[]; readonly user?: string }
   | { readonly kind: "digest" };
 
 export interface Job {
   /** Each run begins with an empty machine. */
   readonly runs: readonly (readonly Step[])[];
   readonly config: Partial<MachineConfig>;
+  /** Default: one member, at the highest feature level. */
+  readonly cluster?: { readonly level: number; readonly byzantine: number } | undefined;
   readonly cacheBytes: number;
   /** All runs are applied twice, and only the second time counts. */
   readonly warmsUp: boolean;
 }
 
+type Work = Pick<Job, "cluster" | "config" | "runs">;
+
 interface Variant extends Pick<Job, "cacheBytes" | "warmsUp"> {
   readonly node: string;
   readonly flags: readonly string[];
   readonly isMinified: boolean;
+  /** The program of another build. */
+  readonly entry?: string;
 }
 
 /** Half of 864 KiB, the default on arm64. The default on x64 is 984 KiB. */
@@ -55,14 +61,15 @@ const PROGRAM = "services/redis/test/module/differential/apply-steps.ts";
 
 /** Returns a line for each step. If the machine throws, the last line begins with "the replica stops". */
 export async function applyIn(
-  { cacheBytes, flags, isMinified, node, warmsUp }: Variant,
-  { config, runs }: Pick<Job, "config" | "runs">,
+  { cacheBytes, entry = PROGRAM, flags, isMinified, node, warmsUp }: Variant,
+  { cluster, config, runs }: Work,
 ): Promise<readonly string[]> {
   const directory = await mkdtemp(join(tmpdir(), "quorate-differential-"));
   const [program, input, output] = [join(directory, "run.mjs"), join(directory, "job"), join(directory, "lines")];
   try {
     await build({
-      entryPoints: [PROGRAM],
+      entryPoints: [entry],
+      nodePaths: ["node_modules"],
       outfile: program,
       bundle: true,
       format: "esm",
@@ -71,7 +78,7 @@ export async function applyIn(
       conditions: ["@quorate/source"],
       minify: isMinified,
     });
-    await writeFile(input, JSON.stringify({ cacheBytes, config, runs, warmsUp } satisfies Job));
+    await writeFile(input, JSON.stringify({ cacheBytes, cluster, config, runs, warmsUp } satisfies Job));
     await promisify(execFile)(node, [...flags, program, input, output]);
     return JSON.parse(await readFile(output, "utf8")) as string[];
   } finally {
@@ -80,7 +87,7 @@ export async function applyIn(
 }
 
 export interface Comparison {
-  /** Of the interpreted process. */
+  /** Of the first process. */
   readonly lines: readonly string[];
   /** The first difference or internal error of each run. */
   readonly problems: readonly { readonly run: number; readonly text: string }[];
@@ -88,8 +95,8 @@ export interface Comparison {
 
 const BROKEN = /^the replica stops|failed and was not applied/;
 
-export async function compareProcesses(job: Pick<Job, "config" | "runs">, other = OPTIMIZED): Promise<Comparison> {
-  const outcomes = await Promise.allSettled([applyIn(INTERPRETED, job), applyIn(other, job)]);
+export async function compareProcesses(job: Work, other = OPTIMIZED, one = INTERPRETED): Promise<Comparison> {
+  const outcomes = await Promise.allSettled([applyIn(one, job), applyIn(other, job)]);
   const [lines, others] = outcomes.map((outcome) => {
     if (outcome.status === "rejected") throw outcome.reason;
     return outcome.value;
@@ -105,7 +112,7 @@ export async function compareProcesses(job: Pick<Job, "config" | "runs">, other 
   return { lines, problems };
 }
 
-function describe(step: Step, at: number, interpreted: string, optimized: string): string {
+function describe(step: Step, at: number, one: string, other: string): string {
   const words = step.kind === "digest" ? "" : step.words.map((word) => word.slice(0, 4000)).join(" ");
-  return `step ${at}, ${step.kind} ${words.slice(0, 5000)}\ninterpreted: ${interpreted}\noptimized: ${optimized}`;
+  return `step ${at}, ${step.kind} ${words.slice(0, 5000)}\nfirst process: ${one}\nsecond process: ${other}`;
 }

@@ -1,0 +1,5 @@
+// The program of a child process.
+import { searchModule } from "@quorate/search/module";
+import { applyJob } from "./apply-job.ts";
+
+applyJob([searchModule]);
