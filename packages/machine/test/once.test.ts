@@ -137,7 +137,8 @@ describe("ONCE", () => {
     ["replies", { replyBytesMax: 20_000 }],
   ])("repeats the error of the limit of %s, so a delayed attempt cannot succeed", (_, config) => {
     const { as } = withUsers({ config });
-    const script = "for i = 1, redis.call('GET', 'n') do redis.call('SET', i, string.rep('x', 500)) redis.call('GET', i) end";
+    const script =
+      "for i = 1, redis.call('GET', 'n') do redis.call('SET', i, string.rep('x', 500)) redis.call('GET', i) end";
     const line = `ONCE a EVAL "${script}" 0`;
     for (const user of ["ann", "cat"]) {
       as(user, "SET n 100");

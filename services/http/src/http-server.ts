@@ -24,7 +24,7 @@ import {
 } from "@quorate/server";
 import { type WebSocket, WebSocketServer } from "ws";
 import { ClientGone, Exchange, type FaultControls, hasBody, type ServerContext } from "./exchange.ts";
-import { authenticate, certifiedUser, keepSignedIn, Guard } from "./guard.ts";
+import { authenticate, certifiedUser, Guard, keepSignedIn } from "./guard.ts";
 import { Admission, ClientMemory, Connections, DEFAULT_HTTP_LIMITS, type HttpLimits } from "./limits.ts";
 import { MemberUrls } from "./member-urls.ts";
 import { badRequest, HttpProblem, noSuchPath, problem, RefusalLog } from "./problem.ts";

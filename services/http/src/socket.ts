@@ -54,7 +54,13 @@ export class ClientSocket implements MemoryUser {
   /** The result of `keepSignedIn`. */
   #endSignIn: () => void;
 
-  constructor(socket: WebSocket, remote: string | undefined, server: ServerContext, user: string | undefined, endSignIn: () => void) {
+  constructor(
+    socket: WebSocket,
+    remote: string | undefined,
+    server: ServerContext,
+    user: string | undefined,
+    endSignIn: () => void,
+  ) {
     this.#endSignIn = endSignIn;
     this.#socket = socket;
     this.#server = server;
@@ -223,7 +229,9 @@ export class ClientSocket implements MemoryUser {
       if (!isSignedIn) return { kind: "error", text: `WRONGPASS ${WRONG_SECRET}` };
       const server = this.#server;
       this.#endSignIn();
-      this.#endSignIn = keepSignedIn(this.#socket, server, this.#connection.user, () => server.access.signIn(user, secret));
+      this.#endSignIn = keepSignedIn(this.#socket, server, this.#connection.user, () =>
+        server.access.signIn(user, secret),
+      );
       return OK;
     } catch (error) {
       if (error instanceof CommandError) return { kind: "error", text: error.reply };

@@ -144,7 +144,12 @@ describe("/v1/ws", () => {
     const [old, token, first] = ["o".repeat(32), "t".repeat(32), await open(server)];
     await first.run("USER.SET", "root", "TOKEN", old, "TOKEN", token, "PASSWORD", "old password", "ALLOW", "all");
     const bearer = (secret: string) => open(server, { authorization: `Bearer ${secret}` });
-    const [leaked, byPassword, changed, kept] = [await bearer(old), await open(server), await bearer(old), await bearer(token)];
+    const [leaked, byPassword, changed, kept] = [
+      await bearer(old),
+      await open(server),
+      await bearer(old),
+      await bearer(token),
+    ];
     byPassword.send({ id: 1, kind: "auth", user: "root", secret: "old password" });
     changed.send({ id: 1, kind: "auth", secret: token });
     for (const client of [byPassword, changed]) expect(await client.run("PING")).toMatchObject({ reply: "PONG" });

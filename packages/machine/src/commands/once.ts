@@ -54,7 +54,8 @@ function run(context: CommandContext, args: Arguments, failure?: Reply): Reply {
   const { onceBytesPerUserMax, onceReplyBytesMax } = config;
   if (state.quotas.count("request bytes", user) >= onceBytesPerUserMax) throw errors.onceQuota(onceBytesPerUserMax);
   const reply = failure ?? context.call(words, undefined, true);
-  if (replyBytes(reply, onceReplyBytesMax) > onceReplyBytesMax) throw new OverBudget(errors.onceReplyTooLarge.reply(onceReplyBytesMax));
+  if (replyBytes(reply, onceReplyBytesMax) > onceReplyBytesMax)
+    throw new OverBudget(errors.onceReplyTooLarge.reply(onceReplyBytesMax));
   keepRequest(state, user, id, { commandHash, reply }, start + keepMs);
   return reply;
 }

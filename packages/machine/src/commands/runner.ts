@@ -543,7 +543,13 @@ export class Runner implements CommandContext {
       budget.endCommand();
       // If refused commands counted, clients that repeat them would keep their tenant without steps.
       if (tenant !== undefined && hasSteps)
-        tenants.spend(tenant, budget.stepsUsed - stepsUsed, this.#tenantTime, this.#query, budget.stepsBeside - stepsBeside);
+        tenants.spend(
+          tenant,
+          budget.stepsUsed - stepsUsed,
+          this.#tenantTime,
+          this.#query,
+          budget.stepsBeside - stepsBeside,
+        );
     }
   }
 

@@ -111,5 +111,12 @@ export function processPollDeadline(
   const { stepsBeside, stepsUsed } = state.budget;
   runHook((context) => decide(context, poll, verdict));
   const tenant = state.tenants.at(database);
-  if (tenant !== undefined) state.tenants.spend(tenant, state.budget.stepsUsed - stepsUsed, state.meta.time, false, state.budget.stepsBeside - stepsBeside);
+  if (tenant !== undefined)
+    state.tenants.spend(
+      tenant,
+      state.budget.stepsUsed - stepsUsed,
+      state.meta.time,
+      false,
+      state.budget.stepsBeside - stepsBeside,
+    );
 }

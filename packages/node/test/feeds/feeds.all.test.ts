@@ -155,7 +155,10 @@ it("the work of 16 feeds for one command is bounded, and a later feed takes no s
 
 it("a feed that starts again does not wait for the room of its old entries", () => {
   const driver = new FeedDriver({ config: { stepsPerCommand: 20_000 } });
-  for (const line of [...numbers(15).map((name) => `FEED.CREATE o${name} PREFIX b`), "FEED.CREATE f PREFIX a MAXLEN 1000"])
+  for (const line of [
+    ...numbers(15).map((name) => `FEED.CREATE o${name} PREFIX b`),
+    "FEED.CREATE f PREFIX a MAXLEN 1000",
+  ])
     driver.cli(line);
   for (let at = 0; at < 600; at++) driver.cli("INCR a");
   driver.run("MSET", ...numbers(300).flatMap((at) => [`a${at}`, "x"]));

@@ -1,7 +1,8 @@
-import { RespClient, waitUntil } from "@quorate/test-kit";
+import { freePorts, RespClient, waitUntil } from "@quorate/test-kit";
 import { startCluster } from "@quorate/test-kit/cluster";
 import { expect, it } from "vitest";
 import { RedisServer, redisVersion } from "../../../../services/redis/test/module/compare/redis-server.ts";
+import { EXIT } from "../../src/cli/exit-code.ts";
 import { run, start } from "../cli/run.ts";
 
 const startOne = async (): Promise<number> =>
@@ -48,3 +49,82 @@ it.each(redisVersion() === undefined ? ["a cluster"] : ["a cluster", "Redis"])(
   },
   60_000,
 );
+
+/** Two clusters. The feed `f` of the first has the prefix `a:`. */
+async function startPair(options = "") {
+  const cluster = await startCluster({ replicas: 1, durability: "memory", redis: {}, http: {} });
+  const ports = [cluster.redisPort(0), await startOne()];
+  const [source, target] = [await RespClient.connect(ports[0]!), await RespClient.connect(ports[1]!)];
+  await source.run(...`FEED.CREATE f PREFIX a: ${options}`.trim().split(" "));
+  const argv = ["forward", `redis://127.0.0.1:${ports[0]}/feed/f`, `redis://127.0.0.1:${ports[1]}`];
+  return { argv, source, target, url: cluster.httpUrl(0) };
+}
+
+/** The samples without their labels and without `quorate_`. */
+async function metricsAt(url: string): Promise<Readonly<Record<string, number>>> {
+  const text = await (await fetch(`${url}/metrics`)).text();
+  return Object.fromEntries(
+    [...text.matchAll(/^quorate_(\w+)\S* (\S+)$/gm)].map(([, name, value]) => [name, Number(value)]),
+  );
+}
+
+it("a connector splits a transaction that exceeds the target's limits, passes a gap, and counts both", async () => {
+  const [{ argv, source, target, url }, [port]] = [await startPair(), await freePorts(1)];
+  const [address, options] = [`127.0.0.1:${port}`, ["--accept-gaps", "--metrics"]];
+  await target.run("STEPS.SET", "20000");
+  await run(...argv, "--catch-up");
+  await source.run("SET", "a:lost", "x");
+  await source.run("XTRIM", "quorate:feed:f", "MAXLEN", "0");
+  await source.run("MSET", ...Array.from({ length: 1000 }, (_, at) => [`a:${at}`, "x"]).flat());
+  const connector = start([...argv, ...options, address]);
+  await waitUntil(async () => (await target.run("DBSIZE")) === ":1001");
+  await waitUntil(async () => (await metricsAt(`http://${address}`))["forward_entries_total"] === 1000);
+  const metrics = await metricsAt(`http://${address}`);
+  expect(metrics).toMatchObject({ forward_gaps_total: 1, forward_connected: 1, forward_lag_entries: 0 });
+  expect(metrics["forward_splits_total"]).toBeGreaterThan(0);
+  expect((await fetch(`http://${address}/`)).status).toBe(404);
+  expect((await run(...argv, ...options, address)).stderr).toContain("cannot serve metrics");
+  connector.signal("SIGTERM");
+  expect(await connector.code).toBe(0);
+  expect(connector.output.stderr).toMatch(/gap: entries 3 to 3 .*a transaction is too large for the target/s);
+
+  expect(await metricsAt(url)).toMatchObject({ feeds: 1, feeds_stopped: 0, feed_entries: 1003 });
+  for (const line of ["XADD quorate:feed:f * x y", "SET a:0 y"]) await source.run(...line.split(" "));
+  await waitUntil(async () => (await metricsAt(url))["feeds_stopped"] === 1);
+}, 60_000);
+
+it("a connector writes a transaction with a deferred key at once", async () => {
+  const { argv, source, target } = await startPair();
+  await run(...argv, "--catch-up");
+  await source.run("RPUSH", "big", ...Array<string>(3000).fill("x".repeat(1000)));
+  await source.run("STEPS.SET", "20000");
+  await source.run(..."TXN THEN 3 RENAME big a:big 3 SET a:flag 1".split(" "));
+  await source.run("STEPS.SET", "0");
+  expect(await source.run("XRANGE", "quorate:feed:f", "-", "+", "COUNT", "3")).toContain("DEFER");
+  expect((await run(...argv, "--catch-up")).code).toBe(0);
+  expect(await target.run("LLEN", "a:big")).toBe(":3000");
+  const commits = [...(await target.run("CHANGES.READ", "1", "COUNT", "1000")).matchAll(/"a:\w+" :(\d+)/g)];
+  expect(new Set(commits.map(([, index]) => index)).size).toBe(1);
+}, 60_000);
+
+it("the copy of a feed with NOTTL has no expiry, and loses a key with the source", async () => {
+  const { argv, source, target } = await startPair("NOTTL");
+  for (const line of ["SET a:1 x EX 1000", "HSET a:2 f x", "EXPIRE a:2 1000", "HEXPIRE a:2 1000 FIELDS 1 f"])
+    await source.run(...line.split(" "));
+  await run(...argv, "--catch-up");
+  target.send(["TTL", "a:1"], ["TTL", "a:2"], ["HTTL", "a:2", "FIELDS", "1", "f"]);
+  expect(await target.replies(3)).toEqual([":-1", ":-1", "[:-1]"]);
+  await source.run("PEXPIRE", "a:1", "1");
+  await waitUntil(async () => (await source.run("EXISTS", "a:1")) === ":0");
+  await run(...argv, "--catch-up");
+  expect(await target.run("EXISTS", "a:1", "a:2")).toBe(":1");
+}, 60_000);
+
+it("a connector to Kafka says how to install kafkajs", async () => {
+  const { argv } = await startPair();
+  const { code, stderr } = await run(...argv.with(2, "kafka://127.0.0.1:1/topic"));
+  expect([code, stderr]).toEqual([
+    EXIT.configuration,
+    expect.stringContaining("npm install --prefix DIRECTORY kafkajs"),
+  ]);
+});

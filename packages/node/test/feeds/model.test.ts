@@ -140,7 +140,12 @@ it.each(Array.from({ length: SEEDS }, (_, at) => SEED + at))(
     commit([["FEED.CREATE", "all", "PREFIX", PREFIX]]);
     if (isTight) commit([["FEED.CREATE", "other", "PREFIX", ""]]);
     // The feed has as much room as `maxmemory`, and the keys get little of that.
-    if (seed % 4 === 0) for (const words of [["SETRANGE", "filler", "3970000", "x"], ["EVICTION.SET", "4000000", "volatile-random"]]) commit([words]);
+    if (seed % 4 === 0)
+      for (const words of [
+        ["SETRANGE", "filler", "3970000", "x"],
+        ["EVICTION.SET", "4000000", "volatile-random"],
+      ])
+        commit([words]);
     for (const commands of commitsOf(chance)) {
       commit(commands);
       follow();

@@ -84,6 +84,7 @@ class Connector {
     this.#options = options;
     this.#counts = counts;
     this.#name = options.name ?? textOf(source.name) ?? source.name;
+    let lastGap = "";
     const side: SideOptions = {
       name: this.#name,
       isNamed: options.name !== undefined,
@@ -93,6 +94,9 @@ class Connector {
       onGap(what, isRepaired = false) {
         if (!isRepaired && !options.acceptGaps)
           throw new ForwardError(`gap: ${what}; --accept-gaps continues without them`);
+        // After a failure, the source passes the same gap again.
+        if (what === lastGap) return;
+        lastGap = what;
         counts.gaps++;
         report(`gap: ${what}`);
       },

@@ -57,7 +57,8 @@ export function feeds(context: ExerciseContext): Exercise {
     if (result.kind !== "reply") return;
     const entries = entriesIn(result.reply);
     counts["entries read from a feed"] += entries.length;
-    if (entries.at(-1)?.isLast === false) context.fail(`a read of the feed ends inside a transaction, at ${entries.at(-1)!.id}`);
+    if (entries.at(-1)?.isLast === false)
+      context.fail(`a read of the feed ends inside a transaction, at ${entries.at(-1)!.id}`);
     seen.push(...entries.slice(seen.length - from));
   }
 
@@ -86,11 +87,13 @@ export function feeds(context: ExerciseContext): Exercise {
     const gap = entries.find(({ id }, at) => !id.endsWith(`-${at + 1}`));
     if (gap !== undefined) fail(`the feed has a gap before ${gap.id}`);
     const changed = seen.find((entry, at) => JSON.stringify(entry) !== JSON.stringify(entries[at]));
-    if (changed !== undefined) fail(`a client has read the entry ${changed.id}, which the feed does not have in that place`);
+    if (changed !== undefined)
+      fail(`a client has read the entry ${changed.id}, which the feed does not have in that place`);
     const copy = copyOf(entries, fail);
     for (const words of READS) {
       const [copied, original] = [copy(words), query(...words)].map((reply) => JSON.stringify(replyValue(reply)));
-      if (copied !== original) fail(`the copy of the feed answers ${words.join(" ")} with ${copied}, not with ${original}`);
+      if (copied !== original)
+        fail(`the copy of the feed answers ${words.join(" ")} with ${copied}, not with ${original}`);
     }
     const ids = listOf(copy(["LRANGE", ONCE, 0, -1]));
     if (new Set(ids).size !== ids.length) fail("the feed has an id of ONCE twice");

@@ -97,7 +97,11 @@ export function bytesMaxOf(context: CommandContext, journal: Projection): number
 }
 
 /** The used share of the lower limit, with the changes of this commit. */
-export function fullness(context: CommandContext, journal: Projection, bytesMax = bytesMaxOf(context, journal)): number {
+export function fullness(
+  context: CommandContext,
+  journal: Projection,
+  bytesMax = bytesMaxOf(context, journal),
+): number {
   const { bytes, size } = streamSize(context, journal);
   const notes = context.state.projections.notesOf(journal);
   const { lengthMax } = feedOf(journal);

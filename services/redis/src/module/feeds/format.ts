@@ -21,7 +21,8 @@ export const READY = "READY";
 /** Later changes are missing. The argument is the reason. */
 export const STOP = "STOP";
 
-export const isMark = (command: ByteString): boolean => command === RESET || command === DEFER || command === READY || command === STOP;
+export const isMark = (command: ByteString): boolean =>
+  command === RESET || command === DEFER || command === READY || command === STOP;
 
 /** `words` are the command, the key and the arguments. */
 export function entryFields(words: readonly ByteString[], isLast: boolean): readonly ByteString[] {

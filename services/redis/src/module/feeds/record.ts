@@ -21,7 +21,20 @@ import {
 import { Stream } from "../commands/stream.ts";
 import { idOf, LOWEST_ID } from "../commands/stream-id.ts";
 import { errors } from "../errors.ts";
-import { bytesMaxOf, type Copy, currentJournal, type Feed, feedOf, fullness, isFull, isPermitted, NONE_DEFERRED, streamOf, unixTimeOf, updateFeed } from "./feed.ts";
+import {
+  bytesMaxOf,
+  type Copy,
+  currentJournal,
+  type Feed,
+  feedOf,
+  fullness,
+  isFull,
+  isPermitted,
+  NONE_DEFERRED,
+  streamOf,
+  unixTimeOf,
+  updateFeed,
+} from "./feed.ts";
 import { DEFER, entryFields, isBookkeeping, READY, RESET, STOP } from "./format.ts";
 import { isRecorded, KeyWriter } from "./key-writer.ts";
 
@@ -58,7 +71,12 @@ export function reset(context: CommandContext, journal: Projection, copies = tru
   updateFeed(context, journal, { copy: START, deferred: NONE_DEFERRED, replacesStream: true });
   let steps = mark(context, journal, RESET);
   if (copies)
-    steps += copyKeys(context, currentJournal(context, journal), Math.min(TURN_STEPS, budget.steps / 4), SMALL_KEY_BYTES);
+    steps += copyKeys(
+      context,
+      currentJournal(context, journal),
+      Math.min(TURN_STEPS, budget.steps / 4),
+      SMALL_KEY_BYTES,
+    );
   if (feedOf(currentJournal(context, journal)).copy !== undefined) projections.schedule(journal);
   return steps;
 }
@@ -75,13 +93,19 @@ function recordedOf({ copy, deferred }: Feed, key: ByteString): boolean | ByteSt
 /** For a key that is recorded in part. */
 function movePart(context: CommandContext, journal: Projection, key: ByteString, part: ByteString | undefined): void {
   const { copy, deferred } = feedOf(journal);
-  updateFeed(context, journal, key === deferred.keys[0] ? { deferred: { ...deferred, part } } : { copy: { ...copy!, part } });
+  updateFeed(
+    context,
+    journal,
+    key === deferred.keys[0] ? { deferred: { ...deferred, part } } : { copy: { ...copy!, part } },
+  );
 }
 
 function onChange(context: CommandContext, journal: Projection, change: JournalChange | undefined): number {
   if (change === undefined) {
     // A transaction can flush many times.
-    const isReset = context.state.projections.notesOf(journal).at(-1)?.words[0] === RESET && feedOf(journal).copy?.next === START.next;
+    const isReset =
+      context.state.projections.notesOf(journal).at(-1)?.words[0] === RESET &&
+      feedOf(journal).copy?.next === START.next;
     return !isReset && isRunning(context, journal) ? reset(context, journal) : 0;
   }
   const { key, before, entry, kind } = change;
@@ -242,7 +266,11 @@ function onNotes(context: CommandContext, journal: Projection, notes: readonly N
   for (let at = 0; at < notes.length; at++) {
     const { transaction, words } = notes[at]!;
     // The copy would wait for room that entries take which it makes unnecessary.
-    if (words[0] === RESET && !feed.refuses && Math.max(stream.length / feed.lengthMax, stream.bytes / bytesMax) >= COPY_SHARE)
+    if (
+      words[0] === RESET &&
+      !feed.refuses &&
+      Math.max(stream.length / feed.lengthMax, stream.bytes / bytesMax) >= COPY_SHARE
+    )
       stream.trim(stream.length);
     stream.append(idOf(time, ++count), entryFields(words, (notes[at + 1] ?? next)?.transaction !== transaction));
     if (words[0] === RESET) lastReset = `${time}-${count}`;

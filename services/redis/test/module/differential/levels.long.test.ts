@@ -46,9 +46,23 @@ function stepsWithSettings(seed: number): readonly Step[] {
       [3, ["SWAPDB", database(), database()]],
       [3, ["MOVE", chance.key(), database()]],
       [3, ["COPY", chance.key(), chance.key(), "DB", database(), "REPLACE"]],
-      [1, ["EVICTION.SET", chance.pick(["0", "0", "3000"]), chance.pick(["noeviction", "allkeys-lru", "volatile-ttl"])]],
+      [
+        1,
+        ["EVICTION.SET", chance.pick(["0", "0", "3000"]), chance.pick(["noeviction", "allkeys-lru", "volatile-ttl"])],
+      ],
       [1, ["USER.SET", "root", "HASH", HASH, "ALLOW", "all"]],
-      [1, ["USER.SET", "ann", "RESET", "ALLOW", chance.pick(["all", "read", "write"]), "DENY", chance.pick(["admin", "list"])]],
+      [
+        1,
+        [
+          "USER.SET",
+          "ann",
+          "RESET",
+          "ALLOW",
+          chance.pick(["all", "read", "write"]),
+          "DENY",
+          chance.pick(["admin", "list"]),
+        ],
+      ],
     );
   const varied = (step: Step): Step => {
     if (step.kind === "digest") return step;
@@ -61,7 +75,9 @@ function stepsWithSettings(seed: number): readonly Step[] {
     .flatMap((step): Step[] => (chance.once(3) ? [varied(step), { kind: "digest" }] : [varied(step)]));
 }
 
-const CLUSTERS = Array.from({ length: LEVEL_MAX - 1 }, (_, at) => [0, 1].map((byzantine) => ({ level: at + 1, byzantine, mode: byzantine === 0 ? "crash" : "Byzantine" }))).flat();
+const CLUSTERS = Array.from({ length: LEVEL_MAX - 1 }, (_, at) =>
+  [0, 1].map((byzantine) => ({ level: at + 1, byzantine, mode: byzantine === 0 ? "crash" : "Byzantine" })),
+).flat();
 
 it.each(CLUSTERS)(
   "this build equals the last build of level $level in $mode mode",
