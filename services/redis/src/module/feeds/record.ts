@@ -10,7 +10,6 @@ import {
   type JournalChange,
   type JournalCounts,
   type JournalHooks,
-  type KeyEntry,
   keyBytes,
   memberKey,
   type Note,

@@ -37,6 +37,9 @@ function checkOut(level: number): string {
   return join(root, "main.ts");
 }
 
+/** The builds support different levels. The driver passes the words of a command on the stack. */
+const isComparable = (words: Words): boolean => words.length < 50_000 && !words.some((word) => /^level\./i.test(word));
+
 /** Adds several databases and users, settings, and more digests: a later command can hide a difference of the state. */
 function stepsWithSettings(seed: number): readonly Step[] {
   const chance = new Chance(seed);
@@ -70,7 +73,7 @@ function stepsWithSettings(seed: number): readonly Step[] {
     return { ...step, words, user: chance.once(8) ? chance.pick(["root", "ann"]) : "" };
   };
   return stepsOf(seed, SIZE)
-    .filter((step) => step.kind === "digest" || !step.words.some((word) => /^level\./i.test(word)))
+    .filter((step) => step.kind === "digest" || isComparable(step.words))
     .flatMap((step): Step[] => (chance.once(15) ? [step, { kind: "command", words: setting() }] : [step]))
     .flatMap((step): Step[] => (chance.once(3) ? [varied(step), { kind: "digest" }] : [varied(step)]));
 }
