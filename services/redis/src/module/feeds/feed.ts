@@ -100,7 +100,7 @@ export function bytesMaxOf(context: CommandContext, journal: Projection): number
 export function fullness(
   context: CommandContext,
   journal: Projection,
-  bytesMax = bytesMaxOf(context, journal),
+  bytesMax: number = bytesMaxOf(context, journal),
 ): number {
   const { bytes, size } = streamSize(context, journal);
   const notes = context.state.projections.notesOf(journal);
