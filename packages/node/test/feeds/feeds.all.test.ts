@@ -1,6 +1,8 @@
 import { readFileSync } from "node:fs";
+import { createMetrics } from "@quorate/replica/open";
 import { clusterOf } from "@quorate/test-kit/driver";
-import { expect, it } from "vitest";
+import { createSoloReplica } from "@quorate/test-kit/solo-replica";
+import { expect, it, onTestFinished } from "vitest";
 import { FeedDriver } from "./copy.ts";
 
 const HASH = `#${"0".repeat(64)}`;
@@ -162,7 +164,8 @@ it("a feed that starts again does not wait for the room of its old entries", () 
     driver.cli(line);
   for (let at = 0; at < 600; at++) driver.cli("INCR a");
   driver.run("MSET", ...numbers(300).flatMap((at) => [`a${at}`, "x"]));
-  expect(driver.feed("f")[0]!.words[0]).toBe("RESET");
+  expect(driver.feed("f")[0]!.id).toBe(driver.info("f", "last-reset"));
+  expect(driver.info("f", "last-reset")).not.toBe("1000000-1");
   expectCopy(driver, "f");
 });
 
@@ -179,6 +182,7 @@ it.each([
   driver.cli(`SET b ${"x".repeat(10_000)}`);
   for (let at = 0; at < 100; at++) {
     driver.time += 10;
+    driver.cli("DEL a");
     expect(driver.cli(`SET a ${"x".repeat(3000)}`)).toBe("OK");
   }
   if (user === "") for (const line of ["SET b 1", "SWAPDB 0 1", "SWAPDB 0 1"]) driver.cli(line);
@@ -221,6 +225,22 @@ it.each([
   driver.aheadMs = 900_000;
   driver.cli("INCR a");
   expect(driver.take("f0").at(-1)).toBe(`SET a 2 PXAT ${at}`);
+});
+
+it("the gauges count feeds, stopped feeds and entries", async () => {
+  const [driver, metrics, replica] = [withFeed(), createMetrics(), createSoloReplica()];
+  onTestFinished(() => {
+    metrics.stop();
+    return replica.close();
+  });
+  metrics.watch({ status: () => replica.status(), census: () => driver.machine.census, transport: () => undefined });
+  for (const line of ["FEED.CREATE g PREFIX a", "XADD quorate:feed:f * x y", "SET a 1"]) driver.cli(line);
+  const { text } = await metrics.instruments.scrape();
+  expect(text.match(/^quorate_feed.*/gm)).toEqual([
+    "quorate_feeds 2",
+    "quorate_feeds_stopped 1",
+    "quorate_feed_entries 5",
+  ]);
 });
 
 // Without users, a Byzantine member can state any name.

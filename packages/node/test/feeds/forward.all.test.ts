@@ -52,12 +52,11 @@ it.each(redisVersion() === undefined ? ["a cluster"] : ["a cluster", "Redis"])(
 
 /** Two clusters. The feed `f` of the first has the prefix `a:`. */
 async function startPair(options = "") {
-  const cluster = await startCluster({ replicas: 1, durability: "memory", redis: {}, http: {} });
-  const ports = [cluster.redisPort(0), await startOne()];
+  const ports = [await startOne(), await startOne()];
   const [source, target] = [await RespClient.connect(ports[0]!), await RespClient.connect(ports[1]!)];
   await source.run(...`FEED.CREATE f PREFIX a: ${options}`.trim().split(" "));
   const argv = ["forward", `redis://127.0.0.1:${ports[0]}/feed/f`, `redis://127.0.0.1:${ports[1]}`];
-  return { argv, source, target, url: cluster.httpUrl(0) };
+  return { argv, source, target };
 }
 
 /** The samples without their labels and without `quorate_`. */
@@ -69,7 +68,7 @@ async function metricsAt(url: string): Promise<Readonly<Record<string, number>>>
 }
 
 it("a connector splits a transaction that exceeds the target's limits, passes a gap, and counts both", async () => {
-  const [{ argv, source, target, url }, [port]] = [await startPair(), await freePorts(1)];
+  const [{ argv, source, target }, [port]] = [await startPair(), await freePorts(1)];
   const [address, options] = [`127.0.0.1:${port}`, ["--accept-gaps", "--metrics"]];
   await target.run("STEPS.SET", "20000");
   await run(...argv, "--catch-up");
@@ -87,10 +86,6 @@ it("a connector splits a transaction that exceeds the target's limits, passes a 
   connector.signal("SIGTERM");
   expect(await connector.code).toBe(0);
   expect(connector.output.stderr).toMatch(/gap: entries 3 to 3 .*a transaction is too large for the target/s);
-
-  expect(await metricsAt(url)).toMatchObject({ feeds: 1, feeds_stopped: 0, feed_entries: 1003 });
-  for (const line of ["XADD quorate:feed:f * x y", "SET a:0 y"]) await source.run(...line.split(" "));
-  await waitUntil(async () => (await metricsAt(url))["feeds_stopped"] === 1);
 }, 60_000);
 
 it("a connector writes a transaction with a deferred key at once", async () => {
