@@ -248,8 +248,13 @@ export class Budget {
    */
   beside<T>(account: number, most: Work, run: () => T): T | undefined {
     const { mayBeLarge } = this.#shared;
-    const [steps, bytes, readBytes, longAt] = [this.#steps, this.#bytes, this.#readBytes, this.#longAt];
-    const [unpaidValues, freeLoads] = [this.#unpaidValues, this.#freeLoads];
+    // It runs for each write, so it saves the fields without an array.
+    const steps = this.#steps;
+    const bytes = this.#bytes;
+    const readBytes = this.#readBytes;
+    const longAt = this.#longAt;
+    const unpaidValues = this.#unpaidValues;
+    const freeLoads = this.#freeLoads;
     const stepsMax = (this.#steps = mayBeLarge ? most.steps : Math.min(most.steps, steps));
     const bytesMax = (this.#bytes = this.#readBytes = mayBeLarge ? most.bytes : Math.min(most.bytes, bytes));
     const beside = (this.#beside ??= { steps: 0, extraSteps: 0, extraBytes: 0, accounts: [] });
@@ -261,7 +266,8 @@ export class Budget {
       if (error instanceof OverBudget && mayBeLarge) return undefined;
       throw error;
     } finally {
-      const [usedSteps, usedBytes] = [stepsMax - Math.max(0, this.#steps), bytesMax - Math.max(0, this.#bytes)];
+      const usedSteps = stepsMax - Math.max(0, this.#steps);
+      const usedBytes = bytesMax - Math.max(0, this.#bytes);
       const before = this.usedBeside(account);
       beside.accounts[account] = { steps: before.steps + usedSteps, bytes: before.bytes + usedBytes };
       beside.steps += usedSteps;

@@ -326,10 +326,11 @@ export class Projections {
   #tell(journal: Projection, rank: number, change: JournalChange | undefined): number {
     const { budget, meta } = this.#state;
     if (journal.output === undefined || budget.steps === Infinity) return this.onJournalChange(journal, change);
-    const [notes, { projections }] = [this.noteCount, meta];
+    const { noteCount } = this;
+    const { projections } = meta;
     const steps = budget.beside(rank, this.#workLeft(rank), () => this.onJournalChange(journal, change));
     if (steps !== undefined) return steps;
-    this.undoNotes(notes);
+    this.undoNotes(noteCount);
     meta.projections = projections;
     return budget.beside(0, UNLIMITED, () => {
       budget.step(OVERFLOW_STEPS);
