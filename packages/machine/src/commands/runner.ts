@@ -21,7 +21,7 @@ import type { LoggedCommand } from "../bytes/logged-command.ts";
 import type { Module, Records } from "../modules/module.ts";
 import { ModuleRecords } from "../modules/module-records.ts";
 import { copyOfReply, type ErrorReply, type Reply, replyBytes } from "../reply/reply.ts";
-import { SIGNATURE_STEPS } from "../state/budget.ts";
+import { SIGNATURE_STEPS, type StepLimit } from "../state/budget.ts";
 import type { MachineConfig } from "../state/config.ts";
 import { databaseOf, isTenant } from "../state/databases.ts";
 import { ReadCounts, useOrder } from "../state/key-uses.ts";
@@ -29,6 +29,7 @@ import { DeadlinePassed, type Keyspace } from "../state/keyspace.ts";
 import { isPostponing, POSTPONED, postpone } from "../state/postponed.ts";
 import { isForeign } from "../state/sessions.ts";
 import type { Savepoint, State } from "../state/state.ts";
+import { STEP_LIMIT_MAX } from "../state/step-limits.ts";
 import { runSteps } from "../steps.ts";
 import { StoreFailure } from "../store/store.ts";
 import type { Tenant } from "../tenants/tenants.ts";
@@ -67,6 +68,9 @@ const CALL_STEPS = 10;
 const FAILURE_STEPS = 30;
 /** To unpack a kept reply, and to hash it. */
 const KEPT_BYTES_PER_STEP = 32;
+
+/** Enough to hash the largest command. */
+const AFTER_LIMIT: StepLimit = { steps: STEP_LIMIT_MAX, exceeded: errors.commandSteps.reply };
 
 export class Runner implements CommandContext {
   readonly commands: CommandTable;
@@ -511,7 +515,7 @@ export class Runner implements CommandContext {
     const words = stated === 0 ? located : located.slice(1);
     const tenant = this.user === "" ? undefined : tenants.at(users.tenantOf(this.user));
     const database = tenant?.database ?? stated;
-    const { stepsUsed } = budget;
+    const { stepsBeside, stepsUsed } = budget;
     found ??= this.find(words[0] ?? "");
     const limit = this.#query ? stepLimits.ofQuery(this.user) : stepLimits.ofCommand(this.user, found?.stepsMax);
     budget.beginCommand(words, limit);
@@ -528,14 +532,41 @@ export class Runner implements CommandContext {
       this.state.rollback(before);
       this.messages.length = messages;
       if (error instanceof OverBudget && !budget.mayBeLarge) return POSTPONED;
-      return this.#failed(error, words, found, database);
+      const reply = this.#failed(error, words, found, database);
+      if (!(error instanceof OverBudget) || reply === POSTPONED || found?.afterLimit === undefined) return reply;
+      return this.#afterLimit(words, database, reply, () => {
+        if (isTenant(database) && this.user !== "") checkTenant(tenant, stated, hasSteps);
+      });
     } finally {
       this.#isInScript = false;
       this.state.select(0);
       budget.endCommand();
       // If refused commands counted, clients that repeat them would keep their tenant without steps.
       if (tenant !== undefined && hasSteps)
-        tenants.spend(tenant, budget.stepsUsed - stepsUsed, this.#tenantTime, this.#query);
+        tenants.spend(
+          tenant,
+          budget.stepsUsed - stepsUsed,
+          this.#tenantTime,
+          this.#query,
+          budget.stepsBeside - stepsBeside,
+        );
+    }
+  }
+
+  /** The limit may have ended the command before its checks, so they run again. */
+  #afterLimit(words: readonly ByteString[], database: number, failure: Reply, check: () => void): Reply {
+    const before = this.state.mark();
+    this.state.select(database);
+    this.innerReplyBytes = 0;
+    try {
+      return this.state.budget.aside(AFTER_LIMIT, () => {
+        check();
+        const command = this.#checked(words);
+        return this.#run({ ...command, run: (context, args) => command.afterLimit!(context, args, failure) }, words);
+      });
+    } catch (error) {
+      this.state.rollback(before);
+      return this.#replyTo(error, words);
     }
   }
 
@@ -614,8 +645,10 @@ export class Runner implements CommandContext {
     const denial = this.#denialOf(command, words, authority);
     if (denial !== undefined && this.#isBarred(command.categories))
       throw guardErrors.guardAdministration(command.name.toLowerCase());
-    if (denial !== undefined) throw this.#isInScript ? scriptRefusal(denial) : new DeclaredError(denialReply(denial));
-    return command;
+    if (denial === undefined) return command;
+    if (this.#isInScript) throw scriptRefusal(denial);
+    // Feature level 1 has no names of Redis, also for a user that does not exist.
+    throw this.level < 2 ? errors.noPermission(command.name.toLowerCase()) : new DeclaredError(denialReply(denial));
   }
 
   #failed(error: unknown, words: readonly ByteString[], command: TableEntry | undefined, database: number): Reply {

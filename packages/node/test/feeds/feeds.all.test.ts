@@ -1,5 +1,8 @@
 import { readFileSync } from "node:fs";
-import { expect, it } from "vitest";
+import { createMetrics } from "@quorate/replica/open";
+import { clusterOf } from "@quorate/test-kit/driver";
+import { createSoloReplica } from "@quorate/test-kit/solo-replica";
+import { expect, it, onTestFinished } from "vitest";
 import { FeedDriver } from "./copy.ts";
 
 const HASH = `#${"0".repeat(64)}`;
@@ -107,6 +110,137 @@ it.each(["TRIM", "REFUSE"])("a feed with %s stops growing at twice a quota or ma
     expect(driver.info("f", "state")).toBe(policy === "REFUSE" ? "full" : "following");
     expect(driver.cli("DEL a0 a1")).toBe("(integer) 1");
   }
+});
+
+const SHOP = ["USER.RULES root on nopass +@all ~*", "TENANT.SET shop", "USER.SET web ALLOW all TENANT shop"];
+const numbers = (count: number): string[] => Array.from({ length: count }, (_, at) => String(at));
+
+function addFeeds(driver: FeedDriver, count: number): void {
+  for (const name of numbers(count)) expect(driver.cli(`FEED.CREATE f${name} PREFIX a`)).toBe("OK");
+}
+
+function expectCopy(source: FeedDriver, name: string): void {
+  for (let left = 1000; left > 0 && source.info(name, "state") !== "following"; left--) source.passDeadlines(250);
+  const copy = new FeedDriver();
+  copy.replay(source.feed(name));
+  expect(copy.contents("a")).toEqual(source.contents("a"));
+}
+
+it("feeds defer a key that is too large for them, and the write and the other keys stay", () => {
+  const driver = new FeedDriver({ config: { stepsPerCommand: 20_000 } });
+  for (const part of ["x", "y", "z"]) driver.run("RPUSH", "big", ...numbers(2000).map((at) => part + at));
+  driver.cli("SET a0 kept");
+  addFeeds(driver, 16);
+  expect(driver.cli("TXN THEN 3 RENAME big a1 3 RPUSH a1 more 3 SET a2 new")).not.toContain("error");
+  const shown = driver.feed("f0").map(({ words }) => words.slice(0, 3).join(" "));
+  expect(shown.slice(3, 7)).toEqual(["DEFER a a1", "DEL a1", "SET a2 new", "RPUSH a1 x0"]);
+  const restarted = new FeedDriver({ store: driver.store, time: driver.time });
+  restarted.commit([]);
+  for (const name of ["f0", "f15"]) {
+    expectCopy(restarted, name);
+    expect(restarted.info(name, "last-reset")).toBe("1000000-1");
+  }
+});
+
+it("the work of 16 feeds for one command is bounded, and a later feed takes no steps from an earlier one", () => {
+  const driver = new FeedDriver({ config: { stepsPerCommand: 20_000 } });
+  addFeeds(driver, 16);
+  expect(driver.run("MSET", ...numbers(300).flatMap((at) => [`a${at}`, "x"])).kind).toBe("simple");
+  const commandsOf = (name: string) => driver.feed(name).map(({ words }) => words[0]);
+  expect(commandsOf("f0").slice(2)).toEqual(Array(300).fill("SET"));
+  expect(commandsOf("f15").indexOf("DEFER")).toBeLessThan(50);
+  expect(commandsOf("f15").lastIndexOf("RESET")).toBeGreaterThan(0);
+  expectCopy(driver, "f15");
+  expect(driver.cli("EVAL \"for _ = 1, 150 do redis.call('FLUSHDB') end\" 0")).toBe("(nil)");
+  expectCopy(driver, "f15");
+});
+
+it("a feed that starts again does not wait for the room of its old entries", () => {
+  const driver = new FeedDriver({ config: { stepsPerCommand: 20_000 } });
+  for (const line of [
+    ...numbers(15).map((name) => `FEED.CREATE o${name} PREFIX b`),
+    "FEED.CREATE f PREFIX a MAXLEN 1000",
+  ])
+    driver.cli(line);
+  for (let at = 0; at < 600; at++) driver.cli("INCR a");
+  driver.run("MSET", ...numbers(300).flatMap((at) => [`a${at}`, "x"]));
+  expect(driver.feed("f")[0]!.id).toBe(driver.info("f", "last-reset"));
+  expect(driver.info("f", "last-reset")).not.toBe("1000000-1");
+  expectCopy(driver, "f");
+});
+
+it.each([
+  ["maxmemory", "", ["EVICTION.SET 20000 noeviction"]],
+  ["eviction", "", ["EVICTION.SET 20000 allkeys-random"]],
+  ["a quota of bytes", "web", [...SHOP, "TENANT.SET shop BYTES 20000"]],
+  ["a quota of steps", "web", [...SHOP, "TENANT.SET shop STEPS 20000"]],
+])("feeds that trim leave %s to the writers", (_, user, lines) => {
+  const driver = new FeedDriver();
+  for (const line of lines) driver.cli(line);
+  driver.user = user;
+  addFeeds(driver, 16);
+  driver.cli(`SET b ${"x".repeat(10_000)}`);
+  for (let at = 0; at < 100; at++) {
+    driver.time += 10;
+    driver.cli("DEL a");
+    expect(driver.cli(`SET a ${"x".repeat(3000)}`)).toBe("OK");
+  }
+  if (user === "") for (const line of ["SET b 1", "SWAPDB 0 1", "SWAPDB 0 1"]) driver.cli(line);
+  expect([driver.cli("SET a 1"), driver.read("EXISTS", "b")]).toEqual(["OK", 1]);
+  for (const name of numbers(16)) driver.cli(`FEED.DROP f${name}`);
+  driver.cli("DEL a b");
+  driver.user = "";
+  expect(driver.cli("EVICTION.GET")).toContain("3) (integer) 0\n4) (integer) 0");
+});
+
+it("entries that a client adds to the stream of a feed count for its quota", () => {
+  const driver = new FeedDriver();
+  for (const line of [...SHOP, "TENANT.SET shop BYTES 20000"]) driver.cli(line);
+  driver.user = "web";
+  addFeeds(driver, 1);
+  const replies = numbers(10).map(() => driver.cli(`XADD quorate:feed:f0 * x ${"x".repeat(3000)}`));
+  expect(replies.at(-1)).toContain("OOM");
+});
+
+it("a feed becomes ready although each commit changes the middle of a large list", () => {
+  const driver = new FeedDriver({ config: { stepsPerCommit: 10_000 } });
+  driver.run("RPUSH", "a", ...numbers(10_000).map((at) => String(Number(at) % 5000)));
+  addFeeds(driver, 1);
+  for (let at = 0; at < 200 && driver.info("f0", "state") === "copying"; at++)
+    driver.commit([
+      ["LINSERT", "a", at % 2 === 0 ? "BEFORE" : "AFTER", String(4999 - 37 * at), "new"],
+      ["LREM", "a", String((at % 5) - 2), String(25 * at)],
+    ]);
+  expect(driver.info("f0", "state")).toBe("following");
+  expectCopy(driver, "f0");
+});
+
+it.each([
+  ["crash", 0, "101000"],
+  ["Byzantine", 1, "1001000"],
+])("in %s mode, a feed believes the clock of an author only if all members are honest", (_, byzantine, at) => {
+  const driver = new FeedDriver({ cluster: clusterOf(4, byzantine) });
+  driver.cli("SET a 1 PX 1000");
+  addFeeds(driver, 1);
+  driver.aheadMs = 900_000;
+  driver.cli("INCR a");
+  expect(driver.take("f0").at(-1)).toBe(`SET a 2 PXAT ${at}`);
+});
+
+it("the gauges count feeds, stopped feeds and entries", async () => {
+  const [driver, metrics, replica] = [withFeed(), createMetrics(), createSoloReplica()];
+  onTestFinished(() => {
+    metrics.stop();
+    return replica.close();
+  });
+  metrics.watch({ status: () => replica.status(), census: () => driver.machine.census, transport: () => undefined });
+  for (const line of ["FEED.CREATE g PREFIX a", "XADD quorate:feed:f * x y", "SET a 1"]) driver.cli(line);
+  const { text } = await metrics.instruments.scrape();
+  expect(text.match(/^quorate_feed.*/gm)).toEqual([
+    "quorate_feeds 2",
+    "quorate_feeds_stopped 1",
+    "quorate_feed_entries 5",
+  ]);
 });
 
 // Without users, a Byzantine member can state any name.

@@ -18,7 +18,7 @@ import {
 import { readScore } from "../commands/sorted-set.ts";
 import { Stream } from "../commands/stream.ts";
 import { formatId } from "../commands/stream-id.ts";
-import { feedOf } from "./feed.ts";
+import { feedOf, unixTimeOf } from "./feed.ts";
 
 /** A command with more elements is split. */
 const WORDS_MAX = 512;
@@ -52,8 +52,15 @@ export class KeyWriter {
     this.steps += this.#context.state.projections.note(this.#journal, [command, this.#key, ...args]);
   }
 
+  /** Writes a value, or the elements from a position on. Returns the position at which `stepsMax` was reached; undefined at the end. */
+  writeWhole(entry: KeyEntry, from?: ByteString, stepsMax: number = Infinity): ByteString | undefined {
+    if (entry.trees !== undefined) return this.#writeElements(entry, from, stepsMax);
+    this.#writeValue(entry);
+    return undefined;
+  }
+
   /** A string or a document. */
-  writeValue(entry: KeyEntry): void {
+  #writeValue(entry: KeyEntry): void {
     const body = this.#context.keys.bodyOf(entry);
     if (entry.type === DOCUMENT) {
       this.write("JSON.SET", ["$", body]);
@@ -69,8 +76,7 @@ export class KeyWriter {
     if (this.expires(entry)) this.write("PEXPIREAT", [this.#unixTime(entry.expireAt)]);
   }
 
-  /** Writes the elements from a position on. Returns the position at which `stepsMax` was reached; undefined at the end. */
-  writeElements(entry: KeyEntry, from: ByteString | undefined, stepsMax: number = Infinity): ByteString | undefined {
+  #writeElements(entry: KeyEntry, from: ByteString | undefined, stepsMax: number): ByteString | undefined {
     const collection = this.#context.keys.open(entry);
     const tree = collection.scores ?? collection.index;
     const isList = entry.type === "list";
@@ -99,10 +105,9 @@ export class KeyWriter {
   canWrite(entry: KeyEntry, edits: readonly TreeEdit[], isPartial: boolean): boolean {
     return edits.every((edit) => {
       if (edit.kind === "all") return false;
-      if (edit.kind === "command") return !isPartial;
       // LSET fails if the copy has expired.
       if (edit.kind === "set") return isPartial || !this.expires(entry);
-      if (edit.kind === "key") return true;
+      if (edit.kind === "key" || edit.kind === "command") return true;
       const isAtEnd = edit.rank + (edit.kind === "remove" ? edit.count : 0) === edit.size;
       if (entry.type === "list") return edit.rank === 0 || isAtEnd;
       if (entry.type === "stream") return edit.kind === "insert" || edit.rank === 0;
@@ -110,7 +115,7 @@ export class KeyWriter {
     });
   }
 
-  /** `part` is the position of `writeElements` if the copy has only the elements before it. Returns that position afterwards. */
+  /** `part` is the position of `writeWhole` if the copy has only the elements before it. Returns that position afterwards. */
   writeEdits(entry: KeyEntry, edits: readonly TreeEdit[], part: ByteString | undefined): ByteString | undefined {
     const collection = this.#context.keys.open(entry);
     let position = part;
@@ -140,8 +145,15 @@ export class KeyWriter {
 
   /** The copy has the first `copied` elements. Returns their number afterwards. */
   #editList(edit: TreeEdit, copied: number): number {
-    if (edit.kind === "command") this.write(edit.words[0]!, edit.words.slice(1));
-    else if (edit.kind === "set" && edit.rank < copied) this.write("LSET", [String(edit.rank), edit.value]);
+    if (edit.kind === "command") {
+      const [command = "", ...args] = edit.words;
+      const found = edit.ranks.filter((rank) => rank < copied).length;
+      if (found === 0) return copied;
+      // The sign of the count gives the direction of LREM.
+      this.write(command, command === "LREM" ? args.with(0, String(Math.sign(Number(args[0])) * found)) : args);
+      return command === "LREM" ? copied - found : copied + 1;
+    }
+    if (edit.kind === "set" && edit.rank < copied) this.write("LSET", [String(edit.rank), edit.value]);
     else if (edit.kind === "insert" && (edit.rank < edit.size || copied === Infinity)) {
       this.#add(edit.rank < edit.size ? "LPUSH" : "RPUSH", edit.entry[1]);
       return copied + 1;
@@ -193,6 +205,6 @@ export class KeyWriter {
   }
 
   #unixTime(at: number): ByteString {
-    return String(Math.max(1, at - this.#context.aheadMs));
+    return String(Math.max(1, unixTimeOf(this.#context, at)));
   }
 }
