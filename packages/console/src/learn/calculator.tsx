@@ -1,7 +1,7 @@
 // The quorum calculator: what follows from the members, their stakes and the faults that must be tolerated.
 import { useSignal } from "@preact/signals";
-import { isRegion, REGIONS, type RegionName } from "@quorate/core";
-import { makePlan, type Plan, type PlannedThresholds } from "quorate/plan";
+import { defaultCrash, isRegion, REGIONS, type RegionName } from "@quorate/core";
+import { countsMembers, makePlan, notesOn, type Plan, type PlanNote, type PlannedThresholds } from "quorate/plan";
 import { milliseconds } from "../format.ts";
 import { t } from "../preferences.ts";
 import { query, replaceQuery } from "../route.ts";
@@ -17,7 +17,7 @@ interface Input {
   readonly regions: string;
 }
 
-const STANDARD: Input = { stakes: "1 1 1 1 1", crash: "2", byzantine: "0", up: "99.9", regions: "" };
+const STANDARD: Input = { stakes: "5", crash: "2", byzantine: "0", up: "99.9", regions: "" };
 
 export default function Calculator() {
   const given = (name: keyof Input) => query.value.get(name) ?? STANDARD[name];
@@ -30,6 +30,7 @@ export default function Calculator() {
   };
   const change = (changed: Partial<Input>) => replaceQuery({ ...input, ...changed });
   const result = planOf(input);
+  const hasStakes = stakesIn(input.stakes).some((stake) => stake > 1);
   const lastPlan = useSignal<Plan | undefined>(undefined);
   if (typeof result !== "string") lastPlan.value = result;
   const field = (name: keyof Input, label: string, help: string) => (
@@ -50,14 +51,22 @@ export default function Calculator() {
         <div class="fields">
           {field(
             "stakes",
-            t("Stake of each member", "各成员权益"),
-            t("One number for each member. Equal members: 1 1 1.", "每个成员一个数字。权重相同：1 1 1。"),
+            hasStakes ? t("Stake of each member", "各成员权益") : t("Members", "成员"),
+            t("Their number, or a weight for each, such as 3 1 1.", "成员个数，或各成员的权重，例如 3 1 1。"),
           )}
-          {field("crash", t("May crash", "可崩溃"), t("Stake that may be down.", "可能宕机的权益。"))}
+          {field(
+            "crash",
+            t("May crash", "可崩溃"),
+            hasStakes
+              ? t("Stake that may be down.", "可能宕机的权益。")
+              : t("Members that may be down.", "可能宕机的成员数。"),
+          )}
           {field(
             "byzantine",
             t("May be Byzantine", "可为拜占庭"),
-            t("Stake that may do anything.", "可能有任意行为的权益。"),
+            hasStakes
+              ? t("Stake that may do anything.", "可能有任意行为的权益。")
+              : t("Members that may do anything.", "可能有任意行为的成员数。"),
           )}
           {field(
             "up",
@@ -81,14 +90,23 @@ export default function Calculator() {
   );
 }
 
-function planOf({ byzantine, crash, regions, stakes, up }: Input): Plan | string {
-  const numbers = stakes
+/** One number is a count of equal members, and several are stakes. Empty if the count is invalid. */
+function stakesIn(text: string): readonly number[] {
+  const numbers = text
     .trim()
     .split(/[\s,]+/)
     .map(Number);
+  if (numbers.length > 1) return numbers;
+  const length = numbers[0]!;
+  return Number.isInteger(length) && length <= MEMBERS_MAX ? Array.from({ length }, () => 1) : [];
+}
+
+function planOf({ byzantine, crash, regions, stakes, up }: Input): Plan | string {
+  const numbers = stakesIn(stakes);
   const names = regions.trim() === "" ? undefined : regions.trim().split(/[\s,]+/);
   const unknown = names?.find((name) => !isRegion(name));
-  if (numbers.length > MEMBERS_MAX) return t(`Use at most ${MEMBERS_MAX} members.`, `最多 ${MEMBERS_MAX} 个成员。`);
+  if (numbers.length === 0 || numbers.length > MEMBERS_MAX)
+    return t(`Use 1 to ${MEMBERS_MAX} members.`, `成员数应为 1 到 ${MEMBERS_MAX}。`);
   if (unknown !== undefined)
     return t(
       `Unknown region ${unknown}. Use ${REGIONS.join(", ")}.`,
@@ -186,14 +204,26 @@ function Result({ isOld, plan }: { readonly plan: Plan; readonly isOld: boolean 
         </table>
       </div>
       {notes.length > 0 && (
-        <ul class="notes" lang="en">
-          {notes.map((note) => (
-            <li key={note}>{note}</li>
+        <ul class="notes">
+          {notesOn(plan).map((note) => (
+            <li key={note.kind}>{t(note.text, noteInChinese(note, plan))}</li>
           ))}
         </ul>
       )}
     </div>
   );
+}
+
+function noteInChinese({ kind, members }: PlanNote, plan: Plan): string {
+  const { fault, total } = plan;
+  const names = members.join("、");
+  return {
+    critical: `没有 ${names} 就无法提交：每个法定多数都包含${members.length === 1 ? "它" : "它们"}。`,
+    unrecoverable: `如果 ${names} 丢失磁盘，其他成员无法恢复它：它们的${countsMembers(plan) ? "数量" : "权益"}太少。`,
+    powerless: `${names} 的投票不起作用：任何法定多数去掉它们之后仍是法定多数。`,
+    "low-bound": `这些成员允许的崩溃上限为 ${defaultCrash(total, fault.byzantine)}；设为 ${fault.crash} 会使法定多数更大。`,
+    even: `${total - 1} 个成员与 ${total} 个成员能容忍的崩溃数相同，都是 ${fault.crash}。`,
+  }[kind];
 }
 
 function hours(value: number): string {

@@ -6,6 +6,7 @@ import type { Conductor } from "./playground.tsx";
 /** The cluster and its surroundings. A change starts the run again. */
 export function Settings({ conductor: { change, player } }: { readonly conductor: Conductor }) {
   const { clients, delayMs, fault, seed, stakes } = player.simulation.value.settings;
+  const hasStakes = stakes.some((stake) => stake > 1);
   const problem = useSignal("");
   const attempt = (settings: Parameters<Conductor["change"]>[0]) => {
     problem.value = "";
@@ -30,9 +31,7 @@ export function Settings({ conductor: { change, player } }: { readonly conductor
           onChange={(count) => withStakes(Array.from({ length: count }, (_, at) => stakes[at] ?? 1))}
         />
         <NumberField
-          label={
-            stakes.every((stake) => stake === 1) ? t("May crash", "可崩溃") : t("May crash (stake)", "可崩溃的权益")
-          }
+          label={hasStakes ? t("May crash (stake)", "可崩溃的权益") : t("May crash", "可崩溃")}
           value={fault.crash}
           min={0}
           max={most(stakes)}
@@ -60,7 +59,7 @@ export function Settings({ conductor: { change, player } }: { readonly conductor
           onChange={(value) => attempt({ seed: value })}
         />
         <label class="wide">
-          {t("Stake of each member", "各成员权益")}
+          {hasStakes ? t("Stake of each member", "各成员权益") : t("Weight of each member", "各成员权重")}
           <input
             value={stakes.join(" ")}
             onChange={({ currentTarget }) => {

@@ -96,6 +96,15 @@ describe("omitted flags of quorate plan", () => {
 });
 
 describe("quorate plan", () => {
+  it.each(["1", "4", "5 --crash 1", "7 --byzantine 1 --reliability 0.99"])(
+    "--members %s does not mention stake",
+    async (flags) => {
+      const { code, stdout } = await run("--members", ...flags.split(" "));
+      expect(code).toBe(EXIT.ok);
+      expect(stdout).not.toMatch(/stake/i);
+    },
+  );
+
   it.each([
     [["--members", "4", "--crash", "2"], "need n ≥ 2c + 1 = 5 members", "add 1 more member; or lower crash to 1"],
     [["--members", "3", "--byzantine", "1"], "need n ≥ 3f + 2c + 1 = 4 members", "lower byzantine to 0"],

@@ -26,8 +26,12 @@ export function addPlan(program: Command, context: Context): void {
       "number of members (default: as many as --stakes or --regions)",
       wholeNumber(1, MEMBERS_MAX),
     )
-    .option("--crash <stake>", "stake that may crash (default: the most that --byzantine allows)", wholeStake)
-    .option("--byzantine <stake>", "stake that may be Byzantine", wholeStake, 0)
+    .option(
+      "--crash <c>",
+      "members that may crash; with --stakes, their stake (default: the most that --byzantine allows)",
+      wholeStake,
+    )
+    .option("--byzantine <f>", "members that may be Byzantine; with --stakes, their stake", wholeStake, 0)
     .option("--stakes <3,1,1>", "stake of each member (default: 1 each)", list(wholeNumber(1, STAKE_TOTAL_MAX)))
     .option("--regions <a,b,c>", "region of each member, for latency in milliseconds", list(readRegion))
     .option("--reliability <0.99>", "share of time that a member is up: one value, or one for each", list(readShare))

@@ -13,7 +13,6 @@ import {
   oneWayDelayMs,
   type RegionName,
   type Thresholds,
-  type Tolerance,
   tolerance,
 } from "@quorate/core";
 import { type ExpectedLatency, expectedLatency } from "./expected-latency.ts";
@@ -87,7 +86,7 @@ export function makePlan({ stakes, crash, byzantine, regions, reliabilities }: P
   const nameOf = (member: number) => members[member]!.name;
   const tolerated = tolerance(stakes, thresholds);
   const minimal = minimalQuorums(stakes, { needed: thresholds.quorum, listMax: QUORUMS_LIST_MAX });
-  return {
+  const plan = {
     total: thresholds.total,
     fault: committee.fault,
     thresholds: planThresholds(thresholds),
@@ -103,8 +102,8 @@ export function makePlan({ stakes, crash, byzantine, regions, reliabilities }: P
     },
     availability: planAvailability(committee, reliabilities),
     members: planMembers(committee, { regions, reliabilities }),
-    notes: notesOn(committee, tolerated),
   };
+  return { ...plan, notes: notesOn(plan).map(({ text }) => text) };
 }
 
 function planThresholds(thresholds: Thresholds): PlannedThresholds {
@@ -118,7 +117,7 @@ const REASONS: Plan["reasons"] = {
   overlap: "2f + c + 1: replies to a linearizable read, and to a member that lost its disk",
   skip: "2(f + c) + 1 blames skip a slot: fewer than a link of votes can exist then",
   link: "n − 2(f + c) votes seen by a later anchor commit: it sees that many of every committed block",
-  active: "stake that keeps owning slots, however slow its members are",
+  active: "so many keep owning slots, however slow they are",
   client: "equal answers for a client that does not trust a single replica",
 };
 
@@ -151,31 +150,45 @@ function rounded({ idle, loaded, read }: ExpectedLatency): ExpectedLatency {
   return { idle: round(idle), loaded: round(loaded), read: round(read) };
 }
 
+/** Each member has the stake 1, so all amounts are numbers of members. */
+export const countsMembers = ({ members, total }: Pick<Plan, "members" | "total">): boolean => total === members.length;
+
+/** The console translates a note by its kind. */
+export interface PlanNote {
+  readonly kind: "critical" | "unrecoverable" | "powerless" | "low-bound" | "even";
+  readonly members: readonly string[];
+  readonly text: string;
+}
+
 /** Warnings and advice, most important first. */
-function notesOn({ members, thresholds }: Committee, { critical, powerless }: Tolerance): readonly string[] {
-  const { total, crash, byzantine, overlap } = thresholds;
-  const names = (list: readonly number[]) => list.map((member) => members[member]!.name).join(", ");
-  const notes: string[] = [];
-  if (critical.length > 0) {
-    notes.push(
-      `Without ${names(critical)} nothing commits: every quorum contains ${critical.length === 1 ? "it" : "them"}.`,
-    );
-  }
-  const unrecoverable = members.flatMap(({ stake }, member) => (total - stake < overlap ? [member] : []));
-  if (unrecoverable.length > 0) {
-    notes.push(
-      `If ${names(unrecoverable)} loses its disk, the other members cannot restore it: they have too little stake.`,
-    );
-  }
-  if (powerless !== undefined && powerless.length > 0) {
-    notes.push(`The votes of ${names(powerless)} never matter: every quorum that contains them is one without them.`);
-  }
+export function notesOn(plan: Omit<Plan, "notes">): readonly PlanNote[] {
+  const { fault, members, thresholds, tolerance, total } = plan;
+  const { byzantine, crash } = fault;
+  const notes: PlanNote[] = [];
+  const noteOn = (kind: PlanNote["kind"], names: readonly string[], print: (names: string) => string): void => {
+    if (names.length > 0) notes.push({ kind, members: names, text: print(names.join(", ")) });
+  };
+  const them = tolerance.critical.length === 1 ? "it" : "them";
+  noteOn("critical", tolerance.critical, (names) => `Without ${names} nothing commits: every quorum contains ${them}.`);
+  const lack = countsMembers(plan) ? "they are too few" : "they have too little stake";
+  noteOn(
+    "unrecoverable",
+    members.filter(({ stake }) => total - stake < thresholds.overlap).map(({ name }) => name),
+    (names) => `If ${names} loses its disk, the other members cannot restore it: ${lack}.`,
+  );
+  noteOn(
+    "powerless",
+    tolerance.powerless ?? [],
+    (names) => `The votes of ${names} never matter: every quorum that contains them is one without them.`,
+  );
   const crashMax = defaultCrash(total, byzantine);
   if (crash < crashMax) {
-    notes.push(`The stake allows a crash bound of ${crashMax}; ${crash} gives larger quorums.`);
+    const text = `These members allow a crash bound of ${crashMax}; ${crash} gives larger quorums.`;
+    notes.push({ kind: "low-bound", members: [], text });
   }
-  if (byzantine === 0 && total === 2 * crash + 2 && members.length === total) {
-    notes.push(`${total - 1} members tolerate as many crashes as ${total}: ${crash}.`);
+  if (byzantine === 0 && total === 2 * crash + 2 && countsMembers(plan)) {
+    const text = `${total - 1} members tolerate as many crashes as ${total}: ${crash}.`;
+    notes.push({ kind: "even", members: [], text });
   }
   return notes;
 }

@@ -2,13 +2,13 @@
 import type { MemberCount } from "@quorate/core";
 import { columns, counted } from "../text.ts";
 import type { ExpectedLatency } from "./expected-latency.ts";
-import type { Plan, PlannedMember } from "./plan.ts";
+import { countsMembers, type Plan, type PlannedMember } from "./plan.ts";
 
 export function printPlan(plan: Plan): string {
   return [
     headline(plan),
     "",
-    "thresholds, in stake",
+    `thresholds, in ${countsMembers(plan) ? "members" : "stake"}`,
     ...columns(thresholdRows(plan)),
     "",
     "tolerates",
@@ -26,11 +26,11 @@ export function printPlan(plan: Plan): string {
 }
 
 function headline({ members, total, fault }: Plan): string {
-  const stake = total === members.length ? "" : ` with stake ${total}`;
+  const [stake, unit] = countsMembers({ members, total }) ? ["", ""] : [` with stake ${total}`, "stake "];
   const committee = `${counted(members.length, "member")}${stake}`;
   return fault.byzantine === 0
-    ? `${committee}: stake ${fault.crash} may crash, and no member may be Byzantine.`
-    : `${committee}: stake ${fault.byzantine} may be Byzantine, and ${fault.crash} more may crash.`;
+    ? `${committee}: ${unit}${fault.crash} may crash, and no member may be Byzantine.`
+    : `${committee}: ${unit}${fault.byzantine} may be Byzantine, and ${fault.crash} more may crash.`;
 }
 
 function thresholdRows({ thresholds, reasons }: Plan): readonly (readonly string[])[] {
