@@ -11,6 +11,7 @@ const HAS_MORE = /\batScale\("all"\)/;
 export const SLOW = [
   "bench/",
   "packages/console/test/browser/audit.all.test.ts",
+  "packages/console/test/browser/feeds.all.test.ts",
   "packages/console/test/browser/keys.all.test.ts",
   "packages/console/test/browser/search.all.test.ts",
   "packages/engine/test/specification/",

@@ -22,12 +22,14 @@ import "./style/votes.css";
 import "./style/members.css";
 import "./style/audit.css";
 import "./style/search.css";
+import "./style/feeds.css";
 
 /** Pages about this cluster. They need the replica. */
 const CLUSTER: Readonly<Record<string, FunctionComponent>> = {
   "": Overview,
   data: DataBrowser,
   search: loadedPage(() => import("./search/search.tsx")),
+  feeds: loadedPage(() => import("./feeds/feeds.tsx")),
   commands: CommandLine,
   votes: Votes,
   members: Members,

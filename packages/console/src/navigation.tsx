@@ -26,6 +26,7 @@ export function Navigation() {
             <Item path="" text={t("Overview", "概览")} />
             <Item path="data" text={t("Data", "数据")} />
             <Item path="search" text={t("Search", "搜索")} />
+            <Item path="feeds" text={t("Feeds", "变更流")} />
             <Item path="commands" text={t("Command line", "命令行")} />
             <Item path="votes" text={t("Votes", "表决")} />
             <Item path="members" text={t("Members", "成员")} />

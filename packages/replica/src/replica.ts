@@ -507,6 +507,7 @@ class OpenReplica implements OpenedReplica {
       isOpening: this.#instance === undefined,
       isOpenBesideUsers: this.census()?.isOpenBesideUsers === true,
       hasUnguardedUsers: (this.usersRevision ?? 0) > 0 && this.census()?.refusedCommands === undefined,
+      stoppedFeeds: this.census()?.journals?.filter(({ isStopped }) => isStopped).length ?? 0,
       since: this.#statusHistory?.durations() ?? {},
       logTimeAheadMs: this.#instance?.consensus.aheadMs ?? 0,
       eventLoopLagMs: { p99: p99Ms, max: maxMs },

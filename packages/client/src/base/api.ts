@@ -569,7 +569,8 @@ export type FindingKind =
   | "encryption-pending"
   | "encryption-incomplete"
   | "unguarded"
-  | "default-user-open";
+  | "default-user-open"
+  | "feed-stopped";
 
 /** One reason why a replica is slow or does not make progress. */
 export interface Finding {
@@ -582,7 +583,7 @@ export interface Finding {
   readonly members?: readonly string[];
   /** How long the problem has lasted. */
   readonly forMs?: number;
-  /** The measured value in `what`: milliseconds, rounds or commits. */
+  /** The measured value in `what`: milliseconds, rounds, commits or feeds. */
   readonly amount?: number;
   /** The recommended action. */
   readonly todo: string;

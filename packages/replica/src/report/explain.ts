@@ -25,6 +25,8 @@ export interface ExplainInput {
   readonly isOpenBesideUsers?: boolean;
   /** The cluster has users, and is not guarded. */
   readonly hasUnguardedUsers?: boolean;
+  /** The number of feeds that have stopped, in all databases. */
+  readonly stoppedFeeds?: number;
   /** The replica still opens its log and its state. */
   readonly isOpening?: boolean;
   /** How long each condition has lasted, if known. */
@@ -70,9 +72,23 @@ function findInOwnCluster(input: ExplainInput): Finding[] {
   if (input.status.role === "observer") return [...findInObserver(input), ...explainSpace(input)];
   const outside = findOutsideEpoch(input);
   if (outside !== undefined) return [outside, ...explainSpace(input)];
-  return [findInReplica, findInMembers, findInLearners, findInSpares, findInLevel, findInGuard, findInUsers].flatMap(
-    (findIn) => findIn(input),
-  );
+  const inCluster = [findInReplica, findInMembers, findInLearners, findInSpares, findInLevel];
+  return [...inCluster, findInGuard, findInUsers, findInFeeds].flatMap((findIn) => findIn(input));
+}
+
+/** A note without names: a tenant can stop its own feed, and must not make the cluster unhealthy for other users. */
+function findInFeeds({ stoppedFeeds = 0 }: ExplainInput): readonly Finding[] {
+  if (stoppedFeeds === 0) return [];
+  return [
+    {
+      kind: "feed-stopped",
+      severity: "note",
+      amount: stoppedFeeds,
+      what: `${stoppedFeeds} ${stoppedFeeds === 1 ? "feed has" : "feeds have"} stopped recording changes`,
+      rule: "a feed stops if its owner loses a permission, or if a client writes to its stream",
+      todo: "find the reason with FEED.LIST and FEED.INFO in each database; then run FEED.RESTART or FEED.DROP",
+    },
+  ];
 }
 
 function findInUsers({ isOpenBesideUsers }: ExplainInput): readonly Finding[] {
