@@ -2,7 +2,7 @@
 // graph. It saves none of them unless the cluster is healthy and fast, so run it on an idle machine.
 //
 // With `--all FOLDER`, it writes every page there instead: in both languages, light and dark, at desktop and phone width. It then
-// fails if a page has a script error or scrolls sideways.
+// fails if a page has a script error, shows a problem or scrolls sideways. `--only PATTERN` selects pages by their names.
 import { spawnSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
@@ -13,6 +13,8 @@ import type { ExplainReport, FiguresReport } from "@quorate/client/api";
 import { endScope } from "@quorate/test-kit";
 import { findChromium } from "../packages/client/test/browser/chromium.ts";
 import { ConsolePage, LocalCluster, openBrowser } from "../packages/console/test/browser/open-console.ts";
+import { rpc } from "../services/ledger/test/rpc.ts";
+import { Wallet } from "../services/ledger/test/wallet.ts";
 import { flawsOf } from "./picture-health.ts";
 
 const PICTURES = fileURLToPath(new URL("../docs/pictures", import.meta.url));
@@ -28,26 +30,58 @@ const LANGUAGES = [
   { locale: "zh-CN", folder: "zh" },
 ] as const;
 const TOUR_STEPS = 12;
-const PAGES = [
-  ...["", "data?key=user:1001", "search", "commands", "votes", "members", "ledger", "administration", "audit"],
-  ...["agreement", "break", "playground", "calculator"],
-  ...Array.from({ length: TOUR_STEPS }, (_, at) => `tour?step=${at + 1}`),
-];
+/** The name of each view, and its URL. */
+const PAGES: Readonly<Record<string, string>> = {
+  overview: "",
+  data: "data?key=user:1001",
+  stream: "data?key=orders",
+  search: "search?q=machine",
+  feeds: "feeds?feed=users",
+  votes: "votes?id=1",
+  ...Object.fromEntries(
+    "commands members ledger administration audit agreement break playground calculator"
+      .split(" ")
+      .map((name) => [name, name]),
+  ),
+  ...Object.fromEntries(Array.from({ length: TOUR_STEPS }, (_, at) => [`tour${at + 1}`, `tour?step=${at + 1}`])),
+  joined: "tour?step=7",
+};
+/** What happens on a page before its picture. */
+const PREPARE: Readonly<Record<string, (page: ConsolePage["page"]) => Promise<void>>> = {
+  overview: (page) => page.locator(".findings").waitFor({ state: "detached" }),
+  feeds: (page) => page.getByRole("button", { name: /New feed|新建变更流/ }).click(),
+  async commands(page) {
+    for (const line of ["HGETALL user:1002", "INFO keyspace"]) {
+      await page.locator(".prompt input").fill(line);
+      await page.keyboard.press("Enter");
+    }
+    await page.getByText("db0:keys").waitFor();
+    await page.locator(".prompt input").fill("ZRA");
+  },
+  async joined(page) {
+    await page.getByRole("button", { name: /Add E|添加 E/ }).click();
+    await page.getByText(/Epoch 1|纪元 1/).waitFor();
+  },
+};
 /** Time in which a page loads its data. */
 const SETTLE_MS = 700;
 
 type Browser = Awaited<ReturnType<typeof openBrowser>>;
 
-const { all } = parseArgs({ options: { all: { type: "string" } } }).values;
+const { all, only = "" } = parseArgs({ options: { all: { type: "string" }, only: { type: "string" } } }).values;
 const chromium = findChromium();
 if (chromium === undefined) throw new Error("install Chromium, for example with apt-get install chromium");
 if (spawnSync("fc-list", [":lang=zh"], { encoding: "utf8" }).stdout === "")
   throw new Error("install a font for Chinese, for example with apt-get install fonts-noto-cjk");
 try {
-  const [cluster, browser] = await Promise.all([LocalCluster.start(REPLICAS), openBrowser(chromium)]);
+  const flags = all === undefined ? [] : ["--ledger", "--byzantine", "0"];
+  const [cluster, browser] = await Promise.all([LocalCluster.start(REPLICAS, 0, flags), openBrowser(chromium)]);
   await writeExamples(cluster);
   if (all === undefined) await shootForDocs(cluster, browser);
-  else await shootAll(cluster, browser, resolve(process.env["INIT_CWD"] ?? "", all));
+  else {
+    await fillOtherPages(cluster);
+    await shootAll(cluster, browser, resolve(process.env["INIT_CWD"] ?? "", all));
+  }
 } finally {
   await endScope();
 }
@@ -111,29 +145,31 @@ async function shootForDocs(cluster: LocalCluster, browser: Browser): Promise<vo
 
 async function shootAll(cluster: LocalCluster, browser: Browser, folder: string): Promise<void> {
   const problems: string[] = [];
-  const views = LANGUAGES.flatMap(({ locale }) => [1280, 390].map((width) => ({ locale, width })));
-  await Promise.all(
-    views.map(async ({ locale, width }) => {
-      const console = await ConsolePage.open(browser, cluster.url(1), { locale, viewport: { width, height: 860 } });
-      const { page } = console;
-      for (const path of PAGES) {
-        const name = `${path.replace(/\?(step=|.*)/, "") || "overview"}-${locale.slice(0, 2)}-${width}`;
-        await console.go(`#/${path}`);
-        await page.locator("main h1").first().waitFor();
-        await pause(SETTLE_MS);
-        for (const colorScheme of ["light", "dark"] as const) {
-          await page.emulateMedia({ colorScheme });
-          save(join(folder, `${name}-${colorScheme}.png`), await page.screenshot({ fullPage: true }));
-        }
-        if (Number(await page.evaluate("document.documentElement.scrollWidth")) > width)
-          problems.push(`${name}: it scrolls sideways`);
-        // That page learns from a 404 that the cluster has no ledger, and the browser logs it.
-        const found = console.problems.splice(0).filter((text) => path !== "ledger" || !text.includes("status of 404"));
-        problems.push(...found.map((problem) => `${name}: ${problem}`));
+  const pages = Object.entries(PAGES).filter(([name]) => new RegExp(only).test(name));
+  if (pages.length === 0) throw new Error(`no page matches ${only}; the pages are ${Object.keys(PAGES).join(", ")}`);
+  if (pages.some(([name]) => name === "overview")) await load(cluster, AbortSignal.timeout(LOAD_MS / 3));
+  // One page at a time: several simulations would slow the replicas down.
+  for (const { locale, width } of LANGUAGES.flatMap(({ locale }) => [1280, 390].map((width) => ({ locale, width })))) {
+    const console = await ConsolePage.open(browser, cluster.url(1), { locale, viewport: { width, height: 860 } });
+    const { page } = console;
+    for (const [title, path] of pages) {
+      const name = `${title}-${locale.slice(0, 2)}-${width}`;
+      await console.go(`#/${path}`);
+      await page.locator("main h1").first().waitFor();
+      await PREPARE[title]?.(page);
+      await pause(SETTLE_MS);
+      for (const colorScheme of ["light", "dark"] as const) {
+        await page.emulateMedia({ colorScheme });
+        save(join(folder, `${name}-${colorScheme}.png`), await page.screenshot({ fullPage: true }));
       }
-      await console.close();
-    }),
-  );
+      if (Number(await page.evaluate("document.documentElement.scrollWidth")) > width)
+        problems.push(`${name}: it scrolls sideways`);
+      if ((await page.locator("main :is(.findings, .problem, .banner)").count()) > 0)
+        problems.push(`${name}: it shows a problem`);
+      problems.push(...console.problems.splice(0).map((problem) => `${name}: ${problem}`));
+    }
+    await console.close();
+  }
   if (problems.length > 0) throw new Error(`pages have defects:\n${problems.join("\n")}`);
 }
 
@@ -158,6 +194,33 @@ async function writeExamples(cluster: LocalCluster): Promise<void> {
   await cluster.redis(5, "LOCK.TRY", "job:report", "worker-3", "3600000");
   await cluster.redis(1, "XADD", "orders", "*", "item", "tea", "count", "2");
   for (let session = 1; session <= 30; session++) await cluster.redis(1, "SET", `session:${session}`, "open");
+}
+
+async function fillOtherPages(cluster: LocalCluster): Promise<void> {
+  const commands = [
+    "XADD orders * item rice count 5",
+    "XGROUP CREATE orders shipping 0",
+    "XGROUP CREATE orders billing 0",
+    "XREADGROUP GROUP shipping worker-1 COUNT 1 STREAMS orders >",
+    "FEED.CREATE sessions PREFIX session: MAXLEN 100 WHENFULL REFUSE",
+    "FEED.CREATE users PREFIX user:",
+    "FT.CREATE books PREFIX 1 book: SCHEMA title TEXT year NUMERIC",
+    "PANEL.SET release VOTERS ann bob cy",
+    "VOTE.OPEN release ship-1.4 86400000 THEN 3 SET version 1.4",
+    "VOTE.OPEN release temperature 86400000 MEDIAN 0",
+    "VOTE.CAST 1 ann yes",
+    "TIMER.SET reminder 86400000 RPUSH queue:mail reminder",
+    "AUDIT.RULE ADD price:*",
+  ].map((line) => line.split(" "));
+  commands.push(["HSET", "book:1", "title", "The Time Machine", "year", "1895"]);
+  commands.push(["HSET", "book:2", "title", "The Machine Stops", "year", "1909"]);
+  for (const words of commands) {
+    const reply = await cluster.redis(1, ...words);
+    if (reply.startsWith("-")) throw new Error(`${words.join(" ")}: ${reply}`);
+  }
+  const wallet = new Wallet(1);
+  for (let block = 0; block < 3; block++)
+    await rpc(cluster.url(1).slice(0, -1), "eth_sendRawTransaction", wallet.sign({ to: wallet.address }).raw);
 }
 
 /** Clients at all replicas that write and read. */
