@@ -15,6 +15,16 @@ const TRAILS: Readonly<Record<Trail, readonly [en: string, zh: string]>> = {
   refused: ["Refused", "被拒绝"],
 };
 
+const VIA_IN_CHINESE: Readonly<Record<AuditEntry["via"], string>> = {
+  client: "客户端",
+  script: "脚本",
+  timer: "定时器",
+  vote: "表决",
+  module: "模块",
+  server: "服务",
+  cluster: "集群",
+};
+
 interface Page {
   readonly entries: readonly AuditEntry[];
   /** 0 at the end. */
@@ -75,7 +85,7 @@ export default function AuditLog() {
           defaultValue={match}
           maxLength={128}
           aria-label={t("Text to find", "要查找的文本")}
-          placeholder={t("User, member, command or key", "用户、成员、命令或键")}
+          placeholder={t("User, command or key", "用户、命令或键")}
         />
         <button type="submit">{t("Search", "搜索")}</button>
       </form>
@@ -118,7 +128,7 @@ function Entries({ entries }: Pick<Page, "entries">) {
   ];
   return (
     <div class="card scroll">
-      <table>
+      <table class="stacks">
         <thead>
           <tr>
             {titles.map((title) => (
@@ -131,15 +141,24 @@ function Entries({ entries }: Pick<Page, "entries">) {
         <tbody>
           {entries.map(({ args, command, database, member, number, outcome, panel, time, user, via }) => (
             <tr key={number}>
-              <td class="soft">{number}</td>
-              <td>{new Date(time).toISOString().slice(0, 19).replace("T", " ")}</td>
-              <td>{user || "–"}</td>
-              <td>{member || "–"}</td>
-              <td>{panel === undefined ? via : `${via} (${panel})`}</td>
-              <td>{database}</td>
-              <td class="words">{[command, ...args].join(" ")}</td>
-              <td>
-                <span class={`dot ${outcome === "ok" ? "good" : "bad"}`}>{outcome}</span>
+              <td class="soft" data-label={titles[0]}>
+                {number}
+              </td>
+              <td data-label={titles[1]}>{new Date(time).toISOString().slice(0, 19).replace("T", " ")}</td>
+              <td data-label={titles[2]}>{user || "–"}</td>
+              <td data-label={titles[3]}>{member || "–"}</td>
+              <td data-label={titles[4]}>
+                {t(via, VIA_IN_CHINESE[via])}
+                {panel !== undefined && ` (${panel})`}
+              </td>
+              <td data-label={titles[5]}>{database}</td>
+              <td class="words" data-label={titles[6]}>
+                {[command, ...args].join(" ")}
+              </td>
+              <td data-label={titles[7]}>
+                <span class={`dot ${outcome === "ok" ? "good" : "bad"}`}>
+                  {outcome === "ok" ? t("ok", "成功") : outcome}
+                </span>
               </td>
             </tr>
           ))}

@@ -113,7 +113,9 @@ export function CommandLine() {
               }}
             >
               <code>{syntax}</code>
-              <span class="soft">{summary}</span>
+              <span class="soft" lang="en">
+                {summary.replaceAll("`", "")}
+              </span>
             </button>
           </li>
         ))}

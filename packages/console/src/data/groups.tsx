@@ -25,7 +25,7 @@ export function Groups({ name, revision }: { readonly name: JsonWord; readonly r
   if (groups.value.length === 0) return null;
   return (
     <div class="scroll groups">
-      <table>
+      <table class="stacks">
         <thead>
           <tr>
             {COLUMNS.map(([field, en, zh]) => (
@@ -36,8 +36,10 @@ export function Groups({ name, revision }: { readonly name: JsonWord; readonly r
         <tbody>
           {groups.value.map(fieldsOf).map((group, at) => (
             <tr key={at}>
-              {COLUMNS.map(([field]) => (
-                <td key={field}>{idOf((group[field] ?? "–") as JsonWord)}</td>
+              {COLUMNS.map(([field, en, zh]) => (
+                <td key={field} data-label={t(en, zh)}>
+                  {idOf((group[field] ?? "–") as JsonWord)}
+                </td>
               ))}
             </tr>
           ))}

@@ -26,7 +26,7 @@ function Legend() {
       <span class="committed">{t("committed, with its number of commands", "已提交，数字为命令数")}</span>
       <span class="empty">{t("committed, only votes", "已提交，仅投票")}</span>
       <span class="open">{t("not decided yet", "尚未决定")}</span>
-      {t("Choose a block to learn why.", "选择一个区块查看原因。")}
+      <span>{t("Choose a block to learn why.", "选择一个区块查看原因。")}</span>
     </span>
   );
 }

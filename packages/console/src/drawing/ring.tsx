@@ -96,12 +96,17 @@ function drawMember(
   context.font = `600 ${Math.min(15, size)}px ${font}`;
   context.fillText(member.name, x, y + 1);
   if (!hasNote) return;
-  context.fillStyle = colors.soft;
   context.font = `12px ${font}`;
   const roles = {
     follower: t("follower", "跟随者"),
     candidate: t("candidate", "候选者"),
     leader: t("leader", "领导者"),
   };
-  context.fillText(member.role === undefined ? member.note : roles[member.role], x, y + RADIUS + 13);
+  const note = member.role === undefined ? member.note : roles[member.role];
+  // Messages pass behind the note.
+  const { width } = context.measureText(note);
+  context.fillStyle = colors.card;
+  context.fillRect(x - width / 2, y + RADIUS + 6, width, 13);
+  context.fillStyle = colors.soft;
+  context.fillText(note, x, y + RADIUS + 13);
 }

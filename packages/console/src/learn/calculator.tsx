@@ -197,7 +197,7 @@ function Result({ isOld, plan }: { readonly plan: Plan; readonly isOld: boolean 
             {THRESHOLDS.map(([name, en, zh]) => (
               <tr key={name}>
                 <th class="number">{thresholds[name]}</th>
-                <td>{t(en, zh)}</td>
+                <td class="wraps">{t(en, zh)}</td>
               </tr>
             ))}
           </tbody>

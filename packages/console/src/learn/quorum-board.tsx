@@ -39,10 +39,12 @@ export function QuorumBoard({
   const isStopped = crash > 0 && stakeOf(left, stakes) < quorum.value;
   const acceptedBy = (member: number): string => {
     if (conflict === undefined) return "";
-    if (conflict.shared.includes(member)) return "x · y";
+    if (conflict.shared.includes(member)) return "x y";
     return conflict.left.includes(member) ? "x" : conflict.right.includes(member) ? "y" : "";
   };
   const overlapping = conflict === undefined && crash === 0 ? closest : undefined;
+  const outlined = groups ?? (overlapping === undefined ? [] : [overlapping.left, overlapping.right]);
+  const down = namesOf([...stakes.keys()].filter((member) => !left.includes(member)));
   const placeOf = (member: number): readonly [x: number, y: number] => {
     const angle = (2 * Math.PI * member) / stakes.length - Math.PI / 2;
     return [SIZE / 2 + 105 * Math.cos(angle), SIZE / 2 + 105 * Math.sin(angle)];
@@ -54,10 +56,9 @@ export function QuorumBoard({
         role="img"
         aria-label={t("Members and the values that they accepted", "成员及其接受的值")}
       >
-        {overlapping !== undefined &&
-          (["left", "right"] as const).map((side) => (
-            <polygon key={side} class={side} points={overlapping[side].flatMap(placeOf).join(" ")} />
-          ))}
+        {outlined.map((members, at) => (
+          <polygon key={at} class={at === 0 ? "left" : "right"} points={members.flatMap(placeOf).join(" ")} />
+        ))}
         {stakes.map((stake, member) => {
           const [x, y] = placeOf(member);
           const isShared = overlapping?.shared.includes(member) === true;
@@ -118,7 +119,10 @@ export function QuorumBoard({
                   `Stopped: only ${namesOf(left)} are left, and they are no quorum.`,
                   `已停止：只剩 ${namesOf(left)}，不足法定多数。`,
                 )
-              : t(`Goes on: ${namesOf(left)} are a quorum.`, `继续服务：${namesOf(left)} 构成法定多数。`)}
+              : t(
+                  `Goes on without ${down}: ${namesOf(left)} are a quorum.`,
+                  `没有 ${down} 也能继续服务：${namesOf(left)} 构成法定多数。`,
+                )}
           </p>
         )}
       </div>

@@ -1,4 +1,5 @@
 // A simulated cluster in a lesson: it plays by itself, and one button breaks or repairs it.
+import { useSignal } from "@preact/signals";
 import { createCommittee } from "@quorate/core";
 import { useEffect, useMemo } from "preact/hooks";
 import { Latencies } from "../drawing/latencies.tsx";
@@ -23,8 +24,8 @@ const SPAN_MS = 3_000;
 const SPEED = 0.15;
 
 export function LessonCluster({ buttons, hasSpare = false, members }: SimulatedProps) {
+  const done = useSignal<readonly Action[]>([]);
   const { act, player } = useMemo(() => {
-    let actions: readonly Action[] = [];
     const player = new Player(
       (time) => {
         const run = new Run(
@@ -36,7 +37,7 @@ export function LessonCluster({ buttons, hasSpare = false, members }: SimulatedP
             clients: members,
             spares: Number(hasSpare),
           },
-          actions,
+          done.peek(),
         );
         run.runUntil(time);
         return run;
@@ -45,8 +46,8 @@ export function LessonCluster({ buttons, hasSpare = false, members }: SimulatedP
     );
     const act = (wanted: readonly Pick<Action, "kind" | "member">[]) => {
       const at = Math.floor(player.time.value) + 1;
-      actions = [...actions, ...wanted.map((action) => ({ ...action, at }))];
-      player.simulation.value.schedule(actions);
+      done.value = [...done.value, ...wanted.map((action) => ({ ...action, at }))];
+      player.simulation.value.schedule(done.value);
       player.seek(at);
       player.play();
     };
@@ -57,13 +58,14 @@ export function LessonCluster({ buttons, hasSpare = false, members }: SimulatedP
     player.time.value;
     return player.simulation.value;
   };
-  const marks = player.simulation.value.actions.map(({ at }) => ({ at, text: "" }));
+  const marks = done.value.map(({ at }) => ({ at, text: "" }));
+  const isAdded = done.value.some(({ kind }) => kind === "add");
   return (
     <div class="figure">
       <Ring height={280} simulation={current} />
       <div class="buttons">
         {buttons.map(({ actions, text }) => (
-          <button key={text} type="button" onClick={() => act(actions)}>
+          <button key={text} type="button" disabled={isAdded} onClick={() => act(actions)}>
             {text}
           </button>
         ))}

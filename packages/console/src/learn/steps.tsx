@@ -143,7 +143,7 @@ export const STEPS: readonly Step[] = [
         "拜占庭成员对一个法定多数说 x，对另一个说 y。因此两个法定多数的共同成员必须多于可能的拜占庭成员。",
       ),
       t(
-        "With three members, one of them Byzantine, only a quorum of all three is safe, and then a silent member stops everything. Four members are enough: 3f + 1.",
+        "With three members, one of them Byzantine, only a quorum of all three is safe, and then a silent member stops everything. Four members are enough: 3f\u00a0+\u00a01.",
         "三个成员中有一个拜占庭成员时，只有全部三个才安全，但任何一个沉默都会使一切停止。四个成员就足够了：3f + 1。",
       ),
     ],

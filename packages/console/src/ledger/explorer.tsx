@@ -100,7 +100,7 @@ const isAbsent = (error: Error | undefined): boolean => error instanceof Request
 
 function Search({ find }: { readonly find: string }) {
   const text = useSignal(find);
-  const label = t("Block number, hash or address", "区块号、哈希或地址");
+  const label = t("Block, hash or address", "区块号、哈希或地址");
   const submit = (event: Event): void => {
     event.preventDefault();
     location.hash = linkTo("ledger", { find: text.value.trim() });

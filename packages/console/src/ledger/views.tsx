@@ -28,7 +28,7 @@ export function Table({
   return (
     <section class="card scroll ledger">
       <h2>{title}</h2>
-      <table>
+      <table class={columns === undefined ? undefined : "stacks"}>
         {columns !== undefined && (
           <thead>
             <tr>
@@ -43,9 +43,13 @@ export function Table({
         <tbody>
           {rows.slice(0, ROWS_MAX).map(([heading, ...cells], row) => (
             <tr key={row}>
-              <th scope="row">{heading}</th>
+              <th scope="row" data-label={columns?.[0]}>
+                {heading}
+              </th>
               {cells.map((cell, column) => (
-                <td key={column}>{cell}</td>
+                <td key={column} data-label={columns?.[column + 1]}>
+                  {cell}
+                </td>
               ))}
             </tr>
           ))}

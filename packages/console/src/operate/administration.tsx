@@ -276,7 +276,7 @@ function Entries({ list }: { readonly list: List }) {
       {lines.value?.length === 0 && caveat === "" && <p class="soft">{t("None", "无")}</p>}
       {lines.value !== undefined && lines.value.length > 0 && (
         <div class="card scroll">
-          <table>
+          <table class="stacks">
             <thead>
               <tr>
                 {list.columns.map((column) => (
@@ -289,7 +289,11 @@ function Entries({ list }: { readonly list: List }) {
               {lines.value.slice(0, showsAll.value ? undefined : SHOWN_LINES).map(({ actions, cells, id, link }) => (
                 <tr key={id}>
                   {cells.map((cell, at) => (
-                    <td key={list.columns[at]![0]} class={cell.length > SHORT_CELL_MAX ? "wraps" : undefined}>
+                    <td
+                      key={list.columns[at]![0]}
+                      data-label={t(...list.columns[at]!)}
+                      class={cell.length > SHORT_CELL_MAX ? "wraps" : undefined}
+                    >
                       {at === 0 && link !== undefined ? <a href={link}>{cell}</a> : cell}
                     </td>
                   ))}

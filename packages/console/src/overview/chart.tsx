@@ -119,7 +119,7 @@ function optionsOf(
       { ...axis, size: 24, gap: 4, grid: { show: false }, space: 70, values: (_, times) => times.map(clockTime) },
       {
         ...axis,
-        size: 52,
+        size: 62,
         gap: 6,
         space: 34,
         grid: { stroke: color("line"), width: 1 },

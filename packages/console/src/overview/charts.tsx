@@ -119,8 +119,8 @@ export function Charts() {
           format={percent}
           least={0.05}
           help={t(
-            "A replica uses one core for commands. Near 100 %, latency grows: send large reads elsewhere.",
-            "副本用一个核心处理命令。接近 100 % 时延迟上升：请把大量读取移到别处。",
+            "A replica uses one core for commands. Near 100\u00a0%, latency grows: send large reads elsewhere.",
+            "副本用一个核心处理命令。接近 100\u00a0% 时延迟上升：请把大量读取移到别处。",
           )}
         />
       </div>

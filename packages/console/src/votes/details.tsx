@@ -67,7 +67,7 @@ export function Details({ id, header, onChange }: DetailsProps) {
         />
       )}
       {alert}
-      <BallotTable {...voters} />
+      <BallotTable {...voters} rule={vote.rule} />
       {mayCancel && (
         <footer>
           <button type="button" class="danger" onClick={() => void act(run("VOTE.CANCEL", id))}>
@@ -171,7 +171,9 @@ function BallotForm({ vote, voters: { user, ballots }, cast }: BallotFormProps) 
   );
 }
 
-function BallotTable({ user, ballots }: Ballots) {
+function BallotTable({ user, ballots, rule }: Ballots & Pick<Vote, "rule">) {
+  const print = (value: JsonWord): string =>
+    rule === "approve" ? t(printWord(value), value === "yes" ? "赞成" : "反对") : printWord(value);
   return (
     <div class="ballots">
       <table>
@@ -189,7 +191,7 @@ function BallotTable({ user, ballots }: Ballots) {
                 {voter} {voter === user && <span class="soft">{t("(you)", "（你）")}</span>}
               </th>
               <td class="number">{weight}</td>
-              {value === null ? <td class="soft">–</td> : <td title={printWord(value)}>{printWord(value)}</td>}
+              {value === null ? <td class="soft">–</td> : <td title={printWord(value)}>{print(value)}</td>}
             </tr>
           ))}
         </tbody>
