@@ -108,6 +108,29 @@ it("a read ends with STOPPED at an entry that a client has added, and explain re
   await expect.poll(explain).not.toContain("feed-stopped");
 });
 
+it("a user who may only read gets the mark STOP when the owner is dropped, and then STOPPED", async () => {
+  const own = await startCluster({ replicas: 1, http: {} });
+  const tokenOf = (name: string): string => name.padEnd(32, "-");
+  const as = (name: string) => {
+    const client = connect([own.httpUrl(0)], { token: tokenOf(name) });
+    atEnd(() => client.close());
+    return client;
+  };
+  const words = ["USER.SET", "root", "TOKEN", tokenOf("root"), "ALLOW", "all"];
+  const request = { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify({ words }) };
+  expect((await fetch(`${own.httpUrl(0)}/v1/commands`, request)).status).toBe(200);
+  const root = as("root");
+  await root.command("USER.SET", "owner", "TOKEN", tokenOf("owner"), "ALLOW", "all");
+  await root.command("USER.SET", "reader", "TOKEN", tokenOf("reader"), "ALLOW", "read");
+  await feedsOf(as("owner")).create("owned", { prefix: "a" });
+  await root.command("USER.DROP", "owner");
+  await root.set("a", "1");
+  const feeds = feedsOf(as("reader"));
+  const page = await feeds.read("owned");
+  expect(printed(page)).toEqual(["RESET a; READY a", "STOP a permission"]);
+  await expect(feeds.read("owned", { after: page.position })).rejects.toThrow("has stopped (permission)");
+});
+
 it("a read returns fewer changes if their values exceed a reply", async () => {
   const small = await FakeCluster.start(1, { replyBytesMax: 20_000 });
   atEnd(() => small.stop());

@@ -71,10 +71,11 @@ export function Navigation() {
 function Item({ path, text }: { readonly path: string; readonly text: string }) {
   const isOpen = page.value === path;
   const link = useRef<HTMLAnchorElement>(null);
-  // On a phone, the row of links is wider than the page.
+  // On a phone, the row of links is wider than the page. The link to the faults appears later, and moves the others.
+  const hasFaults = conditions.value !== null;
   useEffect(() => {
     if (isOpen) link.current!.scrollIntoView({ block: "nearest", inline: "center" });
-  }, [isOpen]);
+  }, [isOpen, hasFaults]);
   return (
     <a ref={link} href={linkTo(path)} aria-current={isOpen ? "page" : undefined}>
       {text}

@@ -38,7 +38,7 @@ export function DataBrowser() {
           <search>
             <input
               type="search"
-              placeholder={t("Prefix, for example user:", "前缀，例如 user:")}
+              placeholder={t("Prefix, like user:", "前缀，例如 user:")}
               aria-label={t("Prefix of the keys", "键的前缀")}
               value={prefix}
               onInput={debounced((text) => change({ prefix: text }))}

@@ -116,7 +116,7 @@ function optionsOf(
     cursor: { y: false, drag: { setScale: false, x: false, y: false }, sync: { key: "time" }, points: { size: 7 } },
     scales: { y: { range: (_, __, max) => [0, Math.max(least, max * 1.15)] } },
     axes: [
-      { ...axis, size: 24, gap: 4, grid: { show: false }, space: 70, values: (_, times) => times.map(clockTime) },
+      { ...axis, size: 24, gap: 8, grid: { show: false }, space: 70, values: (_, times) => times.map(clockTime) },
       {
         ...axis,
         size: 62,
