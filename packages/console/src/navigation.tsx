@@ -26,6 +26,7 @@ export function Navigation() {
             <Item path="" text={t("Overview", "概览")} />
             <Item path="data" text={t("Data", "数据")} />
             <Item path="search" text={t("Search", "搜索")} />
+            <Item path="feeds" text={t("Feeds", "变更流")} />
             <Item path="commands" text={t("Command line", "命令行")} />
             <Item path="votes" text={t("Votes", "表决")} />
             <Item path="members" text={t("Members", "成员")} />
@@ -70,10 +71,11 @@ export function Navigation() {
 function Item({ path, text }: { readonly path: string; readonly text: string }) {
   const isOpen = page.value === path;
   const link = useRef<HTMLAnchorElement>(null);
-  // On a phone, the row of links is wider than the page.
+  // On a phone, the row of links is wider than the page. The link to the faults appears later, and moves the others.
+  const hasFaults = conditions.value !== null;
   useEffect(() => {
     if (isOpen) link.current!.scrollIntoView({ block: "nearest", inline: "center" });
-  }, [isOpen]);
+  }, [isOpen, hasFaults]);
   return (
     <a ref={link} href={linkTo(path)} aria-current={isOpen ? "page" : undefined}>
       {text}

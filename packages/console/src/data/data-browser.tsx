@@ -38,7 +38,7 @@ export function DataBrowser() {
           <search>
             <input
               type="search"
-              placeholder={t("Prefix, for example user:", "前缀，例如 user:")}
+              placeholder={t("Prefix, like user:", "前缀，例如 user:")}
               aria-label={t("Prefix of the keys", "键的前缀")}
               value={prefix}
               onInput={debounced((text) => change({ prefix: text }))}
@@ -95,7 +95,7 @@ export function DataBrowser() {
 const COUNT_EVERY_MS = 3_000;
 
 /** The databases that have keys, with their numbers of keys. */
-function Databases({ choose }: { readonly choose: (index: string) => void }) {
+export function Databases({ choose }: { readonly choose: (index: string) => void }) {
   const counts = useSignal<ReadonlyMap<number, number> | undefined>(undefined);
   useEffect(() => {
     const load = () => {
