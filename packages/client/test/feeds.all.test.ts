@@ -153,3 +153,16 @@ it.each([0, 1])("a read waits for the next change, with a Byzantine bound of %i"
   await client.after("later", 1200, cmd.set("waits:a", Uint8Array.of(255)));
   expect((await waiting).transactions).toMatchObject([[{ command: "SET", args: [Uint8Array.of(255)] }]]);
 });
+
+it("a deferred key arrives in the transaction that has changed it", async () => {
+  const { client, feeds } = open(await startCluster({ http: {} }));
+  // The last feed has the smallest share of a command's limits.
+  for (let at = 1; at < 16; at++) await feeds.create(`other${at}`, { prefix: "other:" });
+  await feeds.create("last", { prefix: "large:" });
+  for (let at = 0; at < 8; at++) await client.rpush("outside", "x".repeat(256 * 1024));
+  const after = (await feeds.info("last")).position;
+  await client.transaction({ do: [cmd.rename("outside", "large:list"), cmd.set("large:mark", 1)] });
+  const { transactions } = await feeds.read("last", { after, count: 2, waitMs: 60_000 });
+  const commands = transactions.map((changes) => [...new Set(changes.map(({ command }) => command))]);
+  expect(commands).toEqual([["DEFER", "DEL", "SET", "RPUSH", "READY"]]);
+});

@@ -11,6 +11,7 @@ import type { FeedChange, FeedInfo, FeedPage, FeedReadOptions, Feeds } from "./t
 const COUNT = 256;
 /** One request waits so long, which is less than the default of `attemptMs`. */
 const BLOCK_MS = 1000;
+const MARKS = ["RESET", "DEFER", "READY", "STOP"];
 const POSITION = /^([^/]+)\/(\d+)-(\d+)$/;
 
 interface Place {
@@ -91,8 +92,12 @@ async function readEntries(client: Sender, name: string, after: Place, count: nu
   }
 }
 
-/** Returns at least one transaction, unless `after` is the end of the feed. */
-async function readPage(client: Sender, name: string, after: Place, count: number): Promise<FeedPage> {
+/** Returns at least one transaction, unless none is complete before the deadline. */
+async function readFeed(client: Sender, name: string, options: FeedReadOptions): Promise<FeedPage> {
+  const { after, count = COUNT, waitMs = 0 } = options;
+  if (!Number.isSafeInteger(count) || count < 1)
+    throw new QuorateError("USAGE", `count is ${count}, and must be a whole number from 1`);
+  const deadline = new Deadline(waitMs);
   const gap = (problem: string): QuorateError =>
     new QuorateError(
       "GAP",
@@ -100,15 +105,26 @@ async function readPage(client: Sender, name: string, after: Place, count: numbe
     );
   const transactions: FeedChange[][] = [];
   let open: FeedChange[] = [];
-  let [place, complete] = [after, after];
+  let isDeferring = false;
+  let place = after === undefined ? await client.run(read(startOf, "FEED.INFO", name)) : placeOf(after);
+  let complete = place;
   while (transactions.length === 0) {
     const [info, entries] = await readEntries(client, name, place, count);
     const end = placeOf(info.position);
     if (end.feed !== place.feed || end.number < place.number) throw gap(`the feed '${name}' was replaced`);
     if (end.number === place.number) {
-      if (info.state !== "stopped" && entries.length === 0) break;
-      const reason = info.reason ?? "stream-changed";
-      throw new QuorateError("STOPPED", `the feed '${name}' has stopped (${reason}); remove the cause, and restart it`);
+      if (info.state === "stopped" || entries.length > 0) {
+        const reason = info.reason ?? "stream-changed";
+        throw new QuorateError(
+          "STOPPED",
+          `the feed '${name}' has stopped (${reason}); remove the cause, and restart it`,
+        );
+      }
+      if (deadline.isOver) break;
+      const ms = Math.ceil(Math.max(1, Math.min(deadline.remainingMs, BLOCK_MS)));
+      const last = `${place.time}-${place.number}`;
+      await client.run(read(nothing, "XREAD", "COUNT", 1, "BLOCK", ms, "STREAMS", streamOf(name), last));
+      continue;
     }
     const before = place;
     for (const { change, id, isLast } of entries) {
@@ -116,28 +132,14 @@ async function readPage(client: Sender, name: string, after: Place, count: numbe
       if (change === undefined || next.number !== place.number + 1 || next.number > end.number) break;
       place = next;
       open.push(change);
-      if (!isLast) continue;
+      if (MARKS.includes(change.command)) isDeferring = change.command === "DEFER";
+      if (!isLast || isDeferring) continue;
       transactions.push(open);
       [open, complete] = [[], place];
     }
     if (place === before) throw gap(`entry ${place.number + 1} of the feed '${name}' is lost`);
   }
   return { transactions, position: positionOf(complete) };
-}
-
-async function readFeed(client: Sender, name: string, options: FeedReadOptions): Promise<FeedPage> {
-  const { after, count = COUNT, waitMs = 0 } = options;
-  if (!Number.isSafeInteger(count) || count < 1)
-    throw new QuorateError("USAGE", `count is ${count}, and must be a whole number from 1`);
-  const deadline = new Deadline(waitMs);
-  const place = after === undefined ? await client.run(read(startOf, "FEED.INFO", name)) : placeOf(after);
-  for (;;) {
-    const page = await readPage(client, name, place, count);
-    if (page.transactions.length > 0 || deadline.isOver) return page;
-    const ms = Math.ceil(Math.max(1, Math.min(deadline.remainingMs, BLOCK_MS)));
-    const last = `${place.time}-${place.number}`;
-    await client.run(read(nothing, "XREAD", "COUNT", 1, "BLOCK", ms, "STREAMS", streamOf(name), last));
-  }
 }
 
 /**

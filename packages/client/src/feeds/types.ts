@@ -35,7 +35,7 @@ export interface FeedInfo extends Required<FeedOptions> {
   readonly position: string;
 }
 
-/** A command that repeats a change, or one of the marks `RESET`, `READY` and `STOP`, whose key is the prefix. */
+/** A command that repeats a change, or one of the marks `RESET`, `DEFER`, `READY` and `STOP`, whose key is the prefix. */
 export interface FeedChange {
   /** The ID of the entry: Unix time in milliseconds, and its number. */
   readonly id: string;
