@@ -76,9 +76,10 @@ def verify(key, signature, message):
 
 
 # Genesis
-def read_genesis(data):
+def read_genesis(data, has_cryptography):
     r = Reader(data)
-    genesis = SimpleNamespace(G=hashlib.sha256(b"quorate genesis 1\0" + data).digest())
+    G = hashlib.sha256(b"quorate genesis 1\0" + data).digest()
+    genesis = SimpleNamespace(G=G, has_cryptography=has_cryptography)
     _cluster_id, version, genesis.level = r.bytes(16), r.varint(), r.varint()
     require(version == 8 and genesis.level in (1, 2), f"unknown format version {version} or level {genesis.level}")
     entries = r.list(lambda: (r.sized(), r.varint(), r.sized()))
@@ -174,14 +175,14 @@ def ascends(values):
 class Graph:
     def __init__(self, genesis, epoch):
         self.genesis, self.epoch, self.committee = genesis, epoch, epoch.committee
+        self.missing = set()
         self.blocks, self.rounds, self.highest_round = {}, defaultdict(list), 0
 
     def validate(self, data):
         b = read_block(data, self.committee)
         check_well_formed(b, self.genesis, self.epoch, self.committee)
-        require(b.parents <= self.blocks.keys(), "a parent is missing")
         require(b.round == 1 or self.committee.is_quorum(b.strong), "strong holds no quorum")
-        if 0 < b.previous == b.round - 1 and not b.flags & RECOVERED:
+        if 0 < b.previous == b.round - 1 and not b.flags & RECOVERED and (b.previous, b.author) in self.blocks:
             require(self.blocks[b.previous, b.author].same <= b.strong, "strong lacks an author of the previous same")
         if self.committee.byzantine:
             check_certificate(b, self.genesis, self.committee)
@@ -190,7 +191,8 @@ class Graph:
 
     def add(self, data):
         b = self.validate(data)
-        b.history = {b.ref}.union(*(self.blocks[parent].history for parent in b.parents))
+        self.missing |= b.parents - self.blocks.keys()  # Each commit checks that it does not need these parents.
+        b.history = {b.ref}.union(b.parents, *(self.blocks[parent].history for parent in b.parents - self.missing))
         self.blocks[b.ref], self.highest_round = b, max(self.highest_round, b.round)
         self.rounds[b.round].append(b)
 
@@ -206,6 +208,13 @@ def read_words(command):
     words = r.list(r.sized)
     r.finish()
     return words
+
+
+def words_or_none(command):
+    try:
+        return [word.hex() for word in read_words(command)]
+    except Invalid:
+        return None
 
 
 # Certificates of blocks
@@ -235,7 +244,7 @@ def check_certificate(b, genesis, committee):
     signers, digest = [author for author, _, _ in entries], H(genesis, b.content)
     require(ascends(signers + [committee.m]), "the signers do not ascend, or do not exist")
     require(committee.is_quorum(signers), "the signers of the block hold no quorum")
-    for author, digests, signature in entries:
+    for author, digests, signature in entries if genesis.has_cryptography else []:
         require(digest in digests, "a list lacks the digest of the block")
         verify(committee.members[author].key, signature, H(genesis, b"".join(digests)))
 
@@ -304,7 +313,7 @@ class Log:
         pending = decide(self.graph, owners, first_round=1)
         while pending and self.anchor_round <= 2**30:
             slot, verdict = pending.pop(0)
-            if verdict == UNDECIDED:
+            if verdict == UNDECIDED and (slot not in self.graph.blocks or self.new_blocks(self.graph.blocks[slot])):
                 return
             if verdict == COMMIT and self.new_blocks(self.graph.blocks[slot]):
                 yield self.commit(self.graph.blocks[slot])
@@ -313,8 +322,9 @@ class Log:
                 pending = decide(self.graph, owners, self.anchor_round + 1)
 
     def new_blocks(self, anchor):
-        blocks = (self.graph.blocks[ref] for ref in anchor.history - self.committed)
-        return [b for b in blocks if not b.empty and b.round > anchor.round - self.gc_depth]
+        refs = {ref for ref in anchor.history - self.committed if ref[0] > anchor.round - self.gc_depth}
+        require(refs.isdisjoint(self.graph.missing), "a parent above the horizon is missing")
+        return [self.graph.blocks[ref] for ref in refs if not self.graph.blocks[ref].empty]
 
     def commit(self, anchor):
         horizon = anchor.round - self.gc_depth
@@ -329,7 +339,7 @@ class Log:
         return {
             "index": self.index, "time": self.time, "anchor": list(anchor.ref),
             "blocks": [list(b.ref) for b in blocks], "credits": self.credits, "digest": self.digest.text,
-            "commands": [[word.hex() for word in read_words(command)] for b in blocks for command in b.commands],
+            "commands": [words_or_none(command) for b in blocks for command in b.commands],
         }
 
     def in_time(self, ref, anchor):
@@ -411,7 +421,7 @@ def verify_end(data, genesis, epoch):
     require(len(authors.keys() & numbers) == len(numbers), "a signer of the End is no member, or appears twice")
     require(epoch.committee.is_quorum(map(authors.get, numbers)), "the signers of the End hold no quorum")
     message = b"quorate end 1\0" + genesis.G.hex().encode() + b"\0" + header
-    for number, signature in signatures:
+    for number, signature in signatures if genesis.has_cryptography else []:
         verify(epoch.committee.members[authors[number]].key, signature, message)
     return next_epoch
 
@@ -471,22 +481,26 @@ def check_refusals(vector, key, validate):
         raise Invalid(f"{key}[{i}] is valid by the rules")
 
 
-def compare_commits(derived, expected):
+def compare_commits(derived, vector):
+    expected = vector["commits"]
     for i, (ours, theirs) in enumerate(zip(derived, expected)):
-        for key in {**ours, **theirs}:
+        # A replica reports only some parts of a commit. The digest covers the others.
+        for key in ("index", "time", "blocks", "digest") if "recorded" in vector else {**ours, **theirs}:
             require(ours.get(key) == theirs.get(key), f"commit {i} has {key} {ours.get(key)}, not {theirs.get(key)}")
-    require(len(derived) == len(expected), f"the rules give {len(derived)} commits, not {len(expected)}")
+    has_more = vector.get("mayHaveMoreCommits") and len(derived) > len(expected)
+    require(has_more or len(derived) == len(expected), f"the rules give {len(derived)} commits, not {len(expected)}")
 
 
 def check_graph(vector):
-    genesis = within("genesis", read_genesis, bytes.fromhex(vector["genesis"]))
+    # The simulator, from which graphs are recorded, has no real hashes and signatures.
+    genesis = within("genesis", read_genesis, bytes.fromhex(vector["genesis"]), "recorded" not in vector)
     epoch = genesis.epoch
     for i, end in enumerate(vector["ends"]):
         epoch = within(f"ends[{i}]", verify_end, bytes.fromhex(end), genesis, epoch)
     graph = Graph(genesis, epoch)
     for i, block in enumerate(vector["blocks"]):
         within(f"blocks[{i}]", graph.add, bytes.fromhex(block))
-    compare_commits(list(Log(graph, vector["slotDrop"], vector["slotRegain"]).commits()), vector["commits"])
+    compare_commits(list(Log(graph, vector["slotDrop"], vector["slotRegain"]).commits()), vector)
     check_refusals(vector, "invalidBlocks", graph.validate)
     check_refusals(vector, "invalidEnds", lambda data: verify_end(data, genesis, genesis.epoch))
 
@@ -496,7 +510,7 @@ def check_file(path):
         vectors = json.load(file)
     graphs, frames = vectors["graphs"], vectors["frames"]
     for i, graph in enumerate(graphs):
-        within(f"graph {i}", check_graph, graph)
+        within(graph.get("recorded", f"graph {i}"), check_graph, graph)
     for frame in frames:
         within(f"frame {frame['name']}", check_frame, frame)
     commits = sum(len(graph["commits"]) for graph in graphs)

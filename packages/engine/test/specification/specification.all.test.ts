@@ -3,14 +3,17 @@ import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { temporaryDirectory } from "@quorate/test-kit";
+import { scaled, temporaryDirectory } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 import { SAMPLE_FRAMES } from "./frames.ts";
 import { makeGraph } from "./graphs.ts";
+import { recordRun } from "./recorded.ts";
 
 const pathOf = (name: string): string => fileURLToPath(new URL(name, import.meta.url));
 const VECTORS = pathOf("../../../../docs/reference/vectors.json");
 const GRAPHS = 1_000;
+const RECORDED = scaled({ small: 10, all: 10, long: 1_000 });
+const RECORDED_IN_FILE = 10;
 const hasPython = spawnSync("python3", ["-c", "import cryptography"]).status === 0;
 
 function read(vectors: object): string {
@@ -40,5 +43,22 @@ describe.runIf(hasPython)("the reader in Python", () => {
     const commits = graphs.reduce((sum, graph) => sum + graph.commits.length, 0);
     expect(commits).toBeGreaterThan(5 * GRAPHS);
     expect(read({ graphs, frames: [] })).toMatch(new RegExp(`^ok: ${GRAPHS} graphs, ${commits} commits, `));
+  });
+
+  const firstSeeds = Array.from({ length: RECORDED / RECORDED_IN_FILE }, (_, file) => 101 * file);
+  it.each(firstSeeds)("derives the commits of simulated replicas from their blocks, from seed %i on", (first) => {
+    const graphs = recordRun(first);
+    for (let seed = first + 1; graphs.length < RECORDED_IN_FILE; seed++) graphs.push(...recordRun(seed));
+    expect(read({ graphs, frames: [] })).toMatch(new RegExp(`^ok: ${graphs.length} graphs, `));
+  });
+
+  it("notices a recorded commit with another digest, and a missing commit", () => {
+    const graph = recordRun(1).at(-1)!;
+    const commits = graph.commits.slice(0, -1);
+    const changed = [...commits, { ...graph.commits.at(-1), digest: "0".repeat(16) }];
+    expect(read({ graphs: [{ ...graph, commits: changed }], frames: [] })).toContain("has digest");
+    expect(read({ graphs: [{ ...graph, commits, mayHaveMoreCommits: false }], frames: [] })).toContain(
+      "the rules give",
+    );
   });
 });
