@@ -6,6 +6,7 @@ import { atScale } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 import { EXIT } from "../packages/node/src/cli/exit-code.ts";
 import { createProgram, runCommand } from "../packages/node/src/cli/program.ts";
+import { blocksOf } from "../packages/node/test/cli/console-examples.ts";
 import { main as runSim } from "../packages/sim/src/cli/main.ts";
 import { anchorOf } from "./anchor.mjs";
 import { commandPages } from "./command-pages.ts";
@@ -13,6 +14,8 @@ import { figureFiles } from "./figures/figures.ts";
 import { workspacesOf } from "./workspaces.mjs";
 
 const root = join(dirname(fileURLToPath(import.meta.url)), "..");
+const GUIDES = "packages/node/test/cli/guides.all.test.ts";
+const REDIS_PAGES = "services/redis/test/redis-page.all.test.ts";
 const SKIPPED = ["node_modules", ".git", ".campaign", "dist"];
 
 function markdownIn(folder: string): string[] {
@@ -34,19 +37,49 @@ function anchorsOf(text: string): ReadonlySet<string> {
   return new Set(headings.map(([, heading = ""]) => anchorOf(heading)));
 }
 
-/** Lines of the code blocks that a shell runs, without prompts and comments. */
+/** The commands of the code blocks that a shell runs, without prompts, output and comments. */
 function shellLines(text: string): string[] {
-  const blocks = [...text.matchAll(/```(?:sh|bash|console)\n([\s\S]*?)```/g)].map(([, block = ""]) => block);
-  const lines = blocks.flatMap((block) => block.split("\n"));
-  return lines
-    .map((line) =>
-      line
-        .replace(/^\$ /, "")
-        .replace(/\s+#.*$/, "")
-        .trim(),
-    )
-    .filter((line) => line !== "");
+  return [
+    ...blocksOf(text).flatMap((block) => block.split("\n")),
+    ...blocksOf(text, "console").flatMap((block) => block.match(/(?<=^\w*\$ ).*/gm) ?? []),
+  ].map((line) => line.replace(/\s+#.*$/, ""));
 }
+
+/** For each page with shell commands, the files that read the page and run its commands. */
+const RUN_BY: Readonly<Record<string, readonly string[]>> = {
+  "README.md": ["scripts/first-hour.long.test.ts"],
+  "docs/audit.md": ["packages/node/test/cli/audit.all.test.ts"],
+  "docs/bridge.md": [GUIDES],
+  "docs/byzantine-access.md": ["packages/node/test/cluster/byzantine-access.all.test.ts"],
+  "docs/compose.md": ["deploy/test/compose.ts"],
+  "docs/configuration.md": [GUIDES],
+  "docs/encryption.md": [GUIDES],
+  "docs/feeds.md": ["packages/node/test/feeds/feeds.all.test.ts", "services/redis/test/programs/forward.long.test.ts"],
+  "docs/files.md": ["services/redis/test/programs/juicefs.long.test.ts"],
+  "docs/founding.md": ["scripts/deploy-pages.all.test.ts"],
+  "docs/getting-started.md": ["scripts/first-hour.long.test.ts"],
+  "docs/http.md": ["services/http/test/docs.test.ts"],
+  "docs/kubernetes.md": ["deploy/test/kubernetes.ts"],
+  "docs/ledger.md": ["services/ledger/test/programs/tools.all.test.ts", GUIDES],
+  "docs/members.md": ["packages/node/test/members/verbs.all.test.ts", GUIDES],
+  "docs/observers.md": ["packages/node/test/members/observers.all.test.ts"],
+  "docs/operations.md": ["packages/node/test/cli/recover.all.test.ts", GUIDES],
+  "docs/performance.md": [GUIDES],
+  "docs/receipts.md": ["packages/node/test/client/receipts.all.test.ts"],
+  "docs/redis.md": [REDIS_PAGES, GUIDES],
+  "docs/reference/dag-files.md": ["packages/sim/src/cli/main.all.test.ts"],
+  "docs/reference/histories.md": ["packages/sim/src/cli/main.all.test.ts"],
+  "docs/retries.md": [REDIS_PAGES],
+  "docs/s3.md": ["packages/node/test/deploy/s3.long.test.ts"],
+  "docs/search.md": ["services/search/test/module/docs.test.ts"],
+  "docs/server.md": ["scripts/pack.all.test.ts", GUIDES],
+  "docs/stake.md": ["packages/node/test/cli/stake-page.all.test.ts"],
+  "docs/tenants.md": [REDIS_PAGES],
+  "docs/tls.md": ["packages/node/test/cli/tls-page.all.test.ts", GUIDES],
+  "docs/upgrades.md": ["packages/node/test/levels/upgrade.all.test.ts"],
+  "docs/users.md": [REDIS_PAGES],
+  "docs/votes.md": ["packages/node/test/cli/votes-docs.all.test.ts"],
+};
 
 describe("documentation", () => {
   it.each(pages)("$path links only to existing pages and headings", ({ path, text }) => {
@@ -130,6 +163,17 @@ describe("documentation", () => {
     // Some pages show a configuration that is refused.
     expect([EXIT.ok, EXIT.configuration], output).toContain(code);
     expect(output).not.toBe("");
+  });
+
+  it("names a test for each guide with other commands than tests, examples and those above", () => {
+    const isCovered = (line: string): boolean =>
+      /^(\w+=\S+ )?npm run (test:|example\b|sim -- --live\b)/.test(line) || runnable.some((one) => one.line === line);
+    // The Chinese pages have the code of the English ones.
+    const guides = pages.filter(({ path }) => /^(README.md|docs\/(?!zh)|examples\/)/.test(path));
+    const needTests = guides.filter(({ text }) => !shellLines(text).every(isCovered)).map(({ path }) => path);
+    expect(needTests.sort()).toEqual(Object.keys(RUN_BY).sort());
+    for (const [page, tests] of Object.entries(RUN_BY))
+      for (const test of tests) expect(textOf(test).includes(page), `${test} names ${page}`).toBe(true);
   });
 
   it("shows every package in the architecture", () => {

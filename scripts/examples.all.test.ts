@@ -119,11 +119,18 @@ describe("examples", () => {
     900_000,
   );
 
-  it("tell how to run each of them", () => {
-    const names = readdirSync(join(root, "examples")).filter((name) =>
-      existsSync(join(root, "examples", name, "main.ts")),
+  const names = readdirSync(join(root, "examples")).filter((name) =>
+    existsSync(join(root, "examples", name, "README.md")),
+  );
+
+  it("npm run example lists each example", () => {
+    expect([...runExample("").matchAll(/^ {2}(\S+) +\S/gm)].map(([, name]) => name)).toEqual(names);
+  });
+
+  it.each(names)("%s: its page tells how to run it, and this file runs it", (name) => {
+    expect(readFileSync(join(root, "examples", name, "README.md"), "utf8")).toContain(`npm run example ${name}`);
+    expect(readFileSync(fileURLToPath(import.meta.url), "utf8")).toMatch(
+      new RegExp(`runExample\\("${name}"|\\["${name}", /`),
     );
-    for (const name of names)
-      expect(readFileSync(join(root, "examples", name, "README.md"), "utf8")).toContain(`npm run example ${name}`);
   });
 });

@@ -15,6 +15,7 @@ export const SLOW = [
   "packages/console/test/browser/search.all.test.ts",
   "packages/engine/test/specification/",
   "packages/node/test/cli/backup.all.test.ts",
+  "packages/node/test/cli/guides.all.test.ts",
   "packages/node/test/cli/import.all.test.ts",
   "packages/node/test/cli/stake-page.all.test.ts",
   "packages/node/test/cli/tls-page.all.test.ts",

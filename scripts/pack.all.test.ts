@@ -5,13 +5,15 @@
 import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { atScale, freeOffset, freePorts, startProcess, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { publint } from "publint";
 import { formatMessage } from "publint/utils";
 import { beforeAll, describe, expect, it, type TestContext } from "vitest";
+import { blocksOf } from "../packages/node/test/cli/console-examples.ts";
+import { readPage } from "../packages/node/test/cli/page-shell.ts";
 import { type BuiltPackage, buildPackages, buildStandalone } from "./build.ts";
 import { checkAuction, checkJobRunner } from "./check-examples.ts";
 
@@ -95,12 +97,14 @@ describe.runIf(atScale("all"))("the published packages", () => {
     needsInstallation(context);
     const prefix = temporaryDirectory("server");
     const { tarball } = buildStandalone(packages, prefix);
-    await run(
-      "npm",
-      ["install", "--global", "--prefix", prefix, "--ignore-scripts", "--prefer-offline", tarball],
-      options(),
-    );
-    expect(existsSync(join(prefix, "lib/node_modules/quorate/deploy/systemd/quorate.service"))).toBe(true);
+    const [install, , copyUnit] = blocksOf(readPage("docs/server.md"))[1]!.split("\n");
+    const script = `${install}\n${copyUnit}`.replace(/\/usr\/local|\/etc\/systemd\/system/g, prefix);
+    await run("sh", ["-ec", script], {
+      ...options(),
+      cwd: dirname(tarball),
+      env: { ...env, npm_config_prefer_offline: "true" },
+    });
+    expect(existsSync(join(prefix, "quorate.service"))).toBe(true);
     const [program, dir, ledger] = [join(prefix, "bin/quorate"), join(prefix, "cluster"), join(prefix, "ledger.json")];
     const [peers, http] = await freePorts(2);
     const owner = `0x${"1".repeat(40)}`;

@@ -22,3 +22,8 @@ export function outputPattern(output: string): RegExp {
   const escaped = output.replace(/[.*+?^${}()|[\]\\]/g, "\\$&");
   return new RegExp(`^${escaped.replaceAll("…", "[^\\n]*?")}$`);
 }
+
+/** The code blocks of a page in one language. */
+export function blocksOf(page: string, language = "sh"): string[] {
+  return [...page.matchAll(new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\``, "gms"))].map(([, block]) => block!.trim());
+}

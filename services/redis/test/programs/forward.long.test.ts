@@ -17,6 +17,8 @@ import {
 import { type ProcessCluster, quorateCommand, startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { Kafka } from "kafkajs";
 import { expect, it } from "vitest";
+import { blocksOf } from "../../../../packages/node/test/cli/console-examples.ts";
+import { openShell, readPage } from "../../../../packages/node/test/cli/page-shell.ts";
 
 const HERE = fileURLToPath(new URL(".", import.meta.url));
 const ROUNDS = 10;
@@ -111,4 +113,39 @@ it("100,000 changes arrive once and in order in a cluster and in Kafka, despite 
   expect([second.exitCode, back.exitCode, await ask(target, "XLEN", "back")]).toEqual([0, 0, `:${seen.length}`]);
   await ask(source, "SET", "a:3", "late");
   await waitUntil(() => connectors[1]!.exitCode === 1, "the end of the fenced connector", WAIT_MS);
+});
+
+it("the connectors of docs/feeds.md copy a feed, a stream and a topic", { timeout: 900_000 }, async () => {
+  const [broker, shell] = [await startKafka(), await openShell()];
+  const [a, b] = await Promise.all([startProcessCluster({ replicas: 2 }), startProcessCluster({ replicas: 2 })]);
+  const hosts = { a1: a.redisPort(0), a2: a.redisPort(1), b1: b.redisPort(0), b2: b.redisPort(1) };
+  const ports = Object.entries({ ...hosts, edge: hosts.a1, centre: hosts.b1 });
+  const names = Object.fromEntries([
+    ...ports.map(([host, port]) => [`${host}:7001`, `127.0.0.1:${port}`]),
+    ["broker:9092", broker],
+  ]);
+  const [source, target] = [await RespClient.connect(hosts.a1), await RespClient.connect(hosts.b1)];
+  for (const line of ["SET user:1 Ada", "FEED.CREATE users PREFIX user:", "XADD readings * degrees 21"])
+    await source.run(...line.split(" "));
+  const kafka = new Kafka({ brokers: [broker], logLevel: 0, retry: { retries: 12, maxRetryTime: 2000 } });
+  const [producer, consumer] = [kafka.producer(), kafka.consumer({ groupId: "page", maxWaitTimeInMs: 200 })];
+  atEnd(() => Promise.all([producer.disconnect(), consumer.disconnect()]).then(() => undefined));
+  await producer.connect();
+  await producer.send({ topic: "orders", messages: [{ value: "tea" }] });
+
+  const env = { NODE_PATH: join(HERE, "node_modules") };
+  for (const line of blocksOf(readPage("docs/feeds.md")).flatMap((block) => block.split("\n")))
+    await shell.serve(line, { env, names, until: /./ });
+  const keys: string[] = [];
+  await consumer.subscribe({ topic: "users", fromBeginning: true });
+  await consumer.run({ eachMessage: async ({ message }) => void keys.push(JSON.parse(String(message.value)).key) });
+  const copies = async () => ({
+    feed: await target.run("GET", "user:1"),
+    stream: [await source.run("XLEN", "readings"), await target.run("XLEN", "readings")],
+    toKafka: keys.includes("user:1"),
+    fromKafka: await source.run("XLEN", "orders"),
+  });
+  await expect
+    .poll(copies, { timeout: WAIT_MS })
+    .toEqual({ feed: '"Ada"', stream: [":0", ":1"], toKafka: true, fromKafka: ":1" });
 });

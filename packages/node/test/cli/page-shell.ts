@@ -1,0 +1,85 @@
+// Runs the lines of a page in a real shell that has `quorate` on its path. The machines of the page, 10.0.0.1 to 10.0.0.5,
+// become free ports on loopback.
+import { once } from "node:events";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { atEnd, endProcess, freeOffset, startProcess, temporaryDirectory, waitUntil } from "@quorate/test-kit";
+import { quorateCommand } from "@quorate/test-kit/process-cluster";
+import { expect } from "vitest";
+
+const WAIT_MS = 240_000;
+const MACHINES = 5;
+/** An address, or the options of `redis-cli`. */
+const ADDRESS = /(?:10\.0\.0\.(\d)|0\.0\.0\.0|127\.0\.0\.1)(:| -p )([789]00)1\b/g;
+
+interface Place {
+  /** The last number of the machine's address. Default: 1. */
+  readonly machine?: number;
+  /** Default: the directory of the shell. */
+  readonly folder?: string;
+  /** Further texts of the page, and their replacements. */
+  readonly names?: Readonly<Record<string, string>>;
+  readonly env?: NodeJS.ProcessEnv;
+}
+
+export const readPage = (path: string): string => readFileSync(new URL(`../../../../${path}`, import.meta.url), "utf8");
+
+export async function openShell() {
+  const [directory, bin, offset] = [temporaryDirectory("page"), temporaryDirectory("bin"), await freeOffset(MACHINES)];
+  const [node, entry] = await quorateCommand();
+  writeFileSync(join(bin, "quorate"), `#!/bin/sh\nexec "${node}" "${entry}" "$@"\n`, { mode: 0o755 });
+  /** `base` is 7000 for Redis, 8000 for HTTP, and 9000 for peers. */
+  const port = (base: number, machine = 1): number => base + offset + machine;
+
+  function launch(script: string, { env, folder = ".", machine = 1, names = {} }: Place) {
+    const text = Object.entries(names)
+      .reduce((text, [name, value]) => text.replaceAll(name, value), script)
+      .replace(ADDRESS, (_, host, sign, base) => `127.0.0.1${sign}${port(10 * base, Number(host ?? machine))}`)
+      .replace(/10\.0\.0\.\d/g, "127.0.0.1");
+    const child = startProcess(["sh", "-ec", text], {
+      cwd: resolve(directory, folder),
+      stdio: ["ignore", "pipe", "pipe"],
+      env: {
+        ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(QUORATE_|INIT_CWD)/.test(name))),
+        PATH: `${bin}:${process.env["PATH"]}`,
+        // These variables replace the default ports.
+        QUORATE_REDIS_LISTEN: `127.0.0.1:${port(7000, machine)}`,
+        QUORATE_HTTP_LISTEN: `127.0.0.1:${port(8000, machine)}`,
+        QUORATE_PEERS_LISTEN: `127.0.0.1:${port(9000, machine)}`,
+        QUORATE_URL: `http://127.0.0.1:${port(8000, machine)}`,
+        ...env,
+      },
+    });
+    let output = "";
+    for (const stream of [child.stdout!, child.stderr!]) stream.on("data", (chunk) => (output += chunk));
+    return { child, output: () => output };
+  }
+
+  return {
+    directory,
+    offset,
+    port,
+
+    /** Returns both outputs. */
+    async run(script: string, place: Place & { readonly exitCode?: number } = {}): Promise<string> {
+      const { child, output } = launch(script, place);
+      const [code] = await once(child, "close");
+      expect(code, `${script}\n${output()}`).toBe(place.exitCode ?? 0);
+      return output().trim();
+    },
+
+    /** For a script whose last `quorate` keeps running. By default, it waits until a replica is ready. */
+    async serve(script: string, place: Place & { readonly until?: RegExp } = {}) {
+      const { child, output } = launch(script.replace(/^(.*\n)?(quorate )/s, "$1exec $2"), place);
+      const stop = () => endProcess(child);
+      atEnd(stop);
+      const { until = /"msg":"ready"/ } = place;
+      const describe = () => `${script}\n${output()}`;
+      await waitUntil(() => until.test(output()) || child.exitCode !== null, describe, WAIT_MS);
+      expect(child.exitCode, describe()).toBeNull();
+      return { output, stop };
+    },
+  };
+}
+
+export type Shell = Awaited<ReturnType<typeof openShell>>;
