@@ -159,6 +159,20 @@ describe("/v1/ws", () => {
     for (const client of [changed, kept]) expect(await client.run("PING")).toMatchObject({ reply: "PONG" });
   });
 
+  it("keeps more WebSockets of one password than a sign-in queue holds, when their user loses a token", async () => {
+    const server = await openServer();
+    const [token, first] = ["t".repeat(32), await open(server)];
+    await first.run("USER.SET", "root", "TOKEN", token, "PASSWORD", "open sesame", "ALLOW", "all");
+    const basic = () => open(server, { authorization: `Basic ${btoa("root:open sesame")}` });
+    const [leaked, kept] = [await open(server, { authorization: `Bearer ${token}` }), [await basic()]];
+    while (kept.length < 40) kept.push(await basic());
+    await kept[0]!.run("USER.SET", "root", "REVOKE", createHash("sha256").update(token).digest("hex"));
+    await waitUntil(() => leaked.closed !== undefined);
+    // This sign-in ends after those of the other WebSockets.
+    await basic();
+    expect(kept.filter(({ closed }) => closed !== undefined)).toHaveLength(0);
+  });
+
   it("closes a WebSocket whose client does not sign in", async () => {
     const server = await openServer({ limits: { headTimeoutMs: 100 } });
     const secret = "s".repeat(32);

@@ -129,6 +129,7 @@ class ReplicatedAccess implements Access {
   /** Keyed hashes of user names with correct passwords, least recently used first. Valid for `#rememberedRevision`. */
   readonly #remembered = new Set<string>();
   #rememberedRevision: number | undefined;
+  readonly #checks = new Map<string, Promise<string | undefined>>();
   #binding: { readonly epoch: Epoch; readonly revision: number | undefined; readonly isBound: boolean } | undefined;
 
   constructor(
@@ -200,15 +201,25 @@ class ReplicatedAccess implements Access {
       this.#remember(mark);
       return name;
     }
-    const hashes = hashesToCheck(this.#users.find(name), this.#users.hashCounts);
-    const queue = String(this.#keyedHash([name]).readUInt32BE() % SIGN_IN_QUEUES);
-    const match = await this.#runJob(queue, () => findMatch(hashes, secret));
+    const match = await this.#check(name, secret, `${this.#users.revision} ${mark}`);
     if (match === undefined) return undefined;
     // The user may have changed during the check.
     const current = this.#users.find(name);
     if (current?.enabled !== true || !current.passwords.includes(match)) return undefined;
     this.#remember(mark);
     return name;
+  }
+
+  /** Returns the matching hash. Equal checks share one job: all WebSockets of a user sign in again at the same moment. */
+  #check(name: string, secret: string, id: string): Promise<string | undefined> {
+    let check = this.#checks.get(id);
+    if (check === undefined) {
+      const hashes = hashesToCheck(this.#users.find(name), this.#users.hashCounts);
+      const queue = String(this.#keyedHash([name]).readUInt32BE() % SIGN_IN_QUEUES);
+      check = this.#runJob(queue, () => findMatch(hashes, secret)).finally(() => this.#checks.delete(id));
+      this.#checks.set(id, check);
+    }
+    return check;
   }
 
   refusal(user: string, command: TableEntry, words?: Words): string | undefined {
