@@ -129,6 +129,22 @@ it("a user who may only read gets the mark STOP when the owner is dropped, and t
   const page = await feeds.read("owned");
   expect(printed(page)).toEqual(["RESET a; READY a", "STOP a permission"]);
   await expect(feeds.read("owned", { after: page.position })).rejects.toThrow("has stopped (permission)");
+
+  // The mark does not complete the transaction of a deferred key, which waits for steps of its tenant.
+  await root.command("TENANT.SET", "shop");
+  for (const name of ["ann", "web"])
+    await root.command("USER.SET", name, "TOKEN", tokenOf(name), "ALLOW", "all", "TENANT", "shop");
+  const web = as("web");
+  await feedsOf(as("ann")).create("owned", { prefix: "a" });
+  await web.command("SETRANGE", "large", 1_000_000, "x");
+  const { position: after } = await feedsOf(web).read("owned");
+  await root.command("STEPS.SET", 20_000);
+  await root.command("TENANT.SET", "shop", "STEPS", 10);
+  await web.command("RENAME", "large", "a");
+  await root.command("USER.DROP", "ann");
+  await root.command("TENANT.SET", "shop", "STEPS", 0);
+  await web.set("a", "1");
+  await expect(feedsOf(web).read("owned", { after })).rejects.toThrow("has stopped (permission)");
 });
 
 it("a read returns fewer changes if their values exceed a reply", async () => {

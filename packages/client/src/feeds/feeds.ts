@@ -11,7 +11,8 @@ import type { FeedChange, FeedInfo, FeedPage, FeedReadOptions, Feeds } from "./t
 const COUNT = 256;
 /** One request waits so long, which is less than the default of `attemptMs`. */
 const BLOCK_MS = 1000;
-const MARKS = ["RESET", "DEFER", "READY", "STOP"];
+/** Without STOP, because a deferred key stays incomplete after it. */
+const MARKS = ["RESET", "DEFER", "READY"];
 const POSITION = /^([^/]+)\/(\d+)-(\d+)$/;
 
 interface Place {

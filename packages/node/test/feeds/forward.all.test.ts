@@ -82,7 +82,7 @@ it("a connector splits a transaction that exceeds the target's limits, passes a 
   expect(metrics).toMatchObject({ forward_gaps_total: 1, forward_connected: 1, forward_lag_entries: 0 });
   expect(metrics["forward_splits_total"]).toBeGreaterThan(0);
   expect((await fetch(`http://${address}/`)).status).toBe(404);
-  expect((await run(...argv, ...options, address)).stderr).toContain("cannot serve metrics");
+  expect((await run(...argv, ...options, address)).stderr).toContain("give another address to --metrics");
   connector.signal("SIGTERM");
   expect(await connector.code).toBe(0);
   expect(connector.output.stderr).toMatch(/gap: entries 3 to 3 .*a transaction is too large for the target/s);
@@ -100,6 +100,29 @@ it("a connector writes a transaction with a deferred key at once", async () => {
   expect(await target.run("LLEN", "a:big")).toBe(":3000");
   const commits = [...(await target.run("CHANGES.READ", "1", "COUNT", "1000")).matchAll(/"a:\w+" :(\d+)/g)];
   expect(new Set(commits.map(([, index]) => index)).size).toBe(1);
+}, 60_000);
+
+it("a connector keeps back the transaction of a deferred key if the feed stops before READY", async () => {
+  const { argv, source, target } = await startPair();
+  const send = async (user: string, ...lines: string[]) => {
+    for (const line of [`AUTH ${user} any`, ...lines]) await source.run(...line.split(" "));
+  };
+  const forward = () => run(...argv.with(1, argv[1]!.replace("//", "//web:any@")), "--catch-up");
+  const users = ["ann", "web"].map((name) => `USER.SET ${name} PASSWORD any ALLOW all TENANT shop`);
+  await send("default", "USER.RULES default on nopass +@all ~*", "TENANT.SET shop", ...users);
+  await send("ann", "SET a:big old", "SETRANGE big 1000000 x", "FEED.CREATE f PREFIX a:");
+  await forward();
+  // The deferred key waits for steps of the tenant.
+  await send("default", "STEPS.SET 20000", "TENANT.SET shop STEPS 10");
+  await send("web", "RENAME big a:big");
+  await send("default", "USER.DROP ann", "TENANT.SET shop STEPS 0", "STEPS.SET 0");
+  await send("web", "SET a:flag 1");
+  expect(await source.run("XRANGE", "quorate:feed:f", "-", "+")).toMatch(/DEFER.*STOP/);
+  expect((await forward()).stderr).toContain("has stopped");
+  expect(await target.run("GET", "a:big")).toBe('"old"');
+  await send("web", "FEED.RESTART f");
+  expect((await forward()).code).toBe(0);
+  expect(await target.run("STRLEN", "a:big")).toBe(":1000001");
 }, 60_000);
 
 it("the copy of a feed with NOTTL has no expiry, and loses a key with the source", async () => {

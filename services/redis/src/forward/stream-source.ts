@@ -4,7 +4,7 @@ import { type ByteString, quote } from "@quorate/machine";
 import { printAddress } from "@quorate/server";
 import { fieldsOf, idAfter, itemsOf } from "../import/read-value.ts";
 import { RespError, type RespReply } from "../import/resp-client.ts";
-import { changeIn, DEFER, FEED_KEYS, isBookkeeping, isMark } from "../module/feeds/format.ts";
+import { changeIn, DEFER, FEED_KEYS, isBookkeeping, isMark, STOP } from "../module/feeds/format.ts";
 import { Link } from "./link.ts";
 import { ForwardError, type Item, type Page, type RedisEndpoint, type SideOptions, type Source } from "./sides.ts";
 
@@ -179,7 +179,7 @@ export class FeedSource extends StreamReader {
 
   #joined(item: Item): Item {
     const command = item.change?.words[0] ?? "";
-    if (isMark(command)) this.#isDeferring = command === DEFER;
+    if (isMark(command) && command !== STOP) this.#isDeferring = command === DEFER;
     return this.#isDeferring ? { ...item, isLast: false, endsPart: item.isLast } : item;
   }
 
