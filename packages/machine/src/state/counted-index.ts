@@ -396,6 +396,18 @@ export class CountedIndex {
     this.#setRoot(left === undefined ? [] : [left]);
   }
 
+  /** Removes the first entry as long as the rest is too large. It reads these entries, so `bytes` stays exact. */
+  removeWhile(isTooLarge: (size: number, bytes: number) => boolean): void {
+    let [size, bytes] = [this.#size, this.#bytes];
+    if (!isTooLarge(size, bytes)) return;
+    for (const [key, value] of this.walk()) {
+      bytes -= packEntry(key, value).length;
+      if (!isTooLarge(--size, bytes)) break;
+    }
+    this.removeRange(0, this.#size - size);
+    this.#bytes = bytes;
+  }
+
   /**
    * Replaces the content by these entries, in their order. Each node is written once, which is faster than removing a
    * large, scattered part of the tree entry by entry. The entries may come from an iteration over this tree.

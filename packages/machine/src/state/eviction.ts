@@ -105,7 +105,7 @@ function chooseDatabase(meta: Meta, random: Random): number {
  * Neighbours in the order of hashes are a random sample. If many keys must go, several places are sampled together: one place
  * alone can contain only keys that should stay.
  */
-function sampleKeys({ keys, meta }: State, random: Random): readonly Candidate[] {
+function sampleKeys({ keys, meta, projections }: State, random: Random): readonly Candidate[] {
   const excessKeys = (excessBytes(meta) * keys.count) / Math.max(1, meta.dataBytes);
   const places = Math.min(PLACES_MAX, Math.ceil(excessKeys / (SAMPLE * REMOVED_SHARE)));
   const sample = new ByteMap<KeyEntry>();
@@ -114,7 +114,8 @@ function sampleKeys({ keys, meta }: State, random: Random): readonly Candidate[]
     const fromStart = after.length < SAMPLE ? keys.scan(0, SAMPLE - after.length).keys : [];
     for (const [key, entry] of [...after, ...fromStart]) sample.set(key, entry);
   }
-  return [...sample];
+  // The entries of an output are no data, so their removal would make no room.
+  return [...sample].filter(([key]) => !projections.all.some(({ output }) => output?.key === key));
 }
 
 /** The keys that may be removed, the best first. */

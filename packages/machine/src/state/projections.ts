@@ -98,6 +98,8 @@ interface ProjectionParts {
 }
 
 const DEFINITIONS = "dd";
+/** To pack and unpack the state of a journal. The table of all projections is copied too. */
+const KEEP_STEPS = 40;
 const NOTE_STEPS = 12;
 const NOTE_WORD_BYTES = 2;
 const NONE: readonly Projection[] = [];
@@ -241,6 +243,8 @@ export class Projections {
 
   /** Replaces the state of a journal. */
   keep({ id }: Projection, state: ByteString): void {
+    const { budget, meta } = this.#state;
+    budget.step(KEEP_STEPS + (meta.projections.size >>> 3) + (state.length >>> 6));
     this.#update({ ...this.all.find((each) => each.id === id)!, state });
   }
 
@@ -253,17 +257,26 @@ export class Projections {
     this.#update({ ...journal, output: { ...output, bytes } });
   }
 
-  /** The outputs have room of their own, as large as `maxmemory` and as the quota of a tenant. This is what is left of it. */
-  get spareOutputBytes(): number {
+  /**
+   * The size that the output of a journal may have. The outputs share room of their own, as large as `maxmemory` and as the quota of a
+   * tenant. An output also gets an equal share that others have filled; they shrink with their next notes. Until then, the room is doubled.
+   */
+  roomOf({ id, output }: Projection): number {
+    if (output === undefined) return Infinity;
     const { meta, tenants } = this.#state;
-    const spare = (limit: number, lists: Iterable<readonly Projection[]>): number => {
+    const room = (limit: number, lists: Iterable<readonly Projection[]>): number => {
       if (limit === 0) return Infinity;
-      let left = limit;
-      for (const all of lists) for (const { output } of all) left -= output?.bytes ?? 0;
-      return left;
+      let [left, count] = [limit, 1];
+      for (const all of lists)
+        for (const other of all) {
+          if (other.output === undefined || other.id === id) continue;
+          left -= other.output.bytes;
+          count++;
+        }
+      return Math.max(0, left, Math.min(Math.floor(limit / count), left + limit));
     };
     const quota = tenants.at(meta.database)?.bytes ?? 0;
-    return Math.min(spare(quota, [this.all]), spare(meta.dataBytesMax, meta.projections.values()));
+    return Math.min(room(quota, [this.all]), room(meta.dataBytesMax, meta.projections.values()));
   }
 
   /** Call it before the current database gets another keyspace, and `attachJournals` afterwards. The outputs must be gone by then. */

@@ -152,6 +152,8 @@ it("the work of 16 feeds for one command is bounded, and a later feed takes no s
   expect(commandsOf("f15").lastIndexOf("RESET")).toBeGreaterThan(0);
   expectCopy(driver, "f15");
   expect(driver.cli("EVAL \"for _ = 1, 150 do redis.call('FLUSHDB') end\" 0")).toBe("(nil)");
+  // Each change of a feed's state takes steps.
+  expect(commandsOf("f0").filter((command) => command === "RESET").length).toBeLessThan(100);
   expectCopy(driver, "f15");
 });
 
@@ -249,4 +251,54 @@ it("the owner of a feed is the same after a restart, also if its name is not ASC
   driver.user = "€";
   driver.cli("FEED.CREATE f PREFIX a");
   expect(new FeedDriver({ store: driver.store }).cli("FEED.INFO f")).toBe(driver.cli("FEED.INFO f"));
+});
+
+function shopWith(quotas: string): FeedDriver {
+  const driver = new FeedDriver();
+  for (const line of [...SHOP, `TENANT.SET shop ${quotas}`]) driver.cli(line);
+  driver.user = "web";
+  return driver;
+}
+
+it.each(["RENAME quorate:feed:f0 copy", "RENAMENX quorate:feed:f0 copy", "MOVE quorate:feed:f0 1"])(
+  "%s is refused, because the feed would create its stream again beyond all limits",
+  (line) => {
+    const driver = new FeedDriver();
+    for (const each of ["EVICTION.SET 20000 noeviction", `SET a0 ${"x".repeat(5000)}`]) driver.cli(each);
+    addFeeds(driver, 1);
+    for (let at = 0; at < 100; at++)
+      for (const each of [`RENAME a${at % 2} a${(at + 1) % 2}`, line.replace("copy", `copy${at}`)]) driver.cli(each);
+    expect((driver.read("EVICTION.GET") as number[])[2]).toBeLessThan(6000);
+    expect(driver.cli(line)).toContain("use COPY");
+  },
+);
+
+it.each([
+  ["small entries precede large ones", 1, "for _ = 1, 1000 do redis.call('SET', 'a', 1) end", 20],
+  ["each of 16 feeds has one large entry", 16, "", 1],
+])("the streams of a tenant stay in their room when %s", (_, feeds, before, large) => {
+  const driver = shopWith("BYTES 100000");
+  addFeeds(driver, feeds);
+  const script = `${before} for _ = 1, ${large} do redis.call('SET', 'a', string.rep('x', 90000)) end`;
+  expect(driver.run("EVAL", script, "0").kind).toBe("null");
+  const words = numbers(feeds).flatMap((name) => driver.feed(`f${name}`).flatMap((entry) => entry.words));
+  expect(words.join("").length).toBeLessThanOrEqual(100_000);
+});
+
+it("a feed gets its share of the room that an older feed has filled", () => {
+  const driver = shopWith("BYTES 100000");
+  driver.cli("FEED.CREATE old PREFIX b");
+  for (let at = 0; at < 200; at++) driver.cli(`SET b ${"x".repeat(1000)}`);
+  for (const at of numbers(20)) driver.cli(`SET a${at} ${"x".repeat(500)}`);
+  addFeeds(driver, 1);
+  expectCopy(driver, "f0");
+  driver.cli("SET b 1");
+  expect(Number(driver.info("old", "bytes")) + Number(driver.info("f0", "bytes"))).toBeLessThanOrEqual(100_000);
+});
+
+it("eviction leaves the stream of a feed that trims, because its entries are no data", () => {
+  const driver = new FeedDriver();
+  for (const line of ["EVICTION.SET 100000 allkeys-random", "FEED.CREATE f PREFIX a"]) driver.cli(line);
+  for (const at of numbers(200)) for (const line of ["INCR a", `SET b${at} ${"x".repeat(9000)}`]) driver.cli(line);
+  expect(driver.info("f", "length")).toBe(driver.info("f", "entries"));
 });

@@ -1,7 +1,7 @@
 // Random commands change a machine. A second machine gets only the feed, late and by its own clock, and must reach the same contents.
 //
 // In odd seeds, commands have few steps. Feeds then defer keys, and a machine without feeds must refuse the same writes and no fewer.
-import { printReply, type Reply } from "@quorate/machine";
+import { DATABASES, databasePrefix, POSTPONED, printReply, type Reply } from "@quorate/machine";
 import { SEED, scaled } from "@quorate/test-kit";
 import { FEW_STEPS } from "@quorate/test-kit/driver";
 import { expect, it } from "vitest";
@@ -157,6 +157,121 @@ it.each(Array.from({ length: SEEDS }, (_, at) => SEED + at))(
     while (source.info("all", "state") !== "following") commit([]);
     follow();
     compare();
+    expect(twin.machine.digest).toBe(source.machine.digest);
+  },
+);
+
+const LIMIT = 30_000;
+const NAMES = ["f", "g", "h"];
+/** Many small entries precede large ones. */
+const SKEWED = "for at = 1, 60 do redis.call('SET', KEYS[1], at > 50 and ARGV[1] or at) end";
+
+/** Users misuse feeds and their streams. */
+function misuse(chance: Chance, fresh: string): Words {
+  const name = chance.pick(NAMES);
+  const stream = `quorate:feed:${name}`;
+  const key = (): string => (chance.once(5) ? stream : `k${chance.below(4)}`);
+  const value = "#".repeat(chance.pick([1, 1, 200, 5000, 12_000]));
+  const inner = (): Words => misuse(chance, fresh);
+  return chance.weighted<() => Words>(
+    [4, () => ["FEED.CREATE", name, "PREFIX", chance.pick(["", "k"])]],
+    [1, () => [chance.pick(["FEED.DROP", "FEED.RESTART"]), name]],
+    [8, () => [chance.pick(["SET", "RPUSH", "SADD"]), key(), value]],
+    [2, () => ["RPUSH", key(), ...chance.some(50, 300, () => "v")]],
+    [8, () => [chance.pick(["RENAME", "RENAME", "COPY"]), key(), key()]],
+    [4, () => ["RENAME", stream, fresh]],
+    [3, () => ["DEL", key()]],
+    [1, () => ["EVAL", SKEWED, "1", key(), value]],
+    [2, () => ["PEXPIRE", key(), String(chance.below(50))]],
+    [1, () => ["MOVE", key(), String(chance.below(2))]],
+    [1, () => ["XTRIM", stream, "MAXLEN", String(chance.below(3))]],
+    [1, () => ["XGROUP", "CREATE", stream, fresh, "0"]],
+    [1, () => ["TIMER.SET", name, String(chance.below(50)), ...inner()]],
+    [2, () => ["ONCE", fresh, "PX", "40", ...inner()]],
+    [3, () => ["TXN", "THEN", ...chance.some(2, 6, () => counted(inner())).flat()]],
+    [
+      2,
+      () => [
+        "EVAL",
+        "redis.pcall(unpack(ARGV)) while KEYS[1] == 'undo' do end",
+        "1",
+        chance.pick(["undo", ""]),
+        ...inner(),
+      ],
+    ],
+    [
+      chance.below(2),
+      () =>
+        chance.pick([
+          ["FLUSHDB"],
+          ["FLUSHALL"],
+          ["SWAPDB", "0", "1"],
+          ["XADD", stream, "MAXLEN", "2", "*", "a", value],
+          ["LOCK.TRY", stream, "owner", "30"],
+        ]),
+    ],
+  )();
+}
+
+const keyBytesIn = (driver: FeedDriver): number => (driver.read("EVICTION.GET") as number[])[2]!;
+
+it.each(Array.from({ length: scaled({ small: 1, all: 12, long: 600 }) }, (_, at) => SEED + at))(
+  "a replica that restarts stays equal, and feeds escape no limit, in seed %i",
+  (seed) => {
+    const chance = new Chance(seed);
+    const config = { stepsPerCommand: chance.pick([3000, 20_000, 20_000]), stepsPerCommit: 2000 };
+    const source = new FeedDriver({ config });
+    let twin = new FeedDriver({ config });
+    const commit = (user: string, commands: readonly Words[]): void => {
+      const at = chance.below(8);
+      if (at < 4) {
+        const restarted = new FeedDriver({ config, ...(at === 0 ? {} : { store: twin.store }) });
+        const snapshot = at === 0 ? twin.snapshot() : undefined;
+        if (snapshot !== undefined) restarted.machine.restore(snapshot.pieces, snapshot);
+        twin = restarted;
+        twin.paused = () => void twin.query(["FEED.INFO", "f"]);
+      }
+      twin.time = source.time += chance.below(20);
+      twin.user = source.user = user;
+      const [replies, expected] = [twin, source].map((each) => each.commit(commands));
+      twin.user = source.user = "";
+      expect(replies).toEqual(expected);
+      expect(replies!.map(errorOf).join()).not.toContain("failed and was not applied");
+      // A restarted driver would not resume.
+      if (expected!.includes(POSTPONED)) for (const each of [twin, source]) each.commit([]);
+    };
+    const user = seed % 2 === 0 ? "" : "web";
+    const setup =
+      user === ""
+        ? [`EVICTION.SET ${LIMIT} ${seed % 4 === 0 ? "noeviction" : "allkeys-random"}`]
+        : [
+            "USER.RULES root on nopass +@all ~*",
+            `TENANT.SET shop BYTES ${LIMIT} KEYS 10 STEPS ${chance.pick([0, 100_000])}`,
+            "USER.SET web ALLOW all TENANT shop",
+          ];
+    for (const line of setup) commit("", [line.split(" ")]);
+    const home = user === "" ? [] : [databasePrefix(DATABASES)];
+    for (let at = 0; at < COMMITS; at++) {
+      const located = (words: Words): Words => (user === "" && chance.once(6) ? ["\0\x01", ...words] : words);
+      commit(
+        user,
+        chance.some(1, 6, () => located(misuse(chance, `n${at}`))),
+      );
+      expect(source.machine.census.tenants[0]?.keys ?? 0).toBeLessThanOrEqual(10 + NAMES.length);
+      expect(keyBytesIn(source)).toBeLessThan(2 * LIMIT);
+      const streams = NAMES.map((name) => source.query([...home, "XRANGE", `quorate:feed:${name}`, "-", "+"]));
+      const payload = JSON.stringify(streams).replaceAll(/[^#]/g, "").length;
+      expect(payload + keyBytesIn(source)).toBeLessThan(3 * LIMIT);
+    }
+    if (user !== "") commit("", [["TENANT.SET", "shop", "STEPS", "0"]]);
+    for (const name of NAMES) commit(user, [["TIMER.CANCEL", name]]);
+    for (const location of user === "" ? [[], ["\0\x01"]] : [[]]) {
+      for (const name of NAMES) commit(user, [[...location, "FEED.DROP", name]]);
+      source.user = user;
+      for (const key of source.read(...location, "KEYS", "*") as string[]) commit(user, [[...location, "DEL", key]]);
+    }
+    source.user = "";
+    expect(keyBytesIn(source)).toBe(0);
     expect(twin.machine.digest).toBe(source.machine.digest);
   },
 );

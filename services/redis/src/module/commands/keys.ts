@@ -27,6 +27,7 @@ import {
   wrongType,
 } from "@quorate/machine";
 import { errors } from "../errors.ts";
+import { checkMovable } from "../feeds/feed.ts";
 import { dumpCommands } from "./dump.ts";
 import { expireTime, hasPassed, isMet, type TimeForm } from "./expiry.ts";
 import { memoryCommand, objectCommand } from "./objects.ts";
@@ -78,11 +79,13 @@ function flushAll({ keys, state }: CommandContext, args: Arguments): Reply {
 }
 
 /** Returns 1 if the key was renamed. Returns 0 if the new name is the same, or if `careful` is set and it exists. */
-function renameKey({ keys }: CommandContext, [key, target]: Arguments, careful: boolean): Reply {
+function renameKey(context: CommandContext, [key, target]: Arguments, careful: boolean): Reply {
+  const { keys } = context;
   const entry = keys.read(key!);
   if (entry === undefined) throw errors.noSuchKey();
   if (isLease(entry)) throw wrongType();
   if (key === target || (careful && keys.read(target!) !== undefined)) return integer(0);
+  checkMovable(context, key!);
   keys.rename(key!, entry, target!);
   return integer(1);
 }
@@ -147,13 +150,15 @@ export const keyCommands: CommandFamily = {
         { run: "MOVE a 1", reply: "(integer) 1" },
         { run: "GET a", reply: "(nil)" },
       ],
-      run({ keys, state }, [key, index]) {
+      run(context, [key, index]) {
+        const { keys, state } = context;
         const database = databaseArgument(state, index!);
         if (database === state.meta.database) throw errors.sameObject();
         const entry = keys.read(key!);
         if (entry === undefined) return integer(0);
         if (isLease(entry)) throw wrongType();
         if (state.visit(database, () => keys.read(key!)) !== undefined) return integer(0);
+        checkMovable(context, key!);
         const content = keys.detach(key!, entry, "move_from");
         state.visit(database, () => keys.write(key!, content, "move_to"));
         return integer(1);

@@ -180,6 +180,11 @@ export class Stream {
     this.#entries.removeRange(0, count);
   }
 
+  /** As `trim`, but `bytes` stays exact. */
+  trimWhile(isTooLarge: (length: number, bytes: number) => boolean): void {
+    this.#entries.removeWhile(isTooLarge);
+  }
+
   /** Whether an entry at or after `start` was deleted, so that counting the entries after it is not exact. */
   hasGap(start: StreamId): boolean {
     const { maxDeletedId } = this;

@@ -14,6 +14,7 @@ import {
   utf8,
   varint,
 } from "@quorate/machine";
+import { errors } from "../errors.ts";
 import { FEED_KEYS } from "./format.ts";
 
 export const MODULE = "redis";
@@ -83,6 +84,12 @@ export const unixTimeOf = ({ aheadMs, state }: CommandContext, at: Millis): Mill
 
 export const streamOf = ({ name }: Pick<Projection, "name">): ByteString => FEED_KEYS + name;
 
+/** The feed would create its stream again, and no limit refuses a command that only moves a key. */
+export function checkMovable({ state }: CommandContext, key: ByteString): void {
+  if (state.projections.all.some((each) => each.module === MODULE && streamOf(each) === key))
+    throw errors.feedStreamMoved(key);
+}
+
 /** The size of the stream, without the changes of this commit. */
 export function streamSize({ state }: CommandContext, journal: Projection): { size: number; bytes: number } {
   const entry = state.headers.get(streamOf(journal));
@@ -91,9 +98,7 @@ export function streamSize({ state }: CommandContext, journal: Projection): { si
 
 /** The limit for the size of the stream. A quota or `maxmemory` can lower it for a feed that trims. */
 export function bytesMaxOf(context: CommandContext, journal: Projection): number {
-  const { output } = journal;
-  const room = output === undefined ? Infinity : output.bytes + context.state.projections.spareOutputBytes;
-  return Math.max(1, Math.min(feedOf(journal).bytesMax, room));
+  return Math.max(1, Math.min(feedOf(journal).bytesMax, context.state.projections.roomOf(journal)));
 }
 
 /** The used share of the lower limit, with the changes of this commit. */

@@ -50,6 +50,8 @@ const SMALL_KEY_BYTES = 8192;
 /** For the names of the deferred keys, each with `DEFERRED_KEY_BYTES`. With more of them, the feed copies all keys again. */
 const DEFERRED_BYTES_MAX = 4096;
 const DEFERRED_KEY_BYTES = 64;
+/** Trimming reads the entries. So a stream adapts to a smaller room over several commits. */
+const SHRINK_BYTES_MAX = 4 * 1024 * 1024;
 const START: Copy = { next: u48(0), part: undefined };
 
 const mark = ({ state }: CommandContext, journal: Projection, name: string, ...args: readonly ByteString[]): number =>
@@ -259,7 +261,7 @@ function onNotes(context: CommandContext, journal: Projection, notes: readonly N
   }
   const collection = isOwn ? found! : keys.newCollection("stream");
   const stream = new Stream(collection, state.budget);
-  const bytesMax = bytesMaxOf(context, journal);
+  const [bytesBefore, bytesMax] = [stream.bytes, bytesMaxOf(context, journal)];
   const time = Math.max(feed.time, unixTimeOf(context, context.time));
   let { count, lastReset } = feed;
   for (let at = 0; at < notes.length; at++) {
@@ -275,9 +277,11 @@ function onNotes(context: CommandContext, journal: Projection, notes: readonly N
     if (words[0] === RESET) lastReset = `${time}-${count}`;
   }
   if (!feed.refuses) {
-    const { length, bytes } = stream;
-    const excess = Math.max(length - feed.lengthMax, Math.ceil(length * (1 - bytesMax / bytes)));
-    if (excess > 0) stream.trim(Math.min(excess, length - 1));
+    const room = Math.max(state.projections.roomOf(journal), bytesBefore - SHRINK_BYTES_MAX);
+    // The last entry may exceed only the feed's own limit.
+    stream.trimWhile(
+      (length, bytes) => length > feed.lengthMax || bytes > room || (length > 1 && bytes > feed.bytesMax),
+    );
   }
   stream.save(context, key, "xadd");
   state.projections.exempt(journal, stream.bytes);
