@@ -172,6 +172,16 @@ export const MACHINE_CANARIES: readonly Canary[] = [
     }),
   }),
   canary({
+    name: "feed-forgets-deferred",
+    about: "a feed never copies a key that it has deferred",
+    exercises: [feeds],
+    report: /the copy of the feed answers MGET/,
+    prepare: redefine("SETRANGE", ({ run }) => (context, args) => {
+      context.state.projections.schedule = () => undefined;
+      return run(context, args);
+    }),
+  }),
+  canary({
     name: "fence-ignored",
     about: "FENCE accepts every token",
     exercises: [locks],

@@ -9,8 +9,17 @@ import { errorCode, listOf, nested, replyValue, type Words, wordsOf } from "../w
 
 const STREAM = "quorate:feed:copied";
 const [LEFT, RIGHT, ONCE] = ["fed:left", "fed:right", "fed:once"];
+const [LARGE, SMALL] = ["fed:large", "fed:small"];
+/** The sixteenth feed of a database has the smallest limits, and defers a value of this size. */
+const LARGE_BYTES = 1_400_000;
+const CREATE: Words = [
+  "TXN",
+  "THEN",
+  ...Array.from({ length: 15 }, (_, at) => nested("FEED.CREATE", `idle${at}`, "PREFIX", "unused:")).flat(),
+  ...nested("FEED.CREATE", "copied", "PREFIX", "fed:", "NOTTL"),
+];
 const READS: readonly Words[] = [
-  ["MGET", LEFT, RIGHT, "fed:brief"],
+  ["MGET", LEFT, RIGHT, LARGE, SMALL, "fed:brief"],
   ["HMGET", "fed:hash", "f0", "f1", "f2"],
   ...["fed:list", "fed:moved", ONCE].map((key) => ["LRANGE", key, 0, -1]),
 ];
@@ -31,13 +40,17 @@ function entriesIn(reply: Reply): readonly Entry[] {
 }
 
 export function feeds(context: ExerciseContext): Exercise {
-  const counts = { "entries of a feed": 0, "entries read from a feed": 0 };
+  const counts = { "entries of a feed": 0, "entries read from a feed": 0, "keys that a feed has deferred": 0 };
   let exists = false;
   /** All entries up to the last one that a client has read. */
   const seen: Entry[] = [];
 
   function commandOf({ rng }: MachineClient): Words {
     const [value, field] = [`v${rng.integer(4)}`, `f${rng.integer(3)}`];
+    if (exists && rng.chance(0.05)) {
+      const writes = [LARGE, SMALL].flatMap((key) => nested("SET", key, value));
+      return ["TXN", "THEN", ...nested("SETRANGE", LARGE, LARGE_BYTES, "x"), ...writes];
+    }
     return rng.pick([
       ["TXN", "THEN", ...nested("INCR", LEFT), ...nested("INCR", RIGHT)],
       ["TXN", "THEN", ...nested("INCR", LEFT), ...nested("LPOP", LEFT)],
@@ -76,7 +89,7 @@ export function feeds(context: ExerciseContext): Exercise {
     yield* client.command(commandOf(client), { expects: ["ABORTED", "ERR"] });
     if (exists || client.rng.chance(0.5)) return;
     // A cluster of feature level 1 does not know the command.
-    const created = yield* client.command(["FEED.CREATE", "copied", "PREFIX", "fed:", "NOTTL"], { expects: ["ERR"] });
+    const created = yield* client.command(CREATE, { expects: ["ABORTED", "ERR"] });
     exists ||= created.kind === "reply" && errorCode(created.reply) === undefined;
   }
 
@@ -84,6 +97,7 @@ export function feeds(context: ExerciseContext): Exercise {
     if (!exists) return;
     const entries = entriesIn(query("XRANGE", STREAM, "-", "+"));
     counts["entries of a feed"] = entries.length;
+    counts["keys that a feed has deferred"] = entries.filter(({ words }) => words[0] === "DEFER").length;
     const gap = entries.find(({ id }, at) => !id.endsWith(`-${at + 1}`));
     if (gap !== undefined) fail(`the feed has a gap before ${gap.id}`);
     const changed = seen.find((entry, at) => JSON.stringify(entry) !== JSON.stringify(entries[at]));
@@ -110,11 +124,12 @@ function copyOf(entries: readonly Entry[], fail: ExerciseEnd["fail"]): (words: W
     const group = { author: 0, timestamp: 1, payload: [encodeCommand({ ...plain, words: wordsOf(words) })] };
     return machine.apply({ index: machine.index + 1, time: 1, chainDigest: "" }, [group]).replies[0]![0]!;
   };
+  let isComplete = false;
   for (const { id, isLast, words } of entries) {
-    if (words[0] === "RESET" || words[0] === "READY") continue;
-    if (apply(words).kind === "error") fail(`the copy of the feed refuses the entry ${id}`);
-    const [left, right] = isLast ? listOf(apply(["MGET", LEFT, RIGHT])) : [];
-    if (left !== right) fail(`the copy of the feed shows half a transaction after ${id}`);
+    if (words[0] === "RESET" || words[0] === "DEFER" || words[0] === "READY") isComplete = words[0] === "READY";
+    else if (apply(words).kind === "error") fail(`the copy of the feed refuses the entry ${id}`);
+    const [left, right, large, small] = isLast && isComplete ? listOf(apply(["MGET", LEFT, RIGHT, LARGE, SMALL])) : [];
+    if (left !== right || large !== small) fail(`the copy of the feed shows half a transaction after ${id}`);
   }
   return apply;
 }
