@@ -50,7 +50,7 @@ export default defineConfig({
         extends: true,
         test: {
           name: "replicas",
-          include: ["{packages,services}/*/{src,test}/**/*.test.ts", "{bench,scripts}/**/*.test.ts"],
+          include: ["{packages,services}/*/{src,test}/**/*.test.ts", "{bench,examples,scripts}/**/*.test.ts"],
           exclude: [...exclude, ...PURE],
         },
       },

@@ -10,6 +10,7 @@ const HAS_MORE = /\batScale\("all"\)/;
 /** Slow files that only `npm run test:all` runs. */
 export const SLOW = [
   "bench/",
+  "examples/edge/",
   "packages/console/test/browser/audit.all.test.ts",
   "packages/console/test/browser/feeds.all.test.ts",
   "packages/console/test/browser/keys.all.test.ts",

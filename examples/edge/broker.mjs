@@ -1,4 +1,5 @@
 // An MQTT broker that stores each reading before it acknowledges it. Arguments: its port, and the Redis port of its replica.
+// MQTT 3.1.1 cannot refuse a message. So each error ends the connection, and the device repeats its readings at the next broker.
 import { createHash } from "node:crypto";
 import { createServer } from "node:net";
 import { Aedes } from "aedes";
@@ -6,26 +7,57 @@ import redisPersistence from "aedes-persistence-redis";
 import { Redis } from "ioredis";
 import redisEmitter from "mqemitter-redis";
 
+const PAYLOAD_BYTES_MAX = 1024 * 1024;
+const TIMEOUT_MS = 10_000;
+
 const [port, redisPort] = process.argv.slice(2).map(Number);
-// While the replica is down, commands wait. ioredis then sends the unanswered ones again.
-const options = { host: "127.0.0.1", port: redisPort, maxRetriesPerRequest: null };
-const connect = () => new Redis(options).on("error", () => {});
-const redis = connect();
+const report = (error) => console.error(`broker: ${error.message}`);
+// While the replica is down, the commands of Aedes wait.
+const connect = (options) =>
+  new Redis({ host: "127.0.0.1", port: redisPort, maxRetriesPerRequest: null, ...options }).on("error", () => {});
+// Readings fail instead. If the broker sent them much later, their ids would have expired.
+const redis = connect({ enableOfflineQueue: false, maxRetriesPerRequest: 0, commandTimeout: TIMEOUT_MS });
 const mq = redisEmitter({ subConn: connect(), pubConn: connect() });
-// Without a listener, a broken connection would end the process.
+// Without listeners, these errors would end the process. Aedes leaves some errors of its persistence unhandled.
 mq.state.on("error", () => {});
+process.on("unhandledRejection", report);
+
+/** The last write of each connection. A reading waits for it and fails with it, so no reading overtakes a failed one. */
+const lastWrites = new WeakMap();
+
+function store(device, { payload, topic }) {
+  // A reading contains its time or number, so only a repetition has the same id.
+  const id = createHash("sha256")
+    .update(JSON.stringify([device, topic]))
+    .update(payload)
+    .digest("base64");
+  return redis.call("ONCE", id, "XADD", "readings", "*", "topic", topic, "value", payload);
+}
 
 const broker = await Aedes.createBroker({
   persistence: redisPersistence({ conn: connect() }),
   mq,
-  // Aedes acknowledges QoS 1 before its persistence has the message, but after this hook. An error ends the connection of the
-  // device, which then publishes the reading again.
-  authorizePublish(_client, { payload, topic }, done) {
+  // A read needs a quorum, so a broker that cannot store readings accepts no device.
+  preConnect: (_client, _packet, done) => redis.exists("readings").then(() => done(null, true), done),
+  // Aedes acknowledges QoS 1 before its persistence has the message, but after this hook.
+  authorizePublish(client, packet, done) {
+    const { payload, topic } = packet;
+    // This hook replaces the default one, which has the same check. The brokers control each other through these topics.
+    if (topic.startsWith("$SYS/")) return done(new Error("topics below $SYS are reserved"));
+    if (payload.length > PAYLOAD_BYTES_MAX) return done(new Error(`a message exceeds ${PAYLOAD_BYTES_MAX} bytes`));
     if (!topic.startsWith("readings/")) return done(null);
-    // A reading contains its number, so only a repetition has the same id.
-    const id = createHash("sha256").update(`${topic}\0`).update(payload).digest("base64");
-    redis.call("ONCE", id, "XADD", "readings", "*", "topic", topic, "value", payload).then(() => done(null), done);
+    // A will from a dead broker has no connection.
+    const sender = client ?? packet;
+    const write = Promise.resolve(lastWrites.get(sender)).then(() => store(client?.id ?? packet.clientId, packet));
+    lastWrites.set(sender, write);
+    write.then(() => done(null), done);
   },
 });
-broker.on("error", (error) => console.error(`broker: ${error.message}`));
-createServer(broker.handle).listen(port, "127.0.0.1", () => process.send("ready"));
+broker.on("error", report).on("connectionError", (_client, error) => report(error));
+broker.on("clientError", ({ id }, { message }) => console.error(`broker: ${id}: ${message}`));
+// Without its replica, the broker has no messages for its subscribers.
+redis.on("close", () => {
+  for (const { conn } of Object.values(broker.clients)) conn.destroy();
+});
+if (redis.status !== "ready") await new Promise((resolve) => redis.once("ready", resolve));
+createServer(broker.handle).listen(port, "127.0.0.1", () => process.send?.("ready"));
