@@ -1,7 +1,6 @@
 // Runs retries.py and retries.go against three replica processes, and kills one replica after the other.
 
 import assert from "node:assert/strict";
-import { spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
@@ -24,15 +23,22 @@ const LANGUAGES = [
   { name: "Go", needs: "Go", install: ["go", "build", "-o", built, "."], command: [join(built, "retries")] },
 ];
 
-const installed = LANGUAGES.filter(({ install: [program, ...args], name, needs }) => {
-  const { error, status, stderr } = spawnSync(program!, args, { cwd, encoding: "utf8" });
-  if (status === 0) return true;
-  console.error(`${name} is skipped. It needs ${needs}, and downloads its Redis client.\n${error?.message ?? stderr}`);
+async function isInstalled({ install, name, needs }: (typeof LANGUAGES)[number]): Promise<boolean> {
+  const installer = startProcess(install, {
+    cwd,
+    env: { ...process.env, TMPDIR: built },
+    stdio: ["ignore", "ignore", "inherit"],
+  });
+  const [code] = await once(installer, "exit").catch(() => []);
+  if (code === 0) return true;
+  console.error(`${name} is skipped. It needs ${needs}, and downloads its Redis client.`);
   process.exitCode = 1;
   return false;
-});
+}
 
 await runExample(async () => {
+  const installed = [];
+  for (const language of LANGUAGES) if (await isInstalled(language)) installed.push(language);
   const cluster = await startProcessCluster({ replicas: 3 });
   const addresses = cluster.serving.map((index) => `127.0.0.1:${cluster.redisPort(index)}`);
   for (const { command, name } of installed) {

@@ -1,6 +1,5 @@
 // Starts the programs of an example, and ends them with it.
 import { type ChildProcess, spawn } from "node:child_process";
-import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { atEnd, endProcess, endScope } from "@quorate/test-kit";
@@ -11,6 +10,8 @@ const QUORATE = await bundleCommand(fileURLToPath(new URL("../..", import.meta.u
 /** A cluster removes its files at SIGTERM, so the process does not get SIGKILL at once. */
 export function adopt(child: ChildProcess): ChildProcess {
   atEnd(() => endProcess(child));
+  // The example goes on during the clean-ups, and may start more programs.
+  process.once("exit", () => child.kill());
   return child;
 }
 
@@ -32,11 +33,19 @@ export async function lineOf(child: ChildProcess, pattern = /./): Promise<string
 
 /** Runs an example. Its programs end with it, also after an error or a signal. */
 export async function runExample(main: () => Promise<void>): Promise<never> {
-  const signals = ["SIGINT", "SIGTERM", "SIGHUP"].map((signal) => once(process, signal));
-  await Promise.race([main(), ...signals]).catch((error: unknown) => {
+  // The listeners stay: a signal often arrives twice, and the programs that end now cause further errors.
+  const error = await new Promise<unknown>((end) => {
+    for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => end(`stopped by ${signal}`));
+    process.on("uncaughtException", end);
+    main().then(end, end);
+  });
+  if (error !== undefined) {
     console.error(error);
     process.exitCode = 1;
+  }
+  await endScope().catch((failure: unknown) => {
+    console.error(failure);
+    process.exitCode = 1;
   });
-  await endScope();
   process.exit();
 }
