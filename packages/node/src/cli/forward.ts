@@ -97,7 +97,7 @@ const lagSeconds = ({ oldestAt }: ForwardCounts): number =>
 function progress(counts: ForwardCounts): string {
   const lag =
     counts.behind === 0 ? "caught up" : `${counts.behind} entries and ${lagSeconds(counts).toFixed(1)} s behind`;
-  return `forwarded ${counts.entries} entries (${(counts.bytes / 2 ** 20).toFixed(1)} MiB), ${lag}`;
+  return `forwarded ${counts.entries} entries (${(counts.bytes / 2 ** 20).toFixed(1)} MiB), ${counts.isConnected ? lag : "not connected"}`;
 }
 
 function measure({ counterOf, gauge }: Instruments, counts: ForwardCounts): void {

@@ -50,6 +50,16 @@ it.each(redisVersion() === undefined ? ["a cluster"] : ["a cluster", "Redis"])(
   60_000,
 );
 
+it("a connector that is stopped while a server is unreachable does not report that it has caught up", async () => {
+  const connector = start(["forward", "redis://[::1]:1/stream/s", "redis://127.0.0.1:1/stream/t"]);
+  await waitUntil(() => connector.output.stderr.includes("cannot connect to [::1]:1"));
+  connector.signal("SIGTERM");
+  expect([await connector.code, connector.output.stdout]).toEqual([
+    0,
+    "forwarded 0 entries (0.0 MiB), not connected\n",
+  ]);
+});
+
 /** Two clusters. The feed `f` of the first has the prefix `a:`. */
 async function startPair(options = "") {
   const ports = [await startOne(), await startOne()];
@@ -82,7 +92,7 @@ it("a connector splits a transaction that exceeds the target's limits, passes a 
   expect(metrics).toMatchObject({ forward_gaps_total: 1, forward_connected: 1, forward_lag_entries: 0 });
   expect(metrics["forward_splits_total"]).toBeGreaterThan(0);
   expect((await fetch(`http://${address}/`)).status).toBe(404);
-  expect((await run(...argv, ...options, address)).stderr).toContain("cannot serve metrics");
+  expect((await run(...argv, ...options, address)).stderr).toContain("give another address to --metrics");
   connector.signal("SIGTERM");
   expect(await connector.code).toBe(0);
   expect(connector.output.stderr).toMatch(/gap: entries 3 to 3 .*a transaction is too large for the target/s);

@@ -117,8 +117,8 @@ class Connector {
       } catch (error) {
         if (!(error instanceof Interrupted)) throw error;
         failure = error;
-      } finally {
         this.#counts.isConnected = false;
+      } finally {
         await Promise.all([this.#source.close(), this.#target.close()]);
       }
       if (failure !== undefined) await this.#pauseAfter(failure);

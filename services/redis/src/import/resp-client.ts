@@ -3,6 +3,7 @@
 import { connect, isIP, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { type ByteString, bytesOf, utf8 } from "@quorate/machine";
+import { printAddress } from "@quorate/server";
 
 export class RespError extends Error {
   override readonly name: string = "RespError";
@@ -51,7 +52,7 @@ export class RespClient {
   }
 
   static async connect({ host, port, tls, user, password }: RespAddress): Promise<RespClient> {
-    const name = `${host}:${port}`;
+    const name = printAddress({ host, port });
     const socket = tls ? connectTls({ host, port, servername: isIP(host) === 0 ? host : "" }) : connect({ host, port });
     const ready = new Promise<void>((resolve, reject) => {
       socket.once(tls ? "secureConnect" : "connect", resolve);
