@@ -1,5 +1,7 @@
 // `quorate backup`: copies the state of a running cluster, or of a stopped replica, into a file.
 import { createWriteStream, existsSync, statSync } from "node:fs";
+import { access, constants } from "node:fs/promises";
+import { dirname } from "node:path";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import type { Command } from "@commander-js/extra-typings";
@@ -67,6 +69,9 @@ Examples:
       }
       if (other !== undefined) throw new UsageError(`backup takes one file, not also ${JSON.stringify(other)}`);
       if (existsSync(file)) throw new UsageError(`${file} exists; name another file`);
+      await access(dirname(file), constants.W_OK).catch(({ code }: NodeJS.ErrnoException) => {
+        throw new UsageError(`cannot write to the folder ${dirname(file)} (${code}); create it, or name another one`);
+      });
       const description = await viaDraft(file, async (draft) => {
         if (options.config === undefined) {
           const bytes = await new Remote(options, context.env).download("/v1/backup");

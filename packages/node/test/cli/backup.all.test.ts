@@ -22,6 +22,7 @@ it("a new cluster starts with the content of a backup, also of one made from the
   const made = await quorate("backup", file, "--url", before.httpUrl(1));
   expect(made.stdout).toContain("commit");
   await expect(quorate("backup", file, "--url", before.httpUrl(1))).rejects.toThrow("exists");
+  await expect(quorate("backup", join(`${file}s`, "a"), "--url", before.httpUrl(1))).rejects.toThrow("create it");
   expect((await quorate("backup", "verify", file)).stdout).toContain(file);
 
   // Two disks are lost; the third is copied.
