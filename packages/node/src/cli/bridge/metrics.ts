@@ -12,7 +12,11 @@ export function measure({ counterOf, gauge }: Instruments, directions: readonly 
       for (const [result, count] of Object.entries(progress.attempts)) set(count, { ...labelsOf(progress), result });
   };
   const pending = each(({ delivered, sent }) => Math.max(0, sent - delivered));
-  const trust = each(({ expiresAt }) => expiresAt - Math.floor(Date.now() / 1000));
+  const trust = (set: SetValue) => {
+    // The time is 0 until the first round has read it.
+    for (const progress of directions.filter(({ expiresAt }) => expiresAt > 0))
+      set(progress.expiresAt - Math.floor(Date.now() / 1000), labelsOf(progress));
+  };
   const failed = each(({ failedRounds }) => failedRounds);
   const labels = ["from", "to"];
   gauge("relay_pending_messages", "Messages that no relayer has delivered.", pending, labels);
