@@ -53,11 +53,15 @@ const broker = await Aedes.createBroker({
     write.then(() => done(null), done);
   },
 });
-broker.on("error", report).on("connectionError", (_client, error) => report(error));
-broker.on("clientError", ({ id }, { message }) => console.error(`broker: ${id}: ${message}`));
-// Without its replica, the broker has no messages for its subscribers.
-redis.on("close", () => {
-  for (const { conn } of Object.values(broker.clients)) conn.destroy();
-});
+const reportDevice = ({ id }, { message }) => {
+  if (redis.status === "ready") console.error(`broker: ${id ?? "a new device"}: ${message}`);
+};
+broker.on("error", report).on("clientError", reportDevice).on("connectionError", reportDevice);
 if (redis.status !== "ready") await new Promise((resolve) => redis.once("ready", resolve));
+// Without its replica, the broker has no messages for its subscribers.
+redis.once("close", function disconnectDevices() {
+  console.error(`broker: the replica at port ${redisPort} is down; devices must use another broker`);
+  for (const { conn } of Object.values(broker.clients)) conn.destroy();
+  redis.once("ready", () => redis.once("close", disconnectDevices));
+});
 createServer(broker.handle).listen(port, "127.0.0.1", () => process.send?.("ready"));
