@@ -100,10 +100,11 @@ describe("a client certificate", () => {
     expect((await run("call", ...remote, "--cert", pair, "DBSIZE")).code).toBe(0);
     expect((await run("vote", "list", ...remote, "--cert", pair)).code).toBe(0);
 
+    const closed = once(socket, "close");
     await admin("USER.SET", "ann", "OFF");
     expect(await reads(ann)).toEqual(REFUSED);
     expect(await connection.ask("DBSIZE")).toMatch(/^-NOAUTH/);
-    expect(await send()).toContain("NOAUTH");
+    expect((await closed)[0]).toBe(1008);
     await admin("USER.DROP", "ann");
     expect(await reads(ann)).toEqual(REFUSED);
     const refusal = await run("call", ...remote, "--cert", pair, "DBSIZE");

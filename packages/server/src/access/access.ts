@@ -8,7 +8,7 @@
 //
 // Guarantees:
 // - Neither an answer nor its duration shows whether a user exists.
-// - Plain secrets stay in memory only while they are checked.
+// - This module holds a plain secret only while it checks it. A WebSocket holds its own secret, to sign in again.
 // - Nothing is allowed while the replica does not know its users.
 import { createHmac, randomBytes } from "node:crypto";
 import { availableParallelism } from "node:os";
