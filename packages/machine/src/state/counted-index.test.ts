@@ -7,7 +7,7 @@ import { byteString } from "../bytes/byte-string.ts";
 import { Batch } from "../store/batch.ts";
 import { MemoryStore } from "../store/memory-store.ts";
 import { CountedIndex, type NodeStore, nodeKey } from "./counted-index.ts";
-import { ENTRIES_MAX, packInner, packLeaf } from "./tree-node.ts";
+import { ENTRIES_MAX, packEntry, packInner, packLeaf } from "./tree-node.ts";
 
 const PREFIX = "n/";
 
@@ -18,6 +18,7 @@ function nodesOver(batch: Batch): NodeStore {
     delete: (key) => batch.delete(key),
     visit: () => undefined,
     sort: () => undefined,
+    isLimited: () => true,
     // Deletes immediately instead of using the garbage list.
     drop: (prefix, node, height) => {
       for (const key of checkTree(batch, prefix, { root: node, height }).records) batch.delete(key);
@@ -239,6 +240,7 @@ describe("a counted index ordered by position", () => {
         }
         check(tree, batch);
         expect(tree.slice(0, tree.size).map(([, value]) => value)).toEqual(model);
+        expect(tree.bytes).toBe(model.reduce((sum, value) => sum + packEntry("", value).length, 0));
         expect([...tree.walk(tree.size - 1, true)].map(([, value]) => value)).toEqual(model.toReversed());
         for (const value of new Set(model.slice(0, 20))) {
           const ranks = [...model.keys()].filter((rank) => model[rank] === value);

@@ -93,6 +93,8 @@ export interface NodeStore {
   sort(): void;
   /** Deletes a node of that height and all nodes below it, now or later. */
   drop(prefix: ByteString, node: number, height: number): void;
+  /** Whether a limit counts the size of the tree. Otherwise an estimate of the size suffices. */
+  isLimited(): boolean;
 }
 
 export type TreeEntry = readonly [key: ByteString, value: ByteString];
@@ -385,6 +387,7 @@ export class CountedIndex {
     this.edits?.push({ kind: "remove", rank, size: this.#size, count });
     this.#lastSearch = undefined;
     const entryBytes = this.#bytes / this.#size;
+    const exactBytes = this.#nodes.isLimited() ? this.#bytesWithout(rank, rank + count) : undefined;
     const left = this.#cut(
       { id: this.#root, count: this.#size, low: "" },
       this.#height,
@@ -393,7 +396,29 @@ export class CountedIndex {
       entryBytes,
     );
     this.#size -= count;
+    this.#bytes = exactBytes ?? this.#bytes;
     this.#setRoot(left === undefined ? [] : [left]);
+  }
+
+  /** Reads the range or the rest, whichever has fewer entries. With an estimate, removing many small entries would hide large ones. */
+  #bytesWithout(from: number, to: number): number {
+    const of = (start: number, end: number): number => this.#bytesIn(this.#root, this.#size, this.#height, start, end);
+    return 2 * (to - from) <= this.#size ? this.#bytes - of(from, to) : of(0, from) + of(to, this.#size);
+  }
+
+  /** The size of the entries from `from` to `to`, relative to the first entry of a node with `count` entries. */
+  #bytesIn(id: number, count: number, height: number, from: number, to: number): number {
+    const [start, end] = [Math.max(from, 0), Math.min(to, count)];
+    if (start >= end) return 0;
+    const record = this.#read(id);
+    if (height === 0) return spotInLeaf(record, end).offset - spotInLeaf(record, start).offset;
+    const { counts, ids } = unpackInner(withAllCounts(record, count));
+    let [before, bytes] = [0, 0];
+    for (const [slot, below] of counts.entries()) {
+      bytes += this.#bytesIn(ids[slot]!, below, height - 1, start - before, end - before);
+      before += below;
+    }
+    return bytes;
   }
 
   /** Removes the first entry as long as the rest is too large. It reads these entries, so `bytes` stays exact. */

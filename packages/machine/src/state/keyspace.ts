@@ -127,6 +127,7 @@ export class Keyspace {
     visit: (keyBytes = 0) => this.#budget.step(VISIT_STEPS + Math.floor(keyBytes / KEY_BYTES_PER_STEP)),
     sort: () => this.#budget.step(SORT_STEPS),
     drop: (prefix, node, height) => this.#garbage.add({ kind: "subtree", prefix, node, height }),
+    isLimited: () => isTenant(this.#meta.database) || (this.#meta.dataBytesMax > 0 && this.#levels.sealed.level >= 2),
   };
   /** The wall clock of a query; undefined while commits are applied. */
   wall: Millis | undefined;
