@@ -100,6 +100,8 @@ interface ProjectionParts {
 const DEFINITIONS = "dd";
 /** To pack and unpack the state of a journal. The table of all projections is copied too. */
 const KEEP_STEPS = 40;
+/** For each journal at a flush. The command pays them: a flush takes so few steps that a script could repeat it for a minute. */
+const DETACH_STEPS = 4;
 const NOTE_STEPS = 12;
 const NOTE_WORD_BYTES = 2;
 const NONE: readonly Projection[] = [];
@@ -282,7 +284,10 @@ export class Projections {
   /** Call it before the current database gets another keyspace, and `attachJournals` afterwards. The outputs must be gone by then. */
   detachJournals(): readonly Projection[] {
     const journals = this.all.filter(isJournal);
-    if (journals.length > 0) this.#replace(this.all.filter((each) => !isJournal(each)));
+    if (journals.length === 0) return journals;
+    const { budget, meta } = this.#state;
+    budget.step(DETACH_STEPS * journals.length + (meta.projections.size >>> 1));
+    this.#replace(this.all.filter((each) => !isJournal(each)));
     return journals.map((each) => (each.output?.bytes ? { ...each, output: { ...each.output, bytes: 0 } } : each));
   }
 

@@ -302,3 +302,12 @@ it("eviction leaves the stream of a feed that trims, because its entries are no 
   for (const at of numbers(200)) for (const line of ["INCR a", `SET b${at} ${"x".repeat(9000)}`]) driver.cli(line);
   expect(driver.info("f", "length")).toBe(driver.info("f", "entries"));
 });
+
+it("a script cannot repeat a flush as often with 16 feeds as without", () => {
+  const outcomeWith = (feeds: number): string => {
+    const driver = new FeedDriver({ config: { stepsPerCommand: 20_000 } });
+    addFeeds(driver, feeds);
+    return driver.run("EVAL", "for _ = 1, 300 do redis.call('FLUSHDB') end", "0").kind;
+  };
+  expect([0, 16].map(outcomeWith)).toEqual(["null", "error"]);
+});
