@@ -1,6 +1,16 @@
 // `npm run site` builds the documentation as a static website with search in dist/site, with the tour and the playground of the
 // console. `--base /PATH/` is for a site below the root of its host, and `--serve` shows the result.
-import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { basename, dirname, extname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
@@ -25,7 +35,7 @@ rmSync(stage, { recursive: true, force: true });
 stagePage("README.md");
 const lessons = join(stage, "public/learn");
 cpSync(await buildConsole(root), join(lessons, "console"), { recursive: true });
-cpSync(join(lessons, "console/index.html"), join(lessons, "index.html"));
+renameSync(join(lessons, "console/index.html"), join(lessons, "index.html"));
 const settings = JSON.stringify({ base: values.base, outDir: values.out });
 write(
   ".vitepress/config.mjs",
