@@ -108,7 +108,7 @@ it("a read ends with STOPPED at an entry that a client has added, and explain re
   await expect.poll(explain).not.toContain("feed-stopped");
 });
 
-it("a user who may only read gets the mark STOP when the owner is dropped, and then STOPPED", async () => {
+it("a read-only user reads the mark STOP and then gets STOPPED when the owner of the feed is dropped", async () => {
   const own = await startCluster({ replicas: 1, http: {} });
   const tokenOf = (name: string): string => name.padEnd(32, "-");
   const as = (name: string) => {

@@ -1,4 +1,4 @@
-// The frame of the verbs that copy between clusters: `forward` and `relay`. They keep no state, so a kill loses nothing.
+// Handles signals, progress and metrics for `quorate forward` and `quorate relay`. Both verbs keep no state, so a kill loses nothing.
 import { once } from "node:events";
 import { createServer, type Server } from "node:http";
 import { type Instruments, parseAddress } from "@quorate/server";

@@ -296,7 +296,7 @@ it("a feed gets its share of the room that an older feed has filled", () => {
   expect(Number(driver.info("old", "bytes")) + Number(driver.info("f0", "bytes"))).toBeLessThanOrEqual(100_000);
 });
 
-it("eviction leaves the stream of a feed that trims, because its entries are no data", () => {
+it("eviction leaves the stream of a feed that trims, because its entries do not count for maxmemory", () => {
   const driver = new FeedDriver();
   for (const line of ["EVICTION.SET 100000 allkeys-random", "FEED.CREATE f PREFIX a"]) driver.cli(line);
   for (const at of numbers(200)) for (const line of ["INCR a", `SET b${at} ${"x".repeat(9000)}`]) driver.cli(line);
