@@ -1,9 +1,9 @@
 // The audit log, newest entries first. The URL has the trail, the text to find, and the entry at which the page begins.
 import type { AuditEntry, Trail } from "@quorate/client/audit";
 import { run } from "../cluster/api.ts";
+import { useRefreshed } from "../cluster/refreshed.ts";
 import { t } from "../preferences.ts";
 import { linkTo, query } from "../route.ts";
-import { useRefreshed } from "../votes/refreshed.ts";
 
 const PAGE = 100;
 /** Each request looks at 1,000 entries. A search goes on with the next page after so many. */

@@ -3,6 +3,7 @@ import { useSignal } from "@preact/signals";
 import type { JsonWord } from "@quorate/client/api";
 import { type FeedInfo, type FeedOptions, feedsOf } from "@quorate/client/feeds";
 import { useEffect } from "preact/hooks";
+import { useRefreshed } from "../cluster/refreshed.ts";
 import { Databases } from "../data/data-browser.tsx";
 import { database, disconnect, run } from "../data/database.ts";
 import { idOf } from "../data/keys.ts";
@@ -10,7 +11,6 @@ import type { Attempt } from "../data/value.tsx";
 import { bytes, count, percent, timeOfDay } from "../format.ts";
 import { t } from "../preferences.ts";
 import { linkTo, query, replaceQuery } from "../route.ts";
-import { useRefreshed } from "../votes/refreshed.ts";
 
 const NEWEST = 10;
 const SHOWN_LENGTH_MAX = 300;

@@ -1,10 +1,10 @@
 // Searches an index. The URL has the index, the query, and the place at which the page begins.
 import { type Hit, type IndexInfo, type SearchResult, searchOf } from "@quorate/client/search";
 import { run } from "../cluster/api.ts";
+import { useRefreshed } from "../cluster/refreshed.ts";
 import { bytes } from "../format.ts";
 import { t } from "../preferences.ts";
 import { linkTo, query } from "../route.ts";
-import { useRefreshed } from "../votes/refreshed.ts";
 
 const PAGE = 20;
 const PASSAGE_WORDS = 40;

@@ -5,8 +5,8 @@ import { useSignal } from "@preact/signals";
 import type { JsonWord, VoteWith } from "@quorate/client/api";
 import type { ComponentChildren } from "preact";
 import { request, run } from "../cluster/api.ts";
+import { useRefreshed } from "../cluster/refreshed.ts";
 import { t } from "../preferences.ts";
-import { useRefreshed } from "./refreshed.ts";
 
 type Vote = VoteWith<JsonWord>;
 

@@ -1,11 +1,11 @@
 // Open votes with their progress, and the votes that have ended. The URL names the vote whose details are shown.
 import type { VoteState, VoteSummary } from "@quorate/client/api";
 import { request } from "../cluster/api.ts";
+import { useRefreshed } from "../cluster/refreshed.ts";
 import { duration } from "../format.ts";
 import { t } from "../preferences.ts";
 import { linkTo, query } from "../route.ts";
 import { Details } from "./details.tsx";
-import { useRefreshed } from "./refreshed.ts";
 
 /** The votes in one answer. */
 const PAGE = 100;
