@@ -6,7 +6,13 @@ export {
   scheduleBackups,
   scheduledName,
 } from "./backup/backup-schedule.ts";
-export { backupKeyId, checkEncryptedBackup, encryptDownload, reencryptBackup } from "./backup/encrypted-backup.ts";
+export {
+  backupKeyId,
+  checkEncryptedBackup,
+  encryptDownload,
+  onlyEncrypted,
+  reencryptBackup,
+} from "./backup/encrypted-backup.ts";
 export { readS3Credentials } from "./backup/s3/credentials.ts";
 export {
   isS3Endpoint,

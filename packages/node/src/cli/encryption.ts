@@ -29,7 +29,8 @@ key encrypts, and the others only decrypt. See docs/encryption.md.
 
 Examples:
   quorate encryption key data.key
-  quorate encryption backups --encryption-file data.key monday.backup`,
+  quorate encryption backups --encryption-file data.key monday.backup
+  quorate encryption backups --plain --encryption-file data.key sunday.backup`,
     );
   encryption
     .command("key")
@@ -43,14 +44,19 @@ Examples:
       context.stdout(`${file}: key ${parseEncryptionKeys(key)[0].id}\n`);
     });
   withKeyOptions(
-    encryption.command("backups").description("encrypt backups with the first key, in place").argument("<file...>"),
+    encryption
+      .command("backups")
+      .description("encrypt backups with the first key, in place")
+      .argument("<file...>")
+      .option("--plain", "also accept backups without encryption; give only files that you trust"),
   ).action(async (paths, options) => {
     const keys = await keysOf(options, context);
     if (keys === undefined)
       throw new UsageError("give --encryption-file, --encryption-variable or --encryption-command");
+    const trust = { acceptsPlain: options.plain };
     for (const path of paths) {
-      await checkBackup(path, keys);
-      const isChanged = await reencryptBackup(path, keys);
+      await checkBackup(path, keys, trust);
+      const isChanged = await reencryptBackup(path, keys, trust);
       context.stdout(`${path}: key ${keys[0].id}${isChanged ? "" : ", as before"}\n`);
     }
   });

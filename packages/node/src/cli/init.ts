@@ -81,6 +81,7 @@ The new cluster has the keys, users, locks, sessions, ledger and feature level o
 members. Its folder of each member also contains the backup, which the member reads at its first start.
 With --secure, the new administrator replaces a user of the same name in the backup.
 An encrypted backup needs its key. Each member then gets that option as a setting, and encrypts its data.
+With a key, a backup without encryption is refused; see quorate encryption backups --help.
 See quorate init --help for the options and the files.
 
 Example:

@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { backupBytes, backupKeyId, checkBackup, scheduledName } from "@quorate/replica";
 import { atEnd, waitUntil } from "@quorate/test-kit";
@@ -151,6 +151,29 @@ describe("join.restore", () => {
   });
 });
 
+it("with a key, each command refuses a plain backup until the operator has encrypted it on purpose", async () => {
+  const [old, cluster] = [await formed("a"), await createFounders({ founders: "a", inProcess: true })];
+  const [backup, key] = [old.path("backup"), ["--encryption-file", old.path("data.key")]];
+  await old.ask("a", "backup", backup);
+  await old.end("a");
+  await run("encryption", "key", key[1]!);
+  const refusal = `${backup} is not an encrypted backup`;
+  const commands = [
+    ["backup", "verify", backup],
+    ["restore", backup, "--members", "a=127.0.0.1:9001", "--dir", old.path("restored")],
+    ["encryption", "backups", backup],
+  ];
+  for (const words of commands)
+    expect(await run(...words, ...key)).toMatchObject({
+      code: EXIT.corruption,
+      stderr: expect.stringContaining(refusal),
+    });
+  expect(await outcomeOf(cluster, "a", ...key, "--join-restore", backup)).toBe(EXIT.corruption);
+  expect(cluster.logOf("a")).toContain(refusal);
+  await run("encryption", "backups", "--plain", backup, ...key);
+  for (const words of commands) expect(await run(...words, ...key)).toMatchObject({ code: 0 });
+});
+
 it("founders with encryption restore a backup, replace a volume and add a member without writing plain text", async () => {
   const [old, cluster] = [await formed("a"), await createFounders({ inProcess: true })];
   await old.ask("a", "call", "SET", "k", "swordfish");
@@ -159,8 +182,12 @@ it("founders with encryption restore a backup, replace a volume and add a member
   mkdirSync(cluster.path("keys"));
   // Each replica has a key of its own.
   for (const name of "abcd") await run("encryption", "key", cluster.path("keys", name));
-  const startOne = (name: string) =>
-    cluster.start(name, "--encryption-file", cluster.path("keys", name), "--join-restore", old.path("backup"));
+  const keyOf = (name: string) => ["--encryption-file", cluster.path("keys", name)];
+  for (const name of "abcd") {
+    copyFileSync(old.path("backup"), old.path(`${name}.backup`));
+    await run("encryption", "backups", "--plain", ...keyOf(name), old.path(`${name}.backup`));
+  }
+  const startOne = (name: string) => cluster.start(name, ...keyOf(name), "--join-restore", old.path(`${name}.backup`));
   for (const name of "abc") startOne(name);
   for (const name of "abc") {
     const copy = cluster.path(name, "initial-state");

@@ -6,7 +6,7 @@ import type { CommitIndex, Genesis, Level, MachineSnapshot } from "@quorate/core
 import type { OpenBackup } from "@quorate/server";
 import type { EncryptionKeys } from "../encryption/encryption-key.ts";
 import { ByteReader } from "./byte-reader.ts";
-import { encryptBackup, plainChunks } from "./encrypted-backup.ts";
+import { type BackupTrust, encryptBackup, plainChunks } from "./encrypted-backup.ts";
 import { checkHash, corrupt, frameOf, HEAD_BYTES_MAX, LENGTH_BYTES, parseHead, takeFrame } from "./framing.ts";
 
 const FORMAT = "quorate-backup-4";
@@ -54,9 +54,9 @@ export interface Backup {
   readonly bytes: number;
 }
 
-/** Reads a whole backup and checks it. Throws a `StorageError` if it is incomplete, corrupt or empty, or if its key is missing. */
-export async function checkBackup(path: string, keys?: EncryptionKeys): Promise<Backup> {
-  const reader = new ByteReader(plainChunks(path, keys));
+/** Reads a whole backup and checks it. Throws a `StorageError` if it is incomplete, corrupt or empty, or does not fit the keys. */
+export async function checkBackup(path: string, keys?: EncryptionKeys, trust?: BackupTrust): Promise<Backup> {
+  const reader = new ByteReader(plainChunks(path, keys, trust));
   try {
     const line = reader.takeLine(HEAD_BYTES_MAX);
     const { format, ...facts } = parseHead(line);
@@ -70,8 +70,8 @@ export async function checkBackup(path: string, keys?: EncryptionKeys): Promise<
 }
 
 /** The pieces of a backup that was checked. */
-export function* backupPieces(path: string, keys?: EncryptionKeys): Generator<Uint8Array> {
-  const reader = new ByteReader(plainChunks(path, keys));
+export function* backupPieces(path: string, keys?: EncryptionKeys, trust?: BackupTrust): Generator<Uint8Array> {
+  const reader = new ByteReader(plainChunks(path, keys, trust));
   try {
     reader.takeLine(HEAD_BYTES_MAX);
     for (let piece = takeFrame(reader, path); piece.length > 0; piece = takeFrame(reader, path)) yield piece;

@@ -7,6 +7,7 @@ import { createWriteStream } from "node:fs";
 import { pipeline } from "node:stream/promises";
 import { sodium } from "../crypto/sodium.ts";
 import { viaDraft } from "../disk/draft.ts";
+import { StorageError } from "../disk/log/storage-error.ts";
 import { type EncryptionKey, type EncryptionKeys, findKey } from "../encryption/encryption-key.ts";
 import { ByteReader, fileChunks } from "./byte-reader.ts";
 import { changed, checkHash, frameOf, HASH_BYTES, parseHead, takeFrame } from "./framing.ts";
@@ -54,24 +55,44 @@ export function* encryptBackup(bytes: Iterable<Uint8Array>, key: EncryptionKey):
   yield encryptor.end();
 }
 
-/** Encrypts a download, unless its replica has done that. */
+/** The first chunk contains the whole first line. */
+async function* withWholeHead(bytes: AsyncIterable<Uint8Array>): AsyncGenerator<{ chunk: Uint8Array; head?: Buffer }> {
+  let head: Buffer | undefined = Buffer.alloc(0);
+  for await (const chunk of bytes) {
+    if (head === undefined) yield { chunk };
+    else if ((head = Buffer.concat([head, chunk])).includes("\n") || head.length >= HEAD_BYTES_MAX) {
+      yield { chunk: head, head };
+      head = undefined;
+    }
+  }
+}
+
+/** Encrypts the download from a replica, unless the replica has done that. */
 export async function* encryptDownload(
   bytes: AsyncIterable<Uint8Array>,
   key: EncryptionKey,
 ): AsyncGenerator<Uint8Array> {
-  let start: Buffer | undefined = Buffer.alloc(0);
   let encryptor: Encryptor | undefined;
-  for await (let chunk of bytes) {
-    if (start !== undefined) {
-      chunk = start = Buffer.concat([start, chunk]);
-      if (!start.includes("\n") && start.length < HEAD_BYTES_MAX) continue;
-      if (keyIdIn(start) === undefined) yield (encryptor = new Encryptor(key)).start;
-      start = undefined;
-    }
+  for await (const { chunk, head } of withWholeHead(bytes)) {
+    if (head !== undefined && keyIdIn(head) === undefined) yield (encryptor = new Encryptor(key)).start;
     yield* encryptor?.push(chunk) ?? [chunk];
   }
   if (encryptor !== undefined) yield encryptor.end();
 }
+
+/** Throws before the first byte of a plain backup. `name` is for that error. */
+export async function* onlyEncrypted(bytes: AsyncIterable<Uint8Array>, name: string): AsyncGenerator<Uint8Array> {
+  for await (const { chunk, head } of withWholeHead(bytes)) {
+    if (head !== undefined && keyIdIn(head) === undefined) throw notEncrypted(name);
+    yield chunk;
+  }
+}
+
+const notEncrypted = (name: string): StorageError =>
+  new StorageError(
+    "corruption",
+    `${name} is not an encrypted backup, so the key cannot show that it is yours. If you trust the file, encrypt it first: quorate encryption backups --plain --encryption-file KEY FILE`,
+  );
 
 function keyIdIn(start: Buffer): string | undefined {
   const { format, key } = parseHead(start.subarray(0, start.indexOf("\n") + 1));
@@ -90,10 +111,21 @@ export async function checkEncryptedBackup(path: string): Promise<void> {
   await checkHash(Buffer.alloc(0), reader, path).finally(() => reader.close());
 }
 
-/** The bytes of a backup, decrypted if they are encrypted. */
-export function plainChunks(path: string, keys: EncryptionKeys | undefined): Generator<Buffer, void> {
+export interface BackupTrust {
+  /** Set it only if the operator or a known hash vouches for the file. */
+  readonly acceptsPlain?: boolean | undefined;
+}
+
+/** The bytes of a backup without encryption. With keys, a plain file is refused: any writer of the folder can have made it. */
+export function plainChunks(
+  path: string,
+  keys: EncryptionKeys | undefined,
+  { acceptsPlain = false }: BackupTrust = {},
+): Generator<Buffer, void> {
   const id = backupKeyId(path);
-  return id === undefined ? fileChunks(path) : decrypted(path, findKey(keys, id, path));
+  if (id !== undefined) return decrypted(path, findKey(keys, id, path));
+  if (keys !== undefined && !acceptsPlain) throw notEncrypted(path);
+  return fileChunks(path);
 }
 
 function* decrypted(path: string, key: EncryptionKey): Generator<Buffer, void> {
@@ -125,9 +157,9 @@ function* decrypted(path: string, key: EncryptionKey): Generator<Buffer, void> {
 }
 
 /** Replaces a backup atomically by one that the first key encrypts. Returns false if it has that key already. */
-export async function reencryptBackup(path: string, keys: EncryptionKeys): Promise<boolean> {
+export async function reencryptBackup(path: string, keys: EncryptionKeys, trust?: BackupTrust): Promise<boolean> {
   if (backupKeyId(path) === keys[0].id) return false;
-  const bytes = encryptBackup(plainChunks(path, keys), keys[0]);
+  const bytes = encryptBackup(plainChunks(path, keys, trust), keys[0]);
   await viaDraft(path, (draft) => pipeline(bytes, createWriteStream(draft, { mode: 0o600, flush: true })));
   return true;
 }

@@ -54,7 +54,8 @@ export class ReplicaEncryption {
   async #encryptInitialState(keys: EncryptionKeys): Promise<void> {
     const path = this.#initialState;
     try {
-      if (path !== undefined && existsSync(path)) await reencryptBackup(path, keys);
+      // The cluster can have begun without encryption. The reader of this file compares its hash with the genesis.
+      if (path !== undefined && existsSync(path)) await reencryptBackup(path, keys, { acceptsPlain: true });
       this.#isInitialStateBehind = false;
     } catch (error) {
       this.#isInitialStateBehind = true;

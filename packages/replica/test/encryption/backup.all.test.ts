@@ -5,7 +5,7 @@ import { buffer } from "node:stream/consumers";
 import { temporaryDirectory } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 import { backupBytes, backupPieces, checkBackup } from "../../src/backup/backup-file.ts";
-import { encryptBackup, encryptDownload, reencryptBackup } from "../../src/backup/encrypted-backup.ts";
+import { encryptBackup, encryptDownload, onlyEncrypted, reencryptBackup } from "../../src/backup/encrypted-backup.ts";
 import { parseEncryptionKeys } from "../../src/encryption/encryption-key.ts";
 
 const [old, fresh] = ["a", "b"].map((digit) => parseEncryptionKeys(digit.repeat(64))[0]);
@@ -25,13 +25,28 @@ describe("an encrypted backup", () => {
     const pieces = [Buffer.from("secret"), Buffer.alloc(2_500_000, "secret")];
     const path = fileOf(plainOf(...pieces));
     const { facts, hash } = await checkBackup(path);
-    expect([await reencryptBackup(path, [old!]), await reencryptBackup(path, [old!])]).toEqual([true, false]);
+    expect([await reencryptBackup(path, [old!], { acceptsPlain: true }), await reencryptBackup(path, [old!])]).toEqual([
+      true,
+      false,
+    ]);
     await reencryptBackup(path, [fresh!, old!]);
     expect(readFileSync(path).includes("secret")).toBe(false);
     expect(await checkBackup(path, [fresh!])).toMatchObject({ facts, hash });
     expect([...backupPieces(path, [fresh!])].map((piece, at) => pieces[at]!.equals(piece))).toEqual([true, true]);
     for (const keys of [undefined, [old!] as const])
       await expect(checkBackup(path, keys)).rejects.toMatchObject({ code: "configuration" });
+  });
+
+  it("cannot be replaced by a plain one: each reader with a key refuses that", async () => {
+    const plain = plainOf(Buffer.from("forged"));
+    const path = fileOf(plain);
+    const readers = [
+      () => checkBackup(path, [old!]),
+      async () => [...backupPieces(path, [old!])],
+      () => reencryptBackup(path, [old!]),
+      () => onlyEncrypted(Readable.from(plain), path).next(),
+    ];
+    for (const read of readers) await expect(read()).rejects.toThrow(`${path} is not an encrypted backup`);
   });
 
   it("is refused when a frame is changed, missing, repeated or moved", async () => {

@@ -1,4 +1,4 @@
-// Brings the backup of `join.restore` to the volume. With encryption, the volume never has its plain text.
+// Brings the backup of `join.restore` to the volume. With encryption, a plain backup is refused before it reaches the volume.
 import { createReadStream, createWriteStream } from "node:fs";
 import { dirname, join } from "node:path";
 import { pipeline } from "node:stream/promises";
@@ -6,7 +6,7 @@ import {
   type Backup,
   checkBackup,
   type EncryptionKeys,
-  encryptDownload,
+  onlyEncrypted,
   printS3Url,
   S3Objects,
   StorageError,
@@ -44,7 +44,7 @@ export async function copyFirstBackup(
 async function copy(from: FirstBackup, to: string, keys: EncryptionKeys | undefined, signal: AbortSignal) {
   const bytes = from.kind === "file" ? createReadStream(from.path) : await download(from, signal);
   const file = createWriteStream(to, { mode: 0o600, flush: true });
-  await pipeline(keys === undefined ? bytes : encryptDownload(bytes, keys[0]), file, { signal });
+  await pipeline(keys === undefined ? bytes : onlyEncrypted(bytes, to), file, { signal });
   return await checkBackup(to, keys);
 }
 

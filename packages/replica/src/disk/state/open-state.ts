@@ -115,14 +115,16 @@ async function fillState(store: LmdbStore, digester: Digester, options: Instance
   const todo = "copy the file that quorate restore wrote beside genesis.json";
   if (path === undefined || !existsSync(path))
     throw new StorageError("configuration", `this cluster starts with a backup, which is missing: ${todo}`);
-  const { hash } = await checkBackup(path, encryptionKeys).catch((cause: unknown) => {
+  // The genesis has the hash of the file.
+  const trust = { acceptsPlain: true };
+  const { hash } = await checkBackup(path, encryptionKeys, trust).catch((cause: unknown) => {
     if (!(cause instanceof StorageError) || cause.code !== "configuration") throw cause;
     const other = "Without that key, overwrite the file with the backup from which the cluster began";
     throw new StorageError(cause.code, `${cause.message}. ${other}, or replace this member`, cause);
   });
   if (hash !== genesis.initialState)
     throw new StorageError("configuration", `${path} is not the backup that this cluster starts with: ${todo}`);
-  restoreAsNew(store, digester, backupPieces(path, encryptionKeys));
+  restoreAsNew(store, digester, backupPieces(path, encryptionKeys, trust));
   store.keepRestored();
 }
 
