@@ -30,7 +30,8 @@ const TABLE = {
   nameLength: "ERR the name of an index or alias must have 1 to {0} bytes",
   definitionSize: "ERR an index can have {0} fields, {1} bytes of prefixes, and {2} bytes of arguments",
   duplicateField: "ERR Duplicate field in schema at argument {0}: '{1}'",
-  prefixPermission: "NOPERM this user may not read all keys with the prefix '{0}' of the index",
+  prefixPermission:
+    "NOPERM an index needs a user that may read all keys with its prefix '{0}', and write them with {1}",
 
   unknownField: "ERR Unknown field '{1}' at offset {0} of the query; FT.INFO returns the fields",
   fieldType: "ERR the field '{1}' at offset {0} of the query has the type {2}, but the query needs {3}",

@@ -328,7 +328,28 @@ describe("permissions", () => {
   });
 
   it("DD needs the permission to delete each key", () => {
-    expect(users("resetkeys,%R~*,+@all").do("FT.DROPINDEX i DD")).toMatch(/^NOPERM/);
+    expect(users("resetkeys,~*,+@all,-del").do("FT.DROPINDEX i DD")).toMatch(/^NOPERM/);
+  });
+
+  it.each([
+    "USER.SET ada ALLOW search",
+    "USER.RULES ada resetkeys %R~* +@all -@admin",
+    "USER.RULES ada resetkeys %R~* ~other:* +@all -@admin",
+  ])("a user that may not write the keys cannot make their writes expensive, after %s", (line) => {
+    const driver = users("resetkeys,~*");
+    driver.user = "root";
+    expect(driver.do(line)).toBe("OK");
+    driver.user = "ada";
+    expect(driver.do("FT.SEARCH i word LIMIT 0 0")).toEqual([2]);
+    expect(driver.do("FT.CREATE j SCHEMA t TEXT")).toMatch(/^NOPERM .* HSET$/);
+    expect(driver.do("FT.CREATE j ON JSON SCHEMA $.t TEXT")).toMatch(/^NOPERM .* JSON.SET$/);
+    expect(driver.do("FT.ALTER i SCHEMA ADD t AS again TEXT")).toMatch(/^NOPERM/);
+  });
+
+  it("a writer of documents creates no index of hashes", () => {
+    const driver = users("resetkeys,~*,+@all,-hset");
+    expect(driver.do("FT.CREATE j SCHEMA t TEXT")).toMatch(/^NOPERM/);
+    expect(driver.do("FT.CREATE j ON JSON SCHEMA $.t TEXT")).toBe("OK");
   });
 
   it("a tenant has its own indexes, which count for its quota and end with it", () => {

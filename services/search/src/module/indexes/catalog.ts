@@ -44,13 +44,17 @@ export function readFilter(
   return keyTest(context, command, index, "prefix")("") ? undefined : keyTest(context, command, index, "read");
 }
 
-/** The counts of an index with a FILTER reveal its keys. So a user needs read permission for them to define or change the index. */
+/**
+ * A user must be a reader and a writer of the prefixes to define or change an index. The counts of an index with a FILTER reveal its
+ * keys, and each write pays for all indexes of its key.
+ */
 export function checkPrefixes(
   context: CommandContext,
   command: string,
-  { name, prefixes }: Pick<Projection, "name" | "prefixes">,
+  { name, prefixes, type }: Pick<Projection, "name" | "prefixes" | "type">,
 ): void {
-  const mayReadAll = keyTest(context, command, name, "prefix");
-  const denied = prefixes.find((prefix) => !mayReadAll(prefix));
-  if (denied !== undefined) throw errors.prefixPermission(excerpt(denied));
+  const writer = type === "hash" ? "HSET" : "JSON.SET";
+  const tests = [keyTest(context, command, name, "prefix"), keyTest(context, writer, name, "prefix-both")];
+  const denied = prefixes.find((prefix) => !tests.every((permits) => permits(prefix)));
+  if (denied !== undefined) throw errors.prefixPermission(excerpt(denied), writer);
 }

@@ -47,14 +47,12 @@ function create(context: CommandContext, args: Arguments): Reply {
   checkName(name);
   countParsing(context, args);
   const { flags, isJson, prefixes } = parseSchema(args);
-  checkPrefixes(context, "FT.CREATE", { name, prefixes });
+  const type = isJson ? DOCUMENT : "hash";
+  checkPrefixes(context, "FT.CREATE", { name, prefixes, type });
   if ((indexNamed(context, name) ?? indexWithAlias(context, name)) !== undefined) throw errors.indexExists();
   if (projectionsOf(context).length >= INDEXES_MAX) throw errors.tooManyIndexes(INDEXES_MAX);
   const { state } = context;
-  const index = new SearchIndex(
-    state,
-    state.projections.create({ module: MODULE.name, name, type: isJson ? DOCUMENT : "hash", prefixes }),
-  );
+  const index = new SearchIndex(state, state.projections.create({ module: MODULE.name, name, type, prefixes }));
   index.definition = args;
   if (!flags.includes("SKIPINITIALSCAN")) beginBuild(context, index);
   return OK;
