@@ -124,9 +124,8 @@ class Collector {
   }
 
   #addField(field: Field): Problem | undefined {
-    const matches = this.#source.matches(field).filter((value) => value !== null);
+    const matches = this.#source.values(field);
     if (matches.length === 0 && field.flags.has("INDEXMISSING")) this.#lists.set(LIST.missing(field), "");
-    for (const match of matches) this.#steps.step(Array.isArray(match) ? 1 + (match.length >>> 2) : 1);
     if (field.type === "VECTOR") return this.#addVectors(field, matches);
     const values = matches.flat().filter((value) => value !== null);
     if (field.type === "NUMERIC") return this.#addNumbers(field, values);

@@ -5,6 +5,8 @@ import { isContainer, type Json, parseJson, printJson } from "../json/value.ts";
 import type { Steps } from "../steps.ts";
 import type { Locator } from "./schema.ts";
 
+const ITEM_STEPS = 2;
+
 export class Source {
   readonly #state: State;
   readonly #entry: KeyEntry;
@@ -29,6 +31,13 @@ export class Source {
     this.#steps.step(2 + (identifier.length >>> 6));
     const value = this.#hasExpired(field) ? undefined : this.#hash.index.get(field);
     return value === undefined ? [] : [value];
+  }
+
+  /** As `matches`, without null. The steps include the items of arrays, because a path can select one array many times. */
+  values(locator: Locator): readonly Json[] {
+    const values = this.matches(locator).filter((value) => value !== null);
+    for (const value of values) this.#steps.step(Array.isArray(value) ? 1 + ITEM_STEPS * value.length : 1);
+    return values;
   }
 
   /** The first value as results show it. `asList`: all values of a path, as a JSON array. */

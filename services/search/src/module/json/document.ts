@@ -1,12 +1,12 @@
 // The document of a key during one command. The key stores its compact text, so a change reads and writes the whole document.
 import { ByteSet, type ByteString, type CommandContext, DOCUMENT } from "@quorate/machine";
-import type { Steps } from "../steps.ts";
+import { type Steps, stepParsing } from "../steps.ts";
 import { type Path, parsePath } from "./path.ts";
 import { type Match, select } from "./select.ts";
 import { type Container, type Format, isObject, type Json, parseJson, printJson } from "./value.ts";
 
 export function pathArgument(steps: Steps, text: ByteString): Path {
-  steps.step(4 + (text.length >>> 1));
+  stepParsing(steps, text.length);
   return parsePath(text);
 }
 

@@ -37,7 +37,7 @@ export function parseRegex(pattern: ByteString): Regex {
   const part = readAlternatives(from, ignoresCase);
   if (from.at < pattern.length) from.fail("<end>");
   return (text, steps) => {
-    steps.step(text.length >>> 1);
+    steps.step(text.length);
     const points = pointsOf(ignoresCase ? folded(text) : text);
     return part(points, [...points.keys(), points.length], steps).length > 0;
   };
@@ -54,7 +54,7 @@ function readAlternatives(from: Scanner, ignoresCase: boolean): Part {
     for (const sequence of sequences) {
       let offsets = starts;
       for (const part of sequence) offsets = part(points, offsets, steps);
-      steps.step(1 + (offsets.length >>> 2));
+      steps.step(1 + offsets.length);
       for (const offset of offsets) ends.add(offset);
     }
     return [...ends];
@@ -72,7 +72,7 @@ function readRepetition(from: Scanner, atom: Part): Part {
     for (let count = 0; count < min; count++) offsets = atom(points, offsets, steps);
     const ends = new Set<number>();
     for (let count = min; ; count++) {
-      steps.step(1 + (offsets.length >>> 2));
+      steps.step(1 + offsets.length);
       offsets = offsets.filter((offset) => !ends.has(offset) && ends.add(offset));
       if (count >= max || offsets.length === 0) return [...ends];
       offsets = atom(points, offsets, steps);

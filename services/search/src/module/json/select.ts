@@ -1,7 +1,7 @@
 // Finds the values of a document that a path selects, in the order of Redis.
 import { unreachable } from "@quorate/core";
 import type { ByteString } from "@quorate/machine";
-import { type Steps, stepBytes } from "../steps.ts";
+import { type Steps, stepBytes, stepName, stepParsing } from "../steps.ts";
 import type { Comparison, Condition, Operand, Segment, Selector } from "./path.ts";
 import { parseRegex } from "./regex.ts";
 import { entriesOf, isContainer, isEqual, isNumber, isObject, type Json } from "./value.ts";
@@ -17,6 +17,7 @@ export interface Match {
 const MATCH_STEPS = 2;
 
 export function select(root: Json, segments: readonly Segment[], steps: Steps): Match[] {
+  steps.step(MATCH_STEPS);
   return new Selection(root, steps).from(root, segments);
 }
 
@@ -45,7 +46,11 @@ class Selection {
     const { value } = parent;
     if (!isContainer(value)) return [];
     this.#steps.step(MATCH_STEPS * (Array.isArray(value) ? value.length : value.size));
-    return Array.from(entriesOf(value), ([key, child]) => ({ value: child, parent, key }));
+    return Array.from(entriesOf(value), ([key, child]) => {
+      // A command that changes the match looks its name up again.
+      if (typeof key === "string") stepName(this.#steps, key);
+      return { value: child, parent, key };
+    });
   }
 
   /** Only containers, because no selector finds anything in a scalar. */
@@ -118,7 +123,7 @@ class Selection {
     steps.step();
     const areStrings = typeof left === "string" && typeof right === "string";
     if (condition.kind === "matches") {
-      if (areStrings && condition.regex === undefined) steps.step(right.length);
+      if (areStrings && condition.regex === undefined) stepParsing(steps, right.length);
       return areStrings && (condition.regex ?? parseRegex(right))(left, steps);
     }
     const { operator } = condition;

@@ -48,6 +48,8 @@ interface Operation<Value extends Json, Result> {
   apply(value: Value, replace: (next: Json) => void): Result;
 }
 
+const RESULT_STEPS = 2;
+
 /** One result for a legacy path, otherwise all. A result is undefined if its value has another type. */
 type Results<Result> = { readonly one: Result | undefined } | { readonly all: readonly (Result | undefined)[] };
 
@@ -63,6 +65,7 @@ function resultsOf<Value extends Json, Result>(
     throw errors.noKey();
   }
   const matches = document.select(path).slice(0, path.isLegacy && event === undefined ? 1 : undefined);
+  context.state.budget.step(RESULT_STEPS * matches.length);
   const all = matches.map((match) =>
     type.has(match.value) ? apply(match.value, (next) => document.replace(match, next)) : undefined,
   );

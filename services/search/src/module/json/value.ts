@@ -4,7 +4,7 @@
 import { ByteMap, type ByteString, INT64_MIN, utf8 } from "@quorate/machine";
 import { errors } from "../errors.ts";
 import { type Grammar, Scanner } from "../scanner.ts";
-import { type Steps, stepBytes } from "../steps.ts";
+import { BYTES_PER_STEP, type Steps, stepBytes, stepName } from "../steps.ts";
 import { widthAt } from "../text/unicode.ts";
 
 /** A bigint is an integer of 64 bits. A number was written with a fraction or an exponent. Strings are UTF-8. */
@@ -87,23 +87,41 @@ export function readLiteral(from: Scanner): Json {
   return Number.isFinite(Number(text)) ? Number(text) : from.fail("<finite number>", start);
 }
 
+const PIECES_MAX = 4096;
+
+/** A text of many pieces. A short piece takes more memory than its bytes until it is joined. */
+class Pieces {
+  #joined = "";
+  #pieces: ByteString[] = [];
+
+  add(piece: ByteString): void {
+    if (this.#pieces.push(piece) < PIECES_MAX) return;
+    this.#joined = this.text;
+    this.#pieces = [];
+  }
+
+  get text(): ByteString {
+    return this.#joined + this.#pieces.join("");
+  }
+}
+
 const UNESCAPED = new Map([..."\"\\/'bfnrt"].map((letter, at) => [letter, "\"\\/'\b\f\n\r\t"[at]!]));
 
 /** The next character is the quote. Paths also have single quotes. */
 export function readString(from: Scanner, steps?: Steps): ByteString {
   const { text } = from;
   const quote = text.charCodeAt(from.at);
-  let value = "";
+  let pieces: Pieces | undefined;
   for (let start = from.at + 1, at = start; ; ) {
     const code = text.charCodeAt(at);
     if (code === quote) {
       from.at = at + 1;
-      return value + text.slice(start, at);
+      return (pieces?.text ?? "") + text.slice(start, at);
     }
     if (code === 0x5c) {
       steps?.step();
       from.at = at;
-      value += text.slice(start, at) + readEscape(from, quote);
+      (pieces ??= new Pieces()).add(text.slice(start, at) + readEscape(from, quote));
       start = at = from.at;
     } else if (code >= 0x80) at += widthAt(text, at) || from.fail("<UTF-8>", at);
     else if (code >= 0x20) at++;
@@ -145,7 +163,7 @@ export function printJson(
   { steps, bytesMax, isStored }: PrintLimits,
   format: Format = COMPACT,
 ): ByteString {
-  const parts: ByteString[] = [];
+  const pieces = new Pieces();
   const open: {
     readonly rest: Iterator<readonly [ByteString | number, Json]>;
     readonly closer: string;
@@ -153,17 +171,18 @@ export function printJson(
   }[] = [];
   let bytes = 0;
   const reserve = (length: number): void => {
-    if ((bytes += length) > bytesMax) throw errors.documentSize(bytesMax);
-    stepBytes(steps, length);
+    if (bytes + length > bytesMax) throw errors.documentSize(bytesMax);
+    stepBytes(steps, (bytes % BYTES_PER_STEP) + length);
+    bytes += length;
   };
   const add = (text: ByteString): void => {
     reserve(text.length);
-    parts.push(text);
+    pieces.add(text);
   };
   const newLine = (): void => {
     if (format === COMPACT) return;
     reserve(format.newline.length + format.indent.length * open.length);
-    parts.push(format.newline + format.indent.repeat(open.length));
+    pieces.add(format.newline + format.indent.repeat(open.length));
   };
   const begin = (value: Json): void => {
     steps.step();
@@ -190,7 +209,7 @@ export function printJson(
     if (typeof name === "string") add(`${printScalar(name, steps)}:${format.space}`);
     begin(value);
   }
-  return parts.join("");
+  return pieces.text;
 }
 
 export const entriesOf = (container: Container): IterableIterator<readonly [ByteString | number, Json]> =>
@@ -216,7 +235,10 @@ export function isEqual(one: Json, other: Json, steps: Steps): boolean {
       for (const [at, item] of left.entries()) waiting.push([item, right[at]]);
     } else if (isObject(left) && isObject(right) && left.size === right.size) {
       steps.step(left.size);
-      for (const [name, item] of left) waiting.push([item, right.get(name)]);
+      for (const [name, item] of left) {
+        stepName(steps, name);
+        waiting.push([item, right.get(name)]);
+      }
     } else if (left !== right) return false;
   }
   return true;

@@ -20,7 +20,7 @@ import {
 import { define } from "../definition.ts";
 import { errors, excerpt } from "../errors.ts";
 import { Options } from "../options.ts";
-import type { Steps } from "../steps.ts";
+import { type Steps, stepName } from "../steps.ts";
 import { Document, pathArgument, replyText } from "./document.ts";
 import type { Path } from "./path.ts";
 import { COMPACT, entriesOf, type Format, isContainer, isObject, type Json, parseJson } from "./value.ts";
@@ -58,6 +58,7 @@ function merged(target: Json | undefined, patch: Json, steps: Steps): Json {
     const [into, changes] = pair;
     steps.step(10 + 2 * changes.size);
     for (const [name, change] of changes) {
+      stepName(steps, name);
       if (change === null) into.delete(name);
       else if (!isObject(change)) into.set(name, change);
       else {
@@ -130,6 +131,7 @@ function remove(context: CommandContext, [key, pathText = "$", ...rest]: Argumen
 
 /** The code that handles replies is recursive. */
 const RESP_DEPTH_MAX = 32;
+const RESP_LIST_STEPS = 6;
 
 export function respOf(value: Json, steps: Steps, depth = 0): Reply {
   steps.step(2);
@@ -138,6 +140,7 @@ export function respOf(value: Json, steps: Steps, depth = 0): Reply {
   if (typeof value === "bigint" && value < 1n << 63n) return integer(value);
   if (!isContainer(value)) return value === null ? NULL : double(Number(value));
   if (depth === RESP_DEPTH_MAX) throw errors.documentDepth(RESP_DEPTH_MAX);
+  steps.step(RESP_LIST_STEPS + (isObject(value) ? 2 * value.size : 0));
   const items = [simple(Array.isArray(value) ? "[" : "{")];
   for (const [name, item] of entriesOf(value)) {
     if (typeof name === "string") items.push(bulk(name));

@@ -14,12 +14,13 @@ import {
 import { errors, excerpt } from "../errors.ts";
 import { mapOf } from "../indexes/info.ts";
 import { Options } from "../options.ts";
+import { stepParsing } from "../steps.ts";
 import { folded } from "../text/unicode.ts";
 import { isList, isTrue, parseExpression, sizeOf, textOf, type Value } from "./expression.ts";
 import { firstOf } from "./hits.ts";
 import { identityOf, propertyIn, REDUCERS, type Reducer, readReducer } from "./reducers.ts";
 import { COUNT_MAX, compareKeys, type Found, Request } from "./request.ts";
-import { readWanted, type Wanted } from "./search.ts";
+import { PAIR_STEPS, readWanted, type Wanted } from "./search.ts";
 import { IndexView } from "./view.ts";
 
 interface Row {
@@ -67,6 +68,7 @@ class Aggregation {
     this.#begin(this.#request.run(query), addsScores);
     if (query.kind === "nearest") this.#sort([{ name: query.as!, isDescending: false }], COUNT_MAX);
     for (const step of pipeline) step();
+    for (const { values } of this.#rows) this.#view.steps.step(PAIR_STEPS * values.size);
     const contents = this.#rows.map(
       ({ values }): Reply => ({
         kind: "map",
@@ -104,7 +106,7 @@ class Aggregation {
       return () => this.#keep(this.#rows.slice(offset, offset + count), this.#total);
     }
     const text = options.text("<expression>");
-    this.#view.steps.step(text.length);
+    stepParsing(this.#view.steps, text.length);
     const { names, evaluate } = parseExpression(text);
     const as = step === "APPLY" && options.oneOf(["AS"]) ? options.name() : undefined;
     return () => {

@@ -16,6 +16,7 @@ const ORDER: readonly Node["kind"][] = [
   ...(["word", "pattern", "weighted", "and", "or", "tags", "missing", "range", "circle"] as const),
   ...(["sphere", "not", "all", "optional"] as const),
 ];
+const DISTANCE_STEPS = 2;
 const SHORT_LIST_BYTES = 16 * 1024;
 
 export class Matcher {
@@ -158,7 +159,11 @@ export class Matcher {
   #noted({ as }: VectorSearch, { ids, scores }: Hits, keeps: (distance: number, at: number) => boolean): Hits {
     const distances = (as === undefined ? undefined : this.distances.get(as)) ?? new Map<number, number>();
     if (as !== undefined) this.distances.set(as, distances);
-    return unscored(ids.filter((id, at) => keeps(scores[at]!, at) && distances.set(id, scores[at]!)));
+    const note = (id: number, distance: number): unknown => {
+      this.#view.steps.step(DISTANCE_STEPS);
+      return distances.set(id, distance);
+    };
+    return unscored(ids.filter((id, at) => keeps(scores[at]!, at) && note(id, scores[at]!)));
   }
 
   #nearest(node: Node & { kind: "nearest" }, within: Ids | undefined): Hits {

@@ -1,12 +1,13 @@
 // Patterns for words and tags.
 import { type ByteString, globOf } from "@quorate/machine";
 import { unescaped } from "../scanner.ts";
-import type { Steps } from "../steps.ts";
+import { type Steps, stepNumbers, stepParsing } from "../steps.ts";
 import { pointsOf } from "../text/unicode.ts";
 import type { Pattern } from "./node.ts";
 
 /** `*` stands for any bytes, and `?` for one, unless a backslash precedes it. */
 export function wildcardPattern(text: ByteString, steps: Steps): Pattern {
+  stepParsing(steps, text.length);
   const matches = globOf(
     text.replace(/\\.|\[/gs, (found) => (found === "[" ? "\\[" : found)),
     steps,
@@ -22,6 +23,7 @@ export const literally = (text: ByteString): ByteString => text.replace(/[*?\\]/
 export function fuzzyPattern(term: ByteString, edits: number, steps: Steps): Pattern {
   const wanted = pointsOf(term);
   const matches = (other: ByteString): boolean => {
+    stepNumbers(steps, 2 * other.length);
     const points = pointsOf(other);
     if (Math.abs(points.length - wanted.length) > edits) return false;
     steps.step((points.length * wanted.length) >>> 4);

@@ -18,7 +18,7 @@ import { numberIn, printNumber } from "../indexes/numbers.ts";
 import { type Locator, locatorOf } from "../indexes/schema.ts";
 import type { Source } from "../indexes/source.ts";
 import { Options } from "../options.ts";
-import { stepSort } from "../steps.ts";
+import { stepName, stepParsing, stepSort } from "../steps.ts";
 import type { Value } from "./expression.ts";
 import { Highlighter } from "./highlight.ts";
 import { firstOf } from "./hits.ts";
@@ -26,6 +26,9 @@ import { type Bound, explain, type Node } from "./node.ts";
 import { METERS } from "./parse-fields.ts";
 import { COUNT_MAX, compareKeys, type Found, Request } from "./request.ts";
 import { IndexView } from "./view.ts";
+
+/** For a name and its value in a reply. */
+export const PAIR_STEPS = 4;
 
 /** A value that a result shall contain. `locator` is undefined if the key cannot have it. */
 export interface Wanted {
@@ -39,7 +42,7 @@ export function readWanted(group: Options, { schema, steps }: IndexView): Wanted
   const wanted: Wanted[] = [];
   while (!group.isDone) {
     const name = group.text("<field>").replace(/^@/, "");
-    steps.step(4 + (name.length >>> 1));
+    stepParsing(steps, name.length);
     const locator =
       schema.byName.get(name) ?? (schema.isJson && !name.startsWith("$") ? undefined : locatorOf(schema, name));
     wanted.push({ name, as: group.take("AS") ? group.name() : name, locator });
@@ -159,7 +162,8 @@ class Search {
     const asList = this.#request.settings.dialect >= 3;
     const content = new ByteMap<ByteString>();
     const add = (name: ByteString, text: ByteString | undefined, locator?: Locator): void => {
-      steps.step(2 + (name.length >>> 8));
+      steps.step(PAIR_STEPS);
+      stepName(steps, name);
       if (text === undefined) return;
       const field = this.#highlighter.isUsed
         ? schema.fields.find(({ identifier }) => identifier === locator?.identifier)

@@ -88,7 +88,7 @@ export class IndexView {
     return this.keysOf(ids).map((key) => {
       const source = this.sourceOf(key);
       const first = source
-        .matches(field)
+        .values(field)
         .flat()
         .find((value) => value !== null);
       return typeof first === "string" || typeof first === "boolean" ? String(first) : (source.text(field) ?? null);

@@ -100,7 +100,7 @@ function positionsOf(nodes: readonly TextNode[], ids: Ids, view: IndexView): Map
     for (const [name, fields] of listsOf(node, view)) {
       const weights = weightsOf(fields, view);
       view.lists.visit(name, ids, (entry) => {
-        view.steps.step(3 + ((entry.end - entry.start) >>> 4));
+        view.steps.step(6 + ((entry.end - entry.start) >>> 2));
         const found = positions.get(entry.id) ?? [];
         positions.set(entry.id, found);
         for (entry.number(); entry.start < entry.end; ) {
