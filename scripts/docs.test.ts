@@ -60,7 +60,11 @@ const RUN_BY: Readonly<Record<string, readonly string[]>> = {
   "docs/getting-started.md": ["scripts/first-hour.long.test.ts"],
   "docs/http.md": ["services/http/test/docs.test.ts"],
   "docs/kubernetes.md": ["deploy/test/kubernetes.ts"],
-  "docs/ledger.md": ["services/ledger/test/programs/tools.all.test.ts", GUIDES],
+  "docs/ledger.md": [
+    "services/ledger/test/module/payments.test.ts",
+    "services/ledger/test/programs/tools.all.test.ts",
+    GUIDES,
+  ],
   "docs/members.md": ["packages/node/test/members/verbs.all.test.ts", GUIDES],
   "docs/observers.md": ["packages/node/test/members/observers.all.test.ts"],
   "docs/operations.md": ["packages/node/test/cli/recover.all.test.ts", GUIDES],

@@ -15,7 +15,17 @@ export const MODULE: Pick<Module, "name"> = { name: "ledger" };
 export const EXECUTION_STEPS_MAX = 1_500_000;
 export const TRANSACTION_BYTES_MAX: number = 128 * 1024;
 
-export type Verb = "send" | "call" | "balance" | "query" | "follow" | "unfollow" | "follows" | "ready" | "attest";
+export type Verb =
+  | "send"
+  | "decode"
+  | "call"
+  | "balance"
+  | "query"
+  | "follow"
+  | "unfollow"
+  | "follows"
+  | "ready"
+  | "attest";
 
 const FIRST = "0xf39fd6e51aad88f6f4ce6ab8827279cfffb92266";
 const SECOND = "0x70997970c51812dc3a010c7d01b50e0d17dc79c8";
@@ -44,14 +54,26 @@ const DEFINITIONS: Readonly<Record<Verb, Omit<CommandDefinition, "run">>> = {
     // Besides the execution, for the records.
     stepsMax: EXECUTION_STEPS_MAX + 500_000,
     summary:
-      "Runs a signed transaction, given as bytes or in hexadecimal. Returns its hash, its status (`success` or `failed`), sender, recipient and value. A transaction that has run before is an error. With `PARK`, its status is `known` instead, and a transaction with a later nonce waits with the status `parked`.",
-    syntax: "ETH.SEND transaction [PARK]",
+      "Runs a signed transaction, given as bytes or in hexadecimal. Returns its hash, its status (`success` or `failed`), sender, recipient and value. A transaction that has run before is an error. With `PARK`, its status is `known` instead, and a transaction with a later nonce waits with the status `parked`. With `NOFAIL`, a transaction that fails is an error, and uses neither gas nor its nonce.",
+    syntax: "ETH.SEND transaction [PARK | NOFAIL]",
     examples: [
       {
         run: `ETH.SEND ${PAYMENT}`,
         reply: `1) "${PAYMENT_HASH}"\n2) "success"\n3) "${FIRST}"\n4) "${SECOND}"\n5) "5"`,
       },
       { run: `ETH.SEND ${PAYMENT}`, reply: "(error) ETH already known" },
+    ],
+  },
+  decode: {
+    name: "ETH.DECODE",
+    arity: 2,
+    flags: ["readonly"],
+    keys: NO_KEYS,
+    summary:
+      "Checks a signed transaction as `ETH.SEND` does, except for its nonce and its funds, and does not run it. Returns its hash, sender, recipient, value and call data. Hexadecimal digits are in lower case. The creation of a contract has the recipient null.",
+    syntax: "ETH.DECODE transaction",
+    examples: [
+      { run: `ETH.DECODE ${PAYMENT}`, reply: `1) "${PAYMENT_HASH}"\n2) "${FIRST}"\n3) "${SECOND}"\n4) "5"\n5) "0x"` },
     ],
   },
   call: {

@@ -22,7 +22,7 @@ import { addressParameter } from "./parameters.ts";
 import { READY, runParked, unpark } from "./parking.ts";
 import { query } from "./queries.ts";
 import { EMPTY_BLOCK, openEmptyBlock, seal } from "./seal.ts";
-import { send } from "./send.ts";
+import { decode, send } from "./send.ts";
 import type { LedgerSettings } from "./settings.ts";
 import { Simulation } from "./simulate.ts";
 import { note } from "./stake/changes.ts";
@@ -36,6 +36,7 @@ export type { LedgerSettings };
 /** ETH.CALL and ETH.BALANCE see the earlier transactions of their own commit. */
 const COMMANDS: Readonly<Record<Verb, (ledger: Ledger, args: Arguments) => Reply>> = {
   send,
+  decode,
   call(ledger, [to, data, ...options]) {
     if (options.length > 0 && (options.length !== 2 || word(options[0]) !== "from")) throw syntaxError();
     ledger.charge(0, 2 * data!.length);

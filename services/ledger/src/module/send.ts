@@ -10,6 +10,7 @@ import {
   type InvalidReason,
   senderOf,
   type Transaction,
+  toHex,
   validate,
 } from "@quorate/evm";
 import {
@@ -61,6 +62,13 @@ const INVALID: Readonly<Record<InvalidReason, (have: bigint, want: bigint) => De
 
 export const errorOf = ({ reason, have, want }: Invalid): DeclaredError => INVALID[reason](have, want);
 
+export function succeeded(result: Executed | Invalid): Executed {
+  if (result.kind === "invalid") throw errorOf(result);
+  if (result.status === "revert") throw errors.reverted(toHex(result.output.subarray(0, 64 * 1024)));
+  if (result.status !== "success") throw errors.halted(result.status.replaceAll("-", " "));
+  return result;
+}
+
 export function executeOptions(ledger: Ledger): ExecuteOptions {
   return {
     recover: ledger.definition.recover,
@@ -76,14 +84,27 @@ interface Checked {
   readonly transaction: Transaction;
 }
 
-export function send(ledger: Ledger, [given = "", ...options]: Arguments): Reply {
-  if (options.length > 1 || (options.length === 1 && word(options[0]) !== "park")) throw syntaxError();
-  const parks = options.length === 1;
+/** The bytes of a transaction that is given as bytes or in hexadecimal. */
+function rawArgument(ledger: Ledger, given: ByteString): ByteString {
   const isHex = given.startsWith("0x");
   const size = isHex ? (given.length >> 1) - 1 : given.length;
   if (size > TRANSACTION_BYTES_MAX) throw errors.oversized(size, TRANSACTION_BYTES_MAX);
   ledger.charge(LOOK_UP_STEPS, PASSES * size);
-  const raw = isHex ? packHex(dataParameter(given, "transaction")) : given;
+  return isHex ? packHex(dataParameter(given, "transaction")) : given;
+}
+
+export function decode(ledger: Ledger, [given = ""]: Arguments): Reply {
+  const raw = rawArgument(ledger, given);
+  const block = blockAfter(readHead(ledger), ledger.context.time, ledger.definition.settings);
+  const { from, hash, transaction } = check(ledger, raw, hashOf(raw), block);
+  const { data, to, value } = transaction;
+  return array([hexOf(hash), from, to, String(value), toHex(data)].map(bulkOrNull));
+}
+
+export function send(ledger: Ledger, [given = "", ...options]: Arguments): Reply {
+  const [parks, mustSucceed] = [word(options[0]) === "park", word(options[0]) === "nofail"];
+  if (options.length > (parks || mustSucceed ? 1 : 0)) throw syntaxError();
+  const raw = rawArgument(ledger, given);
   const hash = hashOf(raw);
   const location = ledger.get(locationKey(hash));
   const hasRun = location.startsWith("t");
@@ -98,7 +119,7 @@ export function send(ledger: Ledger, [given = "", ...options]: Arguments): Reply
   const checked = check(ledger, raw, hash, block);
   const { from, transaction } = checked;
   const result = execute(transaction, from, block, new Accounts(ledger), executeOptions(ledger));
-  if (result.kind === "executed") record(ledger, head, checked, result);
+  if (result.kind === "executed") record(ledger, head, checked, mustSucceed ? succeeded(result) : result);
   else if (parks && result.reason === "nonce-too-high" && result.have - result.want <= NONCES_AHEAD_MAX) {
     checkFunds(ledger, checked);
     park(ledger, parkedKey(from, transaction.nonce), hash, raw);

@@ -23,7 +23,7 @@ import {
   objectParameter,
   quantityParameter,
 } from "./parameters.ts";
-import { errorOf, executeOptions } from "./send.ts";
+import { executeOptions, succeeded } from "./send.ts";
 
 const NO_SENDER = `0x${"0".repeat(40)}`;
 const ITEMS_MAX = 8192;
@@ -91,13 +91,6 @@ export class Simulation {
     if (result.kind === "executed") this.#steps += result.steps;
     return result;
   }
-}
-
-function succeeded(result: Executed | Invalid): Executed {
-  if (result.kind === "invalid") throw errorOf(result);
-  if (result.status === "revert") throw errors.reverted(toHex(result.output.subarray(0, 64 * 1024)));
-  if (result.status !== "success") throw errors.halted(result.status.replaceAll("-", " "));
-  return result;
 }
 
 function transactionOf(fields: Readonly<Record<string, unknown>>): Transaction {

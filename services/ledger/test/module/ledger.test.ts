@@ -279,20 +279,6 @@ describe("parked transactions", () => {
 });
 
 describe("ledger and keys", () => {
-  const ORDER = `local paid = redis.call('ETH.SEND', ARGV[1])
-    if paid[2] ~= 'success' or paid[4] ~= ARGV[2] or paid[5] ~= '5' then return redis.error_reply('not paid') end
-    return redis.call('RPUSH', KEYS[1], paid[3])`;
-
-  it("a script writes an order only for a payment that it has executed", () => {
-    const ledger = new LedgerDriver();
-    const order = (raw: string) => printReply(ledger.run("EVAL", ORDER, "1", "orders", raw, CAROL));
-    const [payment, early] = [0, 2].map((nonce) => ledger.alice.sign({ nonce, to: CAROL, value: 5 }).raw);
-    expect(order(payment!)).toBe("(integer) 1");
-    expect(order(payment!)).toContain("already known");
-    expect(order(early!)).toContain("nonce too high");
-    expect([ledger.cli("LLEN orders"), ledger.balance(CAROL)]).toEqual(["(integer) 1", 5n]);
-  });
-
   it("reads in MULTI see the transaction before them", () => {
     const ledger = new LedgerDriver();
     const { raw } = ledger.alice.sign({ to: COUNTER, value: 5 });
