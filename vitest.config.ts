@@ -1,5 +1,6 @@
 import { configDefaults, defineConfig } from "vitest/config";
 import { atScale } from "./packages/test-kit/src/scale.ts";
+import { SkippedTests } from "./packages/test-kit/src/skipped-tests.ts";
 import { TestTimes } from "./packages/test-kit/src/test-times.ts";
 
 /** Code without I/O. */
@@ -22,12 +23,8 @@ const BUDGETS = {
   "services/redis": 105,
 };
 const KIT = "packages/test-kit/src";
-/** Files that only run at a larger scale say so in their names. */
-const exclude = [
-  ...configDefaults.exclude,
-  ...(atScale("all") ? [] : ["**/*.all.test.ts"]),
-  ...(atScale("long") ? [] : ["**/*.long.test.ts"]),
-];
+/** Files that `npm test` leaves out say so in their names. */
+const exclude = [...configDefaults.exclude, ...(atScale("all") ? [] : ["**/*.all.test.ts"])];
 
 export default defineConfig({
   // The workspace runs from source; Vitest resolves packages on the server side.
@@ -42,7 +39,11 @@ export default defineConfig({
     isolate: false,
     globalSetup: [`${KIT}/global-setup.mjs`],
     setupFiles: [`${KIT}/setup.ts`],
-    reporters: ["default", new TestTimes(atScale("all") ? undefined : BUDGETS)],
+    reporters: [
+      "default",
+      new SkippedTests(process.env["TEST_SKIPS"]),
+      new TestTimes(atScale("all") ? undefined : BUDGETS),
+    ],
     // Simulated runs allocate gigabytes and keep megabytes: a large nursery saves a fifth of their time.
     execArgv: ["--max-semi-space-size=64"],
     projects: [

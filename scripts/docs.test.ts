@@ -47,17 +47,17 @@ function shellLines(text: string): string[] {
 
 /** For each page with shell commands, the files that read the page and run its commands. */
 const RUN_BY: Readonly<Record<string, readonly string[]>> = {
-  "README.md": ["scripts/first-hour.long.test.ts"],
+  "README.md": ["scripts/first-hour.all.test.ts"],
   "docs/audit.md": ["packages/node/test/cli/audit.all.test.ts"],
   "docs/bridge.md": [GUIDES],
   "docs/byzantine-access.md": ["packages/node/test/cluster/byzantine-access.all.test.ts"],
   "docs/compose.md": ["deploy/test/compose.ts"],
   "docs/configuration.md": [GUIDES],
   "docs/encryption.md": [GUIDES],
-  "docs/feeds.md": ["packages/node/test/feeds/feeds.all.test.ts", "services/redis/test/programs/forward.long.test.ts"],
-  "docs/files.md": ["services/redis/test/programs/juicefs.long.test.ts"],
+  "docs/feeds.md": ["packages/node/test/feeds/feeds.all.test.ts", "services/redis/test/programs/forward.all.test.ts"],
+  "docs/files.md": ["services/redis/test/programs/juicefs.all.test.ts"],
   "docs/founding.md": ["scripts/deploy-pages.all.test.ts"],
-  "docs/getting-started.md": ["scripts/first-hour.long.test.ts"],
+  "docs/getting-started.md": ["scripts/first-hour.all.test.ts"],
   "docs/http.md": ["services/http/test/docs.test.ts"],
   "docs/kubernetes.md": ["deploy/test/kubernetes.ts"],
   "docs/ledger.md": [
@@ -74,7 +74,7 @@ const RUN_BY: Readonly<Record<string, readonly string[]>> = {
   "docs/reference/dag-files.md": ["packages/sim/src/cli/main.all.test.ts"],
   "docs/reference/histories.md": ["packages/sim/src/cli/main.all.test.ts"],
   "docs/retries.md": [REDIS_PAGES],
-  "docs/s3.md": ["packages/node/test/deploy/s3.long.test.ts"],
+  "docs/s3.md": ["packages/node/test/deploy/s3.all.test.ts"],
   "docs/search.md": ["services/search/test/module/docs.test.ts"],
   "docs/server.md": ["scripts/pack.all.test.ts", GUIDES],
   "docs/stake.md": ["packages/node/test/cli/stake-page.all.test.ts"],

@@ -1,5 +1,5 @@
 // Tests the published packages as a user gets them: builds the tarballs, installs them in an empty folder, and there runs the
-// command, the examples and the programs of the documentation. Runs with TEST_SCALE=all.
+// command, the examples and the programs of the documentation.
 //
 // The installation needs the npm registry or npm's cache. Without them, the tests that need it are skipped.
 import { execFile } from "node:child_process";
@@ -8,7 +8,7 @@ import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { atScale, freeOffset, freePorts, startProcess, temporaryDirectory, waitUntil } from "@quorate/test-kit";
+import { freeOffset, freePorts, startProcess, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { publint } from "publint";
 import { formatMessage } from "publint/utils";
 import { beforeAll, describe, expect, it, type TestContext } from "vitest";
@@ -30,7 +30,7 @@ const env = Object.fromEntries(
   ),
 );
 
-describe.runIf(atScale("all"))("the published packages", () => {
+describe("the published packages", () => {
   let packages: readonly BuiltPackage[];
   /** The project of the user, and the folder of its programs. */
   let home: string;
@@ -79,7 +79,7 @@ describe.runIf(atScale("all"))("the published packages", () => {
     }
   });
 
-  it.runIf(atScale("long"))("are accepted by npm publish and are-the-types-wrong", async () => {
+  it("are accepted by npm publish and are-the-types-wrong", async () => {
     const attw = join(root, "scripts/node_modules/@arethetypeswrong/cli/dist/index.js");
     for (const { folder, tarball } of packages) {
       await run("npm", ["publish", "--dry-run", "--ignore-scripts"], { ...options(), cwd: folder });

@@ -111,10 +111,15 @@ function runSlice(program: string, { from, to }: Slice): Promise<Finished & { re
 
 class UsageError extends Error {}
 
-/** Runs tests at their largest size, with a new seed; all of them without filters. */
+/** Runs tests at their largest size, with a new seed and the large programs; all of them without filters. */
 async function runTests(filters: readonly string[]): Promise<boolean> {
   const vitest = join(root, "node_modules/vitest/vitest.mjs");
-  const env = { ...process.env, TEST_SCALE: "long", TEST_SEED: process.env["TEST_SEED"] || String(randomInt(1e9)) };
+  const env = {
+    ...process.env,
+    TEST_SCALE: "long",
+    TEST_LARGE_PROGRAMS: "1",
+    TEST_SEED: process.env["TEST_SEED"] || String(randomInt(1e9)),
+  };
   const printSeed = (): void => console.log(`To repeat these tests, set TEST_SEED=${env.TEST_SEED}`);
   printSeed();
   const child = spawn(process.execPath, [vitest, "run", ...filters], { cwd: root, stdio: "inherit", env });

@@ -9,12 +9,13 @@ const MACHINE_SEEDS = scaled({ small: 2, all: 40 });
 const WORKER_SEEDS = scaled({ small: 1, all: 20 });
 /** Small runs are short. */
 const ROUNDS = scaled({ small: 20, all: 100 });
+/** A run of twenty Byzantine-tolerant members takes as long as fifty others. */
+const BYZANTINE_MEMBERS_MAX = scaled({ small: 10, all: 10, long: 20 });
 
-/** A run of twenty Byzantine-tolerant members takes as long as fifty others, so it needs scale `long`. */
 function seeds(count: number, scenarioOf: typeof randomScenario): number[] {
   return Array.from({ length: count }, (_, seed) => seed).filter((seed) => {
     const { fault, stakes } = scenarioOf(seed, { rounds: ROUNDS });
-    return stakes.length < 20 || fault.byzantine === 0 || atScale("long");
+    return stakes.length <= BYZANTINE_MEMBERS_MAX || fault.byzantine === 0;
   });
 }
 

@@ -1,6 +1,7 @@
 // Helpers without a dependency on the packages under test. Clusters are in `./cluster` and `./process-cluster`.
 
 export { atEnd, endScope } from "./clean-up.ts";
+export { WITH_LARGE_PROGRAMS } from "./large-programs.ts";
 export { freeOffset, freePorts, isFree } from "./ports.ts";
 export { endProcess, type ProcessOptions, startProcess } from "./process.ts";
 export { decode, encode, printReply, RespClient, type Wire } from "./resp.ts";

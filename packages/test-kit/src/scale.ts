@@ -7,7 +7,7 @@ export type Scale = (typeof SCALES)[number];
 const scale = SCALES.indexOf((process.env["TEST_SCALE"] || "small") as Scale);
 if (scale < 0) throw new Error(`TEST_SCALE is "${process.env["TEST_SCALE"]}"; use one of ${SCALES.join(", ")}`);
 
-/** Whether this run is at least that large: `it.runIf(atScale("all"))(…)`. */
+/** Whether this run is at least that large: `it.runIf(atScale("all"))(…)`. No test asks for "long": the CI runs all tests. */
 export function atScale(least: Scale): boolean {
   return scale >= SCALES.indexOf(least);
 }

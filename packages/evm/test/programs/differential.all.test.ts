@@ -1,5 +1,5 @@
 // Random transactions have the same results here and in EthereumJS.
-import { atScale, SEED, scaled } from "@quorate/test-kit";
+import { SEED, scaled } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 import { type Address, decodeTransaction, execute, recoverKey, senderOf, toBigInt, toHex } from "../../src/index.ts";
 import { OPCODES } from "../../src/opcodes.ts";
@@ -8,6 +8,8 @@ import { PRECOMPILE_INPUTS } from "../precompile-inputs.ts";
 import { BLOCK, dump, Oracle } from "./oracle.ts";
 import { RandomWorld } from "./random-world.ts";
 
+/** Opcodes and precompiles that no transaction reaches. */
+const UNUSED_MAX = scaled({ small: 99, all: 99, long: 0 });
 const TRANSACTIONS = scaled({ small: 300, all: 300, long: 100_000 });
 const PER_WORLD = 20;
 const HOURS = 3_600_000;
@@ -74,7 +76,9 @@ it("random transactions give the gas, logs and writes of EthereumJS", { timeout:
     }
   }
   expect(succeeded).toBeGreaterThanOrEqual(compared / 2);
-  if (atScale("long")) expect([...unusedOpcodes, ...unusedPrecompiles]).toEqual([]);
+  const unused = [...unusedOpcodes, ...unusedPrecompiles];
+  console.log("UNUSED", unused.length);
+  expect(unused.length, `unused: ${unused}`).toBeLessThanOrEqual(UNUSED_MAX);
 });
 
 it("each precompile accepts a valid input, and returns the output of EthereumJS", async () => {
@@ -87,13 +91,13 @@ it("each precompile accepts a valid input, and returns the output of EthereumJS"
   }
 });
 
-it.runIf(atScale("long"))("each number of products on BLS12-381 costs the gas of EthereumJS", async () => {
+it("each number of products on BLS12-381 costs the gas of EthereumJS", async () => {
   const world = new RandomWorld(new Chance(`${SEED}`));
   const oracle = await Oracle.open(world.state);
   for (const [address, bytes] of [
     [12, 160],
     [14, 288],
   ] as const)
-    for (let count = 0; count <= 130; count++)
+    for (let count = 0; count <= 130; count += scaled({ small: 43, all: 43, long: 1 }))
       await compare(world, oracle, world.precompileCall(address, new Uint8Array(count * bytes)), `${address} ${count}`);
 });

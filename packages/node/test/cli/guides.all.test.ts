@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { atScale, freeOffset, RespClient } from "@quorate/test-kit";
+import { freeOffset, RespClient } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 import { RedisServer, redisVersion } from "../../../../services/redis/test/module/compare/redis-server.ts";
 import { EXIT } from "../../src/cli/exit-code.ts";
@@ -111,7 +111,7 @@ it("quorate init takes the options and the file of the guides for TLS and the le
   expect(await (await openShell()).run(blocksOf(readPage("docs/tls.md"))[0]!)).toContain("admin.token");
 });
 
-it.runIf(atScale("long"))("two experiments of one benchmark do not differ", { timeout: 1_800_000 }, async () => {
+it("two experiments of one benchmark do not differ", { timeout: 1_800_000 }, async () => {
   const [script = ""] = blocksOf(readPage("docs/performance.md")).filter((block) => block.includes("bench:diff"));
   const shell = await openShell();
   const names = Object.fromEntries(script.match(/\w+\.json/g)!.map((file) => [file, join(shell.directory, file)]));
@@ -120,7 +120,7 @@ it.runIf(atScale("long"))("two experiments of one benchmark do not differ", { ti
   expect(await shell.run("ls")).toBe("after.json\nbefore.json\nseeds.json");
 });
 
-it.runIf(atScale("long"))("the relayer of the guide serves both directions", { timeout: 900_000 }, async () => {
+it("the relayer of the guide serves both directions", { timeout: 900_000 }, async () => {
   const page = blocks("docs/bridge.md", "clusters", "bridge");
   const [shell, offset] = [await openShell(), await freeOffset(4)];
   // The lines of the page start the same verb with `npm start`.

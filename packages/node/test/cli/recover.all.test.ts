@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { atEnd, atScale, freePorts, RespClient, temporaryDirectory, waitUntil } from "@quorate/test-kit";
+import { atEnd, freePorts, RespClient, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { type ProcessCluster, startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { expect, it } from "vitest";
 import { outputPattern } from "./console-examples.ts";
@@ -140,40 +140,37 @@ it("after two of three members are lost, recover keeps all that the survivor had
   expect(await listAt(first.port)).toEqual(kept);
 });
 
-it.runIf(atScale("long"))(
-  "recover names the newest of several survivors, and keeps what it has acknowledged before kill -9",
-  async () => {
-    const cluster = await startProcessCluster({ replicas: 5 });
-    const writers = write(cluster, [1, 1, 1, 2]);
-    await writers.progress();
-    await cluster.kill(0);
-    const directory = join(temporaryDirectory("recover"), "recovered");
-    const apply = (replica: number, ...flags: readonly string[]) =>
-      run("recover", "apply", "--config", configOf(cluster, replica), "--dir", directory, ...flags);
-    expect(await apply(0)).toMatchObject({ code: 1, stderr: expect.stringContaining("r2 still runs at") });
-    await writers.progress();
-    await Promise.all([1, 2, 3, 4].map((replica) => cluster.kill(replica)));
-    await writers.ended;
+it("recover names the newest of several survivors, and keeps what it has acknowledged before kill -9", async () => {
+  const cluster = await startProcessCluster({ replicas: 5 });
+  const writers = write(cluster, [1, 1, 1, 2]);
+  await writers.progress();
+  await cluster.kill(0);
+  const directory = join(temporaryDirectory("recover"), "recovered");
+  const apply = (replica: number, ...flags: readonly string[]) =>
+    run("recover", "apply", "--config", configOf(cluster, replica), "--dir", directory, ...flags);
+  expect(await apply(0)).toMatchObject({ code: 1, stderr: expect.stringContaining("r2 still runs at") });
+  await writers.progress();
+  await Promise.all([1, 2, 3, 4].map((replica) => cluster.kill(replica)));
+  await writers.ended;
 
-    const reports: string[] = [];
-    for (const replica of [0, 1, 2]) {
-      reports.push(join(cluster.directoryOf(replica), "plan.json"));
-      writeFileSync(
-        reports[replica]!,
-        (await run("recover", "plan", "--config", configOf(cluster, replica), "--json")).stdout,
-      );
-    }
-    expect((await apply(0, "--with", reports[1]!)).stderr).toContain("r2 has newer data than r1");
-    expect((await apply(1, "--with", ...reports)).stderr).toContain("a quorum has its data (r1, r2, r3)");
-    expect((await apply(1, "--with", configOf(cluster, 0))).code).toBe(2);
-    expect(existsSync(directory)).toBe(false);
+  const reports: string[] = [];
+  for (const replica of [0, 1, 2]) {
+    reports.push(join(cluster.directoryOf(replica), "plan.json"));
+    writeFileSync(
+      reports[replica]!,
+      (await run("recover", "plan", "--config", configOf(cluster, replica), "--json")).stdout,
+    );
+  }
+  expect((await apply(0, "--with", reports[1]!)).stderr).toContain("r2 has newer data than r1");
+  expect((await apply(1, "--with", ...reports)).stderr).toContain("a quorum has its data (r1, r2, r3)");
+  expect((await apply(1, "--with", configOf(cluster, 0))).code).toBe(2);
+  expect(existsSync(directory)).toBe(false);
 
-    expect(await apply(1, "--with", reports[0]!)).toMatchObject({
-      code: 0,
-      stdout: expect.stringContaining("newest survivor: r2"),
-    });
-    const kept = await listAt((await serve("start", "--config", join(directory, "quorate.yaml"))).port);
-    expect(new Set(kept).size).toBe(kept.length);
-    expect(kept).toEqual(expect.arrayContaining(writers.acknowledged.slice(0, 3).flat()));
-  },
-);
+  expect(await apply(1, "--with", reports[0]!)).toMatchObject({
+    code: 0,
+    stdout: expect.stringContaining("newest survivor: r2"),
+  });
+  const kept = await listAt((await serve("start", "--config", join(directory, "quorate.yaml"))).port);
+  expect(new Set(kept).size).toBe(kept.length);
+  expect(kept).toEqual(expect.arrayContaining(writers.acknowledged.slice(0, 3).flat()));
+});

@@ -53,7 +53,7 @@ describe("a watch with values", () => {
     "follows the state without gap or repetition while keys change (byzantine: %i)",
     async (byzantine) => {
       const { client } = await open({ byzantine });
-      const keys = scaled({ small: 20, all: 200 });
+      const keys = scaled({ small: 20, all: 40, long: 200 });
       const keyOf = (at: number): string => `k*[${at % keys}]`;
       for (let at = 0; at < keys; at += 2) await client.set(keyOf(at), `old ${at}`);
       await client.set("k*other", "not watched");
@@ -111,12 +111,12 @@ describe("a command that waits for an element", () => {
     await Promise.all([client.close(), other.close()]);
   });
 
-  it.runIf(atScale("all")).each(atScale("long") ? [0, 1] : [0])(
+  it.runIf(atScale("all")).each(scaled({ small: [0], all: [0], long: [0, 1] }))(
     "takes each element once while replicas restart (byzantine: %i)",
     async (byzantine) => {
       const { cluster, client } = await open({ byzantine });
       const producer = connect(cluster.urls, { attemptMs: 1000, timeoutMs: 20_000 });
-      const elements = Array.from({ length: 150 }, (_, at) => String(at));
+      const elements = Array.from({ length: scaled({ small: 50, all: 50, long: 150 }) }, (_, at) => String(at));
       const taken: string[] = [];
       const workers = Array.from({ length: 5 }, async () => {
         while (taken.length < elements.length) {

@@ -1,7 +1,7 @@
 // Large commands on a cluster of processes with default settings and a small heap. Other clients see a delay, but no error.
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { atScale, pause, RespClient } from "@quorate/test-kit";
+import { pause, RespClient } from "@quorate/test-kit";
 import { type ProcessCluster, startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { expect, it } from "vitest";
 
@@ -102,7 +102,7 @@ const cpuTicks = (pid: number): number =>
   Number(readFileSync(`/proc/${pid}/stat`, "latin1").split(") ")[1]!.split(" ")[11]);
 
 // A stopped process stands for a loaded machine: the other replicas see no difference.
-it.runIf(atScale("long") && process.platform === "linux")(
+it.runIf(process.platform === "linux")(
   "a replica that stays in one command for longer than all time-outs loses no link and no client",
   async () => {
     const cluster = await startCluster();

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { joinWords, makeKeyPair } from "@quorate/replica";
 import { requestJoin } from "@quorate/replica/open";
-import { atScale, RespClient } from "@quorate/test-kit";
+import { RespClient, scaled } from "@quorate/test-kit";
 import { startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { Writers } from "@quorate/test-kit/writers";
 import { expect, it } from "vitest";
@@ -12,7 +12,7 @@ it("members are added, removed and replaced and a key is rotated, without a lost
   const cluster = await startProcessCluster();
   const writers = new Writers(cluster, 64);
   const step = async (change: () => Promise<unknown>, leaving?: number): Promise<void> => {
-    await writers.progress(atScale("long") ? 1_000 : 300);
+    await writers.progress(scaled({ small: 100, all: 100, long: 1_000 }));
     if (leaving !== undefined) writers.excused.add(leaving);
     await change();
   };

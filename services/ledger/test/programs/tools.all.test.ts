@@ -4,7 +4,7 @@ import { appendFileSync, chmodSync, mkdirSync, readFileSync, symlinkSync, writeF
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { atEnd, atScale, SEED, scaled, temporaryDirectory, waitUntil } from "@quorate/test-kit";
+import { atEnd, SEED, scaled, temporaryDirectory, WITH_LARGE_PROGRAMS, waitUntil } from "@quorate/test-kit";
 import { startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { type Contract, ContractFactory, JsonRpcProvider, NonceManager, Wallet, WebSocketProvider } from "ethers";
 import { createWalletClient, http, keccak256, publicActions, serializeTransaction, toRlp } from "viem";
@@ -117,10 +117,12 @@ async function useEthers(project: Project): Promise<void> {
   await socket.destroy();
 }
 
-async function useAll(project: Project): Promise<void> {
+async function useViemAndEthers(project: Project): Promise<void> {
   expect(await project.runBlock("node deploy.mjs")).toBe("5n");
   await useEthers(project);
-  if (!atScale("long")) return;
+}
+
+async function useHardhatAndFoundry(project: Project): Promise<void> {
   expect(await project.runBlock("npx hardhat run")).toBe("5n");
   const script =
     "test $(cast call $TOKEN 'balanceOf(address)(uint256)' $FRIEND) = 5\nforge script script/Deploy.s.sol --rpc-url $ETH_RPC_URL --private-key $KEY --broadcast";
@@ -129,18 +131,26 @@ async function useAll(project: Project): Promise<void> {
   expect(receipts.map(({ status }: { status: string }) => status)).toEqual(new Array(6).fill("0x1"));
 }
 
-it(`viem and ethers${atScale("long") ? ", Hardhat and Foundry" : ""} deploy and use a token, also after a replica is killed`, {
-  timeout: 900_000,
-}, async () => {
+async function useDespiteKills(use: (project: Project) => Promise<void>): Promise<void> {
   const cluster = await startProcessCluster({ replicas: 4, byzantine: 1, ledger: DEVELOPMENT_LEDGER });
   const project = new Project();
   for (const killed of scaled({ small: [SEED % 4], all: [SEED % 4], long: [undefined, 0, 1, 2, 3] })) {
     if (killed !== undefined) await cluster.kill(killed);
     project.use(`${cluster.httpUrl(((killed ?? 0) + 1) % 4)}/eth`);
-    await useAll(project);
+    await use(project);
     if (killed !== undefined) await cluster.start(killed);
   }
-});
+}
+
+it("viem and ethers deploy and use a token, also after a replica is killed", { timeout: 900_000 }, () =>
+  useDespiteKills(useViemAndEthers),
+);
+
+it.runIf(WITH_LARGE_PROGRAMS)(
+  "Hardhat and Foundry deploy and use a token, also after a replica is killed",
+  { timeout: 900_000 },
+  () => useDespiteKills(useHardhatAndFoundry),
+);
 
 it("viem sends each type of transaction, and computes the same hashes from the JSON", async () => {
   const { allocations } = ledgerOf([]) as { allocations: object };

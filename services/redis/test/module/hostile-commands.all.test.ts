@@ -3,7 +3,7 @@
 import { type CommandDefinition, commandTable, DEFAULT_CONFIG, type Reply } from "@quorate/machine";
 import { META_KEY, unpackMeta } from "@quorate/machine/internals";
 import { redisModule } from "@quorate/redis/module";
-import { atScale, SEED, scaled } from "@quorate/test-kit";
+import { SEED, scaled } from "@quorate/test-kit";
 import { Driver, FEW_STEPS } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 import { Chance } from "./compare/chance.ts";
@@ -95,7 +95,7 @@ describe("every command", () => {
   });
 
   it("parses words of the largest size without a stack overflow", () => {
-    const oneIn = atScale("long") ? 1 : 400;
+    const oneIn = scaled({ small: 400, all: 400, long: 1 });
     const chance = new Chance(SEED);
     const run = (driver: Driver, words: Words): void => {
       if (chance.once(oneIn)) driver.commit([words]).forEach(checkReply);

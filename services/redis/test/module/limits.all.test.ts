@@ -3,7 +3,7 @@ import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { POSTPONED, type Reply } from "@quorate/machine";
-import { atScale, SEED } from "@quorate/test-kit";
+import { SEED, scaled } from "@quorate/test-kit";
 import { Driver, FEW_STEPS } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 import { Chance } from "./compare/chance.ts";
@@ -108,7 +108,8 @@ describe("the limits of a commit", () => {
     const chance = new Chance(SEED);
     const commands = [...driver.machine.commands.values()].filter(
       ({ examples, name }, at) =>
-        ["BITFIELD", "XADD"].includes(name) || ((at % 8 === 0 || atScale("long")) && examples.length > 0),
+        ["BITFIELD", "XADD"].includes(name) ||
+        (at % scaled({ small: 24, all: 24, long: 1 }) === 0 && examples.length > 0),
     );
     for (const { examples } of commands) {
       const example = chance.pick(examples).run.split(" ");
@@ -134,7 +135,7 @@ describe("the limits of a commit", () => {
   it("hold for the worst arguments of every command in a process with a heap of 512 MB", async () => {
     const script = fileURLToPath(new URL("worst-commands.ts", import.meta.url));
     const loader = ["--conditions=@quorate/source", "--import", import.meta.resolve("tsx")];
-    const [commits, members] = atScale("long") ? [20_000, 60_000] : [120, 20_000];
+    const [commits, members] = scaled({ small: [120, 20_000], all: [120, 20_000], long: [20_000, 60_000] } as const);
     const run = promisify(execFile)(process.execPath, [
       "--max-old-space-size=512",
       ...loader,

@@ -5,18 +5,26 @@
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import type { StatusReport } from "@quorate/client/api";
-import { pause, RespClient, startProcess, waitUntil } from "@quorate/test-kit";
+import { pause, RespClient, scaled, startProcess, waitUntil } from "@quorate/test-kit";
 import { hasHaproxy, startHaproxy } from "@quorate/test-kit/haproxy";
 import { type ProcessCluster, startProcessCluster } from "@quorate/test-kit/process-cluster";
-import { expect } from "vitest";
+import { expect, it } from "vitest";
 
 export const CLIENTS: string = fileURLToPath(new URL("clients/", import.meta.url));
-export const MODES: readonly string[] = hasHaproxy ? ["sentinel", "proxy"] : ["sentinel"];
 
 const REPLICAS = [0, 1, 2];
 const HANGS_MS = 60_000;
+const KILLS = scaled({ small: 1, all: 1, long: 3 });
 
-export async function expectFailover(command: readonly string[], mode: string): Promise<void> {
+/** Defines a test for each mode. */
+export function testFailover(command: () => readonly string[], modes: readonly string[] = ["sentinel", "proxy"]): void {
+  for (const mode of modes)
+    it.runIf(mode !== "proxy" || hasHaproxy)(`finds a live replica through a ${mode}`, () =>
+      expectFailover(command(), mode),
+    );
+}
+
+async function expectFailover(command: readonly string[], mode: string): Promise<void> {
   const cluster = await startProcessCluster();
   const ports = mode === "proxy" ? [await startHaproxy(cluster)] : REPLICAS.map((index) => cluster.redisPort(index));
   const child = startProcess([...command, mode, ...ports.map(String)], { cwd: CLIENTS, stdio: "pipe" });
@@ -29,7 +37,7 @@ export async function expectFailover(command: readonly string[], mode: string): 
     const line = await Promise.race([lines.next().then(({ value }) => value), pause(HANGS_MS)]);
     expect(line, errors).toBe(word);
   };
-  for (let kills = 0; kills < 3; kills++) {
+  for (let kills = 0; kills < KILLS; kills++) {
     await waitUntil(() => areLinked(cluster), "the links between all replicas");
     const index = await replicaOfClient(cluster, echo);
     await cluster.kill(index);

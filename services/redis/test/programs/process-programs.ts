@@ -132,15 +132,10 @@ const exporter: Program = {
 
 const isInstalled = ([program = "", ...args]: readonly string[]): boolean => spawnSync(program, args).status === 0;
 
-/** The programs that are installed. */
-export function processPrograms(): readonly Program[] {
+export function processPrograms(): readonly (Program & { readonly isMissing: boolean })[] {
   const all = [
     ...PROCESSES.map((sources) => ({ probe: sources.probe, program: processProgram(sources) })),
     { probe: [EXPORTER, "--version"], program: exporter },
   ];
-  return all.flatMap(({ probe, program }) => {
-    if (isInstalled(probe)) return [program];
-    console.warn(`${program.name} is not installed: it is not tested`);
-    return [];
-  });
+  return all.map(({ probe, program }) => ({ ...program, isMissing: !isInstalled(probe) }));
 }

@@ -14,7 +14,8 @@ const COUNT = 20;
 const WORK_MS = 10_000;
 const LIMIT_MS = 180_000;
 
-const programs: readonly Program[] = hasHaproxy ? [...NODE_PROGRAMS, ...processPrograms()] : [];
+const ALL: readonly (Program & { readonly isMissing?: boolean })[] = [...NODE_PROGRAMS, ...processPrograms()];
+const programs = ALL.filter(({ isMissing }) => !isMissing);
 
 describe.skipIf(!hasHaproxy)("behind HAProxy", () => {
   let cluster: ProcessCluster;
@@ -25,7 +26,8 @@ describe.skipIf(!hasHaproxy)("behind HAProxy", () => {
     url = `redis://127.0.0.1:${await startHaproxy(cluster)}`;
   });
 
-  it.each(programs)("$name works", async (program) => {
+  it.for(ALL)("$name works", async (program, { skip }) => {
+    skip(program.isMissing === true, `${program.name} is not installed`);
     await program.run({ url, prefix: "quiet", count: COUNT, workMs: 0, isQuiet: true });
   });
 

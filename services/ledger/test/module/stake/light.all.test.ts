@@ -1,7 +1,7 @@
 // The light client verifies the proofs of a machine.
 import { type Checkpoint, createLightClient, type ReceiptProof, sourceOf } from "@quorate/client/light";
 import { hashCommittee } from "@quorate/evm";
-import { atScale, scaled } from "@quorate/test-kit";
+import { scaled } from "@quorate/test-kit";
 import { beforeAll, expect, it, onTestFinished, vi } from "vitest";
 import { COUNTER, REVERTER, type Signed, word } from "../../wallet.ts";
 import { StakeDriver, UNBONDING } from "./driver.ts";
@@ -85,7 +85,7 @@ function alterationsOf(value: unknown): unknown[] {
 it("the light client refuses each proof with one altered value", () => {
   // Two handovers are like the third one. Their signatures would take most of the time.
   const start = newClient();
-  if (!atScale("long")) start.takeHandovers(proof.handovers.slice(0, 2));
+  start.takeHandovers(proof.handovers.slice(0, scaled({ small: 2, all: 2, long: 0 })));
   const whole = { ...proof, handovers: proof.handovers.slice(start.checkpoint.term) };
   const paths = pathsIn(whole).slice(1);
   expect(paths.length).toBeGreaterThan(60);

@@ -28,9 +28,11 @@ it.each(Array.from({ length: SEEDS / SLICE }, (_, at) => 2 + at * SLICE))(
   },
 );
 
-it.runIf(SEEDS > 1).each([
+it.each([
   ["attests-early", /the honest m\d is slashed/],
   ["dead-answer", /no selection has dropped the dead replicas/],
 ] as const)("the scenario finds the canary %s", (canary, reason) => {
-  expect([1, 2, 4].flatMap((seed) => simulate(seed, canary).reasons).join("\n")).toMatch(reason);
+  const found = [1, 2, 4].find((seed) => reason.test(simulate(seed, canary).reasons.join("\n")));
+  console.log("FOUND", canary, found);
+  expect(found).toBeDefined();
 });

@@ -1,7 +1,6 @@
 // The selection and the contract together, in one machine.
 import { type AbiValue, encodeCall, fromBigInt, type Hex, TRANSACTION_GAS_MAX, toHex } from "@quorate/evm";
 import { fastDigester, MemoryStore, printReply, type Reply, restoreAsNew } from "@quorate/machine";
-import { atScale } from "@quorate/test-kit";
 import { clusterOf, encoded } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 import { readSettings } from "../../../src/genesis.ts";
@@ -142,31 +141,28 @@ describe("the selection", () => {
     expect(driver.machine.membership.members[1]!.address).toBe("[::1]:9002");
   });
 
-  it.runIf(atScale("long"))(
-    "replaces 100 seats by 100 others, and a heavier candidate displaces the lightest of 200",
-    () => {
-      const amounts = Array.from({ length: 200 }, (_, at) => 2000 - at);
-      const driver = new StakeDriver({ amounts, parties: 201, stake: { seats: 100 } });
-      const newcomer = driver.party("r201");
-      expect([driver.enter(newcomer, 1801), driver.enter(newcomer, 1802, { commission: 1 })]).toEqual([
-        "StakeTooLow",
-        "ok",
-      ]);
-      expect(driver.observers).not.toContain("r200");
-      driver.select();
-      const before = driver.members;
-      for (const name of driver.observers) {
-        // The author has a hundredth of the steps.
-        driver.time += 500;
-        bond(driver, name, 5000);
-      }
-      driver.transact(driver.owner, { to: BURNED, price: 1_000_000 });
-      driver.select();
-      expect([driver.members.length, driver.observers]).toEqual([100, before]);
-      expect(Number(driver.rpc("eth_getHeaderByNumber", "latest").gasUsed)).toBeLessThan(TRANSACTION_GAS_MAX / 2);
-      expect(driver.report.candidates).toHaveLength(200);
-    },
-  );
+  it("replaces 100 seats by 100 others, and a heavier candidate displaces the lightest of 200", () => {
+    const amounts = Array.from({ length: 200 }, (_, at) => 2000 - at);
+    const driver = new StakeDriver({ amounts, parties: 201, stake: { seats: 100 } });
+    const newcomer = driver.party("r201");
+    expect([driver.enter(newcomer, 1801), driver.enter(newcomer, 1802, { commission: 1 })]).toEqual([
+      "StakeTooLow",
+      "ok",
+    ]);
+    expect(driver.observers).not.toContain("r200");
+    driver.select();
+    const before = driver.members;
+    for (const name of driver.observers) {
+      // The author has a hundredth of the steps.
+      driver.time += 500;
+      bond(driver, name, 5000);
+    }
+    driver.transact(driver.owner, { to: BURNED, price: 1_000_000 });
+    driver.select();
+    expect([driver.members.length, driver.observers]).toEqual([100, before]);
+    expect(Number(driver.rpc("eth_getHeaderByNumber", "latest").gasUsed)).toBeLessThan(TRANSACTION_GAS_MAX / 2);
+    expect(driver.report.candidates).toHaveLength(200);
+  });
 
   it("continues in a restored cluster, whose members are other ones and whose terms begin again", () => {
     const before = new StakeDriver();

@@ -1,6 +1,6 @@
 // The page of the example `exchange` in Chromium. With EXCHANGE_PICTURE=FILE, the test also saves a picture of the page.
 import { fileURLToPath } from "node:url";
-import { atEnd, endProcess, startProcess, waitUntil } from "@quorate/test-kit";
+import { atEnd, endProcess, startProcess, WITH_LARGE_PROGRAMS, waitUntil } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 import { rpc } from "../../../../services/ledger/test/rpc.ts";
 import { Wallet } from "../../../../services/ledger/test/wallet.ts";
@@ -10,7 +10,7 @@ import { ConsolePage, openBrowser } from "./open-console.ts";
 const chromium = findChromium();
 const ENSURE = fileURLToPath(new URL("../../../../scripts/ensure.mjs", import.meta.url));
 
-it.skipIf(chromium === undefined)(
+it.runIf(WITH_LARGE_PROGRAMS && chromium !== undefined)(
   "a visitor swaps and borrows while a validator is killed, also with a wallet",
   async () => {
     const words = [process.execPath, ENSURE, "example", "exchange", "--serve", "--port", "0"];

@@ -1,5 +1,5 @@
 // No result depends on the process, or on the Node.js of QUORATE_OTHER_NODE.
-import { SEED } from "@quorate/test-kit";
+import { SEED, scaled } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 import { Chance } from "../../../redis/test/module/compare/chance.ts";
 import { compareProcesses, type Step } from "../../../redis/test/module/differential/processes.ts";
@@ -28,7 +28,7 @@ it("an interpreted process with half of the stack and an optimized one return th
 }, async () => {
   const chance = new Chance(SEED);
   const kinds: readonly Kind[] = ["hash", "json"];
-  const random = Array.from({ length: 150 }, (): Step[] => [
+  const random = Array.from({ length: scaled({ small: 20, all: 20, long: 150 }) }, (): Step[] => [
     ...[1, 2, 3].map(() => command(...randomWrite(chance, () => `doc:${chance.below(30)}`))),
     { kind: "query", words: randomSearch(chance, pick(chance, kinds)).words },
   ]);

@@ -2,10 +2,10 @@
 
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
-import { temporaryDirectory } from "@quorate/test-kit";
+import { temporaryDirectory, WITH_LARGE_PROGRAMS } from "@quorate/test-kit";
 import { startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { beforeAll, describe, expect, it } from "vitest";
-import { CLIENTS, expectFailover, MODES } from "./failover.ts";
+import { CLIENTS, testFailover } from "./failover.ts";
 import { begin } from "./tools.ts";
 
 const INSTALL_MS = 600_000;
@@ -13,6 +13,7 @@ const INSTALL_MS = 600_000;
 interface Client {
   readonly name: string;
   readonly installer: string;
+  readonly isLarge?: true;
   /** The arguments of the installer. */
   install(directory: string): readonly string[];
   command(directory: string): readonly string[];
@@ -28,6 +29,7 @@ const PYTHON = {
 };
 const JAVA = {
   installer: "mvn",
+  isLarge: true as const,
   install: (directory: string) => ["--batch-mode", "dependency:copy-dependencies", `-DoutputDirectory=${directory}`],
 };
 
@@ -52,11 +54,12 @@ const DOWNLOADED: readonly Client[] = [
     name: "valkey-glide",
     ...PYTHON,
     command: python("glide_client.py"),
-    modes: MODES.filter((mode) => mode === "proxy"),
+    modes: ["proxy"],
   },
   {
     name: "go-redis",
     installer: "go",
+    isLarge: true,
     install: (directory) => ["build", "-o", directory, "client.go"],
     command: (directory) => [join(directory, "client")],
   },
@@ -64,15 +67,18 @@ const DOWNLOADED: readonly Client[] = [
   { name: "Redisson", ...JAVA, command: java("RedissonUser.java") },
 ];
 
-for (const { command, install, installer, modes = MODES, more, name } of DOWNLOADED) {
-  describe.skipIf(spawnSync(installer, ["--help"]).error !== undefined)(name, () => {
-    let directory: string;
-    beforeAll(async () => {
-      directory = temporaryDirectory("client");
-      await begin(installer, install(directory), "", { cwd: CLIENTS }).ended;
-    }, INSTALL_MS);
+for (const { command, install, installer, isLarge, modes, more, name } of DOWNLOADED) {
+  describe.skipIf((isLarge && !WITH_LARGE_PROGRAMS) || spawnSync(installer, ["--help"]).error !== undefined)(
+    name,
+    () => {
+      let directory: string;
+      beforeAll(async () => {
+        directory = temporaryDirectory("client");
+        await begin(installer, install(directory), "", { cwd: CLIENTS }).ended;
+      }, INSTALL_MS);
 
-    it.each(modes)("finds a live replica through a %s", (mode) => expectFailover(command(directory), mode));
-    more?.(() => directory);
-  });
+      testFailover(() => command(directory), modes);
+      more?.(() => directory);
+    },
+  );
 }

@@ -1,12 +1,12 @@
 // Jobs of BullMQ while a replica is killed every five seconds and starts again. The connections find the other replicas by
 // themselves, with Sentinel settings.
-import { pause } from "@quorate/test-kit";
+import { pause, scaled } from "@quorate/test-kit";
 import { startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { RollingKills } from "@quorate/test-kit/rolling-kills";
 import { Queue, Worker } from "bullmq";
 import { expect, it } from "vitest";
 
-const JOBS = 10_000;
+const JOBS = scaled({ small: 500, all: 500, long: 10_000 });
 const TIMEOUT_MS = 1_800_000;
 const BATCH = 100;
 /** With `CONCURRENCY`, it bounds the rate of jobs, so that several replicas are killed before the end. */

@@ -6,7 +6,7 @@ import { cpSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { atEnd, isFree, startProcess, temporaryDirectory, waitUntil } from "@quorate/test-kit";
+import { atEnd, isFree, startProcess, temporaryDirectory, WITH_LARGE_PROGRAMS, waitUntil } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 import { consoleExamples, outputPattern } from "../packages/node/test/cli/console-examples.ts";
 
@@ -74,20 +74,25 @@ async function startCluster(page: string, clone: string) {
 
 it("the commands of the README work in a new clone", { timeout: 3 * START_MS }, async () => {
   const [page, clone] = [read("README.md"), copyRepository()];
-  const [first, contract, ...others] = blocksOf(page, "sh");
+  const [first, , ...others] = blocksOf(page, "sh");
   // `.ci/run` runs `npm test` in a new clone.
   expect([first!.replace(/ +#.*/g, ""), ...others]).toEqual(["npm start\nnpm test"]);
   const cluster = await startCluster(page, clone);
   expect(await (await fetch("http://127.0.0.1:8002/")).text()).toContain("<title>Quorate");
   await cluster.stop();
 
-  const exchange = await serve(contract!, clone);
-  expect((await fetch(exchange.output.match(/http:\/\/[\d.:]+\/?(?=\s|$)/g)!.at(-1)!)).status).toBe(200);
-  await exchange.stop();
-
   expect(page).toContain("`npm start -- --ledger`");
   expect((await serve("npm start -- --ledger", clone)).output).toContain("http://127.0.0.1:8001/eth");
 });
+
+it.runIf(WITH_LARGE_PROGRAMS)(
+  "the exchange of the README starts in a new clone",
+  { timeout: 2 * START_MS },
+  async () => {
+    const exchange = await serve(blocksOf(read("README.md"), "sh")[1]!, copyRepository());
+    expect((await fetch(exchange.output.match(/http:\/\/[\d.:]+\/?(?=\s|$)/g)!.at(-1)!)).status).toBe(200);
+  },
+);
 
 it("the guide for getting started sells each seat once while a replica is killed", {
   timeout: 2 * START_MS,

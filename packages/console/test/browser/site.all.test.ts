@@ -5,7 +5,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { extname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { atEnd, temporaryDirectory } from "@quorate/test-kit";
+import { atEnd, temporaryDirectory, WITH_LARGE_PROGRAMS } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 import { findChromium } from "../../../client/test/browser/chromium.ts";
 import { openBrowser } from "./open-console.ts";
@@ -32,7 +32,7 @@ async function serve(folder: string): Promise<string> {
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-it.skipIf(chromium === undefined)(
+it.runIf(WITH_LARGE_PROGRAMS && chromium !== undefined)(
   "the website has all pages, searches both languages, and runs the playground",
   { timeout: 900_000 },
   async () => {

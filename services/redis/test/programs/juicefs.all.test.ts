@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { mkdir, readdir, readFile, rename } from "node:fs/promises";
 import { join, resolve } from "node:path";
-import { temporaryDirectory } from "@quorate/test-kit";
+import { scaled, temporaryDirectory, WITH_LARGE_PROGRAMS } from "@quorate/test-kit";
 import { hasHaproxy, startHaproxy } from "@quorate/test-kit/haproxy";
 import { startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { RollingKills } from "@quorate/test-kit/rolling-kills";
@@ -19,11 +19,15 @@ import {
 import { begin } from "./tools.ts";
 
 const PJDFSTEST = process.env["PJDFSTEST"];
-const FILES = 100_000;
-const KILLS = 10;
+const FILES = scaled({ small: 1000, all: 1000, long: 100_000 });
+const KILLS = scaled({ small: 2, all: 2, long: 10 });
 const WRITERS = 4;
 
-const obstacle = hasHaproxy ? prepareJuicefs() : "HAProxy is not installed";
+const obstacle = !WITH_LARGE_PROGRAMS
+  ? "large programs are off"
+  : hasHaproxy
+    ? prepareJuicefs()
+    : "HAProxy is not installed";
 if (obstacle !== undefined) console.warn(`${obstacle}: the tests of JuiceFS are skipped`);
 
 async function startVolume(folder?: string) {
@@ -58,7 +62,7 @@ describe.runIf(obstacle === undefined)("JuiceFS", { timeout: 3_600_000 }, () => 
     console.log(/^Files=\d+, Tests=\d+/m.exec(stdout)![0]);
   });
 
-  it("loads a dump with 100,000 files in one directory", async () => {
+  it(`loads a dump with ${FILES} files in one directory`, async () => {
     const { cluster, url } = await startVolume(temporaryDirectory("contents"));
     const original = await mount(url);
     await writeSynced(join(original.path, "first"), contentOf("first"));
@@ -85,7 +89,7 @@ describe.runIf(obstacle === undefined)("JuiceFS", { timeout: 3_600_000 }, () => 
     expect(await readFile(join(copy.path, names.at(-1)!))).toEqual(contentOf("first"));
   });
 
-  it("loses no acknowledged file in ten kills, with the contents in the cluster", async () => {
+  it(`loses no acknowledged file in ${KILLS} kills, with the contents in the cluster`, async () => {
     const { cluster, url } = await startVolume();
     const { path, unmount } = await mount(url);
     const kills = new RollingKills(cluster, [0, 1, 2]);

@@ -2,13 +2,15 @@
 // php-cli, php-redis, php-illuminate-queue and php-illuminate-redis.
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import { temporaryDirectory } from "@quorate/test-kit";
+import { scaled, temporaryDirectory } from "@quorate/test-kit";
 import { startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { expect, it } from "vitest";
 import { begin, has, run } from "./tools.ts";
 
 const SOURCES = fileURLToPath(new URL("processes/", import.meta.url));
 const TEST_MS = 1_200_000;
+const DUE_JOBS = scaled({ small: 0, all: 5_000, long: 20_000 });
+const MESSAGES = scaled({ small: 0, all: 4_000, long: 16_000 });
 const DRAMATIQ = "dramatiq[redis]==2.2.1";
 const LARAVEL_PROBE = "require 'Illuminate/Queue/autoload.php'; require 'Illuminate/Redis/autoload.php'; new Redis();";
 
@@ -23,21 +25,21 @@ async function resultOf(program: string, file: string, settings: Readonly<Record
 }
 
 it.runIf(hasLaravel)(
-  "Laravel's queue finds 20,000 due jobs",
+  `Laravel's queue finds ${DUE_JOBS} due jobs`,
   async () => {
-    const result = await resultOf("php", "laravel_backlog.php", { JOBS: "20000" });
-    expect(result).toEqual({ job: "App\\Jobs\\SendMail", delayed: 0, ready: 19_999 });
+    const result = await resultOf("php", "laravel_backlog.php", { JOBS: String(DUE_JOBS) });
+    expect(result).toEqual({ job: "App\\Jobs\\SendMail", delayed: 0, ready: DUE_JOBS - 1 });
   },
   TEST_MS,
 );
 
 it.runIf(has("python3"))(
-  "Dramatiq requeues 16,000 messages of a worker that stops, and of one that has died",
+  `Dramatiq requeues ${MESSAGES} messages of a worker that stops, and of one that has died`,
   async () => {
     const directory = temporaryDirectory("dramatiq");
     await run("python3", ["-m", "pip", "install", "--target", directory, DRAMATIQ]);
-    const result = await resultOf("python3", "dramatiq_backlog.py", { JOBS: "16000", PYTHONPATH: directory });
-    expect(result).toEqual({ taken: 0, afterStop: 16_000, takenAgain: 0, afterDeath: 16_000 });
+    const result = await resultOf("python3", "dramatiq_backlog.py", { JOBS: String(MESSAGES), PYTHONPATH: directory });
+    expect(result).toEqual({ taken: 0, afterStop: MESSAGES, takenAgain: 0, afterDeath: MESSAGES });
   },
   TEST_MS,
 );

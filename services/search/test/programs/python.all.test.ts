@@ -4,7 +4,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { temporaryDirectory } from "@quorate/test-kit";
+import { temporaryDirectory, WITH_LARGE_PROGRAMS } from "@quorate/test-kit";
 import { type ProcessCluster, startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { beforeAll, expect, it } from "vitest";
 import { REASONS } from "./reasons.ts";
@@ -32,23 +32,27 @@ beforeAll(async () => {
   await run("tar", ["xzf", `${SOURCES}.tar.gz`], HOME);
 }, timeout);
 
-it("a LangGraph program resumes through another replica after its replica was killed", { timeout }, async () => {
-  const cluster = await startProcessCluster();
-  expect(await run(PYTHON, ["graph.py", urlOf(cluster, 0), "start"])).toBe("['draft']\n");
-  await cluster.kill(0);
-  expect(await run(PYTHON, ["graph.py", urlOf(cluster, 1), "resume"])).toBe(
-    "['draft', 'approved', 'ship']\ncheckpoints: 5\n[{'city': 'Delft'}]\nafter deletion: 0\n",
-  );
-});
+it.runIf(WITH_LARGE_PROGRAMS)(
+  "a LangGraph program resumes through another replica after its replica was killed",
+  { timeout },
+  async () => {
+    const cluster = await startProcessCluster();
+    expect(await run(PYTHON, ["graph.py", urlOf(cluster, 0), "start"])).toBe("['draft']\n");
+    await cluster.kill(0);
+    expect(await run(PYTHON, ["graph.py", urlOf(cluster, 1), "resume"])).toBe(
+      "['draft', 'approved', 'ship']\ncheckpoints: 5\n[{'city': 'Delft'}]\nafter deletion: 0\n",
+    );
+  },
+);
 
-it("RedisVL runs filtered vector queries and its semantic cache", { timeout }, async () => {
+it.runIf(WITH_LARGE_PROGRAMS)("RedisVL runs filtered vector queries and its semantic cache", { timeout }, async () => {
   const output = await run(PYTHON, ["vectors.py", urlOf(await startProcessCluster(), 0)]);
   expect(output).toMatch(/hash: 5 filters give.*json: 5 filters give.*cache: \['Paris'\] \[\]/s);
 });
 
 const SUITES = [2, 3].flatMap((protocol) => [["json", protocol, 44] as const, ["search", protocol, 55] as const]);
 
-it.each(SUITES)(
+it.runIf(WITH_LARGE_PROGRAMS).each(SUITES)(
   "each of redis-py's %s tests in RESP%i passes or has a reason, and at least %i pass",
   { timeout },
   async (suite, protocol, least) => {
