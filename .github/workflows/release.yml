@@ -9,16 +9,26 @@ permissions:
 concurrency: release
 jobs:
   test:
+    uses: ./.github/workflows/ci.yml
+  nightly:
     runs-on: ubuntu-latest
-    timeout-minutes: 45
+    timeout-minutes: 5
+    permissions:
+      actions: read
     steps:
-      - uses: actions/checkout@v7
-      - uses: actions/setup-node@v7
-        with:
-          node-version: "24"
-      - run: .ci/run
+      - name: Require a green nightly run of this commit
+        if: github.event_name == 'push'
+        env:
+          GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}
+        run: |
+          result=$(gh run list --workflow nightly.yml --commit "$GITHUB_SHA" --status completed --limit 1 --json conclusion --jq '.[0].conclusion')
+          if [ "$result" != success ]; then
+            echo "::error::The last nightly run of this commit is ${result:-missing}. Run: gh workflow run nightly.yml --ref $GITHUB_REF_NAME"
+            exit 1
+          fi
   publish:
-    needs: test
+    needs: [test, nightly]
     runs-on: ubuntu-latest
     timeout-minutes: 30
     permissions:

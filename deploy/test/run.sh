@@ -1,19 +1,19 @@
 #!/usr/bin/env bash
 # Tests the image in a real orchestrator, without Docker and without a registry. Usage: run.sh kubernetes|compose
 #
-# Needs root on Linux, micromamba, and the Debian packages below. Programs and the base image stay in .campaign/deploy.
+# Needs root on Linux, micromamba, and the Debian packages of packages.txt. Programs and the base image stay in .campaign/deploy.
 # With KEEP_IMAGE=1, the image of the last run is used again.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 export WORK=$PWD/.campaign/deploy
 export PATH=$WORK/tools/bin:$PATH
-packages=(buildah podman runc containerd containernetworking-plugins catatonit mmdebstrap nftables iptables iproute2 netavark aardvark-dns haproxy curl)
+mapfile -t packages <deploy/test/packages.txt
 added_bytes_max=100000000
 
 fail() { echo "$*" >&2 && exit 1; }
 [ "$(id -u)" = 0 ] || fail "this test creates namespaces and mounts; run it as root, on a machine without other containers"
 dpkg -s "${packages[@]}" >/dev/null 2>&1 && command -v etcd >/dev/null ||
-  fail "programs are missing; run: apt-get install --no-install-recommends ${packages[*]} etcd-server"
+  fail "programs are missing; run: .ci/install containers"
 
 conda() { [ -d "$WORK/$1/bin" ] || micromamba create -q -y -p "$WORK/$1" -c conda-forge "${@:2}"; } # FOLDER PACKAGES
 conda tools kubernetes-{server,node,client}=1.34.3 kubernetes-helm=4.2.0 coredns=1.8.4 docker-compose

@@ -25,9 +25,9 @@ export interface SliceResult {
 
 export interface Campaign {
   readonly about: string;
-  /** Seeds go from 0 to before this. */
+  /** The number of seeds. They begin at 0, or at `--from`. */
   readonly to: number;
-  /** Its seeds are positions in a list, so `--to` cannot go further. */
+  /** Its seeds are positions in a list, so they always begin at 0, and `--to` cannot go further. */
   readonly isList?: true;
   /** Seeds in a slice. */
   readonly size: number;

@@ -5,6 +5,7 @@
 //   npm run test:long                       all tests at their largest size, then all campaigns: hours on two cores
 //   npm run test:long -- simulator          one campaign (--help lists them)
 //   npm run test:long -- simulator --to 500 its first 500 seeds
+//   npm run test:long -- votes --from 9000  as many seeds as usual, from seed 9000 on
 //   npm run test:long -- programs           the test files with "programs" in their paths
 import { spawn } from "node:child_process";
 import { createHash, randomInt } from "node:crypto";
@@ -16,17 +17,21 @@ import { parseArgs } from "node:util";
 import { build } from "esbuild";
 import { bundleOptions } from "../bundle.mjs";
 import * as campaigns from "./campaigns.ts";
-import { type Finished, finishedOf, leftOf, planSlices, readTo, type Slice, sumCounts } from "./slices.ts";
+import { type Finished, finishedOf, leftOf, planSlices, readSeed, type Slice, sumCounts } from "./slices.ts";
 
 const root = join(dirname(fileURLToPath(import.meta.url)), "../..");
 const WORKERS = 2;
 const CAMPAIGNS: Readonly<Record<string, campaigns.Campaign>> = campaigns;
 
 /** Runs the slices that are not finished; returns the results of all. */
-async function runCampaign(name: string, { size }: campaigns.Campaign, to: number): Promise<readonly Finished[]> {
+async function runCampaign(
+  name: string,
+  { size }: campaigns.Campaign,
+  { from, to }: Slice,
+): Promise<readonly Finished[]> {
   const program = await bundle(name);
   const record = join(dirname(program), "finished.jsonl");
-  const plan = planSlices(to, size);
+  const plan = planSlices(to, size, from);
   const known = readFinished(record);
   const left = leftOf(plan, known);
   const total = left.length;
@@ -128,27 +133,34 @@ async function runTests(filters: readonly string[]): Promise<boolean> {
   return status === 0;
 }
 
+function seedOption(name: string, text: string | undefined): number | undefined {
+  if (text === undefined) return undefined;
+  const seed = readSeed(text);
+  if (seed === undefined) throw new UsageError(`--${name} takes a whole number such as 20000, not "${text}"`);
+  return seed;
+}
+
 async function main(): Promise<number> {
   const { positionals, values } = parseArgs({
     allowPositionals: true,
-    options: { to: { type: "string" }, help: { type: "boolean" } },
+    options: { from: { type: "string" }, to: { type: "string" }, help: { type: "boolean" } },
   });
   if (values.help === true) {
     for (const [name, { about, to }] of Object.entries(CAMPAIGNS))
       console.log(`${name.padEnd(12)} ${about} (0 to ${to})`);
     return 0;
   }
-  const to = values.to === undefined ? undefined : readTo(values.to);
-  if (values.to !== undefined && to === undefined)
-    throw new UsageError(`--to takes a positive integer such as 20000, not "${values.to}"`);
+  const [from = 0, to] = [seedOption("from", values.from), seedOption("to", values.to)];
+  if (to !== undefined && to <= from) throw new UsageError(`--to is ${to}; use a larger seed than the first, ${from}`);
   const all = positionals.length === 0;
   const filters = positionals.filter((name) => !Object.hasOwn(CAMPAIGNS, name));
   // Tests first: a mistyped name shows at once.
   let passed = !(all || filters.length > 0) || (await runTests(filters));
   for (const [name, campaign] of Object.entries(CAMPAIGNS)) {
     if (!all && !positionals.includes(name)) continue;
-    const last = campaign.isList ? Math.min(to ?? campaign.to, campaign.to) : (to ?? campaign.to);
-    const slices = await runCampaign(name, campaign, last);
+    const count = to === undefined ? campaign.to : to - from;
+    const seeds = campaign.isList ? { from: 0, to: Math.min(count, campaign.to) } : { from, to: from + count };
+    const slices = await runCampaign(name, campaign, seeds);
     const counts = sumCounts(slices);
     const problems = [...slices.flatMap((slice) => slice.problems), ...(campaign.check?.(counts) ?? [])];
     const minutes = slices.reduce((total, { seconds }) => total + seconds, 0) / 60 / WORKERS;

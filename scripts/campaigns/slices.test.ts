@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { type Finished, finishedOf, leftOf, planSlices, readTo, type Slice, sumCounts } from "./slices.ts";
+import { type Finished, finishedOf, leftOf, planSlices, readSeed, type Slice, sumCounts } from "./slices.ts";
 
 const finish = (slice: Slice): Finished => ({
   ...slice,
@@ -24,6 +24,13 @@ describe("the slices of a campaign", () => {
       { from: 800, to: 1_000 },
     ]);
     expect(planSlices(800, 400)).toHaveLength(2);
+  });
+
+  it("begin at the first seed of the run", () => {
+    expect(planSlices(7_500, 400, 7_000)).toEqual([
+      { from: 7_000, to: 7_400 },
+      { from: 7_400, to: 7_500 },
+    ]);
   });
 
   it("do not run again when they are finished", () => {
@@ -53,8 +60,8 @@ describe("the slices of a campaign", () => {
   });
 });
 
-it("--to takes a positive integer", () => {
-  expect(readTo("20000")).toBe(20_000);
-  for (const text of ["20,000", "20_000", "0", "-1", "1.5", "1e3", "", " 5", "many", "9".repeat(20)])
-    expect(readTo(text), text).toBeUndefined();
+it("--from and --to take a whole number", () => {
+  expect(readSeed("20000")).toBe(20_000);
+  for (const text of ["20,000", "20_000", "-1", "1.5", "1e3", "", " 5", "many", "9".repeat(20)])
+    expect(readSeed(text), text).toBeUndefined();
 });

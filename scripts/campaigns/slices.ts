@@ -12,10 +12,10 @@ export interface Finished extends Slice, SliceResult {
   readonly seconds: number;
 }
 
-export function planSlices(to: number, size: number): readonly Slice[] {
-  return Array.from({ length: Math.ceil(to / size) }, (_, index) => ({
-    from: index * size,
-    to: Math.min(to, (index + 1) * size),
+export function planSlices(to: number, size: number, from = 0): readonly Slice[] {
+  return Array.from({ length: Math.ceil((to - from) / size) }, (_, index) => ({
+    from: from + index * size,
+    to: Math.min(to, from + (index + 1) * size),
   }));
 }
 
@@ -38,10 +38,10 @@ export function sumCounts(slices: readonly SliceResult[]): Record<string, number
   return total;
 }
 
-/** The value of `--to`; undefined if it is not a positive integer. */
-export function readTo(text: string): number | undefined {
-  const to = /^[1-9]\d*$/.test(text) ? Number(text) : Number.NaN;
-  return Number.isSafeInteger(to) ? to : undefined;
+/** The value of `--from` or `--to`; undefined if it is not a whole number. */
+export function readSeed(text: string): number | undefined {
+  const seed = /^\d+$/.test(text) ? Number(text) : Number.NaN;
+  return Number.isSafeInteger(seed) ? seed : undefined;
 }
 
 function nameOf({ from, to }: Slice): string {

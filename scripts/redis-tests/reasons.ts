@@ -45,6 +45,8 @@ const REASONS: readonly (readonly [titles: RegExp, reason: string])[] = [
 /** These tests would lock out all later ones. */
 export const LOCKING_OUT: readonly string[] = ["When default user is off, new connections are not authenticated"];
 
+export const NO_REASON = "not examined yet";
+
 export function reasonFor(title: string): string {
-  return REASONS.find(([titles]) => titles.test(title))?.[1] ?? "not examined yet";
+  return REASONS.find(([titles]) => titles.test(title))?.[1] ?? NO_REASON;
 }

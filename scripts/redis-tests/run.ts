@@ -14,7 +14,7 @@ import { stripVTControlCharacters } from "node:util";
 import { endScope } from "@quorate/test-kit";
 import { startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { hasReference, RedisServer } from "../../services/redis/test/module/compare/redis-server.ts";
-import { LOCKING_OUT, reasonFor } from "./reasons.ts";
+import { LOCKING_OUT, NO_REASON, reasonFor } from "./reasons.ts";
 import { compareAsTenant } from "./tenant.ts";
 
 const ROOT = join(dirname(fileURLToPath(import.meta.url)), "../..");
@@ -178,5 +178,7 @@ if (args.includes("--write")) {
   ].join("\n");
   writeFileSync(PAGE, page.slice(0, start) + text + page.slice(next));
 }
+const unexplained = missing.filter((row) => row.includes(NO_REASON));
+for (const row of unexplained) console.error(`test:redis: a test fails without an entry in reasons.ts: ${row}`);
 await endScope();
-process.exit(0);
+process.exit(unexplained.length === 0 ? 0 : 1);

@@ -1,0 +1,109 @@
+# What takes too long for each change. Each job runs the npm command in COMMAND, and prints it again if it fails.
+name: Nightly
+on:
+  schedule:
+    - cron: "17 1 * * *"
+  workflow_dispatch:
+permissions:
+  contents: read
+concurrency: nightly
+jobs:
+  # Each day has 100,000 seeds of its own.
+  seed:
+    runs-on: ubuntu-latest
+    timeout-minutes: 5
+    outputs:
+      day: ${{ steps.date.outputs.day }}
+    steps:
+      - id: date
+        run: echo "day=$(($(date +%s) / 86400))" >> "$GITHUB_OUTPUT"
+  campaign:
+    needs: seed
+    runs-on: ubuntu-latest
+    timeout-minutes: 360
+    strategy:
+      fail-fast: false
+      matrix:
+        name: [simulator, canaries, machine, votes, workers, members, upgrade, log, differential, power]
+    env:
+      COMMAND: npm run test:long -- ${{ matrix.name }} --from ${{ needs.seed.outputs.day }}00000
+    steps:
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v7
+        with:
+          node-version: "24"
+      - run: bash -c "$COMMAND"
+      - if: failure()
+        run: echo "::error::To repeat this job, run $COMMAND"
+  long:
+    needs: seed
+    runs-on: ubuntu-latest
+    timeout-minutes: 360
+    container:
+      image: node:24-bookworm
+      options: --init --privileged
+    env:
+      # An empty list allows no skipped test.
+      COMMAND: >-
+        TEST_SEED=${{ needs.seed.outputs.day }} TEST_SKIPS=/dev/null
+        PJDFSTEST=.campaign/pjdfstest QUORATE_IOREDIS_CLONE=.campaign/ioredis
+        npm run test:long -- .test.ts
+    steps:
+      - uses: actions/checkout@v7
+      - uses: ./.github/actions/prepare
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: services/redis/test/programs/clients/go.mod
+          cache: false
+      - uses: actions/checkout@v7
+        with:
+          repository: redis/ioredis
+          ref: v6.0.0
+          path: .campaign/ioredis
+      - uses: actions/checkout@v7
+        with:
+          repository: pjd/pjdfstest
+          path: .campaign/pjdfstest
+      - run: .ci/install large
+      - run: npm install
+        working-directory: .campaign/ioredis
+      - run: autoreconf -ifs && ./configure && make pjdfstest
+        working-directory: .campaign/pjdfstest
+      - run: bash -c "$COMMAND"
+      - if: failure()
+        run: echo "::error::To repeat this job, run $COMMAND"
+  suite:
+    name: ${{ matrix.name }}
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    container:
+      image: node:24-bookworm
+      options: --init --privileged
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { name: redis, command: "npm run test:redis" }
+          # On three replicas, one test depends on the speed of the machine.
+          - { name: bullmq, command: "npm run test:bullmq -- .campaign/bullmq --replicas 1" }
+          - { name: kubernetes, command: "npm run test:kubernetes", containers: true }
+          - { name: compose, command: "npm run test:compose", containers: true }
+    env:
+      COMMAND: ${{ matrix.command }}
+    steps:
+      - uses: actions/checkout@v7
+      - uses: ./.github/actions/prepare
+      - run: .ci/install ${{ matrix.containers && 'containers' || 'large' }}
+        if: matrix.name != 'bullmq'
+      - if: matrix.name == 'bullmq'
+        uses: actions/checkout@v7
+        with:
+          repository: taskforcesh/bullmq
+          ref: v6.2.0
+          path: .campaign/bullmq
+      - if: matrix.name == 'bullmq'
+        run: yarn install && yarn pretest
+        working-directory: .campaign/bullmq
+      - run: bash -c "$COMMAND"
+      - if: failure()
+        run: echo "::error::To repeat this job, run $COMMAND"
