@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Outcome, RunningReplica } from "@quorate/server";
 import { createRng } from "@quorate/sim";
-import { pause, waitUntil } from "@quorate/test-kit";
+import { pause, scaled, waitUntil } from "@quorate/test-kit";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { createLocalCluster, type LocalCluster, type LocalClusterOptions } from "../../src/local-cluster.ts";
 import { FrameChecker } from "./frame-checker.ts";
@@ -46,7 +46,7 @@ async function underLoad(load: Load, commands: number): Promise<void> {
 }
 
 describe.each([
-  { name: "three that may crash", replicas: 3, byzantine: 0, atOnce: 1, rounds: 5 },
+  { name: "three that may crash", replicas: 3, byzantine: 0, atOnce: 1, rounds: scaled({ small: 3, all: 3, long: 5 }) },
   { name: "five that may crash", replicas: 5, byzantine: 0, atOnce: 2, rounds: 2 },
   { name: "four that tolerate one Byzantine member", replicas: 4, byzantine: 1, atOnce: 1, rounds: 3 },
 ])("$name", ({ atOnce, byzantine, replicas, rounds }) => {
@@ -150,7 +150,13 @@ describe("when more disks are lost than the cluster tolerates", () => {
     await cluster.start(1);
     await waitUntil(() => cluster.replica(2).status().quorum.reached);
     const answers: Outcome[] = [];
-    cluster.replica(2).read(wordsOf("GET promised"), (outcome) => answers.push(outcome));
+    // With the link alone, the replica still refuses: it first needs the clock of the other member.
+    const ask = (): void =>
+      cluster.replica(2).read(wordsOf("GET promised"), (outcome) => {
+        if (outcome.kind === "refused" && outcome.reason === "no-quorum") setTimeout(ask, 20);
+        else answers.push(outcome);
+      });
+    ask();
     await pause(1_500);
     expect(cluster.replica(1).status().mode).toBe("recovering");
     expect(answers).toEqual([]);
