@@ -6,7 +6,8 @@ import { beforeAll, describe, expect, it } from "vitest";
 import { idleLatencies, type LatencyOptions, loadedLatencies, mean } from "./latency.ts";
 
 const three = { members: 3, fault: { crash: 1, byzantine: 0 }, sync: 1 };
-const four = { members: 4, fault: { crash: 0, byzantine: 1 }, sync: 1 };
+const loadedCommands = scaled({ small: 500, all: 500, long: 2_000 });
+const four = { members: 4, fault: { crash: 0, byzantine: 1 }, sync: 1, loadedCommands };
 
 describe("a command is acknowledged after two messages and two syncs", () => {
   it("on an idle cluster", () => expect(mean(idleLatencies(three))).toBeLessThan(4.1));

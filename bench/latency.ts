@@ -20,6 +20,8 @@ export interface LatencyOptions {
   /** It sends each certified block of these authors to these members, unasked. */
   readonly passesOn?: readonly { readonly author: number; readonly to: number }[];
   readonly seed?: number;
+  /** Commands of a measurement under load. Default: 2,000. */
+  readonly loadedCommands?: number;
 }
 
 interface LatencyRow {
@@ -75,7 +77,7 @@ export function idleLatencies(options: LatencyOptions): readonly number[] {
 
 /** Commands all the time. */
 export function loadedLatencies(options: LatencyOptions): readonly number[] {
-  return new Measurement(options).run({ count: LOADED_COMMANDS, pauseMs: 0.17 * DELAY_MS });
+  return new Measurement(options).run({ count: options.loadedCommands ?? LOADED_COMMANDS, pauseMs: 0.17 * DELAY_MS });
 }
 
 function readLatencies(options: LatencyOptions): readonly number[] {

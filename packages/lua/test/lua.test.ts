@@ -312,7 +312,7 @@ describe("isolation of scripts", () => {
         const found = outcome(words.join(" "));
         expect(found).not.toMatch(/SyntaxError|is not defined|Unexpected token/);
       }),
-      { numRuns: scaled({ small: 500, all: 50_000, long: 200_000 }) },
+      { numRuns: scaled({ small: 500, all: 5_000, long: 200_000 }) },
     );
   });
 });

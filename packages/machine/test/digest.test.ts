@@ -94,7 +94,7 @@ describe("the fast digester", () => {
   it("has no collision among many small contents", () => {
     const seen = new Set<string>();
     const hash = fastDigester.content();
-    const count = scaled({ small: 50_000, all: 1_000_000 });
+    const count = scaled({ small: 50_000, all: 200_000, long: 1_000_000 });
     for (let n = 0; n < count; n++) {
       hash.add(hash.hash(`k${n % 1000}`, `${n}`));
       seen.add(hash.value());

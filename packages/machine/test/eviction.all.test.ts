@@ -1,5 +1,6 @@
 // The limit for keys and values: which keys are removed, and that all replicas remove the same ones.
 
+import { scaled } from "@quorate/test-kit";
 import { Driver } from "@quorate/test-kit/driver";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
@@ -42,7 +43,7 @@ describe("the size of keys and values", () => {
         driver.run("DEL", ...left);
         expect(sizeOf(driver)).toBe(0);
       }),
-      { numRuns: 1000 },
+      { numRuns: scaled({ small: 200, all: 200, long: 1000 }) },
     );
   });
 
@@ -148,7 +149,7 @@ describe("a limit for keys and values", () => {
       }
     };
     run(["EVICTION.SET", "30000", policy]);
-    for (let at = 0; at < 1500; at++) {
+    for (let at = 0; at < scaled({ small: 500, all: 500, long: 1500 }); at++) {
       run(
         ["SET", `s${at}`, "x".repeat(at % 300), "PX", String(500 + ((at * 7919) % 3000))],
         ["HSET", `h${at % 40}`, `f${at}`, "y".repeat(at % 50)],

@@ -456,7 +456,7 @@ describe("the store", () => {
         expect(driver.nextDeadline).toBeUndefined();
         expect(driver.machine.scrub()).toBe(true);
       }),
-      { numRuns: scaled({ small: 2, all: 25 }) },
+      { numRuns: scaled({ small: 2, all: 6, long: 25 }) },
     );
   });
 });
@@ -478,7 +478,7 @@ describe("digests", () => {
         expect(drive(one, commits)).toEqual(drive(other, commits));
         expect(other.entries()).toEqual(one.entries());
       }),
-      { numRuns: scaled({ small: 6, all: 25 }) },
+      { numRuns: scaled({ small: 6, all: 10, long: 25 }) },
     );
   });
 
@@ -497,7 +497,7 @@ describe("digests", () => {
         expect(drive(queried, commits)).toEqual(drive(alone, commits));
         expect(queried.machine.scrub()).toBe(true);
       }),
-      { numRuns: scaled({ small: 10, all: 200 }) },
+      { numRuns: scaled({ small: 10, all: 40, long: 200 }) },
     );
   });
 

@@ -11,7 +11,7 @@ import { recordRun } from "./recorded.ts";
 
 const pathOf = (name: string): string => fileURLToPath(new URL(name, import.meta.url));
 const VECTORS = pathOf("../../../../docs/reference/vectors.json");
-const GRAPHS = 1_000;
+const GRAPHS = scaled({ small: 200, all: 200, long: 1_000 });
 const RECORDED = scaled({ small: 10, all: 10, long: 1_000 });
 const RECORDED_IN_FILE = 10;
 const hasPython = spawnSync("python3", ["-c", "import cryptography"]).status === 0;
@@ -38,7 +38,7 @@ describe.runIf(hasPython)("the reader in Python", () => {
     expect(read(vectors)).toMatch(/^graph 0: /);
   });
 
-  it("derives the commits of the engine from 1,000 graphs, and refuses each invalid block and End", () => {
+  it(`derives the commits of the engine from ${GRAPHS} graphs, and refuses each invalid block and End`, () => {
     const graphs = Array.from({ length: GRAPHS }, (_, seed) => makeGraph(seed, seed % 20 === 0, 6 + (seed % 17)));
     const commits = graphs.reduce((sum, graph) => sum + graph.commits.length, 0);
     expect(commits).toBeGreaterThan(5 * GRAPHS);

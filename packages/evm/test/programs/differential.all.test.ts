@@ -9,7 +9,7 @@ import { BLOCK, dump, Oracle } from "./oracle.ts";
 import { RandomWorld } from "./random-world.ts";
 
 /** Opcodes and precompiles that no transaction reaches. */
-const UNUSED_MAX = scaled({ small: 99, all: 99, long: 0 });
+const UNUSED_MAX = scaled({ small: 30, all: 30, long: 0 });
 const TRANSACTIONS = scaled({ small: 300, all: 300, long: 100_000 });
 const PER_WORLD = 20;
 const HOURS = 3_600_000;
@@ -77,7 +77,6 @@ it("random transactions give the gas, logs and writes of EthereumJS", { timeout:
   }
   expect(succeeded).toBeGreaterThanOrEqual(compared / 2);
   const unused = [...unusedOpcodes, ...unusedPrecompiles];
-  console.log("UNUSED", unused.length);
   expect(unused.length, `unused: ${unused}`).toBeLessThanOrEqual(UNUSED_MAX);
 });
 

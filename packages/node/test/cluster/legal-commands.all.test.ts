@@ -12,7 +12,7 @@ import { expect, it } from "vitest";
 import { Chance } from "../../../../services/redis/test/module/compare/chance.ts";
 import { filling, LegalCommands, type Words } from "../../../../services/redis/test/module/legal-commands.ts";
 
-const RUN_MS = Number(process.env["LEGAL_COMMANDS_MINUTES"] ?? scaled({ small: 0, all: 0.5, long: 60 })) * 60_000;
+const RUN_MS = Number(process.env["LEGAL_COMMANDS_MINUTES"] ?? scaled({ small: 0, all: 0.25, long: 60 })) * 60_000;
 const MEMBERS = scaled({ small: 0, all: 5000, long: 20_000 });
 const HEAP_MIB = 512;
 const ATTACKERS = 3;

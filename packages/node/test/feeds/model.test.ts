@@ -10,7 +10,7 @@ import type { Generator, Words } from "../../../../services/redis/test/module/co
 import { GENERATORS, largeValues } from "../../../../services/redis/test/module/compare/families.ts";
 import { type Entry, FeedDriver } from "./copy.ts";
 
-const SEEDS = scaled({ small: 2, all: 4, long: 600 });
+const SEEDS = scaled({ small: 2, all: 2, long: 600 });
 const COMMITS = 120;
 const KEYS = 8;
 const PREFIX = "in:";
@@ -215,7 +215,7 @@ function misuse(chance: Chance, fresh: string): Words {
 
 const keyBytesIn = (driver: FeedDriver): number => (driver.read("EVICTION.GET") as number[])[2]!;
 
-it.each(Array.from({ length: scaled({ small: 1, all: 12, long: 600 }) }, (_, at) => SEED + at))(
+it.each(Array.from({ length: scaled({ small: 1, all: 4, long: 600 }) }, (_, at) => SEED + at))(
   "a replica that restarts stays equal, and feeds escape no limit, in seed %i",
   (seed) => {
     const chance = new Chance(seed);

@@ -8,7 +8,7 @@ import { Writers } from "@quorate/test-kit/writers";
 import { expect, it } from "vitest";
 
 const CONNECTIONS = 16;
-const COMMANDS = 300;
+const COMMANDS = scaled({ small: 100, all: 100, long: 300 });
 
 /** Resolves when the replica has ended with 0, which it must do before it is ready. */
 async function startRemoved(cluster: ProcessCluster, index: number): Promise<void> {

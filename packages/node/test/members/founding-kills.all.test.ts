@@ -34,7 +34,7 @@ it("processes form a cluster, replace a volume and change their number, although
   await cluster.ready("abc");
   await cluster.ask("a", "call", "SET", "k", "kept");
 
-  for (let round = 0; round < scaled({ small: 1, all: 2, long: 20 }); round++) {
+  for (let round = 0; round < scaled({ small: 1, all: 1, long: 20 }); round++) {
     const name = rng.pick([..."abc"]);
     await cluster.end(name);
     cluster.lose(name);

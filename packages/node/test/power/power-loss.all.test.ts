@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { nodeFiles } from "@quorate/replica";
 import { createRng } from "@quorate/sim";
-import { pause } from "@quorate/test-kit";
+import { pause, scaled } from "@quorate/test-kit";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { volatileFiles } from "../../../replica/test/disk/log/volatile-files.ts";
 import { StateCopies } from "../../../replica/test/disk/state/state-copies.ts";
@@ -15,7 +15,7 @@ import { POWER_KINDS, runPowerRounds } from "./power-rounds.ts";
 import { read, replyValue, within, write } from "./requests.ts";
 
 /** Rounds of each kind of cluster. */
-const ROUNDS = [4, 3, 3];
+const ROUNDS = scaled({ small: [3, 2, 2], all: [3, 2, 2], long: [4, 3, 3] });
 
 describe.each(POWER_KINDS.map((kind, place) => ({ ...kind, place })))("$name", ({ byzantine, place, replicas }) => {
   const seed = place + 1;

@@ -135,7 +135,7 @@ describe("the limits of a commit", () => {
   it("hold for the worst arguments of every command in a process with a heap of 512 MB", async () => {
     const script = fileURLToPath(new URL("worst-commands.ts", import.meta.url));
     const loader = ["--conditions=@quorate/source", "--import", import.meta.resolve("tsx")];
-    const [commits, members] = scaled({ small: [120, 20_000], all: [120, 20_000], long: [20_000, 60_000] } as const);
+    const [commits, members] = scaled({ small: [50, 20_000], all: [50, 20_000], long: [20_000, 60_000] } as const);
     const run = promisify(execFile)(process.execPath, [
       "--max-old-space-size=512",
       ...loader,

@@ -9,8 +9,8 @@ import { begin, has, run } from "./tools.ts";
 
 const SOURCES = fileURLToPath(new URL("processes/", import.meta.url));
 const TEST_MS = 1_200_000;
-const DUE_JOBS = scaled({ small: 0, all: 5_000, long: 20_000 });
-const MESSAGES = scaled({ small: 0, all: 4_000, long: 16_000 });
+const DUE_JOBS = scaled({ small: 5_000, all: 5_000, long: 20_000 });
+const MESSAGES = scaled({ small: 4_000, all: 4_000, long: 16_000 });
 const DRAMATIQ = "dramatiq[redis]==2.2.1";
 const LARAVEL_PROBE = "require 'Illuminate/Queue/autoload.php'; require 'Illuminate/Redis/autoload.php'; new Redis();";
 

@@ -1,8 +1,8 @@
 // Redis programs and libraries, unmodified, with a cluster of processes whose replicas are killed and started again. A program
 // must not notice when another replica dies, must reconnect when its own dies, and no acknowledged write may be lost.
 //
-//   QUORATE_PROGRAM_ROUNDS=20 npm run test:long -- programs     kills each replica twenty times under load
-//   QUORATE_PROGRAM_BYZANTINE=1 npm run test:long -- programs   runs a cluster that tolerates a Byzantine member
+//   QUORATE_PROGRAM_ROUNDS=20 npm run test:all -- libraries     kills each replica twenty times under load
+//   QUORATE_PROGRAM_BYZANTINE=1 npm run test:all -- libraries   runs a cluster that tolerates a Byzantine member
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";

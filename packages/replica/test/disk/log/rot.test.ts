@@ -46,7 +46,7 @@ describe("corruption of the block log", () => {
       return Array.from({ length: end }, (_, at) => ({ path, at }));
     });
     let corruptions = 0;
-    const stride = scaled({ small: 23, all: 1 });
+    const stride = scaled({ small: 23, all: 5, long: 1 });
     for (const [index, { path, at }] of used.entries()) {
       if (index % stride !== 0) continue;
       const spoilt = files.afterKill();

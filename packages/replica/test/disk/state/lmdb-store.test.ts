@@ -152,7 +152,7 @@ describe("LmdbStore", () => {
         }
         await store.close();
       }),
-      { numRuns: scaled({ small: 10, all: 60 }) },
+      { numRuns: scaled({ small: 10, all: 20, long: 60 }) },
     );
   });
 
@@ -239,7 +239,7 @@ describe("LmdbStore", () => {
     const path = join(root, "killed");
     const loader = pathToFileURL(createRequire(import.meta.url).resolve("tsx")).href;
     const program = fileURLToPath(new URL("write-until-killed.ts", import.meta.url));
-    for (let round = 0; round < scaled({ small: 1, all: 3 }); round++) {
+    for (let round = 0; round < scaled({ small: 1, all: 1, long: 3 }); round++) {
       const child = spawn(process.execPath, ["--conditions=@quorate/source", "--import", loader, program, path], {
         stdio: ["ignore", "pipe", "inherit"],
       });

@@ -33,6 +33,5 @@ it.each([
   ["dead-answer", /no selection has dropped the dead replicas/],
 ] as const)("the scenario finds the canary %s", (canary, reason) => {
   const found = [1, 2, 4].find((seed) => reason.test(simulate(seed, canary).reasons.join("\n")));
-  console.log("FOUND", canary, found);
-  expect(found).toBeDefined();
+  expect(found, "no seed finds the canary").toBeDefined();
 });
