@@ -407,8 +407,8 @@ export class LmdbStore implements Store {
     this.#root.transactionSync(() => this.#meta.putSync("current", withSum(this.#current)));
     if (this.#flushing === undefined) this.#setDurable(content);
     else this.#kept = this.#current;
-    this.#released = Math.max(this.#released, index);
-    this.#flushed = index;
+    // The replaced state may have had a higher index.
+    this.#released = this.#flushed = index;
   }
 
   /** Flushes the released commits; the others are in the log. May be called twice. */
@@ -560,8 +560,7 @@ export class LmdbStore implements Store {
       if (this.#kept !== undefined) {
         // The flush has recorded the old state again.
         this.#meta.putSync("current", withSum(this.#kept));
-        this.#setDurable(this.#kept.content);
-        this.#kept = undefined;
+        this.#useKept();
         return;
       }
       this.#setDurable(current.content);
@@ -582,11 +581,18 @@ export class LmdbStore implements Store {
       this.#failure = error;
       throw error;
     }
-    if (index > this.#flushed) {
+    // If a restore came after the transaction, `index` belongs to the replaced state.
+    if (this.#kept !== undefined) this.#useKept();
+    else if (index > this.#flushed) {
       this.#flushed = index;
       this.#options.onFlushed?.(index);
     }
     this.#plan();
+  }
+
+  #useKept(): void {
+    this.#setDurable(this.#kept!.content);
+    this.#kept = undefined;
   }
 
   /** Records the database that a restart would use, and clears the previous one. */

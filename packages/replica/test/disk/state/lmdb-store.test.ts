@@ -170,6 +170,32 @@ describe("LmdbStore", () => {
     await opened.close();
   });
 
+  it.each([0, 1, 2, 3, 5, 8])(
+    "continues from a restored state with a lower index, %i turns after a flush began",
+    async (turns) => {
+      const flushed: number[] = [];
+      const store = openNew({ onFlushed: (index) => flushed.push(index) });
+      store.commit(2000, [["k", "false"]]);
+      store.release(2000);
+      const flushing = store.flush();
+      for (let turn = 0; turn < turns; turn++) await new Promise(setImmediate);
+      const replacement = store.replace();
+      replacement.add([["k", "5"]]);
+      replacement.finish(5);
+      store.keepRestored();
+      flushed.length = 0;
+      await flushing;
+      for (const index of [6, 7]) store.commit(index, [["k", String(index)]]);
+      store.release(6);
+      await store.flush();
+      expect([flushed, store.flushedIndex]).toEqual([[6], 6]);
+      await store.close();
+      const opened = openAt(paths.get(store)!);
+      expect([opened.index, opened.get("k")]).toEqual([6, "6"]);
+      await opened.close();
+    },
+  );
+
   it("flushes released commits only, and reports when they are durable", async () => {
     const flushed: number[] = [];
     const store = openNew({ flushEveryMs: 1, onFlushed: (index) => flushed.push(index) });
