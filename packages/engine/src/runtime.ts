@@ -701,6 +701,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
         if (this.#certifier === undefined) core.own.reported(rounds[core.self]!);
         this.#catchUp.reported(from, rounds);
         this.#comparison.reported(from, checkpoint, digest);
+        this.#receiver.reached(from, checkpoint);
         if (echo === 0) this.#sendHeads(from);
         break;
       }
@@ -710,7 +711,8 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
       case END:
         if (!this.#catchUp.isSource(from)) break;
         this.#catchUp.ended(from, message.outcome, message.position, now);
-        if (message.outcome === GONE && this.#catchUp.needsState(now)) this.#receiver.begin(from, now);
+        if (message.outcome === GONE && this.#catchUp.needsState(now) && !this.#receiver.isActive)
+          this.#receiver.begin(this.#catchUp.nextStateSource(from), now);
         break;
       case FETCH:
         this.#answers.fetch(from, message.blocks);

@@ -32,6 +32,8 @@ export class CatchUp {
   /** After a restore: the time until which the source keeps the blocks since the snapshot. */
   #replayUntil: Millis = 0;
   #snapshotSource: AuthorIndex | undefined;
+  /** The members that were asked for a snapshot, the most recent one last. */
+  #stateSources: readonly AuthorIndex[] = [];
   #pauseUntil: Millis = 0;
   wakeAt: Millis = Number.POSITIVE_INFINITY;
 
@@ -113,6 +115,17 @@ export class CatchUp {
     const keeper = this.#snapshotSource;
     if (keeper !== undefined && pace.linked[keeper] && !hasForgotten(keeper)) return false;
     return this.#sources().every(hasForgotten);
+  }
+
+  /** Of the linked members that have answered `GONE`, the one whose last transfer is the oldest. `preferred` wins a tie. */
+  nextStateSource(preferred: AuthorIndex): AuthorIndex {
+    const { log, pace } = this.#core;
+    const turnOf = (member: AuthorIndex): number => this.#stateSources.indexOf(member);
+    let source = preferred;
+    for (const [member, index] of this.#forgotten)
+      if (index === log.point.index && pace.linked[member] && turnOf(member) < turnOf(source)) source = member;
+    this.#stateSources = [...this.#stateSources.filter((member) => member !== source), source];
+    return source;
   }
 
   /** Call it for each received block. A block from the source restarts the timeout. */

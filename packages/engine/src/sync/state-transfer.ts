@@ -176,6 +176,8 @@ export class StateSource {
 interface Transfer {
   readonly from: AuthorIndex;
   readonly startedAt: Millis;
+  /** An honest member had reached this commit before the request. An older snapshot is refused. */
+  readonly indexMin: CommitIndex;
   restore: StateRestore;
   point: CommitPoint | undefined;
   state: Digest;
@@ -197,6 +199,8 @@ export class StateReceiver {
   readonly #send: Send;
   #transfer: Transfer | undefined;
   #transferMs: Millis;
+  /** By member: the commit of its last keep-alive. */
+  readonly #reached = new Map<AuthorIndex, CommitIndex>();
   wakeAt: Millis = Number.POSITIVE_INFINITY;
 
   /** `digestOf`: the digest that members report for a checkpoint. */
@@ -218,11 +222,25 @@ export class StateReceiver {
     return this.#transfer !== undefined;
   }
 
+  reached(member: AuthorIndex, index: CommitIndex): void {
+    this.#reached.set(member, index);
+  }
+
+  /** The highest commit that more than f linked stake reports. In crash mode, each source serves its newest state. */
+  get #indexMin(): CommitIndex {
+    const { committee, pace } = this.#core;
+    const { fault, stakes, thresholds } = committee;
+    if (fault.byzantine === 0) return 0;
+    let stake = 0;
+    const newestFirst = [...this.#reached].filter(([member]) => pace.linked[member]).sort(([, a], [, b]) => b - a);
+    return newestFirst.find(([member]) => (stake += stakes[member]!) >= honestStake(thresholds))?.[1] ?? 0;
+  }
+
   begin(from: AuthorIndex, now: Millis): void {
-    if (this.#transfer !== undefined) return;
     this.#transfer = {
       from,
       startedAt: now,
+      indexMin: this.#indexMin,
       restore: this.#machine.restore(),
       point: undefined,
       state: "",
@@ -276,7 +294,7 @@ export class StateReceiver {
   /** Takes piece 0. Returns whether the transfer continues. */
   #beginAt(transfer: Transfer, point: CommitPoint, state: Digest, now: Millis): boolean {
     const { from } = transfer;
-    if (!this.isAhead(point) || !this.#budgets.allows(from, "snapshots", now)) {
+    if (!this.isAhead(point) || point.index < transfer.indexMin || !this.#budgets.allows(from, "snapshots", now)) {
       this.#giveUp("snapshot-refused");
       return false;
     }
