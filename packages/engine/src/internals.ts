@@ -52,6 +52,7 @@ export {
   OFFER,
   PIECE,
   POSITION,
+  READY,
 } from "./epochs/frames.ts";
 export { Handover } from "./epochs/handover.ts";
 export { Health } from "./epochs/health.ts";
@@ -78,7 +79,8 @@ export {
   WANT,
 } from "./messages.ts";
 export { Forwarder } from "./observers/forwarder.ts";
-export type { EngineCommit } from "./order/commit.ts";
+export { decodeCheckpoint } from "./order/checkpoints.ts";
+export type { CommitPoint, EngineCommit } from "./order/commit.ts";
 export { CommitLog } from "./order/commit-log.ts";
 export { Verdicts } from "./order/verdicts.ts";
 export { OwnBlocks } from "./propose/own-blocks.ts";

@@ -30,6 +30,7 @@ export type Mark =
   | "member-became-spare"
   | "follower-snapshot-served"
   | "follower-snapshot-restored"
+  | "follower-state-discarded"
   | "follower-refused"
   | "follower-falls-back"
   | "follower-removed"
@@ -76,6 +77,7 @@ export const MARKS: Readonly<Record<Mark, MarkLine>> = {
   "member-became-spare": info("a spare has taken the seat of this replica: following the log as a spare"),
   "follower-snapshot-served": info("sending a snapshot to a replica that follows the log"),
   "follower-snapshot-restored": info("a snapshot has replaced the state: following the commits since the snapshot"),
+  "follower-state-discarded": warn("the newest committee has not proven the state: requesting a snapshot"),
   "follower-refused": warn("the commits or the snapshot of a source lack a valid proof: trying the next source"),
   "follower-falls-back": info("the feeders supply no commits, or their regular check is due: following the members"),
   "follower-removed": info("a commit has removed this observer"),

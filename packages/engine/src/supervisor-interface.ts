@@ -109,6 +109,8 @@ export interface Supervisor<T extends Ticket = Ticket>
   readonly peers: readonly Peer[];
   /** On an observer: the time since its state was last known to be up to date. */
   readonly ageMs: Millis | undefined;
+  /** The state may be false, and a snapshot will replace it. Do not read it. */
+  readonly isStateDiscarded: boolean;
 
   /** The state must be durable. Links may come up at any time afterwards. */
   start(start: SupervisorStart): void;

@@ -26,6 +26,7 @@ import { Ends } from "./epochs/ends.ts";
 import {
   commitOf,
   cryptoOf,
+  firstRoundOf,
   linksOf,
   logOf,
   loopOf,
@@ -76,8 +77,11 @@ import type {
   SupervisorStart,
 } from "./supervisor-interface.ts";
 
-/** A state without any record in the log counts as the remains of a lost log. So a follower writes this record first. */
-const FOLLOWING = Uint8Array.of(34);
+/**
+ * A state without any record in the log counts as the remains of a lost log. So each replica writes this record first.
+ * In the first round of an epoch, the record also says that the state is proven under the rule of that epoch.
+ */
+const BEGUN = Uint8Array.of(34);
 
 export function createSupervisor<Reply>(
   options: SupervisorOptions,
@@ -119,6 +123,8 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   #records: readonly LogRecord[] = [];
   /** The log has a durable record, or its sync is under way. */
   #log: "empty" | "syncing" | "used" = "empty";
+  /** The highest round that the start found in the log, or that of the last proof since then. */
+  #provenRound: Round = 0;
   #durableIndex: CommitIndex;
   #flushedIndex: CommitIndex = 0;
   /** The state names another block log of this member. Until that changes, the next epoch would begin with a recovery. */
@@ -168,6 +174,11 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
       sources: () => observation.choice.sources(members(), observation.isCurrent, loop.now()),
       misbehaved: (source) => observation.choice.avoid(source, loop.now()),
       verified: (batch, epoch) => observation.verified(batch, epoch),
+      restored: (index) => {
+        // A discarded state may have had a higher index.
+        this.#durableIndex = Math.min(this.#durableIndex, index);
+        this.#flushedIndex = Math.min(this.#flushedIndex, index - 1);
+      },
     });
     this.#source = new Source({
       ...common,
@@ -199,7 +210,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
       this.#running === undefined
         ? this.forward(command, ({ kind }) => (kind === "done" ? ticket.reply() : ticket.fail()))
         : this.#running.runtime.submit(command, ticket);
-    this.#reports = new Reports(options, { keys, send, submit });
+    this.#reports = new Reports(options, { history, keys, send, submit });
     this.#findPlace();
   }
 
@@ -226,6 +237,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     if (availability !== undefined) return this.#isUnrecorded && serves(availability) ? "recovering" : availability;
     if (this.role === "leaving" || this.role === "retired") return "removed";
     if (this.#observation.divergence !== undefined) return "diverged";
+    if (this.isStateDiscarded) return "recovering";
     if (this.role === "observer") return this.#observation.isCurrent ? "ready" : "no-quorum";
     if (this.#handover.until === undefined) return "recovering";
     return this.#handover.commands.isOverloaded ? "overloaded" : "ready";
@@ -258,6 +270,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     for (const end of ends) this.#ends.add(end);
     this.#records = [...records];
     if (this.#records.length > 0) this.#log = "used";
+    this.#provenRound = this.#records.reduce((highest, { round }) => Math.max(highest, round), 0);
     this.#state = "started";
     this.#findPlace();
     this.#turn();
@@ -473,7 +486,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   /** A removed observer gets the commits up to its removal. */
   #supply(to: MemberNumber, request: FrameOf<typeof FOLLOW>, now: Millis): void {
     const until = this.#removalOf(to);
-    if (!this.#peers.mayFollow(to) || !this.#maySpeak || (until > 0 && request.index >= until))
+    if (!this.#peers.mayFollow(to) || !this.#maySupply || (until > 0 && request.index >= until))
       this.#peers.send(to, { kind: NO_OFFER, id: request.id, isGone: true, ageMs: AGE_MS_MAX });
     else this.#source.requested(to, until > 0 ? { ...request, until, takesState: false } : request, now);
   }
@@ -483,9 +496,46 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     return (this.#peers.known.get(peer) as Partial<Observer> | undefined)?.removedAt ?? 0;
   }
 
+  /** Whether this replica may be a source. The follower checks the proofs. */
+  get #maySupply(): boolean {
+    return this.role !== "learner" && !this.isStateDiscarded && this.#running?.runtime.isDoubtful !== true;
+  }
+
   /** Whether this replica may vouch for its state. */
   get #maySpeak(): boolean {
-    return this.role !== "learner" && this.#running?.runtime.isDoubtful !== true;
+    return this.#maySupply && this.isStateProven;
+  }
+
+  /** A member that may be Byzantine in one epoch can supply a false state under the rule of an earlier epoch. */
+  get isStateProven(): boolean {
+    return this.#provenRound >= firstRoundOf(this.#ends.lastByzantine);
+  }
+
+  get isStateDiscarded(): boolean {
+    return this.#follower.isDiscarded;
+  }
+
+  /** Keeps a state that has reached the last End only if that End or the newest committee proves it. */
+  #proveState(): void {
+    const [follower, history, { epoch, start }] = [this.#follower, this.#history, this.epoch];
+    if (this.isStateProven || follower.isDiscarded || history.index < start) return;
+    const isAttested = follower.restoredIn === epoch;
+    if (!(history.index === start ? history.digest() === this.#ends.last!.digest : isAttested)) {
+      this.#mark("follower-state-discarded", { epoch, commit: history.index });
+      follower.discardState();
+      this.#observation.forwarder.stop();
+      this.#handover.abandon();
+      this.#handover.refuse();
+      return;
+    }
+    // Queued commits, an open transfer and a commit point may stem from the earlier epoch.
+    follower.stop();
+    if (!isAttested) follower.restoredAt = undefined;
+    this.#provenRound = firstRoundOf(this.epoch);
+    this.#ports.log.append(this.#provenRound, BEGUN);
+    // A runtime syncs the log before it applies a commit. If a follower loses the record, it only takes another snapshot.
+    if (this.role !== "member") this.#ports.log.sync(() => undefined);
+    this.#plan();
   }
 
   get #statePoint(): EpochPoint | undefined {
@@ -496,7 +546,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   #attest(question: Question): Uint8Array | undefined {
     if (question.topic === "chain") return this.#sign(this.#prover.statement(question.last));
     const claim = this.#history.claim(question, this.#statePoint);
-    return this.#sign(claim && statementOf(this.#ports.keys, claim));
+    return this.#sign(claim && statementOf(this.#ports.keys, this.#ends.epochOf(claim.last), claim));
   }
 
   readonly #sign = (statement: Uint8Array | undefined): Uint8Array | undefined => {
@@ -679,13 +729,15 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
 
   #follow(now: Millis): void {
     const [follower, history] = [this.#follower, this.#history];
-    const until = this.role === "learner" || this.role === "observer" ? Number.POSITIVE_INFINITY : this.epoch.start;
+    const isEndless = (this.role === "learner" || this.role === "observer") && this.isStateProven;
+    const until = isEndless ? Number.POSITIVE_INFINITY : this.epoch.start;
     const hasMore = follower.apply(until);
     if (hasMore) this.#plan();
     if (hasMore || history.partial !== undefined) return;
     // A former member would get its answers only after it has caught up.
     if (this.role === "learner") this.#handover.abandon();
-    if (history.index >= until) {
+    this.#proveState();
+    if (history.index >= until && !follower.isDiscarded) {
       follower.stop();
       this.#handover.passed();
       if (this.role === "member" && this.#mayRun()) this.#startRuntime();
@@ -694,7 +746,8 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
       this.#handover.abandon();
     } else if (this.#isLogUsed()) {
       follower.run(now, until);
-      if (follower.isCaughtUp) this.#askForSeat(now);
+      // A source without a quorum has no newer commit, but the cluster may have many.
+      if (isEndless && follower.isCaughtUp && now - follower.currentAt < CURRENT_MS) this.#askForSeat(now);
     }
   }
 
@@ -709,7 +762,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   #isLogUsed(): boolean {
     if (this.#log === "empty") {
       this.#log = "syncing";
-      this.#ports.log.append(0, FOLLOWING);
+      this.#ports.log.append(0, BEGUN);
       this.#ports.log.sync(() => {
         this.#log = "used";
         this.#plan();
@@ -767,6 +820,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     this.#running = running;
     // After the loss of a certificate, the log has records of later epochs.
     this.#records = recordsAfter(epoch, this.#records);
+    if (this.#log === "empty") log.append(0, BEGUN);
     this.#log = "used";
     if (epoch.epoch > 0) this.#mark("epoch-started", { epoch: epoch.epoch, members: epoch.members.length });
     runtime.advanceTime(this.#timeAsked);

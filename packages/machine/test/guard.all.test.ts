@@ -97,7 +97,9 @@ class Members extends VoteDriver {
     const twice = (of: number): string => hex(of).repeat(2);
     expect(this.vote((line) => this.admin(line), `MEMBER.INVITE ${name} ${hex(90)} ${rest} FORCE`)).toBe("approved");
     this.by(R2, "", `MEMBER.JOIN ${name} ${hex(byte)} host:1 ${twice(90)} ${twice(byte)}`);
-    expect(this.by(R2, "", `MEMBER.READY ${name} ${"d1".repeat(16)} ${twice(byte)}`)).toMatch(/integer/);
+    expect(this.by(R2, "", `MEMBER.READY ${name} ${"d1".repeat(16)} ${this.machine.index} 0 ${twice(byte)}`)).toMatch(
+      /integer/,
+    );
   }
 }
 

@@ -112,7 +112,7 @@ describe("a raise", () => {
     driver.cli(`MEMBER.INVITE r4 ${token} REPLACE r3`);
     driver.cli(`MEMBER.JOIN r4 ${key} r4:9001 ${signatureOf(9)} ${signatureOf(4)}`);
     expect(driver.cli(RAISE)).toContain("'r4' is joining");
-    driver.cli(`MEMBER.READY r4 ${"0".repeat(32)} ${signatureOf(4)}`);
+    driver.cli(`MEMBER.READY r4 ${"0".repeat(32)} ${driver.machine.index} 0 ${signatureOf(4)}`);
     expect(driver.cli(RAISE)).toContain("first upgrade and start r4");
     expect([...report(driver, NEW, 3).machine.levels.reports.keys()]).toEqual([0, 1, 3]);
     expect(driver.cli(RAISE)).toBe("OK");

@@ -22,7 +22,8 @@ const TOKEN = 200;
 const invite = (name: string, rest = ""): string => `MEMBER.INVITE ${name} ${key(TOKEN)} ${rest}`;
 const join = (name: string, byte: number, token = TOKEN): string =>
   `MEMBER.JOIN ${name} ${key(byte)} host:9000 ${signature(token)} ${signature(byte)}`;
-const ready = (name: string, byte: number): string => `MEMBER.READY ${name} ${DIRECTORY} ${signature(byte)}`;
+const ready = (name: string, byte: number, { index, time }: Pick<Driver["machine"], "index" | "time">): string =>
+  `MEMBER.READY ${name} ${DIRECTORY} ${index} ${time} ${signature(byte)}`;
 
 const three = (options: DriveOptions = {}): Driver => new Driver({ cluster: clusterOf(3), ...options });
 
@@ -33,7 +34,7 @@ function describeEpoch({ machine: { membership } }: Driver): string {
 
 function add(driver: Driver, name: string, byte: number, rest = ""): string {
   for (const line of [invite(name, rest), join(name, byte)]) driver.cli(line);
-  return driver.cli(ready(name, byte));
+  return driver.cli(ready(name, byte, driver.machine));
 }
 
 describe("a new member", () => {
@@ -41,10 +42,27 @@ describe("a new member", () => {
     const driver = three();
     for (const line of [invite("r4"), join("r4", 4)]) expect(driver.cli(line)).toBe("(integer) 3");
     expect(describeEpoch(driver)).toBe("0: r1#0 r2#1 r3#2; 1 0");
-    expect(driver.cli(ready("r4", 4))).toBe("(integer) 1");
+    expect(driver.cli(ready("r4", 4, driver.machine))).toBe("(integer) 1");
     expect(driver.machine.membership.start).toBe(driver.machine.index);
     add(driver, "r5", 5);
     expect(describeEpoch(driver)).toBe("2: r1#0 r2#1 r3#2 r4#3 r5#4; 2 0");
+  });
+
+  it.each([
+    {
+      commits: 16,
+      ms: 2001,
+      reply: "(error) ERR the learner 'r4' lacks 17 commits; it asks again when it has caught up",
+    },
+    { commits: 15, ms: 3_600_000, reply: "(integer) 1" },
+    { commits: 100, ms: 2000, reply: "(integer) 1" },
+  ])("gets $reply if $commits commits and $ms ms have followed its state", ({ commits, ms, reply }) => {
+    const driver = three();
+    for (const line of [invite("r4"), join("r4", 4)]) driver.cli(line);
+    const request = ready("r4", 4, driver.machine);
+    for (let nth = 0; nth < commits; nth++) driver.cli("MEMBER.CANCEL none");
+    driver.time += ms;
+    expect(driver.cli(request)).toBe(reply);
   });
 
   it("takes the name and the stake of the member that it replaces, but not its number", () => {
@@ -62,7 +80,7 @@ describe("a new member", () => {
     expect(driver.cli(join("r4", 1))).toMatch(/belongs to 'r1'/);
     expect([driver.cli(join("r4", 4)), driver.cli(join("r4", 4))]).toEqual(["(integer) 3", "(integer) 3"]);
     expect(driver.cli(join("r4", 5))).toMatch(/used, cancelled or expired/);
-    expect(driver.cli(ready("r4", 5))).toMatch(/NOPERM the signature of the learner/);
+    expect(driver.cli(ready("r4", 5, driver.machine))).toMatch(/NOPERM the signature of the learner/);
     driver.cli(invite("r5", "TTL 1000"));
     driver.time += 1000;
     expect(driver.cli(join("r5", 5))).toMatch(/used, cancelled or expired/);
@@ -119,7 +137,7 @@ describe("a spare", () => {
 
   it("cannot promote itself, and its own report does not count", () => {
     const driver = withSpare();
-    expect(driver.cli(ready("s", 9))).toMatch(/no learner 's'/);
+    expect(driver.cli(ready("s", 9, driver.machine))).toMatch(/no learner 's'/);
     expect(report(driver, 3, "2")).toMatch(/only a member/);
   });
 });

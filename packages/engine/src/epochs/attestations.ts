@@ -25,8 +25,13 @@ export const ATTEST_MS_MAX: Millis = 1000;
 /** Shortest time between two attestations for one member. */
 const ATTEST_EVERY_MS = 2;
 
-export function statementOf(keys: Keys, claim: Claim): Uint8Array {
+/**
+ * `epoch` is that of the claim's last commit. A member that has missed an End may have a false state, and names an earlier epoch.
+ * So its signature does not count for a replica that has the End.
+ */
+export function statementOf(keys: Keys, epoch: number, claim: Claim): Uint8Array {
   const writer = new Writer(128);
+  writer.varint(epoch);
   writeClaim(writer, claim);
   return concatBytes([DOMAIN, keys.hash(writer.finish())]);
 }
@@ -43,7 +48,7 @@ export function suffices(ends: Ends, claim: Claim, signatures: Signatures): bool
 
 export function isProven(ends: Ends, keys: Keys, claim: Claim, signatures: Signatures): boolean {
   const { epoch } = ends;
-  const statement = statementOf(keys, claim);
+  const statement = statementOf(keys, ends.epochOf(claim.last), claim);
   return isEndState(ends, claim) || isSigned(epoch, epoch.fault.byzantine + 1, statement, signatures, keys.verify);
 }
 

@@ -3,6 +3,7 @@
 // An End needs a quorum, also in crash mode. The signers then include an honest member that stays up and holds the last state of
 // the epoch. With fewer signers, the only holder could crash after the other members have stopped their runtimes.
 import {
+  type CommitIndex,
   type Committee,
   createCommittee,
   decodeEnd,
@@ -43,6 +44,10 @@ export class Ends {
   lastSeat: { readonly epoch: number; readonly member: EpochMember } | undefined;
   /** The members of all epochs. */
   readonly numbers: Set<MemberNumber> = new Set();
+  /** The newest epoch with a Byzantine bound; the first epoch if there is none. */
+  lastByzantine: Epoch;
+  /** By epoch: the last commit of the epoch before. */
+  readonly #starts: CommitIndex[] = [];
   #signing: Signing | undefined;
   /** Signatures that are not checked yet. Each member has one attempt on each link. */
   readonly #unchecked = new Map<MemberNumber, Uint8Array>();
@@ -50,7 +55,7 @@ export class Ends {
   constructor(cluster: string, first: Epoch, keys: Keys) {
     this.#cluster = cluster;
     this.#keys = keys;
-    this.epoch = first;
+    this.epoch = this.lastByzantine = first;
     this.committee = createCommittee(first);
     this.#enter(first);
   }
@@ -58,6 +63,11 @@ export class Ends {
   /** The certificates that end this epoch and later ones. */
   from(epoch: number, limit: number = Number.POSITIVE_INFINITY): readonly Uint8Array[] {
     return this.#encoded.slice(epoch, epoch + limit);
+  }
+
+  /** The epoch of this commit, as far as the certificates tell. */
+  epochOf(index: CommitIndex): number {
+    return this.#starts.findLastIndex((start, epoch) => epoch === 0 || start < index);
   }
 
   /** Whether the certificate is valid, and ends the newest epoch. `other`: it concerns another epoch. */
@@ -121,6 +131,8 @@ export class Ends {
 
   #enter(epoch: Epoch): void {
     this.epoch = epoch;
+    this.#starts.push(epoch.start);
+    if (epoch.fault.byzantine > 0) this.lastByzantine = epoch;
     for (const { number } of epoch.members) this.numbers.add(number);
     this.self = epoch.members.find(({ publicKey }) => this.#keys.owns(publicKey));
     if (this.self !== undefined) this.lastSeat = { epoch: epoch.epoch, member: this.self };

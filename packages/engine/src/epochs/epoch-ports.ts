@@ -19,6 +19,11 @@ export function recordsAfter({ epoch }: Epoch, records: readonly LogRecord[]): r
   return records.filter(({ round }) => round > (epoch + 1) * EPOCH_ROUNDS);
 }
 
+/** The round of the supervisor's record for an epoch. It precedes all rounds of the epoch's runtime. */
+export function firstRoundOf({ epoch }: Epoch): Round {
+  return epoch * EPOCH_ROUNDS;
+}
+
 export function loopOf(loop: Loop, wakeAt: Loop["wakeAt"]): Loop {
   return {
     now: () => loop.now(),

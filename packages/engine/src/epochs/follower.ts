@@ -67,6 +67,8 @@ interface FollowerPorts<T extends Ticket> {
   /** The source was silent, or has sent something false. */
   misbehaved(source: MemberNumber): void;
   verified(batch: Batch, epoch: number): void;
+  /** A snapshot has replaced the state durably. */
+  restored(index: CommitIndex): void;
 }
 
 export class Follower<T extends Ticket> {
@@ -89,6 +91,10 @@ export class Follower<T extends Ticket> {
   #queuedCurrentAt: Millis = Number.NEGATIVE_INFINITY;
   /** The position of the last snapshot. */
   restoredAt: EpochPoint | undefined;
+  /** The epoch whose members have proven the last snapshot. */
+  restoredIn: number | undefined;
+  /** The state may be false. The follower takes only a snapshot, of any index. */
+  isDiscarded = false;
   wakeAt: Millis = Number.POSITIVE_INFINITY;
 
   constructor(ports: FollowerPorts<T>) {
@@ -111,6 +117,17 @@ export class Follower<T extends Ticket> {
   /** Whether no source has the next commit any more. */
   get needsState(): boolean {
     return this.#isGone && this.#failures >= this.#ports.sources().length;
+  }
+
+  /** The last commit that the follower need not fetch. */
+  get #index(): CommitIndex {
+    return this.isDiscarded ? 0 : this.#ports.history.index;
+  }
+
+  discardState(): void {
+    this.stop();
+    this.isDiscarded = true;
+    this.currentAt = this.#queuedCurrentAt = Number.NEGATIVE_INFINITY;
   }
 
   /** Takes commits that the own runtime has made. */
@@ -171,9 +188,9 @@ export class Follower<T extends Ticket> {
     if (transfer?.source !== from || transfer.id !== answer.id) return;
     transfer.heardAt = now;
     if (answer.kind === NO_OFFER) {
-      if (!answer.isGone) this.#queuedCurrentAt = sentAt(transfer, now) - answer.ageMs;
+      if (!answer.isGone && !this.isDiscarded) this.#queuedCurrentAt = sentAt(transfer, now) - answer.ageMs;
       this.#isGone ||= answer.isGone;
-      this.#isNewest = !answer.isGone && this.#ports.history.index > 0;
+      this.#isNewest = !answer.isGone && this.#index > 0;
       this.#failed(now);
     } else if (!(answer.kind === OFFER ? this.#accept(transfer, answer) : this.#take(transfer, answer, now))) {
       this.#ports.mark("follower-refused", { member: from });
@@ -200,7 +217,7 @@ export class Follower<T extends Ticket> {
   }
 
   #ask(now: Millis, until: CommitIndex): void {
-    const { history, send } = this.#ports;
+    const { send } = this.#ports;
     const sources = this.#ports.sources();
     if (sources.length === 0) return;
     if (now >= this.#turnEndsAt || !sources.includes(this.#source)) {
@@ -208,7 +225,7 @@ export class Follower<T extends Ticket> {
       this.#turnEndsAt = now + TURN_MS;
     }
     // Another source may still have the commits, which cost less than a snapshot.
-    const takesState = history.index === 0 || this.needsState;
+    const takesState = this.#index === 0 || this.needsState;
     this.#lapAt ??= now;
     const [id, source] = [++this.#lastId, this.#source];
     const content = { offer: undefined, epoch: 0, bytesMax: 0, piece: 0, pieces: [], bytes: 0, restore: undefined };
@@ -217,7 +234,7 @@ export class Follower<T extends Ticket> {
       kind: FOLLOW,
       id,
       piece: 0,
-      index: history.index,
+      index: this.#index,
       until: Number.isFinite(until) ? until : 0,
       takesState,
       waits: this.#isNewest,
@@ -230,7 +247,7 @@ export class Follower<T extends Ticket> {
     const isState = offer.claim.first === 0;
     // The claims that a feeder passes on may overlap, and may begin with commits that are applied.
     const fits = ({ claim: { first, last } }: Attested, at: number): boolean => {
-      const before = all[at - 1]?.claim.last ?? history.index;
+      const before = all[at - 1]?.claim.last ?? this.#index;
       return (
         last > before && (isState ? transfer.takesState && at === 0 : first > 0 && first <= before + 1 && before > 0)
       );
@@ -266,7 +283,7 @@ export class Follower<T extends Ticket> {
     if (
       !(restore === undefined
         ? this.#queueCommits([offer, ...offer.later], transfer)
-        : this.#replaceState(offer.claim, restore))
+        : this.#replaceState(offer.claim, restore, transfer.epoch))
     )
       return false;
     // The source of a snapshot has the commits after it.
@@ -290,9 +307,12 @@ export class Follower<T extends Ticket> {
     return true;
   }
 
-  #replaceState(claim: Claim, restore: StateRestore): boolean {
+  #replaceState(claim: Claim, restore: StateRestore, epoch: number): boolean {
     if (!restore.finish(claim.last, claim.digest)) return false;
     this.restoredAt = pointOf(claim);
+    this.restoredIn = epoch;
+    this.isDiscarded = false;
+    this.#ports.restored(claim.last);
     this.#ports.handover.abandon();
     this.#ports.mark("follower-snapshot-restored", { commit: claim.last });
     return true;

@@ -117,7 +117,13 @@ export type Frame =
   | ({ readonly kind: typeof ATTEST } & Question)
   | ({ readonly kind: typeof ATTESTATION; readonly signature: Uint8Array } & Question)
   /** A learner has caught up. The receiver writes MEMBER.READY, or for a spare MEMBER.DEAD. */
-  | { readonly kind: typeof READY; readonly directory: string; readonly signature: Uint8Array };
+  | ({ readonly kind: typeof READY; readonly directory: string; readonly signature: Uint8Array } & LastCommit);
+
+/** The last commit in a state, and its log time. */
+export interface LastCommit {
+  readonly index: CommitIndex;
+  readonly time: Millis;
+}
 
 export type FrameOf<Kind> = Extract<Frame, { readonly kind: Kind }>;
 
@@ -187,6 +193,8 @@ export function encodeFrame(frame: Frame): Uint8Array {
       break;
     case READY:
       writer.sizedHex(frame.directory);
+      writer.varint(frame.index);
+      writer.varint(frame.time);
       writer.raw(frame.signature);
       break;
   }
@@ -256,7 +264,13 @@ function readFrame(reader: Reader): Frame | undefined {
     case ATTESTATION:
       return { kind, topic: topic(), first: number(), last: number(), signature: signature() };
     case READY:
-      return { kind, directory: reader.sizedHex(DIGEST_BYTES_MAX), signature: signature() };
+      return {
+        kind,
+        directory: reader.sizedHex(DIGEST_BYTES_MAX),
+        index: reader.varint(),
+        time: reader.varint(),
+        signature: signature(),
+      };
     default:
       reader.fail("bad-tag", { kind });
       return undefined;

@@ -131,6 +131,9 @@ export class History<T extends Ticket> {
         this.#entries = [];
         this.#first = this.#weight = 0;
         this.differences = [];
+        this.#states.clear();
+        // The new state may have the index of the old one.
+        this.#index = -1;
         this.#refresh();
         return true;
       },

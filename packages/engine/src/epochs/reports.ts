@@ -13,7 +13,7 @@ import {
   toHex,
 } from "@quorate/core";
 import type { Keys, SupervisorOptions } from "../supervisor-interface.ts";
-import { type Frame, type FrameOf, READY } from "./frames.ts";
+import { type Frame, type FrameOf, type LastCommit, READY } from "./frames.ts";
 
 /** A report is repeated after this time. The time doubles for a learner, because the machine may refuse it for good. */
 const REPEAT_MS_MIN = 250;
@@ -31,6 +31,7 @@ export interface ReportTicket {
 
 interface ReportsPorts {
   readonly keys: Keys;
+  readonly history: LastCommit;
   submit(command: Uint8Array, ticket: ReportTicket): void;
   send(to: MemberNumber, frame: Frame): void;
 }
@@ -71,8 +72,10 @@ export class Reports {
 
   #sendReady({ name, publicKey }: EpochMember, members: readonly MemberNumber[]): void {
     const { cluster, directory } = this.#options;
-    const signature = this.#ports.keys.sign(publicKey, memberStatement(cluster, ["ready", name, directory]));
-    for (const member of members) this.#ports.send(member, { kind: READY, directory, signature });
+    const { index, time } = this.#ports.history;
+    const statement = memberStatement(cluster, ["ready", name, directory, `${index}`, `${time}`]);
+    const signature = this.#ports.keys.sign(publicKey, statement);
+    for (const member of members) this.#ports.send(member, { kind: READY, directory, index, time, signature });
   }
 
   /** `time` is the cluster's. */
@@ -89,9 +92,13 @@ export class Reports {
     this.#write(spare.number, ["MEMBER.DEAD", this.#signed(self, ["dead", ...report]), ...report], now);
   }
 
-  /** The machine checks the signature. */
-  promote({ name, number }: EpochMember, { directory, signature }: FrameOf<typeof READY>, now: Millis): void {
-    this.#write(number, ["MEMBER.READY", name, directory, toHex(signature)], now);
+  /** The machine checks the signature, and that the commit is recent. */
+  promote(
+    { name, number }: EpochMember,
+    { directory, index, signature, time }: FrameOf<typeof READY>,
+    now: Millis,
+  ): void {
+    this.#write(number, ["MEMBER.READY", name, directory, `${index}`, `${time}`, toHex(signature)], now);
   }
 
   /** Call it until the state has the id of the own block log. `recorded` is the id that the state has now. */

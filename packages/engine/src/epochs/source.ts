@@ -237,7 +237,7 @@ export class Source<T extends Ticket> {
     const { ends, keys } = this.#ports;
     const { claim } = content;
     const question = { topic: "log", first: claim.first, last: claim.last } as const;
-    const collection = new Collection(this.#ports, question, statementOf(keys, claim));
+    const collection = new Collection(this.#ports, question, statementOf(keys, ends.epochOf(claim.last), claim));
     transfer.stage = { kind: "attesting", content, collection };
     transfer.since = now;
     if (!suffices(ends, claim, collection.signatures)) collection.ask();

@@ -52,7 +52,7 @@ const FRAMES: Samples<frames.Frame, typeof frames> = {
   PIECE: { id: 200, piece: 300, isLast: true, bytes },
   ATTEST: question,
   ATTESTATION: { ...question, signature },
-  READY: { directory: digest, signature },
+  READY: { directory: digest, index: 200, time: 70_000, signature },
   FORWARD: { id: 200, until: 300, bytes },
   FORWARDED: { id: 200, outcome: "done", index: 300, time: 2 ** 40, aheadMs: 0, bytes },
   CONFIRM: { size: 200 },

@@ -434,7 +434,7 @@ FRAMES = dict(enumerate([
     "SIGNATURE sized sized", "DIGEST_REQUEST n", "DIGEST n sized", "REFUSAL n", "POSITION n flag",
     "END_CERTIFICATE sized", "END_SIGNATURE n signature", "FOLLOW n n n n flag flag",
     "OFFER n list(signed_claim) signed_claim flag n", "NO_OFFER n flag n", "PIECE n n flag sized", "ATTEST n n n",
-    "ATTESTATION n n n signature", "READY sized signature", "FORWARD n n sized", "FORWARDED n n n n n sized",
+    "ATTESTATION n n n signature", "READY sized n n signature", "FORWARD n n sized", "FORWARDED n n n n n sized",
     "CONFIRM n",
 ], start=2))
 TYPES = {

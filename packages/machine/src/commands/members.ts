@@ -67,6 +67,7 @@ const WORDS = {
   memberSelected: "NOPERM stake selects the members of this cluster; use quorate stake",
   memberNotInvited: "ERR the token for '{0}' is used, cancelled or expired; ask for a new one",
   memberNoLearner: "ERR there is no learner '{0}'",
+  memberBehind: "ERR the learner '{0}' lacks {1} commits; it asks again when it has caught up",
   memberSignature: "NOPERM the signature of the {0} is not valid",
   memberKeyInUse: "ERR the key belongs to '{0}' already; make a new key",
   memberNoSpare: "ERR there is no spare '{0}'",
@@ -82,6 +83,9 @@ const INVITATION_MS_MAX = 30 * 24 * 3_600_000;
 const DIRECTORY_BYTES = 16;
 /** A report of dead members counts for so long. Members repeat it each second. */
 const REPORT_MS = 5000;
+/** The next epoch waits for a promoted learner. So the learner may lack so much log time, or in a quiet cluster so many commits. */
+const LAG_MS_MAX = 2000;
+const LAG_COMMITS_MAX = 16;
 
 function memberName(arg: ByteString): string {
   if (!/^[A-Za-z0-9._-]{1,63}$/.test(arg)) throw errors.memberName();
@@ -260,14 +264,23 @@ function join({ state: { budget, members }, time }: CommandContext, args: Argume
   return integer(learner.number);
 }
 
-function promote(context: CommandContext, [name, directory, signature]: Arguments): Reply {
+function promote(context: CommandContext, [name, directory, index, time, signature]: Arguments): Reply {
   const { budget, members } = context.state;
   budget.step(SIGNATURE_STEPS);
   const { learners } = members.roster;
   const learner = learners.find((other) => other.name === name && other.spareAfterMs === 0);
   if (learner === undefined) throw errors.memberNoLearner(shown(name!));
   hexBytes(directory!, "directory", DIRECTORY_BYTES);
-  checkSignature(members.cluster, "learner", learner.publicKey, ["ready", name!, directory!], signature!);
+  checkSignature(
+    members.cluster,
+    "learner",
+    learner.publicKey,
+    ["ready", name!, directory!, index!, time!],
+    signature!,
+  );
+  const lagCommits = context.index - rangedInteger(index!, 0, Number.MAX_SAFE_INTEGER);
+  const lagMs = context.time - rangedInteger(time!, 0, Number.MAX_SAFE_INTEGER);
+  if (lagCommits > LAG_COMMITS_MAX && lagMs > LAG_MS_MAX) throw errors.memberBehind(name!, lagCommits);
   members.update({ learners: learners.filter((other) => other !== learner) });
   const namesake = members.roster.members.find((member) => member.name === name && member.number === learner.replaces);
   if (namesake !== undefined && context.level >= GUARD_LEVEL)
@@ -564,14 +577,14 @@ export const memberCommands: CommandFamily = {
     },
     {
       name: "MEMBER.READY",
-      arity: 4,
+      arity: 6,
       flags: [...FLAGS, "no-multi", "overtakes"],
       keys: NO_KEYS,
       summary:
-        "Promotes a learner. The learner signs the command when it has caught up, and a member writes it. Returns the number of the new epoch.",
-      syntax: "MEMBER.READY name directory signature",
+        "Promotes a learner. The learner signs the command when it has caught up, and a member writes it. `index` and `time` are those of the last commit in its state, which may be at most 2 s or 16 commits old. Returns the number of the new epoch.",
+      syntax: "MEMBER.READY name directory index time signature",
       examples: [
-        { run: `MEMBER.READY r2 ${DIRECTORY} 00`, reply: `(error) ${errors.memberNoLearner.reply("r2").text}` },
+        { run: `MEMBER.READY r2 ${DIRECTORY} 1 0 00`, reply: `(error) ${errors.memberNoLearner.reply("r2").text}` },
       ],
       run: promote,
     },

@@ -85,7 +85,7 @@ function forged(frame: Frame, { coalition, epoch, keys }: Attacker): Frame {
     case OFFER:
       return {
         ...frame,
-        signatures: new Map([[own.number, keys.sign(own.publicKey, statementOf(keys, frame.claim))]]),
+        signatures: new Map([[own.number, keys.sign(own.publicKey, statementOf(keys, epoch.epoch, frame.claim))]]),
       };
     case PIECE: {
       const bytes = frame.bytes.slice();
