@@ -48,7 +48,7 @@ export const simulator: Campaign = {
   size: 25,
   run: (from, to) => runSeeds(from, to, randomScenario),
   report: reportSeeds,
-  check: (counts) => missedMarks(marksOf(counts)).map((mark) => `no seed reached the mark ${mark}`),
+  check: (counts) => missedMarks(marksOf(counts), "random").map((mark) => `no seed reached the mark ${mark}`),
 };
 
 const CANARY_SEEDS = 1_000;
@@ -103,7 +103,7 @@ export const members: Campaign = {
   size: 25,
   run: (from, to) => runSeeds(from, to, (seed) => randomMemberScenario(seed, { rounds: 60 })),
   report: reportSeeds,
-  check: (counts) => missedMarks(marksOf(counts), true).map((mark) => `no seed reached the mark ${mark}`),
+  check: (counts) => missedMarks(marksOf(counts), "members").map((mark) => `no seed reached the mark ${mark}`),
 };
 
 export const upgrade: Campaign = {

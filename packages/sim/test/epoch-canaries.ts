@@ -116,6 +116,20 @@ export const EPOCH_CANARIES: readonly Canary[] = [
     report: /the logs differ/,
   },
   {
+    name: "state-kept-without-proof",
+    about: "a member keeps a state that it has received under the rule of an earlier epoch",
+    scenario: named("false-state-after-end"),
+    sabotage: () => replace(EpochSupervisor.prototype, "isStateProven", true),
+    report: /\d+ false reads/,
+  },
+  {
+    name: "attestation-without-epoch",
+    about: "an attestation counts in a later epoch than its signer knew",
+    scenario: named("false-state-attested"),
+    sabotage: () => replace(Ends.prototype, "epochOf", () => 1),
+    report: /\d+ false reads/,
+  },
+  {
     name: "follower-applies-unverified",
     about: "a follower applies commits before it verifies them",
     scenario: named("forged-commit"),

@@ -8,6 +8,7 @@ export const {
   CANARIES,
   crashDuringHandover,
   detect,
+  missedMarks,
   randomMachineScenario,
   randomMemberScenario,
   randomScenario,

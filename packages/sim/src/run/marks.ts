@@ -14,13 +14,21 @@ const FAULT_MARKS = [
 
 export type RunMark = Mark | (typeof FAULT_MARKS)[number];
 
-/** A campaign must reach each of these. */
+/** The named scenarios must reach each of these. */
 export const RUN_MARKS: readonly RunMark[] = [...(Object.keys(MARKS) as Mark[]), ...FAULT_MARKS];
 
-/** The marks that no run reached: those of runs in which the members change, or all others. */
-export function missedMarks(counts: Readonly<Record<string, number>>, ofEpochs = false): readonly RunMark[] {
-  const isOfEpochs = (mark: RunMark): boolean => /^(end-|epoch-|follower-|member-retired)/.test(mark);
-  return RUN_MARKS.filter((mark) => isOfEpochs(mark) === ofEpochs && !(counts[mark]! > 0));
+/** The named scenarios, the random ones in which the members change, or the other random ones. */
+type Runs = "named" | "members" | "random";
+
+function runsOf(mark: RunMark): Runs {
+  // No random scenario changes the fault model while a member is Byzantine.
+  if (mark === "follower-state-discarded") return "named";
+  return /^(end-|epoch-|follower-|member-retired)/.test(mark) ? "members" : "random";
+}
+
+/** The marks that these runs must reach, and have not reached. */
+export function missedMarks(counts: Readonly<Record<string, number>>, runs: Runs): readonly RunMark[] {
+  return RUN_MARKS.filter((mark) => (runs === "named" || runs === runsOf(mark)) && !(counts[mark]! > 0));
 }
 
 export class MarkCounts {

@@ -137,6 +137,11 @@ export class RunRecorder implements ReplicaObserver {
     this.failures.push({ replica: self, at: this.#now(), error: text });
   }
 
+  /** For a script that has given a replica a false state: the checkers see only what the replica does from now on. */
+  forgetLog(replica: AuthorIndex): void {
+    this.#logs[replica] = [];
+  }
+
   /** Records the sizes of a replica's data structures. */
   sample({ disk, self }: Replica, { waitingBytes }: RuntimeStatus): void {
     const largest = this.#sizes[self]!;

@@ -5,6 +5,7 @@ import { CERTIFICATES } from "./named/certificates.ts";
 import { DURABILITY } from "./named/durability.ts";
 import { EPOCHS } from "./named/epochs.ts";
 import { EXPIRY } from "./named/expiry.ts";
+import { FALSE_STATES } from "./named/false-states.ts";
 import { forgedUsers } from "./named/forged-users.ts";
 import { fullBlocks, fullBlocksInTurn } from "./named/full-blocks.ts";
 import { hastyChanges } from "./named/hasty-changes.ts";
@@ -12,6 +13,7 @@ import { IDLE } from "./named/idle.ts";
 import { LINKS_AND_CLOCKS } from "./named/links-and-clocks.ts";
 import { MACHINE } from "./named/machine.ts";
 import { OBSERVERS } from "./named/observers.ts";
+import { OLD_SNAPSHOTS } from "./named/old-snapshots.ts";
 import { RECEIPTS } from "./named/receipts.ts";
 import { REMOVED_KEYS } from "./named/removed-keys.ts";
 import { SIGNATURE_COSTS } from "./named/signature-costs.ts";
@@ -35,6 +37,8 @@ export const SCENARIOS: readonly Scenario[] = [
   ...TRANSITIONS,
   ...EPOCHS,
   ...REMOVED_KEYS,
+  ...FALSE_STATES,
+  ...OLD_SNAPSHOTS,
   hastyChanges,
   ...UPGRADES,
   ...OBSERVERS,

@@ -52,6 +52,8 @@ export class Disk implements Log {
   isFull = false;
   /** If false, the last sync before a crash had no effect. For canaries. */
   isHonest = true;
+  /** If true, a crash keeps only the synced records. */
+  losesUnsynced = false;
   #reported = 1;
   #reads = 0;
   /** The most reads that were under way at the same time. */
@@ -132,7 +134,7 @@ export class Disk implements Log {
   crash(): void {
     this.#generation += 1;
     this.#reads = 0;
-    const extra = this.#rng.chance(0.5) ? 0 : this.#rng.integer(this.#next - this.#durable + 1);
+    const extra = this.losesUnsynced || this.#rng.chance(0.5) ? 0 : this.#rng.integer(this.#next - this.#durable + 1);
     this.#cut(this.#durable + extra);
   }
 

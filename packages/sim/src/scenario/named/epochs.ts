@@ -1,6 +1,6 @@
 // Changes of the members, with faults in the middle of the hand-over.
 import type { MemberNumber } from "@quorate/core";
-import { BLOCK_KIND, isSupervisorFrame } from "@quorate/engine/internals";
+import { BLOCK_KIND, FOLLOW, isSupervisorFrame, READY } from "@quorate/engine/internals";
 import type { Fault, TimedFault } from "../../fault/fault.ts";
 import { signed } from "../../fault/operator.ts";
 import { WORKER_EXERCISES } from "../../machine/exercises/workers.ts";
@@ -10,7 +10,7 @@ import type { ScenarioRun } from "../../run/scenario-run.ts";
 import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
 import { toyKey } from "../../world/toy-crypto.ts";
 import { defineScenario, equalStakes, type Scenario, type Violation } from "../scenario.ts";
-import { expectNote, expectThat, noteWrite, when } from "./expect.ts";
+import { expectMarks, expectNote, expectThat, noteWrite, when } from "./expect.ts";
 
 const NO_CLIENTS = { ...DEFAULT_WORKLOAD, clients: 0 };
 const [A, B, C, D, E] = [0, 1, 2, 3, 4];
@@ -34,10 +34,6 @@ const crash = (at: number, member: MemberNumber): TimedFault => ({
 function expectMembers({ nemesis }: ScenarioRun, numbers: readonly MemberNumber[]): readonly Violation[] {
   const found = nemesis.operator.roster.members.map(({ number }) => number).join(" ");
   return expectThat(found === numbers.join(" "), "no-progress", `the members are ${found}`);
-}
-
-function expectMarks({ recorder }: ScenarioRun, name: string, least: number, most = Number.POSITIVE_INFINITY) {
-  return expectNote({ notes: new Map([[name, 0], ...recorder.marks.counts]) }, name, { least, most });
 }
 
 const growAndShrink = defineScenario({
@@ -72,6 +68,50 @@ const allReplaced = defineScenario({
   faults: [change(100, "replace", A), change(100, "replace", C), change(100, "replace", B), change(100, "rotate", 4)],
   chaosMs: [4_000, 4_000],
   check: (run) => expectMembers(run, [3, 4, 5]),
+});
+
+const staleLearner = defineScenario({
+  name: "stale-learner",
+  about: "a learner has all commits of a member that is cut off: it gets its seat only with the commits of the quorum",
+  spares: 1,
+  delays: {
+    kind: "places",
+    places: [0, 0, 0, 1],
+    matrix: [
+      [2, 50],
+      [50, 2],
+    ],
+    jitter: 0.01,
+  },
+  workload: NO_CLIENTS,
+  faults: [
+    { at: 0, fault: { verb: "partition", groups: [[A, B, C], [D]] } },
+    change(0, "add"),
+    { at: 500, fault: { verb: "partition", groups: [[A], [B, C]] } },
+  ],
+  chaosMs: [12_000, 12_000],
+  script(run) {
+    const { network, replicas } = run.world;
+    const [member, learner] = [replicas[B]!, replicas[D]!];
+    for (let nth = 0; nth < 100; nth++) run.after(600 + 30 * nth, () => run.submit(B, ["SET", "load", nth]));
+    run.after(3_700, () => network.block(A, D, false));
+    run.after(4_300, () => network.block(B, D, false));
+    network.sent = (_, __, frame) => {
+      if (frame[0] === READY && learner.index < 100) run.note("early request", learner.index);
+    };
+    // The learner reaches the quorum, but its requests for commits need time.
+    network.tamper = (frame, from, to) =>
+      frame[0] === FOLLOW && from === D && to === B && run.now < 6_000 ? undefined : frame;
+    when(
+      run,
+      () => member.machine.membership.epoch > 0,
+      () => run.note("commits that the new member lacks", member.index - learner.index),
+    );
+  },
+  check: (run) => [
+    ...expectNote(run, "commits that the new member lacks", { most: 5 }),
+    ...expectThat(!run.notes.has("early request"), "no-progress", "the learner trusts a source without a quorum"),
+  ],
 });
 
 const onlyMemberReplaced = defineScenario({
@@ -410,6 +450,7 @@ export function crashDuringHandover(action: number, members: readonly MemberNumb
 export const EPOCHS: readonly Scenario[] = [
   growAndShrink,
   allReplaced,
+  staleLearner,
   onlyMemberReplaced,
   deadMemberReplaced,
   missedEpochs,

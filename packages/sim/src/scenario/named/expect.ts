@@ -1,6 +1,9 @@
 // Helpers for the scripts and checks of scenarios.
 import { type AuthorIndex, encodeCommand, type Round } from "@quorate/core";
+import type { Mark } from "@quorate/engine";
+import type { TimedFault } from "../../fault/fault.ts";
 import { wordsOf } from "../../machine/words.ts";
+import type { RunMark } from "../../run/marks.ts";
 import type { ScenarioRun } from "../../run/scenario-run.ts";
 import type { Violation } from "../scenario.ts";
 
@@ -20,6 +23,15 @@ export function expectNote(
   const value = run.notes.get(name);
   if (value === undefined) return [{ kind: "no-progress", text: `${name}: missing` }];
   return expectThat(value >= least && value <= most, "no-progress", `${name}: ${value}, expected ${least} to ${most}`);
+}
+
+export function expectMarks(
+  { recorder }: ScenarioRun,
+  name: RunMark,
+  least: number,
+  most: number = Number.POSITIVE_INFINITY,
+): readonly Violation[] {
+  return expectNote({ notes: new Map([[name, 0], ...recorder.marks.counts]) }, name, { least, most });
 }
 
 /** Calls `then` as soon as the condition is true, and looks once a millisecond. */
@@ -54,3 +66,9 @@ export function keepWriting(run: ScenarioRun, members: readonly AuthorIndex[]): 
     isWriting = false;
   };
 }
+
+/** The replica that reaches the mark first restarts at that moment. */
+export const rebootAt = (mark: Mark): TimedFault => ({
+  at: 0,
+  fault: { verb: "aim", mark, times: 1, faults: [{ at: 0, fault: { verb: "reboot", member: 0 } }] },
+});

@@ -5,7 +5,16 @@ import type { ScenarioRun } from "../../run/scenario-run.ts";
 import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
 import { FAST_DISK } from "../../world/disk.ts";
 import { defineScenario, equalStakes, type Scenario } from "../scenario.ts";
-import { expectNote, keepWriting, noteWrite, undecidedRoundOf, when } from "./expect.ts";
+import {
+  expectMarks,
+  expectNote,
+  expectThat,
+  keepWriting,
+  noteWrite,
+  rebootAt,
+  undecidedRoundOf,
+  when,
+} from "./expect.ts";
 
 const NO_CLIENTS = { ...DEFAULT_WORKLOAD, clients: 0 };
 const [A, B, C] = [0, 1, 2];
@@ -284,6 +293,89 @@ const longPause = defineScenario({
   check: (run) => expectNote(run, "write after the pause", { most: 3_000 }),
 });
 
+const founderLosesPower = defineScenario({
+  name: "founder-loses-power",
+  about: "a founder loses power after it has written a state, and before it has synced a block: it needs no recovery",
+  workload: NO_CLIENTS,
+  faults: [
+    { at: 0, fault: { verb: "slow", member: C, factor: 1, turnMs: 0, syncMs: 5_000, forMs: 500 } },
+    { at: 500, fault: { verb: "crash", member: C, power: true } },
+    { at: 500, fault: { verb: "crash", member: B, power: false } },
+    { at: 600, fault: { verb: "restart", member: C } },
+  ],
+  chaosMs: [3_000, 3_000],
+  script: (run) => {
+    const { disk } = run.world.replicas[C]!;
+    disk.losesUnsynced = true;
+    run.submit(A, ["SET", "x", 1]);
+    run.after(499, () => run.note("commits on the disk", disk.state?.index ?? 0));
+    run.after(2_000, () => noteWrite(run, A, "write without the third member"));
+  },
+  check: (run) => [
+    ...expectNote(run, "commits on the disk", { least: 1 }),
+    ...expectMarks(run, "recovery-started", 0, 0),
+    ...expectNote(run, "write without the third member", { most: 200 }),
+  ],
+});
+
+const restartsAroundSnapshot = defineScenario({
+  name: "restarts-around-snapshot",
+  about: "a member restarts during a snapshot, and again before it has the blocks since the next one: it catches up",
+  rules: { gcDepth: 24, weakDepth: 12, checkpointCommits: 8 },
+  faults: [
+    rebootAt("snapshot-requested"),
+    rebootAt("snapshot-restored"),
+    { at: 50, fault: { verb: "crash", member: C, power: false } },
+    { at: 1_200, fault: { verb: "restart", member: C } },
+  ],
+  check: (run) => [...expectMarks(run, "crash-during-snapshot", 1), ...expectMarks(run, "snapshot-resumed", 1)],
+});
+
+const restartAfterWithdrawal = defineScenario({
+  name: "restart-after-withdrawal",
+  about: "a member withdraws its proposal and restarts before it makes the next one: it writes again",
+  stakes: equalStakes(4),
+  fault: { crash: 0, byzantine: 1 },
+  rules: { gcDepth: 32, weakDepth: 16 },
+  workload: NO_CLIENTS,
+  faults: [rebootAt("proposal-withdrawn"), { at: 100, fault: { verb: "hold", from: [A] } }],
+  chaosMs: [1_500, 1_500],
+  calmMs: 1_000,
+  script: (run) => {
+    run.after(1_500, keepWriting(run, [B, C]));
+    run.after(101, () => run.submit(A, ["SET", "withdrawn", 1]));
+    run.after(2_000, () => noteWrite(run, A, "write after the restart"));
+  },
+  check: (run) => [
+    ...expectMarks(run, "crash-after-withdrawal", 1),
+    ...expectNote(run, "write after the restart", { most: 500 }),
+  ],
+});
+
+const commandsOvertaken = defineScenario({
+  name: "commands-overtaken",
+  about: "an own block falls below the horizon, and a later one is ordered: the earlier command is never applied",
+  rules: { gcDepth: 16, weakDepth: 8 },
+  workload: NO_CLIENTS,
+  faults: [{ at: 100, fault: { verb: "hold", from: [A] } }],
+  script: (run) => {
+    run.after(1_500, keepWriting(run, [B, C]));
+    run.after(110, () => {
+      const round = undecidedRoundOf(run, B);
+      const after = (rounds: number, then: () => void) =>
+        when(run, () => undecidedRoundOf(run, B) >= round + rounds, then);
+      noteWrite(run, A, "earlier");
+      after(12, () => noteWrite(run, A, "later"));
+      after(18, () => run.world.network.release(A));
+    });
+  },
+  check: (run) => [
+    ...expectMarks(run, "commands-overtaken", 1),
+    ...expectThat(!run.notes.has("earlier"), "safety", "the overtaken command was applied"),
+    ...expectNote(run, "later", { most: 500 }),
+  ],
+});
+
 export const TRANSITIONS: readonly Scenario[] = [
   restartDuringSecondRecovery,
   restartReplaysCheckpoint,
@@ -296,4 +388,8 @@ export const TRANSITIONS: readonly Scenario[] = [
   signerMeetsOldChain,
   signerMeetsOldProposal,
   longPause,
+  founderLosesPower,
+  restartsAroundSnapshot,
+  restartAfterWithdrawal,
+  commandsOvertaken,
 ];

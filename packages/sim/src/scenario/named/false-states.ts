@@ -1,0 +1,160 @@
+// A cluster enters Byzantine mode while one member is down. A faulty member reaches that member first, hides the End, and supplies
+// a false state under the rule of crash mode. Until the End arrives, no rule can protect the member.
+import { type CommitIndex, concatBytes, decodeEnd, encodeCommand } from "@quorate/core";
+import {
+  decodeFrame,
+  encodeFrame,
+  FOLLOW,
+  type Frame,
+  isSupervisorFrame,
+  OFFER,
+  PIECE,
+  statementOf,
+} from "@quorate/engine/internals";
+import type { TimedFault } from "../../fault/fault.ts";
+import { BASIC_WORKLOAD } from "../../machine/machine-workload.ts";
+import { replyValue, wordsOf } from "../../machine/words.ts";
+import type { ScenarioRun } from "../../run/scenario-run.ts";
+import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
+import { CLUSTER, toyKey, toyKeys } from "../../world/toy-crypto.ts";
+import { defineScenario, equalStakes, type Scenario } from "../scenario.ts";
+import { expectMarks, expectNote, expectThat, rebootAt, when } from "./expect.ts";
+import { FAULTY, type Snapshot, supplySnapshots, VICTIM } from "./faulty-source.ts";
+
+const HONEST = [1, 2];
+const FAR_ROUND = 5_000;
+const CHANGE_MODEL: TimedFault = { at: 300, fault: { verb: "change", change: "model", member: 0 } };
+
+function forgeState({ world }: ScenarioRun, index: CommitIndex): Snapshot {
+  const machine = BASIC_WORKLOAD.createMachine({ id: CLUSTER, first: world.first, verify: () => false });
+  const command = { notAfter: Number.MAX_SAFE_INTEGER, session: undefined, user: "", clientSignature: undefined };
+  const payload = [encodeCommand({ ...command, words: wordsOf(["SET", "owner", "forged"]) })];
+  const groups = [{ author: FAULTY, timestamp: 0, aheadMs: 0, payload }];
+  while (machine.index < index)
+    machine.apply({ index: machine.index + 1, time: 0, chainDigest: "" }, machine.index === 0 ? groups : []);
+  const { digest, pieces } = machine.snapshot();
+  const anchor = { round: FAR_ROUND, author: FAULTY, covering: [], credits: [0, 0, 0, 0], ownersChanged: false };
+  const point = { ...anchor, index, time: 0, digestHigh: 0, digestLow: 0 };
+  return { point, digest, bytes: concatBytes([...pieces]) };
+}
+
+/**
+ * The faulty member gets the victim's attestation of the false state, and adds its own signature. It offers both whenever the
+ * victim asks it for a state.
+ */
+function reflectAttestation(run: ScenarioRun, state: Snapshot, then: () => void): void {
+  const { network, replicas } = run.world;
+  const send = (frame: Frame): void => replicas[VICTIM]!.receive(FAULTY, encodeFrame(frame));
+  let offer: Extract<Frame, { readonly kind: typeof OFFER }> | undefined;
+  network.sent = (from, to, bytes) => {
+    const frame = from === VICTIM && to === FAULTY && isSupervisorFrame(bytes) ? decodeFrame(bytes) : undefined;
+    if (frame?.kind === OFFER && offer === undefined) {
+      const key = toyKey(FAULTY, 0);
+      const keys = toyKeys([key]);
+      const own = keys.sign(key, statementOf(keys, 1, frame.claim));
+      offer = { ...frame, signatures: new Map([[FAULTY, own], ...frame.signatures]) };
+      run.after(0, then);
+    } else if (frame?.kind === FOLLOW && frame.takesState)
+      run.after(0, () => {
+        run.note("reflected attestations", 1);
+        send({ ...offer!, id: frame.id });
+        send({ kind: PIECE, id: frame.id, piece: 0, isLast: true, bytes: state.bytes });
+      });
+  };
+  send({ kind: FOLLOW, id: 1, piece: 0, index: 0, until: 0, takesState: true, waits: false });
+}
+
+function keepReading(run: ScenarioRun): void {
+  run.world.replicas[VICTIM]!.read(wordsOf(["GET", "owner"]), (answer) => {
+    const name = answer.kind === "reply" && (replyValue(answer.reply) === "honest" ? "true reads" : "false reads");
+    if (name) run.note(name, (run.notes.get(name) ?? 0) + 1);
+    if (run.open) run.after(50, () => keepReading(run));
+  });
+}
+
+interface Attack extends Pick<Scenario, "name" | "about"> {
+  /** The commits by which the false state claims to be newer than the last End. */
+  readonly ahead: number;
+  readonly faults?: readonly TimedFault[];
+  readonly reflects?: boolean;
+}
+
+function falseState({ ahead, faults = [], reflects = false, ...parts }: Attack): Scenario {
+  return defineScenario({
+    ...parts,
+    stakes: equalStakes(4),
+    workload: { ...DEFAULT_WORKLOAD, clients: 0 },
+    faults: [{ at: 100, fault: { verb: "crash", member: VICTIM, power: false } }, CHANGE_MODEL, ...faults],
+    chaosMs: [6_000, 6_000],
+    script(run) {
+      const { network, replicas } = run.world;
+      const victim = replicas[VICTIM]!;
+      run.after(150, () => run.submit(FAULTY, ["SET", "owner", "honest"]));
+      run.after(2_000, () => {
+        const state = forgeState(run, decodeEnd(replicas[FAULTY]!.disk.ends.at(-1)!)!.next.start + ahead);
+        for (const member of HONEST) network.block(member, VICTIM, true);
+        const stop = supplySnapshots(run, { round: FAR_ROUND, choose: () => state });
+        const reveal = (): void => {
+          stop();
+          // The victim gets the End from the faulty member, and asks that member first.
+          run.after(1_000, () => network.heal());
+          keepReading(run);
+        };
+        victim.start();
+        when(
+          run,
+          () => victim.index === state.point.index,
+          () => (reflects ? reflectAttestation(run, state, reveal) : reveal()),
+        );
+      });
+      when(
+        run,
+        () => run.recorder.marks.counts.has("follower-state-discarded"),
+        () => run.recorder.forgetLog(VICTIM),
+      );
+    },
+    check: (run) => [
+      ...expectThat(!run.notes.has("false reads"), "safety", `${run.notes.get("false reads")} false reads`),
+      ...expectNote(run, "true reads", { least: 10 }),
+      ...expectMarks(run, "follower-state-discarded", 1),
+      ...(reflects ? expectNote(run, "reflected attestations", { least: 1 }) : []),
+    ],
+  });
+}
+
+export const FALSE_STATES: readonly Scenario[] = [
+  falseState({
+    name: "false-state-before-end",
+    about: "a member has a false state from before the End: it applies the last commit, and discards the result",
+    ahead: -1,
+  }),
+  falseState({
+    name: "false-state-at-end",
+    about: "a member has a false state with the index of the End: it discards that state",
+    ahead: 0,
+  }),
+  falseState({
+    name: "false-state-after-end",
+    about: "a member has a false state that claims 2,000 commits after the End: it takes an older, true state",
+    ahead: 2_000,
+  }),
+  falseState({
+    name: "false-state-restarts",
+    about:
+      "a member restarts after it has discarded a false state, and again after the snapshot: it reads the true state",
+    ahead: 2_000,
+    faults: [rebootAt("follower-state-discarded"), rebootAt("follower-snapshot-restored")],
+  }),
+  falseState({
+    name: "false-state-two-ends",
+    about: "a member has a false state, and the cluster has returned to crash mode: the member discards that state",
+    ahead: 2_000,
+    faults: [CHANGE_MODEL],
+  }),
+  falseState({
+    name: "false-state-attested",
+    about: "a member attests a false state before it has the End: that signature proves nothing after the End",
+    ahead: 2_000,
+    reflects: true,
+  }),
+];
