@@ -1,16 +1,17 @@
-// SeaweedFS serves S3, and three replica processes store its metadata. Files are written while each replica is killed once.
+// SeaweedFS serves S3, and three replica processes store its metadata. Each replica is killed once, and starts again
+// only after the other two have stored more files.
 
 import assert from "node:assert/strict";
 import { buffer } from "node:stream/consumers";
 import { S3Objects } from "@quorate/replica";
 import { pause } from "@quorate/test-kit";
 import { startProcessCluster } from "@quorate/test-kit/process-cluster";
-import { RollingKills } from "@quorate/test-kit/rolling-kills";
 import { findSeaweedfs, INSTALL_SEAWEEDFS, S3_KEY, startSeaweedfs } from "@quorate/test-kit/seaweedfs";
 import { runExample } from "../shared/processes.ts";
 
 const bucket = "photos";
-const KILLS = 3;
+const WRITERS = 4;
+const FILES_PER_KILL = 20;
 const ATTEMPTS = 30;
 
 const weed = findSeaweedfs();
@@ -45,18 +46,26 @@ await runExample(async () => {
   const objects = new S3Objects({ endpoint: await startSeaweedfs(weed, { bucket, filer }), env: S3_KEY });
   console.log("SeaweedFS stores its metadata in three replicas");
 
-  const kills = new RollingKills(cluster, [0, 1, 2], 0);
   const keys: string[] = [];
-  kills.start();
-  while (kills.count <= KILLS) {
-    keys.push(`album/${keys.length}.jpg`);
-    await put(objects, keys.at(-1)!);
+  const writeUpTo = async (total: number): Promise<void> => {
+    while (keys.length < total) {
+      keys.push(`album/${keys.length}.jpg`);
+      await put(objects, keys.at(-1)!);
+    }
+  };
+  const write = (count: number): Promise<unknown> => {
+    const total = keys.length + count;
+    return Promise.all(Array.from({ length: WRITERS }, () => writeUpTo(total)));
+  };
+  for (const replica of cluster.serving) {
+    await Promise.all([write(WRITERS), pause(20).then(() => cluster.kill(replica))]);
+    await write(FILES_PER_KILL);
+    console.log(`r${replica + 1} is killed, and SeaweedFS writes ${FILES_PER_KILL} files without it`);
+    await cluster.start(replica);
   }
-  await kills.stop();
-  console.log(`wrote ${keys.length} files while ${kills.count} replicas were killed`);
 
   const listed = await objects.list({ bucket, key: "album/" });
   assert.deepEqual(listed.map(({ key }) => key).sort(), keys.toSorted());
   for (const object of listed) assert.deepEqual(await buffer(objects.read(object)), contentOf(object.key));
-  console.log("all files are listed, and have their contents");
+  console.log(`all ${listed.length} files are listed, and have their contents`);
 });

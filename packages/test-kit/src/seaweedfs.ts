@@ -90,6 +90,8 @@ export async function startSeaweedfs(weed: string, { bucket, filer, flags = [] }
     );
   };
   await waitUntil(() => accepts(""), "the bucket", READY_MS);
-  await waitUntil(() => accepts("probe", Buffer.alloc(2 ** 20)), "a volume", READY_MS);
+  // After its first volume, a new master assigns no further place for about 15 s. The second probe waits for the end of that.
+  for (const what of ["a volume", "the master"])
+    await waitUntil(() => accepts("probe", Buffer.alloc(2 ** 20)), what, READY_MS);
   return options.endpoint;
 }
