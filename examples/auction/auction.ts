@@ -12,14 +12,22 @@ export const auction = defineModule({
   name: "auction",
   commands: {
     open: {
-      summary: "Starts the auction of an item for some milliseconds.",
-      arguments: 2,
-      run(state, [item = "", ms = ""], { call }) {
+      summary: "Starts the auction of an item.",
+      arguments: 1,
+      run(state, [item = ""]) {
         if (state.get(item) !== undefined) throw new Refusal(`${item} already has an auction`, "EXISTS");
         state.set(item, { open: true, best: 0, bidder: null } satisfies Lot);
+        return "open";
+      },
+    },
+    end: {
+      summary: "Closes the auction of an item after some milliseconds.",
+      arguments: 2,
+      run(state, [item = "", ms = ""], { call }) {
+        find(state, item);
         // The cluster runs this command at its time, even if this replica has failed by then.
         call("TIMER.SET", `auction:${item}`, ms, "auction.close", item);
-        return "open";
+        return "ending";
       },
     },
     bid: {

@@ -1,4 +1,5 @@
 // Runs the auction: three bidders use different servers, and one replica fails.
+import assert from "node:assert/strict";
 import type { AddressInfo } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import { call, createLocalCluster } from "quorate";
@@ -9,7 +10,7 @@ const cluster = await createLocalCluster({ replicas: 3, modules: [auction] });
 const servers = await Promise.all(cluster.replicas.map((replica) => serve(replica!)));
 const urls = servers.map((server) => `http://127.0.0.1:${(server.address() as AddressInfo).port}/lamp`);
 
-await call(cluster.replica(0), "auction.open", "lamp", 4_000);
+await call(cluster.replica(0), "auction.open", "lamp");
 
 /** Undefined if the server cannot answer. */
 async function readLot(url: string): Promise<Lot | undefined> {
@@ -35,21 +36,31 @@ async function bid(bidder: string, limit: number, servers: readonly string[]): P
   }
 }
 
-await Promise.all([
+async function waitForLot(isReached: (lot: Lot) => boolean): Promise<Lot> {
+  for (; ; await pause(50)) {
+    const lot = await readLot(urls[0]!);
+    if (lot !== undefined && isReached(lot)) return lot;
+  }
+}
+
+async function runAuctioneer(): Promise<Lot> {
+  await waitForLot(({ best }) => best >= 15);
+  // Simulates a crash. Bids that this replica accepted are not lost.
+  await cluster.kill(2);
+  await waitForLot(({ best, bidder }) => best >= 75 && bidder === "eve");
+  await call(cluster.replica(0), "auction.end", "lamp", 500);
+  // The timer of the cluster closes the auction.
+  return await waitForLot(({ open }) => !open);
+}
+
+const [lot] = await Promise.all([
+  runAuctioneer(),
   bid("ada", 60, urls),
   bid("bob", 75, urls.slice(1)),
   bid("eve", 90, urls.slice(2).concat(urls)),
-  // Simulates a crash. Bids that this replica accepted are not lost.
-  pause(400).then(() => cluster.kill(2)),
 ]);
-
-// The timer of the cluster closes the auction.
-let lot: Lot | undefined;
-while (lot === undefined || lot.open) {
-  await pause(50);
-  lot = await readLot(urls[0]!);
-}
 console.log(`the lamp goes to ${lot.bidder} for ${lot.best}`);
+assert.ok(lot.bidder === "eve" && lot.best >= 75);
 
 const late = await fetch(`${urls[1]!}?bidder=bob&amount=1000`, { method: "POST" });
 console.log(`a late bid: ${late.status} ${((await late.json()) as { message: string }).message}`);

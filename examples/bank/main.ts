@@ -5,7 +5,8 @@ import { createLocalCluster, openServers } from "quorate";
 
 const ACCOUNTS = ["ann", "bob", "cy", "di"].map((name) => `account:${name}`);
 const DEPOSIT = 100;
-const TRANSFERS_PER_TELLER = 100;
+const TRANSFERS_PER_TELLER = 50;
+const AUDITS_MIN = 20;
 
 const listen = { host: "127.0.0.1", port: 0 };
 const cluster = await createLocalCluster({ openServers: (replica) => openServers(replica, { http: { listen } }) });
@@ -13,12 +14,16 @@ const urls = cluster.replicas.map((replica) => `http://${replica!.status().serve
 const auditor = connect(urls);
 await auditor.pipeline(ACCOUNTS.map((account) => cmd.set(account, DEPOSIT)));
 
+let audits = 0;
+let isKilled = false;
+
 /** Returns the number of transfers that the accounts could pay. */
 async function runTeller(teller: number): Promise<number> {
   const client = connect([...urls.slice(teller), ...urls.slice(0, teller)]);
   let paid = 0;
-  for (let turn = 0; turn < TRANSFERS_PER_TELLER; turn++) {
-    if (teller === 0 && turn === TRANSFERS_PER_TELLER / 2) {
+  for (let turn = 0; paid < TRANSFERS_PER_TELLER || audits < AUDITS_MIN; turn++) {
+    if (teller === 0 && paid === TRANSFERS_PER_TELLER / 2 && !isKilled) {
+      isKilled = true;
       await cluster.kill(0);
       console.log("A replica is killed.");
     }
@@ -45,16 +50,16 @@ async function audit(): Promise<number[]> {
 
 const sum = (numbers: readonly number[]): number => numbers.reduce((total, number) => total + number, 0);
 
-console.log(`${urls.length} tellers try ${TRANSFERS_PER_TELLER} transfers each.`);
+console.log(`${urls.length} tellers pay at least ${TRANSFERS_PER_TELLER} transfers each.`);
 let isOpen = true;
 const tellers = Promise.all(urls.map((_, teller) => runTeller(teller))).finally(() => (isOpen = false));
-let audits = 0;
 for (; isOpen; audits++) await audit();
 const paid = sum(await tellers);
 console.log(`${paid} transfers were paid. Each of ${audits} audits found the sum ${ACCOUNTS.length * DEPOSIT}.`);
 
 const journal = await auditor.lrange("journal", 0, -1);
 assert.equal(journal.length, paid);
+assert.ok(paid >= urls.length * TRANSFERS_PER_TELLER);
 const replayed = new Map(ACCOUNTS.map((account) => [account, DEPOSIT]));
 for (const [from = "", to = "", amount] of journal.map((line) => line.split(" "))) {
   replayed.set(from, replayed.get(from)! - Number(amount));

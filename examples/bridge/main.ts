@@ -7,18 +7,14 @@ import { ownArtifact } from "../shared/artifacts.ts";
 import { accountOf, founder, kill, seated, startCluster } from "../shared/cluster.ts";
 import { callOf, until } from "../shared/connection.ts";
 import { runExample } from "../shared/processes.ts";
+import { sizeArgument } from "../shared/size.ts";
 import { followOnAnvil } from "./anvil.ts";
 import { addressOn, type End, openBridge, startRelayer } from "./bridge.ts";
 
 /** In each direction. */
-const TRANSFERS = Number(process.argv[2] ?? 1000);
+const TRANSFERS = sizeArgument("transfers", { usual: 1000, unit: 20, most: 5000 });
 const HOLDERS = [5, 6, 7, 8].map(accountOf);
 const FUNDS = parseEther("1000");
-
-if (!Number.isInteger(TRANSFERS) || TRANSFERS < 20 || TRANSFERS > 5000) {
-  console.error("give the number of transfers, from 20 to 5000: npm run example -- bridge 100");
-  process.exit(2);
-}
 
 const sentAt = ({ gateway, ledger }: End) => ledger.read(gateway, "sentCount");
 const deliveredAt = ({ gateway, ledger }: End) => ledger.read(gateway, "deliveredCount");

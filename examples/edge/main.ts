@@ -9,11 +9,12 @@ import { quorateCommand, startProcessCluster } from "@quorate/test-kit/process-c
 import { Redis } from "ioredis";
 import mqtt from "mqtt";
 import { runExample } from "../shared/processes.ts";
+import { sizeArgument } from "../shared/size.ts";
 import { Uplink } from "./uplink.ts";
 
 const DEVICES = 100;
 /** In each direction. */
-const WRITES = 50_000;
+const WRITES = sizeArgument("readings", { usual: 50_000, unit: 500, most: 100_000 });
 const WAIT_MS = 600_000;
 
 const range = (length: number): number[] => Array.from({ length }, (_, at) => at);
@@ -68,12 +69,13 @@ await runExample(async () => {
   const devices = await Promise.all(
     range(DEVICES).map((at) => connectDevice(at % 2 === 0 ? ports : ports.toReversed())),
   );
-  const publishing = devices.map(async (device, at) => {
-    for (const number of range(WRITES / DEVICES)) {
-      await device.publishAsync(`readings/${at}`, String(number), { qos: 1 });
-      acknowledged += 1;
-    }
-  });
+  const publish = (first: number, count: number) =>
+    devices.map(async (device, at) => {
+      for (const number of range(count)) {
+        await device.publishAsync(`readings/${at}`, String(first + number), { qos: 1 });
+        acknowledged += 1;
+      }
+    });
   const faults = [
     ...ports.map((port, at) => async () => {
       await endProcess(brokers[at]!, "SIGKILL");
@@ -86,12 +88,16 @@ await runExample(async () => {
       return `replica ${index + 1}`;
     }),
   ];
+  // Each fault has its own share of the readings, so the devices cannot finish before the last one.
+  const share = WRITES / DEVICES / faults.length;
   for (const [turn, fault] of faults.entries()) {
-    await waitUntil(() => acknowledged > ((turn + 1) * WRITES) / 10, "more readings", WAIT_MS);
-    const before = acknowledged;
-    console.log(`  ${await fault()} was killed after ${before} readings, and runs again`);
+    const disturb = async (): Promise<void> => {
+      await waitUntil(() => acknowledged > (turn + 0.1) * share * DEVICES, "more readings", WAIT_MS);
+      const before = acknowledged;
+      console.log(`  ${await fault()} was killed after ${before} readings, and runs again`);
+    };
+    await Promise.all([...publish(turn * share, share), disturb()]);
   }
-  await Promise.all(publishing);
   for (const batch of range(WRITES / 500))
     await Promise.all(range(500).map((at) => atCentre.set(`setting:${batch * 500 + at}`, `new ${batch * 500 + at}`)));
   assert.deepEqual([await atCentre.xlen("readings"), await atSite.get("setting:0")], [0, "old"]);

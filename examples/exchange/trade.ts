@@ -8,7 +8,9 @@ import { createTreasury, FIRST_PRICE, OWNERS, print, tokens } from "../shared/tr
 import { deployV2, deployV3, V3_FEE } from "../shared/uniswap.ts";
 import { checkV2, checkV3, replay } from "./checks.ts";
 
-const [TRADERS, SWAPS] = [16, 12];
+const TRADERS = 16;
+/** Each trader goes on until it has made so many swaps in each pool. */
+const SWAPS_PER_POOL = 6;
 
 export async function trade(): Promise<void> {
   const cluster = await startCluster();
@@ -32,7 +34,8 @@ export async function trade(): Promise<void> {
     const own = ledger.through(at);
     for (const token of [gold, usd])
       for (const { router } of [v2, v3]) await own.send(trader, callOf(token, "approve", router.address, maxUint256));
-    for (let turn = at; turn < at + SWAPS; turn++) {
+    const made = [0, 0];
+    for (let turn = at; Math.min(...made) < SWAPS_PER_POOL; turn++) {
       const isSale = turn % 4 < 2;
       const path = isSale ? [gold.address, usd.address] : [usd.address, gold.address];
       const amount = tokens(BigInt(1 + (turn % 3)) * (isSale ? 1n : FIRST_PRICE));
@@ -42,8 +45,9 @@ export async function trade(): Promise<void> {
         turn % 2 === 0
           ? callOf(v2.router, "swapExactTokensForTokens", amount, least, path, trader.address, maxUint256)
           : callOf(v3.router, "exactInputSingle", [...path, V3_FEE, trader.address, maxUint256, amount, least, 0]);
-      if ((await own.attempt(trader, swap)).status !== "success") slipped++;
-      if (++tried !== (TRADERS * SWAPS) / 2) continue;
+      if ((await own.attempt(trader, swap)).status === "success") made[turn % 2]!++;
+      else slipped++;
+      if (++tried !== TRADERS * SWAPS_PER_POOL) continue;
       console.log(`r3 is killed after ${tried} swaps`);
       kill(cluster, "r3");
     }
@@ -51,10 +55,9 @@ export async function trade(): Promise<void> {
   await Promise.all(trading);
   console.log(`${TRADERS} traders have made ${tried - slipped} swaps; ${slipped} more have met their slippage limit`);
 
-  assert.equal(
-    (await checkV2(ledger, treasury, v2.pool)) + (await checkV3(ledger, treasury, v3.pool)),
-    tried - slipped,
-  );
+  const swaps = [await checkV2(ledger, treasury, v2.pool), await checkV3(ledger, treasury, v3.pool)] as const;
+  assert.equal(swaps[0] + swaps[1], tried - slipped);
+  assert.ok(Math.min(...swaps) >= TRADERS * SWAPS_PER_POOL);
   const holders = [safe, v2.pool, v3.pool, ...traders].map(({ address }) => address);
   const balancesOn = (chain: typeof ledger) =>
     Promise.all([gold, usd].map((token) => Promise.all(holders.map((each) => chain.read(token, "balanceOf", each)))));

@@ -1,5 +1,6 @@
 // Runs three replicas, three worker processes and six jobs. The first worker that takes job-3 freezes for longer than its lease
 // lasts, like a process during a long garbage collection or on a suspended laptop.
+import assert from "node:assert/strict";
 import { fork } from "node:child_process";
 import { once } from "node:events";
 import { setTimeout as pause } from "node:timers/promises";
@@ -48,8 +49,9 @@ async function main(): Promise<void> {
   if (codes.some((code) => code !== 0)) process.exitCode = 1;
 
   console.log("\nresults");
-  for (const [job, result] of Object.entries(await client.hgetall("results")).sort())
-    console.log(`  ${job}: ${result}`);
+  const results = await client.hgetall("results");
+  for (const job of JOBS) console.log(`  ${job}: ${results[job]}`);
+  assert.deepEqual(Object.keys(results).sort(), JOBS);
   await client.close();
   await cluster.close();
 }

@@ -9,6 +9,10 @@ import { startProcess, temporaryDirectory } from "@quorate/test-kit";
 import { startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { RollingKills } from "@quorate/test-kit/rolling-kills";
 import { runExample } from "../shared/processes.ts";
+import { sizeArgument } from "../shared/size.ts";
+
+const COUNT = sizeArgument("commands", { usual: 10_000, unit: 100, most: 1_000_000 });
+const FIRST_PROGRESS = `has counted to ${COUNT / 4}`;
 
 const cwd = fileURLToPath(new URL(".", import.meta.url));
 const built = temporaryDirectory("retries");
@@ -38,18 +42,21 @@ async function isInstalled({ install, name, needs }: (typeof LANGUAGES)[number])
 
 await runExample(async () => {
   const installed = [];
-  for (const language of LANGUAGES) if (await isInstalled(language)) installed.push(language);
+  const chosen = LANGUAGES.filter(({ name }) => name === (process.argv[3] ?? name));
+  if (chosen.length === 0) throw new Error("give Python or Go after the number of commands");
+  for (const language of chosen) if (await isInstalled(language)) installed.push(language);
   const cluster = await startProcessCluster({ replicas: 3 });
   const addresses = cluster.serving.map((index) => `127.0.0.1:${cluster.redisPort(index)}`);
   for (const { command, name } of installed) {
     const kills = new RollingKills(cluster, [0, 1, 2], 0);
-    const env = { ...process.env, PYTHONPATH: built };
+    const env = { ...process.env, PYTHONPATH: built, COUNT: String(COUNT) };
     const child = startProcess([...command, ...addresses], { cwd, env, stdio: ["ignore", "pipe", "inherit"] });
     createInterface(child.stdout!)
       .on("line", (line) => console.log(`${name}: ${line}`))
-      .once("line", () => setTimeout(() => child.exitCode === null && kills.start(), 200));
+      .on("line", (line) => line === FIRST_PROGRESS && kills.start());
     assert.deepEqual(await once(child, "close"), [0, null]);
-    console.log(`${name}: killed replicas: ${kills.count}`);
     await kills.stop();
+    console.log(`${name}: killed replicas: ${kills.count}`);
+    assert.ok(kills.count > 0);
   }
 });

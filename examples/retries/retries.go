@@ -2,6 +2,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -10,6 +11,7 @@ import (
 	mathrand "math/rand/v2"
 	"os"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -17,8 +19,9 @@ import (
 	"github.com/redis/go-redis/v9/logging"
 )
 
-const count, workers = 10_000, 100
+const workers = 100
 
+var count = must(strconv.Atoi(cmp.Or(os.Getenv("COUNT"), "10000")))
 var replicas []*redis.Client
 
 // send sends a command to random replicas until one answers.
@@ -73,7 +76,7 @@ func countUp() {
 				numbers[at] = must(onceAs(id, "INCR", "go:count").Int())
 				// As if the reply had been lost.
 				check(must(onceAs(id, "INCR", "go:count").Int()) == numbers[at], "a retry got another reply")
-				if numbers[at]%2500 == 0 {
+				if numbers[at]%(count/4) == 0 {
 					fmt.Println("has counted to", numbers[at])
 				}
 			}

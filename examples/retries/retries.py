@@ -1,4 +1,5 @@
 # Usage: python3 retries.py HOST:PORT ...
+import os
 import random
 import sys
 import time
@@ -10,7 +11,7 @@ from redis.backoff import NoBackoff
 from redis.exceptions import ConnectionError, ResponseError, TimeoutError, TryAgainError
 from redis.retry import Retry
 
-COUNT = 10_000
+COUNT = int(os.environ.get("COUNT", 10_000))
 
 replicas = [
     redis.Redis.from_url(f"redis://{address}", decode_responses=True, socket_timeout=15, retry=Retry(NoBackoff(), 0))
@@ -44,7 +45,7 @@ def increment(_):
     number = once("INCR", "python:count", request_id=request_id)
     # As if the reply had been lost.
     assert once("INCR", "python:count", request_id=request_id) == number
-    if number % 2500 == 0:
+    if number % (COUNT // 4) == 0:
         print(f"has counted to {number}", flush=True)
     return number
 

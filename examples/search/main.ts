@@ -5,6 +5,8 @@ import { connect } from "@quorate/client";
 import { documentsOf, searchOf } from "@quorate/client/search";
 import { createLocalCluster, openServers } from "quorate";
 
+const SECTIONS_MIN = 200;
+
 const listen = { host: "127.0.0.1", port: 0 };
 const cluster = await createLocalCluster({ openServers: (replica) => openServers(replica, { http: { listen } }) });
 const client = connect(cluster.replicas.map((replica) => `http://${replica!.status().servers[0]!.address}`));
@@ -31,7 +33,9 @@ for (const page of readdirSync(folder).filter((name) => name.endsWith(".md"))) {
   });
   await Promise.all(writes);
 }
-console.log(`The index has ${(await search.info("docs")).documents} sections.`);
+const indexed = (await search.info("docs")).documents;
+console.log(`The index has ${indexed} sections.`);
+assert.ok(indexed >= SECTIONS_MIN);
 
 async function show(query: string): Promise<readonly string[]> {
   const { hits, total } = await search.search("docs", query, {

@@ -13,6 +13,9 @@ import { runExample } from "../shared/processes.ts";
 import { createSafe, executeBySafe } from "../shared/safe.ts";
 import { createGovernor, executeByVote } from "./governance.ts";
 
+/** After each change of the members. */
+const TRANSFERS_MIN = 10;
+
 const cluster = await startCluster(["--candidates", "7"]);
 const { directory, ledger } = cluster;
 const validators = { abi: ownArtifact("Validators").abi, address: VALIDATORS };
@@ -34,6 +37,8 @@ async function pay(from: Account, to: Account): Promise<void> {
 
 async function showSeats(expected: string): Promise<void> {
   await seated(cluster, expected);
+  const before = acknowledged.length;
+  await until("more transfers", async () => acknowledged.length >= before + TRANSFERS_MIN);
   // The trust of a light client expires: in this cluster after five minutes.
   await until("a header", () => source.update());
   console.log(`  the members are ${expected}, after ${acknowledged.length} transfers`);
