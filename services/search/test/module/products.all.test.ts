@@ -3,7 +3,8 @@ import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { expect, it } from "vitest";
-import { PRODUCTS } from "./products.ts";
+import { SearchDriver } from "./driver.ts";
+import { PRODUCTS, SLOW_PRODUCTS } from "./products.ts";
 
 /** A replica with a heap of 512 MB needs the rest for its caches and blocks. */
 const HEAP_MB = 320;
@@ -18,4 +19,11 @@ it.each(Object.keys(PRODUCTS))("a limit ends the command before the heap is full
     name,
   ]);
   expect(stdout).toMatch(/^(OK\n)+ERR .*(exceeds the (limit|maximum) of|would have more than) \d+.*\n$/);
+});
+
+it.each(Object.entries(SLOW_PRODUCTS))("the limit of steps ends the command: %s", (_, commands) => {
+  const driver = new SearchDriver();
+  const errors = commands().map((words) => driver.commit([words]).find((reply) => reply.kind === "error")?.text);
+  expect(errors.pop()).toContain("exceeds the limit of 5000000 steps");
+  expect(new Set(errors)).toEqual(new Set([undefined]));
 });

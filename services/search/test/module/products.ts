@@ -1,5 +1,6 @@
 // Commands in which two large inputs multiply. The last command of each case needs more than the default limits allow.
 type Words = readonly string[];
+type Products = Readonly<Record<string, () => readonly Words[]>>;
 
 const times = <Item>(count: number, of: (at: number) => Item): Item[] =>
   Array.from({ length: count }, (_, at) => of(at));
@@ -12,7 +13,8 @@ const index = (...schema: Words): Words => ["FT.CREATE", "i", "ON", "JSON", "SCH
 const NUMBERS = `[${list(10_000, "0.5")}]`;
 const REGEX_PATH = `$[?${times(15, () => `@=~'${"a".repeat(1000)}'`).join("||")}]`;
 
-export const PRODUCTS: Readonly<Record<string, () => readonly Words[]>> = {
+/** These would fill the heap. */
+export const PRODUCTS: Products = {
   "a numeric field that selects one array many times": () => [index(repeated(1800), "NUMERIC"), set(NUMBERS)],
   "a text field that selects one array many times": () => [
     index(repeated(1800), "TEXT"),
@@ -36,5 +38,28 @@ export const PRODUCTS: Readonly<Record<string, () => readonly Words[]>> = {
   "a long parameter in many patterns": () => [
     index("$", "AS", "t", "TAG"),
     ["FT.SEARCH", "i", `@t:{${times(4400, () => "$p*").join("|")}}`, "PARAMS", "2", "p", "x".repeat(1000)],
+  ],
+};
+
+/** Two such names differ only in their last byte. */
+const longName = (end: string): string => `"${"n".repeat(2_000_000)}${end}"`;
+
+/** These would take far more time than their steps stand for. */
+export const SLOW_PRODUCTS: Products = {
+  "JSON.MERGE of a long name into many objects": () => [
+    set(`[{${longName("a")}:0}]`),
+    ["JSON.MERGE", "d", repeated(8000), `{${longName("b")}:0}`],
+  ],
+  "JSON.SET of many members with long names": () => [
+    set(`[{${longName("a")}:0,${longName("b")}:0}]`),
+    ["JSON.SET", "d", `${repeated(8000)}.*`, "1"],
+  ],
+  "many comparisons of objects with long names": () => [
+    set(`[[{${longName("a")}:0}],{${longName("a")}:0}]`),
+    ["JSON.TYPE", "d", `${repeated(8000)}[?@==$[1]]`],
+  ],
+  "a write into many indexes with long definitions": () => [
+    ...times(128, (at) => ["FT.CREATE", `i${at}`, "SKIPINITIALSCAN", "SCHEMA", "f".repeat(30_000), "TAG"]),
+    ["HSET", "h", "f", "v"],
   ],
 };

@@ -48,8 +48,10 @@ const KINDS = ["indexed", "failed", "filtered"] as const;
 const KEPT_PAYLOAD_BYTES = 64;
 /** About what the records of one changed entry cost. */
 const ENTRY_STEPS = 40;
-/** A parsed definition can take 300 times its size. */
-const CACHED_DEFINITION_BYTES = 256 * 1024;
+/** For parsing, because enough definitions defeat the cache. */
+const DEFINITION_STEPS_PER_BYTE = 2;
+/** A parsed definition can take 400 times its size. */
+const CACHED_DEFINITION_BYTES = 128 * 1024;
 
 /** By the record of their definition. A command costs the same steps with and without this cache. */
 const schemas = new ByteMap<Schema>();
@@ -81,7 +83,7 @@ export class SearchIndex {
   get schema(): Schema {
     if (this.#schema !== undefined) return this.#schema;
     const record = this.#records.get("d")!;
-    this.state.budget.step(record.length >>> 3);
+    this.state.budget.step(DEFINITION_STEPS_PER_BYTE * record.length);
     this.#schema = schemas.get(record);
     if (this.#schema !== undefined) return this.#schema;
     if (cachedBytes + record.length > CACHED_DEFINITION_BYTES) schemas.clear();
