@@ -25,7 +25,11 @@ function runExample(...words: readonly (string | number)[]): string {
 
 function checkRetries(language: string): void {
   const output = runExample("retries", COMMANDS, language);
-  const lines = [`the counter is ${COMMANDS}`, "ann is too late: FENCED", "the vote is open, then approved; releases: 1"];
+  const lines = [
+    `the counter is ${COMMANDS}`,
+    "ann is too late: FENCED",
+    "the vote is open, then approved; releases: 1",
+  ];
   for (const line of lines) expect(output).toContain(`${language}: ${line}`);
   expect(output).toMatch(/killed replicas: [1-9]/);
 }
