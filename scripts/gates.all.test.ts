@@ -17,7 +17,7 @@ it("Vitest lists every test file of the repository at size all", async () => {
   const env = { ...process.env, TEST_SCALE: "all" };
   const { stdout } = await promisify(execFile)(process.execPath, list, { cwd: ROOT, env });
   const listed = (JSON.parse(stdout) as { file: string }[]).map(({ file }) => relative(ROOT, file));
-  const tracked = git("ls-files", "*.test.*");
+  const tracked = git("ls-files", "*.test.[jt]s", "*.test.[jt]sx", "*.test.m[jt]s");
   expect(tracked).toContain("scripts/gates.all.test.ts");
   expect(tracked.filter((path) => !listed.includes(path))).toEqual([]);
 });

@@ -102,7 +102,7 @@ jobs:
           ref: v6.2.0
           path: .campaign/bullmq
       - if: matrix.name == 'bullmq'
-        run: yarn install && yarn pretest
+        run: yarn install && npm run pretest --prefix .
         working-directory: .campaign/bullmq
       - run: bash -c "$COMMAND"
       - if: failure()
