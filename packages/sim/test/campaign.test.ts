@@ -4,8 +4,8 @@ import { describe, expect, it } from "vitest";
 import { STRIKES } from "../src/scenario/random-faults.ts";
 import { randomMachineScenario, randomScenario, randomWorkerScenario, runScenario } from "./in-one-piece.ts";
 
-const RANDOM_SEEDS = scaled({ small: 6, all: 150, long: 300 });
-const MACHINE_SEEDS = scaled({ small: 2, all: 40 });
+const RANDOM_SEEDS = scaled({ small: 6, all: 24, long: 300 });
+const MACHINE_SEEDS = scaled({ small: 2, all: 24, long: 40 });
 const WORKER_SEEDS = scaled({ small: 1, all: 4, long: 20 });
 /** Small runs are short. */
 const ROUNDS = scaled({ small: 20, all: 100 });
@@ -19,11 +19,18 @@ function seeds(count: number, scenarioOf: typeof randomScenario): number[] {
   });
 }
 
+/** Large clusters are rare among the first seeds. */
+function firstSeedOfEachSize(): number[] {
+  const sizeOf = (seed: number): number => randomScenario(seed, { rounds: ROUNDS }).stakes.length;
+  const searched = seeds(scaled({ small: 0, all: 300 }), randomScenario).toReversed();
+  return [...new Map(searched.map((seed) => [sizeOf(seed), seed])).values()];
+}
+
 describe("random scenarios", () => {
   const faults = new Set<string>();
   const sizes = new Set<number>();
 
-  it.each(seeds(RANDOM_SEEDS, randomScenario))("seed %i holds", (seed) => {
+  it.each([...new Set([...seeds(RANDOM_SEEDS, randomScenario), ...firstSeedOfEachSize()])])("seed %i holds", (seed) => {
     const scenario = randomScenario(seed, { rounds: ROUNDS });
     const { reasons, short, stats, undecided, verdict } = runScenario(scenario, { seed });
     expect({ verdict, reasons, undecided, short }).toEqual({ verdict: "held", reasons: [], undecided: [], short: [] });

@@ -6,12 +6,20 @@ const SEEDS_MAX = 100;
 /** Seeds before the one that detects the broken rule, which must also hold with the rule intact. */
 const EARLIER_SEEDS = scaled({ small: 0, all: 0, long: SEEDS_MAX });
 
+/** Where the search for a seed begins, if the earlier seeds take long and detect nothing. */
+const FIRST_SEEDS: Readonly<Record<string, number>> = {
+  "false-previous-digest": 34,
+  "link-threshold": 21,
+  "not-woken": 20,
+  "unconfirmed-state": 8,
+};
+
 /** Canaries that share a scenario need each intact run only once. */
 const heldSeeds = new Map(CANARIES.map(({ scenario }) => [scenario, new Set<number>()]));
 
 describe("a canary", () => {
   it.each(CANARIES)("$name is detected: $about", (canary) => {
-    const seed = detect(canary, SEEDS_MAX);
+    const seed = detect(canary, SEEDS_MAX, FIRST_SEEDS[canary.name]);
     expect(seed, "no seed detects the broken rule").toBeDefined();
     const held = heldSeeds.get(canary.scenario)!;
     for (let intact = Math.max(0, seed! - EARLIER_SEEDS); intact <= seed!; intact++) {

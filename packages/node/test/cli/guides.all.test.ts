@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { freeOffset, RespClient } from "@quorate/test-kit";
+import { freeOffset, RespClient, scaled } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 import { RedisServer, redisVersion } from "../../../../services/redis/test/module/compare/redis-server.ts";
 import { EXIT } from "../../src/cli/exit-code.ts";
@@ -66,10 +66,14 @@ it.runIf(hasTlsClient)("the guide for servers gives a closed cluster, and a four
 });
 
 it("a replica and its backup are encrypted as the guide says, and the restored cluster has the data", async () => {
-  const page = blocks("docs/encryption.md", "start", "backUp");
+  const page = blocks("docs/encryption.md", "start", "backUp", "trust");
   const [shell, folder] = [await openShell(), "old/a"];
   await shell.run(ONE_MEMBER);
+  const plain = await shell.serve(START, { folder });
+  await shell.run("quorate call SET a plain\nquorate backup sunday.backup", { folder });
+  await plain.stop();
   const replica = await shell.serve(page.start, { folder });
+  await shell.run(`${page.trust}\nquorate backup verify sunday.backup --encryption-file data.key`, { folder });
   await shell.run("quorate call SET a swordfish");
   await shell.run(page.backUp, { folder });
   await replica.stop();
@@ -116,7 +120,9 @@ it("two experiments of one benchmark do not differ", { timeout: 1_800_000 }, asy
   const shell = await openShell();
   const names = Object.fromEntries(script.match(/\w+\.json/g)!.map((file) => [file, join(shell.directory, file)]));
   const folder = fileURLToPath(new URL("../../../..", import.meta.url));
-  expect(await shell.run(script, { folder, names })).toContain("No text differs");
+  const smaller = { "-- latency": "-- round-cost 4", "1..3": "0..0" };
+  const sizes = scaled({ small: smaller, all: smaller, long: {} });
+  expect(await shell.run(script, { folder, names: { ...names, ...sizes } })).toContain("No text differs");
   expect(await shell.run("ls")).toBe("after.json\nbefore.json\nseeds.json");
 });
 

@@ -39,10 +39,13 @@ beforeAll(async () => {
   cluster = await startProcessCluster({ replicas: 5, byzantine: BYZANTINE });
 });
 
-/** Kills replicas in turn while the tests of a group run. */
+/** Kills replicas in turn while the tests of a group run. Begins without keys, because libraries scan all keys to clear theirs. */
 function killMeanwhile(victims: readonly number[] = OTHERS): void {
   let kills: RollingKills;
-  beforeAll(() => {
+  beforeAll(async () => {
+    const client = await RespClient.connect(cluster.redisPort(HOME));
+    expect(await client.run("FLUSHALL")).toBe("OK");
+    client.close();
     kills = new RollingKills(cluster, victims);
     kills.start();
   });
