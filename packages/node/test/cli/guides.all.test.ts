@@ -121,7 +121,7 @@ it("two experiments of one benchmark do not differ", { timeout: 1_800_000 }, asy
   const names = Object.fromEntries(script.match(/\w+\.json/g)!.map((file) => [file, join(shell.directory, file)]));
   const folder = fileURLToPath(new URL("../../../..", import.meta.url));
   const smaller = { "-- latency": "-- round-cost 4", "1..3": "0..0" };
-  const sizes = scaled({ small: smaller, all: smaller, long: {} });
+  const sizes = scaled<Record<string, string>>({ small: smaller, all: smaller, long: {} });
   expect(await shell.run(script, { folder, names: { ...names, ...sizes } })).toContain("No text differs");
   expect(await shell.run("ls")).toBe("after.json\nbefore.json\nseeds.json");
 });
