@@ -1,6 +1,6 @@
 // What a round costs one member in Byzantine mode, by the size of the committee. Simulated, so the counts are exact and do not depend
 // on the machine. docs/performance.md contains the table.
-import { encodeCommand, encodeUtf8, type Level } from "@quorate/core";
+import { encodeCommand, encodeUtf8 } from "@quorate/core";
 import { committeeOf, type DelayModel, equalStakes, regionDelays, World } from "@quorate/sim";
 import { mean, SEED } from "./latency.ts";
 
@@ -11,7 +11,6 @@ export interface RoundCostOptions {
   readonly rounds: number;
   /** Members that have commands of 100 bytes in each round. Default: all. */
   readonly writers?: number;
-  readonly level?: Level;
 }
 
 /** The means of all members, for one round. */
@@ -47,14 +46,13 @@ export function benchRoundCost(sizes: readonly number[]): readonly object[] {
   );
 }
 
-export function roundCost({ level, members, place, rounds, writers = members }: RoundCostOptions): RoundCost {
+export function roundCost({ members, place, rounds, writers = members }: RoundCostOptions): RoundCost {
   const { events, network, replicas } = new World({
     seed: SEED,
     committee: committeeOf({
       stakes: equalStakes(members),
       fault: { byzantine: Math.floor((members - 1) / 3), crash: 0 },
     }),
-    level,
     delays: delaysOf(place, members),
     // The logs keep all records, because no state becomes durable.
     disk: { syncMs: 0.5, syncTailMs: 0.1, flushEveryMs: 1e9 },

@@ -44,7 +44,6 @@ const tasks = {
   contracts: () => [],
   screenshots: () => [node(join(root, "scripts/screenshots.ts"), ...rest)],
   docs: () => [node(join(root, "scripts/write-docs.ts"))],
-  "level:keep": () => [node(join(root, "scripts/keep-level.ts"))],
   example: ([name = ""] = rest) => {
     const names = readdirSync(join(root, "examples")).filter((name) =>
       existsSync(join(root, "examples", name, "main.ts")),

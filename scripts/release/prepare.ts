@@ -23,7 +23,7 @@ runScript(() => {
   try {
     write(files);
     step("npm", "run", "check");
-    step("npm", "run", "test:all", "--", "levels/kept", "scripts/pack");
+    step("npm", "run", "test:all", "--", "scripts/pack");
     step("npm", "run", "build");
     isKept = flag === undefined;
   } finally {

@@ -38,9 +38,6 @@ export const SERVICES_BYTES_MAX: number = 8 * 1024 * 1024;
 /** The arguments of one `USER.SET` for each user. The genesis is public, so they contain no secret. */
 export type FirstUsers = readonly (readonly string[])[];
 
-/** The feature level that a genesis with users needs. */
-export const FIRST_USERS_LEVEL = 2;
-
 export interface Genesis {
   /** Random, chosen when the cluster is created. 16 bytes as hex. */
   readonly clusterId: string;

@@ -96,7 +96,6 @@ export { printTolerance, type StakeWords, stakeWords } from "./committee/stake-w
 export { type CryptoTask, ProofError, ReceiptVerifier, type Verification } from "./committee/verifier.ts";
 export {
   encodeGenesis,
-  FIRST_USERS_LEVEL,
   type FirstUsers,
   FORMAT_VERSION,
   type Genesis,
@@ -131,4 +130,4 @@ export {
   SIGNATURE_BYTES,
 } from "./ports.ts";
 export { isRejection, printRejection, type Rejection } from "./rejection.ts";
-export { GUARD_LEVEL, signInStatement, userCommandStatement } from "./user-statements.ts";
+export { signInStatement, userCommandStatement } from "./user-statements.ts";

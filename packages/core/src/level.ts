@@ -4,7 +4,7 @@
 export type Level = number;
 
 /** The highest level of this build. It also runs all lower ones. */
-export const LEVEL_MAX: Level = 2;
+export const LEVEL_MAX: Level = 1;
 
 /** A replica's report of the highest level of its build. */
 export interface LevelSupport {

@@ -1,9 +1,5 @@
 // The bytes that the key of a user signs. `@quorate/client/keys` builds the same ones, and docs/byzantine-access.md specifies them.
 import { concatBytes, encodeUtf8 } from "./bytes.ts";
-import type { Level } from "./level.ts";
-
-/** From this feature level on, users can have keys, and can be bound to members. */
-export const GUARD_LEVEL: Level = 2;
 
 /** `cluster` is the hash of the genesis, in hex. `command` is encoded without its signature. */
 export function userCommandStatement(cluster: string, command: Uint8Array): Uint8Array {

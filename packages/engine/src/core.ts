@@ -42,15 +42,11 @@ export class EpochCore {
   #areRoundsWanted = false;
   #isCheckpointWanted = false;
 
-  constructor(
-    { committee, level = 1, origin, rules, self }: EngineOptions,
-    submissions: PayloadSource,
-    mark: MarkListener,
-  ) {
+  constructor({ committee, origin, rules, self }: EngineOptions, submissions: PayloadSource, mark: MarkListener) {
     this.committee = committee;
     this.self = self;
     this.rules = rules;
-    this.form = new CertificateForm(committee.members.length, level);
+    this.form = new CertificateForm(committee.members.length);
     this.mark = mark;
     this.#isCertified = committee.fault.byzantine > 0;
     this.#submissions = submissions;
@@ -78,7 +74,7 @@ export class EpochCore {
   /** Gives the new blocks to `append`, which returns the position in the log. */
   writeRecords(append: (round: Round, bytes: Uint8Array) => number): void {
     const records = this.#records;
-    if (this.#isCertified && this.form.isCompact)
+    if (this.#isCertified)
       for (let at = 0; at < records.length; ) {
         const together = nextTogether(records, at);
         const position = append(Math.max(...together.map(({ round }) => round)), recordOf(together));

@@ -3,7 +3,6 @@ import {
   type BlockRef,
   type CommitIndex,
   type Digest,
-  LEVEL_MAX,
   type Millis,
   Reader,
   type Round,
@@ -162,18 +161,14 @@ export function encodeMessage(message: Message): Uint8Array {
 }
 
 /** Undefined if the bytes are not a message. */
-export function decodeMessage(
-  bytes: Uint8Array,
-  members: number,
-  form: CertificateForm = new CertificateForm(members, LEVEL_MAX),
-): Message | undefined {
+export function decodeMessage(bytes: Uint8Array, members: number): Message | undefined {
   const reader = new Reader(bytes);
-  const message = readMessage(reader, members, form);
+  const message = readMessage(reader, members);
   reader.end();
   return reader.failure === undefined ? message : undefined;
 }
 
-function readMessage(reader: Reader, members: number, form: CertificateForm): Message | undefined {
+function readMessage(reader: Reader, members: number): Message | undefined {
   const kind = reader.byte();
   switch (kind) {
     case HEADS:
@@ -221,7 +216,7 @@ function readMessage(reader: Reader, members: number, form: CertificateForm): Me
     case SIGNATURE: {
       const digests = reader.sized(reader.remaining);
       const signed = { kind, digests, signature: reader.sized(SIGNATURE_BYTES) } as const;
-      return form.admits(signed) ? signed : undefined;
+      return new CertificateForm(members).admits(signed) ? signed : undefined;
     }
     case REFUSAL:
       return { kind, round: reader.round() };

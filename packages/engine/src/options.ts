@@ -75,8 +75,8 @@ export interface EngineOptions {
   readonly rules: Rules;
   readonly tuning: Tuning;
   /**
-   * The feature level with which the epoch began. It selects the form of signatures for the whole epoch, because a member that is
-   * behind must be able to use them before it has applied a raise. Default: 1.
+   * The feature level with which the epoch began. A rule of the engine may change only with this level, because a member
+   * orders commits before it has applied a raise.
    */
   readonly level?: Level;
   /** Undefined in epoch 0. */

@@ -322,7 +322,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     const { committee, rules } = this.#options;
     const { form } = this.#core;
     const decoded =
-      frame[0] === BLOCK_KIND ? decodeBlock(frame, committee, rules, form) : decodeMessage(frame, form.members, form);
+      frame[0] === BLOCK_KIND ? decodeBlock(frame, committee, rules, form) : decodeMessage(frame, form.members);
     if (decoded === undefined) {
       this.#core.mark("frame-malformed", { member: from, kind: frame[0] ?? 0, bytes: frame.length });
       return;

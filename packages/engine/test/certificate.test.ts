@@ -23,52 +23,34 @@ const signed = (...numbers: readonly number[]): BlockSignature => ({
   signature: new Uint8Array(64).fill(numbers.length),
 });
 const range = (length: number, from = 0): number[] => Array.from({ length }, (_, at) => from + at);
-const [PLAIN, COMPACT] = [new CertificateForm(10, 1), new CertificateForm(10, 2)];
+const FORM = new CertificateForm(10);
 
-it("a certificate of level 1 keeps its bytes, and both levels read it", () => {
-  const signatures = new Map([
-    [2, signed(1)],
-    [5, signed(1, 2, 3, 4)],
-  ]);
-  const bytes = encodeSignatures(signatures, PLAIN.isCompact);
-  const parts = [...signatures].map(([member, { digests, signature }]) => [
-    member,
-    digests.length / 32,
-    ...digests,
-    ...signature,
-  ]);
-  expect([...bytes]).toEqual(parts.flat());
-  for (const form of [PLAIN, COMPACT]) expect(decodeSignatures(bytes, form)).toEqual(signatures);
-});
-
-it("a compact certificate gives each signer its own list again, and no shortened one is read", () => {
+it("a certificate gives each signer its own list again, and no shortened one is read", () => {
   const rng = createRng(1);
   for (let run = 0; run < 30; run++) {
     const list = () => signed(...range(1 + rng.integer(10)).map(() => rng.integer(12)));
     const signatures = new Map(range(7, rng.integer(4)).map((member) => [member, list()]));
-    const bytes = encodeSignatures(signatures, true);
-    expect(decodeSignatures(bytes, COMPACT)).toEqual(signatures);
-    expect(decodeSignatures(bytes.subarray(0, -1 - rng.integer(64)), COMPACT)).toBeUndefined();
+    const bytes = encodeSignatures(signatures);
+    expect(decodeSignatures(bytes, FORM)).toEqual(signatures);
+    expect(decodeSignatures(bytes.subarray(0, -1 - rng.integer(64)), FORM)).toBeUndefined();
   }
 });
 
-it.each<[string, CertificateForm, Uint8Array]>([
-  ["the compact form at level 1", PLAIN, encodeSignatures(new Map([[0, signed(1)]]), true)],
-  ["five blocks at level 1", PLAIN, encodeSignatures(new Map([[0, signed(...range(5))]]))],
-  ["more blocks than members", COMPACT, encodeSignatures(new Map([[0, signed(...range(11))]]), true)],
-  ["a signature for no block", COMPACT, encodeSignatures(new Map([[0, signed()]]), true)],
-  ["a place that comes later", COMPACT, encodeSignatures(new Map([[0, signed(1, 1)]]), true).with(35, 2)],
-  ["a signer that is no member", COMPACT, encodeSignatures(new Map([[10, signed(1)]]), true)],
-])("a certificate with %s is malformed", (_, form, bytes) => {
-  expect(decodeSignatures(bytes, form)).toBeUndefined();
+it.each<[string, Uint8Array]>([
+  ["more blocks than members", encodeSignatures(new Map([[0, signed(...range(11))]]))],
+  ["a signature for no block", encodeSignatures(new Map([[0, signed()]]))],
+  ["a place that comes later", encodeSignatures(new Map([[0, signed(1, 1)]])).with(35, 2)],
+  ["a signer that is no member", encodeSignatures(new Map([[10, signed(1)]]))],
+])("a certificate with %s is malformed", (_, bytes) => {
+  expect(decodeSignatures(bytes, FORM)).toBeUndefined();
 });
 
 it.each([4, 43, 44, 64, MEMBERS_MAX])("the largest certificate of %i members fits a block", (members) => {
-  const form = new CertificateForm(members, 2);
+  const form = new CertificateForm(members);
   const lists = range(members).map(
     (member) => [member, signed(...range(form.blocksMax, member * form.blocksMax))] as const,
   );
-  const bytes = encodeSignatures(new Map(lists), true);
+  const bytes = encodeSignatures(new Map(lists));
   expect(bytes.length).toBeLessThanOrEqual(CERTIFICATE_BYTES_MAX);
   expect(decodeSignatures(bytes, form)?.size).toBe(members);
 });

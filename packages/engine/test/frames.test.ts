@@ -17,7 +17,7 @@ import { DEFAULT_RULES } from "../src/options.ts";
 import { committeeOf } from "./committee.ts";
 
 const COMMITTEE = committeeOf(4, 0, 1);
-const FORM = new CertificateForm(4, 2);
+const FORM = new CertificateForm(4);
 const NONE = new Uint8Array(0);
 const signed = (digests: number, signature = 64) => ({
   digests: new Uint8Array(digests),

@@ -1,5 +1,5 @@
 // Checks the users of a genesis. The first commit cannot report an error, and a cluster without users would be open.
-import { ConfigurationError, FIRST_USERS_LEVEL, LEVEL_MAX } from "@quorate/core";
+import { ConfigurationError } from "@quorate/core";
 import { createFirstUsers } from "./commands/first-users.ts";
 import { Runner } from "./commands/runner.ts";
 import { commandTable } from "./commands/table.ts";
@@ -17,12 +17,8 @@ const CACHE_BYTES = 1024 * 1024;
 
 /** Creates the users in an empty state. Throws a `ConfigurationError` if that fails. The error contains no secret. */
 export function checkFirstUsers(cluster: Cluster, modules: readonly Module[]): void {
-  const { level = LEVEL_MAX, users } = cluster;
+  const { level, users } = cluster;
   if (users === undefined) return;
-  if (level < FIRST_USERS_LEVEL)
-    throw new ConfigurationError(`a cluster with feature level ${level} cannot start with users`, [
-      "leave them out, and create them with USER.SET",
-    ]);
   if (users.length === 0 || users.length > FIRST_USERS_MAX)
     throw new ConfigurationError(`the genesis has ${users.length} users`, [`name 1 to ${FIRST_USERS_MAX}`]);
   const store = new MemoryStore();

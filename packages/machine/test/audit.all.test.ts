@@ -251,10 +251,4 @@ describe("the audit log", () => {
     }
     expect(entriesOf(steady, "keys")).toHaveLength(2);
   });
-
-  it("writes nothing at feature level 1", () => {
-    const driver = withUsers({ cluster: { ...clusterOf(3), level: 1 } });
-    runAs(driver, "root", "MEMBER.SET r3 STAKE 2 FORCE", "USER.DROP root");
-    expect(driver.entries().filter(([key]) => key.startsWith("j"))).toEqual([]);
-  });
 });

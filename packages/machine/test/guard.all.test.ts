@@ -1,6 +1,6 @@
 // The member r4 is Byzantine: it logs any command as any user, and repeats the commands of others.
 import { createHash } from "node:crypto";
-import { type Command, concatBytes, encodeCommand, equalBytes, toHex, userCommandStatement } from "@quorate/core";
+import { type Command, encodeCommand, equalBytes, toHex, userCommandStatement } from "@quorate/core";
 import { clusterOf, type DriveOptions, Driver, encoded, splitLine } from "@quorate/test-kit/driver";
 import { describe, expect, it, vi } from "vitest";
 import {
@@ -305,14 +305,11 @@ describe("the guard", () => {
     expect(driver.admin("USER.LIST")).toMatch(/no valid signature/);
   });
 
-  it("keeps the password users of level 1 until a vote has bound them all", () => {
-    const driver = new Members({ ...OPEN, level: 1 });
+  it("keeps password users until a vote has bound them all", () => {
+    const driver = new Members(OPEN);
     const run = (line: string): string => driver.by(R1, "root", line);
     expect(driver.cli(FIRST)).toMatch(/error/);
-    driver.cli(`USER.SET root HASH ${HASH} ALLOW all`);
-    for (let at = 0; at < 4; at++)
-      driver.by(at, "", `LEVEL.SUPPORT 2 ${toHex(concatBytes([keyOf(at + 1), keyOf(at + 1)]))}`);
-    expect(driver.vote(run, "LEVEL.RAISE 2")).toBe("approved");
+    expect(driver.vote((line) => driver.cli(line), `USER.SET root HASH ${HASH} ALLOW all`)).toBe("approved");
     expect([run("SET a 1"), run(FIRST)]).toEqual(["OK", expect.stringMatching(/only a vote/)]);
     expect(driver.vote(run, FIRST)).toBe("failed");
     expect(driver.read("VOTE.GET 2")).toContain("root could sign in nowhere");
@@ -360,12 +357,10 @@ describe("the allowance of bytes", () => {
     expect(flood(new Members(GUARDED, { config }), lineAt)).toBe(22);
   });
 
-  it("follows ALLOWANCE.SET, and does not exist at level 1", () => {
+  it("follows ALLOWANCE.SET", () => {
     const driver = new Members(GUARDED, { config });
     driver.by(EVIL, "eve", "SETRANGE k 900000 x");
     expect([driver.admin("ALLOWANCE.SET 40000000"), driver.by(EVIL, "eve", "SET a 1")]).toEqual(["OK", "OK"]);
-    const old = new Members({ ...OPEN, level: 1 }, { config });
-    expect([old.cli("SETRANGE k 900000 x"), old.cli("SET a 1")]).toEqual(["(integer) 900001", "OK"]);
   });
 
   it("lets no command make the replicas check many signatures for a waiting member", () => {

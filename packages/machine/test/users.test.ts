@@ -1,5 +1,5 @@
 import { redisModule } from "@quorate/redis/module";
-import { clusterOf, Driver } from "@quorate/test-kit/driver";
+import { Driver } from "@quorate/test-kit/driver";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { permits } from "../src/commands/categories.ts";
@@ -10,15 +10,6 @@ const TOKEN = "6b86b273ff34fce19d6b804eff5a3f5747ada4eaa22f1d49c01e52ddb7875b4b"
 const ROOT = `USER.SET root HASH ${HASH} ALLOW all`;
 
 describe("a user", () => {
-  // The arguments of an error enter the digest.
-  it("that does not exist gets the error of feature level 1 at that level", () => {
-    const driver = new Driver({ cluster: { ...clusterOf(3), level: 1 } });
-    driver.cli(ROOT);
-    driver.user = "removed";
-    expect(driver.cli("XINFO GROUPS s")).toContain("the 'xinfo' command");
-    expect(driver.cli(ROOT)).toContain("the 'user.set' command");
-  });
-
   it("rejects plain secrets", () => {
     const driver = new Driver();
     driver.cli(ROOT);

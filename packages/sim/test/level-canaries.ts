@@ -1,9 +1,7 @@
 // Broken rules of rolling upgrades.
 import { LEVEL_MAX } from "@quorate/core";
 import { Levels } from "@quorate/machine/internals";
-import { registers } from "../src/machine/exercises/data.ts";
 import { tallyOf } from "../src/machine/exercises/levels.ts";
-import { machineWorkload } from "../src/machine/machine-workload.ts";
 import { findScenario } from "../src/scenario/registry.ts";
 import { upgradeWorkload } from "../src/scenario/upgrade.ts";
 import { type Canary, replace } from "./canary.ts";
@@ -17,18 +15,6 @@ export const LEVEL_CANARIES: readonly Canary[] = [
     scenario: rollingUpgrade,
     broken: { uses: upgradeWorkload({ modulesOf: (levelMax) => [tallyOf(levelMax, LEVEL_MAX)] }) },
     report: /agreement/,
-  },
-  {
-    name: "form-within-epoch",
-    about: "a member that starts after a raise uses the new form of certificates at once",
-    scenario: () => findScenario("raised-certificate-form", 1)!,
-    broken: {
-      uses: machineWorkload({
-        exercises: [{ of: registers, weight: 1 }],
-        prepare: (machine) => Object.assign(machine, { levelOfEpoch: () => machine.level }),
-      }),
-    },
-    report: /honest member \d+ sent a malformed frame/,
   },
   {
     name: "raise-without-reports",

@@ -46,15 +46,12 @@ import {
   type Submission,
   type Words,
 } from "@quorate/server";
-import { clusterOf } from "./driver.ts";
 
 export interface SoloOptions {
   readonly name?: string;
   /** Members to be named in genesis, status and quorums; only the first one runs. */
   readonly members?: number;
   readonly fault?: FaultBounds;
-  /** Default: the highest. */
-  readonly level?: number;
   /** Besides the module of Redis. */
   readonly modules?: readonly Module[];
   readonly config?: Partial<MachineConfig>;
@@ -140,7 +137,7 @@ class Solo implements SoloReplica {
     this.genesis = {
       clusterId: "00".repeat(16),
       formatVersion: FORMAT_VERSION,
-      level: options.level ?? LEVEL_MAX,
+      level: LEVEL_MAX,
       members: Array.from({ length: members }, (_, index) => ({
         name: index === 0 ? name : `solo-${index + 1}`,
         stake: 1,
@@ -154,8 +151,7 @@ class Solo implements SoloReplica {
       this.genesis.members.map(({ stake }) => stake),
       fault,
     );
-    const atLevel = options.level === undefined ? undefined : { cluster: { ...clusterOf(1), level: options.level } };
-    this.machine = createMachine({ store: new MemoryStore(), modules: [redisModule, ...modules], config, ...atLevel });
+    this.machine = createMachine({ store: new MemoryStore(), modules: [redisModule, ...modules], config });
     this.machineConfig = this.machine.config;
     this.commands = this.machine.commands;
     this.connections = new SharedByConnections(this, [redisExtension]);

@@ -1,12 +1,11 @@
 // Byzantine mode: the form of signatures and certificates. A member signs the hash of a list of digests, and so each of these blocks.
 // A certificate has one signature of each signer, in the order of the members:
 //
-//   member 1 · count 1 · digests 32 each · signature 64
-//   member 1 · count + `REPEATS` 1 · for each digest: its place among the earlier new ones, or 0 and the digest · signature 64
+//   member 1 · count 1 · for each digest: its place among the earlier new ones, or 0 and the digest · signature 64
 //
-// Members mostly sign the same blocks, so the second form is much shorter. It only saves bytes: a reader restores each list, and
-// checks the signature for that list. So no place in a certificate can make a signature count for another block.
-import { type AuthorIndex, concatBytes, type Level, Reader, SIGNATURE_BYTES, Writer } from "@quorate/core";
+// Members mostly sign the same blocks, so places make a certificate much shorter. They only save bytes: a reader restores each list,
+// and checks the signature for that list. So no place in a certificate can make a signature count for another block.
+import { type AuthorIndex, concatBytes, Reader, SIGNATURE_BYTES, Writer } from "@quorate/core";
 import { CERTIFICATE_BYTES_MAX, DIGEST_BYTES } from "../dag/block.ts";
 
 /** A member's signature for the hash of several digests. */
@@ -18,30 +17,22 @@ export interface BlockSignature {
   readonly keys?: readonly string[];
 }
 
-const COMPACT_LEVEL: Level = 2;
-const PLAIN_BLOCKS_MAX = 4;
-const REPEATS = 0x80;
+const BLOCKS_MAX_FLOOR = 4;
 const SIGNER_BYTES = 2 + SIGNATURE_BYTES;
 
-/**
- * All members of an epoch must have the same form. Otherwise a Byzantine member could get a block accepted with a certificate that
- * other honest members refuse.
- */
+/** The limits of the signatures and certificates of one committee. */
 export class CertificateForm {
   readonly members: number;
-  /** Certificates name a repeated digest by its place, and the log stores the certificate of several blocks once. */
-  readonly isCompact: boolean;
   /**
-   * The most blocks that one signature covers. From level 2 on, this is a whole round of up to 43 members. With more members, it is
+   * The most blocks that one signature covers: a whole round of up to 43 members. With more members, it is
    * as many as fit a certificate in which all members sign and no digest repeats.
    */
   readonly blocksMax: number;
 
-  constructor(members: number, level: Level) {
+  constructor(members: number) {
     const fitting = Math.floor((CERTIFICATE_BYTES_MAX / members - SIGNER_BYTES) / (1 + DIGEST_BYTES));
     this.members = members;
-    this.isCompact = level >= COMPACT_LEVEL;
-    this.blocksMax = Math.max(PLAIN_BLOCKS_MAX, this.isCompact ? Math.min(members, fitting) : 0);
+    this.blocksMax = Math.max(BLOCKS_MAX_FLOOR, Math.min(members, fitting));
   }
 
   /** Whether a signature has its exact size, and covers one to `blocksMax` whole digests. */
@@ -67,16 +58,15 @@ export function keysIn(digests: Uint8Array): readonly string[] {
   return keys;
 }
 
-export function encodeSignatures(signatures: ReadonlyMap<AuthorIndex, BlockSignature>, isCompact = false): Uint8Array {
-  const writer = new Writer(signatures.size * (SIGNER_BYTES + PLAIN_BLOCKS_MAX * DIGEST_BYTES));
+export function encodeSignatures(signatures: ReadonlyMap<AuthorIndex, BlockSignature>): Uint8Array {
+  const writer = new Writer(signatures.size * (SIGNER_BYTES + BLOCKS_MAX_FLOOR * DIGEST_BYTES));
   /** The place of each digest that the certificate contains, from 1. */
   const places = new Map<string, number>();
   for (const member of [...signatures.keys()].sort((a, b) => a - b)) {
     const { digests, keys, signature } = signatures.get(member)!;
     writer.byte(member);
-    writer.byte(digests.length / DIGEST_BYTES + (isCompact ? REPEATS : 0));
-    if (isCompact) writeRepeating(writer, digests, keys ?? keysIn(digests), places);
-    else writer.raw(digests);
+    writer.byte(digests.length / DIGEST_BYTES);
+    writeRepeating(writer, digests, keys ?? keysIn(digests), places);
     writer.raw(signature);
   }
   return writer.finish();
@@ -111,10 +101,8 @@ export function decodeSignatures(
   };
   for (let last = -1; reader.remaining > 0; ) {
     const [member, count] = [reader.byte(), reader.byte()];
-    const digests =
-      count > REPEATS && form.isCompact
-        ? concatBytes(Array.from({ length: count - REPEATS }, readDigest))
-        : reader.take(count * DIGEST_BYTES);
+    if (count > form.blocksMax) return undefined;
+    const digests = concatBytes(Array.from({ length: count }, readDigest));
     const signed = { digests, signature: reader.take(SIGNATURE_BYTES) };
     if (member <= last || member >= form.members || !form.admits(signed)) return undefined;
     signatures.set(member, signed);

@@ -199,8 +199,8 @@ export class Certifier {
    * which then still waits. The blocks get the same certificate, which the log stores once.
    */
   #certify(signatures: Quorum, changed: Set<string>): void {
-    const { dag, form, intake } = this.#core;
-    const certificate = encodeSignatures(signatures, form.isCompact);
+    const { dag, intake } = this.#core;
+    const certificate = encodeSignatures(signatures);
     const [first] = signatures.values();
     for (const key of first!.keys) {
       const block = changed.has(key) ? this.#waiting(key) : undefined;

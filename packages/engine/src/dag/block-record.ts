@@ -1,4 +1,4 @@
-// The records of blocks in the log. A record is one block, or from level 2 on several blocks with the same certificate:
+// The records of blocks in the log. A record is one block, or several blocks with the same certificate:
 //
 //   kind 1 · size and certificate · for each block: size and content
 //

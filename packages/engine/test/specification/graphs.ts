@@ -71,14 +71,12 @@ class BlockWriter {
   readonly #rng: Rng;
   readonly #signers: Signers;
   readonly #committee: Committee;
-  readonly #form: CertificateForm;
   readonly #digests = new Map<string, Uint8Array>();
 
   constructor(rng: Rng, signers: Signers) {
     this.#rng = rng;
     this.#signers = signers;
     this.#committee = signers.committee;
-    this.#form = new CertificateForm(this.#committee.members.length, signers.genesis.level);
   }
 
   add(spec: BlockSpec): Uint8Array {
@@ -160,7 +158,7 @@ class BlockWriter {
       const signature = signAs(signers.epoch.members[author]!.number, signers.hash(digests));
       return [author, { digests, signature }] as const;
     });
-    return encodeSignatures(new Map(signatures), this.#form.isCompact);
+    return encodeSignatures(new Map(signatures));
   }
 }
 
@@ -190,14 +188,14 @@ function invalidEnds(signers: Signers, end: End): Cases {
 function commitsOf(
   blocks: readonly Uint8Array[],
   malformed: readonly Uint8Array[],
-  { committee, ends, genesis }: Signers,
+  { committee, ends }: Signers,
   rules: Rules,
 ): EngineCommit[] {
   const end = ends.at(-1);
   const dag = new Dag(committee);
   const log = new CommitLog(committee, rules, dag, end && { ...end, index: end.next.start });
   const intake = new Intake(committee, -1, dag, { horizon: () => 0, accepted: (block) => log.accepted(block) });
-  const form = new CertificateForm(dag.members, genesis.level);
+  const form = new CertificateForm(dag.members);
   const commits: EngineCommit[] = [];
   const accepts = (bytes: Uint8Array): boolean => {
     const block = decodeBlock(bytes, committee, rules, form);

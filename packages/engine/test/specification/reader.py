@@ -81,7 +81,7 @@ def read_genesis(data, has_cryptography):
     G = hashlib.sha256(b"quorate genesis 1\0" + data).digest()
     genesis = SimpleNamespace(G=G, has_cryptography=has_cryptography)
     _cluster_id, version, genesis.level = r.bytes(16), r.varint(), r.varint()
-    require(version == 8 and genesis.level in (1, 2), f"unknown format version {version} or level {genesis.level}")
+    require(version == 8 and genesis.level == 1, f"unknown format version {version} or level {genesis.level}")
     entries = r.list(lambda: (r.sized(), r.varint(), r.sized()))
     members = [Member(number, stake, key, name) for number, (name, stake, key) in enumerate(entries)]
     genesis.epoch = Epoch(0, Committee(members, c=r.varint(), f=r.varint()), index=0, time=0, state=None)
@@ -227,20 +227,19 @@ def read_place(r, known):
     return known[place - 1]
 
 
-def read_certificate(data, level, m):
-    k_max = 4 if level == 1 else max(4, min(m, (65534 - 66 * m) // (33 * m)))
+def read_certificate(data, m):
+    k_max = max(4, min(m, (65534 - 66 * m) // (33 * m)))
     r, entries, known = Reader(data), [], []
     while r.remaining():
-        author, (has_places, k) = r.u8(), divmod(r.u8(), 128)
-        require(level > 1 or not has_places, "an entry has places at feature level 1")
+        author, k = r.u8(), r.u8()
         require(1 <= k <= k_max, f"an entry has {k} digests")
-        digests = [read_place(r, known) if has_places else r.bytes(32) for _ in range(k)]
+        digests = [read_place(r, known) for _ in range(k)]
         entries.append((author, digests, r.bytes(64)))
     return entries
 
 
 def check_certificate(b, genesis, committee):
-    entries = read_certificate(b.certificate, genesis.level, committee.m)
+    entries = read_certificate(b.certificate, committee.m)
     signers, digest = [author for author, _, _ in entries], H(genesis, b.content)
     require(ascends(signers + [committee.m]), "the signers do not ascend, or do not exist")
     require(committee.is_quorum(signers), "the signers of the block hold no quorum")

@@ -21,10 +21,9 @@ const SIZES = [3, 4, 4, 4, 5, 5, 7];
 export function recordRun(seed: number) {
   const options = { replicas: SIZES[seed % SIZES.length]!, rounds: ROUNDS };
   const drawn = (seed % 4 === 0 ? randomMemberScenario : randomScenario)(seed, options);
-  const level = seed % 5 === 0 ? 1 : LEVEL_MAX;
   // The run ends soon after its faults, even if clients still wait.
   const ending = { operations: 10, calmMs: drawn.calmMs / 5, boundMs: drawn.calmMs };
-  const run = new ScenarioRun({ ...drawn, ...ending, level, workload: { ...drawn.workload, attempts: 1 } }, { seed });
+  const run = new ScenarioRun({ ...drawn, ...ending, workload: { ...drawn.workload, attempts: 1 } }, { seed });
   const logged: { readonly member: number; readonly bytes: Uint8Array }[] = [];
   for (const { disk, self } of run.world.replicas) {
     const append = disk.append.bind(disk);
@@ -46,7 +45,13 @@ export function recordRun(seed: number) {
   const { first } = run.world;
   const { gcDepth, payloadBytesMax, slotDrop, slotRegain, weakDepth } = { ...DEFAULT_RULES, ...drawn.rules };
   const limits = { ...DEFAULT_LIMITS, gcDepth, payloadBytesMax, weakDepth };
-  const genesis = encodeGenesis({ ...first, clusterId: "00".repeat(16), formatVersion: FORMAT_VERSION, level, limits });
+  const genesis = encodeGenesis({
+    ...first,
+    clusterId: "00".repeat(16),
+    formatVersion: FORMAT_VERSION,
+    level: LEVEL_MAX,
+    limits,
+  });
   const ends = run.replicas.map(({ disk }) => disk.ends).reduce((a, b) => (b.length > a.length ? b : a));
   const epochs = [first, ...ends.map((bytes) => decodeEnd(bytes)!.next)];
   const graphs = epochs.map((epoch, number) => {

@@ -49,7 +49,7 @@ export class Signers {
     this.genesis = {
       clusterId: toHex(Uint8Array.from({ length: 16 }, () => rng.integer(256))),
       formatVersion: FORMAT_VERSION,
-      level: rng.pick([1, 2, 2]),
+      level: 1,
       members,
       fault: { byzantine, crash: Math.max(0, defaultCrash(total, byzantine) - rng.pick([0, 0, 1])) },
       limits: { ...DEFAULT_LIMITS, weakDepth, gcDepth: 2 * weakDepth + rng.integer(3) },

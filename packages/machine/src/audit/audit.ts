@@ -13,7 +13,7 @@ import { databasePrefix } from "../state/databases.ts";
 import type { Roster } from "../state/members.ts";
 import type { State } from "../state/state.ts";
 import { type Attempt, attemptIn, attemptOf, REFUSAL_WINDOW_MS, REFUSALS_MAX } from "./attempts.ts";
-import { AUDIT_LEVEL, isAdministration, isOfReplicas } from "./audited-commands.ts";
+import { isAdministration, isOfReplicas } from "./audited-commands.ts";
 import { type AuditRule, compileRules, type KeyTest, packRules, RULES_KEY, unpackRules } from "./rules.ts";
 import { shownWord, shownWords } from "./shown-words.ts";
 import { append } from "./trails.ts";
@@ -137,7 +137,7 @@ export class Audit {
   }
 
   get #isOn(): boolean {
-    return this.actor !== undefined && this.#state.levels.sealed.level >= AUDIT_LEVEL;
+    return this.actor !== undefined;
   }
 
   /** Undefined without rules. */

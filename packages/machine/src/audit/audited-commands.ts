@@ -2,7 +2,6 @@
 import type { Arguments, CommandDefinition } from "../commands/command.ts";
 import { userChanges } from "../commands/users.ts";
 
-export const AUDIT_LEVEL = 2;
 /** Servers report with this command what they have refused. */
 export const REPORT_REFUSAL = "AUDIT.REFUSED";
 

@@ -8,7 +8,7 @@ import { type DeclaredErrors, declareErrors } from "../commands/command-error.ts
 import { errors as kernelErrors, syntaxError } from "../commands/errors.ts";
 import { guardErrors } from "../commands/guard.ts";
 import { array, bulk, integer, NULL, OK, type Reply } from "../reply/reply.ts";
-import { AUDIT_LEVEL, REPORT_REFUSAL } from "./audited-commands.ts";
+import { REPORT_REFUSAL } from "./audited-commands.ts";
 import { RULE_BYTES_MAX, RULES_MAX } from "./rules.ts";
 import { shownWord } from "./shown-words.ts";
 import { boundsOf, headOf, readEntry, TRAILS } from "./trails.ts";
@@ -101,8 +101,7 @@ function report(context: CommandContext, [user = "", database, command = "", sub
   return OK;
 }
 
-const COMMON = { since: AUDIT_LEVEL, keys: NO_KEYS } as const;
-const READING = { ...COMMON, flags: ["readonly", "admin"], categories: ["admin", "audit"] } as const;
+const READING = { keys: NO_KEYS, flags: ["readonly", "admin"], categories: ["admin", "audit"] } as const;
 const ADD = { run: "AUDIT.RULE ADD price:*", reply: "(integer) 1" };
 const emptyTrail = (name: string, at: number): string =>
   [
@@ -137,7 +136,7 @@ export const auditCommands: CommandFamily = {
       run: read,
     },
     {
-      ...COMMON,
+      keys: NO_KEYS,
       name: REPORT_REFUSAL,
       arity: -4,
       flags: ["write", "admin", "no-multi", "changes-no-keys"],
@@ -148,7 +147,7 @@ export const auditCommands: CommandFamily = {
       run: report,
     },
     {
-      ...COMMON,
+      keys: NO_KEYS,
       name: "AUDIT.RULE",
       arity: -3,
       flags: ["write", "admin", "changes-no-keys"],

@@ -7,7 +7,7 @@
 //
 // Before a cluster in Byzantine mode is guarded, only a vote of the operators changes its users.
 
-import { encodeCommand, fromHex, GUARD_LEVEL, type MemberNumber, userCommandStatement } from "@quorate/core";
+import { encodeCommand, fromHex, type MemberNumber, userCommandStatement } from "@quorate/core";
 import { byteString, bytesOf } from "../bytes/byte-string.ts";
 import type { LoggedCommand } from "../bytes/logged-command.ts";
 import { type Reply, replyBytes } from "../reply/reply.ts";
@@ -47,7 +47,6 @@ export function admit(
   command: LoggedCommand,
   found: TableEntry | undefined,
 ): Admission {
-  if (state.levels.sealed.level < GUARD_LEVEL) return "unsigned";
   const { guard } = state;
   if (!guard.isOn) return admitUnguarded(state, author, command, found);
   const admission = admitGuarded(state, author, command, found);

@@ -1,5 +1,4 @@
 // The setting for the bytes that members may write in Byzantine mode.
-import { GUARD_LEVEL } from "@quorate/core";
 import { integer, OK } from "../reply/reply.ts";
 import { rangedInteger } from "./arguments.ts";
 import { type CommandFamily, NO_KEYS } from "./command.ts";
@@ -14,7 +13,6 @@ export const allowanceCommands: CommandFamily = {
   commands: [
     {
       name: "ALLOWANCE.GET",
-      since: GUARD_LEVEL,
       arity: 1,
       flags: ["readonly", "fast"],
       keys: NO_KEYS,
@@ -25,7 +23,6 @@ export const allowanceCommands: CommandFamily = {
     },
     {
       name: "ALLOWANCE.SET",
-      since: GUARD_LEVEL,
       arity: 2,
       flags: ["write", "admin", "changes-no-keys"],
       keys: NO_KEYS,

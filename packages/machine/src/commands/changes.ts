@@ -151,10 +151,10 @@ export const changeCommands: CommandFamily = {
 
 /** The changes of the user's tenant and keys, with the names that the user knows. A replica reads all changes. */
 function visibleChanges<Change extends { readonly key: ByteString }>(
-  { keyFilter, level, state, user }: CommandContext,
+  { keyFilter, state, user }: CommandContext,
   changes: readonly Change[],
 ): readonly Change[] {
-  if (user === "" || level < 2) return changes;
+  if (user === "") return changes;
   const tenant = isTenant(state.meta.database) ? state.meta.database : 0;
   return changes.flatMap((change) => {
     const key = change.key.slice(databasePrefix(databaseOf(change.key)).length);

@@ -1,7 +1,7 @@
 // The limit for keys and values. CONFIG SET maxmemory of the Redis server uses these commands.
 import type { ByteString } from "../bytes/byte-string.ts";
 import { array, bulk, integer, OK } from "../reply/reply.ts";
-import { DATABASES, TENANT_DATABASE_MAX } from "../state/databases.ts";
+import { TENANT_DATABASE_MAX } from "../state/databases.ts";
 import { dataBytes } from "../state/eviction.ts";
 import { EVICTION_POLICIES, type ReadCounts, USES_MAX, useOrder } from "../state/key-uses.ts";
 import { rangedInteger, word } from "./arguments.ts";
@@ -63,10 +63,10 @@ export const evictionCommands: CommandFamily = {
         "Counts reads of keys for the policies `lru` and `lfu`; no effect under others. Replicas use it to report the reads that did not enter the log.",
       syntax: "EVICTION.TOUCH database key reads [database key reads ...]",
       examples: [{ run: "EVICTION.TOUCH 0 a 3", reply: "OK" }],
-      run({ config, level, reads, state: { meta } }, args) {
+      run({ config, reads, state: { meta } }, args) {
         if (args.length % 3 !== 0) throw wrongArity("EVICTION.TOUCH");
         for (let at = 0; at < args.length; at += 3) {
-          const database = rangedInteger(args[at]!, 0, level < 2 ? DATABASES - 1 : TENANT_DATABASE_MAX);
+          const database = rangedInteger(args[at]!, 0, TENANT_DATABASE_MAX);
           const count = rangedInteger(args[at + 2]!, 1, USES_MAX);
           const key = args[at + 1]!;
           if (key.length > config.keyBytesMax) throw errors.keyTooLong(config.keyBytesMax);

@@ -1,5 +1,5 @@
 // The options of USER.SET for keys and members, and the rules that keep a cluster guarded.
-import { GUARD_LEVEL, OPERATORS_PANEL, PUBLIC_KEY_BYTES } from "@quorate/core";
+import { OPERATORS_PANEL, PUBLIC_KEY_BYTES } from "@quorate/core";
 import { mayChangeUsers } from "../access/permissions.ts";
 import type { ByteString } from "../bytes/byte-string.ts";
 import { readPanel } from "../polls/panels.ts";
@@ -49,15 +49,13 @@ export const USER_CHANGES: ReadonlySet<string> = new Set([
   "USER.RULES",
   "USER.SET",
 ]);
-/** The options of USER.SET that this file applies. */
-export const TRUST_OPTIONS: ReadonlySet<string> = new Set(["key", "member", "nokeys", "nomembers"]);
 
 const isOperators = (authority: Authority): boolean =>
   authority.kind === "panel" && authority.panel === OPERATORS_PANEL;
 
 /** No other command can contain a change of users. */
-export function isVotedUserChange({ level }: CommandContext, name: string, authority: Authority): boolean {
-  return level >= GUARD_LEVEL && isOperators(authority) && USER_CHANGES.has(name);
+export function isVotedUserChange(name: string, authority: Authority): boolean {
+  return isOperators(authority) && USER_CHANGES.has(name);
 }
 
 /** A grant to the keys of a member would outlast the time in which members can act as any user. */
@@ -155,8 +153,8 @@ export function updateGuard(context: CommandContext, users: readonly StoredUser[
 
 /** A cluster with users enters Byzantine mode only as a guarded one. */
 export function mayEnterByzantineMode(context: CommandContext): boolean {
-  const { config, level, state } = context;
-  if (level < GUARD_LEVEL || state.users.revision === 0) return true;
+  const { config, state } = context;
+  if (state.users.revision === 0) return true;
   const users = state.users.list(config.usersMax);
   return hasKeyAdministrator(context, users) && !users.some((user) => isUnbound(state, user));
 }
@@ -172,7 +170,6 @@ export function checkMayEnterByzantineMode(context: CommandContext): void {
 
 export const userGuarded: CommandDefinition = {
   name: "USER.GUARDED",
-  since: GUARD_LEVEL,
   arity: 1,
   flags: ["readonly", "no-multi", "admin", "when-diverged", "fast"],
   keys: NO_KEYS,

@@ -103,7 +103,7 @@ export const levelCommands: CommandFamily = {
         {
           run: "LEVEL.GET",
           reply:
-            '1) "level"\n2) (integer) 2\n3) "possible"\n4) (integer) 2\n5) "members"\n6) 1) "r1"\n   2) (integer) 2',
+            '1) "level"\n2) (integer) 1\n3) "possible"\n4) (integer) 1\n5) "members"\n6) 1) "r1"\n   2) (integer) 1',
         },
       ],
       run: get,
@@ -118,7 +118,7 @@ export const levelCommands: CommandFamily = {
         "Raises the feature level from the next commit on. It fails until each member has reported support, and while a learner catches up. It cannot be undone. `quorate level raise` also checks that all members run, and that all observers support the level.",
       syntax: "LEVEL.RAISE level",
       examples: [
-        { run: "LEVEL.RAISE 2", reply: "OK" },
+        { run: "LEVEL.RAISE 1", reply: "OK" },
         { run: "LEVEL.RAISE 99", reply: `(error) ${errors.levelLacking.reply(99, "r1").text}` },
       ],
       run: raise,

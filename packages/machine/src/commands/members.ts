@@ -9,7 +9,6 @@ import {
   type EpochMember,
   equalBytes,
   fromHex,
-  GUARD_LEVEL,
   lowersTolerance,
   MEMBERS_MAX,
   type Millis,
@@ -149,18 +148,15 @@ function authorize(context: CommandContext): Roster {
 }
 
 /** The committee after a change. Throws if it cannot work, or tolerates less without force. */
-function changed(before: Composition, change: Change, isForced: boolean, level: number): Composition {
-  const after = possible(before, change, level);
+function changed(before: Composition, change: Change, isForced: boolean): Composition {
+  const after = possible(before, change);
   if (isForced || !lowersTolerance(before, after)) return after;
   const [was, is] = [toleranceOf(before), toleranceOf(after)];
   throw errors.memberLowers(was.stopped.any, was.byzantine.any, is.stopped.any, is.byzantine.any);
 }
 
-/** From this level on, the error about the bounds does not speak of stake if each member has stake 1. */
-const COUNTED_BOUNDS_LEVEL = 2;
-
 /** The words of a `ConfigurationError` must not enter the digests, so this finds the cause again. */
-function possible(before: Composition, change: Change, level: number): Composition {
+function possible(before: Composition, change: Change): Composition {
   try {
     return applyChange(before, change);
   } catch (error) {
@@ -172,8 +168,7 @@ function possible(before: Composition, change: Change, level: number): Compositi
   if (members.length > MEMBERS_MAX) throw errors.memberTooMany(MEMBERS_MAX);
   if (total > STAKE_TOTAL_MAX) throw errors.memberStakeTotal(STAKE_TOTAL_MAX);
   const { byzantine, crash } = change.kind === "fault" ? change.fault : { ...before.fault, crash: 0 };
-  const isCounted = total === members.length && level >= COUNTED_BOUNDS_LEVEL;
-  throw errors[isCounted ? "memberBoundsCount" : "memberBounds"](
+  throw errors[total === members.length ? "memberBoundsCount" : "memberBounds"](
     crash,
     byzantine,
     3 * byzantine + 2 * crash + 1,
@@ -182,8 +177,8 @@ function possible(before: Composition, change: Change, level: number): Compositi
 }
 
 /** Returns the number of the new epoch. */
-function beginEpoch({ index, level, state }: CommandContext, change: Change, isForced: boolean): Reply {
-  state.members.beginEpoch(index, changed(state.members.roster, change, isForced, level));
+function beginEpoch({ index, state }: CommandContext, change: Change, isForced: boolean): Reply {
+  state.members.beginEpoch(index, changed(state.members.roster, change, isForced));
   return integer(state.members.roster.epoch);
 }
 
@@ -221,7 +216,7 @@ function invite(context: CommandContext, [name, token, ...rest]: Arguments): Rep
   if (pending.length >= PENDING_MAX) throw errors.memberTooManyPending(PENDING_MAX);
   checkNewKey(roster, invitation.publicKey);
   checkNoObserver(roster, name!);
-  if (spare === undefined && !isObserver) changed(roster, promotionOf(invitation), invitation.isForced, context.level);
+  if (spare === undefined && !isObserver) changed(roster, promotionOf(invitation), invitation.isForced);
   const feeders = isObserver ? feedersOf(roster, invitations.length, options.get("from")?.[0]) : undefined;
   context.state.members.update({
     invitations: [...invitations, { ...invitation, feeders }],
@@ -283,8 +278,7 @@ function promote(context: CommandContext, [name, directory, index, time, signatu
   if (lagCommits > LAG_COMMITS_MAX && lagMs > LAG_MS_MAX) throw errors.memberBehind(name!, lagCommits);
   members.update({ learners: learners.filter((other) => other !== learner) });
   const namesake = members.roster.members.find((member) => member.name === name && member.number === learner.replaces);
-  if (namesake !== undefined && context.level >= GUARD_LEVEL)
-    context.state.guard.passSeat(namesake.number, learner.number);
+  if (namesake !== undefined) context.state.guard.passSeat(namesake.number, learner.number);
   return beginEpoch(context, promotionOf({ ...learner, directory: directory! }), learner.isForced);
 }
 
@@ -384,7 +378,7 @@ function setFaults(context: CommandContext, [crash, byzantine, ...rest]: Argumen
   const isEntering = isByzantine && roster.fault.byzantine === 0;
   if (isEntering && keyword === undefined) throw errors.memberOperatorsMissing();
   if (!isEntering && keyword !== undefined) throw errors.memberOperatorsNotNow();
-  changed(roster, change, isForced, context.level);
+  changed(roster, change, isForced);
   if (isEntering) checkMayEnterByzantineMode(context);
   const isPrepared = prepareDigester(state, isByzantine) || !isEntering;
   const found = (): void => foundOperators(state, keys, thresholdArgument(threshold!));

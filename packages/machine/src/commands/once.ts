@@ -62,7 +62,6 @@ function run(context: CommandContext, args: Arguments, failure?: Reply): Reply {
 
 export const onceCommand: CommandDefinition = {
   name: "ONCE",
-  since: 2,
   arity: -3,
   // Inside a vote, it would keep for the user a reply that needs the permissions of the panel.
   flags: ["write", "grows", "no-multi"],

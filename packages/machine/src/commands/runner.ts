@@ -436,7 +436,7 @@ export class Runner implements CommandContext {
 
   get keyFilter(): ((key: ByteString) => boolean) | undefined {
     const permissions = this.#permissions;
-    if (permissions === undefined || permissions.readsAllKeys || this.level < 2) return undefined;
+    if (permissions === undefined || permissions.readsAllKeys) return undefined;
     return (key) => permissions.mayAccess(key, "any", this.state.budget);
   }
 
@@ -488,7 +488,7 @@ export class Runner implements CommandContext {
   }
 
   #isNestable({ flags, name }: TableEntry, authority: Authority): boolean {
-    return !flags.includes("no-multi") || isVotedUserChange(this, name, authority);
+    return !flags.includes("no-multi") || isVotedUserChange(name, authority);
   }
 
   /**
@@ -647,8 +647,7 @@ export class Runner implements CommandContext {
       throw guardErrors.guardAdministration(command.name.toLowerCase());
     if (denial === undefined) return command;
     if (this.#isInScript) throw scriptRefusal(denial);
-    // Feature level 1 has no names of Redis, also for a user that does not exist.
-    throw this.level < 2 ? errors.noPermission(command.name.toLowerCase()) : new DeclaredError(denialReply(denial));
+    throw new DeclaredError(denialReply(denial));
   }
 
   #failed(error: unknown, words: readonly ByteString[], command: TableEntry | undefined, database: number): Reply {

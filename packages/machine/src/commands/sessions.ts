@@ -147,7 +147,7 @@ export const sessionCommands: CommandFamily = {
       summary: "Opens a session and returns its name. Each numbered command of a session is applied at most once.",
       syntax: "SESSION.OPEN [TIMEOUT milliseconds] [KEY public-key]",
       examples: [{ run: "SESSION.OPEN TIMEOUT 60000", reply: '"1.1.lb4raig19"' }],
-      run({ state, index, start, config, user, random, bindsClients, level }, args) {
+      run({ state, index, start, config, user, random, bindsClients }, args) {
         let timeoutMs = config.sessionTimeoutMs;
         let key = "";
         for (let at = 0; at < args.length; at += 2) {
@@ -159,7 +159,7 @@ export const sessionCommands: CommandFamily = {
           else throw syntaxError();
         }
         if (key !== "" && !bindsClients) throw errors.clientKeysUnsupported();
-        if (key.length > config.keyBytesMax && level >= 2) throw errors.keyTooLong(config.keyBytesMax);
+        if (key.length > config.keyBytesMax) throw errors.keyTooLong(config.keyBytesMax);
         if (state.meta.sessionCount >= config.sessionsMax) throw errors.tooManySessions(config.sessionsMax);
         if (user !== "" && state.quotas.count("session", user) >= config.sessionsPerUserMax)
           throw errors.tooManyUserSessions(config.sessionsPerUserMax);
@@ -186,8 +186,7 @@ export const sessionCommands: CommandFamily = {
         const session = context.state.sessions.read(id!);
         if (session === undefined) throw errors.noSession();
         // The replies can contain keys that only the user of the session may read.
-        if (context.level >= 2 && context.user !== "" && isForeign(session, context.user))
-          throw errors.foreignSession();
+        if (context.user !== "" && isForeign(session, context.user)) throw errors.foreignSession();
         return outcomeReply(session, sequence, readOutcome(context, id!, sequence));
       },
     },

@@ -1,6 +1,6 @@
 // The table of all commands. Servers, COMMAND DOCS and the command reference use it.
 import { invariant, LEVEL_MAX, type Level } from "@quorate/core";
-import { AUDIT_LEVEL, auditedRun } from "../audit/audited-commands.ts";
+import { auditedRun } from "../audit/audited-commands.ts";
 import { MODULE_NAME, type Module } from "../modules/module.ts";
 import { deriveCategories } from "./categories.ts";
 import { type Arguments, type CommandDefinition, NESTING_MAX } from "./command.ts";
@@ -33,7 +33,7 @@ export function commandTable(modules: readonly Module[], level: Level = LEVEL_MA
         const [since, before] = [command.since ?? 1, table.has(name) ? (table.get(name)!.since ?? 1) : 0];
         invariant(since !== before, () => `two commands are named ${command.name}`);
         if (since > level || since < before) continue;
-        const run = level < AUDIT_LEVEL ? command.run : auditedRun(command, family.name, module === kernelModule);
+        const run = auditedRun(command, family.name, module === kernelModule);
         const isForTenants = family.isForTenants === true && !command.flags.includes("admin");
         const categories = deriveCategories(command, family);
         table.set(name, { ...command, run, family: family.name, categories, isForTenants });

@@ -1,5 +1,4 @@
 // User commands.
-import { GUARD_LEVEL, LEVEL_MAX, type Level } from "@quorate/core";
 import { accessErrors } from "../access/errors.ts";
 import { mayChangeUsers } from "../access/permissions.ts";
 import { NO_RULES, rulesOf, withCommands } from "../access/rules.ts";
@@ -12,15 +11,15 @@ import { existingTenant } from "../tenants/tenant-commands.ts";
 import { word } from "./arguments.ts";
 import { type Arguments, type CommandContext, type CommandFamily, NO_KEYS } from "./command.ts";
 import { errors } from "./errors.ts";
-import { changeTrust, hasKey, removeTrust, TRUST_OPTIONS, trustFields, updateGuard, userGuarded } from "./guard.ts";
+import { changeTrust, hasKey, removeTrust, trustFields, updateGuard, userGuarded } from "./guard.ts";
 import { stepLimitArgument } from "./step-limit.ts";
 
 /** Throws if no user can sign in and administer users. Called after a change, which is then undone. */
 function checkAdministered(context: CommandContext, ...versions: readonly (StoredUser | undefined)[]): void {
-  const { commands, config, level, state } = context;
+  const { commands, config, state } = context;
   // To read all users takes long. Only the first user, or one that administers before or after the change, can matter.
   const matters = versions.some((user) => user !== undefined && mayChangeUsers(user, commands));
-  if (level >= 2 && state.users.revision > 1 && !matters) return;
+  if (state.users.revision > 1 && !matters) return;
   const users = state.users.list(config.usersMax);
   const canSignIn = (user: StoredUser): boolean =>
     user.nopass || user.passwords.length + user.tokens.length > 0 || hasKey(state, user);
@@ -83,6 +82,7 @@ export type UserChange =
 
 const ALONE: ReadonlySet<string> = new Set(["on", "off", "reset", "nopasswords", "notokens", "nokeys", "nomembers"]);
 const WITH_VALUE: ReadonlySet<string> = new Set([
+  "tenant",
   "password",
   "hash",
   "token",
@@ -102,15 +102,14 @@ const SECRETS_MAX = 8;
  * Parses the words of USER.SET, including its name. Servers use it to find and hash plain secrets. The error texts
  * never contain a secret.
  */
-export function userChanges(words: Arguments, level: Level = LEVEL_MAX): readonly UserChange[] {
+export function userChanges(words: Arguments): readonly UserChange[] {
   checkUserName(words[1]!);
   const changes: UserChange[] = [];
   for (let at = 2; at < words.length; at++) {
     const kind = word(words[at]);
     const value = words[at + 1];
-    if (level < GUARD_LEVEL && TRUST_OPTIONS.has(kind)) throw errors.unknownUserOption(at + 1);
     if (ALONE.has(kind)) changes.push({ kind } as UserChange);
-    else if (!WITH_VALUE.has(kind) && !(kind === "tenant" && level >= 2)) throw errors.unknownUserOption(at + 1);
+    else if (!WITH_VALUE.has(kind)) throw errors.unknownUserOption(at + 1);
     else if (value === undefined) throw errors.userOptionValue(kind.toUpperCase());
     else {
       changes.push({ kind, at, value } as UserChange);
@@ -282,22 +281,24 @@ export const userCommands: CommandFamily = {
         { run: "USER.GET nobody", reply: "(nil)" },
       ],
       rules: { alias: "acl|getuser" },
-      run({ level, state }, [name]) {
+      run({ state }, [name]) {
         const user = state.users.read(name!);
         if (user === undefined) return NULL;
         const lists = (["passwords", "tokens", "allow", "deny"] as const).map(
           (field) => [bulk(field), array(user[field].map(bulk))] as const,
         );
-        const steps = [bulk("steps"), integer(user.stepsMax)] as const;
-        const entries = [[bulk("state"), bulk(user.enabled ? "on" : "off")] as const, ...lists, steps];
-        if (level >= 2) {
-          entries.push(
+        return {
+          kind: "map",
+          entries: [
+            [bulk("state"), bulk(user.enabled ? "on" : "off")],
+            ...lists,
+            [bulk("steps"), integer(user.stepsMax)],
             [bulk("nopass"), integer(user.nopass ? 1 : 0)],
             [bulk("rules"), array(user.selectors.map((selector) => array(rulesOf(selector).map(bulk))))],
             [bulk("tenant"), bulkOrNull(state.tenants.at(user.tenant)?.name)],
-          );
-        }
-        return { kind: "map", entries: [...entries, ...trustFields(state, name!)] };
+            ...trustFields(state, name!),
+          ],
+        };
       },
     },
     userGuarded,
@@ -348,7 +349,6 @@ export const userCommands: CommandFamily = {
     },
     {
       name: "USER.RULES",
-      since: 2,
       arity: -2,
       flags: ["write", "no-multi", "admin"],
       rules: { alias: "acl|setuser" },
@@ -375,7 +375,7 @@ export const userCommands: CommandFamily = {
       flags: ["write", "no-multi", "admin"],
       keys: NO_KEYS,
       summary:
-        "Creates or changes a user. Servers replace plain secrets by hashes before the command enters the log. DENY takes precedence over ALLOW. STEPS limits the work of each command of the user; 0 selects the limit of the cluster. KEY adds an Ed25519 key, and MEMBER binds the user to a member. TENANT puts a new user into a tenant. These three need level 2. A new user can only run connection commands. The first user must be allowed to administer users.",
+        "Creates or changes a user. Servers replace plain secrets by hashes before the command enters the log. DENY takes precedence over ALLOW. STEPS limits the work of each command of the user; 0 selects the limit of the cluster. KEY adds an Ed25519 key, and MEMBER binds the user to a member. TENANT puts a new user into a tenant. A new user can only run connection commands. The first user must be allowed to administer users.",
       syntax:
         "USER.SET name [RESET] [ON | OFF] [NOPASSWORDS] [PASSWORD secret | HASH hash] ... [NOTOKENS] [TOKEN secret | TOKENHASH sha256] ... [REVOKE sha256] ... [ALLOW category] ... [DENY category] ... [STEPS limit] [NOKEYS] [KEY public-key] ... [NOMEMBERS] [MEMBER name] ... [TENANT tenant]",
       examples: [
@@ -390,8 +390,8 @@ export const userCommands: CommandFamily = {
       ],
       rules: { alias: "acl|setuser" },
       run(context, args) {
-        const { level, state } = context;
-        const changes = userChanges(["", ...args], level);
+        const { state } = context;
+        const changes = userChanges(["", ...args]);
         const name = args[0]!;
         const before = userBefore(context, name);
         const user = changeUser(before ?? newUser(name, state.users.revision), changes, context);

@@ -1,5 +1,5 @@
 // When a vote speaks for its panel, and which commands may change a panel. No other file decides either.
-import { GUARD_LEVEL, OPERATORS_PANEL } from "@quorate/core";
+import { OPERATORS_PANEL } from "@quorate/core";
 import type { ByteString } from "../bytes/byte-string.ts";
 import { type Authority, type CommandContext, USER_AUTHORITY } from "../commands/command.ts";
 import { pollErrors } from "./errors.ts";
@@ -10,17 +10,13 @@ import type { Poll } from "./polls.ts";
  * The authority of a vote's commands for approval. `panel` is the panel as it is now. Voters that were replaced have no power, and
  * neither have the voters of a time before a grant. Only the rule `approve` lets a voter say no.
  */
-export function authorityOf(
-  { level }: CommandContext,
-  poll: Pick<Poll, "revision" | "rule" | "threshold">,
-  panel: Panel | undefined,
-): Authority {
+export function authorityOf(poll: Pick<Poll, "revision" | "rule" | "threshold">, panel: Panel | undefined): Authority {
   if (panel?.revision !== poll.revision || poll.rule !== "approve") return USER_AUTHORITY;
   const required = requiredWeight(panel);
   if (required === 0 || poll.threshold < required) return USER_AUTHORITY;
   const { allow = [], deny = [] } = panel.grant ?? {};
   // The operators can replace all members, so this gives them no further power.
-  const administers = level >= GUARD_LEVEL && panel.name === OPERATORS_PANEL;
+  const administers = panel.name === OPERATORS_PANEL;
   return { kind: "panel", panel: panel.name, allow: administers ? [...allow, "admin"] : allow, deny };
 }
 

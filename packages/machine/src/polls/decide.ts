@@ -65,7 +65,7 @@ function runCommands(context: CommandContext, poll: Poll, motion: Motion, verdic
   const commands = verdict === "approved" ? motion.onApproval : motion.onRejection;
   if (commands.length === 0) return undefined;
   const panel = readPanel(context.state, poll.panel);
-  const authority = verdict === "approved" ? authorityOf(context, poll, panel) : USER_AUTHORITY;
+  const authority = verdict === "approved" ? authorityOf(poll, panel) : USER_AUTHORITY;
   const user = context.state.guard.nameSince(openerOf(poll), motion.usersRevision);
   const start = startOf(context, poll);
   const limit = limitOf(context.state, user, authority);

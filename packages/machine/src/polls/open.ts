@@ -113,7 +113,7 @@ export function openPoll(context: CommandContext, args: Arguments): number {
   countOpened(context, poll);
   // They are checked again when they run. This check lets the opener see the error.
   state.budget.step(whenTrue.length + whenFalse.length);
-  for (const words of whenTrue) context.check(words, authorityOf(context, poll, panel));
+  for (const words of whenTrue) context.check(words, authorityOf(poll, panel));
   for (const words of whenFalse) context.check(words, USER_AUTHORITY);
   addPoll(state, poll, motion, digestOf(state, poll, motion));
   return poll.id;

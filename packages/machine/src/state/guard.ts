@@ -4,7 +4,7 @@
 //
 // A binding names a seat. The seat of a member is its number, or the seat of the member of the same name that it has replaced. So a
 // member that only takes the name of a removed one gets none of its users.
-import { GUARD_LEVEL, type MemberNumber, type Millis } from "@quorate/core";
+import type { MemberNumber, Millis } from "@quorate/core";
 import { DEFAULT_USER } from "../access/user-rules.ts";
 import { type ByteString, utf8 } from "../bytes/byte-string.ts";
 import { packList, sized, Unpacker, varint } from "../bytes/packing.ts";
@@ -12,7 +12,6 @@ import { packReply, unpackReply } from "../reply/pack-reply.ts";
 import type { Reply } from "../reply/reply.ts";
 import type { Batch } from "../store/batch.ts";
 import type { Deadlines } from "./deadlines.ts";
-import type { Levels } from "./levels.ts";
 import type { Members } from "./members.ts";
 import { DROPPED, type Users } from "./users.ts";
 
@@ -36,7 +35,6 @@ interface GuardParts {
   readonly batch: Batch;
   readonly deadlines: Deadlines;
   readonly isByzantine: boolean;
-  readonly levels: Levels;
   readonly members: Members;
   readonly users: Users;
 }
@@ -57,9 +55,8 @@ export class Guard {
     this.#state = state;
   }
 
-  /** Byzantine mode, at a level that has key users. */
   get isNeeded(): boolean {
-    return this.#state.isByzantine && this.#state.levels.sealed.level >= GUARD_LEVEL;
+    return this.#state.isByzantine;
   }
 
   /** It counts from the command on that has created the administrator, so no member can act for that user in between. */

@@ -35,7 +35,6 @@ import {
 } from "./headers.ts";
 import { afterUses, useOrder } from "./key-uses.ts";
 import { endOf, generationPrefix, HEADER_KEY_PREFIX_BYTES, headerKey, keyspacePrefix, tombstoneKey } from "./layout.ts";
-import type { Levels } from "./levels.ts";
 import type { Meta } from "./meta.ts";
 import { isJournal, type Projections } from "./projections.ts";
 
@@ -86,7 +85,6 @@ interface KeyspaceParts {
   readonly log: ChangeLog;
   readonly deadlines: Deadlines;
   readonly garbage: Garbage;
-  readonly levels: Levels;
   readonly projections: Projections;
 }
 
@@ -117,7 +115,6 @@ export class Keyspace {
   readonly #log: ChangeLog;
   readonly #deadlines: Deadlines;
   readonly #garbage: Garbage;
-  readonly #levels: Levels;
   readonly #projections: Projections;
   /** The nodes of all collections. */
   readonly #nodes: NodeStore = {
@@ -127,14 +124,13 @@ export class Keyspace {
     visit: (keyBytes = 0) => this.#budget.step(VISIT_STEPS + Math.floor(keyBytes / KEY_BYTES_PER_STEP)),
     sort: () => this.#budget.step(SORT_STEPS),
     drop: (prefix, node, height) => this.#garbage.add({ kind: "subtree", prefix, node, height }),
-    isLimited: () => isTenant(this.#meta.database) || (this.#meta.dataBytesMax > 0 && this.#levels.sealed.level >= 2),
+    isLimited: () => isTenant(this.#meta.database) || this.#meta.dataBytesMax > 0,
   };
   /** The wall clock of a query; undefined while commits are applied. */
   wall: Millis | undefined;
 
-  constructor({ batch, budget, headers, meta, log, deadlines, garbage, levels, projections }: KeyspaceParts) {
+  constructor({ batch, budget, headers, meta, log, deadlines, garbage, projections }: KeyspaceParts) {
     this.#projections = projections;
-    this.#levels = levels;
     this.#batch = batch;
     this.#budget = budget;
     this.#headers = headers;
@@ -258,8 +254,7 @@ export class Keyspace {
 
   /** Throws if the change log or a subscriber would take the name for that of a tenant. */
   checkName(name: ByteString): void {
-    if (isReserved(name) && !isTenant(this.#meta.database) && this.#levels.sealed.level >= 2)
-      throw accessErrors.reservedName();
+    if (isReserved(name) && !isTenant(this.#meta.database)) throw accessErrors.reservedName();
   }
 
   /** Counts reads of a key, if it exists. That is no change: the key keeps its revision, and no watch sees it. */

@@ -225,8 +225,7 @@ export class State {
     this.select(one);
     this.#replace(second);
     this.projections.attachJournals(ofOne);
-    // The order of selections is part of the state, and must stay that of feature level 1.
-    if (ofOther.length > 0) this.visit(other, () => this.projections.attachJournals(ofOther));
+    this.visit(other, () => this.projections.attachJournals(ofOther));
     this.select(current);
   }
 

@@ -4,9 +4,9 @@
 // Invariants: secrets are stored as hashes only, a token belongs to one user, and if there are users, at least one of
 // them can sign in and administer users.
 import { Permissions } from "../access/permissions.ts";
-import { NO_RULES, rulesOf, selectorOf } from "../access/rules.ts";
+import { rulesOf, selectorOf } from "../access/rules.ts";
 import type { User } from "../access/user.ts";
-import { CLOSED, DEFAULT_USER, hasRules } from "../access/user-rules.ts";
+import { CLOSED, DEFAULT_USER } from "../access/user-rules.ts";
 import { ByteMap } from "../bytes/byte-map.ts";
 import { type ByteString, utf8 } from "../bytes/byte-string.ts";
 import { packList, Unpacker, varint } from "../bytes/packing.ts";
@@ -157,12 +157,10 @@ export class Users {
   }
 }
 
-/** A user that needs no more than feature level 1 has the record of that level. */
 function packUser(user: StoredUser): ByteString {
   const { enabled, passwords, tokens, allow, deny, stepsMax, created, nopass, selectors, tenant } = user;
   const lists = [passwords, tokens, allow, deny].map(packList).join("");
   const record = varint(enabled ? 1 : 0) + lists + varint(stepsMax) + varint(created);
-  if (!nopass && tenant === 0 && !hasRules(user)) return record;
   return record + varint(nopass ? 1 : 0) + varint(tenant) + selectors.map(rulesOf).map(packList).join("");
 }
 
@@ -171,7 +169,6 @@ function unpackUser(name: ByteString, record: ByteString): StoredUser {
   const enabled = from.varint() === 1;
   const [passwords, tokens, allow, deny] = [from.list(), from.list(), from.list(), from.list()];
   const user = { name, enabled, passwords, tokens, allow, deny, stepsMax: from.varint(), created: from.varint() };
-  if (from.done) return { ...user, nopass: false, tenant: 0, selectors: [NO_RULES] };
   const [nopass, tenant] = [from.varint() === 1, from.varint()];
   const selectors = [];
   while (!from.done) selectors.push(selectorOf(from.list()));

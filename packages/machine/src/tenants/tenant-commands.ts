@@ -47,7 +47,6 @@ export const tenantCommands: CommandFamily = {
   commands: [
     {
       name: "TENANT.DROP",
-      since: 2,
       arity: 2,
       flags: ["write", "no-multi", "admin"],
       keys: NO_KEYS,
@@ -70,7 +69,6 @@ export const tenantCommands: CommandFamily = {
     },
     {
       name: "TENANT.GET",
-      since: 2,
       arity: 2,
       flags: ["readonly", "no-multi", "admin", "when-diverged"],
       keys: NO_KEYS,
@@ -95,7 +93,6 @@ export const tenantCommands: CommandFamily = {
     },
     {
       name: "TENANT.LIST",
-      since: 2,
       arity: 1,
       flags: ["readonly", "no-multi", "admin"],
       keys: NO_KEYS,
@@ -106,7 +103,6 @@ export const tenantCommands: CommandFamily = {
     },
     {
       name: "TENANT.SET",
-      since: 2,
       arity: -2,
       flags: ["write", "no-multi", "admin"],
       keys: NO_KEYS,

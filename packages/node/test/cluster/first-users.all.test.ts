@@ -87,8 +87,4 @@ describe("a new genesis", () => {
   ])("refuses users that the first commit cannot create: %#", (users, message) => {
     expect(() => newGenesis({ ...base, users })).toThrow(message);
   });
-
-  it("refuses users at feature level 1", () => {
-    expect(() => newGenesis({ ...base, users }, { hash: "0".repeat(64), level: 1 })).toThrow(/feature level 1/);
-  });
 });

@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { connect } from "@quorate/client";
 import { LEVEL_MAX } from "@quorate/core";
-import { atEnd, atScale, RespClient, temporaryDirectory, waitUntil } from "@quorate/test-kit";
+import { atEnd, RespClient, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { type ProcessCluster, startProcessCluster } from "@quorate/test-kit/process-cluster";
 import type { Plugin } from "esbuild";
 import { afterAll, beforeAll, expect, it } from "vitest";
@@ -208,30 +208,25 @@ it("an upgraded observer is ready before the raise, and one of the earlier build
   expect(await ask(cluster, observer, "SET k v")).toEqual(["STORED"]);
 });
 
-it.runIf(atScale("long"))(
-  "in Byzantine mode, clients get equal answers of both builds, and a vote of the operators raises the level",
-  async () => {
-    const cluster = await startProcessCluster({ replicas: 4 });
-    const urls = [0, 1, 2, 3].map((replica) => cluster.httpUrl(replica));
-    const keyFile = join(temporaryDirectory("operator"), "key.pem");
-    const key = /key:(\w+)/.exec((await run("vote", "key", keyFile)).stdout)![1]!;
-    const enter = async () => (await ask(cluster, 0, `MEMBER.FAULTS 0 1 OPERATORS MAJORITY ${key}`))[0] === ":1";
-    await waitUntil(enter, "Byzantine mode", 60_000);
-    for (const replica of [0, 1]) await install(cluster, replica, next);
-    const client = await connect(urls, { byzantine: 1 });
-    atEnd(() => client.close());
-    expect(await client.command("SET", "k", "v")).toBe("OK");
-    await expect(client.command("GREET", "you")).rejects.toThrow("unknown command");
-    for (const replica of [2, 3]) await install(cluster, replica, next);
+it("in Byzantine mode, clients get equal answers of both builds, and a vote of the operators raises the level", async () => {
+  const cluster = await startProcessCluster({ replicas: 4 });
+  const urls = [0, 1, 2, 3].map((replica) => cluster.httpUrl(replica));
+  const keyFile = join(temporaryDirectory("operator"), "key.pem");
+  const key = /key:(\w+)/.exec((await run("vote", "key", keyFile)).stdout)![1]!;
+  const enter = async () => (await ask(cluster, 0, `MEMBER.FAULTS 0 1 OPERATORS MAJORITY ${key}`))[0] === ":1";
+  await waitUntil(enter, "Byzantine mode", 60_000);
+  for (const replica of [0, 1]) await install(cluster, replica, next);
+  const client = await connect(urls, { byzantine: 1 });
+  atEnd(() => client.close());
+  expect(await client.command("SET", "k", "v")).toBe("OK");
+  await expect(client.command("GREET", "you")).rejects.toThrow("unknown command");
+  for (const replica of [2, 3]) await install(cluster, replica, next);
 
-    await expect(client.raiseLevel(NEW)).rejects.toThrow("only a vote of the operators");
-    const { stdout } = await run("level", "raise", "--url", urls[3]!, "--force");
-    const vote = /vote cast (\d+) yes/.exec(stdout)![1]!;
-    expect((await client.level()).level).toBe(OLD);
-    expect((await run("vote", "cast", vote, "yes", "--key", keyFile, "--url", urls.join())).stdout).toContain(
-      "approved",
-    );
-    expect((await client.level()).level).toBe(NEW);
-    expect(await client.command("SET", "k", "v")).toBe("STORED");
-  },
-);
+  await expect(client.raiseLevel(NEW)).rejects.toThrow("only a vote of the operators");
+  const { stdout } = await run("level", "raise", "--url", urls[3]!, "--force");
+  const vote = /vote cast (\d+) yes/.exec(stdout)![1]!;
+  expect((await client.level()).level).toBe(OLD);
+  expect((await run("vote", "cast", vote, "yes", "--key", keyFile, "--url", urls.join())).stdout).toContain("approved");
+  expect((await client.level()).level).toBe(NEW);
+  expect(await client.command("SET", "k", "v")).toBe("STORED");
+});

@@ -54,7 +54,6 @@ export class FirstLinks {
     if (this.#isOver) return;
     const at = this.#clock.monotonic();
     this.#asked.set(member, { at, linked: this.#asked.get(member)?.linked });
-    // An older build answers nothing.
     void this.#peers
       .request(SERVICE, member, null)
       .then((answer) => this.#asked.set(member, { at, linked: Array.isArray(answer) ? answer : [] }));

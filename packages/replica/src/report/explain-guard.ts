@@ -1,10 +1,9 @@
 // The finding about a cluster in Byzantine mode whose users protect nothing against a member.
 import type { Finding } from "@quorate/client/api";
-import { GUARD_LEVEL } from "@quorate/core";
 import type { ExplainInput } from "./explain.ts";
 
-export function findInGuard({ hasUnguardedUsers, status: { cluster, level } }: ExplainInput): readonly Finding[] {
-  if (hasUnguardedUsers !== true || cluster.fault.byzantine === 0 || level.current < GUARD_LEVEL) return [];
+export function findInGuard({ hasUnguardedUsers, status: { cluster } }: ExplainInput): readonly Finding[] {
+  if (hasUnguardedUsers !== true || cluster.fault.byzantine === 0) return [];
   return [
     {
       kind: "unguarded",

@@ -232,9 +232,8 @@ class ReplicatedAccess implements Access {
     return this.#refusalWithin(found.permissions, command, words);
   }
 
-  /** The table of commands shows whether the cluster has feature level 2. */
   get #barsDefault(): boolean {
-    return this.#replica.epoch.fault.byzantine > 0 && this.#replica.commands.has("user.guarded");
+    return this.#replica.epoch.fault.byzantine > 0;
   }
 
   acceptsCertificate(user: string): boolean {

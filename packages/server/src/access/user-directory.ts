@@ -80,7 +80,6 @@ export class UserDirectory {
     return integerIn(fieldsIn(this.#query("TENANT.GET", tenant))?.get("connections-max"));
   }
 
-  /** The fields from `nopass` on are missing at feature level 1. */
   #read(name: string): KnownUser | undefined {
     const fields = fieldsIn(this.#query("USER.GET", name));
     if (fields === undefined) return undefined;

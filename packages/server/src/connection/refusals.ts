@@ -67,8 +67,7 @@ export class Refusals {
 
   /** Clients that have not signed in cause no write. */
   #isDue(user: string, refusal: string): boolean {
-    if (user === "" || !refusal.startsWith("NOPERM") || !this.#replica.commands.has(REPORT_REFUSAL.toLowerCase()))
-      return false;
+    if (user === "" || !refusal.startsWith("NOPERM")) return false;
     const window = Math.floor(this.#replica.now() / REFUSAL_WINDOW_MS);
     if (window !== this.#window) this.#counts.clear();
     this.#window = window;

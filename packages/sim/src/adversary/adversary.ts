@@ -303,10 +303,7 @@ export class Adversary {
     twin.signatures.set(from, { digests, signature });
     const stake = [...twin.signatures.keys()].reduce((sum, member) => sum + this.#committee.stakes[member]!, 0);
     if (stake < this.#committee.thresholds.quorum) return;
-    const certified = withSignatures(
-      twin.block.content,
-      encodeSignatures(twin.signatures, this.#coalition.rng.chance(0.5)),
-    );
+    const certified = withSignatures(twin.block.content, encodeSignatures(twin.signatures));
     this.#coalition.twins += 1;
     for (const member of this.#committee.members.keys())
       if (member !== this.#self && this.#coalition.rng.chance(0.7)) this.#send(member, certified);

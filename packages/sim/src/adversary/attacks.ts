@@ -1,16 +1,13 @@
 // Frames that a Byzantine member makes up: malformed, repeated or expensive ones, and false snapshots.
-import { type AuthorIndex, type Committee, type Crypto, concatBytes, LEVEL_MAX } from "@quorate/core";
+import { type AuthorIndex, type Committee, type Crypto, concatBytes } from "@quorate/core";
 import {
   Block,
   type BlockSignature,
   blocksIn,
-  CertificateForm,
   DIGEST_REQUEST,
   decodeMessage,
-  decodeSignatures,
   END,
   encodeMessage,
-  encodeSignatures,
   FETCH,
   GONE,
   HEADS,
@@ -86,18 +83,17 @@ export function malformedSignature(crypto: Crypto, digests: Uint8Array, rng: Rng
 export function malformedBlock(frame: Uint8Array, members: number, rng: Rng): Uint8Array {
   const block = new Block(frame, members);
   if (block.isStripped) return frame;
-  if (!isProposal(frame)) return withSignatures(block.content, malformedCertificate(block.signatures, members, rng));
+  if (!isProposal(frame)) return withSignatures(block.content, malformedCertificate(block.signatures, rng));
   const content = concatBytes([block.content, new Uint8Array(rng.pick([0, 0, 1, 4]))]);
   // The flags, the number of late parents, the epoch, the round, the stamp and the number of commands.
   if (content.length === block.content.length) content[rng.pick([1, 3, 4, 11, 23, 24, 27])]! ^= 0x80;
   return withSignatures(content, new Uint8Array(0));
 }
 
-/** Has further bytes, or names a place that does not exist, or has the compact form, which level 1 lacks. */
-function malformedCertificate(certificate: Uint8Array, members: number, rng: Rng): Uint8Array {
+/** Has further bytes, or names a place that does not exist. */
+function malformedCertificate(certificate: Uint8Array, rng: Rng): Uint8Array {
   if (rng.chance(0.4)) return concatBytes([certificate, new Uint8Array(1 + rng.integer(100))]);
-  const compact = encodeSignatures(decodeSignatures(certificate, new CertificateForm(members, LEVEL_MAX))!, true);
-  return rng.chance(0.5) ? compact : compact.with(2, 1 + rng.integer(255));
+  return certificate.with(2, 1 + rng.integer(255));
 }
 
 /** Pairs of an old block without signatures and the next one with its certificate. A receiver needs neither. */

@@ -9,7 +9,6 @@ import {
   type EpochMember,
   encodeCommand,
   equalBytes,
-  type Level,
   type MemberNumber,
   memberStatement,
   type Observer,
@@ -102,11 +101,6 @@ export class Operator {
   request(request: Request): void {
     this.#requests.push(request);
     if (!this.#isPolling) this.#poll();
-  }
-
-  /** Tries once to raise the feature level. */
-  raise(level: Level): void {
-    this.#submit(["LEVEL.RAISE", level], this.roster);
   }
 
   /** The change under way continues. */

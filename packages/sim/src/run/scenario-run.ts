@@ -69,7 +69,6 @@ export class ScenarioRun implements WorkloadHost {
       committee: committeeOf(scenario),
       spares: scenario.spares,
       operators: scenario.spares > 0 && scenario.fault.byzantine > 0 ? operatorsOfSimulator() : undefined,
-      level: scenario.level,
       rules,
       tuning,
       delays,

@@ -4,7 +4,6 @@ import {
   type Committee,
   createCommittee,
   type FaultBounds,
-  type Level,
   type Millis,
   oneWayDelayMs,
   type RegionName,
@@ -26,8 +25,6 @@ export interface Scenario {
   readonly fault: FaultBounds;
   /** Further replicas that can join. */
   readonly spares: number;
-  /** The feature level of the genesis. Default: the highest one. */
-  readonly level?: Level;
   readonly rules: Partial<Rules>;
   readonly tuning: Partial<Tuning>;
   readonly delays: DelayModel;

@@ -39,8 +39,6 @@ export interface WorldOptions {
   readonly spares?: number;
   /** For a Byzantine-tolerant committee whose members change. */
   readonly operators?: Operators | undefined;
-  /** The feature level of the genesis. Default: the highest one. */
-  readonly level?: Level | undefined;
   readonly rules?: Partial<Rules>;
   readonly tuning?: Partial<Tuning>;
   readonly delays?: DelayModel;
@@ -135,14 +133,14 @@ export class World {
 
   #createReplica(
     self: AuthorIndex,
-    { createMachine = newMachine, disk = FAST_DISK, level = LEVEL_MAX, operators, rules, tuning }: WorldOptions,
+    { createMachine = newMachine, disk = FAST_DISK, operators, rules, tuning }: WorldOptions,
     observer: Partial<ReplicaObserver>,
     wire: Wire,
   ): Replica {
     const { events, first, trace } = this;
     return new Replica({
       self,
-      cluster: { id: CLUSTER, first, level, operators, verify: toyKeys([]).verify },
+      cluster: { id: CLUSTER, first, level: LEVEL_MAX, operators, verify: toyKeys([]).verify },
       rules: { ...DEFAULT_RULES, ...rules },
       tuning: { ...DEFAULT_TUNING, ...tuning },
       clock: new Clock(() => events.now),

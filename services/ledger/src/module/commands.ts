@@ -37,7 +37,6 @@ const FOLLOW = { run: `ETH.FOLLOW ${SECOND} * events`, reply: "OK" };
 
 /** Replicas write these commands for themselves. Each is valid by its signature alone, whichever member or user carries it. */
 const OF_REPLICAS = {
-  since: 2,
   flags: ["write", "changes-no-keys", "no-multi", "overtakes", "self-signed"],
   keys: NO_KEYS,
 } as const;

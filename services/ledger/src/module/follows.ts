@@ -38,20 +38,15 @@ interface Follow {
   readonly length: number;
   /** The number of matching events so far. */
   sequence: number;
-  /** Undefined for a follow of feature level 1. */
-  readonly owner?: { readonly user: string; readonly usersRevision: number } | undefined;
+  readonly owner: { readonly user: string; readonly usersRevision: number };
 }
-
-/** In a record, it precedes an owner. No length is 0. */
-const OWNER = 0;
-const OWNER_LEVEL = 2;
 
 function unpackFollows(record: ByteString): Follow[] {
   const follows: Follow[] = [];
   for (const from = new Unpacker(record); !from.done; ) {
-    const [topic, stream, next] = [from.sized(), from.sized(), from.varint()];
-    const owner = next === OWNER ? { user: from.sized(), usersRevision: from.varint() } : undefined;
-    follows.push({ topic, stream, owner, length: owner === undefined ? next : from.varint(), sequence: from.varint() });
+    const [topic, stream] = [from.sized(), from.sized()];
+    const owner = { user: from.sized(), usersRevision: from.varint() };
+    follows.push({ topic, stream, owner, length: from.varint(), sequence: from.varint() });
   }
   return follows;
 }
@@ -59,19 +54,23 @@ function unpackFollows(record: ByteString): Follow[] {
 function packFollows(follows: readonly Follow[]): ByteString {
   return follows
     .map(({ length, owner, sequence, stream, topic }) => {
-      const owned = owner === undefined ? "" : varint(OWNER) + sized(utf8(owner.user)) + varint(owner.usersRevision);
+      const owned = sized(utf8(owner.user)) + varint(owner.usersRevision);
       return sized(topic) + sized(stream) + owned + varint(length) + varint(sequence);
     })
     .join("");
 }
 
 /** Replaces the follow that the arguments name by the result of `change`. Returns whether the follow existed. */
-function edit(ledger: Ledger, [address, name, stream = ""]: Arguments, change: (old: Follow) => Follow[]): boolean {
+function edit(
+  ledger: Ledger,
+  [address, name, stream = ""]: Arguments,
+  change: (kept: Pick<Follow, "topic" | "stream" | "sequence">) => Follow[],
+): boolean {
   const key = FOLLOWS + packHex(addressParameter(address, "address"));
   const topic = name === "*" ? "" : hashParameter(name, "topic");
   const before = unpackFollows(ledger.get(key));
   const old = before.find((each) => each.topic === topic && each.stream === stream);
-  const after = [...before.filter((each) => each !== old), ...change(old ?? { topic, stream, length: 0, sequence: 0 })];
+  const after = [...before.filter((each) => each !== old), ...change(old ?? { topic, stream, sequence: 0 })];
   const count = Number(ledger.get(FOLLOW_COUNT)) + after.length - before.length;
   if (count > FOLLOWS_MAX || after.length > PER_ADDRESS_MAX) throw errors.tooManyFollows(FOLLOWS_MAX, PER_ADDRESS_MAX);
   ledger.set(key, packFollows(after));
@@ -86,7 +85,7 @@ export function follow(ledger: Ledger, args: Arguments): Reply {
   const { context } = ledger;
   context.check(appendTo(stream));
   const owner = { user: context.user, usersRevision: context.state.users.revision };
-  edit(ledger, args, (old) => [{ ...old, length, owner: context.level >= OWNER_LEVEL ? owner : undefined }]);
+  edit(ledger, args, (kept) => [{ ...kept, length, owner }]);
   return OK;
 }
 
@@ -98,7 +97,7 @@ function isPermitted(
   { owner, stream }: Follow,
   step: (count: number) => void,
 ): boolean {
-  const user = state.guard.nameSince(owner?.user ?? "", owner?.usersRevision ?? 0);
+  const user = state.guard.nameSince(owner.user, owner.usersRevision);
   const permissions = user === "" ? undefined : state.users.permissionsOf(user);
   return permissions?.denialOf(commands.get("xadd")!, appendTo(stream), { step }) === undefined;
 }

@@ -196,7 +196,7 @@ function feeHistory(reader: Reader, [count, newest, percentiles]: readonly unkno
 }
 
 export function query(ledger: Ledger, [method = "", text = "[]", ...rest]: Arguments): Reply {
-  const isOfStake = ledger.context.level >= 2 && Object.hasOwn(STAKE_METHODS, method);
+  const isOfStake = Object.hasOwn(STAKE_METHODS, method);
   if (!isOfStake && !Object.hasOwn(METHODS, method)) throw errors.unknownMethod(shown(method));
   if (rest.length > 0 || text.length > PARAMETERS_BYTES_MAX)
     throw errors.invalidArgument(`the parameters must be one word of at most ${PARAMETERS_BYTES_MAX} bytes`);

@@ -137,10 +137,7 @@ export class FeedSource extends StreamReader {
   #checked(info: RespReply): Info {
     if (!(info instanceof RespError)) return fieldsOf(info);
     const { message } = this.link.failure("FEED.INFO", info);
-    throw new ForwardError(
-      `${message}; create the feed with FEED.CREATE, in a cluster with feature level 2`,
-      "not-found",
-    );
+    throw new ForwardError(`${message}; create the feed with FEED.CREATE`, "not-found");
   }
 
   protected pageOf(reply: RespReply, entries: readonly Entry[]): Page | undefined {

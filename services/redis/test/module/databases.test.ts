@@ -1,5 +1,5 @@
 import { databasePrefix } from "@quorate/machine";
-import { clusterOf, Driver } from "@quorate/test-kit/driver";
+import { Driver } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 import { Chance } from "./compare/chance.ts";
 
@@ -7,13 +7,6 @@ const run = (driver: Driver, database: number, ...words: string[]) =>
   driver.run(...(database === 0 ? words : [databasePrefix(database), ...words]));
 
 describe("databases", () => {
-  // The order of the databases in the state follows from the selections of each command.
-  it("have the digest of feature level 1 after a SWAPDB of two others", () => {
-    const driver = new Driver({ cluster: { ...clusterOf(3), level: 1 }, levelMax: 1 });
-    driver.cli("SWAPDB 1 2");
-    expect(driver.machine.digest).toBe("e22f6cfe46664ee1");
-  });
-
   it("expire their keys, run their timers, and survive a restart", () => {
     const driver = new Driver({ time: 1000 });
     run(driver, 3, "SET", "a", "3", "PX", "100");

@@ -5,40 +5,26 @@ import { describe, expect, it } from "vitest";
 import { openTestServer } from "./open-server.ts";
 
 describe("ACL", () => {
-  it("creates, shows and removes users at feature level 1", async () => {
-    const { connect } = await openTestServer({ makeAccess: createTestAccess, solo: { level: 1 } });
+  it("creates, shows and removes users", async () => {
+    const { connect } = await openTestServer({ makeAccess: createTestAccess });
     const open = await connect();
     expect(await open.run("ACL", "LIST")).toBe('["user default on nopass ~* &* +@all"]');
     expect(await open.run("ACL", "SETUSER", "root", "on", ">r00t-secret", "allkeys", "+@all", "+@admin")).toBe("OK");
     const root = await connect();
     await root.run("AUTH", "root", "r00t-secret");
-    expect(await root.run("ACL", "SETUSER", "ann", "on", ">ann-secret", "~*", "+@read", "-@dangerous")).toBe("OK");
+    expect(await root.run("ACL", "SETUSER", "ann", "on", ">ann-secret", "~*", "+@read", "-@dangerous", "+acl|whoami")).toBe("OK");
     const ann = await connect();
     ann.send(["AUTH", "ann", "ann-secret"], ["GET", "a"], ["SET", "a", "1"], ["ACL", "USERS"], ["ACL", "WHOAMI"]);
     const [signedIn, got, set, users, name] = await ann.replies(5);
     expect([signedIn, got, name]).toEqual(["OK", "nil", '"ann"']);
     expect([set, users]).toEqual([expect.stringMatching(/^-NOPERM/), expect.stringMatching(/^-NOPERM/)]);
-    expect(await root.run("ACL", "USERS")).toBe('["ann" "root"]');
+    expect(await root.run("ACL", "USERS")).toBe('["ann" "default" "root"]');
     expect(await root.run("ACL", "GETUSER", "ann")).toMatch(
-      /^\["flags" \["on"\] "passwords" \[".+"\] "commands" "-@all \+@connection \+@read -@dangerous" "keys" "~\*"/,
+      /^\["flags" \["on"\] "passwords" \[".+"\] "commands" "-@all \+@read -@dangerous \+acl\|whoami" "keys" "~\*"/,
     );
     expect(await root.run("ACL", "DELUSER", "ann")).toBe(":1");
     expect(await root.run("ACL", "GETUSER", "ann")).toBe("nil");
     expect(await ann.run("GET", "a")).toMatch(/^-NOAUTH/);
-  });
-
-  it.each([
-    [["+@read"], /add 'allkeys'/],
-    [["~*", "+get"], /feature level 2/],
-    [["~cache:*", "+@read"], /add 'allkeys'/],
-    [["~*", "~cache:*"], /feature level 2/],
-    [["-@all"], /use 'reset'/],
-    [["nopass"], /feature level 2/],
-  ])("refuses the rules %j at feature level 1, where they would permit more than they say", async (rules, reason) => {
-    const { connect } = await openTestServer({ makeAccess: createTestAccess, solo: { level: 1 } });
-    const client = await connect();
-    expect(await client.run("ACL", "SETUSER", "ann", ">ann-secret", ...rules)).toMatch(reason);
-    expect(await client.run("USER.LIST")).toBe("[]");
   });
 });
 

@@ -10,7 +10,6 @@ type Definition = Pick<CommandDefinition, "arity" | "run" | "summary" | "syntax"
 export function define({ examples, ...rest }: Definition): CommandDefinition {
   return {
     name: rest.syntax.split(" ")[0]!,
-    since: 2,
     flags: ["readonly"],
     keys: FIRST_KEY,
     examples: examples.map(([run, reply]): CommandExample => ({ run, reply })),

@@ -1,5 +1,5 @@
 import { fastDigester, MemoryStore, restoreAsNew } from "@quorate/machine";
-import { clusterOf, FEW_STEPS } from "@quorate/test-kit/driver";
+import { FEW_STEPS } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 import { stemOf } from "../../src/module/text/stem.ts";
 import { folded } from "../../src/module/text/unicode.ts";
@@ -189,15 +189,6 @@ describe("an index", () => {
     restoreAsNew(store, fastDigester, driver.snapshot().pieces);
     const restored = new SearchDriver({ store });
     expect([restored.build("i"), restored.do("FT.SEARCH i @n>=50 LIMIT 0 0")]).toEqual([1, [150]]);
-  });
-
-  it("does not exist at level 1, nor do documents", () => {
-    const [driver, old] = [new SearchDriver(), new SearchDriver({ cluster: { ...clusterOf(3), level: 1 } })];
-    driver.do("JSON.SET a $ 1");
-    expect([old.do("FT._LIST"), old.do("JSON.GET a")]).toEqual(
-      Array(2).fill(expect.stringContaining("unknown command")),
-    );
-    expect(old.run("RESTORE", "a", "0", driver.do("DUMP a") as string).kind).toBe("error");
   });
 
   it("pauses its scan at maxmemory", () => {

@@ -12,8 +12,7 @@ export function audit(context: ExerciseContext): Exercise {
 
   function* run(client: MachineClient): Step {
     if (!hasRule) {
-      // A cluster of feature level 1 does not know the command.
-      const added = yield* client.command(["AUDIT.RULE", "ADD", KEY], { expects: ["ERR"] });
+      const added = yield* client.command(["AUDIT.RULE", "ADD", KEY]);
       hasRule ||= added.kind === "reply" && added.reply.kind === "integer";
       return;
     }

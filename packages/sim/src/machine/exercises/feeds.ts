@@ -88,7 +88,6 @@ export function feeds(context: ExerciseContext): Exercise {
     if (exists && client.rng.chance(0.4)) return yield* (client.rng.chance(0.5) ? follow : retry)(client);
     yield* client.command(commandOf(client), { expects: ["ABORTED", "ERR"] });
     if (exists || client.rng.chance(0.5)) return;
-    // A cluster of feature level 1 does not know the command.
     const created = yield* client.command(CREATE, { expects: ["ABORTED", "ERR"] });
     exists ||= created.kind === "reply" && errorCode(created.reply) === undefined;
   }

@@ -16,9 +16,9 @@ export function retries(context: ExerciseContext): Exercise {
   function* run(client: MachineClient): Step {
     const id = `id${context.unique()}`;
     for (let attempt = 0; attempt < ATTEMPTS && !context.closing; attempt++) {
-      // The duration makes the words of each attempt unique. A cluster of feature level 1 does not know the command.
+      // The duration makes the words of each attempt unique.
       const words = ["ONCE", id, "PX", KEEP_MS + context.unique(), "RPUSH", KEY, id];
-      const result = yield* client.command(words, { raw: true, expects: ["ERR"] });
+      const result = yield* client.command(words, { raw: true });
       client.switchReplica();
       const length = result.kind === "reply" ? numberOf(result.reply) : undefined;
       if (length === undefined) continue;

@@ -419,20 +419,20 @@ describe("the contract", () => {
   });
 
   it("raises the feature level of the owner when all members support it", () => {
-    const driver = new StakeDriver({ levelMax: 3 });
-    driver.call(driver.owner, "setLevel(uint16)", [3]);
+    const driver = new StakeDriver({ levelMax: 2 });
+    driver.call(driver.owner, "setLevel(uint16)", [2]);
     for (const { number, publicKey } of driver.machine.membership.members) {
       driver.select();
-      expect(driver.machine.level).toBe(2);
+      expect(driver.machine.level).toBe(1);
       driver.author = number;
-      driver.run("LEVEL.SUPPORT", "3", toHex(publicKey).slice(2).repeat(2));
+      driver.run("LEVEL.SUPPORT", "2", toHex(publicKey).slice(2).repeat(2));
     }
     driver.select();
     const { machine } = driver;
-    expect(machine.level).toBe(3);
+    expect(machine.level).toBe(2);
     // A member that restarts must keep the rules of the members that run.
     const { epoch } = machine.membership;
-    expect([epoch, epoch + 1].map((each) => machine.levelOfEpoch(each))).toEqual([2, 3]);
+    expect([epoch, epoch + 1].map((each) => machine.levelOfEpoch(each))).toEqual([1, 2]);
   });
 });
 

@@ -203,30 +203,6 @@ function readAsGroup(context: CommandContext, args: Arguments): Reply {
   return found.length === 0 ? NULL_ARRAY : { kind: "named", entries: found };
 }
 
-const READ_AS_GROUP: CommandDefinition = {
-  name: "XREADGROUP",
-  arity: -7,
-  flags: ["write"],
-  keys: STREAM_KEYS,
-  summary:
-    "Returns entries to a consumer of a group. With the ID `>`, these are entries that no consumer has received; they stay pending until XACK, unless NOACK is given. With another ID, these are the consumer's pending entries after it.",
-  syntax:
-    "XREADGROUP GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS key [key ...] id [id ...]",
-  examples: [
-    { run: "XADD trips 5-1 to Utrecht", reply: '"5-1"' },
-    { run: "XGROUP CREATE trips drivers 0", reply: "OK" },
-    {
-      run: "XREADGROUP GROUP drivers ann STREAMS trips >",
-      reply: '1) 1) "trips"\n   2) 1) 1) "5-1"\n         2) 1) "to"\n            2) "Utrecht"',
-    },
-    { run: "XREADGROUP GROUP drivers bob STREAMS trips >", reply: "(nil)" },
-    { run: "XACK trips drivers 5-1", reply: "(integer) 1" },
-  ],
-  needsStreams: true,
-  blocks: (args) => readOptions("XREADGROUP", args).block,
-  run: readAsGroup,
-};
-
 export const readCommands: readonly CommandDefinition[] = [
   {
     name: "XREAD",
@@ -252,6 +228,27 @@ export const readCommands: readonly CommandDefinition[] = [
     repeatedArguments: fixLastIds,
     run: readNew,
   },
-  READ_AS_GROUP,
-  { ...READ_AS_GROUP, since: 2, keys: GROUP_KEYS },
+  {
+    name: "XREADGROUP",
+    arity: -7,
+    flags: ["write"],
+    keys: GROUP_KEYS,
+    summary:
+      "Returns entries to a consumer of a group. With the ID `>`, these are entries that no consumer has received; they stay pending until XACK, unless NOACK is given. With another ID, these are the consumer's pending entries after it.",
+    syntax:
+      "XREADGROUP GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS key [key ...] id [id ...]",
+    examples: [
+      { run: "XADD trips 5-1 to Utrecht", reply: '"5-1"' },
+      { run: "XGROUP CREATE trips drivers 0", reply: "OK" },
+      {
+        run: "XREADGROUP GROUP drivers ann STREAMS trips >",
+        reply: '1) 1) "trips"\n   2) 1) 1) "5-1"\n         2) 1) "to"\n            2) "Utrecht"',
+      },
+      { run: "XREADGROUP GROUP drivers bob STREAMS trips >", reply: "(nil)" },
+      { run: "XACK trips drivers 5-1", reply: "(integer) 1" },
+    ],
+    needsStreams: true,
+    blocks: (args) => readOptions("XREADGROUP", args).block,
+    run: readAsGroup,
+  },
 ];

@@ -157,7 +157,6 @@ export const feedCommands: CommandFamily = {
   commands: [
     {
       name: "FEED.CREATE",
-      since: 2,
       arity: -4,
       flags: ["write", "grows"],
       keys: NO_KEYS,
@@ -198,7 +197,6 @@ export const feedCommands: CommandFamily = {
     },
     {
       name: "FEED.RESTART",
-      since: 2,
       arity: 2,
       flags: ["write", "grows"],
       keys: NO_KEYS,
@@ -215,7 +213,6 @@ export const feedCommands: CommandFamily = {
     },
     {
       name: "FEED.DROP",
-      since: 2,
       arity: 2,
       flags: ["write"],
       keys: NO_KEYS,
@@ -235,7 +232,6 @@ export const feedCommands: CommandFamily = {
     },
     {
       name: "FEED.LIST",
-      since: 2,
       arity: 1,
       flags: ["readonly"],
       keys: NO_KEYS,
@@ -254,7 +250,6 @@ export const feedCommands: CommandFamily = {
     },
     {
       name: "FEED.INFO",
-      since: 2,
       arity: 2,
       flags: ["readonly"],
       keys: NO_KEYS,

@@ -54,7 +54,7 @@ const MODULE_END = dumpLength(0);
 
 /** The text of a JSON document; undefined if the dump has another type. */
 export function readDocument(context: CommandContext, dump: ByteString): ByteString | undefined {
-  if (context.level < 2 || !dump.startsWith(DOCUMENT_HEAD)) return undefined;
+  if (!dump.startsWith(DOCUMENT_HEAD)) return undefined;
   const reader = new DumpReader(dump.slice(DOCUMENT_HEAD.length), context);
   const text = reader.string();
   if (reader.take(1) !== MODULE_END || !reader.done) throw errors.badFormat();

@@ -144,7 +144,6 @@ export function createRedisLibrary(
       const command = running().context.find(runtime.scanned(name));
       if (command === undefined) throw new LibraryError(errors.aclCheckCommand.reply());
       const { context } = running();
-      if (context.level < 2) return context.permits(command);
       const words = args.map((arg) => runtime.scanned(runtime.toText(arg) ?? ""));
       return charged(() => context.permits(command, words));
     },

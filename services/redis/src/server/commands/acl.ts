@@ -32,7 +32,6 @@ import {
   wrongArity,
 } from "../replies.ts";
 import type { CommandCall, ServerCommand, ServerView } from "../server-command.ts";
-import { setUserAtLevel1 } from "./acl-level-1.ts";
 
 const OPEN = new Permissions({ ...OPEN_USER, name: DEFAULT_USER, stepsMax: 0, tenant: 0 });
 
@@ -219,13 +218,13 @@ export const acl: ServerCommand = {
   syntax: "ACL subcommand [argument ...]",
   subcommands: ["setuser", ...SUBCOMMANDS.keys()],
   isAdmin: ([subcommand]) => !PUBLIC.has(subcommand?.toLowerCase() ?? ""),
-  translate([word, name, ...rules], { replica }) {
+  translate([word, name, ...rules]) {
     const subcommand = word?.toLowerCase();
     if (name === undefined) return undefined;
     if (subcommand === "deluser" && rules.length === 0 && name !== DEFAULT_USER) return ["USER.DROP", name];
     if (subcommand !== "setuser") return undefined;
     if (/[\0 ]/.test(name)) throw new CommandError("ERR Usernames can't contain spaces or null characters");
-    return replica.commands.has("user.rules") ? ["USER.RULES", name, ...rules] : setUserAtLevel1([name, ...rules]);
+    return ["USER.RULES", name, ...rules];
   },
   run(call) {
     const [word, ...args] = call.args;

@@ -245,10 +245,10 @@ const config: ServerCommand = {
   subcommands: ["get", "set", "resetstat", "rewrite", "help"],
   isAdmin: ([subcommand]) => subcommand?.toLowerCase() !== "get",
   isForTenants: ([subcommand]) => subcommand?.toLowerCase() === "set",
-  translate(args, { replica }) {
+  translate(args) {
     const [subcommand, name, password] = args.map((arg, at) => (at < 2 ? arg.toLowerCase() : arg));
     const isPassword = args.length === 3 && subcommand === "set" && name === "requirepass";
-    if (!isPassword || !replica.commands.has("user.rules")) return undefined;
+    if (!isPassword) return undefined;
     return ["USER.RULES", DEFAULT_USER, "on", "resetpass", password === "" ? "nopass" : `>${password}`];
   },
   run(call) {

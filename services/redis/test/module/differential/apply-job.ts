@@ -1,9 +1,8 @@
 // The work of a child process. It reads a `Job` from one file, applies it to new machines, and writes a line for each step to another.
-// It also runs in earlier builds, so it may use only what they have.
 import { createHash } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { Budget, type Module, packReply, printReply, type Reply } from "@quorate/machine";
-import { clusterOf, Driver } from "@quorate/test-kit/driver";
+import { Driver } from "@quorate/test-kit/driver";
 import type { Job, Step } from "./processes.ts";
 
 const SHOWN_BYTES = 2000;
@@ -31,12 +30,11 @@ function apply(driver: Driver, step: Step): string {
   return `${"kind" in reply ? show(reply) : `deadline ${reply.deadline}`} (steps left: ${stepsLeft.join()})`;
 }
 
-function run({ cacheBytes, cluster, config, runs }: Job, modules: readonly Module[]): string[] {
-  const options = cluster && { cluster: { ...clusterOf(4, cluster.byzantine), level: cluster.level } };
+function run({ cacheBytes, config, runs }: Job, modules: readonly Module[]): string[] {
   const lines: string[] = [];
   try {
     for (const steps of runs) {
-      const driver = new Driver({ ...options, cacheBytes, config, modules });
+      const driver = new Driver({ cacheBytes, config, modules });
       for (const step of steps) lines.push(apply(driver, step));
     }
   } catch (error) {

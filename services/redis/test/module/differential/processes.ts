@@ -15,21 +15,17 @@ export interface Job {
   /** Each run begins with an empty machine. */
   readonly runs: readonly (readonly Step[])[];
   readonly config: Partial<MachineConfig>;
-  /** Default: one member, at the highest feature level. */
-  readonly cluster?: { readonly level: number; readonly byzantine: number } | undefined;
   readonly cacheBytes: number;
   /** All runs are applied twice, and only the second time counts. */
   readonly warmsUp: boolean;
 }
 
-type Work = Pick<Job, "cluster" | "config" | "runs">;
+type Work = Pick<Job, "config" | "runs">;
 
 interface Variant extends Pick<Job, "cacheBytes" | "warmsUp"> {
   readonly node: string;
   readonly flags: readonly string[];
   readonly isMinified: boolean;
-  /** The program of another build. */
-  readonly entry?: string;
 }
 
 /** Half of 864 KiB, the default on arm64. The default on x64 is 984 KiB. */
@@ -61,14 +57,14 @@ const PROGRAM = "services/redis/test/module/differential/apply-steps.ts";
 
 /** Returns a line for each step. If the machine throws, the last line begins with "the replica stops". */
 export async function applyIn(
-  { cacheBytes, entry = PROGRAM, flags, isMinified, node, warmsUp }: Variant,
-  { cluster, config, runs }: Work,
+  { cacheBytes, flags, isMinified, node, warmsUp }: Variant,
+  { config, runs }: Work,
 ): Promise<readonly string[]> {
   const directory = await mkdtemp(join(tmpdir(), "quorate-differential-"));
   const [program, input, output] = [join(directory, "run.mjs"), join(directory, "job"), join(directory, "lines")];
   try {
     await build({
-      entryPoints: [entry],
+      entryPoints: [PROGRAM],
       nodePaths: ["node_modules"],
       outfile: program,
       bundle: true,
@@ -78,7 +74,7 @@ export async function applyIn(
       conditions: ["@quorate/source"],
       minify: isMinified,
     });
-    await writeFile(input, JSON.stringify({ cacheBytes, cluster, config, runs, warmsUp } satisfies Job));
+    await writeFile(input, JSON.stringify({ cacheBytes, config, runs, warmsUp } satisfies Job));
     await promisify(execFile)(node, [...flags, program, input, output]);
     return JSON.parse(await readFile(output, "utf8")) as string[];
   } finally {
