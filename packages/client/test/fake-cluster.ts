@@ -14,6 +14,7 @@ import {
   type Reply,
 } from "@quorate/machine";
 import { redisModule } from "@quorate/redis/module";
+import { clusterOf } from "@quorate/test-kit/driver";
 import type { Answer, Change, CommandRequest, JsonReply, JsonWord, Operation, Problem } from "../src/base/api.ts";
 
 /** The state machine that all replicas share, and its log. */
@@ -33,7 +34,12 @@ export class SharedState {
       const jwk = { kty: "OKP", crv: "Ed25519", x: Buffer.from(key).toString("base64url") };
       return verify(null, message, createPublicKey({ key: jwk, format: "jwk" }), signature);
     };
-    this.machine = createMachine({ modules: [redisModule], store: new MemoryStore(), config, verifyClient });
+    this.machine = createMachine({
+      modules: [redisModule],
+      store: new MemoryStore(),
+      config,
+      cluster: { ...clusterOf(1), verify: verifyClient },
+    });
   }
 
   get now(): number {

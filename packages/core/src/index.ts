@@ -131,3 +131,4 @@ export {
 } from "./ports.ts";
 export { isRejection, printRejection, type Rejection } from "./rejection.ts";
 export { signInStatement, userCommandStatement } from "./user-statements.ts";
+export { isWeakKey } from "./weak-key.ts";

@@ -24,7 +24,7 @@ export function checkFirstUsers(cluster: Cluster, modules: readonly Module[]): v
   const store = new MemoryStore();
   const digests = new Digests(store, [fastDigester, fastDigester]);
   const state = new State(store, digests, DEFAULT_CONFIG, CACHE_BYTES, cluster);
-  const runner = new Runner(commandTable(modules, level), state, undefined);
+  const runner = new Runner(commandTable(modules, level), state);
   runner.beginCommit({ index: 1, time: 0, chainDigest: "" }, 0);
   for (const [at, reply] of createFirstUsers(runner).entries()) {
     if (reply.kind !== "error") continue;

@@ -35,7 +35,7 @@ import { errors } from "./commands/errors.ts";
 import { takeReport } from "./commands/eviction.ts";
 import { createFirstUsers } from "./commands/first-users.ts";
 import { Random } from "./commands/random.ts";
-import { isStackOverflow, Runner, type VerifyClient } from "./commands/runner.ts";
+import { isStackOverflow, Runner } from "./commands/runner.ts";
 import { type CommandTable, commandTable } from "./commands/table.ts";
 import { type Digester, fastDigester } from "./digest/digester.ts";
 import { type Digesters, Digests } from "./digest/digests.ts";
@@ -74,8 +74,6 @@ export interface MachineOptions {
   readonly otherDigester?: Digester;
   /** Default: one member, and no signature is valid. */
   readonly cluster?: Cluster;
-  /** Verifies client signatures. If undefined, sessions cannot be bound to client keys. */
-  readonly verifyClient?: VerifyClient;
   /** Memory for the keys in use, roughly. */
   readonly cacheBytes?: number;
   /** All replicas of a cluster need the same modules, in the same order. Default: none. */
@@ -158,7 +156,7 @@ export class Machine {
   }
 
   #open(): { index: CommitIndex; state: State; runner: Runner; reader: Runner } {
-    const { cacheBytes = CACHE_BYTES, cluster, verifyClient } = this.#options;
+    const { cacheBytes = CACHE_BYTES, cluster } = this.#options;
     const level = levelIn(this.#store.get(LEVELS_KEY)) ?? cluster?.level ?? LEVEL_MAX;
     this.checkLevel(level);
     const commands = commandTable(this.#modules, level);
@@ -166,7 +164,7 @@ export class Machine {
     const state = new State(this.#store, digests, this.config, cacheBytes, cluster);
     state.members.areSelected = this.#modules.some(({ selectsMembers }) => selectsMembers);
     state.budget.onLong = () => this.onLongCommand?.();
-    const runner = new Runner(commands, state, verifyClient);
+    const runner = new Runner(commands, state);
     state.audit.actor = runner;
     state.projections.onChange = (change) =>
       ownerOfProjection(this.#modules, change.projection).onKeyChange!(state, change);
@@ -174,7 +172,7 @@ export class Machine {
       ownerOfProjection(this.#modules, journal).journals!.onChange(runner, journal, change);
     state.projections.onJournalOverflow = (journal, change) =>
       ownerOfProjection(this.#modules, journal).journals!.onOverflow(runner, journal, change);
-    const reader = new Runner(commands, state, verifyClient);
+    const reader = new Runner(commands, state);
     for (const each of [runner, reader]) each.scriptObserver = this.#scriptObserver;
     return { index: this.#store.index, state, runner, reader };
   }
@@ -505,7 +503,8 @@ export class Machine {
 
 /**
  * Processes due deadlines in order, up to the budget. The next commit continues with the rest. Until then, expired keys and
- * leases are already invisible; timers and sessions are late.
+ * leases are already invisible; timers and sessions are late. The bytes of their records have a limit too, because the commit keeps
+ * them in memory.
  *
  * The fields of hashes have a budget of the same size. After a large hash has used it, the others share a second one: each
  * removes one field.
@@ -521,14 +520,17 @@ function* processDeadlines(
   state.mark();
   let fieldWork = 0;
   let projectionSteps = 0;
+  let bytesLeft = state.config.writtenBytesPerCommit;
   for (const { kind, ident, at } of dueDeadlines(state, budget)) {
+    // The loop must reach its end: `dueDeadlines` then sets the deadline that resumes a late tenant.
+    if (bytesLeft <= 0) continue;
     // Timers, hooks and votes run commands.
     if ((kind === "t" || kind === "u" || kind === "v") && (!runsCommands || state.budget.isSpent)) continue;
     if (kind === "k" && projectionSteps >= projectionStepsMax) continue;
     // A hook knows which member has caused its work.
     const isOfNoMember = kind === "t" || kind === "v";
     if (isOfNoMember && state.allowances.readyAt(NO_MEMBER) > state.meta.time) continue;
-    const { grownBytes, stepsUsed } = state.budget;
+    const { grownBytes, recordBytes, stepsUsed } = state.budget;
     const projected = state.projections.steps;
     state.projections.transaction++;
     if (kind === "k" || kind === "l") state.selectKeyspace(readU48(ident, 0));
@@ -547,6 +549,7 @@ function* processDeadlines(
       const [module, id] = ownerOfDeadline(modules, ident);
       runner.runHook((context) => module.onDeadline?.(context, id));
     }
+    bytesLeft -= state.budget.recordBytes - recordBytes;
     if (kind === "k") projectionSteps += state.projections.steps - projected;
     if (isOfNoMember) {
       state.allowances.spend(NO_MEMBER, state.budget.stepsUsed - stepsUsed);

@@ -365,8 +365,8 @@ describe("the allowance of bytes", () => {
 
   it("lets no command make the replicas check many signatures for a waiting member", () => {
     const verify = vi.fn(GUARDED.verify);
-    const driver = new Members({ ...GUARDED, verify }, { config, verifyClient: verify });
-    const id = JSON.parse(driver.by(EVIL, "eve", `SESSION.OPEN KEY ${hex(103)}`));
+    const driver = new Members({ ...GUARDED, verify }, { config });
+    const id = JSON.parse(driver.by(EVIL, "eve", `SESSION.OPEN KEY ${"k".repeat(32)}`));
     driver.by(EVIL, "eve", "SETRANGE k 900000 x");
     const clientSignature = new Uint8Array(64);
     const session = { id, sequence: 1, acknowledgedUpTo: 0 };

@@ -71,3 +71,13 @@ describe("a command that arrives in parts", () => {
     expect(reply).toMatchObject({ text: expect.stringContaining("larger than 100 bytes") });
   });
 });
+
+it("an administrator cannot send a part, whose command could name another user", () => {
+  const driver = new Driver();
+  driver.cli("USER.RULES root on nopass ~* &* +@all");
+  driver.user = "root";
+  expect(driver.run("PART", "x", "0", "1", encoded("SET", "a", "1"))).toMatchObject({
+    text: expect.stringMatching(/^NOPERM only replicas write parts/),
+  });
+  expect(driver.cli("GET a")).toBe("(nil)");
+});

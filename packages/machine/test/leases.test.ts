@@ -260,3 +260,38 @@ describe("an election", () => {
     expect(driver.cli("ELECTION.KEEP mayor 2 500")).toMatch(/FENCED/);
   });
 });
+
+describe("the names of owners", () => {
+  it.each([
+    "LOCK.TRY k NAME 100",
+    "LOCK.WAIT k NAME 100 100",
+    "ELECTION.STAND k NAME 100",
+    "SEMAPHORE.TRY k 2 NAME 100",
+    "SEMAPHORE.WAIT k 2 NAME 100 100",
+  ])("have the limit of keys in %s", (line) => {
+    const driver = new Driver();
+    const { keyBytesMax } = driver.machine.config;
+    const run = (bytes: number): string => driver.cli(line.replace("NAME", "x".repeat(bytes)));
+    expect(run(keyBytesMax)).toContain("(integer) 1");
+    expect(run(keyBytesMax + 1)).toBe(`(error) ERR the name of an owner has at most ${keyBytesMax} bytes`);
+  });
+
+  it("spread the end of many locks over several commits, if their bytes exceed those of one commit", () => {
+    const driver = new Driver();
+    const { keyBytesMax, writtenBytesPerCommit } = driver.machine.config;
+    const [locks, owners] = [1000, 18];
+    const nameOf = (owner: number): string => String(owner).padEnd(keyBytesMax, "x");
+    for (let lock = 0; lock < locks; lock++)
+      driver.commit(Array.from({ length: owners }, (_, at) => ["LOCK.WAIT", `l${lock}`, nameOf(at), "100", "60000"]));
+    const passed = (): number =>
+      Array.from({ length: locks }, (_, lock) => driver.query(["LOCK.HOLDER", `l${lock}`])).filter(
+        (reply) => "kind" in reply && reply.kind === "array",
+      ).length;
+    driver.time += 100;
+    driver.commit([]);
+    expect(passed()).toBeGreaterThan(0);
+    expect(passed() * owners * keyBytesMax).toBeLessThan(writtenBytesPerCommit);
+    for (let commit = 0; commit < 2; commit++) driver.commit([]);
+    expect(passed()).toBe(locks);
+  });
+});

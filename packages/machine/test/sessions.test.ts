@@ -1,6 +1,6 @@
 import { type CommandGroup, encodeCommand } from "@quorate/core";
 import { scaled } from "@quorate/test-kit";
-import { type DriveOptions, Driver } from "@quorate/test-kit/driver";
+import { clusterOf, type DriveOptions, Driver } from "@quorate/test-kit/driver";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { bytesOf } from "../src/bytes/byte-string.ts";
@@ -238,15 +238,14 @@ describe("a session", () => {
 
   it("with a client key accepts only commands signed by that key", () => {
     const signatureOf = (byte: number): Uint8Array => new Uint8Array(64).fill(byte);
-    const verifyClient = (key: Uint8Array, _message: Uint8Array, signature: Uint8Array): boolean =>
-      key[0] === signature[0];
-    const driver = new SessionDriver({ open: ["KEY", "\x07"], verifyClient });
-    expect(driver.query(["SESSION.KEY", driver.id])).toEqual({ kind: "bulk", value: "\x07" });
+    const key = "\x07".repeat(32);
+    const driver = new SessionDriver({ open: ["KEY", key], cluster: clusterOf(1) });
+    expect(driver.query(["SESSION.KEY", driver.id])).toEqual({ kind: "bulk", value: key });
     const command = { sequence: 1, words: ["INCR", "n"] };
     expect(driver.send(command)[0]).toMatch(/NOPERM/);
     expect(driver.send({ ...command, clientSignature: signatureOf(8) })[0]).toMatch(/NOPERM/);
     expect(driver.send({ ...command, clientSignature: signatureOf(7) })).toEqual(["(integer) 1"]);
-    expect(new Driver().cli("SESSION.OPEN KEY abc")).toMatch(/client keys are not supported/);
+    expect(new Driver().cli("SESSION.OPEN KEY abc")).toMatch(/as its 32 bytes/);
   });
 
   it("applies every number at most once, with any order of retries and acknowledgements", () => {

@@ -43,7 +43,7 @@ describe("a quota of bytes", () => {
   });
 
   it("is not exceeded by the key of a session", () => {
-    const driver = withTenant(`BYTES ${QUOTA}`, { verifyClient: () => true });
+    const driver = withTenant(`BYTES ${QUOTA}`);
     expect(driver.run("SESSION.OPEN", "KEY", "x".repeat(3 * QUOTA)).kind).toBe("error");
   });
 });

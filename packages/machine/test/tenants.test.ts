@@ -173,3 +173,22 @@ describe("a quota", () => {
     expect(driver.cli("GET n")).toBe('"3"');
   });
 });
+
+it("timers that set themselves again for a past time do not stop the deadlines of another tenant", () => {
+  const driver = withTenant();
+  for (const line of ["TIMER.SET job 1000 SET done 1", "LOCK.TRY lock first 1000", "LOCK.WAIT lock second 60000 60000"])
+    driver.cli(line);
+  for (const line of ["TENANT.SET noisy", "USER.SET eve ALLOW all TENANT noisy"]) asRoot(driver, line);
+  driver.user = "eve";
+  const again = "redis.call('TIMER.AT', ARGV[1], 1, 'EVAL', ARGV[2], 0, ARGV[1], ARGV[2])";
+  const names = Array.from({ length: driver.machine.config.deadlinesPerCommit + 100 }, (_, at) => `t${at}`);
+  driver.commit(names.map((name) => ["TIMER.SET", name, "1", "EVAL", again, "0", name, again]));
+  expect(driver.cli("TIMER.GET t0")).toContain("EVAL");
+  for (let second = 0; second < 3; second++) {
+    driver.time += 1000;
+    driver.commit([]);
+  }
+  driver.user = "ann";
+  expect(driver.query(["GET", "done"])).toEqual({ kind: "bulk", value: "1" });
+  expect(JSON.stringify(driver.query(["LOCK.HOLDER", "lock"]))).toContain("second");
+});

@@ -249,3 +249,45 @@ function userOf(
     deny: deny as string[],
   };
 }
+
+describe("a script that an administrator calls", () => {
+  const GRANT = "PANEL.GRANT mine 1 THRESHOLD 1 OPENER eve ALLOW all";
+  const counted = (line: string): string => `${line.split(" ").length} ${line}`;
+  function asRoot(): Driver {
+    const driver = new Driver();
+    driver.cli(ROOT);
+    driver.user = "root";
+    driver.cli("PANEL.SET mine VOTERS root");
+    return driver;
+  }
+  const inScript = (line: string): string => `EVAL "return redis.call(unpack(ARGV))" 0 ${line}`;
+
+  it("runs no administrative command", () => {
+    const driver = asRoot();
+    const names = [...driver.machine.commands.values()].flatMap(({ categories, examples }) =>
+      categories.includes("admin") ? examples.map(({ run }) => run) : [],
+    );
+    const administrative = names.filter((line) =>
+      driver.machine.commands.get(line.split(" ")[0]!.toLowerCase())?.categories.includes("admin"),
+    );
+    expect(administrative.length).toBeGreaterThan(30);
+    expect(administrative.filter((line) => !/not allowed from script/.test(driver.cli(inScript(line))))).toEqual([]);
+  });
+
+  it.each([
+    `TXN THEN ${counted(GRANT)}`,
+    `TIMER.SET t 1 ${GRANT}`,
+    `TIMER.SET t 1 TIMER.SET u 1 ${GRANT}`,
+    `VOTE.OPEN mine s 1 ELSE ${counted(GRANT)}`,
+    `TIMER.SET t 1 VOTE.OPEN mine s 1 ELSE ${counted(GRANT)}`,
+  ])("cannot pass one on with %s", (line) => {
+    const panelAfter = (first: string): string => {
+      const driver = asRoot();
+      driver.cli(first);
+      driver.passDeadlines(1000);
+      return driver.cli("PANEL.GET mine");
+    };
+    expect(panelAfter(line)).toContain('"eve"');
+    expect(panelAfter(inScript(line))).not.toContain('"eve"');
+  });
+});

@@ -66,8 +66,6 @@ function admitGuarded(state: State, author: MemberNumber, command: LoggedCommand
       withoutLocation(command.words)[0] === WATCH_READ;
     return session === undefined && isOfReplica ? "unsigned" : errors.guardNoUser.reply();
   }
-  // The command inside would run outside of the session, and nothing would record the use of the signature.
-  if (found?.unwrap !== undefined) return errors.guardPart.reply();
   if (state.guard.isBound(user, author)) return "unsigned";
   if (state.guard.trustOf(user).keys.length === 0) return errors.guardUnbound.reply();
   return isSigned(state, author, command) ? "signed" : errors.guardSignature.reply();

@@ -52,7 +52,7 @@ export type CommandFlag =
   | "no-multi"
   /** Not allowed in scripts. */
   | "no-script"
-  /** Administrative: only in the category `admin`. */
+  /** Administrative: only in the category `admin`. Scripts can neither run it, nor store it in a timer or a vote. */
   | "admin"
   /** Reads or removes all keys at once. Users can be denied such commands. */
   | "dangerous"
@@ -263,8 +263,6 @@ export interface CommandContext {
   readonly commands: CommandTable;
   /** All categories that users can be allowed or denied. */
   readonly categories: ReadonlySet<string>;
-  /** Whether sessions can be bound to client keys. */
-  readonly bindsClients: boolean;
   /** For eviction: the reads of this commit; in a query, those that the replica has not reported. */
   readonly reads: ReadCounts;
   /** The running script may add data although the state is full. */

@@ -1,5 +1,5 @@
 // The options of USER.SET for keys and members, and the rules that keep a cluster guarded.
-import { OPERATORS_PANEL, PUBLIC_KEY_BYTES } from "@quorate/core";
+import { fromHex, isWeakKey, OPERATORS_PANEL, PUBLIC_KEY_BYTES } from "@quorate/core";
 import { mayChangeUsers } from "../access/permissions.ts";
 import type { ByteString } from "../bytes/byte-string.ts";
 import { readPanel } from "../polls/panels.ts";
@@ -9,13 +9,12 @@ import type { State } from "../state/state.ts";
 import type { StoredUser } from "../state/users.ts";
 import { type Authority, type CommandContext, type CommandDefinition, NO_KEYS } from "./command.ts";
 import { type DeclaredErrors, declareErrors } from "./command-error.ts";
-import { shown } from "./errors.ts";
+import { errors, shown } from "./errors.ts";
 import { presentObservers } from "./observers.ts";
 
 const WORDS = {
   guardNoUser:
     "NOPERM in a guarded cluster, this command needs a user; sign in, or pass a user that is bound to this member",
-  guardPart: "NOPERM only replicas write parts; send the large command as it is",
   guardSignature:
     "NOPERM the command has no valid signature of its user for this cluster; send it with a client that has the user's key",
   guardRepeated: "INDETERMINATE the signed command has run before, and its reply was too long to keep; read its result",
@@ -105,6 +104,7 @@ export const removeTrust = ({ guard }: State, user: ByteString): void => guard.s
 
 function withKey(keys: readonly ByteString[], key: ByteString): readonly ByteString[] {
   if (key.length !== 2 * PUBLIC_KEY_BYTES || !/^[0-9a-f]+$/.test(key)) throw guardErrors.userKey();
+  if (isWeakKey(fromHex(key))) throw errors.weakKey();
   if (keys.includes(key)) return keys;
   if (keys.length === KEYS_MAX) throw guardErrors.userTooManyKeys(KEYS_MAX);
   return [...keys, key];

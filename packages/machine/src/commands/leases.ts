@@ -42,7 +42,8 @@ export function tokenArgument(arg: ByteString): number {
 
 /** Grants the lease if it is free, or extends it if `owner` holds it. Returns the token or null. */
 function takeLease(context: CommandContext, { key, type, permits }: LeaseKey, owner: ByteString, ms: Millis): Reply {
-  const { state, start } = context;
+  const { config, state, start } = context;
+  if (owner.length > config.keyBytesMax) throw errors.leaseOwner(config.keyBytesMax);
   const lease = openLease(context, { key, type, permits });
   const held = lease.holders.find((holder) => holder.owner === owner);
   if (held !== undefined) {

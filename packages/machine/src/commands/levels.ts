@@ -83,7 +83,7 @@ function get({ state: { levels, members } }: CommandContext): Reply {
   };
 }
 
-const FLAGS = ["write", "admin", "no-script", "changes-no-keys"] as const;
+const FLAGS = ["write", "admin", "changes-no-keys"] as const;
 const CATEGORIES = ["admin", "member"];
 
 export const levelCommands: CommandFamily = {

@@ -438,7 +438,7 @@ function list({ state, time, aheadMs }: CommandContext): Reply {
 
 const KEY = "3b6a27bcceb6a42d62a3a8d02a6f0d73653215771de243a63ac048a18b59da29";
 const DIRECTORY = "9f86d081884c7d659a2feaa0c55ad015";
-const FLAGS = ["write", "admin", "no-script", "changes-no-keys"] as const;
+const FLAGS = ["write", "admin", "changes-no-keys"] as const;
 const CATEGORIES = ["admin", "member"];
 
 export const memberCommands: CommandFamily = {

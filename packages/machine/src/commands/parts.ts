@@ -15,14 +15,14 @@ const partNumber = (word: ByteString): number => (/^[0-9]{1,9}$/.test(word) ? Nu
 
 /** Stores a part. Returns the whole command after its last part. */
 function takePart(
-  { author, config, isAdministrator, state: { budget, guard, parts } }: CommandContext,
+  { author, config, state: { budget, guard, parts }, user }: CommandContext,
   args: Arguments,
 ): Reply | LoggedCommand {
   const [name = "", numberWord = "", countWord = "", bytes] = args;
   const [number, count] = [partNumber(numberWord), partNumber(countWord)];
   if (bytes === undefined || args.length > 4) return wrongArity(PART).declared;
-  // The whole command names its own user.
-  if (!isAdministrator) return errors.noPermission.reply(PART.toLowerCase());
+  // The whole command names its own user, so the sender could act as any other.
+  if (user !== "") return errors.partOfUser.reply();
   if (name.length > PART_ID_BYTES_MAX || !(number < count && count <= PARTS_MAX))
     return errors.invalidPart.reply(PART_ID_BYTES_MAX, PARTS_MAX);
   // Once the parts are taken, the author cannot submit only the last one again.
@@ -44,7 +44,6 @@ export const partCommands: CommandFamily = {
   name: "parts",
   title: "Large commands",
   commands: [
-    // Users that may run it may run everything, because the part contains the name of a user.
     {
       name: PART,
       arity: 5,

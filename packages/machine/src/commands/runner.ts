@@ -51,11 +51,8 @@ import { DeclaredError, OverBudget } from "./command-error.ts";
 import { errors, unknownCommand, wrongArity } from "./errors.ts";
 import { guardErrors, isVotedUserChange } from "./guard.ts";
 import { Random } from "./random.ts";
-import type { CommandTable, TableEntry } from "./table.ts";
+import { type CommandTable, commandsWithin, type TableEntry } from "./table.ts";
 import { runOrAbort } from "./transactions.ts";
-
-/** Whether the signature of a message is valid for a client's public key. */
-export type VerifyClient = (key: Uint8Array, message: Uint8Array, signature: Uint8Array) => boolean;
 
 /** Replies up to this size are returned even if the commit's limit for replies is reached. */
 const SHORT_REPLY_BYTES = 1024;
@@ -100,7 +97,6 @@ export class Runner implements CommandContext {
   readonly #used = new Map<string, TableEntry>();
   #chainDigest = "";
   #query = false;
-  readonly #verifyClient: VerifyClient | undefined;
   #authority = USER_AUTHORITY;
   /** The cause of the running work, if no block contains it. */
   #via: Via = "cluster";
@@ -117,11 +113,10 @@ export class Runner implements CommandContext {
   #random: Random | undefined;
   #categories: ReadonlySet<string> | undefined;
 
-  constructor(commands: CommandTable, state: State, verifyClient: VerifyClient | undefined) {
+  constructor(commands: CommandTable, state: State) {
     this.cluster = state.members.cluster.id;
     this.level = state.levels.sealed.level;
     this.commands = commands;
-    this.#verifyClient = verifyClient;
     this.state = state;
     this.keys = state.keys;
     this.config = state.config;
@@ -313,10 +308,6 @@ export class Runner implements CommandContext {
     }
   }
 
-  get bindsClients(): boolean {
-    return this.#verifyClient !== undefined;
-  }
-
   find(name: ByteString): TableEntry | undefined {
     let command = this.#used.get(name);
     if (command !== undefined) return command;
@@ -485,6 +476,16 @@ export class Runner implements CommandContext {
   check(words: readonly ByteString[], authority?: Authority): void {
     const command = this.#checked(words, undefined, authority);
     if (!this.#isNestable(command, authority ?? this.authority)) throw errors.notNestable(command.name.toLowerCase());
+    if (this.#isInScript) this.#checkNoAdministration(command, words);
+  }
+
+  /** A timer or a vote would run the command later, outside of the script. */
+  #checkNoAdministration(outermost: TableEntry, words: readonly ByteString[]): void {
+    const inner = commandsWithin(this.commands, outermost, words.slice(1));
+    for (const { command, words: own } of [{ command: outermost, words }, ...inner]) {
+      this.state.budget.unpack(own.length);
+      if (command?.flags.includes("admin")) throw errors.administrationInScript(command.name.toLowerCase());
+    }
   }
 
   #isNestable({ flags, name }: TableEntry, authority: Authority): boolean {
@@ -504,8 +505,9 @@ export class Runner implements CommandContext {
     const { clientSignature, words } = command;
     const unsigned = { ...command, words: words.map(bytesOf), clientSignature: undefined };
     const signed =
-      clientSignature !== undefined && this.#verifyClient?.(bytesOf(key), encodeCommand(unsigned), clientSignature);
-    return signed === true ? undefined : errors.clientSignature.reply();
+      clientSignature !== undefined &&
+      this.state.members.cluster.verify(bytesOf(key), encodeCommand(unsigned), clientSignature);
+    return signed ? undefined : errors.clientSignature.reply();
   }
 
   #attempt(located: readonly ByteString[], found?: TableEntry): Reply {

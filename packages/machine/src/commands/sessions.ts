@@ -1,5 +1,6 @@
 // Session commands. Numbered commands of a session are applied at most once.
-import { type ByteString, utf8 } from "../bytes/byte-string.ts";
+import { isWeakKey, PUBLIC_KEY_BYTES } from "@quorate/core";
+import { type ByteString, bytesOf, utf8 } from "../bytes/byte-string.ts";
 import { array, bulk, integer, NULL, OK, type Reply } from "../reply/reply.ts";
 import { isForeign, type Outcome, type Session } from "../state/sessions.ts";
 import { afterArgument, LISTED_MAX, rangedInteger, word } from "./arguments.ts";
@@ -147,7 +148,7 @@ export const sessionCommands: CommandFamily = {
       summary: "Opens a session and returns its name. Each numbered command of a session is applied at most once.",
       syntax: "SESSION.OPEN [TIMEOUT milliseconds] [KEY public-key]",
       examples: [{ run: "SESSION.OPEN TIMEOUT 60000", reply: '"1.1.lb4raig19"' }],
-      run({ state, index, start, config, user, random, bindsClients }, args) {
+      run({ state, index, start, config, user, random }, args) {
         let timeoutMs = config.sessionTimeoutMs;
         let key = "";
         for (let at = 0; at < args.length; at += 2) {
@@ -158,8 +159,6 @@ export const sessionCommands: CommandFamily = {
           else if (word(args[at]) === "key") key = keyArgument(value);
           else throw syntaxError();
         }
-        if (key !== "" && !bindsClients) throw errors.clientKeysUnsupported();
-        if (key.length > config.keyBytesMax) throw errors.keyTooLong(config.keyBytesMax);
         if (state.meta.sessionCount >= config.sessionsMax) throw errors.tooManySessions(config.sessionsMax);
         if (user !== "" && state.quotas.count("session", user) >= config.sessionsPerUserMax)
           throw errors.tooManyUserSessions(config.sessionsPerUserMax);
@@ -225,6 +224,7 @@ const TIMEOUT_MS_MAX = 30 * 24 * 3_600_000;
 
 /** An empty key would disable the signature check. */
 function keyArgument(arg: ByteString): ByteString {
-  if (arg === "") throw errors.emptyClientKey();
+  if (arg.length !== PUBLIC_KEY_BYTES) throw errors.clientKey();
+  if (isWeakKey(bytesOf(arg))) throw errors.weakKey();
   return arg;
 }

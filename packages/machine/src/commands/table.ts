@@ -36,7 +36,9 @@ export function commandTable(modules: readonly Module[], level: Level = LEVEL_MA
         const run = auditedRun(command, family.name, module === kernelModule);
         const isForTenants = family.isForTenants === true && !command.flags.includes("admin");
         const categories = deriveCategories(command, family);
-        table.set(name, { ...command, run, family: family.name, categories, isForTenants });
+        // Another user may have replaced the function that an administrator calls.
+        const flags = command.flags.includes("admin") ? [...command.flags, "no-script" as const] : command.flags;
+        table.set(name, { ...command, flags, run, family: family.name, categories, isForTenants });
       }
     }
   }

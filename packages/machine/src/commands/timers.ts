@@ -42,7 +42,8 @@ export const timerCommands: CommandFamily = {
       arity: -4,
       flags: ["write", "grows"],
       keys: NO_KEYS,
-      summary: "Runs a command once, at a Unix time. Replaces a timer with the same name.",
+      summary:
+        "Runs a command once, at a Unix time. A past time counts as the present. Replaces a timer with the same name.",
       syntax: "TIMER.AT name unix-time-milliseconds command [argument ...]",
       examples: [
         { run: "TIMER.AT party 4102444800000 SET year 2100", reply: "OK" },
@@ -51,7 +52,8 @@ export const timerCommands: CommandFamily = {
       within: ([, , ...words]) => [words],
       run(context, [name, time, ...words]) {
         const at = rangedInteger(time!, 0, TIME_MAX, errors.timerTime);
-        return startTimer(context, name!, Math.min(at + context.aheadMs, TIME_MAX), words);
+        // Timers that set themselves again for a past time would stay ahead of all other deadlines.
+        return startTimer(context, name!, Math.max(context.time, Math.min(at + context.aheadMs, TIME_MAX)), words);
       },
     },
     {

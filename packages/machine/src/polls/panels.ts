@@ -2,10 +2,10 @@
 //
 // The voters are a roster that never changes. Other voters make a new roster, and each vote keeps the roster with which it started.
 // Every change gives the panel a revision that no panel has had before.
-import { invariant } from "@quorate/core";
+import { fromHex, invariant, isWeakKey } from "@quorate/core";
 import { type ByteString, textOf, utf8 } from "../bytes/byte-string.ts";
 import { packList, sized, Unpacker, varint } from "../bytes/packing.ts";
-import { shown } from "../commands/errors.ts";
+import { errors, shown } from "../commands/errors.ts";
 import { endOf } from "../state/layout.ts";
 import type { State } from "../state/state.ts";
 import { USER_NAME } from "../state/users.ts";
@@ -122,6 +122,7 @@ export function createRoster(state: State, voters: readonly Voter[]): Roster {
   let total = 0;
   for (const { name, weight } of voters) {
     if (!USER_NAME.test(name) && !/^key:[0-9a-f]{64}$/.test(name)) throw pollErrors.voterName(shown(name));
+    if (!USER_NAME.test(name) && isWeakKey(fromHex(name.slice("key:".length)))) throw errors.weakKey();
     if (!Number.isInteger(weight) || weight < 1 || weight > WEIGHT_MAX) throw pollErrors.voterWeight(WEIGHT_MAX);
     if (weightIn(state, roster, name) > 0) throw pollErrors.voterTwice(name);
     state.scoped.put(votersPrefix(roster) + name, varint(weight));

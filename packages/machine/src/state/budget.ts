@@ -96,6 +96,8 @@ export class Budget {
   /** The same for the bytes by which records have grown, also if that was undone. Only complete while `countsGrowth`. */
   grownBytes = 0;
   countsGrowth = false;
+  /** As `stepsUsed`, for the bytes of written records and of large records that were read. It includes work outside of commands. */
+  recordBytes = 0;
   readonly #config: MachineConfig;
   /** Of the current commit or query. */
   #shared: Allowance;
@@ -384,6 +386,7 @@ export class Budget {
 
   /** Counts a large record as if it came from the disk. */
   read(key: ByteString, bytes: number): void {
+    this.recordBytes += bytes;
     this.#readBytes -= bytes;
     const max = this.#config.readBytesPerCommit;
     if (this.#readBytes < 0)
@@ -428,6 +431,7 @@ export class Budget {
 
   /** `isRewrite`: the command has written the record before. Only its last value is hashed and stored. */
   write(bytes: number, isRewrite = false): void {
+    this.recordBytes += bytes;
     this.#hold(bytes + RECORD_BYTES);
     if (isRewrite) this.step(REWRITE_STEPS + Math.floor(bytes / REWRITTEN_BYTES_PER_STEP));
     else this.step(WRITE_STEPS + Math.ceil(bytes / BYTES_PER_STEP));

@@ -97,6 +97,20 @@ export interface NodeStore {
   isLimited(): boolean;
 }
 
+/** Copies the nodes that the root reaches. The prefix `from` may also have removed nodes that wait in the garbage list. */
+export function copyNodes(nodes: NodeStore, tree: TreeState, from: ByteString, to: ByteString): void {
+  const copyRecord = (id: number): ByteString => {
+    const record = nodes.get(nodeKey(from, id));
+    invariant(record !== undefined, "a tree names a node that is not there");
+    nodes.put(nodeKey(to, id), record);
+    return record;
+  };
+  const copyChildren = (record: ByteString, height: number): void => {
+    if (height > 0) for (const id of unpackInner(record).ids) copyChildren(copyRecord(id), height - 1);
+  };
+  if (hasRecords(tree)) copyChildren(tree.record || copyRecord(tree.root), tree.height);
+}
+
 export type TreeEntry = readonly [key: ByteString, value: ByteString];
 
 /** A change of a tree. `size` is that before the change. */

@@ -15,10 +15,18 @@ import { readU48, U48_MAX, u48 } from "../bytes/packing.ts";
 import { wrongType } from "../commands/errors.ts";
 import { runSteps } from "../steps.ts";
 import type { Batch } from "../store/batch.ts";
-import { pagesOf, SMALL_RECORD_BYTES } from "../store/store.ts";
+import { SMALL_RECORD_BYTES } from "../store/store.ts";
 import type { Budget } from "./budget.ts";
 import type { ChangeLog } from "./change-log.ts";
-import { CountedIndex, hasRecords, type NodeStore, nodeKey, type TreeState } from "./counted-index.ts";
+import {
+  CountedIndex,
+  copyNodes,
+  EMPTY_TREE,
+  hasRecords,
+  type NodeStore,
+  nodeKey,
+  type TreeState,
+} from "./counted-index.ts";
 import { databasePrefix, isReserved, isTenant } from "./databases.ts";
 import type { Deadlines } from "./deadlines.ts";
 import { FieldExpiries } from "./field-expiries.ts";
@@ -34,7 +42,7 @@ import {
   unpackHeader,
 } from "./headers.ts";
 import { afterUses, useOrder } from "./key-uses.ts";
-import { endOf, generationPrefix, HEADER_KEY_PREFIX_BYTES, headerKey, keyspacePrefix, tombstoneKey } from "./layout.ts";
+import { generationPrefix, HEADER_KEY_PREFIX_BYTES, headerKey, keyspacePrefix, tombstoneKey } from "./layout.ts";
 import type { Meta } from "./meta.ts";
 import { isJournal, type Projections } from "./projections.ts";
 
@@ -321,11 +329,10 @@ export class Keyspace {
   duplicate(entry: KeyEntry): KeyEntry {
     const { trees } = entry;
     if (trees === undefined) return { ...entry, body: this.bodyOf(entry) };
-    const from = generationPrefix(trees.generation);
     const generation = ++this.#meta.generation;
-    const prefix = generationPrefix(generation);
-    for (const page of pagesOf(this.#batch, from, endOf(from)))
-      for (const [key, record] of page) this.#batch.put(prefix + key.slice(from.length), record);
+    const [from, to] = [generationPrefix(trees.generation), generationPrefix(generation)];
+    copyNodes(this.#nodes, trees.index, `${from}a`, `${to}a`);
+    copyNodes(this.#nodes, secondTree(trees) ?? EMPTY_TREE, `${from}b`, `${to}b`);
     return { ...entry, trees: { ...trees, generation } };
   }
 

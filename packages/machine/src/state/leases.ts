@@ -72,9 +72,13 @@ export function isLease({ type }: KeyEntry): boolean {
   return LEASES.has(type);
 }
 
+function newHolder({ meta }: State, owner: ByteString, endsAt: Millis): Holder {
+  return { owner, token: ++meta.fence, endsAt };
+}
+
 /** Adds a holder with a new fencing token. */
 export function grant(state: State, lease: Lease, owner: ByteString, endsAt: Millis): { lease: Lease; holder: Holder } {
-  const holder = { owner, token: ++state.meta.fence, endsAt };
+  const holder = newHolder(state, owner, endsAt);
   return { lease: { ...lease, holders: [...lease.holders, holder] }, holder };
 }
 
@@ -93,12 +97,10 @@ export function newLease(permits: number): Lease {
 export function expireAndGrant(state: State, lease: Lease, start: Millis): Lease {
   const { time } = state.meta;
   const waiters = lease.waiters.filter(({ until }) => until === 0 || until > time);
-  let next: Lease = { ...lease, holders: lease.holders.filter(({ endsAt }) => endsAt > time), waiters };
-  while (next.holders.length < next.permits && next.waiters.length > 0) {
-    const [{ owner, leaseMs }, ...rest] = next.waiters as [Waiter, ...Waiter[]];
-    next = grant(state, { ...next, waiters: rest }, owner, start + leaseMs).lease;
-  }
-  return next;
+  const holders = lease.holders.filter(({ endsAt }) => endsAt > time);
+  for (const { owner, leaseMs } of waiters.splice(0, lease.permits - holders.length))
+    holders.push(newHolder(state, owner, start + leaseMs));
+  return { ...lease, holders, waiters };
 }
 
 /** Writes a lease. Removes the key if it has no holders and no waiters. */

@@ -103,9 +103,6 @@ describe("the rules for unusual points", () => {
     ["refuse a nonce that is not canonical", KEY.toHex(), SECRET, hex(PRIME + 1n), 0n, 0n, false],
     ["refuse a nonce with a negative zero", KEY.toHex(), SECRET, hex(1n + 2n ** 255n), 0n, 0n, false],
     ["refuse a scalar that is not reduced", KEY.toHex(), SECRET, NONCE.toHex(), 777n, ORDER, false],
-    ["refuse the neutral point as key", hex(1n), 0n, NONCE.toHex(), 777n, 0n, false],
-    ["refuse a key of small order", ORDER_TWO.toHex(), 0n, NONCE.toHex(), 777n, 0n, false],
-    ["refuse a key that is not canonical", hex(PRIME + 1n), 0n, NONCE.toHex(), 777n, 0n, false],
     ["refuse a key that is no point", hex(2n), 0n, NONCE.toHex(), 777n, 0n, false],
   ])("%s", (_, key, secret, nonce, nonceSecret, excess, isAccepted) => {
     const driver = after([`PANEL.SET p VOTERS key:${key}`, "VOTE.OPEN p s 1000"]);

@@ -11,6 +11,7 @@ import {
   firstEpoch,
   fromHex,
   type Genesis,
+  isWeakKey,
   LEVEL_MAX,
   type Level,
   type Limits,
@@ -69,7 +70,7 @@ function checkOperators({ fault, operators }: Pick<Genesis, "fault" | "operators
   if (
     keys.length > OPERATORS_MAX ||
     new Set(keys).size < keys.length ||
-    !keys.every((key) => /^[0-9a-f]{64}$/.test(key))
+    !keys.every((key) => /^[0-9a-f]{64}$/.test(key) && !isWeakKey(fromHex(key)))
   )
     throw new ConfigurationError("the keys of the operators are invalid", [
       `name up to ${OPERATORS_MAX} different keys, as quorate vote key prints them`,

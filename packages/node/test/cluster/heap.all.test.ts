@@ -62,3 +62,30 @@ it(
   },
   TEST_MS,
 );
+
+it(
+  "2,000 locks whose waiters have the longest names end in the same millisecond",
+  async () => {
+    const client = await connect();
+    const [locks, waiters, locksPerScript] = [2000, 4, 100];
+    const wait = (bytes: number): string => `redis.call('LOCK.WAIT', key, string.rep(at, ${bytes}), 600000, 600000)`;
+    const tooLong = await client.run("EVAL", `local key, at = 'lock', 1 ${wait(8_000_000)}`, "0");
+    expect(tooLong).toContain("the name of an owner has at most 1024 bytes");
+    const script = `local time = redis.call('TIME')
+      local left = math.max(1, ARGV[2] - time[1] * 1000 - math.floor(time[2] / 1000))
+      for lock = ARGV[1], ARGV[1] + ${locksPerScript - 1} do
+        local key = 'lock:' .. lock
+        redis.call('LOCK.TRY', key, string.rep('0', 1024), left)
+        for at = 1, ${waiters} do ${wait(1024)} end
+      end`;
+    // On a slow machine, the last locks end a little later than the others.
+    const end = String(Date.now() + 15_000);
+    for (let first = 0; first < locks; first += locksPerScript)
+      expect(await client.run("EVAL", script, "0", String(first), end)).toBe("nil");
+    const hasPassed = async (lock: number): Promise<boolean> =>
+      (await client.run("LOCK.HOLDER", `lock:${lock}`)).includes("1".repeat(20));
+    for (const lock of [0, 999, locks - 1]) await waitUntil(() => hasPassed(lock), `the end of lock ${lock}`, TEST_MS);
+    await expectAllToSurvive();
+  },
+  TEST_MS,
+);

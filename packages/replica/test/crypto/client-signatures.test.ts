@@ -4,8 +4,9 @@ import { generateKeyPairSync, type KeyObject, sign } from "node:crypto";
 import { type Command, type CommandGroup, encodeCommand } from "@quorate/core";
 import { createMachine, type Machine, MemoryStore, type Reply } from "@quorate/machine";
 import { redisModule } from "@quorate/redis/module";
+import { clusterOf } from "@quorate/test-kit/driver";
 import { beforeEach, describe, expect, it } from "vitest";
-import { verifyClient } from "../../src/crypto/verify-client.ts";
+import { verifySignature } from "../../src/crypto/node-crypto.ts";
 
 interface ClientKey {
   readonly privateKey: KeyObject;
@@ -33,7 +34,11 @@ describe("a session bound to an Ed25519 key", () => {
   let session: string;
 
   beforeEach(() => {
-    machine = createMachine({ modules: [redisModule], store: new MemoryStore(), verifyClient });
+    machine = createMachine({
+      modules: [redisModule],
+      store: new MemoryStore(),
+      cluster: { ...clusterOf(1), verify: verifySignature },
+    });
     session = open(alice);
   });
 
@@ -113,11 +118,14 @@ describe("a session bound to an Ed25519 key", () => {
     expect(count()).toEqual({ kind: "null" });
   });
 
-  it("refuses every command if its key is invalid", () => {
-    for (const publicKey of [new Uint8Array(31), new Uint8Array(33), new Uint8Array(32), Buffer.from("not a key")]) {
-      const id = open({ ...mallory, publicKey });
-      for (const key of [alice, mallory]) expect(apply(signed(numbered(1, id), key))).toEqual([refused]);
-    }
-    expect(() => open({ ...mallory, publicKey: new Uint8Array() })).toThrow(/ERR /);
+  it("cannot be opened with a key of another size, or of small order", () => {
+    for (const size of [0, 31, 33])
+      expect(() => open({ ...mallory, publicKey: new Uint8Array(size) })).toThrow(/32 bytes/);
+    expect(() => open({ ...mallory, publicKey: new Uint8Array(32) })).toThrow(/small order/);
+  });
+
+  it("refuses every command if its key is no point of the curve", () => {
+    const id = open({ ...mallory, publicKey: new Uint8Array(32).with(0, 2) });
+    for (const key of [alice, mallory]) expect(apply(signed(numbered(1, id), key))).toEqual([refused]);
   });
 });

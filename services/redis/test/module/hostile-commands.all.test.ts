@@ -4,7 +4,7 @@ import { type CommandDefinition, commandTable, DEFAULT_CONFIG, type Reply } from
 import { META_KEY, unpackMeta } from "@quorate/machine/internals";
 import { redisModule } from "@quorate/redis/module";
 import { SEED, scaled } from "@quorate/test-kit";
-import { Driver, FEW_STEPS } from "@quorate/test-kit/driver";
+import { clusterOf, Driver, FEW_STEPS } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 import { Chance } from "./compare/chance.ts";
 import { examplesOf, HostileCommands, longWords, optionsOf, TELLING_WORDS } from "./hostile-commands.ts";
@@ -118,7 +118,7 @@ describe("random hostile commands, users, sessions, timestamps and parts", () =>
     const commits = 200;
     for (let seed = SEED; seed < SEED + scaled({ small: 10, all: 10, long: 5000 }); seed++) {
       const chance = new Chance(seed);
-      const driver = new Driver({ verifyClient: () => chance.once(2) });
+      const driver = new Driver({ cluster: { ...clusterOf(1), verify: () => chance.once(2) } });
       const hostile = new HostileCommands(chance, COMMANDS);
       for (let commit = 0; commit < commits; commit++) {
         const series = hostile.series();

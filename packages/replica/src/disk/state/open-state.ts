@@ -19,7 +19,6 @@ import {
 } from "@quorate/machine";
 import { backupPieces, checkBackup } from "../../backup/backup-file.ts";
 import { createNodeCrypto, keyStream, verifySignature } from "../../crypto/node-crypto.ts";
-import { verifyClient } from "../../crypto/verify-client.ts";
 import type { InstanceOptions } from "../../instance-options.ts";
 import type { DataDirectory } from "../log/data-directory.ts";
 import { StorageError } from "../log/storage-error.ts";
@@ -73,7 +72,7 @@ export async function openState(
       await fillState(store, digesters.digester, options);
     const cacheBytes = Math.min(CACHE_BYTES_MAX, getHeapStatistics().heap_size_limit * CACHE_SHARE);
     const machine = openMachine(
-      { store, config: configOf(genesis.limits), cluster, ...digesters, modules, verifyClient, cacheBytes },
+      { store, config: configOf(genesis.limits), cluster, ...digesters, modules, cacheBytes },
       data.statePath,
     );
     const isRebooted = data.start.kind === "restart" && !data.start.isSameBoot;

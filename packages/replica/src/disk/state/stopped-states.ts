@@ -3,7 +3,6 @@
 import { rm } from "node:fs/promises";
 import { type CommitIndex, type Genesis, LevelError } from "@quorate/core";
 import { configOf, createMachine, type Machine, type Module, type Store } from "@quorate/machine";
-import { verifyClient } from "../../crypto/verify-client.ts";
 import type { Cipher } from "../../encryption/cipher.ts";
 import { StorageError } from "../log/storage-error.ts";
 import { LmdbStore } from "./lmdb-store.ts";
@@ -73,7 +72,7 @@ export async function openStopped(path: string, cluster: Cluster): Promise<Opene
 export function machineOf(store: Store, cluster: Cluster): Machine {
   const { genesis, modules = [] } = cluster;
   const config = configOf(genesis.limits);
-  return createMachine({ store, config, cluster: clusterOf(cluster), ...digestersOf(genesis), modules, verifyClient });
+  return createMachine({ store, config, cluster: clusterOf(cluster), ...digestersOf(genesis), modules });
 }
 
 /** Frees the disk after repeated recoveries. Keeps the best state, and each unusable one: it may hold newer data. */
