@@ -12,7 +12,9 @@ describe("ACL", () => {
     expect(await open.run("ACL", "SETUSER", "root", "on", ">r00t-secret", "allkeys", "+@all", "+@admin")).toBe("OK");
     const root = await connect();
     await root.run("AUTH", "root", "r00t-secret");
-    expect(await root.run("ACL", "SETUSER", "ann", "on", ">ann-secret", "~*", "+@read", "-@dangerous", "+acl|whoami")).toBe("OK");
+    expect(
+      await root.run("ACL", "SETUSER", "ann", "on", ">ann-secret", "~*", "+@read", "-@dangerous", "+acl|whoami"),
+    ).toBe("OK");
     const ann = await connect();
     ann.send(["AUTH", "ann", "ann-secret"], ["GET", "a"], ["SET", "a", "1"], ["ACL", "USERS"], ["ACL", "WHOAMI"]);
     const [signedIn, got, set, users, name] = await ann.replies(5);
