@@ -77,7 +77,6 @@ describe("the audit log", () => {
       "- client 0 USER.SET root HASH (hidden) ALLOW all ok",
       "- client 0 USER.SET ann TOKENHASH (hidden) ALLOW all DENY admin ok",
       "root client 0 STEPS.SET 0 ok",
-      "root script 0 EVICTION.SET 0 allkeys-lru ok",
       "root client 0 PANEL.GRANT ops 1 THRESHOLD ALL OPENER ann ALLOW admin ok",
       "root client 0 MEMBER.SET r3 STAKE 2 FORCE ok",
       `- cluster 0 MEMBERS - member r3 stake 1 key ${key} + member r3 stake 2 key ${key} ok`,
@@ -85,6 +84,7 @@ describe("the audit log", () => {
       "ann vote 0 AUDIT.RULE ADD é* ok",
       "ann vote 0 PANEL.SET ops VOTERS ann bob ok",
     ]);
+    expect(summaries(driver, "refused")).toContainEqual(expect.stringMatching(/^root script 0 EVICTION.SET 0 ERR/));
     const entries = entriesOf(driver, "admin");
     expect(entries[2]).toMatchObject({ trail: "admin", number: 3, member: "r2", time: 1_000_000, commit: 3 });
     expect(entries.at(-1)).toMatchObject({ panel: "ops", member: "", time: 1_000_010 });

@@ -51,8 +51,11 @@ const LOG_LEVELS = { LOG_DEBUG: 0, LOG_VERBOSE: 1, LOG_NOTICE: 2, LOG_WARNING: 3
 const REPLICATION = { REPL_NONE: 0, REPL_AOF: 1, REPL_SLAVE: 2, REPL_REPLICA: 2, REPL_ALL: 3 };
 const VERSION = { REDIS_VERSION, REDIS_VERSION_NUM };
 
-const isForbidden = (flag: CommandFlag): boolean =>
-  flag === "connection" || flag === "no-multi" || flag === "no-script";
+/** Without administrative commands: the machine refuses those, so that the audit log records the attempt. */
+const isForbidden = (flags: readonly CommandFlag[]): boolean =>
+  flags.some(
+    (flag) => flag === "connection" || flag === "no-multi" || (flag === "no-script" && !flags.includes("admin")),
+  );
 
 /** Redis has commands that scripts cannot call, and that are not commands of the state. */
 const OF_SERVER: ReadonlySet<string> = new Set(
@@ -160,7 +163,7 @@ function run({ context, isReadonly }: RunningScript, words: readonly ByteString[
     return (OF_SERVER.has(name) ? kernelErrors.notFromScript : errors.unknownCommandInScript).reply();
   }
   if (!arityFits(command, words.length)) return errors.arityInScript.reply();
-  if (command.flags.some(isForbidden)) return kernelErrors.notFromScript.reply();
+  if (isForbidden(command.flags)) return kernelErrors.notFromScript.reply();
   if (isReadonly && !command.flags.includes("readonly")) return errors.writeInReadonlyScript.reply();
   context.reportScriptCall(words);
   return context.call(words, command);
