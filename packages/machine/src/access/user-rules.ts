@@ -4,7 +4,7 @@ import type { Arguments } from "../commands/command.ts";
 import { errors, shown } from "../commands/errors.ts";
 import type { CommandTable } from "../commands/table.ts";
 import { accessErrors } from "./errors.ts";
-import { NO_RULES, NOTHING, rulesOf, type Selector, withRule } from "./rules.ts";
+import { NO_RULES, NOTHING, type Selector, withRule } from "./rules.ts";
 import { isPasswordHash, type User } from "./user.ts";
 
 const RULES_MAX = 512;
@@ -124,7 +124,3 @@ function selectorIn(rule: ByteString, table: CommandTable): Selector {
     NOTHING,
   );
 }
-
-/** Whether the user has other permissions than those of ALLOW and DENY. */
-export const hasRules = ({ selectors }: Pick<User, "selectors">): boolean =>
-  selectors.length > 1 || rulesOf(selectors[0]!).join(" ") !== rulesOf(NO_RULES).join(" ");
