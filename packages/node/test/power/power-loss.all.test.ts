@@ -1,6 +1,6 @@
 // All replicas lose power at once under load, repeatedly. Afterwards every acknowledged write is there, no refused write is,
 // and commands of a session were applied once. The same checks must fail with disks that confirm syncs and do not sync.
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdtemp, readdir, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { nodeFiles } from "@quorate/replica";
@@ -51,7 +51,11 @@ describe("a disk that confirms syncs that it did not do", () => {
     expect(replyValue(await read(cluster.replica(0), "GET promised"))).toBe(null);
   });
 
-  it("makes one member recover from the others, and loses no write", async () => {
+  // A founder syncs its first record before it serves. Only a log without that record looks lost at the start.
+  it.each([
+    { log: "only its first record", isEmptied: false },
+    { log: "no record", isEmptied: true },
+  ])("loses no write if the log of one member keeps $log", async ({ isEmptied }) => {
     const disk = volatileFiles(nodeFiles);
     const { cluster, load } = await loaded({ files: disk });
     disk.ignoreSyncs = true;
@@ -61,8 +65,10 @@ describe("a disk that confirms syncs that it did not do", () => {
     disk.losePower(() => 0, cluster.directoryOf(1));
     await cluster.kill(1);
     disk.ignoreSyncs = false;
+    const log = join(cluster.directoryOf(1), "log-1");
+    if (isEmptied) for (const name of await readdir(log)) await rm(join(log, name));
     const back = await cluster.start(1);
-    expect(back.status()).toMatchObject({ mode: "recovering", replica: { incarnation: 2 } });
+    if (isEmptied) expect(back.status()).toMatchObject({ mode: "recovering", replica: { incarnation: 2 } });
     await load.end();
     await cluster.ready();
     expect(await load.check([0, 1, 2])).toEqual([]);
