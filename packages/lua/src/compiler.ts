@@ -3,7 +3,8 @@
 // The source text is hostile. The output consists of fixed templates, numbers, and string literals escaped by
 // JSON.stringify. Names of the source never appear in it: locals become L1, L2, and so on; globals are keys of a table.
 import { Lexer } from "./lexer.ts";
-import type { Site } from "./runtime.ts";
+import { power } from "./library/math.ts";
+import { OPERATIONS, type Site } from "./runtime.ts";
 import { slotOfText } from "./slots.ts";
 import {
   BRACE_BYTES,
@@ -33,7 +34,14 @@ interface Expression {
   /** JavaScript condition that is equal to the expression's truth, if it is simpler. */
   readonly test?: string;
   /** The expression as error messages name it: `local 'x'`. */
-  readonly name?: string;
+  readonly name?: string | undefined;
+  /**
+   * Lua 5.1 finds that name by a walk through its bytecode, which takes every conditional jump. This is the truth that the
+   * walk gives the expression. It decides whether `a and b` and `a or b` have the name of `b`.
+   */
+  readonly assumed?: boolean | undefined;
+  /** The value, if Lua 5.1 computes it at compile time. */
+  readonly number?: number | undefined;
   /** What an assignment to the expression needs. */
   readonly target?: Target;
   readonly isCall?: boolean;
@@ -497,9 +505,12 @@ class Compiler {
     this.#lexer.next();
     const operand = this.#expression(UNARY_PRIORITY);
     const depth = operand.depth + 1;
-    if (text === "not") return { code: `!(${test(operand)})`, kind: "boolean", depth };
-    const site = this.#site(line, operand.name);
-    return { code: `${text === "-" ? "neg" : "len"}(${single(operand)},${site})`, kind: "value", depth };
+    if (text === "not") {
+      const assumed = operand.assumed === undefined ? undefined : !operand.assumed;
+      return { code: `!(${test(operand)})`, kind: "boolean", depth, assumed };
+    }
+    const code = `${text === "-" ? "neg" : "len"}(${single(operand)},${this.#site(line, operand.name)})`;
+    return { code, kind: "value", depth, ...(text === "-" && folded("-", 0, operand.number)) };
   }
 
   #binary(operator: string, left: Expression, right: Expression, line: number): Expression {
@@ -512,6 +523,7 @@ class Compiler {
           kind: "value",
           depth,
           test: `(${test(left)}&&${test(right)})`,
+          ...walked(left, right, true),
         };
       case "or":
         return {
@@ -519,6 +531,7 @@ class Compiler {
           kind: "value",
           depth,
           test: `(${test(left)}||${test(right)})`,
+          ...walked(left, right, false),
         };
       case "==":
         return { code: `eq(${a},${b})`, kind: "boolean", depth };
@@ -533,7 +546,8 @@ class Compiler {
       default: {
         const name =
           left.name === undefined && right.name === undefined ? undefined : `${left.name ?? ""}\n${right.name ?? ""}`;
-        return { code: `${HELPERS[operator]}(${a},${b},${this.#site(line, name)})`, kind: "value", depth };
+        const code = `${HELPERS[operator]}(${a},${b},${this.#site(line, name)})`;
+        return { code, kind: "value", depth, ...folded(operator, left.number, right.number) };
       }
     }
   }
@@ -542,11 +556,12 @@ class Compiler {
     const { kind, line, number, text } = this.#lexer;
     if (kind === "number" || kind === "string") {
       this.#lexer.next();
-      return { code: kind === "number" ? String(number) : this.#text(text), kind: "value", depth: 0 };
+      const literal = kind === "number" ? { code: String(number), number } : { code: this.#text(text) };
+      return { ...literal, kind: "value", depth: 0, assumed: true };
     }
-    if (this.#accept("nil")) return { code: "undefined", kind: "value", depth: 0 };
-    if (this.#accept("true")) return { code: "true", kind: "boolean", depth: 0 };
-    if (this.#accept("false")) return { code: "false", kind: "boolean", depth: 0 };
+    if (this.#accept("nil")) return { code: "undefined", kind: "value", depth: 0, assumed: false };
+    if (this.#accept("true")) return { code: "true", kind: "boolean", depth: 0, assumed: true };
+    if (this.#accept("false")) return { code: "false", kind: "boolean", depth: 0, assumed: false };
     if (this.#is("{")) return this.#table();
     if (this.#accept("function")) return { code: this.#functionBody(false, line), kind: "value", depth: 0 };
     if (!this.#is("...")) return this.#suffixed();
@@ -570,6 +585,9 @@ class Compiler {
         code: `(${single(inner)})`,
         kind: inner.kind === "boolean" ? "boolean" : "value",
         depth: inner.depth,
+        name: inner.name,
+        assumed: inner.assumed,
+        number: inner.number,
       };
     } else if (this.#lexer.kind === "name") expression = this.#variable(this.#name(), line);
     else throw this.#lexer.error("unexpected symbol");
@@ -738,4 +756,17 @@ function assignmentTo(target: Target, value: string): string {
 
 function depthOf(expressions: readonly Expression[]): number {
   return expressions.reduce((depth, expression) => Math.max(depth, expression.depth), 0) + 1;
+}
+
+/** `and` continues with its right operand if the left one is true, `or` if it is false. */
+function walked(left: Expression, right: Expression, continuesIf: boolean): Partial<Expression> {
+  if (left.assumed !== continuesIf) return { assumed: !continuesIf };
+  return { name: right.name, assumed: right.assumed, number: right.number };
+}
+
+/** Arithmetic on two constants is a constant, unless it divides by zero or gives NaN. */
+function folded(operator: string, a: number | undefined, b: number | undefined): Partial<Expression> {
+  if (a === undefined || b === undefined || operator === "..") return {};
+  const number = (OPERATIONS[`__${HELPERS[operator]}`] ?? power)(a, b);
+  return Number.isNaN(number) || (operator === "/" && b === 0) ? {} : { assumed: true, number };
 }

@@ -57,7 +57,7 @@ export const SERIES_STEPS = 8;
 
 type Arithmetic = (left: number, right: number) => number;
 
-const OPERATIONS: Readonly<Record<string, Arithmetic>> = {
+export const OPERATIONS: Readonly<Record<string, Arithmetic>> = {
   __add: (a, b) => a + b,
   __sub: (a, b) => a - b,
   __mul: (a, b) => a * b,

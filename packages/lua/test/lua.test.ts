@@ -31,6 +31,20 @@ describe("Lua", () => {
     expect(outcome(source)).toBe(result);
   });
 
+  it.each([
+    ["(t.k)", "field 'k' (a string value)"],
+    ["(1 and s)", "local 's' (a string value)"],
+    ["(not -1 or t.k)", "field 'k' (a string value)"],
+    ["(2^2%3 and t.k)", "field 'k' (a string value)"],
+    ["((s or t) and t.k)", "field 'k' (a string value)"],
+    ["(s and t.k)", "a string value"],
+    ["(1/0 and t.k)", "a string value"],
+    ["(t.k or s)", "a string value"],
+  ])("names the operand %s in an error as Lua 5.1 does", (operand, name) => {
+    const message = outcome(`local s,t='text',{k='v'} return ${operand}+1`);
+    expect(message.split("attempt to perform arithmetic on ")[1]).toBe(name);
+  });
+
   const hasLua = spawnSync("lua5.1", ["-v"]).status === 0;
   it.runIf(atScale("all") && hasLua)("computes the same as lua5.1 for random expressions", () => {
     const atom = fc.constantFrom(
@@ -60,7 +74,7 @@ describe("Lua", () => {
       ),
     }));
     const directory = temporaryDirectory("lua");
-    const expressions = fc.sample(expression, { numRuns: 2000, seed: 7 });
+    const expressions = fc.sample(expression, { numRuns: scaled({ small: 2000, all: 2000, long: 40_000 }), seed: 7 });
     const bodies = expressions.map((text) => `pcall(function() local x,s,t=4,'text',{5,k='v'} return ${text} end)`);
     const source = `${SHOW}local r={} ${bodies.map((body) => `r[#r+1]=all(${body})`).join(" ")} return table.concat(r,'\\n')`;
     const file = join(directory, "program.lua");
