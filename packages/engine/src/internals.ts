@@ -38,6 +38,7 @@ export { Ends } from "./epochs/ends.ts";
 export { cryptoOf, recordsOf } from "./epochs/epoch-ports.ts";
 export { Follower } from "./epochs/follower.ts";
 export {
+  ATTEST,
   ATTESTATION,
   decodeFrame,
   END_CERTIFICATE,

@@ -78,6 +78,8 @@ export class Follower<T extends Ticket> {
   #transfer: Transfer | undefined;
   #lastId = 0;
   #source: MemberNumber = -1;
+  /** The last source that was asked for a snapshot. */
+  #stateSource: MemberNumber | undefined;
   #turnEndsAt: Millis = Number.NEGATIVE_INFINITY;
   /** Transfers without a result since the last one with a result, and whether a source lacked the commits. */
   #failures = 0;
@@ -220,12 +222,15 @@ export class Follower<T extends Ticket> {
     const { send } = this.#ports;
     const sources = this.#ports.sources();
     if (sources.length === 0) return;
-    if (now >= this.#turnEndsAt || !sources.includes(this.#source)) {
-      this.#source = sources.find((member) => member > this.#source) ?? sources[0]!;
-      this.#turnEndsAt = now + TURN_MS;
-    }
     // Another source may still have the commits, which cost less than a snapshot.
     const takesState = this.#index === 0 || this.needsState;
+    // Snapshots have their own rotation. Otherwise a Byzantine source could supply each one, and always an old or a false one.
+    const lastAsked = takesState ? this.#stateSource : undefined;
+    if (lastAsked !== undefined || now >= this.#turnEndsAt || !sources.includes(this.#source)) {
+      this.#source = sources.find((member) => member > (lastAsked ?? this.#source)) ?? sources[0]!;
+      this.#turnEndsAt = now + TURN_MS;
+    }
+    if (takesState) this.#stateSource = this.#source;
     this.#lapAt ??= now;
     const [id, source] = [++this.#lastId, this.#source];
     const content = { offer: undefined, epoch: 0, bytesMax: 0, piece: 0, pieces: [], bytes: 0, restore: undefined };

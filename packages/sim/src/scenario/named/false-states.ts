@@ -2,6 +2,8 @@
 // a false state under the rule of crash mode. Until the End arrives, no rule can protect the member.
 import { type CommitIndex, concatBytes, decodeEnd, encodeCommand } from "@quorate/core";
 import {
+  ATTEST,
+  ATTESTATION,
   decodeFrame,
   encodeFrame,
   FOLLOW,
@@ -23,6 +25,8 @@ import { FAULTY, type Snapshot, supplySnapshots, VICTIM } from "./faulty-source.
 
 const HONEST = [1, 2];
 const FAR_ROUND = 5_000;
+/** Earlier than the answer of the faulty member's own supervisor. */
+const REFLECT_MS = 5;
 const CHANGE_MODEL: TimedFault = { at: 300, fault: { verb: "change", change: "model", member: 0 } };
 
 function forgeState({ world }: ScenarioRun, index: CommitIndex): Snapshot {
@@ -42,7 +46,7 @@ function forgeState({ world }: ScenarioRun, index: CommitIndex): Snapshot {
  * The faulty member gets the victim's attestation of the false state, and adds its own signature. It offers both whenever the
  * victim asks it for a state.
  */
-function reflectAttestation(run: ScenarioRun, state: Snapshot, then: () => void): void {
+function reflectAttestation(run: ScenarioRun, state: Snapshot, epoch: number, then: () => void): void {
   const { network, replicas } = run.world;
   const send = (frame: Frame): void => replicas[VICTIM]!.receive(FAULTY, encodeFrame(frame));
   let offer: Extract<Frame, { readonly kind: typeof OFFER }> | undefined;
@@ -51,17 +55,35 @@ function reflectAttestation(run: ScenarioRun, state: Snapshot, then: () => void)
     if (frame?.kind === OFFER && offer === undefined) {
       const key = toyKey(FAULTY, 0);
       const keys = toyKeys([key]);
-      const own = keys.sign(key, statementOf(keys, 1, frame.claim));
+      const own = keys.sign(key, statementOf(keys, epoch, frame.claim));
       offer = { ...frame, signatures: new Map([[FAULTY, own], ...frame.signatures]) };
       run.after(0, then);
     } else if (frame?.kind === FOLLOW && frame.takesState)
-      run.after(0, () => {
+      run.after(REFLECT_MS, () => {
         run.note("reflected attestations", 1);
         send({ ...offer!, id: frame.id });
         send({ kind: PIECE, id: frame.id, piece: 0, isLast: true, bytes: state.bytes });
       });
   };
   send({ kind: FOLLOW, id: 1, piece: 0, index: 0, until: 0, takesState: true, waits: false });
+}
+
+/** The faulty member withholds the last commit of the epoch, and asks the victim to attest its state after it has the End. */
+function askForAttestation(run: ScenarioRun): void {
+  const { network, replicas } = run.world;
+  const victim = replicas[VICTIM]!;
+  network.tamper = (bytes, from, to) => (from === FAULTY && to === VICTIM && bytes[0] === OFFER ? undefined : bytes);
+  network.sent = (from, _, bytes) => {
+    if (from === VICTIM && bytes[0] === ATTESTATION) run.note("unproven attestations", 1);
+  };
+  run.after(700, () => {
+    run.note("epoch at the request", victim.runtime!.epoch.epoch);
+    victim.receive(FAULTY, encodeFrame({ kind: ATTEST, topic: "log", first: 0, last: victim.index }));
+  });
+  run.after(900, () => {
+    network.tamper = (bytes) => bytes;
+    network.sent = () => undefined;
+  });
 }
 
 function keepReading(run: ScenarioRun): void {
@@ -77,15 +99,16 @@ interface Attack extends Pick<Scenario, "name" | "about"> {
   readonly ahead: number;
   readonly faults?: readonly TimedFault[];
   readonly reflects?: boolean;
+  readonly asks?: boolean;
 }
 
-function falseState({ ahead, faults = [], reflects = false, ...parts }: Attack): Scenario {
+function falseState({ ahead, asks = false, faults = [], reflects = false, ...parts }: Attack): Scenario {
   return defineScenario({
     ...parts,
     stakes: equalStakes(4),
     workload: { ...DEFAULT_WORKLOAD, clients: 0 },
     faults: [{ at: 100, fault: { verb: "crash", member: VICTIM, power: false } }, CHANGE_MODEL, ...faults],
-    chaosMs: [6_000, 6_000],
+    chaosMs: asks ? [10_000, 10_000] : [6_000, 6_000],
     script(run) {
       const { network, replicas } = run.world;
       const victim = replicas[VICTIM]!;
@@ -98,13 +121,14 @@ function falseState({ ahead, faults = [], reflects = false, ...parts }: Attack):
           stop();
           // The victim gets the End from the faulty member, and asks that member first.
           run.after(1_000, () => network.heal());
+          if (asks) askForAttestation(run);
           keepReading(run);
         };
         victim.start();
         when(
           run,
           () => victim.index === state.point.index,
-          () => (reflects ? reflectAttestation(run, state, reveal) : reveal()),
+          () => (reflects ? reflectAttestation(run, state, ahead > 0 ? 1 : 0, reveal) : reveal()),
         );
       });
       when(
@@ -112,11 +136,20 @@ function falseState({ ahead, faults = [], reflects = false, ...parts }: Attack):
         () => run.recorder.marks.counts.has("follower-state-discarded"),
         () => run.recorder.forgetLog(VICTIM),
       );
+      // The victim can take the attested false state again, and discards it each time.
+      if (reflects && ahead <= 0)
+        when(
+          run,
+          () => run.notes.has("true reads") || !run.open,
+          () => run.recorder.forgetLog(VICTIM),
+        );
     },
     check: (run) => [
       ...expectThat(!run.notes.has("false reads"), "safety", `${run.notes.get("false reads")} false reads`),
       ...expectNote(run, "true reads", { least: 10 }),
       ...expectMarks(run, "follower-state-discarded", 1),
+      ...expectThat(!run.notes.has("unproven attestations"), "safety", "a member has attested an unproven state"),
+      ...(asks ? expectNote(run, "epoch at the request", { least: 1 }) : []),
       ...(reflects ? expectNote(run, "reflected attestations", { least: 1 }) : []),
     ],
   });
@@ -156,5 +189,18 @@ export const FALSE_STATES: readonly Scenario[] = [
     about: "a member attests a false state before it has the End: that signature proves nothing after the End",
     ahead: 2_000,
     reflects: true,
+  }),
+  falseState({
+    name: "false-state-offered-again",
+    about:
+      "a faulty member offers a discarded state again, with valid signatures: another member supplies the next state",
+    ahead: 0,
+    reflects: true,
+  }),
+  falseState({
+    name: "false-state-not-attested",
+    about: "a member has the End, and a state without a proof: it attests nothing",
+    ahead: -1,
+    asks: true,
   }),
 ];
