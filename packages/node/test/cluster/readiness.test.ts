@@ -1,7 +1,8 @@
 import { rmSync } from "node:fs";
+import { EpochSupervisor } from "@quorate/engine/internals";
 import { createAccess } from "@quorate/server";
 import { waitUntil } from "@quorate/test-kit";
-import { expect, it, onTestFinished } from "vitest";
+import { expect, it, onTestFinished, vi } from "vitest";
 import { openServers } from "../../src/create-replica.ts";
 import { createLocalCluster } from "../../src/local-cluster.ts";
 import { replyValue, wordsOf, write } from "../power/requests.ts";
@@ -12,6 +13,17 @@ it("a replica that has stopped reads no figures from its state", async () => {
   expect(replica.census()).toBeDefined();
   await cluster.close();
   expect(replica.census()).toBeUndefined();
+});
+
+it("a replica refuses stale reads of a state that it has discarded", async () => {
+  const cluster = await createLocalCluster({ replicas: 1 });
+  onTestFinished(() => cluster.close());
+  const replica = cluster.replica(0);
+  await write(replica, "SET a 1");
+  const isDiscarded = vi.spyOn(EpochSupervisor.prototype, "isStateDiscarded", "get").mockReturnValue(true);
+  const { kind } = replica.readStale(wordsOf("GET a"));
+  isDiscarded.mockRestore();
+  expect([kind, replica.readStale(wordsOf("GET a")).kind]).toEqual(["refused", "reply"]);
 });
 
 it("a replica without a commit refuses no client with LOADING from the moment that it is ready", async () => {
