@@ -73,6 +73,17 @@ describe("the payment script", () => {
     expect([shop.balance(shop.alice.address), shop.keys]).toEqual([FUNDS, []]);
   });
 
+  it("leaves no unpaid order if its user may not remove one", () => {
+    const shop = new Shop();
+    shop.cli(`USER.SET root TOKENHASH ${"1".repeat(64)} ALLOW all`);
+    shop.user = "root";
+    shop.cli(`USER.SET shop TOKENHASH ${"2".repeat(64)} ALLOW all`);
+    expect(shop.cli("USER.RULES shop -rpop")).toBe("OK");
+    shop.user = "shop";
+    expect(shop.order(shop.alice.sign({ ...PAYMENT, nonce: 1 }))).toContain("can't run this command");
+    expect(shop.outcome).toEqual(NOTHING);
+  });
+
   it("takes one payment and writes one order when it is retried", () => {
     const shop = new Shop();
     const payment = shop.alice.sign(PAYMENT);
