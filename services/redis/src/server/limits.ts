@@ -23,6 +23,8 @@ export interface RedisLimits extends RequestLimits, ConnectionLimits {
   readonly openingMs: number;
   /** When the server closes, running commands have this long to finish. */
   readonly drainMs: number;
+  /** Time for a TLS handshake. */
+  readonly handshakeMs: number;
 }
 
 export const DEFAULT_REDIS_LIMITS: RedisLimits = {
@@ -37,4 +39,5 @@ export const DEFAULT_REDIS_LIMITS: RedisLimits = {
   deliveryMs: 10_000,
   openingMs: 3000,
   drainMs: 1000,
+  handshakeMs: 10_000,
 };

@@ -60,7 +60,6 @@ const SWEEP_MS = 1000;
 const READY_CHECK_MS = 10;
 const BACKLOG = 511;
 const KEEP_ALIVE_MS = 300_000;
-const HANDSHAKE_MS = 10_000;
 /** Connections beyond `clientsMax`: to refuse with an error, or still in the TLS handshake. */
 const EXTRA_CONNECTIONS = 256;
 
@@ -74,10 +73,14 @@ export async function startRedisServer(options: RedisServerOptions): Promise<Cli
   const server =
     options.tls === undefined
       ? createServer(socketOptions, accept)
-      : createTlsServer({ handshakeTimeout: HANDSHAKE_MS, ...tlsOptions(options.tls), ...socketOptions }, accept);
+      : createTlsServer({ handshakeTimeout: limits.handshakeMs, ...tlsOptions(options.tls), ...socketOptions }, accept);
   readClientCertificates(server);
   server.maxConnections = limits.clientsMax + EXTRA_CONNECTIONS;
-  server.on("tlsClientError", () => clients.countRefusal("handshake"));
+  server.on("tlsClientError", (_, socket: Socket) => {
+    clients.countRefusal("handshake");
+    // Node.js only reports a handshake that has timed out, and keeps its connection.
+    socket.destroy();
+  });
   await listenAt({ ...options.listen, backlog: BACKLOG }, server, SERVICE);
   const address = server.address();
   if (address === null || typeof address === "string") throw new TypeError("the Redis server needs a host and a port");
@@ -107,9 +110,15 @@ class RedisServer implements ClientServer, ClientControls {
   readonly #tls: TlsOptions;
   readonly #clients: Clients;
   readonly #limits: RedisLimits;
+  /** All connections, also those in their TLS handshake. */
+  readonly #sockets = new Set<Socket>();
   #closed: Promise<void> | undefined;
 
   constructor(address: string, server: Server, tls: TlsOptions, clients: Clients, limits: RedisLimits) {
+    server.on("connection", (socket) => {
+      this.#sockets.add(socket);
+      socket.once("close", () => this.#sockets.delete(socket));
+    });
     this.address = address;
     this.#server = server;
     this.#tls = tls;
@@ -167,8 +176,13 @@ class RedisServer implements ClientServer, ClientControls {
   async #close(): Promise<void> {
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
     const late = this.dismiss();
-    await Promise.all([closed, this.#clients.allRemoved()]);
-    clearTimeout(late);
+    // `dismiss` does not reach a connection that is still in its handshake.
+    const last = setTimeout(() => {
+      for (const socket of this.#sockets) socket.destroy();
+    }, this.#limits.drainMs).unref();
+    await closed;
+    await this.#clients.allRemoved();
+    for (const timer of [late, last]) clearTimeout(timer);
     this.#clients.close();
   }
 }

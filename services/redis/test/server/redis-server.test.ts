@@ -624,10 +624,13 @@ describe("Redis server", () => {
     });
   });
 
-  it("accepts only TLS if a certificate is configured", async () => {
+  function makeTls() {
     const { privateKey } = makeKeyPair();
-    const tls = { key: privateKey.export({ format: "pem", type: "pkcs8" }), cert: makeCertificate(privateKey) };
-    const { port, connect, refusals, server } = await openTestServer({ tls });
+    return { key: privateKey.export({ format: "pem", type: "pkcs8" }), cert: makeCertificate(privateKey) };
+  }
+
+  it("accepts only TLS if a certificate is configured", async () => {
+    const { port, connect, refusals, server } = await openTestServer({ tls: makeTls() });
     const socket = connectTls({ port, host: "127.0.0.1", rejectUnauthorized: false, minVersion: "TLSv1.3" });
     atEnd(() => socket.destroy());
     socket.write(encode(["SET", "a", "1"]) + encode(["GET", "a"]));
@@ -642,5 +645,24 @@ describe("Redis server", () => {
     await plain.end();
     expect(refusals).toEqual(["handshake"]);
     await waitUntil(() => server.connections === 0);
+  });
+
+  it("disconnects a client that does not finish its TLS handshake in time", async () => {
+    const { connect, refusals } = await openTestServer({ tls: makeTls(), limits: { handshakeMs: 50 } });
+    await (await connect()).end();
+    expect(refusals).toEqual(["handshake"]);
+  });
+
+  it("closes while a client has not finished its TLS handshake", async () => {
+    const limits = { handshakeMs: 3_600_000, drainMs: 50 };
+    const { port, connect, server } = await openTestServer({ tls: makeTls(), limits });
+    const silent = await connect();
+    // The server accepts connections in order.
+    const later = connectTls({ port, host: "127.0.0.1", rejectUnauthorized: false });
+    atEnd(() => later.destroy());
+    await waitUntil(() => server.connections === 1);
+    later.resume();
+    await server.close();
+    await silent.end();
   });
 });
