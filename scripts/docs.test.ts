@@ -128,6 +128,12 @@ describe("documentation", () => {
     expect(guides.filter((path) => !textOf("docs/README.md").includes(`(${relative("docs", path)})`))).toEqual([]);
   });
 
+  it("mentions feature levels in no guide but that for upgrades", () => {
+    const isReference = /^(CHANGELOG|CONTRIBUTING|docs\/(commands\.md|decisions\/|reference\/))/;
+    const mentions = pages.filter(({ path, text }) => !isReference.test(path) && /feature\s+level/i.test(text));
+    expect(mentions.map(({ path }) => path)).toEqual(["docs/upgrades.md"]);
+  });
+
   it("leads from a use to each example, and names only commands that exist", () => {
     const uses = textOf("docs/uses.md");
     for (const { path } of pages) if (/^examples\/.*README/.test(path)) expect(uses).toContain(`(../${path})`);

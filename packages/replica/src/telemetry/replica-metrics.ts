@@ -188,11 +188,9 @@ export function addStatusMetrics({ counterOf, gauge }: Instruments, status: () =
     },
     ["state"],
   );
-  gauge("level", "Feature level of the cluster.", (set) => set(status().level.current));
-  gauge("level_possible", "Highest feature level that all members have reported.", (set) =>
-    set(status().level.possible),
-  );
-  gauge("level_build", "Highest feature level of this replica's version.", (set) => set(status().level.build));
+  gauge("level", "Level to which the cluster is upgraded.", (set) => set(status().level.current));
+  gauge("level_possible", "Highest level to which all members can be upgraded.", (set) => set(status().level.possible));
+  gauge("level_build", "Highest level that this replica's version supports.", (set) => set(status().level.build));
   gauge("epoch", "Number of changes of the members that the replica knows.", (set) => set(status().epoch));
   gauge(
     "role",
