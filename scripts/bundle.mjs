@@ -1,10 +1,10 @@
 // Bundles the command of a package into plain JavaScript, for `npm start`, `npm run quorate` and `npm run sim`. From
 // source, each process would compile several hundred files at its start. The bundle is rebuilt if a source is newer.
 // It is two folders below the package, where the command finds its version in `../../package.json`.
-import { cpSync, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, statSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { existsSync, mkdirSync, mkdtempSync, rmSync, statSync } from "node:fs";
+import { join } from "node:path";
 import { buildConsole } from "./console.mjs";
-import { newestSource } from "./sources.mjs";
+import { newestSource, replaceFolder } from "./sources.mjs";
 
 /** Path of the bundle of `packages/<name>/src/bin.ts`; `root` is the workspace. */
 export async function bundleCommand(root, name = "node") {
@@ -14,29 +14,23 @@ export async function bundleCommand(root, name = "node") {
   const entry = join(folder, "bin.mjs");
   if (existsSync(entry) && statSync(entry).mtimeMs > newestSource(root)) return entry;
   const temporary = join(home, `making-${process.pid}`);
-  await inOnePiece(root, `packages/${name}/src/bin.ts`, {
-    outdir: temporary,
-    outExtension: { ".js": ".mjs" },
-    splitting: true,
-  });
-  // If another process builds the bundle at the same time, the result is the same.
-  rmSync(folder, { recursive: true, force: true });
-  mkdirSync(home, { recursive: true });
-  try {
-    renameSync(temporary, folder);
-  } catch {
-    rmSync(temporary, { recursive: true, force: true });
-  }
+  await buildCommand(root, name, temporary);
+  replaceFolder(folder, temporary);
   return entry;
 }
 
-/** A copy, which no later build replaces while replicas load from it. */
+/** A private bundle, which no other build replaces while replicas load from it. */
 export async function copyCommand(root) {
-  const bundle = dirname(await bundleCommand(root));
-  const copy = mkdtempSync(`${bundle}-`);
-  cpSync(bundle, copy, { recursive: true });
+  await buildConsole(root);
+  const home = join(root, "packages/node/.run");
+  mkdirSync(home, { recursive: true });
+  const copy = mkdtempSync(join(home, "bundle-"));
+  await buildCommand(root, "node", copy);
   return { entry: join(copy, "bin.mjs"), remove: () => rmSync(copy, { recursive: true, force: true }) };
 }
+
+const buildCommand = (root, name, outdir) =>
+  inOnePiece(root, `packages/${name}/src/bin.ts`, { outdir, outExtension: { ".js": ".mjs" }, splitting: true });
 
 /** Bundles `entry`, a path in the workspace. */
 export async function inOnePiece(root, entry, output) {

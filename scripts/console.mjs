@@ -1,8 +1,8 @@
 // Builds the console into static files, packages/node/console, which replicas serve. They are rebuilt if a source is newer.
-import { copyFileSync, existsSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { copyFileSync, existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { newestSource } from "./sources.mjs";
+import { newestSource, replaceFolder } from "./sources.mjs";
 
 /** Returns the folder with `index.html` and the files that it loads. */
 export async function buildConsole(root) {
@@ -35,13 +35,7 @@ export async function buildConsole(root) {
     .replace("style.css", basename(main[1].cssBundle));
   copyFileSync(join(home, "src/icon.svg"), join(temporary, "icon.svg"));
   writeFileSync(join(temporary, "index.html"), html);
-  // If another process builds the console at the same time, the result is the same.
-  rmSync(folder, { recursive: true, force: true });
-  try {
-    renameSync(temporary, folder);
-  } catch {
-    rmSync(temporary, { recursive: true, force: true });
-  }
+  replaceFolder(folder, temporary);
   return folder;
 }
 

@@ -1,5 +1,5 @@
-// Finds out whether built files are older than the sources.
-import { existsSync, readdirSync, statSync } from "node:fs";
+// Finds out whether built files are older than the sources, and replaces them.
+import { existsSync, readdirSync, renameSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { workspacesOf } from "./workspaces.mjs";
 
@@ -23,4 +23,20 @@ function sourcesIn(folder) {
   if (!existsSync(folder)) return [];
   const entries = readdirSync(folder, { recursive: true, withFileTypes: true });
   return [folder, ...entries.map((entry) => join(entry.parentPath ?? entry.path, entry.name))];
+}
+
+/** Moves `built` to `folder`. If another process does that at the same time, either result stays: both have the same sources. */
+export function replaceFolder(folder, built) {
+  // Removing the folder in its place would also remove files that the other process has just moved there.
+  const old = `${built}-old`;
+  const move = (from, to) => {
+    try {
+      renameSync(from, to);
+    } catch (error) {
+      if (!["ENOENT", "ENOTEMPTY", "EEXIST", "EPERM"].includes(error.code)) throw error;
+    }
+  };
+  move(folder, old);
+  move(built, folder);
+  for (const path of [old, built]) rmSync(path, { recursive: true, force: true });
 }
