@@ -1,5 +1,6 @@
 // Runs before each test file (`setupFiles`): fixes the seed and registers the clean-ups. Hooks that are registered first run
 // last, so a test's own clean-ups still find what the kit started.
+import { existsSync, readFileSync } from "node:fs";
 import fc from "fast-check";
 import { afterAll, beforeEach, type RunnerTestFile } from "vitest";
 import { beginScope, endScope } from "./clean-up.ts";
@@ -7,7 +8,16 @@ import { SEED } from "./seed.ts";
 
 fc.configureGlobal({ seed: SEED });
 
-const start = process.cpuUsage();
+/** Of this process, and on Linux also of its children that have ended. */
+function cpuMs(): number {
+  const { system, user } = process.cpuUsage();
+  const stat = existsSync("/proc/self/stat") ? readFileSync("/proc/self/stat", "latin1") : "";
+  // `cutime` and `cstime`, in ticks of 10 ms.
+  const ticks = stat.slice(stat.lastIndexOf(")")).split(" ").slice(14, 16);
+  return ticks.reduce((sum, count) => sum + 10 * Number(count), (system + user) / 1000);
+}
+
+const startMs = cpuMs();
 let file: RunnerTestFile | undefined;
 
 beforeEach(({ onTestFinished, task }) => {
@@ -18,6 +28,5 @@ beforeEach(({ onTestFinished, task }) => {
 
 afterAll(async () => {
   await endScope();
-  const { system, user } = process.cpuUsage(start);
-  if (file !== undefined) file.meta.cpuMs = (system + user) / 1000;
+  if (file !== undefined) file.meta.cpuMs = cpuMs() - startMs;
 });

@@ -5,7 +5,7 @@ import type { Reporter, TestModule } from "vitest/node";
 
 declare module "vitest" {
   interface TaskMeta {
-    /** Processor time of the file's worker while it ran, without child processes. */
+    /** Processor time of the file's worker while it ran, with the child processes that have ended. */
     cpuMs?: number;
   }
 }
@@ -20,7 +20,8 @@ export interface Time {
 }
 
 const DEFAULT_BUDGET_SECONDS = 15;
-const SLOWEST_FILES = 3;
+/** A run with budgets is a quick one, and has a short report. */
+const SLOWEST_FILES = { quick: 3, larger: 30 };
 
 export class TestTimes implements Reporter {
   readonly #budgets: Budgets | undefined;
@@ -30,7 +31,7 @@ export class TestTimes implements Reporter {
   }
 
   onTestRunEnd(modules: readonly TestModule[]): void {
-    if (modules.length <= SLOWEST_FILES) return;
+    if (modules.length <= SLOWEST_FILES.quick) return;
     const files = modules.map((module) => ({
       path: relative(process.cwd(), module.moduleId).replaceAll(sep, "/"),
       ms: module.diagnostic().duration + module.diagnostic().collectDuration,
@@ -46,7 +47,8 @@ export function printTimes(files: readonly Time[], budgets: Budgets | undefined)
     const budget = budgets[time.path] ?? DEFAULT_BUDGET_SECONDS;
     return `${printTime(time).padEnd(46)} budget ${budget} s${time.ms > 1000 * budget ? ", EXCEEDED" : ""}`;
   });
-  const slowest = files.toSorted(slowestFirst).slice(0, SLOWEST_FILES).map(printTime);
+  const count = budgets === undefined ? SLOWEST_FILES.larger : SLOWEST_FILES.quick;
+  const slowest = files.toSorted(slowestFirst).slice(0, count).map(printTime);
   return ["Packages:", ...packages, "Slowest files:", ...slowest].join("\n");
 }
 
