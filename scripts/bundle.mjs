@@ -29,8 +29,19 @@ export async function copyCommand(root) {
   return { entry: join(copy, "bin.mjs"), remove: () => rmSync(copy, { recursive: true, force: true }) };
 }
 
+/** With the installed packages: to load their hundreds of files takes a quarter of the start. LMDB has native code. */
 const buildCommand = (root, name, outdir) =>
-  inOnePiece(root, `packages/${name}/src/bin.ts`, { outdir, outExtension: { ".js": ".mjs" }, splitting: true });
+  inOnePiece(root, `packages/${name}/src/bin.ts`, {
+    outdir,
+    outExtension: { ".js": ".mjs" },
+    splitting: true,
+    plugins: [],
+    external: ["lmdb"],
+    // Packages in CommonJS load the modules of Node.js with `require`.
+    banner: {
+      js: 'import { createRequire as requireOf } from "node:module"; const require = requireOf(import.meta.url);',
+    },
+  });
 
 /** Bundles `entry`, a path in the workspace. */
 export async function inOnePiece(root, entry, output) {
