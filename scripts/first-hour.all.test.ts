@@ -16,11 +16,17 @@ const START_MS = 600_000;
 /** The process id that the pages show for the first replica. */
 const SHOWN_ID = "7201";
 /** A reader's shell has none of the variables that npm and Vitest set. */
-const env = Object.fromEntries(
-  Object.entries(process.env).filter(
-    ([name]) => !/^(npm_(?!config_(registry|cache|cafile))|VITEST|TEST_|NODE_ENV|INIT_CWD)/.test(name),
+const env = {
+  ...Object.fromEntries(
+    Object.entries(process.env).filter(
+      ([name]) => !/^(npm_(?!config_(registry|cache|cafile))|VITEST|TEST_|NODE_ENV|INIT_CWD)/.test(name),
+    ),
   ),
-);
+  // The checkout has installed the same versions. Otherwise npm asks the registry again about each package.
+  npm_config_prefer_offline: "true",
+};
+/** Compiled from the same sources before the tests. The build checks their hash. */
+const ARTIFACTS = "services/ledger/artifacts";
 
 const read = (path: string): string => readFileSync(join(ROOT, path), "utf8");
 const blocksOf = (page: string, language: string): string[] =>
@@ -75,7 +81,7 @@ async function startCluster(page: string, clone: string) {
 it("the commands of the README work in a new clone", { timeout: 3 * START_MS }, async () => {
   const [page, clone] = [read("README.md"), copyRepository()];
   const [first, , ...others] = blocksOf(page, "sh");
-  // `.ci/run` runs `npm test` in a new clone.
+  // `ci.yml` runs `npm test` in a new clone.
   expect([first!.replace(/ +#.*/g, ""), ...others]).toEqual(["npm start\nnpm test"]);
   const cluster = await startCluster(page, clone);
   expect(await (await fetch("http://127.0.0.1:8002/")).text()).toContain("<title>Quorate");
@@ -104,6 +110,7 @@ it("the guide for getting started sells each seat once while a replica is killed
   for (const [, line] of page.matchAll(/`((?:curl|npm run quorate) [^`]*greeting)`/g))
     expect(await shell(line!, clone)).toContain("hello");
 
+  if (existsSync(join(ROOT, ARTIFACTS))) cpSync(join(ROOT, ARTIFACTS), join(clone, ARTIFACTS), { recursive: true });
   await shell(install!, clone);
   const shop = join(clone, "../shop");
   writeFileSync(join(shop, "shop.mjs"), blocksOf(page, "js")[0]!);

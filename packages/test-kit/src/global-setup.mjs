@@ -3,7 +3,7 @@
 //
 // Every process of the run inherits a TMPDIR of the run's own. That is how leftovers are found, and told from those of
 // another run. Plain JavaScript: Vitest loads this file with Node's own loader for some projects.
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync } from "node:fs";
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
@@ -22,9 +22,8 @@ export async function setup() {
   const command = await copyCommand(root);
   process.env.TEST_COMMAND = command.entry;
   const directory = mkdtempSync(join(tmpdir(), "quorate-test-"));
-  // The cache of translated files is shared by all runs.
+  // tsx keeps translated files here. It ignores a symbolic link to the cache of other runs, and then translates in each process.
   const cache = `tsx-cache-${userInfo().uid}`;
-  symlinkSync(join(tmpdir(), cache), join(directory, cache));
   process.env.TMPDIR = directory;
   return async () => {
     const processes = await leftProcesses(directory);

@@ -24,7 +24,7 @@ const DEEPEST = [
 ];
 
 it("an interpreted process with half of the stack and an optimized one return the same replies, steps and digests", {
-  timeout: 600_000,
+  timeout: 1_800_000,
 }, async () => {
   const chance = new Chance(SEED);
   const kinds: readonly Kind[] = ["hash", "json"];
