@@ -128,7 +128,10 @@ it("two experiments of one benchmark do not differ", { timeout: 1_800_000 }, asy
 
 it("the relayer of the guide serves both directions", { timeout: 900_000 }, async () => {
   const page = blocks("docs/bridge.md", "clusters", "bridge");
-  const [shell, offset] = [await openShell(), await freeOffset(4)];
+  const shell = await openShell();
+  // The ports of the first cluster are still free.
+  let offset = shell.offset;
+  while (Math.abs(offset - shell.offset) < 10) offset = await freeOffset(4);
   // The lines of the page start the same verb with `npm start`.
   const names = { "npm start --": "exec quorate local", "--port-offset 100": `--port-offset ${offset}` };
   const [first, second] = page.clusters.split("\n");
