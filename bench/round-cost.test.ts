@@ -32,7 +32,7 @@ it.runIf(atScale("all"))(
   },
 );
 
-const MEMBERS = scaled({ small: 4, all: 16, long: 100 });
+const MEMBERS = scaled({ small: 4, all: 10, long: 100 });
 
 it(`${MEMBERS} members commit ten rounds`, { timeout: 1_800_000 }, () => {
   const { decidedRounds, latencyMs } = roundCost({ members: MEMBERS, place: "one site", rounds: 10 });

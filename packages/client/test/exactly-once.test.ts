@@ -165,7 +165,8 @@ describe("a write", () => {
 describe("concurrent writes during crashes and lost messages", () => {
   const { seeds, writesPerWorker } = scaled({
     small: { seeds: [1], writesPerWorker: 5 },
-    all: { seeds: [1, 2, 3, 4], writesPerWorker: 25 },
+    all: { seeds: [1, 2], writesPerWorker: 25 },
+    long: { seeds: [1, 2, 3, 4], writesPerWorker: 25 },
   });
   const WORKERS = 8;
   const RESOLVES_MAX = 20;

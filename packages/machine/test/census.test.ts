@@ -41,7 +41,7 @@ it("the census counts the keys and leases that exist, after any commands", () =>
         mostLeases = Math.max(mostLeases, leases);
       }
     }),
-    { numRuns: scaled({ small: 50, all: 300 }) },
+    { numRuns: scaled({ small: 50, all: 100, long: 300 }) },
   );
   // Otherwise the random commands would not test the counting of several leases.
   expect(mostLeases).toBeGreaterThan(1);

@@ -224,7 +224,7 @@ describe("fencing", () => {
             lastWriter = Number(token);
           }
         }),
-        { numRuns: scaled({ small: 40, all: 150 }) },
+        { numRuns: scaled({ small: 40, all: 80, long: 150 }) },
       );
     },
   );

@@ -456,7 +456,7 @@ describe("the store", () => {
         expect(driver.nextDeadline).toBeUndefined();
         expect(driver.machine.scrub()).toBe(true);
       }),
-      { numRuns: scaled({ small: 2, all: 6, long: 25 }) },
+      { numRuns: scaled({ small: 2, all: 4, long: 25 }) },
     );
   });
 });
@@ -497,7 +497,7 @@ describe("digests", () => {
         expect(drive(queried, commits)).toEqual(drive(alone, commits));
         expect(queried.machine.scrub()).toBe(true);
       }),
-      { numRuns: scaled({ small: 10, all: 40, long: 200 }) },
+      { numRuns: scaled({ small: 10, all: 20, long: 200 }) },
     );
   });
 
@@ -527,7 +527,7 @@ describe("digests", () => {
           expect(driver.entries()).toEqual(whole.entries());
         }
       }),
-      { numRuns: scaled({ small: 5, all: 15 }) },
+      { numRuns: scaled({ small: 5, all: 10, long: 15 }) },
     );
   });
 
@@ -580,7 +580,7 @@ describe("a snapshot", () => {
         expect(() => target.machine.restore(pieces.with(at % pieces.length, piece), head)).toThrow(SnapshotError);
         expect([target.machine.index, target.cli("GET kept")]).toEqual([1, '"1"']);
       }),
-      { numRuns: scaled({ small: 10, all: 40 }) },
+      { numRuns: scaled({ small: 10, all: 20, long: 40 }) },
     );
   });
 
@@ -606,7 +606,7 @@ describe("a snapshot", () => {
         target.restore(cut, head);
         expect(target.digest).toBe(head.digest);
       }),
-      { numRuns: scaled({ small: 2, all: 8 }) },
+      { numRuns: scaled({ small: 2, all: 4, long: 8 }) },
     );
   });
 

@@ -265,7 +265,7 @@ describe("a session", () => {
         const applied = log.kind === "array" ? log.items.map((item) => (item.kind === "bulk" ? item.value : "")) : [];
         expect(applied.toSorted()).toEqual([...answers.keys()].map(String).toSorted());
       }),
-      { numRuns: scaled({ small: 30, all: 100 }) },
+      { numRuns: scaled({ small: 30, all: 60, long: 100 }) },
     );
   });
 });

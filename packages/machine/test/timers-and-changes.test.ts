@@ -175,7 +175,7 @@ describe("the change log", () => {
         }
         expect(seen).toEqual(Array.from({ length: total }, (_, n) => n + 1));
       }),
-      { numRuns: scaled({ small: 15, all: 60 }) },
+      { numRuns: scaled({ small: 15, all: 30, long: 60 }) },
     );
   });
 
@@ -248,7 +248,7 @@ describe("a rate limit", () => {
           }
         }
       }),
-      { numRuns: scaled({ small: 20, all: 60 }) },
+      { numRuns: scaled({ small: 20, all: 40, long: 60 }) },
     );
   });
 });

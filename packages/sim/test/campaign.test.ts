@@ -6,7 +6,7 @@ import { randomMachineScenario, randomScenario, randomWorkerScenario, runScenari
 
 const RANDOM_SEEDS = scaled({ small: 6, all: 24, long: 300 });
 const MACHINE_SEEDS = scaled({ small: 2, all: 24, long: 40 });
-const WORKER_SEEDS = scaled({ small: 1, all: 4, long: 20 });
+const WORKER_SEEDS = scaled({ small: 1, all: 2, long: 20 });
 /** Small runs are short. */
 const ROUNDS = scaled({ small: 20, all: 100 });
 /** A run of twenty Byzantine-tolerant members takes as long as fifty others. */

@@ -7,8 +7,8 @@ const everyUpTo = (step: number, last: number): number[] =>
 
 const HELD = { verdict: "held", reasons: [], undecided: [] };
 /** A member has sent its first block of the next epoch after about 30 actions. */
-const ACTIONS = scaled({ small: [4], all: everyUpTo(5, 40), long: everyUpTo(1, 40) });
-const SEEDS = scaled({ small: 2, all: 6, long: 200 });
+const ACTIONS = scaled({ small: [4], all: everyUpTo(10, 40), long: everyUpTo(1, 40) });
+const SEEDS = scaled({ small: 2, all: 3, long: 200 });
 
 describe("a hand-over", () => {
   it.each([

@@ -270,7 +270,7 @@ describe("invalid requests", () => {
         expect(response).toMatch(/^(HTTP\/1\.1 \d{3} |$)/);
         expect(response).not.toMatch(/^HTTP\/1\.1 500 /);
       }),
-      { numRuns: scaled({ small: 10, all: 200 }) },
+      { numRuns: scaled({ small: 10, all: 66, long: 200 }) },
     );
     expect((await fetch("/livez")).status).toBe(200);
     expect(lines.filter((line) => line.includes('"level":"error"'))).toEqual([]);

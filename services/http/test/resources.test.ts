@@ -25,7 +25,7 @@ describe("/v1/kv/{key}", () => {
           );
         },
       ),
-      { numRuns: scaled({ small: 15, all: 60 }) },
+      { numRuns: scaled({ small: 15, all: 30, long: 60 }) },
     );
   });
 

@@ -73,7 +73,7 @@ describe("/v1/watch", () => {
           expect(revisions(seen)).toEqual(upTo(revision, first));
         },
       ),
-      { numRuns: scaled({ small: 3, all: 25 }) },
+      { numRuns: scaled({ small: 3, all: 8, long: 25 }) },
     );
   });
 

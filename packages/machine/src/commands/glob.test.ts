@@ -47,7 +47,7 @@ describe("a pattern", () => {
       fc.property(words("**??aabc[]^-\\\xff", 10), words("aaabc-]^\\\xff", 8), (pattern, text) => {
         assert.equal(globOf(pattern)(text), model(pattern, text));
       }),
-      { numRuns: scaled({ small: 2000, all: 20_000 }) },
+      { numRuns: scaled({ small: 2000, all: 7000, long: 20_000 }) },
     );
   });
 

@@ -100,7 +100,7 @@ describe("a counted index ordered by key", () => {
           assert.equal(tree.get(each), value);
         }
       }),
-      { numRuns: scaled({ small: 15, all: 60 }) },
+      { numRuns: scaled({ small: 15, all: 30, long: 60 }) },
     );
   });
 });
@@ -142,7 +142,7 @@ describe("a counted index that starts unsorted", () => {
         }
         for (const [key, value] of model) assert.equal(tree.get(key), value);
       }),
-      { numRuns: scaled({ small: 40, all: 300 }) },
+      { numRuns: scaled({ small: 40, all: 100, long: 300 }) },
     );
   });
 });
@@ -253,7 +253,7 @@ describe("a counted index ordered by position", () => {
           );
         }
       }),
-      { numRuns: scaled({ small: 25, all: 100 }) },
+      { numRuns: scaled({ small: 25, all: 50, long: 100 }) },
     );
   });
 

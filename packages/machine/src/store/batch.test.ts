@@ -87,7 +87,7 @@ describe("a batch", () => {
         const whole = { from: "", limit: 1_000 };
         expect(batch.range(whole)).toEqual(model.range(whole));
       }),
-      { numRuns: scaled({ small: 400, all: 2_000 }) },
+      { numRuns: scaled({ small: 400, all: 800, long: 2_000 }) },
     );
   });
 

@@ -66,7 +66,7 @@ describe("a byte tree", () => {
         expectSame(here);
         expectSame(other);
       }),
-      { numRuns: scaled({ small: 20, all: 100 }) },
+      { numRuns: scaled({ small: 20, all: 40, long: 100 }) },
     );
   });
 });

@@ -38,6 +38,6 @@ it("an undo log restores the values of each savepoint, and stays short when the 
       log.rollback(0, restore);
       expect(values.size).toBe(0);
     }),
-    { numRuns: scaled({ small: 100, all: 2000 }) },
+    { numRuns: scaled({ small: 100, all: 700, long: 2000 }) },
   );
 });

@@ -170,7 +170,7 @@ it("votes reply, end and run their commands as the reference does, and leave no 
     while (driver.nextDeadline !== undefined) driver.pass(100);
     expect(driver.entries().filter(([key]) => /^(v[^c]|q|x)/.test(key))).toEqual([]);
   });
-  fc.assert(property, { numRuns: scaled({ small: 60, all: 200, long: 20_000 }) });
+  fc.assert(property, { numRuns: scaled({ small: 60, all: 120, long: 20_000 }) });
   // Three rules and six states, but a median is never rejected.
   expect(endings.size).toBe(17);
 });

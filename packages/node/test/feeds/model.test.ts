@@ -215,7 +215,7 @@ function misuse(chance: Chance, fresh: string): Words {
 
 const keyBytesIn = (driver: FeedDriver): number => (driver.read("EVICTION.GET") as number[])[2]!;
 
-it.each(Array.from({ length: scaled({ small: 1, all: 4, long: 600 }) }, (_, at) => SEED + at))(
+it.each(Array.from({ length: scaled({ small: 1, all: 2, long: 600 }) }, (_, at) => SEED + at))(
   "a replica that restarts stays equal, and feeds escape no limit, in seed %i",
   (seed) => {
     const chance = new Chance(seed);

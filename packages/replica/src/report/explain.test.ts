@@ -63,7 +63,7 @@ describe("explainReport for any status", () => {
         expect(findings[0]?.severity).toBe("critical");
         expect(summary).toMatch(/^Cannot serve: /);
       }),
-      { numRuns: scaled({ small: 60, all: 500 }) },
+      { numRuns: scaled({ small: 60, all: 200, long: 500 }) },
     );
   });
 
@@ -78,7 +78,7 @@ describe("explainReport for any status", () => {
           expect(about.some(({ forMs }) => forMs !== undefined)).toBe(true);
         }
       }),
-      { numRuns: scaled({ small: 60, all: 500 }) },
+      { numRuns: scaled({ small: 60, all: 200, long: 500 }) },
     );
   });
 
@@ -97,7 +97,7 @@ describe("explainReport for any status", () => {
           for (const text of [what, todo, summary]) expect(text).not.toMatch(/undefined|NaN|\[object|\s$|; $|^\s/);
         }
       }),
-      { numRuns: scaled({ small: 60, all: 500 }) },
+      { numRuns: scaled({ small: 60, all: 200, long: 500 }) },
     );
   });
 });

@@ -611,7 +611,7 @@ describe("Redis server", () => {
         await stranger.end();
         expect(await good.run("PING")).toBe("PONG");
       }),
-      { numRuns: scaled({ small: 15, all: 150 }) },
+      { numRuns: scaled({ small: 15, all: 50, long: 150 }) },
     );
     await waitUntil(() => server.connections === 1);
   });

@@ -87,7 +87,7 @@ describe("the block log", () => {
           }
         }
       }),
-      { numRuns: scaled({ small: 30, all: 300 }) },
+      { numRuns: scaled({ small: 30, all: 100, long: 300 }) },
     );
   });
 

@@ -46,7 +46,7 @@ describe("corruption of the block log", () => {
       return Array.from({ length: end }, (_, at) => ({ path, at }));
     });
     let corruptions = 0;
-    const stride = scaled({ small: 23, all: 5, long: 1 });
+    const stride = scaled({ small: 23, all: 11, long: 1 });
     for (const [index, { path, at }] of used.entries()) {
       if (index % stride !== 0) continue;
       const spoilt = files.afterKill();
@@ -82,7 +82,7 @@ describe("corruption of the block log", () => {
         await expect(recordsOf(log)).rejects.toSatisfy(isCorruption);
         await expect(scrubWhole(log)).rejects.toSatisfy(isCorruption);
       }),
-      { numRuns: scaled({ small: 10, all: 60 }) },
+      { numRuns: scaled({ small: 10, all: 20, long: 60 }) },
     );
   });
 

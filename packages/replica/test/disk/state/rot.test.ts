@@ -104,7 +104,7 @@ describe("LmdbStore", () => {
     // The first node of a branch page has no key.
     const nodes = pagesOf(bytes, kind).flatMap((page) => page.nodes.slice(kind === BRANCH ? 1 : 0));
     let refused = 0;
-    for (let flip = 0; flip < scaled({ small: 16, all: 60, long: 3000 }); flip++) {
+    for (let flip = 0; flip < scaled({ small: 16, all: 32, long: 3000 }); flip++) {
       const at = nodes[(flip * 17) % nodes.length]! + NODE_HEADER_BYTES + 7 - (flip % 5);
       put(file, at, bytes[at]! ^ (1 << (flip % 7)));
       const counts = readAll(store);

@@ -66,7 +66,7 @@ it("both rules fill all seats with different candidates, in any order of the can
         expect(rule(candidates.toReversed(), seats)).toEqual(seated);
       }
     }),
-    { numRuns: scaled({ small: 30, all: 200, long: 1000 }) },
+    { numRuns: scaled({ small: 30, all: 66, long: 1000 }) },
   );
 });
 
@@ -81,7 +81,7 @@ it("a candidate that stays away from a draw gives up its own seat, and changes n
       expect(second).toEqual(expect.arrayContaining(first!.filter(({ account }) => account !== away)));
       expect(second!.filter(isPresent)).toHaveLength(Math.min(seats, after.filter(isPresent).length));
     }),
-    { numRuns: scaled({ small: 10, all: 100, long: 500 }) },
+    { numRuns: scaled({ small: 10, all: 33, long: 500 }) },
   );
 });
 
@@ -98,6 +98,6 @@ it("the stakes add up to a million, lie between 1 and 30 %, and are proportional
       for (const { stake, weight } of free)
         expect(Math.abs(stake - Number((left * weight) / sumOf(free)))).toBeLessThanOrEqual(100);
     }),
-    { numRuns: scaled({ small: 50, all: 1000, long: 5000 }) },
+    { numRuns: scaled({ small: 50, all: 300, long: 5000 }) },
   );
 });

@@ -64,7 +64,7 @@ describe("scans of hashes and sets", () => {
           }
         },
       ),
-      { numRuns: scaled({ small: 10, all: 40 }) },
+      { numRuns: scaled({ small: 10, all: 20, long: 40 }) },
     );
   });
 

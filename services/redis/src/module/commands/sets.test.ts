@@ -29,7 +29,7 @@ describe("random members", () => {
         expect([...popped, ...left].toSorted()).toEqual(members.toSorted());
         expect(driver.run("EXISTS", "s")).toEqual({ kind: "integer", value: count >= size ? 0 : 1 });
       }),
-      { numRuns: scaled({ small: 15, all: 60 }) },
+      { numRuns: scaled({ small: 15, all: 30, long: 60 }) },
     );
   });
 
@@ -42,7 +42,7 @@ describe("random members", () => {
         expect(members).toEqual(expect.arrayContaining(chosen));
         expect(driver.run("SCARD", "s")).toEqual({ kind: "integer", value: size });
       }),
-      { numRuns: scaled({ small: 15, all: 60 }) },
+      { numRuns: scaled({ small: 15, all: 30, long: 60 }) },
     );
   });
 

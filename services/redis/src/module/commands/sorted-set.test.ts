@@ -55,7 +55,7 @@ describe("a sorted set", () => {
         expect(byMember(set).sort(compareScored)).toEqual(clean);
         for (const [rank, { member }] of model.entries()) assert.equal(set.rank(member), rank);
       }),
-      { numRuns: scaled({ small: 10, all: 40 }) },
+      { numRuns: scaled({ small: 10, all: 20, long: 40 }) },
     );
   });
 });
@@ -73,7 +73,7 @@ describe("a packed score", () => {
         expect(packScore(left) < packScore(right)).toBe(left < right);
         expect(packScore(left) === packScore(right)).toBe(left === right);
       }),
-      { numRuns: scaled({ small: 500, all: 2000 }) },
+      { numRuns: scaled({ small: 500, all: 1000, long: 2000 }) },
     );
   });
 

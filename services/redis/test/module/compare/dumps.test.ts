@@ -87,7 +87,7 @@ describe("RESTORE", () => {
     });
     const chance = new Chance(7);
     const outcomes = new Set<string>();
-    for (let run = 0; run < scaled({ small: 500, all: 10_000 }); run++) {
+    for (let run = 0; run < scaled({ small: 500, all: 2_000, long: 10_000 }); run++) {
       const bytes = [...chance.pick([hash, ...dumps])];
       for (let left = chance.below(4); left > 0; left--)
         bytes[chance.below(bytes.length - 2)] = String.fromCharCode(

@@ -8,7 +8,7 @@ import { hasReference, RedisServer, redisVersion } from "./redis-server.ts";
 import { transactions } from "./transactions.ts";
 import type { Protocol } from "./wire.ts";
 
-const COMMANDS = Number(process.env["QUORATE_REDIS_COMMANDS"] ?? scaled({ small: 4_000, all: 48_000, long: 128_000 }));
+const COMMANDS = Number(process.env["QUORATE_REDIS_COMMANDS"] ?? scaled({ small: 4_000, all: 16_000, long: 128_000 }));
 
 const version = redisVersion();
 const usable = hasReference();
