@@ -2,7 +2,15 @@
 import { createServer as createHttpServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { createServer as createHttpsServer } from "node:https";
 import type { AddressInfo } from "node:net";
-import { type CommandDefinition, integer, type Module, NO_KEYS, type Reply, rangedInteger } from "@quorate/machine";
+import {
+  type CommandDefinition,
+  type DeadlineKind,
+  integer,
+  type Module,
+  NO_KEYS,
+  type Reply,
+  rangedInteger,
+} from "@quorate/machine";
 import {
   type ClientServer,
   Connection,
@@ -27,9 +35,9 @@ const beat: CommandDefinition = {
     const until = context.start + rangedInteger(ms, 1, DAY_MS);
     const records = context.records(presenceModule);
     const before = records.get(device);
-    if (before !== undefined) records.clearDeadline(device, Number(before));
+    if (before !== undefined) records.clearDeadline(loss.name, device, Number(before));
     records.put(device, String(until));
-    records.setDeadline(device, until);
+    records.setDeadline(loss.name, device, until);
     return integer(before === undefined ? 1 : 0);
   },
 };
@@ -45,14 +53,21 @@ const has: CommandDefinition = {
   run: (context, [device = ""]) => integer(context.records(presenceModule).get(device) === undefined ? 0 : 1),
 };
 
-export const presenceModule: Module = {
-  name: "presence",
-  families: [{ name: "presence", title: "Presence of devices", commands: [beat, has] }],
+const loss: DeadlineKind = {
+  name: "presence.loss",
+  runsCommands: true,
   // Redis clients can read the losses of each device from a hash. If the command fails, for example at `maxmemory`, the loss is not counted.
-  onDeadline(context, device) {
+  run(context, { id: device }) {
     context.records(presenceModule).delete(device);
     context.call(["HINCRBY", "presence:losses", device, "1"]);
   },
+  discard: (context, { id: device }) => context.records(presenceModule).delete(device),
+};
+
+export const presenceModule: Module = {
+  name: "presence",
+  families: [{ name: "presence", title: "Presence of devices", commands: [beat, has] }],
+  deadlines: [loss],
 };
 
 /** `PUT /DEVICE/MILLISECONDS` is a heartbeat, and `GET /DEVICE` asks for a device. The header Authorization holds a token. */

@@ -55,8 +55,8 @@ export interface MachineHooks<Reply> {
   now(): Millis;
   /** Whether the next commit must wait for `Runtime.stateDurable`. */
   isFull?(): boolean;
-  /** Called before a commit. A result skips the commands of the commit, and is the reply to each of them. */
-  begin?(index: CommitIndex): Reply | undefined;
+  /** Called before a commit. */
+  begin?(index: CommitIndex): void;
   /** The state includes the commit. No client has its reply yet. */
   applied?(commit: Commit, replies: AppliedCommit<Reply>["replies"]): void;
   /** The clients have their replies. `tookMs` is the time that the machine worked on the commit. */
@@ -80,8 +80,6 @@ export interface MachineHooks<Reply> {
 interface PartialCommit<Reply> {
   readonly commit: Commit<ReplyTicket<Reply>>;
   readonly steps: Generator<undefined, AppliedCommit<Reply>>;
-  /** The reply to all commands, if they are skipped. */
-  readonly skipped: Reply | undefined;
   tookMs: Millis;
 }
 
@@ -138,15 +136,15 @@ export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Repl
 
   #begin(commit: Commit<ReplyTicket<Reply>>): PartialCommit<Reply> {
     const { blocks, digest, endsEpoch, index, time } = commit;
-    const skipped = this.#hooks.begin?.(index);
+    this.#hooks.begin?.(index);
     const groups = blocks.map((block) => ({
       author: block.author,
       timestamp: block.time,
       aheadMs: block.aheadMs,
-      payload: skipped === undefined ? commandsOf(block.payload) : [],
+      payload: commandsOf(block.payload),
     }));
     const steps = this.#machine.applyInSteps({ index, time, chainDigest: digest, endsEpoch }, groups);
-    return { commit, steps, skipped, tookMs: 0 };
+    return { commit, steps, tookMs: 0 };
   }
 
   #work(current: PartialCommit<Reply>, msMax: Millis): Progress {
@@ -168,15 +166,14 @@ export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Repl
     }
   }
 
-  #finish({ commit, skipped, tookMs }: PartialCommit<Reply>, { nextDeadline, replies }: AppliedCommit<Reply>): void {
+  #finish({ commit, tookMs }: PartialCommit<Reply>, { nextDeadline, replies }: AppliedCommit<Reply>): void {
     this.#current = undefined;
     this.nextDeadline = nextDeadline ?? Number.POSITIVE_INFINITY;
     this.#hooks.applied?.(commit, replies);
     for (const [place, { author, round, tickets }] of commit.blocks.entries()) {
       if (tickets === undefined) continue;
       const block = { round, author };
-      for (const [position, ticket] of tickets.entries())
-        ticket.reply(skipped ?? replies[place]![position]!, commit.index, block);
+      for (const [position, ticket] of tickets.entries()) ticket.reply(replies[place]![position]!, commit.index, block);
     }
     this.#hooks.answered?.(commit, tookMs);
   }

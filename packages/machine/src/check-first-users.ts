@@ -1,11 +1,12 @@
 // Checks the users of a genesis. The first commit cannot report an error, and a cluster without users would be open.
 import { ConfigurationError } from "@quorate/core";
 import { createFirstUsers } from "./commands/first-users.ts";
-import { Runner } from "./commands/runner.ts";
 import { commandTable } from "./commands/table.ts";
 import { fastDigester } from "./digest/digester.ts";
 import { Digests } from "./digest/digests.ts";
 import type { Module } from "./modules/module.ts";
+import { Runner } from "./run/runner.ts";
+import { STAGES } from "./run/stages.ts";
 import { DEFAULT_CONFIG } from "./state/config.ts";
 import type { Cluster } from "./state/members.ts";
 import { State } from "./state/state.ts";
@@ -24,7 +25,7 @@ export function checkFirstUsers(cluster: Cluster, modules: readonly Module[]): v
   const store = new MemoryStore();
   const digests = new Digests(store, [fastDigester, fastDigester]);
   const state = new State(store, digests, DEFAULT_CONFIG, CACHE_BYTES, cluster);
-  const runner = new Runner(commandTable(modules, level), state);
+  const runner = new Runner({ commands: commandTable(modules, level), state, stages: STAGES });
   runner.beginCommit({ index: 1, time: 0, chainDigest: "" }, 0);
   for (const [at, reply] of createFirstUsers(runner).entries()) {
     if (reply.kind !== "error") continue;

@@ -110,7 +110,7 @@ export {
   type ModuleOptions,
 } from "./modules/define-module.ts";
 export { guardModules } from "./modules/guard.ts";
-export type { JournalCounts, JournalHooks, Module, Records } from "./modules/module.ts";
+export type { DeadlineKind, JournalCounts, JournalHooks, Module, Records } from "./modules/module.ts";
 export { type EntriesOptions, type Json, type ModuleState, Refusal } from "./modules/module-state.ts";
 export { isApprovedBy } from "./polls/authority.ts";
 export { foundPanel, type SystemPanel } from "./polls/panels.ts";
@@ -136,8 +136,16 @@ export {
   simple,
   VALUE_BYTES,
 } from "./reply/reply.ts";
+export type { WorkObserver } from "./run/runner.ts";
 export { NO_MEMBER } from "./state/allowances.ts";
-export { Budget, COMPILED_BYTES_MAX, COMPILED_MAX, SCRIPT_BYTES_MAX, SIGNATURE_STEPS } from "./state/budget.ts";
+export {
+  Budget,
+  COMPILED_BYTES_MAX,
+  COMPILED_MAX,
+  SCRIPT_BYTES_MAX,
+  SIGNATURE_STEPS,
+  STEP_LIMIT_MAX,
+} from "./state/budget.ts";
 export { configOf, DEFAULT_CONFIG, type MachineConfig } from "./state/config.ts";
 export { CountedIndex, filtered, isBulk, isLargePart, type TreeEdit, type TreeEntry } from "./state/counted-index.ts";
 export {
@@ -152,6 +160,7 @@ export {
   tenantPrefix,
   withoutTenant,
 } from "./state/databases.ts";
+export type { Deadline } from "./state/deadlines.ts";
 export { spareBytes } from "./state/eviction.ts";
 export { DOCUMENT, type KeyEntry } from "./state/headers.ts";
 export { EVICTION_POLICIES, recentUses, useOrder } from "./state/key-uses.ts";
@@ -160,11 +169,12 @@ export { cursorOf, memberKey, memberOf } from "./state/layout.ts";
 export { isLease } from "./state/leases.ts";
 export { commonLevel, type LevelRecord, supportOf } from "./state/levels.ts";
 export type { Cluster, Invitation, Learner, Roster } from "./state/members.ts";
+export { type Owner, packOwner, unpackOwner } from "./state/owners.ts";
 export { PARTS_MAX } from "./state/parts.ts";
 export { POSTPONED, RESUME } from "./state/postponed.ts";
 export type { JournalChange, Note, ProjectedChange, Projection, ProjectionRecords } from "./state/projections.ts";
 export { State } from "./state/state.ts";
-export { STEP_LIMIT_MAX, STEP_LIMIT_MIN } from "./state/step-limits.ts";
+export { STEP_LIMIT_MIN } from "./state/step-limits.ts";
 export { USER_NAME } from "./state/users.ts";
 export { Batch } from "./store/batch.ts";
 export { MemoryStore } from "./store/memory-store.ts";

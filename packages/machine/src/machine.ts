@@ -1,7 +1,7 @@
 // The state machine of the log. It applies commits, answers queries, and creates and restores snapshots. It is
 // deterministic: equal commits give equal replies, states and digests on all replicas.
 //
-// A commit first processes due deadlines, then runs its commands, then deletes some garbage. A failed command is undone
+// A commit first runs due deadlines, then its commands, then its upkeep. Each is a unit of work (run/pipeline.ts). A failed unit is undone
 // without effect on the others. Changes go to the store in batches, each with the commit index and the digests. When the
 // machine is opened again, the log has to supply the commits after the store's index.
 
@@ -17,52 +17,44 @@ import {
   type EpochMember,
   invariant,
   isDigestDue,
-  isRejection,
   LEVEL_MAX,
   type Level,
   type LevelSupport,
   type MachineSnapshot,
   type MemberNumber,
   type Millis,
-  printRejection,
 } from "@quorate/core";
 import { type AuditCensus, auditCensus } from "./audit/trails.ts";
 import { byteString, bytesOf, utf8 } from "./bytes/byte-string.ts";
-import { decodeLogged } from "./bytes/logged-command.ts";
-import { readU48 } from "./bytes/packing.ts";
 import type { Message, ScriptObserver } from "./commands/command.ts";
 import { errors } from "./commands/errors.ts";
 import { takeReport } from "./commands/eviction.ts";
 import { createFirstUsers } from "./commands/first-users.ts";
-import { Random } from "./commands/random.ts";
-import { isStackOverflow, Runner } from "./commands/runner.ts";
 import { type CommandTable, commandTable } from "./commands/table.ts";
 import { type Digester, fastDigester } from "./digest/digester.ts";
 import { type Digesters, Digests } from "./digest/digests.ts";
 import { Restoration, snapshotOf, verify } from "./machine-snapshot.ts";
 import type { JournalCounts, Module } from "./modules/module.ts";
-import { ownerOfDeadline, ownerOfProjection } from "./modules/module-records.ts";
-import { continueProjections, deliverNotes } from "./modules/projection-work.ts";
-import { processPollDeadline } from "./polls/decide.ts";
+import { moduleOfProjection } from "./modules/module-records.ts";
 import { foundFirstOperators } from "./polls/operators.ts";
 import { type PollCensus, pollCensus } from "./polls/polls.ts";
 import type { Reply } from "./reply/reply.ts";
-import { NO_MEMBER } from "./state/allowances.ts";
+import { nextDeadline, runDueDeadlines } from "./run/due-deadlines.ts";
+import { isStackOverflow } from "./run/pipeline.ts";
+import { Runner, type WorkObserver } from "./run/runner.ts";
+import { STAGES } from "./run/stages.ts";
+import { continueProjections, countUses, deliverNotes, evict, reclaim, runHook } from "./run/upkeep.ts";
 import { checkConfig, DEFAULT_CONFIG, type MachineConfig } from "./state/config.ts";
-import { applyReads, evict, isEvicting } from "./state/eviction.ts";
+import { isEvicting } from "./state/eviction.ts";
 import { DeadlinePassed } from "./state/keyspace.ts";
-import { processLeaseDeadline } from "./state/leases.ts";
 import { LEVELS_KEY, type LevelRecord, levelIn, levelOfEpoch, nextSupport, supportOf } from "./state/levels.ts";
 import type { Cluster, Roster } from "./state/members.ts";
 import { POSTPONED } from "./state/postponed.ts";
 import { isJournal, type ProjectionCensus } from "./state/projections.ts";
-import { processRequestDeadline } from "./state/request-ids.ts";
 import { State } from "./state/state.ts";
-import { processTimerDeadline } from "./state/timers.ts";
+import { SUBJECTS } from "./state/suspensions.ts";
 import { runSteps } from "./steps.ts";
 import { type Store, StoreFailure } from "./store/store.ts";
-import { dueDeadlines } from "./tenants/late.ts";
-import { processTenantDeadline } from "./tenants/remove.ts";
 import type { Usage } from "./tenants/tenants.ts";
 
 export interface MachineOptions {
@@ -80,6 +72,11 @@ export interface MachineOptions {
   readonly modules?: readonly Module[];
   /** The highest feature level, for simulations of other builds. Default: that of this build. */
   readonly levelMax?: Level;
+  /**
+   * Work that is left out, because it stops replicas: `COMMIT/PLACE` names one unit, and `COMMIT` all commands of a commit. All
+   * replicas of a cluster need the same names.
+   */
+  readonly skip?: readonly string[] | undefined;
 }
 
 /** Memory for records that the store also has. */
@@ -101,6 +98,8 @@ export interface Census {
   readonly leases: number;
   readonly sessions: number;
   readonly scripts: number;
+  /** Units of work that have failed, and wait for an administrator. */
+  readonly suspended: number;
   /** Outside of tenants. */
   readonly polls: PollCensus;
   readonly tenants: readonly (Usage & { readonly name: string })[];
@@ -133,7 +132,8 @@ export class Machine {
   /** For queries, which may run between two commands of a commit. */
   #reader: Runner;
   #queries = 0;
-  #scriptObserver: ScriptObserver | undefined;
+  /** Its functions are called on this replica only. */
+  readonly observer: WorkObserver = {};
   /** Called inside a command or query that may take seconds, on this replica only. It must not use the machine. */
   onLongCommand: (() => void) | undefined;
   /** A commit is partly applied. Stays true after an internal error: an incomplete state must not reach the store. */
@@ -164,17 +164,16 @@ export class Machine {
     const state = new State(this.#store, digests, this.config, cacheBytes, cluster);
     state.members.areSelected = this.#modules.some(({ selectsMembers }) => selectsMembers);
     state.budget.onLong = () => this.onLongCommand?.();
-    const runner = new Runner(commands, state);
+    const options = { commands, state, stages: STAGES, skipped: new Set(this.#options.skip), observer: this.observer };
+    const runner = new Runner(options);
     state.audit.actor = runner;
     state.projections.onChange = (change) =>
-      ownerOfProjection(this.#modules, change.projection).onKeyChange!(state, change);
+      moduleOfProjection(commands, change.projection).onKeyChange!(state, change);
     state.projections.onJournalChange = (journal, change) =>
-      ownerOfProjection(this.#modules, journal).journals!.onChange(runner, journal, change);
+      moduleOfProjection(commands, journal).journals!.onChange(runner, journal, change);
     state.projections.onJournalOverflow = (journal, change) =>
-      ownerOfProjection(this.#modules, journal).journals!.onOverflow(runner, journal, change);
-    const reader = new Runner(commands, state);
-    for (const each of [runner, reader]) each.scriptObserver = this.#scriptObserver;
-    return { index: this.#store.index, state, runner, reader };
+      moduleOfProjection(commands, journal).journals!.onOverflow(runner, journal, change);
+    return { index: this.#store.index, state, runner, reader: new Runner(options) };
   }
 
   #reopen(): void {
@@ -183,8 +182,13 @@ export class Machine {
 
   /** The observer must not change anything: it is called on this replica only. */
   observeScripts(observer: ScriptObserver): void {
-    this.#scriptObserver = observer;
-    for (const each of [this.#runner, this.#reader]) each.scriptObserver = observer;
+    this.observer.script = observer;
+  }
+
+  /** The unit of work that a commit has begun last: its name for `skip`, its kind, and the database of its tenant or 0. */
+  get lastWork(): { readonly name: string; readonly kind: string; readonly tenant: number } {
+    const { workKind, workName, workTenant } = this.#runner;
+    return { name: workName, kind: workKind, tenant: workTenant };
   }
 
   /** The commands of the present feature level, by lower-case name. */
@@ -236,10 +240,11 @@ export class Machine {
 
   /** Log time at which deadlines, garbage, keys over the limit, another digester or the first users need a commit. If that time has come: the next millisecond. */
   get nextDeadline(): Millis | undefined {
-    const { deadlines, garbage, meta, projections } = this.#state;
+    const { garbage, meta, projections, suspensions } = this.#state;
     if (this.#index === 0 && this.#modules.some(({ begin }) => begin)) return meta.time + 1;
     if (isEvicting(meta) || this.#state.isChangingDigester || this.awaitsFirstUsers) return meta.time + 1;
-    const next = Math.min(deadlines.next, garbage.dueAt, projections.dueAt);
+    const garbageAt = suspensions.has(SUBJECTS.garbage) ? Number.POSITIVE_INFINITY : garbage.dueAt;
+    const next = Math.min(nextDeadline(this.#runner), garbageAt, projections.dueAt);
     return next === Number.POSITIVE_INFINITY ? undefined : Math.max(next, meta.time + 1);
   }
 
@@ -260,6 +265,7 @@ export class Machine {
       leases: sum("leaseCount"),
       sessions: meta.sessionCount,
       scripts: meta.scriptCount,
+      suspended: meta.suspendedCount,
       polls: pollCensus(this.#state),
       tenants: tenants.list().map(({ database, name }) => ({ name, ...tenants.usageOf(database) })),
       isOpenBesideUsers: users.isOpenBesideOthers,
@@ -269,7 +275,7 @@ export class Machine {
       projections: this.#state.projections.census,
       journals: [...meta.projections.values()]
         .flatMap((all) => all.filter(isJournal))
-        .map((journal) => ownerOfProjection(this.#modules, journal).journals!.countsOf(journal)),
+        .map((journal) => moduleOfProjection(this.commands, journal).journals!.countsOf(journal)),
     };
   }
 
@@ -294,9 +300,9 @@ export class Machine {
     return this.#state.users.revision;
   }
 
-  /** The revision of the users just before this one was created. It tells a user from an earlier one of the same name. */
-  userCreatedAt(name: string): number | undefined {
-    return this.#state.users.createdAt(name);
+  /** It tells a user from an earlier one of the same name. */
+  userId(name: string): number | undefined {
+    return this.#state.users.idOf(name);
   }
 
   /** The same object until it changes. During a commit, it includes the commands that have run. */
@@ -322,69 +328,14 @@ export class Machine {
     // The digest would write the changes without a pause.
     const isFlushDue = context.index % COMMITS_MAX === 0 || isDigestDue(state.meta.time, context.time);
     state.meta.time = context.time;
-    state.budget.countsGrowth = state.guard.isNeeded;
     runner.beginCommit(context, groups.at(-1)?.aheadMs ?? 0);
     if (context.index === 1) {
       foundFirstOperators(state);
       createFirstUsers(runner);
-      for (const { begin } of this.#modules) if (begin) runner.runHook(begin);
+      for (const module of this.#modules) if (module.begin) runHook(runner, module, "begin");
     }
     if (context.endsEpoch === true) state.members.beginEpoch(context.index, state.members.roster);
-    const { deadlinesPerCommit, deadlinesPerCommand, reclaimPerCommit, reclaimPerCommand } = this.config;
-    const { garbageNext } = state.meta;
-    const commandCount = groups.reduce((count, { payload }) => count + payload.length, 0);
-    const upkeepCount = Math.min(commandCount, UPKEEP_COMMANDS_MAX);
-    const deadlines = deadlinesPerCommit + deadlinesPerCommand * upkeepCount;
-    const projectedBefore = state.projections.steps;
-    const areTimersLast = state.meta.timersLast !== 0;
-    yield* processDeadlines(state, deadlines, runner, this.#modules, !areTimersLast);
-    const isSpentByTimers = state.budget.isSpent;
-    const replies: Reply[][] = [];
-    for (const group of groups) {
-      const answers: Reply[] = [];
-      replies.push(answers);
-      for (const envelope of group.payload) {
-        const command = decodeLogged(envelope);
-        const { grownBytes } = state.budget;
-        answers.push(
-          isRejection(command)
-            ? errors.invalidCommand.reply(printRejection(command))
-            : runner.runLogged(command, group),
-        );
-        // A postponed command costs nothing: its author has to submit it again.
-        if (state.budget.countsGrowth && answers.at(-1) !== POSTPONED)
-          state.allowances.spendBytes(group.author, Math.max(envelope.length, state.budget.grownBytes - grownBytes));
-        yield;
-      }
-    }
-    // Large timers and large commands take turns. Otherwise a timer that sets itself again would stop a replica's writes for good.
-    if (areTimersLast) {
-      const hadRoom = !state.budget.isSpent;
-      yield* processDeadlines(state, deadlines, runner, this.#modules, true);
-      state.meta.timersLast = hadRoom && state.budget.isSpent ? 1 : 0;
-    } else if (isSpentByTimers && replies.some((answers) => answers.includes(POSTPONED))) state.meta.timersLast = 1;
-    const projected = state.projections.steps - projectedBefore;
-    const projectionSteps = state.projections.stepsPerCommit + projected;
-    if (projected > 0) yield* processDeadlines(state, deadlines, runner, this.#modules, false, projected);
-    if (state.meta.projections.size > 0) yield* continueProjections(runner, this.#modules, projectionSteps);
-    for (const module of this.#modules) {
-      if (module.endCommit === undefined || !runner.recordsInUse.has(module.name)) continue;
-      runner.runHook((hookContext) => module.endCommit?.(hookContext));
-      yield;
-    }
-    if (runner.reads.size > 0) yield* applyReads(state, runner.reads);
-    state.mark();
-    if (state.meta.dataBytesMax > 0) {
-      // As many keys as the commit changed, so that the removal keeps up with any load.
-      const limit = deadlinesPerCommit + state.log.savepoint;
-      yield* evict(state, new Random(`${context.chainDigest}/eviction`), limit, projectionSteps);
-      state.mark();
-    }
-    if (state.projections.noteCount > 0) yield* deliverNotes(runner, this.#modules);
-    // One command can remove many large values. Each of them is one entry of the garbage list.
-    const added = state.meta.garbageNext - garbageNext;
-    const records = reclaimPerCommit + reclaimPerCommand * upkeepCount + added;
-    yield* state.garbage.reclaim(records, state.budget.writtenBytes);
+    const replies = yield* this.#runWork(context, groups);
     state.audit.seal();
     const level = state.levels.seal();
     // Without the level, the commit stays incomplete: no query sees its state, and the store does not get it.
@@ -396,10 +347,59 @@ export class Machine {
     if (state.isFull || isFlushDue || isChangingDigester || isRaised) yield* state.flush(context.index);
     if ((isChangingDigester && state.digests.move(context.index)) || isRaised) this.#reopen();
     this.#index = context.index;
-    this.messages = runner.messages;
+    this.messages = state.messages;
     this.commandCount = runner.commandCount;
     this.isApplying = false;
     return { replies, nextDeadline: this.nextDeadline };
+  }
+
+  *#runWork({ chainDigest }: ApplyContext, groups: readonly CommandGroup[]): Generator<undefined, Reply[][]> {
+    const runner = this.#runner;
+    const { budget, log, meta, projections } = this.#state;
+    const { deadlinesPerCommit, deadlinesPerCommand, reclaimPerCommit, reclaimPerCommand } = this.config;
+    const [{ garbageNext }, projectedBefore] = [meta, projections.steps];
+    const commandCount = groups.reduce((count, { payload }) => count + payload.length, 0);
+    const upkeepCount = Math.min(commandCount, UPKEEP_COMMANDS_MAX);
+    const count = deadlinesPerCommit + deadlinesPerCommand * upkeepCount;
+    const deadlines = (runsCommands: boolean, projectionSteps = projections.stepsPerCommit) =>
+      runDueDeadlines(runner, { count, projectionSteps, runsCommands });
+
+    const areTimersLast = meta.timersLast !== 0;
+    yield* deadlines(!areTimersLast);
+    const isSpentByTimers = budget.isSpent;
+    const replies: Reply[][] = [];
+    for (const group of groups) {
+      const answers: Reply[] = [];
+      replies.push(answers);
+      for (const envelope of group.payload) {
+        answers.push(runner.runLogged(envelope, group));
+        yield;
+      }
+    }
+    // Large timers and large commands take turns. Otherwise a timer that sets itself again would stop a replica's writes for good.
+    if (areTimersLast) {
+      const hadRoom = !budget.isSpent;
+      yield* deadlines(true);
+      meta.timersLast = hadRoom && budget.isSpent ? 1 : 0;
+    } else if (isSpentByTimers && replies.some((answers) => answers.includes(POSTPONED))) meta.timersLast = 1;
+
+    const projected = projections.steps - projectedBefore;
+    const projectionSteps = projections.stepsPerCommit + projected;
+    if (projected > 0) yield* deadlines(false, projected);
+    if (meta.projections.size > 0) yield* continueProjections(runner, projectionSteps);
+    for (const module of this.#modules) {
+      if (module.endCommit === undefined || !runner.recordsInUse.has(module.name)) continue;
+      runHook(runner, module, "endCommit");
+      yield;
+    }
+    if (runner.reads.size > 0) yield* countUses(runner);
+    // As many keys as the commit changed, so that the removal keeps up with any load.
+    if (meta.dataBytesMax > 0)
+      yield* evict(runner, `${chainDigest}/eviction`, deadlinesPerCommit + log.savepoint, projectionSteps);
+    if (projections.noteCount > 0) yield* deliverNotes(runner);
+    // One command can remove many large values. Each of them is one entry of the garbage list.
+    yield* reclaim(runner, reclaimPerCommit + reclaimPerCommand * upkeepCount + meta.garbageNext - garbageNext);
+    return replies;
   }
 
   /**
@@ -499,64 +499,4 @@ export class Machine {
     this.#reopen();
     this.isApplying = false;
   }
-}
-
-/**
- * Processes due deadlines in order, up to the budget. The next commit continues with the rest. Until then, expired keys and
- * leases are already invisible; timers and sessions are late. The bytes of their records have a limit too, because the commit keeps
- * them in memory.
- *
- * The fields of hashes have a budget of the same size. After a large hash has used it, the others share a second one: each
- * removes one field.
- */
-function* processDeadlines(
-  state: State,
-  budget: number,
-  runner: Runner,
-  modules: readonly Module[],
-  runsCommands: boolean,
-  projectionStepsMax: number = state.projections.stepsPerCommit,
-): Generator<undefined, void> {
-  state.mark();
-  let fieldWork = 0;
-  let projectionSteps = 0;
-  let bytesLeft = state.config.writtenBytesPerCommit;
-  for (const { kind, ident, at } of dueDeadlines(state, budget)) {
-    // The loop must reach its end: `dueDeadlines` then sets the deadline that resumes a late tenant.
-    if (bytesLeft <= 0) continue;
-    // Timers, hooks and votes run commands.
-    if ((kind === "t" || kind === "u" || kind === "v") && (!runsCommands || state.budget.isSpent)) continue;
-    if (kind === "k" && projectionSteps >= projectionStepsMax) continue;
-    // A hook knows which member has caused its work.
-    const isOfNoMember = kind === "t" || kind === "v";
-    if (isOfNoMember && state.allowances.readyAt(NO_MEMBER) > state.meta.time) continue;
-    const { grownBytes, recordBytes, stepsUsed } = state.budget;
-    const projected = state.projections.steps;
-    state.projections.transaction++;
-    if (kind === "k" || kind === "l") state.selectKeyspace(readU48(ident, 0));
-    const fieldWorkMax = fieldWork < 2 * budget ? Math.max(1, budget - fieldWork) : 0;
-    if (kind === "k") fieldWork += state.keys.expireDue(ident, at, fieldWorkMax);
-    else if (kind === "o") state.guard.processDeadline(ident, at);
-    else if (kind === "p") state.parts.remove(ident);
-    else if (kind === "y") processTenantDeadline(state, ident, at);
-    else if (kind === "s") state.sessions.processDeadline(ident, at);
-    else if (kind === "r") processRequestDeadline(state, ident, at);
-    else if (kind === "l") processLeaseDeadline(state, ident, at);
-    else if (kind === "t") processTimerDeadline(state, (words, user) => runner.runDue(words, user), ident, at);
-    else if (kind === "v") processPollDeadline(state, (hook) => runner.runHook(hook), ident, at);
-    // An earlier hook or timer of this commit may have cleared the deadline.
-    else if (kind === "u" && state.deadlines.take({ kind, ident, at })) {
-      const [module, id] = ownerOfDeadline(modules, ident);
-      runner.runHook((context) => module.onDeadline?.(context, id));
-    }
-    bytesLeft -= state.budget.recordBytes - recordBytes;
-    if (kind === "k") projectionSteps += state.projections.steps - projected;
-    if (isOfNoMember) {
-      state.allowances.spend(NO_MEMBER, state.budget.stepsUsed - stepsUsed);
-      state.allowances.spendBytes(NO_MEMBER, state.budget.grownBytes - grownBytes);
-    }
-    state.select(0);
-    yield;
-  }
-  state.mark();
 }

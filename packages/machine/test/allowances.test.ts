@@ -38,6 +38,16 @@ function flood(driver: Driver, author: number, steps: number): number {
   return runs;
 }
 
+it("a member with the least stake does not lower the limit of steps of the other members", () => {
+  const stakes = members.map((member, at) => ({ ...member, stake: at === 3 ? 1 : 250_000 }));
+  const driver = new Driver({ modules, cluster: { ...four, first: { ...four.first, members: stakes } } });
+  const replies = [0, 3].map((author) => {
+    driver.author = author;
+    return printReply(driver.run("WORK", "1000000"));
+  });
+  expect(replies).toEqual(["OK", expect.stringContaining("limit of 200000 steps")]);
+});
+
 it("a member gets its stake's share of the steps, and those of one saved second", () => {
   const runs = [0, 3].map((author) => flood(new Driver(BYZANTINE), author, 100_000));
   expect(runs).toEqual([45, 89]);

@@ -3,18 +3,11 @@ import { Driver } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 import { type CommandDefinition, NO_KEYS } from "../src/commands/command.ts";
 import { syntaxError } from "../src/commands/errors.ts";
-import {
-  type CommandContext,
-  CommandError,
-  guardModules,
-  MemoryStore,
-  type Module,
-  SCRIPT_BYTES_MAX,
-} from "../src/index.ts";
+import { type CommandContext, guardModules, MemoryStore, type Module, SCRIPT_BYTES_MAX } from "../src/index.ts";
 import { printReply } from "../src/reply/print-reply.ts";
 import { array, bulk, OK } from "../src/reply/reply.ts";
 
-type Hooks = Pick<Module, "onDeadline" | "endCommit">;
+type Hooks = Pick<Module, "deadlines" | "endCommit">;
 
 /** A module whose commands are the methods of its records. */
 function notes(name: string, hooks: Hooks = {}): Module {
@@ -38,8 +31,8 @@ function notes(name: string, hooks: Hooks = {}): Module {
     });
   const commands = [
     write("put", (context, key, value) => context.records({ name }).put(key, value)),
-    write("at", (context, id, at) => context.records({ name }).setDeadline(id, Number(at))),
-    write("clear", (context, id, at) => context.records({ name }).clearDeadline(id, Number(at))),
+    write("at", (context, id, at) => context.records({ name }).setDeadline(`${name}.due`, id, Number(at))),
+    write("clear", (context, id, at) => context.records({ name }).clearDeadline(`${name}.due`, id, Number(at))),
     command("all", "readonly", (context) => {
       const entries = context.records({ name }).range({ from: "", limit: 100 });
       return array(entries.map((entry) => bulk(entry.join("="))));
@@ -49,14 +42,13 @@ function notes(name: string, hooks: Hooks = {}): Module {
 }
 
 /** A machine at log time 1000 whose module `a` lists its deadlines in `due`. */
-function withDeadlines(onDeadline?: Hooks["onDeadline"], store = new MemoryStore()) {
+function withDeadlines(onDeadline?: (context: CommandContext, id: string) => void, store = new MemoryStore()) {
   const due: string[] = [];
-  const module = notes("a", {
-    onDeadline(context, id) {
-      due.push(id);
-      onDeadline?.(context, id);
-    },
-  });
+  const run = (context: CommandContext, { id }: { readonly id: string }): void => {
+    due.push(id);
+    onDeadline?.(context, id);
+  };
+  const module = notes("a", { deadlines: [{ name: "a.due", runsCommands: true, run }] });
   const driver = new Driver({ modules: [module], store, time: 1000 });
   const advance = (time: number): readonly string[] => {
     driver.time = time;
@@ -105,14 +97,16 @@ describe("a deadline of a module", () => {
 
   it("does not run the hook if an earlier hook of the same commit has cleared it", () => {
     const { advance, driver } = withDeadlines((context) =>
-      context.records({ name: "a" }).clearDeadline("second", 1100),
+      context.records({ name: "a" }).clearDeadline("a.due", "second", 1100),
     );
     for (const line of ["a.at first 1050", "a.at second 1100"]) driver.cli(line);
     expect(advance(2000)).toEqual(["first"]);
   });
 
   it("waits for the next commit if the hook sets it to a time that has passed", () => {
-    const { advance, driver } = withDeadlines((context, id) => context.records({ name: "a" }).setDeadline(id, 0));
+    const { advance, driver } = withDeadlines((context, id) =>
+      context.records({ name: "a" }).setDeadline("a.due", id, 0),
+    );
     driver.cli("a.at again 1050");
     expect([advance(2000), driver.nextDeadline, advance(2001)]).toEqual([["again"], 2001, ["again"]]);
   });
@@ -122,7 +116,7 @@ describe("a deadline of a module", () => {
     const { driver } = withDeadlines(undefined, store);
     driver.cli("a.at kept 1100");
     driver.machine.flush();
-    expect(() => new Driver({ store, time: 2000 }).commit([])).toThrow("a deadline of the module a");
+    expect(() => new Driver({ store, time: 2000 }).commit([])).toThrow("a deadline of the kind a.due");
     expect(withDeadlines(undefined, store).advance(2000)).toEqual(["kept"]);
   });
 
@@ -151,15 +145,6 @@ describe("the hook endCommit", () => {
     driver.paused = () => driver.query(["a.all"]);
     driver.cli("SET k v");
     expect(seen).toEqual(["2"]);
-  });
-
-  it("stops the machine if it throws", () => {
-    const endCommit = (): never => {
-      throw new CommandError("ERR broken");
-    };
-    const driver = new Driver({ modules: [notes("a", { endCommit })] });
-    expect(() => driver.cli("a.put k v")).toThrow("broken");
-    expect(() => driver.commit([])).toThrow("not complete");
   });
 
   it("may not read a clock under the guard", () => {

@@ -40,13 +40,13 @@ function runStored(context: CommandContext, id: string): void {
 const store = (id: string) =>
   command(`relay.${id}`, (context, words) => {
     context.records(relay).put(id, JSON.stringify(words));
-    if (id === "later") context.records(relay).setDeadline(id, context.time);
+    if (id === "later") context.records(relay).setDeadline("relay.later", id, context.time);
     return OK;
   });
 
 const relay: Module = {
   ...moduleOf({ name: "relay", title: "", commands: [store("later"), store("last")] }),
-  onDeadline: runStored,
+  deadlines: [{ name: "relay.later", runsCommands: true, run: (context, { id }) => runStored(context, id) }],
   endCommit: (context) => runStored(context, "last"),
 };
 

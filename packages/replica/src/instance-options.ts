@@ -28,8 +28,8 @@ export interface InstanceOptions {
   readonly rebuild: boolean;
   /** Why the data in the directory must not be used, if so. */
   readonly distrust: string | undefined;
-  /** Commits whose commands are not applied, because they stop the process. All members must skip the same ones. */
-  readonly skip: ReadonlySet<CommitIndex>;
+  /** See `ReplicaOptions`. */
+  readonly skip: readonly string[] | undefined;
   /** Called when no other process can use the directory any more, and before anything is read. */
   readonly onLocked: () => Promise<void>;
   /** Called when the directory is open, and before the state is. */

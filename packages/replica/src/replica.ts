@@ -103,8 +103,8 @@ export interface ReplicaOptions {
   readonly modules: readonly Module[];
   /** What the services add to every connection. */
   readonly extensions?: readonly ConnectionExtension[];
-  /** Commits whose commands are not applied, because they stop the process. All members must skip the same ones. */
-  readonly skip?: readonly CommitIndex[] | undefined;
+  /** Work that is left out, because it stops the process: `COMMIT/PLACE`, or `COMMIT` for all its commands. The same for all members. */
+  readonly skip?: readonly string[] | undefined;
   /** Opens the servers, which are closed before anything else. */
   readonly openServers?: (replica: RunningReplica) => Promise<readonly ClientServer[]>;
   readonly log?: Log;
@@ -377,8 +377,8 @@ class OpenReplica implements OpenedReplica {
     return this.#ofUsers(({ usersRevision }) => usersRevision);
   }
 
-  userCreatedAt(name: string): number | undefined {
-    return this.#ofUsers((machine) => machine.userCreatedAt(name));
+  userId(name: string): number | undefined {
+    return this.#ofUsers((machine) => machine.userId(name));
   }
 
   #ofUsers(read: (machine: Instance["machine"]) => number | undefined): number | undefined {
@@ -507,6 +507,7 @@ class OpenReplica implements OpenedReplica {
       isOpening: this.#instance === undefined,
       isOpenBesideUsers: this.census()?.isOpenBesideUsers === true,
       hasUnguardedUsers: (this.usersRevision ?? 0) > 0 && this.census()?.refusedCommands === undefined,
+      suspendedWork: this.census()?.suspended ?? 0,
       stoppedFeeds: this.census()?.journals?.filter(({ isStopped }) => isStopped).length ?? 0,
       since: this.#statusHistory?.durations() ?? {},
       logTimeAheadMs: this.#instance?.consensus.aheadMs ?? 0,
@@ -617,7 +618,7 @@ class OpenReplica implements OpenedReplica {
       durability,
       rebuild: this.#options.rebuild === true || distrust !== undefined,
       distrust,
-      skip: new Set(this.#options.skip),
+      skip: this.#options.skip,
       onLocked: () => this.#openServers(),
       onDirectory: () => this.#encryption?.begin(),
       modules: this.#options.modules,

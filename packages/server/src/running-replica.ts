@@ -152,7 +152,7 @@ export interface RunningReplica {
   /** Number of changes of users in the state; undefined while the users are not known. */
   readonly usersRevision: number | undefined;
   /** The revision of the users just before this one was created; undefined if it is not known. */
-  userCreatedAt(name: string): number | undefined;
+  userId(name: string): number | undefined;
   /** Number of other members whose newest block has this own block in its history. The commit `index` has ordered the block. */
   witnesses(block: BlockRef, index: CommitIndex): number;
   /** The address of a member for its peers: that of the epoch, or else the configured one. */

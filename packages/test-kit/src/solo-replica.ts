@@ -222,8 +222,8 @@ class Solo implements SoloReplica {
     return this.#knowsUsers ? this.machine.usersRevision : undefined;
   }
 
-  userCreatedAt(name: string): number | undefined {
-    return this.machine.userCreatedAt(name);
+  userId(name: string): number | undefined {
+    return this.machine.userId(name);
   }
 
   witnesses(_block: BlockRef): number {

@@ -570,6 +570,7 @@ export type FindingKind =
   | "encryption-incomplete"
   | "unguarded"
   | "default-user-open"
+  | "work-suspended"
   | "feed-stopped";
 
 /** One reason why a replica is slow or does not make progress. */

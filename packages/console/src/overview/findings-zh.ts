@@ -149,6 +149,10 @@ export function inChinese({ amount = 0, kind, members = [] }: Finding, status: S
       "集群已有用户，但客户端无需登录：用户 default 没有密码",
       "所有客户端都改为登录之后，以管理员身份运行 ACL SETUSER default off",
     ],
+    "work-suspended": [
+      `${amount} 项工作执行失败，已被挂起`,
+      "以管理员身份运行 WORK.LIST；排除原因后运行 WORK.RETRY，或运行 WORK.DROP",
+    ],
     "feed-stopped": [
       `${amount} 个变更流已停止，不再记录变更`,
       "在“变更流”页面或用 FEED.INFO 查看原因；排除原因后运行 FEED.RESTART，或运行 FEED.DROP",

@@ -2,6 +2,7 @@
 //
 // The entry of a change is written with that change, so both are undone together. A refusal outlives its command: it waits in
 // memory for the end of the commit.
+
 import { type MemberNumber, toHex } from "@quorate/core";
 import { type ByteString, utf8 } from "../bytes/byte-string.ts";
 import { sized, Unpacker, varint } from "../bytes/packing.ts";
@@ -9,6 +10,7 @@ import type { Arguments, CommandContext, CommandDefinition } from "../commands/c
 import { presentObservers } from "../commands/observers.ts";
 import { VERBATIM } from "../reply/error-words.ts";
 import type { ErrorReply } from "../reply/reply.ts";
+import type { Via } from "../run/work.ts";
 import { databasePrefix } from "../state/databases.ts";
 import type { Roster } from "../state/members.ts";
 import type { State } from "../state/state.ts";
@@ -17,9 +19,6 @@ import { isAdministration, isOfReplicas } from "./audited-commands.ts";
 import { type AuditRule, compileRules, type KeyTest, packRules, RULES_KEY, unpackRules } from "./rules.ts";
 import { shownWord, shownWords } from "./shown-words.ts";
 import { append } from "./trails.ts";
-
-/** The way by which a command has come. */
-export type Via = "client" | "script" | "timer" | "vote" | "module" | "server" | "cluster";
 
 /** The runner of commits. */
 export interface Actor
@@ -161,8 +160,7 @@ export class Audit {
     const { budget, meta } = this.#state;
     const key = FLUSHES.has(event) || event === "swapdb" ? undefined : name.slice(databasePrefix(meta.database).length);
     if (event !== "swapdb" && !test(meta.database, key)) return;
-    // Only commands have a limit of steps.
-    const cause = Number.isFinite(budget.steps) && !EXPIRIES.has(event) ? this.#cause : CLUSTER;
+    const cause = budget.isInCommand && !EXPIRIES.has(event) ? this.#cause : CLUSTER;
     append(this.#state, "keys", this.#fields(cause, meta.database, event, key === undefined ? [] : [key], "ok"));
   }
 

@@ -38,6 +38,9 @@ export class OverBudget extends DeclaredError {
   override readonly name: string = "OverBudget";
 }
 
+/** Ends a whole query. It is no reply, so no savepoint catches it. */
+export class Interruption extends Error {}
+
 /** Data, never words: arguments enter the digest. To quote another error, pass its reply. */
 type Argument = ByteString | number | bigint | ErrorReply;
 

@@ -23,8 +23,8 @@ import type { RuleFacts } from "../access/rule-facts.ts";
 import type { ByteString } from "../bytes/byte-string.ts";
 import type { LoggedCommand } from "../bytes/logged-command.ts";
 import type { Module, Records } from "../modules/module.ts";
-import type { ErrorReply, Reply } from "../reply/reply.ts";
-import type { StepLimit } from "../state/budget.ts";
+import type { Reply } from "../reply/reply.ts";
+import type { Outcome, Task, Via } from "../run/work.ts";
 import type { MachineConfig } from "../state/config.ts";
 import type { KeyType } from "../state/headers.ts";
 import type { ReadCounts } from "../state/key-uses.ts";
@@ -216,18 +216,6 @@ export type Authority =
 
 export const USER_AUTHORITY: Authority = { kind: "user" };
 
-/** Commands that a user has left in the state, to run later. */
-export interface StoredCommands {
-  readonly commands: readonly Arguments[];
-  readonly database: number;
-  readonly user: string;
-  readonly authority: Authority;
-  /** The start of their deadlines. */
-  readonly start: Millis;
-  /** For all of them together. */
-  readonly limit: StepLimit;
-}
-
 /** What a command can read and change. */
 export interface CommandContext {
   readonly keys: Keyspace;
@@ -254,7 +242,7 @@ export interface CommandContext {
   readonly authority: Authority;
   /** The hash of the cluster's first genesis, in hexadecimal. */
   readonly cluster: string;
-  /** Whether the command has the category `admin`, from its user or its panel. */
+  /** Whether the command has the category `admin`, from its user or its panel. Never in a script. */
   readonly isAdministrator: boolean;
   /** Tests whether the user may learn that a key exists. Undefined if the user may read all keys. */
   readonly keyFilter: ((key: ByteString) => boolean) | undefined;
@@ -275,8 +263,12 @@ export interface CommandContext {
    * command that cannot be nested itself may set `takesTransaction`.
    */
   call(words: readonly ByteString[], found?: TableEntry, takesTransaction?: boolean): Reply;
-  /** Runs all of the commands or none, with a budget of their own. Returns the error that has undone them. */
-  runStored(stored: StoredCommands): ErrorReply | undefined;
+  /** Runs a unit of work with its own savepoint and meter. Inside a command, call `budget.checkRoom` first. */
+  runTask(task: Task): Outcome;
+  /** For deadlines: runs a stored command with the permissions and limits of a user. `words` may begin with a database. */
+  runAs(user: string, via: Via, words: Arguments): Reply;
+  /** For deadlines and projections: this member pays for the running unit of work. First ask `allowances` whether it can. */
+  bill(member: MemberNumber): void;
   /** Runs a function, and then undoes its changes, its messages, its random numbers and its use of the budget. */
   rehearse<T>(run: () => T): T;
   /** The command with this name, in any case. */

@@ -42,6 +42,12 @@ const WORDS = {
   replyWouldBeTooLarge: "ERR the reply would exceed the maximum of {0} bytes",
   commandSteps: "ERR the command exceeds the limit of {0} steps; split it, or raise the limit with STEPS.SET",
   userSteps: "ERR the command exceeds the limit of {0} steps for this user; split it, or raise STEPS with USER.SET",
+  upkeepSteps: "ERR the work exceeds the limit of {0} steps",
+  tooMuchInnerWork: "ERR the votes or hooks that the command runs exceed the limits of a commit; split the command",
+  skipped: "ERR an operator skipped this work, because it stopped replicas",
+  moduleSuspended:
+    "ERR the module '{0}' is suspended, because its hook has failed; an administrator must run WORK.LIST and WORK.RETRY",
+  workNotDroppable: "ERR the work {0} of the kind '{1}' is no deadline; retry it, or remove its index or feed",
   commandReadBytes: "ERR the command exceeds the limit of {0} read bytes; split it",
   commandRecordBytes: "ERR the command exceeds the limit of {0} bytes of records in memory; split it",
   commandScriptBytes: "ERR the command exceeds the limit of {0} bytes of scripts; split it",

@@ -1,13 +1,13 @@
 // The users of the genesis.
 import { utf8 } from "../bytes/byte-string.ts";
 import type { Reply } from "../reply/reply.ts";
-import type { Runner } from "./runner.ts";
+import type { CommandContext } from "./command.ts";
 
 /** Call it at the start of the first commit. The first state may be a backup; its users stay, or change. */
-export function createFirstUsers(runner: Runner): readonly Reply[] {
-  const { state } = runner;
+export function createFirstUsers(context: CommandContext): readonly Reply[] {
+  const { state } = context;
   const { users = [] } = state.members.cluster;
-  const run = (...words: string[]): Reply => runner.runDue(words.map(utf8), "", "cluster");
+  const run = (...words: string[]): Reply => context.runAs("", "cluster", words.map(utf8));
   // A user never leaves its tenant, and could not administer the cluster from there.
   const administrator = users[0]?.[0];
   if (administrator !== undefined && state.users.tenantOf(administrator) !== 0) run("USER.DROP", administrator);

@@ -96,8 +96,7 @@ export function changeTrust(
   }
   if (keys.length > 0 && bindings.length > 0) throw guardErrors.userKeysAndMembers();
   if (keys.length > 0 && user === "default") throw guardErrors.userKeyOfDefault();
-  const keysSince = before.keys.length > 0 ? before.keysSince : state.users.revision;
-  state.guard.setTrust(user, { keys, keysSince, bindings });
+  state.guard.setTrust(user, { keys, bindings });
 }
 
 export const removeTrust = ({ guard }: State, user: ByteString): void => guard.setTrust(user, NO_TRUST);

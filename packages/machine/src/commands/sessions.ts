@@ -1,8 +1,10 @@
 // Session commands. Numbered commands of a session are applied at most once.
+
 import { isWeakKey, PUBLIC_KEY_BYTES } from "@quorate/core";
 import { type ByteString, bytesOf, utf8 } from "../bytes/byte-string.ts";
 import { array, bulk, integer, NULL, OK, type Reply } from "../reply/reply.ts";
-import { isForeign, type Outcome, type Session } from "../state/sessions.ts";
+import { tenantOf } from "../state/databases.ts";
+import type { Outcome, Session } from "../state/sessions.ts";
 import { afterArgument, LISTED_MAX, rangedInteger, word } from "./arguments.ts";
 import { type CommandContext, type CommandFamily, NO_KEYS } from "./command.ts";
 import { DeclaredError } from "./command-error.ts";
@@ -13,7 +15,7 @@ import { onceCommand } from "./once.ts";
 function ownSession({ state, user }: CommandContext, id: ByteString): Session {
   const session = state.sessions.read(id);
   if (session === undefined) throw errors.noSession();
-  if (isForeign(session, user)) throw errors.foreignSession();
+  if (state.sessions.isForeign(session, user)) throw errors.foreignSession();
   return session;
 }
 
@@ -134,8 +136,8 @@ export const sessionCommands: CommandFamily = {
       run({ now, state }, args) {
         const sessions = state.sessions.list(afterArgument(args), LISTED_MAX);
         return array(
-          sessions.map(([id, { lastActive, timeoutMs, user }]) =>
-            array([bulk(id), bulk(utf8(user)), integer(Math.max(0, now - lastActive)), integer(timeoutMs)]),
+          sessions.map(([id, { lastActive, timeoutMs, owner }]) =>
+            array([bulk(id), bulk(utf8(owner.name)), integer(Math.max(0, now - lastActive)), integer(timeoutMs)]),
           ),
         );
       },
@@ -164,7 +166,8 @@ export const sessionCommands: CommandFamily = {
           throw errors.tooManyUserSessions(config.sessionsPerUserMax);
         // The random part makes the name secret: it gives access to a session without a user.
         const id = `${index}.${++state.meta.sequence}.${random.below(2 ** 48).toString(36)}`;
-        state.sessions.open(id, { timeoutMs, user, clientKey: key }, start);
+        const [owner, tenant] = [state.owners.of(user), user === "" ? 0 : tenantOf(state.meta.database)];
+        state.sessions.open(id, { timeoutMs, owner, tenant, clientKey: key }, start);
         return bulk(id);
       },
     },
@@ -185,7 +188,8 @@ export const sessionCommands: CommandFamily = {
         const session = context.state.sessions.read(id!);
         if (session === undefined) throw errors.noSession();
         // The replies can contain keys that only the user of the session may read.
-        if (context.user !== "" && isForeign(session, context.user)) throw errors.foreignSession();
+        if (context.user !== "" && context.state.sessions.isForeign(session, context.user))
+          throw errors.foreignSession();
         return outcomeReply(session, sequence, readOutcome(context, id!, sequence));
       },
     },

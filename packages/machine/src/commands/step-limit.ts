@@ -1,7 +1,8 @@
 // The limit for the work of one command.
 import type { ByteString } from "../bytes/byte-string.ts";
 import { array, integer, OK } from "../reply/reply.ts";
-import { STEP_LIMIT_MAX, STEP_LIMIT_MIN } from "../state/step-limits.ts";
+import { STEP_LIMIT_MAX } from "../state/budget.ts";
+import { STEP_LIMIT_MIN } from "../state/step-limits.ts";
 import { rangedInteger } from "./arguments.ts";
 import { type CommandFamily, NO_KEYS } from "./command.ts";
 import { errors } from "./errors.ts";
@@ -23,13 +24,14 @@ export const stepLimitCommands: CommandFamily = {
       flags: ["readonly", "fast"],
       keys: NO_KEYS,
       summary:
-        "Returns the steps that one command, script or transaction of this user may use, and the setting of the cluster (0: the default).",
+        "Returns the steps that one command, script or transaction of this user may use, and the setting of the cluster (0: the default). In Byzantine mode, the default follows the stake of the member; a read shows that of an average one.",
       syntax: "STEPS.GET",
       examples: [
         { run: "STEPS.SET 1000000", reply: "OK" },
         { run: "STEPS.GET", reply: "1) (integer) 1000000\n2) (integer) 1000000" },
       ],
-      run: ({ state, user }) => array([integer(state.stepLimits.ofCommand(user).steps), integer(state.meta.stepsMax)]),
+      run: ({ author, state, user }) =>
+        array([integer(state.stepLimits.ofCommand(user, author).steps), integer(state.meta.stepsMax)]),
     },
     {
       name: "STEPS.SET",

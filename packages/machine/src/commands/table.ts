@@ -1,7 +1,7 @@
 // The table of all commands. Servers, COMMAND DOCS and the command reference use it.
 import { invariant, LEVEL_MAX, type Level } from "@quorate/core";
 import { auditedRun } from "../audit/audited-commands.ts";
-import { MODULE_NAME, type Module } from "../modules/module.ts";
+import { type DeadlineKind, MODULE_NAME, type Module } from "../modules/module.ts";
 import { deriveCategories } from "./categories.ts";
 import { type Arguments, type CommandDefinition, NESTING_MAX } from "./command.ts";
 import { kernelModule } from "./kernel.ts";
@@ -13,20 +13,36 @@ export interface TableEntry extends CommandDefinition {
   readonly isForTenants: boolean;
 }
 
+export interface RegisteredDeadline extends DeadlineKind {
+  /** The name of its module. */
+  readonly module: string;
+}
+
 export interface CommandTable extends ReadonlyMap<string, TableEntry> {
   /** See `Module.serverCommands`. */
   readonly ofServers: readonly string[];
+  /** Without the kernel. */
+  readonly modules: readonly Module[];
+  /** The kinds of deadlines, by name. */
+  readonly deadlines: ReadonlyMap<string, RegisteredDeadline>;
 }
 
 /** The commands of these modules and of the kernel at a feature level. The keys of the table are in lower case. */
 export function commandTable(modules: readonly Module[], level: Level = LEVEL_MAX): CommandTable {
   const table = new Map<string, TableEntry>();
   const names = new Set<string>();
+  const deadlines = new Map<string, RegisteredDeadline>();
   for (const module of [...modules, kernelModule]) {
     if (!MODULE_NAME.test(module.name))
       throw new TypeError(`a module's name is lower case letters, digits and -: ${module.name}`);
     invariant(!names.has(module.name), () => `two modules are named ${module.name}`);
     names.add(module.name);
+    for (const kind of module.deadlines ?? []) {
+      if (module !== kernelModule && !kind.name.startsWith(`${module.name}.`))
+        throw new TypeError(`the name of a kind of deadlines begins with "${module.name}.": ${kind.name}`);
+      invariant(!deadlines.has(kind.name), () => `two kinds of deadlines are named ${kind.name}`);
+      deadlines.set(kind.name, { ...kind, module: module.name });
+    }
     for (const family of module.families) {
       for (const command of family.commands) {
         const name = command.name.toLowerCase();
@@ -42,7 +58,8 @@ export function commandTable(modules: readonly Module[], level: Level = LEVEL_MA
       }
     }
   }
-  return Object.assign(table, { ofServers: modules.flatMap(({ serverCommands = [] }) => serverCommands) });
+  const ofServers = modules.flatMap(({ serverCommands = [] }) => serverCommands);
+  return Object.assign(table, { ofServers, modules, deadlines });
 }
 
 export interface InnerCommand {

@@ -8,10 +8,11 @@ import { afterArgument, LISTED_MAX, rangedInteger } from "./arguments.ts";
 import { type CommandContext, type CommandFamily, NO_KEYS } from "./command.ts";
 import { errors } from "./errors.ts";
 
-/** The user of a timer; undefined if there is no such timer. Throws if the user of the command may not change the timer. */
+/** The name of a timer's user; undefined if there is no such timer. Throws if the user of the command may not change the timer. */
 function ownerOf(context: CommandContext, name: ByteString): string | undefined {
-  const owner = readTimer(context.state, name)?.user;
-  if (owner === undefined || owner === context.user || context.isAdministrator) return owner;
+  const owner = readTimer(context.state, name)?.owner;
+  if (owner === undefined || context.state.owners.is(owner, context.user) || context.isAdministrator)
+    return owner?.name;
   throw errors.foreignTimer();
 }
 
@@ -25,8 +26,7 @@ function startTimer(context: CommandContext, name: ByteString, at: Millis, words
     throw errors.tooManyTimers(config.timersPerUserMax);
   setTimer(state, name, {
     at,
-    user,
-    usersRevision: state.users.revision,
+    owner: state.owners.of(user),
     words: locatedWords(state.meta.database, words),
   });
   return OK;
@@ -89,7 +89,7 @@ export const timerCommands: CommandFamily = {
         const timer = readTimer(state, name!);
         if (timer === undefined) return NULL;
         // The command can contain any keys and values.
-        if (context.keyFilter !== undefined && timer.user !== context.user) throw errors.foreignTimer();
+        if (context.keyFilter !== undefined && !state.owners.is(timer.owner, context.user)) throw errors.foreignTimer();
         const words = Array.from(timer.words, (word) => {
           state.budget.unpack();
           return word;
@@ -112,7 +112,9 @@ export const timerCommands: CommandFamily = {
       run({ now, state }, args) {
         const timers = listTimers(state, afterArgument(args), LISTED_MAX);
         return array(
-          timers.map(([name, { at, user }]) => array([bulk(name), integer(Math.max(1, at - now)), bulk(utf8(user))])),
+          timers.map(([name, { at, owner }]) =>
+            array([bulk(name), integer(Math.max(1, at - now)), bulk(utf8(owner.name))]),
+          ),
         );
       },
     },

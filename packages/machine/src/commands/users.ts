@@ -1,4 +1,5 @@
 // User commands.
+
 import { accessErrors } from "../access/errors.ts";
 import { mayChangeUsers } from "../access/permissions.ts";
 import { NO_RULES, rulesOf, withCommands } from "../access/rules.ts";
@@ -6,6 +7,7 @@ import { isPasswordHash } from "../access/user.ts";
 import { CLOSED, checkRuleCount, DEFAULT_USER, OPEN, withRules } from "../access/user-rules.ts";
 import type { ByteString } from "../bytes/byte-string.ts";
 import { array, bulk, bulkOrNull, integer, NULL, OK } from "../reply/reply.ts";
+import { release } from "../run/release.ts";
 import { type StoredUser, USER_NAME } from "../state/users.ts";
 import { existingTenant } from "../tenants/tenant-commands.ts";
 import { word } from "./arguments.ts";
@@ -43,9 +45,9 @@ function setRules(context: CommandContext, [name = "", ...rules]: Arguments): vo
   const { users } = state;
   checkUserName(name);
   state.budget.step(RULE_STEPS * rules.length);
-  if (users.revision === 0) users.write({ ...newUser(DEFAULT_USER, 0), ...OPEN });
+  if (users.revision === 0) users.write({ ...newUser(DEFAULT_USER, 1), ...OPEN });
   const before = userBefore(context, name);
-  const user = withRules(before ?? { ...newUser(name, users.revision), ...CLOSED }, rules, commands);
+  const user = withRules(before ?? { ...newUser(name, users.revision + 1), ...CLOSED }, rules, commands);
   checkSecretCount(user);
   if (rules.some((rule) => word(rule) === "reset")) removeTrust(state, name);
   users.write(user);
@@ -137,7 +139,7 @@ function changeUser(
         user = { ...user, enabled: change.kind === "on" };
         break;
       case "reset":
-        user = { ...newUser(user.name, user.created), tenant: user.tenant };
+        user = { ...newUser(user.name, user.id), tenant: user.tenant };
         break;
       case "nopasswords":
         user = { ...user, nopass: false, passwords: [] };
@@ -178,7 +180,7 @@ function changeUser(
 }
 
 /** A new user cannot sign in, and may only run connection commands. */
-function newUser(name: ByteString, created: number): StoredUser {
+function newUser(name: ByteString, id: number): StoredUser {
   return {
     ...CLOSED,
     name,
@@ -187,7 +189,7 @@ function newUser(name: ByteString, created: number): StoredUser {
     selectors: [NO_RULES],
     stepsMax: 0,
     tenant: 0,
-    created,
+    id,
   };
 }
 
@@ -230,7 +232,8 @@ export const userCommands: CommandFamily = {
       arity: 2,
       flags: ["write", "no-multi", "admin"],
       keys: NO_KEYS,
-      summary: "Removes a user. Returns 0 if there is none. The last user that can administer users cannot be removed.",
+      summary:
+        "Removes a user. Later commits remove its timers, votes, sessions and ids of `ONCE`. Returns 0 if there is none. The last user that can administer users cannot be removed.",
       syntax: "USER.DROP name",
       examples: [
         { run: `USER.SET root HASH ${EXAMPLE_HASH} ALLOW all`, reply: "OK" },
@@ -250,6 +253,7 @@ export const userCommands: CommandFamily = {
         if (before === undefined) return integer(0);
         state.users.remove(name!);
         removeTrust(state, name!);
+        release(state, before.tenant, before.id);
         checkAdministered(context, before);
         return integer(1);
       },
@@ -394,7 +398,7 @@ export const userCommands: CommandFamily = {
         const changes = userChanges(["", ...args]);
         const name = args[0]!;
         const before = userBefore(context, name);
-        const user = changeUser(before ?? newUser(name, state.users.revision), changes, context);
+        const user = changeUser(before ?? newUser(name, state.users.revision + 1), changes, context);
         if (before !== undefined && user.tenant !== before.tenant) throw accessErrors.tenantOfUser();
         for (const hash of user.tokens) {
           if ((state.users.ownerOf(hash) ?? name) !== name) throw errors.foreignToken();

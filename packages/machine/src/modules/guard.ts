@@ -14,7 +14,10 @@ export function guardModules(modules: readonly Module[]): readonly Module[] {
   return modules.map((module) => ({
     name: module.name,
     families: module.families.map((family) => ({ ...family, commands: family.commands.map(guarded) })),
-    onDeadline: (context, id) => forbidGlobals(`onDeadline of ${module.name}`, () => module.onDeadline?.(context, id)),
+    deadlines: (module.deadlines ?? []).map((kind) => ({
+      ...kind,
+      run: (...args) => forbidGlobals(kind.name, () => kind.run(...args)),
+    })),
     onKeyChange: (state, change) =>
       forbidGlobals(`onKeyChange of ${module.name}`, () => module.onKeyChange?.(state, change) ?? 0),
     onProjectionDue: (...args) =>

@@ -1,9 +1,13 @@
 // The records and deadlines of one module. No key and no range reaches the records of another module.
+
 import { invariant, type Millis } from "@quorate/core";
 import type { ByteString } from "../bytes/byte-string.ts";
-import { sized, Unpacker } from "../bytes/packing.ts";
+import { sized } from "../bytes/packing.ts";
 import { errors } from "../commands/errors.ts";
+import type { CommandTable } from "../commands/table.ts";
+import type { Deadline } from "../state/deadlines.ts";
 import { endOf } from "../state/layout.ts";
+import { NO_USER } from "../state/owners.ts";
 import type { Projection } from "../state/projections.ts";
 import type { State } from "../state/state.ts";
 import type { Entry, Range } from "../store/store.ts";
@@ -14,13 +18,15 @@ const DEADLINE_MAX = 2 ** 48 - 2;
 
 export class ModuleRecords implements Records {
   readonly #state: State;
-  readonly #name: ByteString;
+  readonly #name: string;
+  readonly #kinds: CommandTable["deadlines"];
   readonly #prefix: ByteString;
 
-  constructor(state: State, name: string) {
+  constructor(state: State, name: string, kinds: CommandTable["deadlines"]) {
     this.#state = state;
-    this.#name = sized(name);
-    this.#prefix = `u${this.#name}`;
+    this.#name = name;
+    this.#kinds = kinds;
+    this.#prefix = `u${sized(name)}`;
   }
 
   get(key: ByteString): ByteString | undefined {
@@ -42,30 +48,24 @@ export class ModuleRecords implements Records {
     this.#state.batch.delete(this.#prefix + key);
   }
 
-  setDeadline(id: ByteString, at: Millis): void {
-    this.#state.deadlines.add({ at: checked(at), kind: "u", ident: this.#name + id });
+  setDeadline(kind: string, id: ByteString, at: Millis, owner: number = NO_USER): void {
+    this.#state.deadlines.add(this.#deadline(kind, id, at, owner));
   }
 
-  clearDeadline(id: ByteString, at: Millis): void {
-    this.#state.deadlines.remove({ at: checked(at), kind: "u", ident: this.#name + id });
+  clearDeadline(kind: string, id: ByteString, at: Millis, owner: number = NO_USER): void {
+    this.#state.deadlines.remove(this.#deadline(kind, id, at, owner));
+  }
+
+  /** All tenants share the records of a module, so its deadlines belong to no tenant. */
+  #deadline(kind: string, id: ByteString, at: Millis, owner: number): Deadline {
+    if (this.#kinds.get(kind)?.module !== this.#name)
+      throw new TypeError(`the module ${this.#name} has no deadlines of the kind ${kind}`);
+    if (!(Number.isInteger(at) && at >= 0 && at <= DEADLINE_MAX)) throw errors.deadlineRange(DEADLINE_MAX);
+    return { tenant: 0, owner, kind, at, id };
   }
 }
 
-function checked(at: Millis): Millis {
-  if (Number.isInteger(at) && at >= 0 && at <= DEADLINE_MAX) return at;
-  throw errors.deadlineRange(DEADLINE_MAX);
-}
-
-/** The module and the id of an entry in the list of deadlines. */
-export function ownerOfDeadline(modules: readonly Module[], ident: ByteString): readonly [Module, ByteString] {
-  const from = new Unpacker(ident);
-  const name = from.sized();
-  const module = modules.find((each) => each.name === name);
-  invariant(module !== undefined, () => `the state has a deadline of the module ${name}; start the replica with it`);
-  return [module, from.rest()];
-}
-
-export function ownerOfProjection(modules: readonly Module[], { module: name }: Projection): Module {
+export function moduleOfProjection({ modules }: CommandTable, { module: name }: Projection): Module {
   const module = modules.find((each) => each.name === name);
   invariant(module !== undefined, () => `the state has a projection of the module ${name}; start the replica with it`);
   return module;

@@ -28,7 +28,8 @@ export function isApprovedBy({ authority }: CommandContext, panel: ByteString): 
 /** Throws unless the running command may change the voters of the panel, or remove it. */
 export function checkMayChange(context: CommandContext, panel: Panel): void {
   if (requiredWeight(panel) > 0 || isSystemPanel(panel.name)) checkApproved(context, panel);
-  else if (panel.owner !== context.user && !context.isAdministrator) throw pollErrors.foreignPanel();
+  else if (!context.state.owners.is(panel.owner, context.user) && !context.isAdministrator)
+    throw pollErrors.foreignPanel();
 }
 
 /** Throws unless the running command, which has the category `admin`, may change the permissions of the panel. */

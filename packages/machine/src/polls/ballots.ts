@@ -29,7 +29,7 @@ export function castBallot(
   const weight = weightIn(state, poll.roster, voter);
   if (weight === 0) throw pollErrors.unknownVoter(shown(voter), poll.id);
   const choice = choiceOf(state, poll, value);
-  authenticate(context, poll.id, voter, value, signature);
+  authenticate(context, poll, voter, value, signature);
   const earlier = readBallot(state, poll.id, voter);
   if (earlier !== undefined) {
     if ((poll.rule === "approve" ? word(earlier.value) : earlier.value) === choice) return poll.state;

@@ -3,35 +3,32 @@ import type { Millis } from "@quorate/core";
 import type { ByteString } from "../bytes/byte-string.ts";
 import { readU48 } from "../bytes/packing.ts";
 import { type Authority, type CommandContext, USER_AUTHORITY } from "../commands/command.ts";
-import { OverBudget } from "../commands/command-error.ts";
-import { declaredReply, VERBATIM } from "../reply/error-words.ts";
-import { bulk, type ErrorReply, type Reply } from "../reply/reply.ts";
+import { runOrAbort } from "../commands/transactions.ts";
+import type { DeadlineKind } from "../modules/module.ts";
+import { shortened } from "../reply/pack-reply.ts";
+import type { ErrorReply } from "../reply/reply.ts";
+import { NO_MEMBER } from "../state/allowances.ts";
 import type { StepLimit } from "../state/budget.ts";
-import { tenantOfName, withoutTenant } from "../state/databases.ts";
-import { POSTPONED } from "../state/postponed.ts";
-import type { State } from "../state/state.ts";
 import { authorityOf } from "./authority.ts";
 import { pollErrors } from "./errors.ts";
 import { MEDIAN_STEPS_MAX, medianOf } from "./median.ts";
 import { readPanel } from "./panels.ts";
 import {
   closePoll,
+  discardPoll,
   type Ending,
   type Motion,
-  openerOf,
   type Poll,
   readBallots,
   readMotion,
   readPoll,
   removePoll,
+  VOTE_END,
   writeOutcome,
   writePoll,
 } from "./polls.ts";
 
 type Verdict = "approved" | "rejected" | "expired";
-
-/** Size of each argument in a kept error. */
-const FAILURE_BYTES_MAX = 512;
 
 /** To read the commands of a vote, or to compute its median. The sizes of a vote keep the work below it. */
 const PREPARATION: StepLimit = { steps: MEDIAN_STEPS_MAX, exceeded: pollErrors.voteSteps.reply };
@@ -40,13 +37,11 @@ const PREPARATION: StepLimit = { steps: MEDIAN_STEPS_MAX, exceeded: pollErrors.v
 export function decide(context: CommandContext, poll: Poll, verdict: Verdict, agreed?: ByteString): Ending {
   const { state } = context;
   const { budget } = state;
-  const { isSpent } = budget;
   const needsMedian = poll.rule === "median" && verdict === "approved";
-  const motion = budget.aside(PREPARATION, () => readMotion(state, poll.id));
-  if (isSpent && (needsMedian || motion.onApproval.length + motion.onRejection.length > 0))
-    throw new OverBudget(POSTPONED);
+  const motion = budget.child(PREPARATION, () => readMotion(state, poll.id));
+  if (needsMedian || motion.onApproval.length + motion.onRejection.length > 0) budget.checkRoom();
   const median = (): ByteString => medianOf(budget, readBallots(state, poll.id), poll.length);
-  const result = needsMedian ? budget.aside(PREPARATION, median) : agreed;
+  const result = needsMedian ? budget.child(PREPARATION, median) : agreed;
   // The commands can read the verdict and the result.
   writePoll(state, { ...poll, state: verdict });
   if (result !== undefined) writeOutcome(state, poll.id, { result, failure: undefined });
@@ -66,57 +61,45 @@ function runCommands(context: CommandContext, poll: Poll, motion: Motion, verdic
   if (commands.length === 0) return undefined;
   const panel = readPanel(context.state, poll.panel);
   const authority = verdict === "approved" ? authorityOf(poll, panel) : USER_AUTHORITY;
-  const user = context.state.guard.nameSince(openerOf(poll), motion.usersRevision);
+  const user = context.state.owners.userOf(poll.opener);
   const start = startOf(context, poll);
-  const limit = limitOf(context.state, user, authority);
-  const failure = context.runStored({ commands, database: motion.database, user, authority, start, limit });
+  const outcome = context.runTask({
+    kind: "vote",
+    via: "vote",
+    user,
+    authority,
+    start,
+    now: start,
+    database: motion.database,
+    grant: "whole",
+    limit: limitOf(context, user, authority),
+    run() {
+      for (const words of commands) runOrAbort(context, words);
+    },
+  });
+  if (outcome.kind === "done") return undefined;
+  const failure = outcome.reply;
   if (verdict !== "approved") return failure;
   const isRefused = failure?.args?.some((arg) => arg.kind === "error" && arg.text.startsWith("NOPERM")) === true;
   return isRefused && panel?.revision !== poll.revision ? pollErrors.panelChangedMeanwhile.reply(failure) : failure;
 }
 
 /** A vote gives no user more steps than a command of that user has. No setting lowers the limit of a grant. */
-function limitOf({ config, stepLimits }: State, user: string, authority: Authority): StepLimit {
-  const own = stepLimits.ofCommand(user);
+function limitOf({ config, state }: CommandContext, user: string, authority: Authority): StepLimit {
+  const own = state.stepLimits.ofCommand(user, NO_MEMBER);
   const isGranted = authority.kind === "panel" && authority.allow.length > 0;
   if (!isGranted && own.steps < config.stepsPerVote) return own;
   return { steps: config.stepsPerVote, exceeded: pollErrors.voteSteps.reply };
 }
 
-/** A script can make an error of any size. */
-function shortened(reply: Reply): Reply {
-  if (reply.kind === "bulk") return bulk(reply.value.slice(0, FAILURE_BYTES_MAX));
-  if (reply.kind !== "error") return reply;
-  return declaredReply(reply.id ?? VERBATIM, (reply.args ?? [bulk(reply.text)]).map(shortened));
-}
-
-/** The deadline of an open vote decides it. That of a vote that has ended removes it. The budget must not be spent. */
-export function processPollDeadline(
-  state: State,
-  runHook: (hook: (context: CommandContext) => void) => void,
-  ident: ByteString,
-  at: Millis,
-): void {
-  // The commands of an earlier deadline of this commit may have cancelled the vote.
-  if (!state.deadlines.take({ kind: "v", ident, at })) return;
-  const database = tenantOfName(ident);
-  if (!state.tenants.exists(database)) return;
-  state.select(database);
-  const poll = readPoll(state, readU48(withoutTenant(ident), 0))!;
-  if (poll.state !== "open") {
-    removePoll(state, poll);
-    return;
-  }
-  const verdict = poll.rule === "median" && poll.cast >= poll.threshold ? "approved" : "expired";
-  const { stepsBeside, stepsUsed } = state.budget;
-  runHook((context) => decide(context, poll, verdict));
-  const tenant = state.tenants.at(database);
-  if (tenant !== undefined)
-    state.tenants.spend(
-      tenant,
-      state.budget.stepsUsed - stepsUsed,
-      state.meta.time,
-      false,
-      state.budget.stepsBeside - stepsBeside,
-    );
-}
+/** The deadline of an open vote decides it. That of a vote that has ended removes it. */
+export const voteEnds: DeadlineKind = {
+  name: VOTE_END,
+  runsCommands: true,
+  run(context, { id }) {
+    const poll = readPoll(context.state, readU48(id, 0))!;
+    if (poll.state !== "open") removePoll(context.state, poll);
+    else decide(context, poll, poll.rule === "median" && poll.cast >= poll.threshold ? "approved" : "expired");
+  },
+  discard: ({ state }, { id }) => discardPoll(state, readPoll(state, readU48(id, 0))!),
+};

@@ -3,7 +3,7 @@
 //   v c name            counter
 //   v p name            panel
 //   v r roster          number of the panels and votes that use a roster
-//   v w roster voter    weight of a voter
+//   v w roster voter    weight of a voter, and the id of its user
 //   v h id              vote, with its tally
 //   v m id              subject and commands of a vote
 //   v o id              mark of an open vote

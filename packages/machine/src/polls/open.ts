@@ -1,6 +1,6 @@
 // VOTE.OPEN: parses the terms of a vote, and checks them against its panel and the quotas.
 import type { Millis } from "@quorate/core";
-import { type ByteString, textOf, utf8 } from "../bytes/byte-string.ts";
+import { type ByteString, textOf } from "../bytes/byte-string.ts";
 import { rangedInteger, word } from "../commands/arguments.ts";
 import { type Arguments, type CommandContext, USER_AUTHORITY } from "../commands/command.ts";
 import { CommandError } from "../commands/command-error.ts";
@@ -9,7 +9,7 @@ import { type Branches, readBranches } from "../commands/transactions.ts";
 import { authorityOf } from "./authority.ts";
 import { pollErrors } from "./errors.ts";
 import { NUMBERS_MAX } from "./median.ts";
-import { ANY_OPENER, existingPanel, type Panel, requiredWeight } from "./panels.ts";
+import { ANY_OPENER, existingPanel, isListed, type Panel, requiredWeight } from "./panels.ts";
 import { countOpened } from "./poll-quotas.ts";
 import { addPoll, type Motion, nextPollId, type Poll, type Rule } from "./polls.ts";
 import { digestOf } from "./signature.ts";
@@ -85,14 +85,13 @@ export function openPoll(context: CommandContext, args: Arguments): number {
   const motion = {
     subject,
     database: state.meta.database,
-    usersRevision: state.users.revision,
     onApproval: whenTrue,
     onRejection: whenFalse,
   };
   checkSize(motion);
   const panel = existingPanel(state, name);
   const threshold = thresholdOf(panel, options);
-  checkGrant(panel, user, threshold);
+  checkGrant(context, panel, threshold);
   const poll: Poll = {
     id: nextPollId(state),
     state: "open",
@@ -108,7 +107,7 @@ export function openPoll(context: CommandContext, args: Arguments): number {
     roster: panel.roster,
     revision: panel.revision,
     panel: name,
-    opener: utf8(user),
+    opener: state.owners.of(user),
   };
   countOpened(context, poll);
   // They are checked again when they run. This check lets the opener see the error.
@@ -141,9 +140,9 @@ function lengthOf({ voters }: Panel, { rule, length = "1" }: Options): number {
   return rule === "median" ? rangedInteger(length, 1, max, () => pollErrors.vectorLength(max)) : 0;
 }
 
-function checkGrant({ grant, name, total }: Panel, user: string, threshold: number): void {
+function checkGrant({ state, user }: CommandContext, { grant, name, total }: Panel, threshold: number): void {
   if (grant === undefined) return;
-  if (user !== "" && !grant.openers.includes(user) && !grant.openers.includes(ANY_OPENER))
+  if (user !== "" && !grant.openers.some((opener) => opener.name === ANY_OPENER || isListed(state, opener, user)))
     throw pollErrors.notAnOpener(name);
   const least = weightOf(grant.threshold, total);
   if (threshold < least) throw pollErrors.thresholdTooLow(name, least);

@@ -56,14 +56,14 @@ function setPanel(context: CommandContext, [name = "", ...args]: Arguments): num
   if (isSystemPanel(name) && !voters.every((voter) => voter.startsWith("key:"))) throw pollErrors.systemPanelVoters();
   return writePanel(state, {
     name,
-    owner: before?.owner ?? user,
+    owner: before?.owner ?? state.owners.of(user),
     self: hasSelf ? thresholdArgument(args[1]!) : before?.self,
     grant: before?.grant,
     ...createRoster(state, voters.map(voterArgument)),
   });
 }
 
-function grantArguments({ categories }: CommandContext, args: Arguments): Grant {
+function grantArguments({ categories, state }: CommandContext, args: Arguments): Grant {
   let threshold = "";
   const lists = { opener: new ByteSet(), allow: new ByteSet(), deny: new ByteSet() };
   for (let at = 0; at < args.length; at += 2) {
@@ -80,7 +80,8 @@ function grantArguments({ categories }: CommandContext, args: Arguments): Grant 
     } else throw syntaxError();
   }
   if (threshold === "" || lists.opener.size === 0 || lists.allow.size === 0) throw pollErrors.grantIncomplete();
-  return { threshold, openers: [...lists.opener], allow: [...lists.allow], deny: [...lists.deny] };
+  const openers = [...lists.opener].map((name) => ({ name, id: state.owners.idOf(name) }));
+  return { threshold, openers, allow: [...lists.allow], deny: [...lists.deny] };
 }
 
 const CREATE = { run: "PANEL.SET ops VOTERS ann bob=2", reply: "(integer) 1" };

@@ -2,11 +2,13 @@
 //
 // The voters are a roster that never changes. Other voters make a new roster, and each vote keeps the roster with which it started.
 // Every change gives the panel a revision that no panel has had before.
+
 import { fromHex, invariant, isWeakKey } from "@quorate/core";
-import { type ByteString, textOf, utf8 } from "../bytes/byte-string.ts";
+import type { ByteString } from "../bytes/byte-string.ts";
 import { packList, sized, Unpacker, varint } from "../bytes/packing.ts";
 import { errors, shown } from "../commands/errors.ts";
 import { endOf } from "../state/layout.ts";
+import { NO_USER, type Owner, packOwner, unpackOwner } from "../state/owners.ts";
 import type { State } from "../state/state.ts";
 import { USER_NAME } from "../state/users.ts";
 import { pollErrors } from "./errors.ts";
@@ -24,10 +26,17 @@ export interface Voter {
   readonly weight: number;
 }
 
+/** A voter or an opener, with the id that its user had when the list was made. */
+type Listed = Pick<Owner, "id" | "name">;
+
+/** A later user of the same name does not take the place of a listed one. If no user had the name then, the name alone counts. */
+export const isListed = ({ owners }: State, listed: Listed, user: string): boolean =>
+  listed.id === NO_USER ? listed.name === user : owners.is(listed, user);
+
 /** The permissions of a panel, and the conditions for its votes. */
 export interface Grant {
   readonly threshold: Threshold;
-  readonly openers: readonly ByteString[];
+  readonly openers: readonly Listed[];
   readonly allow: readonly ByteString[];
   readonly deny: readonly ByteString[];
 }
@@ -42,7 +51,7 @@ export interface Roster {
 export interface Panel extends Roster {
   readonly name: ByteString;
   readonly revision: number;
-  readonly owner: string;
+  readonly owner: Owner;
   /** The threshold of the own vote that a change needs. */
   readonly self: Threshold | undefined;
   readonly grant: Grant | undefined;
@@ -73,8 +82,8 @@ export interface SystemPanel {
  */
 export function foundPanel(state: State, { name, voters, threshold, allow }: SystemPanel): void {
   invariant(isSystemPanel(name), () => `the name of a panel of the cluster begins with system:, unlike ${name}`);
-  const grant = { threshold, openers: [ANY_OPENER], allow, deny: [] };
-  writePanel(state, { name, owner: "", self: threshold, grant, ...createRoster(state, voters) });
+  const grant = { threshold, openers: [{ name: ANY_OPENER, id: NO_USER }], allow, deny: [] };
+  writePanel(state, { name, owner: state.owners.of(""), self: threshold, grant, ...createRoster(state, voters) });
 }
 
 export function readPanel(state: State, name: ByteString): Panel | undefined {
@@ -101,14 +110,14 @@ export function writePanel(state: State, panel: Omit<Panel, "revision">): number
   if (before !== undefined) removePanel(state, before);
   const revision = addTo(state, counterKey("revision"), 1);
   state.scoped.put(PANELS + panel.name, packPanel({ ...panel, revision }));
-  state.quotas.add("panel", panel.owner, 1);
+  state.quotas.add("panel", panel.owner.name, 1);
   addTo(state, counterKey("panels"), 1);
   return revision;
 }
 
 export function removePanel(state: State, { name, owner, roster }: Panel): void {
   state.scoped.delete(PANELS + name);
-  state.quotas.add("panel", owner, -1);
+  state.quotas.add("panel", owner.name, -1);
   addTo(state, counterKey("panels"), -1);
   releaseRoster(state, roster);
 }
@@ -125,7 +134,7 @@ export function createRoster(state: State, voters: readonly Voter[]): Roster {
     if (!USER_NAME.test(name) && isWeakKey(fromHex(name.slice("key:".length)))) throw errors.weakKey();
     if (!Number.isInteger(weight) || weight < 1 || weight > WEIGHT_MAX) throw pollErrors.voterWeight(WEIGHT_MAX);
     if (weightIn(state, roster, name) > 0) throw pollErrors.voterTwice(name);
-    state.scoped.put(votersPrefix(roster) + name, varint(weight));
+    state.scoped.put(votersPrefix(roster) + name, varint(weight) + varint(state.owners.idOf(name)));
     total += weight;
   }
   const bytes = voters.reduce((sum, { name }) => sum + name.length, 0);
@@ -141,9 +150,16 @@ export function releaseRoster(state: State, roster: number): void {
   if (addTo(state, rosterKey(roster), -1) === 0) state.scoped.drop(votersPrefix(roster));
 }
 
+export function voterIn(state: State, roster: number, name: ByteString): (Voter & Listed) | undefined {
+  const record = state.scoped.get(votersPrefix(roster) + name);
+  if (record === undefined) return undefined;
+  const from = new Unpacker(record);
+  return { name, weight: from.varint(), id: from.varint() };
+}
+
 /** 0 if the roster has no such voter. */
 export const weightIn = (state: State, roster: number, voter: ByteString): number =>
-  numberIn(state.scoped.get(votersPrefix(roster) + voter));
+  voterIn(state, roster, voter)?.weight ?? 0;
 
 /** In the order of their names. */
 export function votersOf(state: State, roster: number): readonly Voter[] {
@@ -154,9 +170,10 @@ export function votersOf(state: State, roster: number): readonly Voter[] {
 }
 
 function packPanel({ revision, roster, voters, total, owner, self = "", grant }: Panel): ByteString {
-  const head = [revision, roster, voters, total].map(varint).join("") + sized(utf8(owner)) + sized(self);
+  const head = [revision, roster, voters, total].map(varint).join("") + packOwner(owner) + sized(self);
   if (grant === undefined) return head;
-  return head + sized(grant.threshold) + [grant.openers, grant.allow, grant.deny].map(packList).join("");
+  const openers = grant.openers.map(({ name, id }) => varint(id) + name);
+  return head + sized(grant.threshold) + [openers, grant.allow, grant.deny].map(packList).join("");
 }
 
 function unpackPanel(state: State, name: ByteString, record: ByteString): Panel {
@@ -172,8 +189,15 @@ function unpackPanel(state: State, name: ByteString, record: ByteString): Panel 
     roster: from.varint(),
     voters: from.varint(),
     total: from.varint(),
-    owner: textOf(from.sized()) ?? "",
+    owner: unpackOwner(from),
     self: from.sized() || undefined,
-    grant: from.done ? undefined : { threshold: from.sized(), openers: list(), allow: list(), deny: list() },
+    grant: from.done
+      ? undefined
+      : { threshold: from.sized(), openers: list().map(unpackOpener), allow: list(), deny: list() },
   };
+}
+
+function unpackOpener(packed: ByteString): Listed {
+  const from = new Unpacker(packed);
+  return { id: from.varint(), name: from.rest() };
 }

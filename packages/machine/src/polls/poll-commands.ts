@@ -1,6 +1,6 @@
 // Vote commands.
 import type { Millis } from "@quorate/core";
-import { type ByteString, utf8 } from "../bytes/byte-string.ts";
+import type { ByteString } from "../bytes/byte-string.ts";
 import { U48_MAX } from "../bytes/packing.ts";
 import { doubleArgument, LISTED_MAX, rangedInteger, word } from "../commands/arguments.ts";
 import { type Arguments, type CommandContext, type CommandFamily, NO_KEYS } from "../commands/command.ts";
@@ -80,7 +80,7 @@ export const pollCommands: CommandFamily = {
         const poll = existingPoll(context, id!);
         // A Byzantine member can name any user, and must not stop the vote that removes it.
         if (isSystemPanel(poll.panel)) throw pollErrors.systemVoteCancelled();
-        if (poll.opener !== utf8(context.user)) throw pollErrors.foreignVote();
+        if (!context.state.owners.is(poll.opener, context.user)) throw pollErrors.foreignVote();
         if (poll.state === "cancelled") return OK;
         checkOpen(context, poll);
         closePoll(context.state, poll, "cancelled", context.start);

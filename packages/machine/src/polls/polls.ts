@@ -1,13 +1,17 @@
 // The records of votes. In code a vote is a poll, because the engine's votes are references between blocks.
 //
 // A ballot reads and writes a constant number of small records: the vote has its tally, and subject and commands lie apart.
+
 import { invariant, type Millis } from "@quorate/core";
-import { type ByteString, textOf } from "../bytes/byte-string.ts";
+import type { ByteString } from "../bytes/byte-string.ts";
 import { packList, readU48, sized, Unpacker, u48, varint } from "../bytes/packing.ts";
 import type { Arguments } from "../commands/command.ts";
 import { packReply, unpackReply } from "../reply/pack-reply.ts";
 import type { Reply } from "../reply/reply.ts";
+import { tenantOf } from "../state/databases.ts";
+import type { Deadline } from "../state/deadlines.ts";
 import { endOf } from "../state/layout.ts";
+import { type Owner, packOwner, unpackOwner } from "../state/owners.ts";
 import type { State } from "../state/state.ts";
 import {
   addTo,
@@ -51,16 +55,14 @@ export interface Poll {
   /** Of the panel, when the vote was opened. */
   readonly revision: number;
   readonly panel: ByteString;
-  /** The user, as UTF-8. */
-  readonly opener: ByteString;
+  /** The attached commands run with its permissions. */
+  readonly opener: Owner;
 }
 
 /** What a vote is about. */
 export interface Motion {
   readonly subject: ByteString;
   readonly database: number;
-  /** Of the users, when the vote was opened. */
-  readonly usersRevision: number;
   readonly onApproval: readonly Arguments[];
   /** Also for expiry. */
   readonly onRejection: readonly Arguments[];
@@ -82,8 +84,6 @@ export interface Outcome {
 /** The key of a vote's entries in the change log. */
 export const changeName = (id: number | string): ByteString => `vote:${id}`;
 
-export const openerOf = ({ opener }: Poll): string => textOf(opener) ?? "";
-
 export const nextPollId = (state: State): number => addTo(state, counterKey("id"), 1);
 
 /** A vote with its tally and its deadline takes as much as so many short records. */
@@ -94,12 +94,11 @@ export function addPoll(state: State, poll: Poll, motion: Motion, digest: ByteSt
   const { id, deadline, roster } = poll;
   const commands = [motion.onApproval, motion.onRejection].map(packCommands).join("");
   writePoll(state, poll);
-  const place = varint(motion.database) + varint(motion.usersRevision);
-  const record = sized(digest) + sized(motion.subject) + place + commands;
+  const record = sized(digest) + sized(motion.subject) + varint(motion.database) + commands;
   state.scoped.put(motionKey(id), record);
   state.scoped.count(detailsPrefix(id), POLL_RECORDS, record.length);
   state.scoped.put(OPEN_POLLS + u48(id), "");
-  setPollDeadline(state, id, deadline);
+  state.deadlines.add(deadlineOf(state, poll, deadline));
   holdRoster(state, roster);
   addTo(state, counterKey("open"), 1);
   state.log.record("vote_opened", state.scoped.nameOf(changeName(id)), "changed");
@@ -110,9 +109,9 @@ export function closePoll(state: State, poll: Poll, ending: Ending, start: Milli
   const { id, deadline, keepMs } = poll;
   writePoll(state, { ...poll, state: ending });
   state.scoped.delete(OPEN_POLLS + u48(id));
-  state.deadlines.remove({ at: deadline, kind: "v", ident: state.scoped.nameOf(u48(id)) });
-  setPollDeadline(state, id, start + keepMs);
-  countClosed(state, poll, openerOf(poll));
+  state.deadlines.remove(deadlineOf(state, poll, deadline));
+  state.deadlines.add(deadlineOf(state, poll, start + keepMs));
+  countClosed(state, poll, poll.opener.name);
   addTo(state, counterKey("open"), -1);
   addTo(state, counterKey(ending), 1);
   state.log.record(`vote_${ending}`, state.scoped.nameOf(changeName(id)), "changed");
@@ -124,19 +123,35 @@ export function removePoll(state: State, poll: Poll): void {
   state.scoped.delete(motionKey(poll.id));
   state.scoped.drop(detailsPrefix(poll.id));
   releaseRoster(state, poll.roster);
-  countRemoved(state, poll, openerOf(poll));
+  countRemoved(state, poll, poll.opener.name);
 }
 
-function setPollDeadline(state: State, id: number, at: Millis): void {
-  state.deadlines.add({ at, kind: "v", ident: state.scoped.nameOf(u48(id)) });
+/** Removes a vote whose deadline was removed. If it is open, it counts as cancelled. */
+export function discardPoll(state: State, poll: Poll): void {
+  if (poll.state === "open") {
+    closePoll(state, poll, "cancelled", 0);
+    state.deadlines.remove(deadlineOf(state, poll, poll.keepMs));
+  }
+  removePoll(state, poll);
 }
+
+/** The kind of the deadline of a vote. */
+export const VOTE_END = "vote";
+
+const deadlineOf = ({ meta }: State, { id, opener }: Poll, at: Millis): Deadline => ({
+  tenant: tenantOf(meta.database),
+  owner: opener.id,
+  kind: VOTE_END,
+  at,
+  id: u48(id),
+});
 
 export function writePoll(state: State, poll: Poll): void {
   const tally = varint(STATES.indexOf(poll.state)) + varint(poll.cast) + varint(poll.support);
   const rule = varint(RULES.indexOf(poll.rule)) + varint(poll.threshold) + varint(poll.total);
   const median = varint(poll.tolerated) + varint(poll.length);
   const times = u48(poll.deadline) + u48(poll.keepMs);
-  const origin = varint(poll.roster) + varint(poll.revision) + sized(poll.panel) + poll.opener;
+  const origin = varint(poll.roster) + varint(poll.revision) + sized(poll.panel) + packOwner(poll.opener);
   state.scoped.put(POLLS + u48(poll.id), tally + rule + median + times + origin);
 }
 
@@ -159,7 +174,7 @@ export function readPoll(state: State, id: number): Poll | undefined {
     roster: from.varint(),
     revision: from.varint(),
     panel: from.sized(),
-    opener: from.rest(),
+    opener: unpackOwner(from),
   };
 }
 
@@ -196,7 +211,6 @@ export function readMotion(state: State, id: number): Motion {
   return {
     subject: from.sized(),
     database: from.varint(),
-    usersRevision: from.varint(),
     onApproval: commands(),
     onRejection: commands(),
   };

@@ -43,7 +43,7 @@ export function pollReply(context: CommandContext, poll: Poll): Reply {
     failure: failure?.kind === "error" ? bulk(failure.text) : NULL,
     onApproval: commandsOf(onApproval),
     onRejection: commandsOf(onRejection),
-    opener: bulk(poll.opener),
+    opener: bulk(utf8(poll.opener.name)),
     revision: integer(poll.revision),
     tolerated: integer(poll.tolerated),
     length: integer(poll.length),
@@ -74,12 +74,12 @@ export function ballotsReply(state: State, { id, roster }: Poll): Reply {
 export function panelReply({ revision, owner, voters, total, self, grant }: Panel): Reply {
   return mapOf({
     revision: integer(revision),
-    owner: bulk(utf8(owner)),
+    owner: bulk(utf8(owner.name)),
     voters: integer(voters),
     total: integer(total),
     self: bulkOrNull(self),
     threshold: bulkOrNull(grant?.threshold),
-    openers: wordsOf(grant?.openers),
+    openers: wordsOf(grant?.openers.map(({ name }) => name)),
     allow: wordsOf(grant?.allow),
     deny: wordsOf(grant?.deny),
   });

@@ -2,13 +2,15 @@
 //
 // Libraries disagree about unusual Ed25519 keys and signatures. So all replicas and the simulator use one implementation in plain
 // JavaScript, with fixed rules: canonical encodings only, no key of small order, and the equation with the cofactor.
+
 import { hashes, verify } from "@noble/ed25519";
 import { sha256, sha512 } from "@noble/hashes/sha2.js";
 import { fromHex, toHex } from "@quorate/core";
-import { type ByteString, bytesOf } from "../bytes/byte-string.ts";
+import { type ByteString, bytesOf, utf8 } from "../bytes/byte-string.ts";
 import type { Arguments, CommandContext } from "../commands/command.ts";
 import type { State } from "../state/state.ts";
 import { pollErrors } from "./errors.ts";
+import { isListed, voterIn } from "./panels.ts";
 import { type Motion, type Poll, readDigest } from "./polls.ts";
 
 // The library needs it for synchronous calls.
@@ -35,7 +37,18 @@ export function hashOf({ budget }: State, bytes: ByteString): ByteString {
 export function digestOf(state: State, poll: Poll, motion: Motion): ByteString {
   const { id, panel, revision, opener, rule, threshold, tolerated, length } = poll;
   const commands = (list: readonly Arguments[]): ByteString => netstrings(list.map(netstrings));
-  const terms = [id, panel, revision, opener, motion.subject, rule, threshold, tolerated, length, motion.database];
+  const terms = [
+    id,
+    panel,
+    revision,
+    utf8(opener.name),
+    motion.subject,
+    rule,
+    threshold,
+    tolerated,
+    length,
+    motion.database,
+  ];
   return hashOf(state, netstrings([...terms, commands(motion.onApproval), commands(motion.onRejection)]));
 }
 
@@ -49,13 +62,13 @@ export const ballotMessage = (cluster: string, digest: ByteString, voter: ByteSt
  */
 export function authenticate(
   { cluster, state, user }: CommandContext,
-  id: number,
+  { id, roster }: Poll,
   voter: ByteString,
   value: ByteString,
   signature: ByteString,
 ): void {
   if (!voter.startsWith(KEY)) {
-    if (user !== "" && user !== voter) throw pollErrors.foreignBallot(voter);
+    if (user !== "" && !isListed(state, voterIn(state, roster, voter)!, user)) throw pollErrors.foreignBallot(voter);
     if (signature !== "") throw pollErrors.userBallotSigned();
     return;
   }

@@ -128,3 +128,13 @@ function unpack(from: Unpacker, visit: VisitValue | undefined, depth: number): R
       return unreachable(kind);
   }
 }
+
+/** Size of each argument in a kept error. */
+const FAILURE_BYTES_MAX = 512;
+
+/** For an error that stays in the state. A script can make one of any size. */
+export function shortened(reply: Reply): Reply {
+  if (reply.kind === "bulk") return bulk(reply.value.slice(0, FAILURE_BYTES_MAX));
+  if (reply.kind !== "error") return reply;
+  return declaredReply(reply.id ?? VERBATIM, (reply.args ?? [bulk(reply.text)]).map(shortened));
+}

@@ -88,8 +88,6 @@ interface Rates {
 }
 
 export class Allowances {
-  /** The steps a second of the member with the least stake. */
-  lowestRate = 0;
   readonly #state: AllowanceParts;
   /** The members and the setting at the start of the commit. */
   #committee: Composition | undefined;
@@ -121,6 +119,18 @@ export class Allowances {
 
   setBytesPerSecond(bytes: number): void {
     this.#state.batch.put(BYTE_RATE_KEY, varint(bytes));
+  }
+
+  /** Only in Byzantine mode. Work of no member is limited as that of an average one: its share would exceed theirs in a large committee. */
+  stepsPerSecondOf(author: MemberNumber): number {
+    const own = author === NO_MEMBER ? undefined : this.#rates.get(author);
+    return own?.steps ?? this.#state.config.stepsPerSecond / (this.#rates.size - 1);
+  }
+
+  /** The log time from which the member has half of the steps that it can save. Work that can wait leaves the rest to commands. */
+  spareAt(author: MemberNumber): Millis {
+    if (this.#rates.size === 0) return 0;
+    return Math.max(this.readyAt(author), this.#steps.fullAt(this.#payerFor(author)) - SAVED_MS / 2);
   }
 
   /** The log time from which the member has steps and bytes again. */
@@ -206,7 +216,6 @@ export class Allowances {
       bytes: (bytesPerSecond * stake) / of,
     });
     for (const { number, stake } of roster.members) this.#rates.set(number, ratesOf(stake, total));
-    this.lowestRate = Math.min(...[...this.#rates.values()].map(({ steps }) => steps));
     this.#rates.set(NO_MEMBER, ratesOf(SHARE_OF_NO_MEMBER, 1));
     return true;
   }

@@ -1,15 +1,15 @@
-// Limits the work of each commit and query, so that no legal command can stop a replica. The counts depend only on the
-// log and the state, not on caches or time: all replicas reject the same commands.
+// Meters all work, so that no legal input can stop a replica. The counts depend only on the log and the state, not on caches or
+// time: all replicas reject the same commands.
 //
-// The commands of a commit share an allowance. One command may need more than is left of it: that is the commit's large command, and
-// the allowance does not pay for it. A later command that needs more is postponed, see `postponed.ts`.
+// Each unit of work has a finite meter. The commands of a commit also share a room. One command may need more than is left of it:
+// that is the commit's large command, and the room does not pay for it. A later command that needs more is postponed.
 import { ByteSet } from "../bytes/byte-map.ts";
 import type { ByteString } from "../bytes/byte-string.ts";
 import { OverBudget } from "../commands/command-error.ts";
 import { errors } from "../commands/errors.ts";
 import { allowGlobals } from "../modules/forbidden-globals.ts";
 import type { ErrorReply } from "../reply/reply.ts";
-import type { MachineConfig } from "./config.ts";
+import { DEFAULT_CONFIG, type MachineConfig } from "./config.ts";
 import { POSTPONED } from "./postponed.ts";
 
 /**
@@ -42,6 +42,8 @@ const UNPACKED_PER_STEP = 4;
 /** After so many steps of a command, the budget calls `onLong`. */
 const LONG_STEPS = 100_000;
 
+/** The highest limit of steps. Such a command takes about ten seconds. */
+export const STEP_LIMIT_MAX = 20_000_000;
 /** Size of the different scripts that a commit or a query may run. A replica may have to compile them all. */
 export const SCRIPT_BYTES_MAX: number = 1024 * 1024;
 /** Limits for the number of scripts that a replica keeps compiled, and for the size of their sources. */
@@ -50,332 +52,371 @@ export const COMPILED_BYTES_MAX: number = 2 * SCRIPT_BYTES_MAX;
 /** For a signature that the replica checks with its native library. */
 export const SIGNATURE_STEPS = 300;
 
-/** What the commands of a commit have left together. */
-interface Allowance {
-  steps: number;
-  bytes: number;
-  readBytes: number;
-  scriptBytes: number;
-  /** No command was large yet. */
-  mayBeLarge: boolean;
-  /** The sizes of the large records that were read, by key. */
-  records?: Map<ByteString, number>;
-  scripts?: ByteSet;
+/** The steps that one unit of work may use. */
+export interface StepLimit {
+  readonly steps: number;
+  /** The error for work that needs more. It names the setting. */
+  exceeded(steps: number): ErrorReply;
 }
 
-export interface Work {
+/** How a unit of work relates to the room of its commit. */
+export type Grant =
+  /** A command of the log gets what is left of the room. If it needs more after the large command, it is postponed. */
+  | "share"
+  /** A stored command gets its whole limits, and the room counts it afterwards. Its caller first checks that there is room. */
+  | "whole"
+  /** A query has a room of its own. */
+  | "query"
+  /** Deadlines and hooks finish what commands have begun. They get the highest limits, and what those commands have used. */
+  | "upkeep";
+
+export interface Cost {
   readonly steps: number;
   readonly bytes: number;
 }
 
-/** The work beside one command. */
-interface Beside {
+const NO_COST: Cost = { steps: 0, bytes: 0 };
+const NO_WORDS: readonly ByteString[] = [];
+
+/** What the commands of a commit, or one query, have left together. */
+class Room {
   steps: number;
-  /** The part that the limits of the command have not counted. */
+  bytes: number;
+  readBytes: number;
+  scriptBytes = SCRIPT_BYTES_MAX;
+  /** No command was large yet. */
+  mayBeLarge = true;
+  /** Including the large command. */
+  usedSteps = 0;
+  usedBytes = 0;
+  /** The sizes of the large records that were read, by key. */
+  records: Map<ByteString, number> | undefined = undefined;
+  scripts: ByteSet | undefined = undefined;
+
+  constructor({ readBytesPerCommit, stepsPerCommit, writtenBytesPerCommit }: MachineConfig) {
+    this.steps = stepsPerCommit;
+    this.bytes = writtenBytesPerCommit;
+    this.readBytes = readBytesPerCommit;
+  }
+
+  get isSpent(): boolean {
+    return !this.mayBeLarge || this.steps <= 0 || this.bytes <= 0 || this.readBytes <= 0 || this.scriptBytes < 0;
+  }
+}
+
+/** The work of the passive journals of one unit. */
+interface Passive {
+  steps: number;
+  /** The part that the limits of the unit have not counted. */
   extraSteps: number;
   extraBytes: number;
-  readonly accounts: Work[];
+  readonly byRank: Cost[];
 }
 
-const NO_WORK: Work = { steps: 0, bytes: 0 };
+/** What one unit of work may still use. */
+class Meter {
+  steps = 0;
+  bytes = 0;
+  readBytes = 0;
+  scriptBytes = 0;
+  stepsGranted = 0;
+  bytesGranted = 0;
+  readBytesGranted = 0;
+  scriptBytesGranted = 0;
+  /** The command is large if it uses more. */
+  ordinarySteps = 0;
+  ordinaryBytes = 0;
+  /** The unit has its whole limits. Otherwise it is postponed if it exceeds them. */
+  isWhole = true;
+  /** The room was spent when the unit began. */
+  isLate = false;
+  /** With fewer steps left, the unit is long. From then on 0. */
+  longAt = 0;
+  freeLoads = FREE_LOADS;
+  loaded: Set<unknown> | undefined = undefined;
+  /** Unpacked values that make no whole step yet. */
+  unpaidValues = 0;
+  passive: Passive | undefined = undefined;
+  /** Of an outermost command: what the units inside it have left together. */
+  inner: Room | undefined = undefined;
+  readonly grant: Grant;
+  readonly limit: StepLimit;
+  readonly parent: Meter | undefined;
+  room: Room;
 
-/** The steps that one command may use. */
-export interface StepLimit {
-  readonly steps: number;
-  /** The error for a command that needs more. It names the setting. */
-  exceeded(steps: number): ErrorReply;
+  constructor(grant: Grant, limit: StepLimit, parent: Meter | undefined, room: Room) {
+    this.grant = grant;
+    this.limit = limit;
+    this.parent = parent;
+    this.room = room;
+  }
+
+  give(steps: number, bytes: number, readBytes: number, scriptBytes: number): void {
+    this.steps = this.stepsGranted = steps;
+    this.bytes = this.bytesGranted = bytes;
+    this.readBytes = this.readBytesGranted = readBytes;
+    this.scriptBytes = this.scriptBytesGranted = scriptBytes;
+    this.longAt = Math.max(0, steps - LONG_STEPS);
+  }
 }
+
+export const UPKEEP_LIMIT: StepLimit = { steps: STEP_LIMIT_MAX, exceeded: errors.upkeepSteps.reply };
+/** For a fixed amount of work, and for the records that the kernel writes about a unit that has ended. */
+const AMPLE = 2 ** 40;
 
 export class Budget {
-  /** Called once in a command that takes long. It must not use the machine. */
+  /** Called once in a unit of work that takes long. It must not use the machine. */
   onLong: (() => void) | undefined;
-  /** The steps of all commands and queries that this process has ended. Only a difference is the same on all replicas. */
+  /** The steps of all units that this process has ended. Only a difference is the same on all replicas. */
   stepsUsed = 0;
-  /** The part of `stepsUsed` that ran `beside` commands. */
-  stepsBeside = 0;
+  /** The part of `stepsUsed` that passive journals have used. */
+  passiveSteps = 0;
   /** The same for the bytes by which records have grown, also if that was undone. Only complete while `countsGrowth`. */
   grownBytes = 0;
   countsGrowth = false;
-  /** As `stepsUsed`, for the bytes of written records and of large records that were read. It includes work outside of commands. */
+  /** As `stepsUsed`, for the bytes of written records and of large records that were read. */
   recordBytes = 0;
   readonly #config: MachineConfig;
-  /** Of the current commit or query. */
-  #shared: Allowance;
-  #writtenBytes = 0;
-  #limit: StepLimit | undefined;
-  /** For the current command. The machine's own work has other limits. */
-  #steps: number = Number.POSITIVE_INFINITY;
-  #bytes: number = Number.POSITIVE_INFINITY;
-  #readBytes: number = Number.POSITIVE_INFINITY;
-  /** What the current command had when it began. */
-  #stepsGranted = 0;
-  #bytesGranted = 0;
-  #readBytesGranted = 0;
-  #scriptBytesGranted = 0;
-  /** The current command is large if it uses more. */
-  #ordinarySteps = 0;
-  #ordinaryBytes = 0;
-  /** With fewer steps left, the command is long. From then on 0. */
-  #longAt = 0;
-  #freeLoads: number = Number.POSITIVE_INFINITY;
-  #loaded: Set<unknown> | undefined;
-  /** Values that the current command has unpacked, and that make no whole step yet. */
-  #unpaidValues = 0;
-  #beside: Beside | undefined;
+  /** Between units. No code of a feature runs on it. */
+  readonly #idle: Meter;
+  /** Of the running unit. */
+  #unit: Meter;
+  /** `#unit`, or that of a passive journal inside it. */
+  #meter: Meter;
 
   constructor(config: MachineConfig) {
     this.#config = config;
-    this.#shared = this.#allowance();
+    this.#meter = this.#unit = this.#idle = new Meter("upkeep", UPKEEP_LIMIT, undefined, new Room(config));
+    this.#refillIdle();
   }
 
-  /** Steps that the current command may still use. */
+  beginCommit(): void {
+    this.#idle.room = new Room(this.#config);
+    this.#refillIdle();
+  }
+
+  #refillIdle(): void {
+    this.#idle.give(AMPLE, AMPLE, AMPLE, 0);
+    this.#idle.freeLoads = AMPLE;
+    this.#idle.longAt = 0;
+  }
+
+  /** Steps that the running work may still use. */
   get steps(): number {
-    return this.#steps;
+    return this.#meter.steps;
   }
 
-  /** Steps that the current command has used itself. */
-  get ownSteps(): number {
-    const { extraSteps = 0, steps = 0 } = this.#beside ?? {};
-    return this.#stepsGranted - this.#steps - (steps - extraSteps);
-  }
-
-  /** Bytes of large records that the current command may still read. */
+  /** Bytes of large records that the running work may still read. */
   get readBytesLeft(): number {
-    return this.#readBytes;
+    return this.#meter.readBytes;
+  }
+
+  /** Whether the running work is a command. Its sender learns of a refusal; expiry and eviction cannot be refused. */
+  get isInCommand(): boolean {
+    return this.#unit.grant !== "upkeep";
+  }
+
+  /** Steps that the running unit has used, without its passive journals. */
+  get ownSteps(): number {
+    const { passive, steps, stepsGranted } = this.#unit;
+    return stepsGranted - steps - (passive === undefined ? 0 : passive.steps - passive.extraSteps);
   }
 
   /** Size of the records that the commands of this commit have written, up to what commands that are not large can write. */
   get writtenBytes(): number {
-    return Math.min(this.#writtenBytes, OVERDRAFT * this.#config.writtenBytesPerCommit);
+    return Math.min(this.#unit.room.usedBytes, OVERDRAFT * this.#config.writtenBytesPerCommit);
   }
 
   /** Whether the next command gets its whole limits. Otherwise it is postponed if it exceeds what it gets. */
   get mayBeLarge(): boolean {
-    return this.#shared.mayBeLarge;
+    return this.#unit.room.mayBeLarge;
+  }
+
+  /** Whether the running unit has its whole limits. */
+  get isWhole(): boolean {
+    return this.#unit.isWhole;
   }
 
   /** Whether work that can wait for the next commit should do so. */
   get isSpent(): boolean {
-    const { bytes, mayBeLarge, steps } = this.#shared;
-    return !mayBeLarge || steps <= 0 || bytes <= 0 || this.hasReadAll;
+    return this.#unit.room.isSpent;
   }
 
   /** Whether this commit has read as many bytes of large records as it may. */
   get hasReadAll(): boolean {
-    return this.#shared.readBytes <= 0;
-  }
-
-  beginCommit(): void {
-    this.#shared = this.#allowance();
-    this.#writtenBytes = 0;
-  }
-
-  #allowance(): Allowance {
-    const { readBytesPerCommit: readBytes, stepsPerCommit: steps, writtenBytesPerCommit: bytes } = this.#config;
-    return { steps, bytes, readBytes, scriptBytes: SCRIPT_BYTES_MAX, mayBeLarge: true };
+    return this.#unit.room.readBytes <= 0;
   }
 
   /** The last command was the large one of this commit. */
   countAsLarge(): void {
-    this.#shared.mayBeLarge = false;
+    this.#unit.room.mayBeLarge = false;
   }
 
   /** Counts a record that the machine has read for a command, but outside of it. */
   readOutside(bytes: number): void {
-    this.#shared.readBytes -= bytes;
+    this.#unit.room.readBytes -= bytes;
   }
 
-  /** Runs a query, which may happen between two commands of a commit. The commit does not count its work. */
-  query<T>(run: () => T): T {
-    const [shared, writtenBytes] = [this.#shared, this.#writtenBytes];
-    this.#shared = this.#allowance();
-    try {
-      return run();
-    } finally {
-      this.#shared = shared;
-      this.#writtenBytes = writtenBytes;
+  /** Gives a unit of work its meter, until `end`. A share has room to store `words`, unless others have taken much more than theirs. */
+  begin(grant: Grant, limit: StepLimit, words: readonly ByteString[] = NO_WORDS): void {
+    const config = this.#config;
+    const room = grant === "query" ? new Room(config) : this.#unit.room;
+    const meter = new Meter(grant, limit, this.#unit, room);
+    this.#unit = this.#meter = meter;
+    if (grant === "upkeep") {
+      const bytes = Math.max(config.recordBytesPerCommand, DEFAULT_CONFIG.recordBytesPerCommand) + room.usedBytes;
+      meter.give(limit.steps + room.usedSteps, bytes, bytes, 0);
+      return;
     }
-  }
-
-  /** Runs one command as if it were alone in a commit, so it is never postponed. The current commit counts its work afterwards. */
-  apart<T>(run: () => T): T {
-    const [shared, whole] = [this.#shared, this.#allowance()];
-    this.#shared = { ...whole };
-    try {
-      return run();
-    } finally {
-      const left = this.#shared;
-      shared.steps -= whole.steps - left.steps;
-      shared.bytes -= whole.bytes - left.bytes;
-      shared.readBytes -= whole.readBytes - left.readBytes;
-      shared.mayBeLarge &&= left.mayBeLarge;
-      this.#shared = shared;
-    }
-  }
-
-  /** Interrupts the current command for work with its own limit, which runs `apart`. The caller checks `isSpent` first. */
-  aside<T>(limit: StepLimit, run: () => T): T {
-    const left = [
-      this.#steps,
-      this.#bytes,
-      this.#readBytes,
-      this.#unpaidValues,
-      this.#freeLoads,
-      this.#loaded,
-    ] as const;
-    const granted = [this.#stepsGranted, this.#bytesGranted, this.#readBytesGranted, this.#scriptBytesGranted] as const;
-    const limits = [this.#limit, this.#ordinarySteps, this.#ordinaryBytes, this.#longAt, this.#beside] as const;
-    return this.apart(() => {
-      this.#loaded = this.#beside = undefined;
-      this.beginCommand([], limit);
-      try {
-        return run();
-      } finally {
-        this.endCommand();
-        // The scripts of such work do not count for the commit's size of scripts.
-        this.#shared.steps -= SCRIPT_BYTES_MAX - this.#shared.scriptBytes;
-        [this.#steps, this.#bytes, this.#readBytes, this.#unpaidValues, this.#freeLoads, this.#loaded] = left;
-        [this.#stepsGranted, this.#bytesGranted, this.#readBytesGranted, this.#scriptBytesGranted] = granted;
-        [this.#limit, this.#ordinarySteps, this.#ordinaryBytes, this.#longAt, this.#beside] = limits;
-      }
-    });
-  }
-
-  /** What an account has used beside the current command. */
-  usedBeside(account: number): Work {
-    return this.#beside?.accounts[account] ?? NO_WORK;
-  }
-
-  /**
-   * Runs work that the current command causes, but that must not make it fail. Returns undefined if the work exceeds `most`; the
-   * caller then undoes it. The commit and the allowances count the work. If the commit has no room for it, the command is postponed.
-   */
-  beside<T>(account: number, most: Work, run: () => T): T | undefined {
-    const { mayBeLarge } = this.#shared;
-    // It runs for each write, so it saves the fields without an array.
-    const steps = this.#steps;
-    const bytes = this.#bytes;
-    const readBytes = this.#readBytes;
-    const longAt = this.#longAt;
-    const unpaidValues = this.#unpaidValues;
-    const freeLoads = this.#freeLoads;
-    const stepsMax = (this.#steps = mayBeLarge ? most.steps : Math.min(most.steps, steps));
-    const bytesMax = (this.#bytes = this.#readBytes = mayBeLarge ? most.bytes : Math.min(most.bytes, bytes));
-    const beside = (this.#beside ??= { steps: 0, extraSteps: 0, extraBytes: 0, accounts: [] });
-    const innerLongAt = (this.#longAt = longAt === 0 ? 0 : Math.max(0, stepsMax - LONG_STEPS + beside.steps));
-    this.#freeLoads = Number.POSITIVE_INFINITY;
-    try {
-      return run();
-    } catch (error) {
-      if (error instanceof OverBudget && mayBeLarge) return undefined;
-      throw error;
-    } finally {
-      const usedSteps = stepsMax - Math.max(0, this.#steps);
-      const usedBytes = bytesMax - Math.max(0, this.#bytes);
-      const before = this.usedBeside(account);
-      beside.accounts[account] = { steps: before.steps + usedSteps, bytes: before.bytes + usedBytes };
-      beside.steps += usedSteps;
-      if (mayBeLarge) {
-        beside.extraSteps += usedSteps;
-        beside.extraBytes += usedBytes;
-      }
-      this.readOutside(bytesMax - Math.max(0, this.#readBytes));
-      this.#steps = mayBeLarge ? steps : steps - usedSteps;
-      this.#bytes = mayBeLarge ? bytes : bytes - usedBytes;
-      this.#readBytes = readBytes;
-      this.#longAt = this.#longAt === innerLongAt ? longAt : 0;
-      this.#unpaidValues = unpaidValues;
-      this.#freeLoads = freeLoads;
-    }
-  }
-
-  /** Runs a part of the current command, and then forgets its work. */
-  rehearse<T>(run: () => T): T {
-    const shared = this.#shared;
-    const left = [this.#steps, this.#bytes, this.#readBytes, this.#unpaidValues, this.#freeLoads] as const;
-    const [loaded, beside] = [this.#loaded, this.#beside];
-    this.#loaded = loaded && new Set(loaded);
-    this.#beside = beside && { ...beside, accounts: [...beside.accounts] };
-    const { records, scripts } = shared;
-    this.#shared = { ...shared, records: new Map(records) };
-    if (scripts !== undefined) this.#shared.scripts = new ByteSet(scripts);
-    try {
-      return run();
-    } finally {
-      this.#shared = shared;
-      [this.#steps, this.#bytes, this.#readBytes, this.#unpaidValues, this.#freeLoads] = left;
-      this.#loaded = loaded;
-      this.#beside = beside;
-    }
-  }
-
-  /** There is room to store the words of the command, unless others have taken much more than their share. */
-  beginCommand(words: readonly ByteString[], limit: StepLimit): void {
-    const shared = this.#shared;
     let bytes = 0;
     for (const word of words) bytes += word.length;
     const ownSteps = Math.min(OWN_STEPS_MAX, STEPS_PER_OWN_BYTE * bytes + STEPS_PER_OWN_WORD * words.length);
     const ownBytes = 2 * bytes + RECORD_BYTES * words.length;
-    const isExhausted = shared.bytes - ownBytes < (1 - OVERDRAFT) * this.#config.writtenBytesPerCommit;
-    this.#limit = limit;
-    this.#ordinarySteps = Math.max(shared.steps, STEPS_MIN + ownSteps);
-    this.#ordinaryBytes = Math.max(shared.bytes, BYTES_MIN + (isExhausted ? 0 : ownBytes));
-    this.#steps = shared.mayBeLarge ? limit.steps : Math.min(limit.steps, this.#ordinarySteps);
-    this.#bytes = shared.mayBeLarge ? this.#config.recordBytesPerCommand : this.#ordinaryBytes;
-    this.#readBytes = Math.max(shared.readBytes, READ_BYTES_MIN);
-    this.#stepsGranted = this.#steps;
-    this.#bytesGranted = this.#bytes;
-    this.#readBytesGranted = this.#readBytes;
-    this.#scriptBytesGranted = shared.scriptBytes;
-    this.#longAt = Math.max(0, this.#steps - LONG_STEPS);
-    this.#freeLoads = FREE_LOADS;
-    this.#unpaidValues = 0;
+    const isExhausted = room.bytes - ownBytes < (1 - OVERDRAFT) * config.writtenBytesPerCommit;
+    meter.ordinarySteps = Math.max(room.steps, STEPS_MIN + ownSteps);
+    meter.ordinaryBytes = Math.max(room.bytes, BYTES_MIN + (isExhausted ? 0 : ownBytes));
+    if (grant !== "share") {
+      meter.give(limit.steps, config.recordBytesPerCommand, config.readBytesPerCommit, SCRIPT_BYTES_MAX);
+      return;
+    }
+    meter.isWhole = room.mayBeLarge;
+    meter.isLate = room.isSpent;
+    meter.give(
+      meter.isWhole ? limit.steps : Math.min(limit.steps, meter.ordinarySteps),
+      meter.isWhole ? config.recordBytesPerCommand : meter.ordinaryBytes,
+      Math.max(room.readBytes, READ_BYTES_MIN),
+      Math.max(room.scriptBytes, 0),
+    );
   }
 
-  endCommand(): void {
-    const shared = this.#shared;
+  /** Ends the running unit, and counts its work. */
+  end(): void {
+    const meter = this.#unit;
+    const { passive, room } = meter;
+    this.#unit = this.#meter = meter.parent!;
     // Work beyond the limit was refused before it was done.
-    let steps = this.#stepsGranted - (this.#steps > 0 ? this.#steps : 0);
-    let bytes = this.#bytesGranted - Math.max(0, this.#bytes);
-    if (this.#beside !== undefined) {
-      steps += this.#beside.extraSteps;
-      bytes += this.#beside.extraBytes;
-      this.stepsBeside += this.#beside.steps;
-      this.#beside = undefined;
-    }
-    if (steps > this.#ordinarySteps || bytes > this.#ordinaryBytes) shared.mayBeLarge = false;
-    else {
-      shared.steps -= steps;
-      shared.bytes -= bytes;
-    }
-    shared.readBytes -= this.#readBytesGranted - this.#readBytes;
-    this.#writtenBytes += bytes;
+    const steps = meter.stepsGranted - (meter.steps > 0 ? meter.steps : 0) + (passive?.extraSteps ?? 0);
     this.stepsUsed += steps;
-    this.#freeLoads = Number.POSITIVE_INFINITY;
-    this.#loaded = undefined;
-    this.#readBytes = Number.POSITIVE_INFINITY;
-    this.#steps = Number.POSITIVE_INFINITY;
-    this.#bytes = Number.POSITIVE_INFINITY;
+    this.passiveSteps += passive?.steps ?? 0;
+    if (meter.grant === "upkeep") return;
+    const bytes = meter.bytesGranted - Math.max(0, meter.bytes) + (passive?.extraBytes ?? 0);
+    const isLarge = room.mayBeLarge && (steps > meter.ordinarySteps || bytes > meter.ordinaryBytes);
+    if (isLarge) room.mayBeLarge = false;
+    deduct(room, meter, isLarge ? NO_COST : { steps, bytes });
+    room.usedSteps += steps;
+    room.usedBytes += bytes;
+    const command = this.#outermostCommand;
+    if (command !== undefined) deduct((command.inner ??= new Room(this.#config)), meter, { steps, bytes });
+  }
+
+  get #outermostCommand(): Meter | undefined {
+    let found: Meter | undefined;
+    for (let meter = this.#unit; meter.grant !== "upkeep"; meter = meter.parent!) found = meter;
+    return found;
+  }
+
+  /**
+   * Call it before a command starts a unit with whole limits. If earlier commands have spent the room, the command is postponed. If
+   * its own earlier units have used as much, it fails.
+   */
+  checkRoom(): void {
+    const command = this.#outermostCommand;
+    if (command?.isLate === true) throw new OverBudget(POSTPONED);
+    if (command?.inner?.isSpent === true) throw new OverBudget(errors.tooMuchInnerWork.reply());
+  }
+
+  /** Runs a function that changes no record, with a meter of its own. */
+  child<T>(limit: StepLimit, run: () => T): T {
+    this.begin("whole", limit);
+    try {
+      return run();
+    } finally {
+      this.end();
+    }
+  }
+
+  /** What the passive journal of this rank has used in the running unit. */
+  usedByJournal(rank: number): Cost {
+    return this.#unit.passive?.byRank[rank] ?? NO_COST;
+  }
+
+  /**
+   * Runs a passive journal, which must not make the running unit fail. Returns undefined if it exceeds `most`; the caller then
+   * undoes it. The room and the payers count the work. If the room is too small for it, the unit is postponed. Without `most`,
+   * the work has a fixed size.
+   */
+  runPassive<T>(rank: number, most: Cost | undefined, run: () => T): T | undefined {
+    const [outer, { isWhole }] = [this.#meter, this.#unit];
+    const passive = (this.#unit.passive ??= { steps: 0, extraSteps: 0, extraBytes: 0, byRank: [] });
+    const steps = Math.min(most?.steps ?? AMPLE, isWhole ? AMPLE : outer.steps);
+    const bytes = Math.min(most?.bytes ?? AMPLE, isWhole ? AMPLE : outer.bytes);
+    const meter = (this.#meter = new Meter(outer.grant, outer.limit, outer, outer.room));
+    meter.give(steps, bytes, bytes, 0);
+    meter.freeLoads = AMPLE;
+    const longAt = (meter.longAt = outer.longAt === 0 ? 0 : Math.max(0, steps - LONG_STEPS + passive.steps));
+    try {
+      return run();
+    } catch (error) {
+      if (error instanceof OverBudget && isWhole) return undefined;
+      throw error;
+    } finally {
+      this.#meter = outer;
+      const [usedSteps, usedBytes] = [steps - Math.max(0, meter.steps), bytes - Math.max(0, meter.bytes)];
+      const before = this.usedByJournal(rank);
+      passive.byRank[rank] = { steps: before.steps + usedSteps, bytes: before.bytes + usedBytes };
+      passive.steps += usedSteps;
+      if (isWhole) {
+        passive.extraSteps += usedSteps;
+        passive.extraBytes += usedBytes;
+      } else {
+        outer.steps -= usedSteps;
+        outer.bytes -= usedBytes;
+      }
+      this.readOutside(bytes - Math.max(0, meter.readBytes));
+      if (meter.longAt !== longAt) outer.longAt = 0;
+    }
+  }
+
+  /** Runs a part of the running command, and then forgets its work. */
+  rehearse<T>(run: () => T): T {
+    const unit = this.#unit;
+    const { grownBytes, passiveSteps, recordBytes, stepsUsed } = this;
+    const command = this.#outermostCommand!;
+    const [kept, keptRoom, { inner }] = [{ ...unit }, { ...unit.room }, command];
+    unit.loaded &&= new Set(unit.loaded);
+    unit.passive &&= { ...unit.passive, byRank: [...unit.passive.byRank] };
+    unit.room.records = new Map(unit.room.records);
+    unit.room.scripts &&= new ByteSet(unit.room.scripts);
+    command.inner &&= Object.assign(new Room(this.#config), command.inner);
+    try {
+      return run();
+    } finally {
+      Object.assign(unit, kept);
+      Object.assign(unit.room, keptRoom);
+      Object.assign(this, { grownBytes, passiveSteps, recordBytes, stepsUsed });
+      command.inner = inner;
+    }
   }
 
   /** A step takes about half a microsecond. */
   step(count = 1): void {
-    this.#steps -= count;
-    if (this.#steps >= this.#longAt) return;
+    const meter = this.#meter;
+    meter.steps -= count;
+    if (meter.steps >= meter.longAt) return;
     // Not `< 0`: a NaN must not lift the limit.
-    if (!(this.#steps >= 0)) throw this.stepsExceeded();
+    if (!(meter.steps >= 0)) throw this.stepsExceeded();
     this.reportLong();
   }
 
   stepsExceeded(): OverBudget {
-    const { exceeded, steps } = this.#limit!;
+    const { exceeded, steps } = this.#meter.limit;
     return new OverBudget(exceeded(steps));
   }
 
   /** For code that counts its own steps for a long time before it calls `step`. */
   reportLong(): void {
-    if (this.#longAt === 0) return;
-    this.#longAt = 0;
+    if (this.#meter.longAt === 0) return;
+    this.#meter.longAt = 0;
     if (this.onLong !== undefined) allowGlobals(this.onLong);
   }
 
@@ -386,12 +427,13 @@ export class Budget {
 
   /** Counts a large record as if it came from the disk. */
   read(key: ByteString, bytes: number): void {
+    const meter = this.#meter;
     this.recordBytes += bytes;
-    this.#readBytes -= bytes;
+    meter.readBytes -= bytes;
     const max = this.#config.readBytesPerCommit;
-    if (this.#readBytes < 0)
-      throw new OverBudget(this.#readBytesGranted < max ? POSTPONED : errors.commandReadBytes.reply(max));
-    (this.#shared.records ??= new Map()).set(key, bytes);
+    if (meter.readBytes < 0)
+      throw new OverBudget(meter.readBytesGranted < max ? POSTPONED : errors.commandReadBytes.reply(max));
+    (meter.room.records ??= new Map()).set(key, bytes);
   }
 
   /** As `read`, unless this commit or query has read the record before: then it is in the cache. */
@@ -401,13 +443,13 @@ export class Budget {
 
   /** The size of a large record that this commit or query has read; 0 for others. */
   bytesRead(key: ByteString): number {
-    return this.#shared.records?.get(key) ?? 0;
+    return this.#meter.room.records?.get(key) ?? 0;
   }
 
   /** Counts values of a record before they are unpacked. The reply counts them too, but only if the command succeeds. */
   unpack(values = 1): void {
-    const unpaid = this.#unpaidValues + values;
-    this.#unpaidValues = unpaid % UNPACKED_PER_STEP;
+    const unpaid = this.#meter.unpaidValues + values;
+    this.#meter.unpaidValues = unpaid % UNPACKED_PER_STEP;
     this.step(Math.floor(unpaid / UNPACKED_PER_STEP));
   }
 
@@ -418,18 +460,18 @@ export class Budget {
 
   /** Counts a script as if no replica had compiled it before this commit. */
   useScript(source: ByteString): void {
-    const shared = this.#shared;
-    const scripts = (shared.scripts ??= new ByteSet());
+    const meter = this.#meter;
+    const scripts = (meter.room.scripts ??= new ByteSet());
     if (scripts.has(source)) return;
-    if (source.length > shared.scriptBytes) {
-      const mayFitLater = this.#scriptBytesGranted < SCRIPT_BYTES_MAX && source.length <= SCRIPT_BYTES_MAX;
+    if (source.length > meter.scriptBytes) {
+      const mayFitLater = meter.scriptBytesGranted < SCRIPT_BYTES_MAX && source.length <= SCRIPT_BYTES_MAX;
       throw new OverBudget(mayFitLater ? POSTPONED : errors.commandScriptBytes.reply(SCRIPT_BYTES_MAX));
     }
     scripts.add(source);
-    shared.scriptBytes -= source.length;
+    meter.scriptBytes -= source.length;
   }
 
-  /** `isRewrite`: the command has written the record before. Only its last value is hashed and stored. */
+  /** `isRewrite`: the unit has written the record before. Only its last value is hashed and stored. */
   write(bytes: number, isRewrite = false): void {
     this.recordBytes += bytes;
     this.#hold(bytes + RECORD_BYTES);
@@ -437,22 +479,31 @@ export class Budget {
     else this.step(WRITE_STEPS + Math.ceil(bytes / BYTES_PER_STEP));
   }
 
-  /** A record that the command has written is no longer in memory. */
+  /** A record that the unit has written is no longer in memory. */
   free(bytes: number): void {
-    this.#bytes += bytes + RECORD_BYTES;
+    this.#meter.bytes += bytes + RECORD_BYTES;
   }
 
-  /** Counts a small record that the command reads, once: a cache, or a short part of the record, can keep it in memory. */
+  /** Counts a small record that the unit reads, once: a cache, or a short part of the record, can keep it in memory. */
   load(identity: unknown, bytes: number): void {
-    if (--this.#freeLoads >= 0 || bytes < LOADED_BYTES_MIN) return;
-    const loaded = (this.#loaded ??= new Set());
+    const meter = this.#meter;
+    if (--meter.freeLoads >= 0 || bytes < LOADED_BYTES_MIN) return;
+    const loaded = (meter.loaded ??= new Set());
     if (loaded.has(identity)) return;
     loaded.add(identity);
     this.#hold(bytes);
   }
 
   #hold(bytes: number): void {
-    this.#bytes -= bytes;
-    if (this.#bytes < 0) throw new OverBudget(errors.commandRecordBytes.reply(this.#config.recordBytesPerCommand));
+    this.#meter.bytes -= bytes;
+    if (this.#meter.bytes < 0)
+      throw new OverBudget(errors.commandRecordBytes.reply(this.#config.recordBytesPerCommand));
   }
+}
+
+function deduct(room: Room, meter: Meter, { steps, bytes }: Cost): void {
+  room.steps -= steps;
+  room.bytes -= bytes;
+  room.readBytes -= meter.readBytesGranted - meter.readBytes;
+  room.scriptBytes -= meter.scriptBytesGranted - meter.scriptBytes;
 }

@@ -16,6 +16,9 @@ const TENANT_PREFIX_BYTES = TENANT_MARK.length + 6;
 
 export const isTenant = (database: number): boolean => database >= DATABASES;
 
+/** The database if it is that of a tenant; otherwise 0. */
+export const tenantOf = (database: number): number => (isTenant(database) ? database : 0);
+
 /** The database that a command in the `current` one means by an index. A tenant knows its own as 0, and no other. */
 export function databaseAt(current: number, index: number): number | undefined {
   if (isTenant(current)) return index === 0 ? current : undefined;

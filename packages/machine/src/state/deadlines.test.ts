@@ -4,8 +4,14 @@ import { Batch } from "../store/batch.ts";
 import { MemoryStore } from "../store/memory-store.ts";
 import { Deadlines } from "./deadlines.ts";
 
-/** Several deadlines have the same time. */
-const deadlineOf = (number: number) => ({ at: 1 + Math.floor(number / 5), kind: "k", ident: String(number) });
+/** Several deadlines of two lanes have the same time. */
+const deadlineOf = (number: number) => ({
+  tenant: 0,
+  owner: number % 2,
+  kind: "key",
+  at: 1 + Math.floor(number / 5),
+  id: String(number),
+});
 
 const change = fc.record({
   isAdded: fc.boolean(),
@@ -18,9 +24,10 @@ it("the next deadline is the earliest one after any additions, removals and roll
   fc.assert(
     fc.property(fc.array(change), (changes) => {
       const batch = new Batch(new MemoryStore());
-      const deadlines = new Deadlines(batch);
+      const deadlines = new Deadlines(batch, { remove() {} });
       let model = new Set<number>();
-      const check = (): void => assert.equal(deadlines.next, deadlineOf(Math.min(...model)).at);
+      const check = (): void =>
+        assert.equal(Math.min(...Array.from(deadlines.lanes, ({ next }) => next)), deadlineOf(Math.min(...model)).at);
       const apply = (number: number, isAdded: boolean): void => {
         deadlines[isAdded ? "add" : "remove"](deadlineOf(number));
         model[isAdded ? "add" : "delete"](number);

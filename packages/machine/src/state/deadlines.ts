@@ -1,83 +1,70 @@
-// The deadlines of keys, leases, timers, sessions, votes and modules, in log time, as one ordered list in the store.
+// All deadlines, in log time. Each tenant, owner and kind has a lane, in which the deadlines are ordered by time. So lanes can take
+// turns (run/due-deadlines.ts), and all deadlines of a dropped owner lie behind one prefix.
+//
+//   x tenant owner kind time id
+
 import type { Millis } from "@quorate/core";
 import type { ByteString } from "../bytes/byte-string.ts";
-import { readU48, u48 } from "../bytes/packing.ts";
+import { readU48, sized, Unpacker, u48, varint } from "../bytes/packing.ts";
+import { errors } from "../commands/errors.ts";
 import type { Batch } from "../store/batch.ts";
-import { recordsPrefix } from "../tenants/tenants.ts";
-import { tenantOfName } from "./databases.ts";
 import { endOf } from "./layout.ts";
+import { SUBJECT_BYTES_MAX, type Suspensions } from "./suspensions.ts";
 
-export interface Deadline {
-  readonly at: Millis;
-  /**
-   * `k`: key, `l`: lease, `o`: used signature, `p`: parts of a command, `t`: timer, `s`: session, `u`: module, `v`: vote,
-   * `r`: id of ONCE, `w`: late deadlines of a tenant, `y`: removed tenant.
-   */
+export interface LaneName {
+  /** The database of a tenant; 0: none. */
+  readonly tenant: number;
+  /** The id of a user; `NO_USER` for keys, and for work of the cluster. */
+  readonly owner: number;
+  /** The name of a `DeadlineKind`. */
   readonly kind: string;
-  readonly ident: ByteString;
 }
 
-const keyOf = ({ at, kind, ident }: Deadline): ByteString => `x${u48(at)}${kind}${ident}`;
-
-export const latePrefix = (database: number): ByteString => `${recordsPrefix(database)}x`;
-
-/** The key of a deadline while it is late (tenants/late.ts); undefined if it cannot be late. */
-export function lateKeyOf({ at, kind, ident }: Deadline): ByteString | undefined {
-  const database = kind === "t" || kind === "v" ? tenantOfName(ident) : 0;
-  return database === 0 ? undefined : latePrefix(database) + u48(at) + kind + ident;
+export interface Deadline extends LaneName {
+  readonly at: Millis;
+  readonly id: ByteString;
 }
 
-/** From a key without its prefix. */
-export const lateDeadlineOf = (key: ByteString): Deadline => ({
-  at: readU48(key, 0),
-  kind: key[6]!,
-  ident: key.slice(7),
-});
-
-const END = endOf("x");
-/** Deadlines that one read of the list brings into memory, and the most that stay there. */
+const DEADLINES = "x";
+/** Deadlines that one read of a lane brings into memory, and the most that stay there. */
 const PAGE = 16;
-const EARLIEST_MAX = 128;
+const EARLIEST_MAX = 64;
 
-export class Deadlines {
+/** The beginning of the keys of a tenant's deadlines, or of those of one owner in it. */
+export const deadlinesPrefix = (tenant: number, owner?: number): ByteString =>
+  DEADLINES + varint(tenant) + (owner === undefined ? "" : varint(owner));
+
+const prefixOf = ({ tenant, owner, kind }: LaneName): ByteString => deadlinesPrefix(tenant, owner) + sized(kind);
+
+export const isDeadlineKey = (key: ByteString): boolean => key[0] === DEADLINES;
+
+export function deadlineOf(key: ByteString): Deadline {
+  const from = new Unpacker(key, DEADLINES.length);
+  return { tenant: from.varint(), owner: from.varint(), kind: from.sized(), at: from.u48(), id: from.rest() };
+}
+
+/** Its fields are only a cache. To refill it reads records, so only code between units of work may ask for `next`. */
+export class Lane implements LaneName {
+  readonly tenant: number;
+  readonly owner: number;
+  readonly kind: string;
+  readonly prefix: ByteString;
   readonly #batch: Batch;
   /**
-   * The times at the start of the list, by key. Locks add and remove the earliest deadline all the time, and to read the list takes longer than
-   * such a command. A deadline that is missing here is not before `#restFrom`.
+   * The times at the start of the lane, by key. Locks add and remove the earliest deadline all the time, and to read the lane takes
+   * longer than such a command. A deadline that is missing here is not before `#restFrom`.
    */
   readonly #earliest = new Map<ByteString, Millis>();
   /** Undefined after the earliest deadline was removed. */
   #next: Millis | undefined;
   #restFrom: Millis = 0;
 
-  constructor(batch: Batch) {
+  constructor(batch: Batch, name: LaneName) {
     this.#batch = batch;
-  }
-
-  add(deadline: Deadline): void {
-    const { at } = deadline;
-    const key = keyOf(deadline);
-    this.#batch.put(key, "");
-    if (this.#next !== undefined && at < this.#next) this.#next = at;
-    if (at >= this.#restFrom) return;
-    if (this.#earliest.size < EARLIEST_MAX) this.#earliest.set(key, at);
-    else this.#restFrom = at;
-  }
-
-  remove(deadline: Deadline): void {
-    const key = keyOf(deadline);
-    this.#batch.delete(key);
-    this.#earliest.delete(key);
-    const late = lateKeyOf(deadline);
-    if (late !== undefined && this.#batch.peek(late) !== undefined) this.#batch.delete(late);
-    if (deadline.at === this.#next) this.#next = undefined;
-  }
-
-  /** Removes a deadline. Returns false if the list does not contain it. */
-  take(deadline: Deadline): boolean {
-    if (this.#batch.get(keyOf(deadline)) === undefined) return false;
-    this.remove(deadline);
-    return true;
+    this.tenant = name.tenant;
+    this.owner = name.owner;
+    this.kind = name.kind;
+    this.prefix = prefixOf(name);
   }
 
   /** Log time of the earliest deadline; `Infinity` if there is none. */
@@ -86,33 +73,107 @@ export class Deadlines {
     return this.#next;
   }
 
-  #findNext(): Millis {
-    let next = Number.POSITIVE_INFINITY;
-    for (const at of this.#earliest.values()) if (at < next) next = at;
-    if (next <= this.#restFrom) return next;
-    const page = this.#read(END, PAGE);
-    this.#earliest.clear();
-    for (const deadline of page) this.#earliest.set(keyOf(deadline), deadline.at);
-    this.#restFrom = page[PAGE - 1]?.at ?? Number.POSITIVE_INFINITY;
-    return page[0]?.at ?? Number.POSITIVE_INFINITY;
+  /** The keys of the next deadlines that log time has reached, after a key. */
+  due(time: Millis, after: ByteString | undefined): ByteString[] {
+    return this.#read(after === undefined ? this.prefix : `${after}\0`, this.prefix + u48(time + 1));
   }
 
-  /** A command was undone. */
-  rollback(): void {
+  added(key: ByteString, at: Millis): void {
+    if (this.#next !== undefined && at < this.#next) this.#next = at;
+    if (at >= this.#restFrom) return;
+    if (this.#earliest.size < EARLIEST_MAX) this.#earliest.set(key, at);
+    else this.#restFrom = at;
+  }
+
+  removed(key: ByteString, at: Millis): void {
+    this.#earliest.delete(key);
+    if (at === this.#next) this.#next = undefined;
+  }
+
+  forget(): void {
     this.#earliest.clear();
     this.#next = undefined;
     this.#restFrom = 0;
   }
 
-  /** Up to `limit` deadlines that log time has reached, earliest first. */
-  due(time: Millis, limit: number): Deadline[] {
-    if (this.next > time) return [];
-    return this.#read(`x${u48(time + 1)}`, limit);
+  #findNext(): Millis {
+    let next = Number.POSITIVE_INFINITY;
+    for (const at of this.#earliest.values()) if (at < next) next = at;
+    if (next <= this.#restFrom) return next;
+    this.#earliest.clear();
+    for (const key of this.#read(this.prefix, endOf(this.prefix)))
+      this.#earliest.set(key, readU48(key, this.prefix.length));
+    const times = [...this.#earliest.values()];
+    this.#restFrom = times[PAGE - 1] ?? Number.POSITIVE_INFINITY;
+    return times[0] ?? Number.POSITIVE_INFINITY;
   }
 
-  #read(to: ByteString, limit: number): Deadline[] {
-    return this.#batch
-      .range({ from: "x", to, limit })
-      .map(([key]) => ({ at: readU48(key, 1), kind: key[7]!, ident: key.slice(8) }));
+  #read(from: ByteString, to: ByteString): ByteString[] {
+    return this.#batch.range({ from, to, limit: PAGE }).map(([key]) => key);
+  }
+}
+
+export class Deadlines {
+  /** While due deadlines run: the keys that they have added. Those wait for the next commit. */
+  added: Set<ByteString> | undefined;
+  readonly #batch: Batch;
+  readonly #suspensions: Pick<Suspensions, "remove">;
+  /** By prefix. It contains each lane that has a deadline. */
+  readonly #lanes = new Map<ByteString, Lane>();
+  /** Since the last mark. */
+  readonly #changed = new Set<Lane>();
+
+  constructor(batch: Batch, suspensions: Pick<Suspensions, "remove">) {
+    this.#batch = batch;
+    this.#suspensions = suspensions;
+    for (let next = this.first(DEADLINES); next !== undefined; )
+      next = this.first(DEADLINES, endOf(this.#laneOf(next, prefixOf(next)).prefix));
+  }
+
+  add(deadline: Deadline): void {
+    const lane = this.#laneOf(deadline, prefixOf(deadline));
+    const key = lane.prefix + u48(deadline.at) + deadline.id;
+    if (key.length > SUBJECT_BYTES_MAX) throw errors.nameTooLong();
+    this.#batch.put(key, "");
+    this.added?.add(key);
+    lane.added(key, deadline.at);
+  }
+
+  /** Also if it is suspended. */
+  remove(deadline: Deadline): void {
+    const lane = this.#laneOf(deadline, prefixOf(deadline));
+    const key = lane.prefix + u48(deadline.at) + deadline.id;
+    this.#batch.delete(key);
+    lane.removed(key, deadline.at);
+    this.#suspensions.remove(key);
+  }
+
+  /** The first deadline whose key has this prefix. */
+  first(prefix: ByteString, from = prefix): Deadline | undefined {
+    const [entry] = this.#batch.range({ from, to: endOf(prefix), limit: 1 });
+    return entry && deadlineOf(entry[0]);
+  }
+
+  /** The lanes with deadlines, in an order that differs between replicas. Only between units of work. */
+  get lanes(): Iterable<Lane> {
+    for (const lane of this.#lanes.values()) if (lane.next === Infinity) this.#lanes.delete(lane.prefix);
+    return this.#lanes.values();
+  }
+
+  /** No earlier change will be undone. */
+  mark(): void {
+    if (this.#changed.size > 0) this.#changed.clear();
+  }
+
+  /** Changes since the last mark were undone. */
+  rollback(): void {
+    for (const lane of this.#changed) lane.forget();
+  }
+
+  #laneOf(name: LaneName, prefix: ByteString): Lane {
+    let lane = this.#lanes.get(prefix);
+    if (lane === undefined) this.#lanes.set(prefix, (lane = new Lane(this.#batch, name)));
+    this.#changed.add(lane);
+    return lane;
   }
 }

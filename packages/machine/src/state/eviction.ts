@@ -9,7 +9,7 @@ import type { ByteString } from "../bytes/byte-string.ts";
 import type { Random } from "../commands/random.ts";
 import { BYTES_TOLERANCE } from "../tenants/tenants.ts";
 import type { KeyEntry } from "./headers.ts";
-import { EVICTION_POLICIES, type ReadCounts, recentUses } from "./key-uses.ts";
+import { EVICTION_POLICIES, type KeyReads, recentUses } from "./key-uses.ts";
 import { LEASES } from "./keyspace.ts";
 import type { Meta } from "./meta.ts";
 import type { State } from "./state.ts";
@@ -25,7 +25,6 @@ const PLACES_MAX = 8;
 const REMOVED_SHARE = 1 / 4;
 /** After so many samples without a key that may be removed, the data counts as full. */
 const FAILURES_MAX = 64;
-const TOUCHED_PER_STEP = 64;
 const POSITIONS = 2 ** 48;
 /** A state without keys takes memory, too. With a limit below it, no command can add data. */
 const EMPTY_BYTES = 64;
@@ -42,9 +41,8 @@ export function dataBytes(meta: Meta): number {
  * the tolerance above the limit of the cluster and above the quota of its tenant.
  */
 export function spareBytes({ meta, tenants }: State): number {
-  const quota = tenants.at(meta.database)?.bytes ?? 0;
   return Math.min(
-    quota === 0 ? Infinity : BYTES_TOLERANCE * quota - tenants.usageOf(meta.database).bytes,
+    tenants.spareBytes(meta.database),
     meta.dataBytesMax === 0 ? Infinity : BYTES_TOLERANCE * meta.dataBytesMax - dataBytes(meta),
   );
 }
@@ -57,37 +55,56 @@ export function isEvicting(meta: Meta): boolean {
   return meta.dataBytesMax > 0 && meta.isFull === 0 && exceedsLimit(meta);
 }
 
-/** Removes up to `limit` keys, as long as the data exceeds the limit. `projectionSteps` limit the work for their projections. */
-export function* evict(
-  state: State,
-  random: Random,
-  limit: number,
-  projectionSteps: number,
-): Generator<undefined, void> {
-  const { meta } = state;
-  const policy = EVICTION_POLICIES[meta.evictionPolicy]!;
-  let left = limit;
-  let failures = 0;
-  const stepsMax = state.projections.steps + projectionSteps;
-  const canRemove = (): boolean => policy !== "noeviction" && failures < FAILURES_MAX && dataBytes(meta) > 0;
-  while (left > 0 && exceedsLimit(meta) && canRemove()) {
-    state.select(chooseDatabase(meta, random));
-    const sample = rank(sampleKeys(state, random), policy, meta.time);
-    failures = sample.length === 0 ? failures + 1 : 0;
+/** The eviction of one commit. It removes up to `limit` keys. `projectionSteps` limit the work for their projections. */
+export class Eviction {
+  readonly #state: State;
+  readonly #random: Random;
+  readonly #stepsEnd: number;
+  #left: number;
+  #failures = 0;
+
+  constructor(state: State, random: Random, limit: number, projectionSteps: number) {
+    this.#state = state;
+    this.#random = random;
+    this.#left = limit;
+    this.#stepsEnd = state.projections.steps + projectionSteps;
+  }
+
+  get #policy(): Policy {
+    return EVICTION_POLICIES[this.#state.meta.evictionPolicy]!;
+  }
+
+  get #canRemove(): boolean {
+    return this.#policy !== "noeviction" && this.#failures < FAILURES_MAX && dataBytes(this.#state.meta) > 0;
+  }
+
+  get continues(): boolean {
+    return this.#left > 0 && exceedsLimit(this.#state.meta) && this.#canRemove;
+  }
+
+  /** Removes the best keys of one sample. */
+  removeSome(): void {
+    const state = this.#state;
+    const { meta } = state;
+    state.select(chooseDatabase(meta, this.#random));
+    const sample = rank(sampleKeys(state, this.#random), this.#policy, meta.time);
+    this.#failures = sample.length === 0 ? this.#failures + 1 : 0;
     for (const [key] of sample.slice(0, Math.ceil(sample.length * REMOVED_SHARE))) {
       if (!exceedsLimit(meta)) break;
       state.projections.transaction++;
       state.keys.remove(key, "evicted");
       meta.evictedCount++;
-      left--;
-      if (state.projections.steps < stepsMax) continue;
-      left = 0;
+      this.#left--;
+      if (state.projections.steps < this.#stepsEnd) continue;
+      this.#left = 0;
       break;
     }
-    state.select(0);
-    yield;
   }
-  meta.isFull = exceedsLimit(meta) && !canRemove() ? 1 : 0;
+
+  end(isSuspended: boolean): void {
+    const { meta } = this.#state;
+    meta.isFull = exceedsLimit(meta) && (isSuspended || !this.#canRemove) ? 1 : 0;
+  }
 }
 
 /** A larger database is chosen more often. */
@@ -129,10 +146,8 @@ function rank(sample: readonly Candidate[], policy: Policy, time: Millis): reado
   return found.toSorted(([, a], [, b]) => uses(a) - uses(b) || usedAt(a) - usedAt(b) || a.revision - b.revision);
 }
 
-/** Adds the reads of a commit to the uses of their keys. */
-export function* applyReads(state: State, reads: ReadCounts): Generator<undefined, void> {
-  for (const { database, key, count } of reads.take()) {
+/** Adds reads to the uses of their keys. */
+export function applyReads(state: State, reads: readonly KeyReads[]): void {
+  for (const { database, key, count } of reads)
     if (state.tenants.exists(database)) state.visit(database, () => state.keys.touch(key, count));
-    if (reads.size % TOUCHED_PER_STEP === 0) yield;
-  }
 }

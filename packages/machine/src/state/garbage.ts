@@ -14,6 +14,8 @@ interface PrefixNote {
   /** All records with the prefix; or all headers with the prefix, and what they own. */
   readonly kind: "prefix" | "keyspace";
   readonly prefix: ByteString;
+  /** Of a keyspace: the database of its tenant, if it has one. */
+  readonly tenant?: number;
   /** The records before this key are deleted. */
   readonly from?: ByteString;
 }
@@ -29,10 +31,12 @@ interface SubtreeNote {
 type Note = PrefixNote | SubtreeNote;
 
 /** What the current commit may still delete. */
-interface Allowance {
+export interface Credit {
   records: number;
   bytes: number;
 }
+
+type DropHeader = (storeKey: ByteString, record: ByteString, tenant: number) => void;
 
 const PAGE = 64;
 const PAGE_BYTES = 1024 * 1024;
@@ -45,10 +49,10 @@ const PAUSED_BYTES_PER_MS = 32 * 1024;
 export class Garbage {
   readonly #batch: Batch;
   readonly #meta: Meta;
-  readonly #dropHeader: (storeKey: ByteString, record: ByteString) => void;
+  readonly #dropHeader: DropHeader;
 
   /** `dropHeader` removes the header of a deleted key, its deadline and its collection. */
-  constructor(batch: Batch, meta: Meta, dropHeader: (storeKey: ByteString, record: ByteString) => void) {
+  constructor(batch: Batch, meta: Meta, dropHeader: DropHeader) {
     this.#batch = batch;
     this.#meta = meta;
     this.#dropHeader = dropHeader;
@@ -69,50 +73,60 @@ export class Garbage {
     return pause === undefined ? 0 : readU48(pause, 0);
   }
 
-  /** Deletes up to about so many records. Their size has a limit too, because a flush has to read and hash them. */
-  *reclaim(records: number, writtenBytes: number): Generator<undefined, void> {
+  /**
+   * The credit of a commit; undefined if it deletes nothing. The size of the records has a limit too, because a flush has to read
+   * and hash them.
+   */
+  begin(records: number, writtenBytes: number): Credit | undefined {
     const { dueAt } = this;
-    const { time } = this.#meta;
-    if (this.empty || (dueAt > time && writtenBytes < COMMIT_BYTES)) return;
+    if (this.empty || (dueAt > this.#meta.time && writtenBytes < COMMIT_BYTES)) return undefined;
     if (dueAt > 0) this.#batch.delete(GARBAGE_PAUSE_KEY);
-    const left = { records, bytes: COMMIT_BYTES + writtenBytes };
-    while (left.records > 0 && left.bytes > 0 && !this.empty) {
-      const key = garbageKey(this.#meta.garbageFirst);
-      const record = this.#batch.get(key);
-      invariant(record !== undefined, "the garbage list has a hole");
-      const note = unpackNote(record);
-      const rest = note.kind === "subtree" ? this.#unfold(note, left) : this.#deletePage(note, left);
-      if (rest !== undefined) this.#batch.put(key, packNote(rest));
-      else {
-        this.#batch.delete(key);
-        this.#meta.garbageFirst++;
-        left.records--;
-      }
-      yield;
+    return { records, bytes: COMMIT_BYTES + writtenBytes };
+  }
+
+  continues(left: Credit): boolean {
+    return left.records > 0 && left.bytes > 0 && !this.empty;
+  }
+
+  /** Deletes some records of the first entry. */
+  reclaim(left: Credit): void {
+    const key = garbageKey(this.#meta.garbageFirst);
+    const record = this.#batch.get(key);
+    invariant(record !== undefined, "the garbage list has a hole");
+    const note = unpackNote(record);
+    const rest = note.kind === "subtree" ? this.#unfold(note, left) : this.#deletePage(note, left);
+    if (rest !== undefined) this.#batch.put(key, packNote(rest));
+    else {
+      this.#batch.delete(key);
+      this.#meta.garbageFirst++;
+      left.records--;
     }
+  }
+
+  end(left: Credit): void {
     if (-left.bytes > EXCESS_BYTES_MAX && !this.empty)
-      this.#batch.put(GARBAGE_PAUSE_KEY, u48(time + Math.ceil(-left.bytes / PAUSED_BYTES_PER_MS)));
+      this.#batch.put(GARBAGE_PAUSE_KEY, u48(this.#meta.time + Math.ceil(-left.bytes / PAUSED_BYTES_PER_MS)));
   }
 
   /** Returns the entry for the remaining records, if there may be some. */
-  #deletePage(note: PrefixNote, left: Allowance): Note | undefined {
-    const { kind, prefix, from = prefix } = note;
+  #deletePage(note: PrefixNote, left: Credit): Note | undefined {
+    const { kind, prefix, from = prefix, tenant = 0 } = note;
     const range = { from, to: endOf(prefix), limit: Math.min(PAGE, left.records), bytesMax: PAGE_BYTES };
     const page = this.#batch.range(range);
     for (const [key, record] of page) {
-      if (kind === "keyspace") this.#dropHeader(key, record);
+      if (kind === "keyspace") this.#dropHeader(key, record, tenant);
       else this.#batch.delete(key);
       left.bytes -= record.length;
     }
     left.records -= page.length;
-    return isFullPage(page, range) ? { kind, prefix, from: `${page.at(-1)![0]}\0` } : undefined;
+    return isFullPage(page, range) ? { ...note, from: `${page.at(-1)![0]}\0` } : undefined;
   }
 
   /**
    * Deletes one node and adds its children to the list. The node may be missing, because its whole generation may have
    * been deleted before.
    */
-  #unfold({ prefix, node, height }: SubtreeNote, left: Allowance): undefined {
+  #unfold({ prefix, node, height }: SubtreeNote, left: Credit): undefined {
     const key = nodeKey(prefix, node);
     const record = this.#batch.get(key);
     if (record === undefined) return;
@@ -132,7 +146,7 @@ export class Garbage {
 
 function packNote(note: Note): ByteString {
   if (note.kind === "subtree") return `s${sized(note.prefix)}${varint(note.node)}${varint(note.height)}`;
-  return (note.kind === "prefix" ? "p" : "k") + sized(note.prefix) + (note.from ?? "");
+  return (note.kind === "prefix" ? "p" : "k") + sized(note.prefix) + varint(note.tenant ?? 0) + (note.from ?? "");
 }
 
 function unpackNote(record: ByteString): Note {
@@ -140,5 +154,10 @@ function unpackNote(record: ByteString): Note {
   const prefix = unpacker.sized();
   const tag = record[0];
   if (tag === "s") return { kind: "subtree", prefix, node: unpacker.varint(), height: unpacker.varint() };
-  return { kind: tag === "p" ? "prefix" : "keyspace", prefix, from: unpacker.rest() || prefix };
+  return {
+    kind: tag === "p" ? "prefix" : "keyspace",
+    prefix,
+    tenant: unpacker.varint(),
+    from: unpacker.rest() || prefix,
+  };
 }

@@ -13,7 +13,6 @@ import type { Reply } from "../reply/reply.ts";
 import type { Batch } from "../store/batch.ts";
 import type { Deadlines } from "./deadlines.ts";
 import type { Members } from "./members.ts";
-import { DROPPED, type Users } from "./users.ts";
 
 export interface Binding {
   readonly name: ByteString;
@@ -24,20 +23,20 @@ export interface Binding {
 export interface Trust {
   /** Ed25519 public keys, in hex. */
   readonly keys: readonly ByteString[];
-  /** The revision of the users just before the user got its first key. */
-  readonly keysSince: number;
   readonly bindings: readonly Binding[];
 }
 
-export const NO_TRUST: Trust = { keys: [], keysSince: 0, bindings: [] };
+export const NO_TRUST: Trust = { keys: [], bindings: [] };
 
 interface GuardParts {
   readonly batch: Batch;
   readonly deadlines: Deadlines;
   readonly isByzantine: boolean;
   readonly members: Members;
-  readonly users: Users;
 }
+
+/** The kind of the deadline of a used signature. It belongs to the cluster, because it must outlast a dropped user. */
+export const USED_SIGNATURE = "signature";
 
 const TRUST = "ak";
 const USED = "ao";
@@ -77,18 +76,17 @@ export class Guard {
     return this.trustOf(user).bindings.some((binding) => binding.seat === seat);
   }
 
-  setTrust(user: ByteString, { bindings, keys, keysSince }: Trust): void {
+  setTrust(user: ByteString, { bindings, keys }: Trust): void {
     const { batch, members } = this.#state;
     const bound = bindings.map(({ name, seat }) => sized(name) + varint(seat)).join("");
-    if (keys.length + bindings.length > 0)
-      batch.put(TRUST + user, sized(members.cluster.id) + packList(keys) + varint(keysSince) + bound);
+    if (keys.length + bindings.length > 0) batch.put(TRUST + user, sized(members.cluster.id) + packList(keys) + bound);
     else if (batch.peek(TRUST + user) !== undefined) batch.delete(TRUST + user);
   }
 
   setKeyAdministrator(exists: boolean): void {
-    const { batch, users } = this.#state;
+    const { batch } = this.#state;
     if (exists === (batch.peek(KEY_ADMINISTRATOR) !== undefined)) return;
-    if (exists) batch.put(KEY_ADMINISTRATOR, varint(users.revision - 1));
+    if (exists) batch.put(KEY_ADMINISTRATOR, "");
     else batch.delete(KEY_ADMINISTRATOR);
   }
 
@@ -97,17 +95,9 @@ export class Guard {
     return this.isOn ? this.trustOf(user).keys.length === 0 : this.isNeeded && user === DEFAULT_USER;
   }
 
-  /**
-   * As `Users.nameSince`. Before the cluster was guarded, a member could store a command without a user, or for a later key user.
-   * Such a command has no permission.
-   */
-  nameSince(user: string, revision: number): string {
-    const { batch, users } = this.#state;
-    if (!this.isOn) return users.nameSince(user, revision);
-    const { keys, keysSince } = this.trustOf(user);
-    const guardedSince = new Unpacker(batch.peek(KEY_ADMINISTRATOR)!).varint();
-    const isUnproven = user === "" || (keys.length > 0 && revision <= Math.max(keysSince, guardedSince));
-    return isUnproven ? DROPPED : users.nameSince(user, revision);
+  /** Whether a member in Byzantine mode needs a signature of this user to write a command in its name. */
+  checksKeysOf(user: string): boolean {
+    return this.#state.batch.peek(KEY_ADMINISTRATOR) !== undefined && this.trustOf(user).keys.length > 0;
   }
 
   /** Undefined unless a command with this signature has run. */
@@ -118,12 +108,11 @@ export class Guard {
 
   keepReply(signature: ByteString, reply: Reply, notAfter: Millis): void {
     this.#state.batch.put(USED + signature, packReply(reply));
-    this.#state.deadlines.add({ at: notAfter + 1, kind: "o", ident: signature });
+    this.#state.deadlines.add({ tenant: 0, owner: 0, kind: USED_SIGNATURE, at: notAfter + 1, id: signature });
   }
 
-  processDeadline(signature: ByteString, at: Millis): void {
+  forgetReply(signature: ByteString): void {
     this.#state.batch.delete(USED + signature);
-    this.#state.deadlines.remove({ at, kind: "o", ident: signature });
   }
 
   seatOf(member: MemberNumber): number {
@@ -143,13 +132,13 @@ export class Guard {
   #unpack(record: ByteString): Trust {
     const { first, id } = this.#state.members.cluster;
     const from = new Unpacker(record);
-    const [cluster, keys, keysSince] = [from.sized(), from.list(), from.varint()];
+    const [cluster, keys] = [from.sized(), from.list()];
     const bindings: Binding[] = [];
     while (!from.done) {
       const [name, stored] = [from.sized(), from.varint()];
       const seat = cluster === id ? stored : first.members.find((member) => member.name === name)?.number;
       if (seat !== undefined) bindings.push({ name, seat });
     }
-    return { keys, keysSince, bindings };
+    return { keys, bindings };
   }
 }

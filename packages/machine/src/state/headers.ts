@@ -18,7 +18,7 @@ import type { Budget } from "./budget.ts";
 import { packTree, type TreeState, unpackTree } from "./counted-index.ts";
 import type { ExpiriesState } from "./field-expiries.ts";
 import type { KeyUse } from "./key-uses.ts";
-import { headerKey } from "./layout.ts";
+import { HEADER, HEADER_KEY_PREFIX_BYTES, headerKey } from "./layout.ts";
 
 /** Types as returned by TYPE. The index of a type is its code in records, so new types are added at the end. */
 const TYPES = [
@@ -201,10 +201,14 @@ export class Headers {
     }
   }
 
-  /** Deletes a record of another keyspace. */
-  forget(recordKey: ByteString, record: ByteString): void {
-    this.#digests.replace(this.#digests.hash(recordKey, record), undefined);
-    this.#batch.delete(recordKey);
+  /** Deletes the record of a flushed keyspace, in a way that can be undone. */
+  forget(recordKey: ByteString, entry: KeyEntry): void {
+    const [keyspace, key] = [readU48(recordKey, HEADER.length), recordKey.slice(HEADER_KEY_PREFIX_BYTES)];
+    const header = { keyspace, key, entry, recorded: entry, hash: undefined, isChanged: false };
+    this.#budget.step();
+    this.undo.add(header, entry);
+    this.changedBytes += key.length + contentBytes(entry);
+    this.#replace(header, undefined);
   }
 
   /** Changes to the headers of another database. */

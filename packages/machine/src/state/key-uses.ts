@@ -55,6 +55,7 @@ export interface KeyReads {
 
 /** Limits the memory of a replica between its reports, and the work at the end of a commit. */
 const COLLECTED_KEYS_MAX = 8192;
+const PAGE = 64;
 
 /** Counts reads by key. While it is full, it ignores further keys. A key that is read often is likely to find room. */
 export class ReadCounts {
@@ -77,5 +78,11 @@ export class ReadCounts {
       this.#reads.delete(name);
       yield reads;
     }
+  }
+
+  takePage(): readonly KeyReads[] {
+    const page: KeyReads[] = [];
+    for (const reads of this.take()) if (page.push(reads) === PAGE) break;
+    return page;
   }
 }

@@ -12,6 +12,7 @@ import { invariant, type Millis } from "@quorate/core";
 import { accessErrors } from "../access/errors.ts";
 import type { ByteString } from "../bytes/byte-string.ts";
 import { readU48, U48_MAX, u48 } from "../bytes/packing.ts";
+import { Interruption } from "../commands/command-error.ts";
 import { wrongType } from "../commands/errors.ts";
 import { runSteps } from "../steps.ts";
 import type { Batch } from "../store/batch.ts";
@@ -27,8 +28,8 @@ import {
   nodeKey,
   type TreeState,
 } from "./counted-index.ts";
-import { databasePrefix, isReserved, isTenant } from "./databases.ts";
-import type { Deadlines } from "./deadlines.ts";
+import { databasePrefix, isReserved, isTenant, tenantOf } from "./databases.ts";
+import type { Deadline, Deadlines } from "./deadlines.ts";
 import { FieldExpiries } from "./field-expiries.ts";
 import type { Garbage } from "./garbage.ts";
 import {
@@ -44,6 +45,7 @@ import {
 import { afterUses, useOrder } from "./key-uses.ts";
 import { generationPrefix, HEADER_KEY_PREFIX_BYTES, headerKey, keyspacePrefix, tombstoneKey } from "./layout.ts";
 import type { Meta } from "./meta.ts";
+import { NO_USER } from "./owners.ts";
 import { isJournal, type Projections } from "./projections.ts";
 
 /** The types of leases.ts. */
@@ -53,7 +55,7 @@ export const LEASES: ReadonlySet<KeyType> = new Set(["lock", "election", "semaph
  * Thrown by a query that reads a deadline which has passed by the wall clock, but not in log time. The replica retries
  * the query after a commit.
  */
-export class DeadlinePassed extends Error {
+export class DeadlinePassed extends Interruption {
   override readonly name: string = "DeadlinePassed";
   readonly at: Millis;
 
@@ -342,7 +344,11 @@ export class Keyspace {
     const event = this.#meta.database === 0 || isTenant(this.#meta.database) ? "flushall" : "flushdb";
     for (const projection of this.#projections.all) if (!isJournal(projection)) this.#projections.drop(projection);
     const journals = this.#projections.detachJournals();
-    this.#garbage.add({ kind: "keyspace", prefix: keyspacePrefix(this.#meta.keyspace) });
+    this.#garbage.add({
+      kind: "keyspace",
+      prefix: keyspacePrefix(this.#meta.keyspace),
+      tenant: tenantOf(this.#meta.database),
+    });
     this.#meta.keyspace = ++this.#meta.generation;
     this.#headers.use(this.#meta.keyspace);
     this.#meta.keyCount = 0;
@@ -382,24 +388,24 @@ export class Keyspace {
   }
 
   /** Deletes a flushed header and what it owns. The garbage collector calls this for each header. */
-  releaseFlushed(storeKey: ByteString, record: ByteString): void {
-    this.#headers.forget(storeKey, record);
+  releaseFlushed(storeKey: ByteString, record: ByteString, tenant: number): void {
     const header = unpackHeader(record);
+    this.#headers.forget(storeKey, header);
     this.#release(header);
     const at = deadlineOf(header);
-    if (at !== 0) this.#deadlines.remove({ at, kind: "k", ident: storeKey.slice(1) });
+    if (at !== 0) this.#deadlines.remove(expiryOf(tenant, storeKey, at));
   }
 
   /**
    * Removes the key of a due deadline, or some of its fields. If expired fields remain, the key stays due. Returns the work, which
    * ends at `workMax`: the number of removed fields, and more if they were large.
    */
-  expireDue(ident: ByteString, at: Millis, workMax: number): number {
-    const key = ident.slice(HEADER_KEY_PREFIX_BYTES - 1);
-    const entry = readU48(ident, 0) === this.#meta.keyspace ? this.#headers.get(key) : undefined;
-    if (entry === undefined || deadlineOf(entry) !== at) this.#deadlines.remove({ at, kind: "k", ident });
-    else if (this.#live(key, entry) !== undefined && workMax > 0) return this.#expireFields(key, entry, workMax);
-    return 0;
+  expireDue(deadline: Deadline, workMax: number): number {
+    const key = deadline.id.slice(HEADER_KEY_PREFIX_BYTES - 1);
+    const entry = this.#headers.get(key);
+    if (entry === undefined || deadlineOf(entry) !== deadline.at || this.#live(key, entry) === undefined) return 0;
+    this.#deadlines.add(deadline);
+    return workMax > 0 ? this.#expireFields(key, entry, workMax) : 0;
   }
 
   #expireFields(key: ByteString, { type, expireAt, trees }: KeyEntry, workMax: number): number {
@@ -523,11 +529,23 @@ export class Keyspace {
 
   #moveDeadline(key: ByteString, from: Millis, to: Millis): void {
     if (from === to) return;
-    const ident = headerKey(this.#meta.keyspace, key).slice(1);
-    if (from !== 0) this.#deadlines.remove({ at: from, kind: "k", ident });
-    if (to !== 0) this.#deadlines.add({ at: to, kind: "k", ident });
+    const [tenant, storeKey] = [tenantOf(this.#meta.database), headerKey(this.#meta.keyspace, key)];
+    if (from !== 0) this.#deadlines.remove(expiryOf(tenant, storeKey, from));
+    if (to !== 0) this.#deadlines.add(expiryOf(tenant, storeKey, to));
   }
 }
+
+/** The kind of the deadline of a key. */
+export const EXPIRY = "key";
+
+/** The id begins with the keyspace. */
+const expiryOf = (tenant: number, storeKey: ByteString, at: Millis): Deadline => ({
+  tenant,
+  owner: NO_USER,
+  kind: EXPIRY,
+  at,
+  id: storeKey.slice(1),
+});
 
 const bodyKey = ({ generation }: LargeBody): ByteString => nodeKey(generationPrefix(generation), BODY_NODE);
 

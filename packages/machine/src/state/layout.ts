@@ -6,7 +6,7 @@
 //   n generation tree node         node of a collection's counted index
 //   n generation 0                 value that is too large for its header
 //   t key                          revision at which a missing key was removed
-//   x time kind ident              deadline
+//   x tenant owner kind time id    deadline (deadlines.ts)
 //   l revision                     changes of one commit, starting at this revision
 //   g sequence                     entry of the garbage list
 //   g                              log time until which the garbage list pauses
@@ -30,7 +30,7 @@
 //   e generation l sha1            mark of a script that SCRIPT LOAD keeps
 //   e generation q sequence        script that EVAL has run, oldest first
 //   f l name                       function library
-//   o user created id              id of ONCE, with its reply (request-ids.ts)
+//   o user owner id                id of ONCE, with its reply (request-ids.ts)
 //   p id                           when the parts of a large command expire
 //   p id number                    part of a large command
 //   f f name                       the library of a function
@@ -40,6 +40,8 @@
 //   w b                            the same for bytes
 //   w r                            the bytes that all members may write in a second
 //   w s                            the scripts whose compilation a member has paid for
+//   w t                            the turns of lanes, while deadlines are late (run/due-deadlines.ts)
+//   z ...                          suspended work (suspensions.ts)
 //   y ...                          tenants, and their scripts, timers, panels and votes (tenants/tenants.ts)
 import { afterPrefix, type ByteString } from "../bytes/byte-string.ts";
 import { readU48, sized, u48 } from "../bytes/packing.ts";
@@ -49,6 +51,7 @@ export const ALLOWANCES_KEY = "w";
 export const BYTE_ALLOWANCES_KEY = "wb";
 export const BYTE_RATE_KEY = "wr";
 export const PAID_SCRIPTS_KEY = "ws";
+export const TURNS_KEY = "wt";
 /** The first byte of the records of headers. */
 export const HEADER = "k";
 

@@ -4,11 +4,16 @@
 // FLUSHALL. A token is valid until its lease ends in log time.
 //
 // When a lease ends, the same commit grants it to the first waiter. No client has to send a command for that.
+
 import { invariant, type Millis } from "@quorate/core";
 import type { ByteString } from "../bytes/byte-string.ts";
 import { readU48, sized, Unpacker, u48, varint } from "../bytes/packing.ts";
+import type { DeadlineKind } from "../modules/module.ts";
+import { tenantOf } from "./databases.ts";
+import type { Deadline } from "./deadlines.ts";
 import type { KeyEntry, KeyType } from "./headers.ts";
 import { LEASES } from "./keyspace.ts";
+import { NO_USER } from "./owners.ts";
 import type { State } from "./state.ts";
 
 interface Holder {
@@ -44,7 +49,8 @@ export function readLease(state: State, key: ByteString, type: KeyType): Lease |
   const lease = unpackLease(state, entry.body);
   // A commit processes a limited number of deadlines, so this one may still be pending.
   if (lease.deadline === 0 || lease.deadline > state.meta.time) return lease;
-  processLeaseDeadline(state, u48(state.meta.keyspace) + key, lease.deadline);
+  state.deadlines.remove(endOf(state, key, lease.deadline));
+  advance(state, key, lease.deadline);
   return readLease(state, key, type);
 }
 
@@ -105,12 +111,11 @@ export function expireAndGrant(state: State, lease: Lease, start: Millis): Lease
 
 /** Writes a lease. Removes the key if it has no holders and no waiters. */
 export function saveLease(state: State, key: ByteString, type: KeyType, lease: Lease, event: string): void {
-  const ident = u48(state.meta.keyspace) + key;
   const ends = [...lease.holders.map(({ endsAt }) => endsAt), ...lease.waiters.map(({ until }) => until)];
   const deadline = ends.filter((at) => at !== 0).reduce((first, at) => (first === 0 || at < first ? at : first), 0);
   if (deadline !== lease.deadline) {
-    if (lease.deadline !== 0) state.deadlines.remove({ at: lease.deadline, kind: "l", ident });
-    if (deadline !== 0) state.deadlines.add({ at: deadline, kind: "l", ident });
+    if (lease.deadline !== 0) state.deadlines.remove(endOf(state, key, lease.deadline));
+    if (deadline !== 0) state.deadlines.add(endOf(state, key, deadline));
   }
   const before = state.keys.read(key);
   if (lease.holders.length === 0 && lease.waiters.length === 0) {
@@ -121,11 +126,23 @@ export function saveLease(state: State, key: ByteString, type: KeyType, lease: L
   state.keys.write(key, { type, body: packLease({ ...lease, deadline }), trees: undefined, expireAt }, event);
 }
 
-/** Processes the deadline of a lease: the end of a holder's lease or of a waiter's time-out. */
-export function processLeaseDeadline(state: State, ident: ByteString, at: Millis): void {
-  state.deadlines.remove({ at, kind: "l", ident });
-  const key = ident.slice(6);
-  if (readU48(ident, 0) !== state.meta.keyspace) return;
+/** The end of a holder's lease, or of a waiter's time-out. A lease is a key, so the tenant of its database pays. */
+export const leaseEnds: DeadlineKind = {
+  name: "lease",
+  run({ state }, { at, id }) {
+    if (state.selectKeyspace(readU48(id, 0))) advance(state, id.slice(6), at);
+  },
+};
+
+const endOf = ({ meta }: State, key: ByteString, at: Millis): Deadline => ({
+  tenant: tenantOf(meta.database),
+  owner: NO_USER,
+  kind: leaseEnds.name,
+  at,
+  id: u48(meta.keyspace) + key,
+});
+
+function advance(state: State, key: ByteString, at: Millis): void {
   const entry = state.keys.read(key);
   if (entry === undefined || !isLease(entry)) return;
   const lease = unpackLease(state, state.keys.bodyOf(entry));

@@ -28,6 +28,8 @@ const FIELDS = [
   "isFull",
   "timersLast",
   "stepsMax",
+  "suspendedCount",
+  "lastSuspension",
   ...DATABASE_FIELDS,
 ] as const;
 
@@ -71,6 +73,9 @@ export interface Meta extends Database {
   timersLast: number;
   /** The steps that one command may use; 0: the default. */
   stepsMax: number;
+  /** The units of work that are suspended, and the number of the last one. */
+  suspendedCount: number;
+  lastSuspension: number;
   /** The members whose commands are postponed. */
   postponedAuthors: readonly number[];
   /** By keyspace. They have records of their own, and are here for savepoints. */
@@ -103,6 +108,8 @@ function newMeta(): Meta {
     isFull: 0,
     timersLast: 0,
     stepsMax: 0,
+    suspendedCount: 0,
+    lastSuspension: 0,
     postponedAuthors: [],
     projections: new Map(),
   };
@@ -140,6 +147,8 @@ export function copyMeta(meta: Meta): Meta {
     isFull: meta.isFull,
     timersLast: meta.timersLast,
     stepsMax: meta.stepsMax,
+    suspendedCount: meta.suspendedCount,
+    lastSuspension: meta.lastSuspension,
     postponedAuthors: meta.postponedAuthors,
     projections: meta.projections,
   };

@@ -7,7 +7,7 @@ import { readU48, u48 } from "../bytes/packing.ts";
 import type { Batch } from "../store/batch.ts";
 import type { Entry } from "../store/store.ts";
 import type { MachineConfig } from "./config.ts";
-import type { Deadlines } from "./deadlines.ts";
+import type { Deadline, Deadlines } from "./deadlines.ts";
 import { endOf, partsPrefix } from "./layout.ts";
 import type { Meta } from "./meta.ts";
 import type { Quotas } from "./quotas.ts";
@@ -38,6 +38,11 @@ export const PART_ID_BYTES_MAX = 64;
 /** Counted for a part besides its bytes, so that the number of empty parts is limited too. */
 const RECORD_BYTES = 256;
 
+/** The kind of the deadline of an incomplete command. */
+export const INCOMPLETE = "parts";
+
+const deadlineOf = (id: ByteString, at: number): Deadline => ({ tenant: 0, owner: 0, kind: INCOMPLETE, at, id });
+
 const sizeOf = (bytes: ByteString | undefined): number => (bytes === undefined ? 0 : RECORD_BYTES + bytes.length);
 
 export class Parts {
@@ -58,7 +63,7 @@ export class Parts {
     if (batch.get(prefix) === undefined) {
       const at = meta.time + KEPT_MS;
       batch.put(prefix, u48(at) + owner);
-      deadlines.add({ at, kind: "p", ident: id });
+      deadlines.add(deadlineOf(id, at));
     }
     batch.put(key, bytes);
     this.#count(owner, growth);
@@ -83,7 +88,7 @@ export class Parts {
     const prefix = partsPrefix(id);
     const [head, ...parts] = batch.range({ from: prefix, to: endOf(prefix), limit: PARTS_MAX + 1 });
     if (head === undefined) return [];
-    deadlines.remove({ at: readU48(head[1], 0), kind: "p", ident: id });
+    deadlines.remove(deadlineOf(id, readU48(head[1], 0)));
     batch.delete(prefix);
     for (const [key, bytes] of parts) {
       batch.delete(key);

@@ -4,24 +4,26 @@
 // A projection belongs to a keyspace: a flush removes it, SWAPDB moves it, and each tenant has its own. Its records count as data of
 // the database. The definitions are also in `meta`, so a change of a key without a projection reads no record.
 //
-// Work that does not fit into a command is scheduled, and runs after the commands of a commit (modules/projection-work.ts).
+// Work that does not fit into a command is scheduled, and runs after the commands of a commit (run/upkeep.ts).
 //
 // A journal is a projection of the keys of all types, such as a feed. It has no records. Instead it leaves notes, which the module gets
 // back at the end of the commit, unless their command was undone. A journal stays with the number of its database after a flush or SWAPDB.
 //
-// A journal with an `output` is passive: it cannot make a command fail. It works beside the budget of the command, and the entries of
+// A journal with an `output` is passive: it cannot make a command fail. It has a meter of its own, and the entries of
 // its output count neither for `maxmemory` nor for the quota of a tenant.
 //
 //   d d keyspace id         module, name, type, prefixes, the time of scheduled work, and the output and state of a journal
 //   d r keyspace id         size of the records
 //   d r keyspace id key     record
+
 import type { Millis } from "@quorate/core";
 import type { ByteString } from "../bytes/byte-string.ts";
 import { packList, readU48, sized, Unpacker, u48, varint } from "../bytes/packing.ts";
 import type { Batch } from "../store/batch.ts";
 import { type Entry, pagesOf, type Range, type StoreReader } from "../store/store.ts";
 import type { Tenants } from "../tenants/tenants.ts";
-import type { Budget, Work } from "./budget.ts";
+import { NO_MEMBER } from "./allowances.ts";
+import type { Budget, Cost } from "./budget.ts";
 import type { MachineConfig } from "./config.ts";
 import type { TreeEdit } from "./counted-index.ts";
 import type { Garbage } from "./garbage.ts";
@@ -30,6 +32,7 @@ import type { Collection } from "./keyspace.ts";
 import { endOf } from "./layout.ts";
 import type { Meta } from "./meta.ts";
 import type { StepLimits } from "./step-limits.ts";
+import { SUBJECTS, type Suspensions } from "./suspensions.ts";
 
 export interface Projection {
   /** Unique in the cluster. */
@@ -76,7 +79,7 @@ export interface ProjectedChange {
   readonly projection: Projection;
   readonly key: ByteString;
   readonly entry: KeyEntry | undefined;
-  /** `expiry`: only the expiry of the key has changed. `fields`: expired fields of a hash were removed, without a budget. */
+  /** `expiry`: only the expiry of the key has changed. `fields`: expired fields of a hash were removed. */
   readonly kind: "content" | "expiry" | "fields";
   /** For a key that is gone. The module schedules larger work, so that a command can remove any key. */
   readonly stepsMax: number;
@@ -94,6 +97,7 @@ interface ProjectionParts {
   readonly garbage: Garbage;
   readonly meta: Meta;
   readonly stepLimits: StepLimits;
+  readonly suspensions: Suspensions;
   readonly tenants: Tenants;
 }
 
@@ -119,8 +123,6 @@ const PASSIVE_BYTES_SHARE = 1 / 4;
 /** If the journals of a tenant have used up their steps, each has these, and 1/n of the steps that the command has used. */
 const PASSIVE_STEPS_MIN = 64;
 const OVERFLOW_STEPS = 100;
-/** For work whose size is fixed. */
-export const UNLIMITED: Work = { steps: 2 ** 40, bytes: 2 ** 40 };
 
 const definitionKey = (keyspace: number, id: number): ByteString => DEFINITIONS + u48(keyspace) + u48(id);
 const recordsPrefix = (keyspace: number, id: number): ByteString => `dr${u48(keyspace)}${u48(id)}`;
@@ -161,8 +163,8 @@ export class Projections {
   }
 
   /**
-   * Expiry, scheduled work and eviction have no budget. Each of them stops after so many steps for projections, and continues in the
-   * next commit. It also gets the steps that the commit has used for projections, so that it keeps up with any load.
+   * Expiry, scheduled work and eviction each stop after so many steps for projections, and continue in the
+   * next commit. They also get the steps that the commit has used for projections, so that they keep up with any load.
    */
   get stepsPerCommit(): number {
     return Math.ceil(this.#state.config.stepsPerCommit / 10);
@@ -303,7 +305,8 @@ export class Projections {
 
   /** Later commits delete the records. */
   drop(projection: Projection): void {
-    const { batch, garbage, meta } = this.#state;
+    const { batch, garbage, meta, suspensions } = this.#state;
+    suspensions.remove(SUBJECTS.projection(projection.id));
     meta.dataBytes += (projection.output?.bytes ?? 0) - this.open(projection).bytes;
     if (!isJournal(projection)) batch.delete(definitionKey(meta.keyspace, projection.id));
     garbage.add({ kind: "prefix", prefix: recordsPrefix(meta.keyspace, projection.id) });
@@ -343,23 +346,23 @@ export class Projections {
   /** `rank` counts the journals of the database from 1. */
   #tell(journal: Projection, rank: number, change: JournalChange | undefined): number {
     const { budget, meta } = this.#state;
-    if (journal.output === undefined || budget.steps === Infinity) return this.onJournalChange(journal, change);
+    if (journal.output === undefined || !budget.isInCommand) return this.onJournalChange(journal, change);
     const { noteCount } = this;
     const { projections } = meta;
-    const steps = budget.beside(rank, this.#workLeft(rank), () => this.onJournalChange(journal, change));
+    const steps = budget.runPassive(rank, this.#workLeft(rank), () => this.onJournalChange(journal, change));
     if (steps !== undefined) return steps;
     this.undoNotes(noteCount);
     meta.projections = projections;
-    return budget.beside(0, UNLIMITED, () => {
+    return budget.runPassive(0, undefined, () => {
       budget.step(OVERFLOW_STEPS);
       return OVERFLOW_STEPS + this.onJournalOverflow(journal, change);
     })!;
   }
 
-  #workLeft(rank: number): Work {
+  #workLeft(rank: number): Cost {
     const { budget, config, meta, stepLimits, tenants } = this.#state;
-    const used = budget.usedBeside(rank);
-    let steps = ((PASSIVE_STEPS_SHARE * stepLimits.ofCluster) / rank - used.steps) / 2;
+    const used = budget.usedByJournal(rank);
+    let steps = ((PASSIVE_STEPS_SHARE * stepLimits.ofCluster(NO_MEMBER)) / rank - used.steps) / 2;
     if (tenants.journalsReadyAt > meta.time)
       steps = Math.min(steps, PASSIVE_STEPS_MIN + budget.ownSteps / rank - used.steps);
     const bytes = ((PASSIVE_BYTES_SHARE * config.recordBytesPerCommand) / rank - used.bytes) / 2;

@@ -1,13 +1,17 @@
 // The ids of `ONCE`. Each has the hash of its command and the reply, until its deadline. An id belongs to one user in one tenant;
 // a later user of the same name does not inherit it.
 //
-//   o user created id      hash of the command, reply
+//   o user owner id        hash of the command, reply
+
 import type { Millis } from "@quorate/core";
 import { type ByteString, textOf, utf8 } from "../bytes/byte-string.ts";
 import { sized, Unpacker, varint } from "../bytes/packing.ts";
+import type { CommandContext } from "../commands/command.ts";
+import type { DeadlineKind } from "../modules/module.ts";
 import { packReply, unpackReply } from "../reply/pack-reply.ts";
 import type { Reply } from "../reply/reply.ts";
-import { tenantOfName, withoutTenant } from "./databases.ts";
+import { tenantOf } from "./databases.ts";
+import type { Deadline } from "./deadlines.ts";
 import type { State } from "./state.ts";
 
 export interface KeptRequest {
@@ -18,8 +22,8 @@ export interface KeptRequest {
 /** The deadline, and the overhead of two records in the store. */
 const OVERHEAD_BYTES = 64;
 
-const keyOf = ({ users }: State, user: string, id: ByteString): ByteString =>
-  `o${sized(utf8(user))}${varint((users.createdAt(user) ?? -1) + 1)}${id}`;
+const keyOf = ({ owners }: State, user: string, id: ByteString): ByteString =>
+  `o${sized(utf8(user))}${varint(owners.idOf(user))}${id}`;
 
 export function readRequest(state: State, user: string, id: ByteString): KeptRequest | undefined {
   const record = state.scoped.get(keyOf(state, user, id));
@@ -31,21 +35,18 @@ export function readRequest(state: State, user: string, id: ByteString): KeptReq
 export function keepRequest(state: State, user: string, id: ByteString, kept: KeptRequest, until: Millis): void {
   const [key, record] = [keyOf(state, user, id), sized(kept.commandHash) + packReply(kept.reply)];
   state.scoped.put(key, record);
-  state.deadlines.add({ at: until, kind: "r", ident: state.scoped.nameOf(key) });
+  const [tenant, owner] = [tenantOf(state.meta.database), state.owners.idOf(user)];
+  state.deadlines.add({ tenant, owner, kind: requestEnds.name, at: until, id: key });
   count(state, user, sizeOf(key, record));
 }
 
-/** The caller selects database 0 again. */
-export function processRequestDeadline(state: State, ident: ByteString, at: Millis): void {
-  state.deadlines.remove({ at, kind: "r", ident });
-  const [database, key] = [tenantOfName(ident), withoutTenant(ident)];
-  // The records of a removed tenant are dropped together.
-  if (!state.tenants.exists(database)) return;
-  state.select(database);
+function forget({ state }: CommandContext, { id: key }: Deadline): undefined {
   const record = state.scoped.peek(key)!;
   state.scoped.delete(key);
   count(state, textOf(new Unpacker(key, 1).sized()) ?? "", -sizeOf(key, record));
 }
+
+export const requestEnds: DeadlineKind = { name: "once", run: forget, discard: forget };
 
 /** The deadline contains the key again. */
 const sizeOf = (key: ByteString, record: ByteString): number => OVERHEAD_BYTES + 2 * key.length + record.length;

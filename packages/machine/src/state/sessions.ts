@@ -7,18 +7,20 @@
 // A session ends after `timeoutMs` of log time without a command. Its deadline entry is not moved by each command. It
 // is checked, and moved if necessary, when it is due.
 import type { Command, Millis } from "@quorate/core";
-import { type ByteString, textOf, utf8 } from "../bytes/byte-string.ts";
+import { type ByteString, utf8 } from "../bytes/byte-string.ts";
 import { sized, U48_MAX, Unpacker, u48, varint } from "../bytes/packing.ts";
 import { errors } from "../commands/errors.ts";
 import { packReply, unpackReply, type VisitValue } from "../reply/pack-reply.ts";
 import type { ErrorReply, Reply } from "../reply/reply.ts";
 import type { Batch } from "../store/batch.ts";
+import type { Tenants } from "../tenants/tenants.ts";
 import type { Budget } from "./budget.ts";
 import type { MachineConfig } from "./config.ts";
-import type { Deadlines } from "./deadlines.ts";
+import type { Deadline, Deadlines } from "./deadlines.ts";
 import type { Garbage } from "./garbage.ts";
 import { endOf } from "./layout.ts";
 import type { Meta } from "./meta.ts";
+import { type Owner, type Owners, packOwner, unpackOwner } from "./owners.ts";
 import { POSTPONED } from "./postponed.ts";
 import type { Quotas } from "./quotas.ts";
 
@@ -31,10 +33,14 @@ export interface Session {
   /** Size of the replies kept for higher numbers. */
   readonly replyBytes: number;
   /**
-   * The user that opened the session, and the only one that may use it. Empty: opened without authentication, anybody
-   * may use it.
+   * The user that opened the session, and the only one that may use it. Without a name, it was opened without
+   * authentication, and each client may use it.
    */
-  readonly user: string;
+  readonly owner: Owner;
+  /** The database of the user's tenant, whose quota counts the kept replies; 0: none. */
+  readonly tenant: number;
+  /** The time of its entry in the deadlines. */
+  readonly checkAt: Millis;
   /** The client's public key. If it is not empty, every command needs a signature by this key. */
   readonly clientKey: ByteString;
 }
@@ -48,7 +54,9 @@ interface SessionParts {
   readonly meta: Meta;
   readonly deadlines: Deadlines;
   readonly garbage: Garbage;
+  readonly owners: Owners;
   readonly quotas: Quotas;
+  readonly tenants: Tenants;
   readonly config: MachineConfig;
 }
 
@@ -69,10 +77,11 @@ export class Sessions {
     return record === undefined ? undefined : unpackSession(record);
   }
 
-  open(id: ByteString, session: Pick<Session, "timeoutMs" | "user" | "clientKey">, start: Millis): void {
-    this.#write(id, { ...session, lastActive: start, acknowledged: 0, replyBytes: 0 });
-    this.#state.deadlines.add({ at: start + session.timeoutMs, kind: "s", ident: id });
-    this.#state.quotas.add("session", session.user, 1);
+  open(id: ByteString, terms: Pick<Session, "timeoutMs" | "owner" | "tenant" | "clientKey">, start: Millis): void {
+    const session = { ...terms, lastActive: start, checkAt: start + terms.timeoutMs, acknowledged: 0, replyBytes: 0 };
+    this.#write(id, session);
+    this.#state.deadlines.add(deadlineOf(id, session));
+    this.#state.quotas.add("session", session.owner.name, 1);
     this.#state.meta.sessionCount++;
   }
 
@@ -88,21 +97,29 @@ export class Sessions {
   }
 
   /** Ends a session. The garbage collector removes its replies. */
-  close(id: ByteString, { user }: Session): void {
+  close(id: ByteString, session: Session): void {
     this.#state.batch.delete(`s${id}`);
-    this.#state.quotas.add("session", user, -1);
+    this.#state.deadlines.remove(deadlineOf(id, session));
+    this.#state.quotas.add("session", session.owner.name, -1);
+    this.#state.tenants.countStored(-session.replyBytes, session.tenant);
     this.#state.garbage.add({ kind: "prefix", prefix: outcomePrefix(id) });
     this.#state.meta.sessionCount--;
   }
 
-  /** Processes the deadline of a session: closes the session, or adds the next deadline if it was active. */
-  processDeadline(id: ByteString, at: Millis): void {
-    this.#state.deadlines.remove({ at, kind: "s", ident: id });
-    const session = this.read(id);
-    if (session === undefined) return;
-    const end = session.lastActive + session.timeoutMs;
-    if (end <= this.#state.meta.time) this.close(id, session);
-    else this.#state.deadlines.add({ at: end, kind: "s", ident: id });
+  /** At the deadline of a session: closes the session, or adds the next deadline if it was active. */
+  closeIfIdle(id: ByteString): void {
+    const session = this.read(id)!;
+    const checkAt = session.lastActive + session.timeoutMs;
+    if (checkAt <= this.#state.meta.time) this.close(id, session);
+    else {
+      this.#write(id, { ...session, checkAt });
+      this.#state.deadlines.add(deadlineOf(id, { ...session, checkAt }));
+    }
+  }
+
+  /** Whether the session belongs to another user, or to an earlier one of this name. */
+  isForeign({ owner }: Session, user: string): boolean {
+    return owner.name !== "" && !this.#state.owners.is(owner, user);
   }
 
   outcome(id: ByteString, sequence: number, visit: VisitValue): Outcome | undefined {
@@ -130,14 +147,13 @@ export class Sessions {
    */
   run(
     { id: text, sequence, acknowledgedUpTo }: Numbering,
+    session: Session,
     start: Millis,
     isLate: boolean,
     replyBytesMax: number,
     run: () => Reply,
   ): Reply {
     const id = utf8(text);
-    const session = this.read(id);
-    if (session === undefined) return errors.sessionEnded.reply();
     if (sequence <= session.acknowledged) return errors.staleSequence.reply(sequence);
     const { batch, budget } = this.#state;
     if (budget.hasReadAll) return POSTPONED;
@@ -156,7 +172,12 @@ export class Sessions {
   #runNew(id: ByteString, session: Session, sequence: number, start: Millis, isLate: boolean, run: () => Reply): Reply {
     const beyond = this.windowError(session, sequence);
     if (beyond !== undefined) return beyond;
-    if (session.replyBytes > this.#state.config.sessionReplyBytesMax)
+    const { config, tenants } = this.#state;
+    // A tenant above its quota can still delete data, with one command at a time.
+    if (
+      session.replyBytes >
+      Math.min(config.sessionReplyBytesMax, Math.max(0, session.replyBytes + tenants.spareBytes(session.tenant)))
+    )
       return errors.unacknowledgedReplies.reply(session.replyBytes);
     const reply = isLate ? errors.commandExpired.reply() : run();
     if (reply === POSTPONED) return reply;
@@ -169,6 +190,7 @@ export class Sessions {
   #keep(id: ByteString, session: Session, sequence: number, tag: string, reply: Reply, start: Millis): void {
     const record = tag + packReply(reply);
     this.#state.batch.put(outcomeKey(id, sequence), record);
+    this.#state.tenants.countStored(record.length, session.tenant);
     this.keep(id, { ...session, replyBytes: session.replyBytes + record.length }, start);
   }
 
@@ -183,6 +205,7 @@ export class Sessions {
       batch.delete(key);
       replyBytes -= record.length;
     }
+    this.#state.tenants.countStored(replyBytes - session.replyBytes, session.tenant);
     const acknowledged = { ...session, acknowledged: upTo, replyBytes };
     this.#write(id, acknowledged);
     return acknowledged;
@@ -201,14 +224,21 @@ function outcomeKey(id: ByteString, sequence: number): ByteString {
   return outcomePrefix(id) + u48(Math.min(sequence, U48_MAX));
 }
 
-function packSession({ timeoutMs, lastActive, acknowledged, replyBytes, user, clientKey }: Session): ByteString {
-  const numbers = [timeoutMs, lastActive, acknowledged, replyBytes].map(varint).join("");
-  return numbers + sized(utf8(user)) + clientKey;
-}
+/** The kind of the deadline of a session. */
+export const SESSION_CHECK = "session";
 
-/** Whether the session belongs to another user. */
-export function isForeign({ user }: Session, other: string): boolean {
-  return user !== "" && user !== other;
+const deadlineOf = (id: ByteString, { checkAt, owner, tenant }: Session): Deadline => ({
+  tenant,
+  owner: owner.id,
+  kind: SESSION_CHECK,
+  at: checkAt,
+  id,
+});
+
+function packSession(session: Session): ByteString {
+  const { timeoutMs, lastActive, acknowledged, replyBytes, tenant, checkAt } = session;
+  const numbers = [timeoutMs, lastActive, acknowledged, replyBytes, tenant, checkAt].map(varint).join("");
+  return numbers + packOwner(session.owner) + session.clientKey;
 }
 
 function unpackSession(record: ByteString): Session {
@@ -218,7 +248,9 @@ function unpackSession(record: ByteString): Session {
     lastActive: unpacker.varint(),
     acknowledged: unpacker.varint(),
     replyBytes: unpacker.varint(),
-    user: textOf(unpacker.sized()) ?? "",
+    tenant: unpacker.varint(),
+    checkAt: unpacker.varint(),
+    owner: unpackOwner(unpacker),
     clientKey: unpacker.rest(),
   };
 }

@@ -1,7 +1,9 @@
 // The state: a batch over the store, and the modules that read and write its records. Savepoints cover all of them, so a
 // failed command is undone completely.
+
 import { type CommitIndex, LEVEL_MAX } from "@quorate/core";
 import { Audit } from "../audit/audit.ts";
+import type { Message } from "../commands/command.ts";
 import type { Digests } from "../digest/digests.ts";
 import { LargeHashes } from "../digest/large-hashes.ts";
 import type { Batch, BatchSavepoint } from "../store/batch.ts";
@@ -24,13 +26,15 @@ import { Levels } from "./levels.ts";
 import { LimitedBatch } from "./limited-batch.ts";
 import { type Cluster, Members, SOLO_CLUSTER } from "./members.ts";
 import { copyMeta, type Meta, packMeta, unpackMeta } from "./meta.ts";
+import { Owners } from "./owners.ts";
 import { Parts } from "./parts.ts";
-import { Projections, UNLIMITED } from "./projections.ts";
+import { Projections } from "./projections.ts";
 import { Quotas } from "./quotas.ts";
 import { Receipts } from "./receipts.ts";
 import { Scripts } from "./scripts.ts";
 import { Sessions } from "./sessions.ts";
 import { StepLimits } from "./step-limits.ts";
+import { Suspensions } from "./suspensions.ts";
 import { forgetSearchedNodes } from "./tree-node.ts";
 import { Users } from "./users.ts";
 
@@ -52,6 +56,7 @@ export interface Savepoint {
   readonly renewals: number;
   readonly projectionSteps: number;
   readonly notes: number;
+  readonly messages: number;
 }
 
 export class State {
@@ -61,6 +66,7 @@ export class State {
   readonly headers: Headers;
   readonly meta: Meta;
   readonly log: ChangeLog;
+  readonly suspensions: Suspensions;
   readonly deadlines: Deadlines;
   readonly garbage: Garbage;
   readonly projections: Projections;
@@ -73,6 +79,7 @@ export class State {
   readonly members: Members;
   readonly levels: Levels;
   readonly guard: Guard;
+  readonly owners: Owners;
   readonly scripts: Scripts;
   readonly parts: Parts;
   readonly receipts: Receipts;
@@ -82,6 +89,8 @@ export class State {
   readonly config: MachineConfig;
   /** The fault model of the epoch. A change counts from the next commit on. */
   isByzantine: boolean;
+  /** Of this commit, for subscribers. */
+  messages: Message[] = [];
   readonly #store: Store;
   readonly #records: RecordCache;
   readonly #largeHashes = new LargeHashes();
@@ -110,8 +119,9 @@ export class State {
       config.keyBytesMax,
     );
     this.log = new ChangeLog(this.batch, this.budget, this.meta, config);
-    this.deadlines = new Deadlines(this.batch);
-    this.garbage = new Garbage(this.batch, this.meta, (key, record) => this.keys.releaseFlushed(key, record));
+    this.suspensions = new Suspensions(this.batch, this.meta);
+    this.deadlines = new Deadlines(this.batch, this.suspensions);
+    this.garbage = new Garbage(this.batch, this.meta, (...header) => this.keys.releaseFlushed(...header));
     this.levels = new Levels(this.batch, cluster.level ?? LEVEL_MAX);
     this.projections = new Projections(this);
     this.keys = new Keyspace(this);
@@ -123,6 +133,7 @@ export class State {
     this.members = new Members(this.batch, cluster);
     this.isByzantine = this.members.roster.fault.byzantine > 0;
     this.guard = new Guard(this);
+    this.owners = new Owners(this.users, this.guard);
     this.scripts = new Scripts(this);
     this.parts = new Parts(this);
     this.receipts = new Receipts(this.batch);
@@ -131,10 +142,17 @@ export class State {
     this.allowances = new Allowances(this);
   }
 
+  beginCommit(): void {
+    this.budget.beginCommit();
+    this.budget.countsGrowth = this.isByzantine;
+    if (this.messages.length > 0) this.messages = [];
+  }
+
   /** Makes all changes so far permanent and returns a savepoint. */
   mark(): Savepoint {
     this.batch.mark();
     this.headers.mark();
+    this.deadlines.mark();
     return this.savepoint();
   }
 
@@ -150,10 +168,12 @@ export class State {
       renewals: this.headers.renewals,
       projectionSteps: this.projections.steps,
       notes: this.projections.noteCount,
+      messages: this.messages.length,
     };
   }
 
-  rollback({ batch, headers, log, meta, renewals, projectionSteps, notes }: Savepoint): void {
+  rollback({ batch, headers, log, meta, renewals, projectionSteps, notes, messages }: Savepoint): void {
+    if (this.messages.length > messages) this.messages.length = messages;
     this.projections.undoNotes(notes);
     this.projections.steps = projectionSteps;
     if (this.batch.undo.length > batch) this.deadlines.rollback();
@@ -203,10 +223,18 @@ export class State {
     this.meta.databases = this.meta.databases.without(database);
   }
 
-  /** Chooses the database with a keyspace. Of a keyspace that was flushed, nothing is left to choose. */
-  selectKeyspace(keyspace: number): void {
-    if (keyspace === this.meta.keyspace) return;
-    for (const [database, other] of this.meta.databases.all) if (other.keyspace === keyspace) this.select(database);
+  /** Undefined if the keyspace was flushed. */
+  databaseWith(keyspace: number): number | undefined {
+    if (keyspace === this.meta.keyspace) return this.meta.database;
+    for (const [database, other] of this.meta.databases.all) if (other.keyspace === keyspace) return database;
+    return undefined;
+  }
+
+  /** Chooses the database with a keyspace. Returns false if the keyspace was flushed. */
+  selectKeyspace(keyspace: number): boolean {
+    const database = this.databaseWith(keyspace);
+    if (database !== undefined) this.select(database);
+    return database !== undefined;
   }
 
   /** Exchanges the keys of two databases. */
@@ -233,7 +261,7 @@ export class State {
   #removeOutputs(): void {
     for (const { output } of this.projections.all)
       if (output !== undefined && output.bytes > 0)
-        this.budget.beside(0, UNLIMITED, () => this.keys.remove(output.key, "del"));
+        this.budget.runPassive(0, undefined, () => this.keys.remove(output.key, "del"));
   }
 
   #replace(database: Database): void {

@@ -1,4 +1,5 @@
 // The steps that one command may use: the limit of the cluster, or a lower one of the command's user.
+import type { MemberNumber } from "@quorate/core";
 import { errors } from "../commands/errors.ts";
 import type { Allowances } from "./allowances.ts";
 import type { StepLimit } from "./budget.ts";
@@ -8,8 +9,6 @@ import type { Users } from "./users.ts";
 
 /** The lowest setting. Administrators must still be able to change it. */
 export const STEP_LIMIT_MIN = 20_000;
-/** The highest setting. Such a command takes about ten seconds. */
-export const STEP_LIMIT_MAX = 20_000_000;
 
 /** The allowance of a member pays for one command in this time. Its other clients wait meanwhile, and must not time out. */
 const REPAYMENT_SECONDS = 4;
@@ -30,21 +29,20 @@ export class StepLimits {
     this.#state = state;
   }
 
-  /** The limit without a setting. */
-  get standard(): number {
-    const { allowances, config, isByzantine } = this.#state;
-    if (!isByzantine) return config.stepsPerCommand;
-    const affordable = Math.floor(REPAYMENT_SECONDS * allowances.lowestRate);
+  /**
+   * The limit of the cluster for a command that this member pays for. Without a setting, it follows the allowance of that member
+   * alone, so a member with little stake lowers no limit of the others.
+   */
+  ofCluster(payer: MemberNumber): number {
+    const { allowances, config, isByzantine, meta } = this.#state;
+    if (meta.stepsMax !== 0 || !isByzantine) return meta.stepsMax || config.stepsPerCommand;
+    const affordable = Math.floor(REPAYMENT_SECONDS * allowances.stepsPerSecondOf(payer));
     return Math.min(config.stepsPerCommand, Math.max(config.stepsPerByzantineCommand, affordable));
   }
 
-  get ofCluster(): number {
-    return this.#state.meta.stepsMax || this.standard;
-  }
-
   /** For a command in the log, of a timer, or of a hook. `own` is the limit of its definition. */
-  ofCommand(user: string, own?: number): StepLimit {
-    return this.#lowest(own ?? this.ofCluster, user);
+  ofCommand(user: string, payer: MemberNumber, own?: number): StepLimit {
+    return this.#lowest(own ?? this.ofCluster(payer), user);
   }
 
   ofQuery(user: string): StepLimit {

@@ -1,5 +1,5 @@
 // Users: credentials and permissions. All replicas have the same users after the same commit. The servers check
-// passwords and tokens. The runner checks permissions.
+// passwords and tokens. `access/authorize.ts` checks permissions.
 //
 // Invariants: secrets are stored as hashes only, a token belongs to one user, and if there are users, at least one of
 // them can sign in and administer users.
@@ -14,8 +14,8 @@ import type { Batch } from "../store/batch.ts";
 import { endOf } from "./layout.ts";
 
 export interface StoredUser extends User {
-  /** The revision of the users just before this one was created. */
-  readonly created: number;
+  /** The revision of the users that has created this one. No later user gets it. */
+  readonly id: number;
 }
 
 export const USER_NAME: RegExp = /^[A-Za-z0-9._@-]{1,64}$/;
@@ -72,16 +72,8 @@ export class Users {
     return user?.enabled === true && user.nopass && this.list(2).length > 1;
   }
 
-  /**
-   * The name under which a command runs that this user has stored at that revision. A later user of the same name lends the
-   * command no permission.
-   */
-  nameSince(name: string, revision: number): string {
-    return (this.createdAt(name) ?? -1) >= revision ? DROPPED : name;
-  }
-
-  createdAt(name: string): number | undefined {
-    return this.#peek(name)?.created;
+  idOf(name: string): number | undefined {
+    return this.#peek(name)?.id;
   }
 
   stepsMax(name: string): number {
@@ -158,9 +150,9 @@ export class Users {
 }
 
 function packUser(user: StoredUser): ByteString {
-  const { enabled, passwords, tokens, allow, deny, stepsMax, created, nopass, selectors, tenant } = user;
+  const { enabled, passwords, tokens, allow, deny, stepsMax, id, nopass, selectors, tenant } = user;
   const lists = [passwords, tokens, allow, deny].map(packList).join("");
-  const record = varint(enabled ? 1 : 0) + lists + varint(stepsMax) + varint(created);
+  const record = varint(enabled ? 1 : 0) + lists + varint(stepsMax) + varint(id);
   return record + varint(nopass ? 1 : 0) + varint(tenant) + selectors.map(rulesOf).map(packList).join("");
 }
 
@@ -168,7 +160,7 @@ function unpackUser(name: ByteString, record: ByteString): StoredUser {
   const from = new Unpacker(record);
   const enabled = from.varint() === 1;
   const [passwords, tokens, allow, deny] = [from.list(), from.list(), from.list(), from.list()];
-  const user = { name, enabled, passwords, tokens, allow, deny, stepsMax: from.varint(), created: from.varint() };
+  const user = { name, enabled, passwords, tokens, allow, deny, stepsMax: from.varint(), id: from.varint() };
   const [nopass, tenant] = [from.varint() === 1, from.varint()];
   const selectors = [];
   while (!from.done) selectors.push(selectorOf(from.list()));

@@ -1,4 +1,5 @@
 // Tenant commands.
+
 import { accessErrors } from "../access/errors.ts";
 import type { ByteString } from "../bytes/byte-string.ts";
 import { U48_MAX } from "../bytes/packing.ts";
@@ -6,9 +7,10 @@ import { rangedInteger, word } from "../commands/arguments.ts";
 import { type Arguments, type CommandFamily, NO_KEYS } from "../commands/command.ts";
 import { syntaxError } from "../commands/errors.ts";
 import { array, bulk, integer, NULL, OK, type Reply } from "../reply/reply.ts";
+import { release } from "../run/release.ts";
 import type { State } from "../state/state.ts";
+import { SUBJECTS } from "../state/suspensions.ts";
 import { USER_NAME } from "../state/users.ts";
-import { removeTenant } from "./remove.ts";
 import { QUOTAS, type Tenant } from "./tenants.ts";
 
 function checkedName(name: ByteString): ByteString {
@@ -30,6 +32,17 @@ function withQuotas(before: Tenant, args: Arguments): Tenant {
     tenant = { ...tenant, [quota]: rangedInteger(value, 0, U48_MAX, accessErrors.tenantQuota) };
   }
   return tenant;
+}
+
+/** Its keys are gone at once; later commits delete its other records. */
+function removeTenant(state: State, tenant: Tenant): void {
+  state.visit(tenant.database, () => {
+    for (const { id } of state.projections.detachJournals()) state.suspensions.remove(SUBJECTS.projection(id));
+    state.keys.flush();
+  });
+  state.tenants.remove(tenant);
+  state.forget(tenant.database);
+  release(state, tenant.database);
 }
 
 function tenantReply({ tenants }: State, tenant: Tenant): Reply {

@@ -118,9 +118,14 @@ export class Tenants {
     return { keys: counts?.keyCount ?? 0, bytes: (counts?.dataBytes ?? 0) + stored };
   }
 
-  /** Counts bytes besides keys and values, if the current database is that of a tenant. */
-  countStored(bytes: number): void {
-    const { database } = this.#meta;
+  /** What a database may still take, with the tolerance above the quota of its tenant. */
+  spareBytes(database: number): number {
+    const quota = this.at(database)?.bytes ?? 0;
+    return quota === 0 ? Infinity : BYTES_TOLERANCE * quota - this.usageOf(database).bytes;
+  }
+
+  /** Counts bytes besides keys and values, if the database is that of a tenant. */
+  countStored(bytes: number, database: number = this.#meta.database): void {
     if (!isTenant(database) || bytes === 0) return;
     const key = storedKey(database);
     this.#batch.put(key, varint(numberIn(this.#batch.peek(key)) + bytes));

@@ -41,7 +41,7 @@ export interface ReplicaConfig {
   readonly join: JoinConfig | undefined;
   /** The servers that are on, by the name of their service. */
   readonly servers: ReadonlyMap<string, ServerConfig>;
-  readonly skip: readonly number[];
+  readonly skip: readonly string[];
   /** `users`: clients must sign in. */
   readonly access: "open" | "users";
   readonly insecure: boolean;
@@ -230,7 +230,7 @@ interface Parsed {
   readonly durability?: Durability;
   readonly peers: { readonly listen: Address; readonly addresses?: ReadonlyMap<string, Address> };
   readonly join?: ParsedJoin;
-  readonly skip?: readonly number[];
+  readonly skip?: readonly string[];
   readonly access?: "open" | "users";
   readonly insecure?: boolean;
   readonly encryption?: { readonly variable?: string; readonly command?: string };

@@ -90,6 +90,7 @@ describe("docs/operations.md", () => {
         audit: { admin: { first: 1, last: 0 }, keys: { first: 1, last: 0 }, refused: { first: 1, last: 0 } },
         polls: { panels: 0, open: 0, ended: { approved: 0 } },
         tenants: [{ name: "shop", keys: 1, bytes: 66 }],
+        suspended: 0,
         isOpenBesideUsers: false,
       }),
       transport,

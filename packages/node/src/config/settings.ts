@@ -18,6 +18,8 @@ export function isMemberName(name: string): boolean {
   return NAME.test(name);
 }
 
+const SKIP_ERROR = "give a list of names from the log, such as 1200/3, or of commit numbers";
+
 export const SETTINGS: readonly Setting[] = [
   {
     key: "member",
@@ -73,10 +75,10 @@ export const SETTINGS: readonly Setting[] = [
   ...SERVERS.flatMap(settingsOf),
   {
     key: "skip",
-    help: "commits whose commands are not applied, because they stop replicas; the same for all members",
-    value: "COMMIT,…",
-    fromText: (input) => commaList(input).map(Number),
-    schema: z.array(z.int().min(1), { error: "give a list of commit numbers" }),
+    help: "work that is left out, because it stops replicas: one unit, or all commands of a commit; the same for all members",
+    value: "COMMIT[/PLACE],…",
+    fromText: commaList,
+    schema: z.array(z.coerce.string().regex(/^[1-9]\d*(?:\/[1-9]\d*)?$/, { error: SKIP_ERROR }), { error: SKIP_ERROR }),
   },
   {
     key: "access",

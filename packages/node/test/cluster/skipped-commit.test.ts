@@ -11,29 +11,43 @@ const write = (replica: RunningReplica, line: string): Promise<Outcome> =>
     replica.submit({ words, notAfter: replica.now() + 60_000, user: "" }, resolve);
   });
 
-it("a command that stops a quorum can be skipped", async () => {
-  const run = (): never => {
-    throw new InvariantError("broken");
-  };
-  const commits = new Set<number>();
+const broken = (): never => {
+  throw new InvariantError("broken");
+};
+const modules = [defineModule({ name: "bad", commands: { run: broken } })];
+
+/** Stops a quorum with the command, and starts all replicas with the name that `nameOf` takes from their log. */
+async function skipAfter(
+  line: string,
+  nameOf: (facts: { commit: number; work: string }) => string,
+): Promise<RunningReplica> {
+  const names = new Set<string>();
   const error = (facts: object): void => {
-    if ("commit" in facts) commits.add(facts.commit as number);
+    if ("commit" in facts && "work" in facts) names.add(nameOf(facts as Parameters<typeof nameOf>[0]));
   };
-  const cluster = await startCluster({
-    replicas: 3,
-    modules: [defineModule({ name: "bad", commands: { run } })],
-    log: { ...SILENT, error },
-  });
+  const cluster = await startCluster({ replicas: 3, modules, log: { ...SILENT, error } });
   expect(await write(cluster.replica(0), "SET a 1")).toMatchObject({ kind: "reply" });
   let failed = 0;
   for (const replica of cluster.replicas) void replica!.stopped.then(({ failure }) => (failed += failure ? 1 : 0));
-  void write(cluster.replica(1), "BAD.RUN");
+  void write(cluster.replica(1), line);
   // The third one has no quorum any more, and may not learn that the command was committed.
   await waitUntil(() => failed >= 2);
-  expect(commits.size).toBe(1);
+  expect(names.size).toBe(1);
 
   for (const index of cluster.replicas.keys()) await cluster.stop(index);
-  await Promise.all([0, 1, 2].map((index) => cluster.start(index, { skip: [...commits] })));
+  await Promise.all([0, 1, 2].map((index) => cluster.start(index, { skip: [...names] })));
   await cluster.ready();
   expect(await write(cluster.replica(2), "INCR a")).toMatchObject({ reply: { value: 2 } });
+  return cluster.replica(2);
+}
+
+it("a command that stops a quorum can be skipped with its commit", async () => {
+  await skipAfter("BAD.RUN", ({ commit }) => String(commit));
+});
+
+it("a timer that stops a quorum can be skipped by the name in the log, and is suspended", async () => {
+  const replica = await skipAfter("TIMER.SET job 1 BAD.RUN", ({ work }) => work);
+  expect(replica.explain().findings.map(({ kind }) => kind)).toContain("work-suspended");
+  expect(await write(replica, "WORK.DROP 1")).toMatchObject({ reply: { value: 1 } });
+  expect(await write(replica, "TIMER.GET job")).toMatchObject({ reply: { kind: "null" } });
 });

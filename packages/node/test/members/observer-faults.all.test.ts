@@ -64,7 +64,9 @@ describe("an observer", () => {
     const [member, index] = [cluster.replica(0), await cluster.addObserver()];
     await cluster.stop(index);
     const written = await tryCall(member, ["SET", "k", "v"]);
-    const { stopped } = await cluster.start(index, { skip: [written.kind === "committed" ? written.index : 0] });
+    const { stopped } = await cluster.start(index, {
+      skip: [written.kind === "committed" ? String(written.index) : ""],
+    });
     let failure: Error | undefined;
     void stopped.then((end) => (failure = end.failure));
     await waitUntil(async () => {

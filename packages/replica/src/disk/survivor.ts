@@ -5,7 +5,6 @@ import { type CommitIndex, concatBytes, decodeEnd, type Epoch } from "@quorate/c
 import { divergenceIn, type LogRecord, MachineAdapter, type Replayed, replayLog } from "@quorate/engine";
 import type { Machine, Module } from "@quorate/machine";
 import { sha256 } from "../crypto/node-crypto.ts";
-import { SKIPPED } from "../ports/machine.ts";
 import { rulesOf } from "../ports/prepare.ts";
 import { statePaths } from "./log/data-directory.ts";
 import { EndFile } from "./log/end-file.ts";
@@ -20,8 +19,6 @@ import { type Cluster, openStopped, verifyStates } from "./state/stopped-states.
 export interface SurvivorOptions extends Cluster {
   readonly directory: string;
   readonly modules: readonly Module[];
-  /** Commits whose commands are not applied. */
-  readonly skip: readonly CommitIndex[];
 }
 
 interface ReplayedLog extends Replayed {
@@ -84,12 +81,11 @@ export async function replayStopped(
   options: SurvivorOptions,
   problems: string[],
 ): Promise<ReplayedLog> {
-  const { genesis, genesisHash, skip } = options;
+  const { genesis, genesisHash } = options;
   const path = join(options.directory, `log-${incarnation}`);
   let applying: CommitIndex | undefined;
   const adapter = new MachineAdapter(machine, {
     now: () => 0,
-    begin: (index) => (skip.includes(index) ? SKIPPED : undefined),
     failed(index) {
       applying = index;
     },
@@ -104,7 +100,11 @@ export async function replayStopped(
   } catch (cause) {
     if (applying === undefined || (cause instanceof Error && "code" in cause)) throw cause;
     const what = `commit ${applying} of ${path} cannot be applied (${String(cause)})`;
-    throw new StorageError("corruption", `${what}; to leave out its commands, add it to the setting skip`, cause);
+    throw new StorageError(
+      "corruption",
+      `${what}; to leave out the work, add ${machine.lastWork.name} to the setting skip`,
+      cause,
+    );
   }
 }
 

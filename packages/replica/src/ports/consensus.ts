@@ -58,7 +58,7 @@ import { type ConsensusStatus, readinessOf, type Standing, statusOf, waitingOf }
 export interface ConsensusOptions
   extends Pick<
     InstanceOptions,
-    "admit" | "clock" | "execute" | "keys" | "log" | "name" | "observer" | "onCommit" | "onFailure" | "onPlace" | "skip"
+    "admit" | "clock" | "execute" | "keys" | "log" | "name" | "observer" | "onCommit" | "onFailure" | "onPlace"
   > {
   readonly machine: Machine;
   readonly store: LmdbStore;

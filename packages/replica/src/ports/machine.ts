@@ -1,4 +1,4 @@
-// The replica's hooks for the engine's `MachineAdapter`: the file of the state, skipped commits, the log and metrics.
+// The replica's hooks for the engine's `MachineAdapter`: the file of the state, failed work, the log and metrics.
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { type CommitIndex, concatBytes, type Level, LevelError } from "@quorate/core";
 import type { MachineHooks, ReplyTicket } from "@quorate/engine";
@@ -12,7 +12,7 @@ import type { ReplicaObserver } from "../telemetry/observer.ts";
 export type CommandTicket = ReplyTicket<Reply>;
 
 export interface MachineOptions {
-  readonly machine: Pick<Machine, "level">;
+  readonly machine: Pick<Machine, "lastWork" | "level" | "observer">;
   readonly store: LmdbStore;
   /** Records a feature level durably. */
   readonly keepLevel: (level: Level) => void;
@@ -21,9 +21,7 @@ export interface MachineOptions {
   readonly log: Log;
   readonly clock: Clock;
   readonly observer: Pick<ReplicaObserver, "committed">;
-  /** Commits whose commands are not applied. */
-  readonly skip: ReadonlySet<CommitIndex>;
-  /** A file with the commit that is applied, while the log is read. It outlives a process that ends meanwhile. */
+  /** A file with the commit or the unit of work that is applied, while the log is read. It outlives a process that ends meanwhile. */
   readonly marker: string;
   /** Called after each commit, and after a restore. */
   readonly applied: (index: CommitIndex) => void;
@@ -31,10 +29,6 @@ export interface MachineOptions {
   readonly flush: () => void;
 }
 
-export const SKIPPED: Reply = {
-  kind: "error",
-  text: "ERR an operator skipped this command, because it stopped replicas",
-};
 /** Each piece costs a round trip. To take a larger one over would block the event loop for more than some 50 ms. */
 const PIECE_BYTES = 256 * 1024;
 /** Above this size of the changes that are not in the file, later commits wait. */
@@ -46,11 +40,11 @@ export interface ReplicaHooks extends MachineHooks<Reply> {
 }
 
 export function machineHooks(options: MachineOptions): ReplicaHooks {
-  const { applied, clock, flush, keepLevel, log, machine, marker, observer, room, skip, store } = options;
-  if (existsSync(marker)) {
-    const commit = Number(readFileSync(marker, "utf8"));
-    log.error({ commit }, "the last start ended while it applied this commit; if that repeats, skip the commit");
-  }
+  const { applied, clock, flush, keepLevel, log, machine, marker, observer, room, store } = options;
+  const suspect = existsSync(marker) ? reportLastStart(readFileSync(marker, "utf8"), log) : undefined;
+  const markWork = (name: string, kind: string): void => writeFileSync(marker, `${name} ${kind}`);
+  machine.observer.defect = (work, kind, cause) =>
+    log.error({ work, kind, cause }, "a unit of work threw an exception, and was undone");
   let isStarting = true;
   let level = machine.level;
   const noteLevel = (): void => {
@@ -59,13 +53,15 @@ export function machineHooks(options: MachineOptions): ReplicaHooks {
   return {
     started() {
       isStarting = false;
+      machine.observer.begun = undefined;
       rmSync(marker, { force: true });
     },
     now: clock.monotonic,
     isFull: () => !isStarting && store.overlayBytes > WAITING_BYTES_MAX,
     begin(index) {
       if (isStarting) writeFileSync(marker, String(index));
-      return skip.has(index) ? SKIPPED : undefined;
+      // A file for each unit is slow, so only the commit that has ended the last start gets them.
+      machine.observer.begun = isStarting && index === suspect ? markWork : undefined;
     },
     // The blocks of a commit are durable at their authors, so the state may be ahead of the log of this replica.
     applied({ index }) {
@@ -82,7 +78,10 @@ export function machineHooks(options: MachineOptions): ReplicaHooks {
       if (error instanceof LevelError) {
         keepLevel(error.level);
         rmSync(marker, { force: true });
-      } else if (!(error instanceof StorageError)) log.error({ commit }, "this commit cannot be applied");
+      } else if (!(error instanceof StorageError)) {
+        const { kind, name, tenant } = machine.lastWork;
+        log.error({ commit, work: name, kind, database: tenant }, "this commit cannot be applied");
+      }
     },
     flush,
     divide: joined,
@@ -100,6 +99,23 @@ export function machineHooks(options: MachineOptions): ReplicaHooks {
       else log.warn({ index, cause }, "cannot restore the state of another member");
     },
   };
+}
+
+/** Returns the commit of the marker. */
+function reportLastStart(marker: string, log: Log): CommitIndex {
+  const [work = "", kind] = marker.split(" ");
+  const commit = Number.parseInt(work, 10);
+  if (kind === undefined)
+    log.error(
+      { commit },
+      "the last start ended while it applied this commit; if that repeats, the next start names the unit of work",
+    );
+  else
+    log.error(
+      { commit, work, kind },
+      "the last start ended while it ran this unit of work; if that repeats, skip the work",
+    );
+  return commit;
 }
 
 /** Pieces of about the same size. */

@@ -25,6 +25,8 @@ export interface ExplainInput {
   readonly isOpenBesideUsers?: boolean;
   /** The cluster has users, and is not guarded. */
   readonly hasUnguardedUsers?: boolean;
+  /** The number of units of work that have failed, and wait for an administrator. */
+  readonly suspendedWork?: number;
   /** The number of feeds that have stopped, in all databases. */
   readonly stoppedFeeds?: number;
   /** The replica still opens its log and its state. */
@@ -73,10 +75,24 @@ function findInOwnCluster(input: ExplainInput): Finding[] {
   const outside = findOutsideEpoch(input);
   if (outside !== undefined) return [outside, ...explainSpace(input)];
   const inCluster = [findInReplica, findInMembers, findInLearners, findInSpares, findInLevel];
-  return [...inCluster, findInGuard, findInUsers, findInFeeds].flatMap((findIn) => findIn(input));
+  return [...inCluster, findInGuard, findInUsers, findInWork, findInFeeds].flatMap((findIn) => findIn(input));
 }
 
 /** A note without names: a tenant can stop its own feed, and must not make the cluster unhealthy for other users. */
+function findInWork({ suspendedWork = 0 }: ExplainInput): readonly Finding[] {
+  if (suspendedWork === 0) return [];
+  return [
+    {
+      kind: "work-suspended",
+      severity: "warning",
+      amount: suspendedWork,
+      what: `${suspendedWork} ${suspendedWork === 1 ? "unit of work has failed, and is" : "units of work have failed, and are"} suspended`,
+      rule: "a deadline or a hook that fails is undone, and does not run again by itself",
+      todo: "run WORK.LIST as an administrator; repair the cause, and run WORK.RETRY or WORK.DROP",
+    },
+  ];
+}
+
 function findInFeeds({ stoppedFeeds = 0 }: ExplainInput): readonly Finding[] {
   if (stoppedFeeds === 0) return [];
   return [

@@ -41,6 +41,11 @@ export function addStateMetrics({ counterOf, gauge }: Instruments, census: () =>
   count("keys", "Keys of all types.", ({ keys }) => keys);
   count("leases", "Locks, semaphores and elections that are held or waited for.", ({ leases }) => leases);
   count("sessions", "Open client sessions.", ({ sessions }) => sessions);
+  count(
+    "work_suspended",
+    "Units of work that have failed, and wait for an administrator.",
+    ({ suspended }) => suspended,
+  );
   count("indexes", "Search indexes of all databases.", ({ projections }) => projections.count);
   count("index_bytes", "Size of the search indexes.", ({ projections }) => projections.bytes);
   count("feeds", "Feeds of all databases.", ({ journals = [] }) => journals.length);

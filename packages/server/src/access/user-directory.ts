@@ -12,7 +12,7 @@ export interface KnownUser extends User {
   readonly permissions: Permissions;
   readonly tenantName: string | undefined;
   /** Differs between users of the same name. */
-  readonly createdAt: number | undefined;
+  readonly id: number | undefined;
   readonly keys: readonly string[];
   readonly isBoundHere: boolean;
 }
@@ -65,7 +65,7 @@ export class UserDirectory {
 
   /** Whether the sign-ins of `before` end: the user is a new one, or has lost a key, or its binding to this replica. */
   endsSignIns(before: KnownUser, after: KnownUser): boolean {
-    if (before.createdAt !== after.createdAt || before.keys.some((key) => !after.keys.includes(key))) return true;
+    if (before.id !== after.id || before.keys.some((key) => !after.keys.includes(key))) return true;
     return before.isBoundHere && !after.isBoundHere && this.#replica.epoch.fault.byzantine > 0;
   }
 
@@ -105,7 +105,7 @@ export class UserDirectory {
       ...user,
       permissions: new Permissions(user),
       tenantName,
-      createdAt: replica.userCreatedAt(name),
+      id: replica.userId(name),
       keys: textsIn(fields.get("keys")),
       isBoundHere: textsIn(fields.get("members")).includes(replica.name),
     };

@@ -48,7 +48,6 @@ export function adaptMachine(machine: Machine, observer: Partial<StateObserver>)
     now: () => (workMs += stepMs),
     begin(index) {
       stepMs = index % 3 === 0 ? WORK_MS_MAX / 2 : 0;
-      return undefined;
     },
     applied: ({ blocks, digest, index, time }, replies) =>
       observer.committed?.({ index, time, digest, blocks: blocks.map(groupOf), replies }),

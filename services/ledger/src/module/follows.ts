@@ -9,12 +9,14 @@ import {
   type CommandContext,
   integer,
   OK,
+  type Owner,
+  packOwner,
   type Reply,
   rangedInteger,
   sized,
   syntaxError,
   Unpacker,
-  utf8,
+  unpackOwner,
   varint,
   word,
 } from "@quorate/machine";
@@ -38,14 +40,14 @@ interface Follow {
   readonly length: number;
   /** The number of matching events so far. */
   sequence: number;
-  readonly owner: { readonly user: string; readonly usersRevision: number };
+  readonly owner: Owner;
 }
 
 function unpackFollows(record: ByteString): Follow[] {
   const follows: Follow[] = [];
   for (const from = new Unpacker(record); !from.done; ) {
     const [topic, stream] = [from.sized(), from.sized()];
-    const owner = { user: from.sized(), usersRevision: from.varint() };
+    const owner = unpackOwner(from);
     follows.push({ topic, stream, owner, length: from.varint(), sequence: from.varint() });
   }
   return follows;
@@ -54,8 +56,7 @@ function unpackFollows(record: ByteString): Follow[] {
 function packFollows(follows: readonly Follow[]): ByteString {
   return follows
     .map(({ length, owner, sequence, stream, topic }) => {
-      const owned = sized(utf8(owner.user)) + varint(owner.usersRevision);
-      return sized(topic) + sized(stream) + owned + varint(length) + varint(sequence);
+      return sized(topic) + sized(stream) + packOwner(owner) + varint(length) + varint(sequence);
     })
     .join("");
 }
@@ -84,7 +85,7 @@ export function follow(ledger: Ledger, args: Arguments): Reply {
   const length = rangedInteger(count, 1, 2 ** 40, () => errors.invalidArgument("MAXLEN must be a positive integer"));
   const { context } = ledger;
   context.check(appendTo(stream));
-  const owner = { user: context.user, usersRevision: context.state.users.revision };
+  const owner = context.state.owners.of(context.user);
   edit(ledger, args, (kept) => [{ ...kept, length, owner }]);
   return OK;
 }
@@ -97,7 +98,7 @@ function isPermitted(
   { owner, stream }: Follow,
   step: (count: number) => void,
 ): boolean {
-  const user = state.guard.nameSince(owner.user, owner.usersRevision);
+  const user = state.owners.userOf(owner);
   const permissions = user === "" ? undefined : state.users.permissionsOf(user);
   return permissions?.denialOf(commands.get("xadd")!, appendTo(stream), { step }) === undefined;
 }

@@ -5,6 +5,7 @@ import {
   type Arguments,
   bulk,
   type CommandContext,
+  type Deadline,
   type Module,
   type Reply,
   syntaxError,
@@ -19,7 +20,7 @@ import { initialRecords } from "./genesis.ts";
 import { blockAfter } from "./header.ts";
 import { type Definition, Ledger } from "./ledger.ts";
 import { addressParameter } from "./parameters.ts";
-import { READY, runParked, unpark } from "./parking.ts";
+import { PARKED, READY, runParked, unpark } from "./parking.ts";
 import { query } from "./queries.ts";
 import { EMPTY_BLOCK, openEmptyBlock, seal } from "./seal.ts";
 import { decode, send } from "./send.ts";
@@ -65,15 +66,16 @@ export function createLedgerModule(settings: LedgerSettings, recover: RecoverKey
     codes: new CodeCache(),
   };
   const open = (context: CommandContext): Ledger => new Ledger(context, context.records(MODULE), definition);
+  const drop = (context: CommandContext, { id }: Deadline): undefined => void unpark(open(context), id);
   const { stake } = settings;
   return {
     ...moduleWith((verb, context, args) => COMMANDS[verb](open(context), args)),
-    onDeadline(context, id) {
-      if (id === EMPTY_BLOCK) openEmptyBlock(open(context));
-      else if (id === STAKE_DEADLINE) note(open(context));
-      else if (id.startsWith(READY)) runParked(open(context), id);
-      else unpark(open(context), id);
-    },
+    deadlines: [
+      { name: EMPTY_BLOCK, run: (context) => void openEmptyBlock(open(context)) },
+      { name: STAKE_DEADLINE, run: (context) => void note(open(context)) },
+      { name: READY, runsCommands: true, run: (context, deadline) => runParked(open(context), deadline) },
+      { name: PARKED, run: drop, discard: drop },
+    ],
     endCommit: (context) => (stake === undefined ? seal : endCommit)(open(context)),
     ...(stake && { selectsMembers: true, begin: (context) => begin(open(context), stake) }),
   };

@@ -28,8 +28,8 @@ import {
 } from "./ledger.ts";
 import { NAMED } from "./stake/records.ts";
 
-/** The id of the deadline of the next empty block. */
-export const EMPTY_BLOCK = "e";
+/** The kind of the deadline for a block without transactions. */
+export const EMPTY_BLOCK = "ledger.block";
 /** For so long, the state after a block can be read. */
 const STATE_SECONDS = 300;
 /** Keys and fixed fields of the records of a block, a transaction or a log. */
@@ -61,8 +61,8 @@ export function seal(ledger: Ledger): void {
   const limit = REMOVED_MIN + 2 * open.count;
   ledger.set(HEAD, packHead(removeBlocks(ledger, removeStates(ledger, head, limit), limit)));
   if (settings.emptyBlockSeconds !== undefined) {
-    ledger.records.clearDeadline(EMPTY_BLOCK, 1000 * (parent.timestamp + settings.emptyBlockSeconds));
-    ledger.records.setDeadline(EMPTY_BLOCK, 1000 * (timestamp + settings.emptyBlockSeconds));
+    ledger.records.clearDeadline(EMPTY_BLOCK, "", 1000 * (parent.timestamp + settings.emptyBlockSeconds));
+    ledger.records.setDeadline(EMPTY_BLOCK, "", 1000 * (timestamp + settings.emptyBlockSeconds));
   }
   copyEvents(ledger, number, transactions);
 }

@@ -245,6 +245,38 @@ describe("parked transactions", () => {
     expect(nonces).toEqual([2, 2, 3]);
   });
 
+  it("parked transactions of medium size leave a part of the allowance to the commands of their member", () => {
+    const ledger = new LedgerDriver({}, { cluster: clusterOf(4, 1), config: { stepsPerSecond: 400_000 } });
+    const [first, ...others] = Array.from({ length: 40 }, () => ledger.alice.sign({ to: SLOWEST, gas: 40_000 }));
+    ledger.send(...others);
+    ledger.time += 2000;
+    ledger.send(first!);
+    const replies = Array.from({ length: 40 }, () => {
+      ledger.time += 10;
+      return ledger.cli("SET a 1");
+    });
+    expect(Number(ledger.rpc("eth_getTransactionCount", ledger.alice.address))).toBeLessThan(40);
+    expect(new Set(replies)).toEqual(new Set(["OK"]));
+    ledger.passDeadlines(50_000);
+    expect(Number(ledger.rpc("eth_getTransactionCount", ledger.alice.address))).toBe(40);
+  });
+
+  it.each([
+    ["with the limit of its user", "USER.SET ann STEPS 20000", 1],
+    ["not after its user was dropped", "USER.DROP ann", 1],
+    ["if its user may send it", "USER.SET ann ON", 2],
+  ])("a parked transaction runs %s", (_, change, nonce) => {
+    const ledger = new LedgerDriver();
+    for (const line of ["USER.RULES root on nopass +@all ~*", "USER.SET ann ALLOW all DENY admin"]) ledger.cli(line);
+    const [first, slow] = [{ to: CAROL }, { to: SLOWEST, gas: 500_000 }].map((fields) => ledger.alice.sign(fields));
+    ledger.user = "ann";
+    expect(ledger.send(slow!)).toEqual(["parked"]);
+    ledger.user = "root";
+    ledger.commit([change.split(" "), ["ETH.SEND", first!.raw]]);
+    ledger.idle();
+    expect(Number(ledger.rpc("eth_getTransactionCount", ledger.alice.address))).toBe(nonce);
+  });
+
   it("a member without steps cannot hold back a transaction by parking it", () => {
     const ledger = new LedgerDriver({}, { cluster: clusterOf(4, 1), config: { stepsPerSecond: 40_000 } });
     const [first, second] = [0, 1].map(() => ledger.alice.sign({ to: CAROL }));

@@ -72,7 +72,7 @@ export async function openState(
       await fillState(store, digesters.digester, options);
     const cacheBytes = Math.min(CACHE_BYTES_MAX, getHeapStatistics().heap_size_limit * CACHE_SHARE);
     const machine = openMachine(
-      { store, config: configOf(genesis.limits), cluster, ...digesters, modules, cacheBytes },
+      { store, config: configOf(genesis.limits), cluster, ...digesters, modules, cacheBytes, skip: options.skip },
       data.statePath,
     );
     const isRebooted = data.start.kind === "restart" && !data.start.isSameBoot;

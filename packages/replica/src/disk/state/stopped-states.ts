@@ -14,6 +14,7 @@ export interface Cluster {
   readonly genesisHash: Uint8Array;
   /** Needed to apply commits. */
   readonly modules?: readonly Module[];
+  readonly skip?: readonly string[] | undefined;
   /** Needed if the data directory is encrypted. */
   readonly cipher?: Cipher | undefined;
 }
@@ -70,9 +71,9 @@ export async function openStopped(path: string, cluster: Cluster): Promise<Opene
 }
 
 export function machineOf(store: Store, cluster: Cluster): Machine {
-  const { genesis, modules = [] } = cluster;
+  const { genesis, modules = [], skip } = cluster;
   const config = configOf(genesis.limits);
-  return createMachine({ store, config, cluster: clusterOf(cluster), ...digestersOf(genesis), modules });
+  return createMachine({ store, config, cluster: clusterOf(cluster), ...digestersOf(genesis), modules, skip });
 }
 
 /** Frees the disk after repeated recoveries. Keeps the best state, and each unusable one: it may hold newer data. */

@@ -11,8 +11,8 @@ import { advanceSelection, endOf, wait } from "./roll-call.ts";
 import { DEPLOYERS, SENDERS } from "./rules.ts";
 import type { StakeSettings } from "./settings.ts";
 
-/** The id of the deadline. One that is out of date does no harm. */
-export const STAKE_DEADLINE = "s";
+/** The kind of the deadline. One that is out of date does no harm. */
+export const STAKE_DEADLINE = "ledger.stake";
 const ALLOWED_AT_ONCE = 200;
 
 /** A restored cluster has the contract and its candidates, but other members. Its terms begin at 0 again. */
@@ -88,7 +88,7 @@ function advance(ledger: Ledger): void {
   const { level, state } = ledger.context;
   // A member that leaves could not apply a commit that also raises the level.
   if (state.levels.record.level !== level) {
-    ledger.records.setDeadline(STAKE_DEADLINE, 0);
+    ledger.records.setDeadline(STAKE_DEADLINE, "", 0);
     return;
   }
   const next = NEXT_TERM.find(ledger);
@@ -99,7 +99,7 @@ function advance(ledger: Ledger): void {
   if (areEqual(wanted, seats)) advanceSelection(ledger);
   else announce(ledger, { seats: wanted, weightsAt, directories: {}, fault: state.members.roster.fault });
   raiseLevel(ledger);
-  ledger.records.setDeadline(STAKE_DEADLINE, endOf(ledger, STAGE.get(ledger)));
+  ledger.records.setDeadline(STAKE_DEADLINE, "", endOf(ledger, STAGE.get(ledger)));
 }
 
 /** The owner's level waits until all members support it, and until no selection has chosen replicas that may not. */

@@ -96,7 +96,7 @@ function ownership(context: CommandContext, journal: Pick<Projection, "name" | "
   const { author, state, user } = context;
   if (!mayOwn(context, permissionsOf(context, user), journal, refuses))
     throw (refuses ? errors.feedRefusalPermission : errors.feedPermission)(streamOf(journal));
-  return { owner: user, ownedSince: state.users.revision, payer: author, stop: "" } as const;
+  return { owner: state.owners.of(user), payer: author, stop: "" } as const;
 }
 
 /** The stream exists from the start, so that quotas count it and consumer groups can be created. */
@@ -130,7 +130,7 @@ function infoOf(context: CommandContext, journal: Projection): Reply {
     id: `${context.cluster.slice(0, 16)}-${journal.id}`,
     prefix: journal.prefixes[0]!,
     stream: streamOf(journal),
-    owner: utf8(feed.owner),
+    owner: utf8(feed.owner.name),
     state: stateOf(context, journal),
     reason: stopOf(context, journal),
     entries: feed.count,

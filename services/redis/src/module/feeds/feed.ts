@@ -4,14 +4,15 @@ import {
   type ByteString,
   type CommandContext,
   type KeyAccess,
+  type Owner,
   type Permissions,
   type Projection,
   packList,
+  packOwner,
   sized,
   spareBytes,
-  textOf,
   Unpacker,
-  utf8,
+  unpackOwner,
   varint,
 } from "@quorate/machine";
 import { errors } from "../errors.ts";
@@ -39,9 +40,7 @@ interface Deferred {
 export const NONE_DEFERRED: Deferred = { keys: [], part: undefined };
 
 export interface Feed {
-  readonly owner: string;
-  /** The revision of the users when the owner got the feed. */
-  readonly ownedSince: number;
+  readonly owner: Owner;
   /** The member that pays for the copy. */
   readonly payer: number;
   readonly lengthMax: number;
@@ -140,8 +139,7 @@ const permitted = new WeakMap<Feed, Permissions>();
 /** Uses no steps, so its cache has no effect on the state. */
 export function isPermitted(context: CommandContext, journal: Projection): boolean {
   const feed = feedOf(journal);
-  if (feed.owner === "") return true;
-  const permissions = permissionsOf(context, context.state.users.nameSince(feed.owner, feed.ownedSince));
+  const permissions = permissionsOf(context, context.state.owners.userOf(feed.owner));
   if (permissions === undefined || permitted.get(feed) === permissions) return true;
   if (!mayOwn(context, permissions, journal, feed.refuses)) return false;
   permitted.set(feed, permissions);
@@ -150,21 +148,21 @@ export function isPermitted(context: CommandContext, journal: Projection): boole
 
 export function packFeed(feed: Feed): ByteString {
   const { copy, deferred } = feed;
-  const numbers = [feed.ownedSince, feed.payer + 1, feed.lengthMax, feed.bytesMax, feed.time, feed.count];
+  const numbers = [feed.payer + 1, feed.lengthMax, feed.bytesMax, feed.time, feed.count];
   const flags = [feed.refuses, feed.hasExpiries, feed.replacesStream].map(Number);
   const copied = copy === undefined ? [] : copy.part === undefined ? [copy.next] : [copy.next, copy.part];
   return (
     [...numbers, ...flags].map(varint).join("") +
     packList(deferred.keys) +
     packList(deferred.part === undefined ? [] : [deferred.part]) +
-    [utf8(feed.owner), feed.stop, feed.lastReset, ...copied].map(sized).join("")
+    packOwner(feed.owner) +
+    [feed.stop, feed.lastReset, ...copied].map(sized).join("")
   );
 }
 
 function unpack(record: ByteString): Feed {
   const from = new Unpacker(record);
   return {
-    ownedSince: from.varint(),
     payer: from.varint() - 1,
     lengthMax: from.varint(),
     bytesMax: from.varint(),
@@ -174,7 +172,7 @@ function unpack(record: ByteString): Feed {
     hasExpiries: from.varint() === 1,
     replacesStream: from.varint() === 1,
     deferred: { keys: from.list(), part: from.list()[0] },
-    owner: textOf(from.sized())!,
+    owner: unpackOwner(from),
     stop: from.sized() as Stop,
     lastReset: from.sized(),
     copy: from.done ? undefined : { next: from.sized(), part: from.done ? undefined : from.sized() },

@@ -120,8 +120,7 @@ function onChange(context: CommandContext, journal: Projection, change: JournalC
     const part = writePartialChange(writer, change, recorded);
     if (part !== recorded) movePart(context, journal, key, part);
   }
-  // Work without a budget cannot be refused.
-  if (isRefused && writer.steps > 0 && context.state.budget.steps !== Infinity) throw errors.feedFull(journal.name);
+  if (isRefused && writer.steps > 0 && context.state.budget.isInCommand) throw errors.feedFull(journal.name);
   return writer.steps;
 }
 
@@ -226,7 +225,7 @@ function copyDeferred(context: CommandContext, journal: Projection, stepsMax: nu
  * feed that refuses counts as data, so it pauses at `maxmemory` and at the quota of bytes.
  */
 function onDue(context: CommandContext, journal: Projection, stepsMax: number): number {
-  const { allowances, budget, meta, projections, tenants } = context.state;
+  const { allowances, meta, projections, tenants } = context.state;
   const { copy, deferred, payer, refuses } = feedOf(journal);
   const hasDeferred = deferred.keys.length > 0;
   if ((copy === undefined && !hasDeferred) || !isRunning(context, journal)) return 0;
@@ -238,13 +237,9 @@ function onDue(context: CommandContext, journal: Projection, stepsMax: number): 
       : Math.max(meta.time, allowances.readyAt(payer), tenants.journalsReadyAt);
   projections.schedule(journal, Math.min(meta.time + WAIT_MS, Math.ceil(readyAt)));
   if (readyAt > meta.time) return 0;
-  const { grownBytes } = budget;
+  context.bill(payer);
   const turnSteps = Math.min(stepsMax, TURN_STEPS);
-  const steps = KEY_STEPS * SCANNED_KEYS + (hasDeferred ? copyDeferred : copyKeys)(context, journal, turnSteps);
-  allowances.spend(payer, steps);
-  allowances.spendBytes(payer, budget.grownBytes - grownBytes);
-  if (tenant !== undefined) tenants.spend(tenant, steps, meta.time, false, steps);
-  return steps;
+  return KEY_STEPS * SCANNED_KEYS + (hasDeferred ? copyDeferred : copyKeys)(context, journal, turnSteps);
 }
 
 function onNotes(context: CommandContext, journal: Projection, notes: readonly Note[], next: Note | undefined): void {

@@ -9,10 +9,10 @@ const SHOWN_BYTES = 2000;
 
 // A difference in the counted work changes a reply only at a limit, so the lines show the count too.
 let stepsLeft: number[] = [];
-const { endCommand } = Budget.prototype;
-Budget.prototype.endCommand = function (this: Budget): void {
+const { end } = Budget.prototype;
+Budget.prototype.end = function (this: Budget): void {
   stepsLeft.push(this.steps);
-  endCommand.call(this);
+  end.call(this);
 };
 
 function show(reply: Reply): string {

@@ -4,12 +4,10 @@ import {
   type ByteString,
   type CommandContext,
   cursorOf,
-  DeclaredError,
   type KeyEntry,
   keyBytes,
   NO_MEMBER,
   type Projection,
-  type State,
 } from "@quorate/machine";
 import { SearchIndex } from "./search-index.ts";
 
@@ -57,8 +55,9 @@ export function beginBuild({ author, state }: CommandContext, index: SearchIndex
 }
 
 /** The tenant pays for new entries, and the member of the command pays for a scan. A scan pauses at `maxmemory` and at the quota of bytes. */
-export function continueWork(state: State, projection: Projection, stepsMax: number): number {
-  const { allowances, budget, keys, meta, projections, tenants } = state;
+export function continueWork(context: CommandContext, projection: Projection, stepsMax: number): number {
+  const { state } = context;
+  const { allowances, keys, meta, projections, tenants } = state;
   const index = new SearchIndex(state, projection);
   const purged = index.purge();
   const [stale, { builder, scan }] = [index.staleKey, index.status];
@@ -72,30 +71,31 @@ export function continueWork(state: State, projection: Projection, stepsMax: num
       : Math.max(meta.time, allowances.readyAt(payer), tenant === undefined ? 0 : tenants.readyAt(tenant, false));
   projections.schedule(projection, Math.min(meta.time + WAIT_MS_MAX, Math.ceil(readyAt)));
   if (readyAt > meta.time) return 0;
-  const { grownBytes } = budget;
-  const add = (key: ByteString, entry: KeyEntry | undefined) => addWithBudget(state, index, key, entry);
-  const steps = stale === undefined ? scanSlice(index, stepsMax, add) : add(stale, keys.read(stale));
-  allowances.spend(payer, steps);
-  allowances.spendBytes(payer, budget.grownBytes - grownBytes);
-  if (tenant !== undefined) tenants.spend(tenant, steps, meta.time, false);
-  return steps;
+  context.bill(payer);
+  const add = (key: ByteString, entry: KeyEntry | undefined) => addWithinLimits(context, index, key, entry);
+  return stale === undefined ? scanSlice(index, stepsMax, add) : add(stale, keys.read(stale));
 }
 
 /** A key that needs more than a command may use counts as a failure. */
-function addWithBudget(state: State, index: SearchIndex, key: ByteString, entry: KeyEntry | undefined): number {
+function addWithinLimits(
+  context: CommandContext,
+  index: SearchIndex,
+  key: ByteString,
+  entry: KeyEntry | undefined,
+): number {
+  const { state } = context;
   const { budget, meta, stepLimits, tenants } = state;
-  const [before, { stepsUsed }] = [state.savepoint(), budget];
+  const { stepsUsed } = budget;
   const [tenant, usage] = [tenants.at(meta.database), tenants.usageOf(meta.database)];
-  try {
-    // After an exception, the records of the index would have counted bytes that are undone.
-    budget.aside(stepLimits.ofCommand(""), () => new SearchIndex(state, index.projection).update(key, entry));
-    if (tenant !== undefined) tenants.checkGrowth(tenant, usage, false);
-    return budget.stepsUsed - stepsUsed;
-  } catch (error) {
-    if (!(error instanceof DeclaredError)) throw error;
-    state.rollback(before);
-    return budget.stepsUsed - stepsUsed + index.update(key, entry, true);
-  } finally {
-    state.release(before);
-  }
+  const outcome = context.runTask({
+    kind: "index",
+    grant: "whole",
+    limit: stepLimits.ofCommand("", NO_MEMBER),
+    run() {
+      // After an exception, the records of the index would have counted bytes that are undone.
+      new SearchIndex(state, index.projection).update(key, entry);
+      if (tenant !== undefined) tenants.checkGrowth(tenant, usage, false);
+    },
+  });
+  return budget.stepsUsed - stepsUsed + (outcome.kind === "done" ? 0 : index.update(key, entry, true));
 }

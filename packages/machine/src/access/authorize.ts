@@ -1,0 +1,71 @@
+// Decides whether the running work may run a command. `Runner` asks it for each command, whether that comes from a block, a query,
+// a timer, a vote, a script or another command. No other code of the machine enforces the permissions of a user.
+import type { ByteString } from "../bytes/byte-string.ts";
+import { permits } from "../commands/categories.ts";
+import type { Authority, CommandContext } from "../commands/command.ts";
+import { DeclaredError } from "../commands/command-error.ts";
+import { errors } from "../commands/errors.ts";
+import { guardErrors } from "../commands/guard.ts";
+import type { TableEntry } from "../commands/table.ts";
+import { accessErrors } from "./errors.ts";
+import { type Denial, denialReply, type Permissions } from "./permissions.ts";
+
+type Subject = Pick<CommandContext, "authority" | "find" | "state" | "user">;
+type Words = readonly ByteString[];
+
+/** Throws unless the user or the authority may run the command. In a script, the errors have the words of Redis. */
+export function authorize(
+  subject: Subject,
+  command: TableEntry,
+  words: Words,
+  authority: Authority,
+  isInScript: boolean,
+): void {
+  const denial = denialOf(subject, command, words, authority);
+  if (denial === undefined) return;
+  if (isBarred(subject, command.categories)) throw guardErrors.guardAdministration(command.name.toLowerCase());
+  if (!isInScript) throw new DeclaredError(denialReply(denial));
+  if (denial.reason === "command") throw errors.scriptNotPermitted();
+  throw denial.reason === "channel" ? accessErrors.scriptChannelNotPermitted() : accessErrors.scriptKeyNotPermitted();
+}
+
+/** Without `words`, keys and channels do not count. */
+export function denialOf(
+  subject: Subject,
+  command: TableEntry,
+  words: Words | undefined,
+  authority: Authority,
+): Denial | undefined {
+  const denial: Denial | undefined = isBarred(subject, command.categories)
+    ? { reason: "command", object: command.name.toLowerCase() }
+    : permissionsOf(subject)?.denialOf(command, words, subject.state.budget);
+  return denial === undefined || isGranted(authority, command.categories) ? undefined : denial;
+}
+
+/** A script is none, because another user may have replaced the function that an administrator calls. */
+export function isAdministrator(subject: Subject, isInScript: boolean): boolean {
+  if (isInScript) return subject.state.users.revision === 0;
+  const permissions = permissionsOf(subject);
+  if (permissions === undefined || isGranted(subject.authority, ["admin"])) return true;
+  if (isBarred(subject, ["admin"])) return false;
+  // An administrator can act as any user. Rules such as `+@all -acl` must not allow that.
+  return permissions.isAdministrator && permissions.denialOf(subject.find("user.set")!) === undefined;
+}
+
+export function keyFilterOf(subject: Subject): ((key: ByteString) => boolean) | undefined {
+  const permissions = permissionsOf(subject);
+  if (permissions === undefined || permissions.readsAllKeys) return undefined;
+  return (key) => permissions.mayAccess(key, "any", subject.state.budget);
+}
+
+/** Undefined: all. */
+const permissionsOf = ({ state, user }: Subject): Permissions | undefined =>
+  user === "" ? undefined : state.users.permissionsOf(user);
+
+/** The permissions of a panel cover all keys and channels. */
+const isGranted = (authority: Authority, categories: readonly string[]): boolean =>
+  authority.kind === "panel" && permits(authority, categories);
+
+/** In a guarded cluster, only key users administer. */
+const isBarred = ({ state, user }: Subject, categories: readonly string[]): boolean =>
+  state.isByzantine && user !== "" && categories.includes("admin") && state.guard.isBarredFromAdministration(user);

@@ -1,0 +1,67 @@
+// Makes a unit of work from a command.
+import { accessErrors } from "../access/errors.ts";
+import type { ByteString } from "../bytes/byte-string.ts";
+import type { LoggedCommand } from "../bytes/logged-command.ts";
+import { USER_AUTHORITY } from "../commands/command.ts";
+import type { Grant } from "../state/budget.ts";
+import { databaseOf, isTenant } from "../state/databases.ts";
+import type { Runner } from "./runner.ts";
+import type { Origin, Work } from "./work.ts";
+
+/** `located` may begin with a database. */
+export function commandWork(
+  context: Runner,
+  located: readonly ByteString[],
+  { user, authority, via, author, start, now, aheadMs }: Origin,
+  grant: Grant,
+  logged?: Work["logged"],
+): Work {
+  const { config, stepLimits, tenants, users } = context.state;
+  const named = databaseOf(located[0]);
+  const stated = tenants.exists(named) ? named : 0;
+  const words = stated === 0 ? located : located.slice(1);
+  const tenant = user === "" ? 0 : (tenants.at(users.tenantOf(user))?.database ?? 0);
+  const entry = context.find(words[0] ?? "");
+  const work: Work = {
+    kind: "command",
+    user,
+    authority,
+    via,
+    author,
+    start,
+    now,
+    aheadMs,
+    database: tenant || stated,
+    tenant,
+    payer: logged === undefined ? undefined : author,
+    grant,
+    limit: grant === "query" ? stepLimits.ofQuery(user) : stepLimits.ofCommand(user, author, entry?.stepsMax),
+    replyBytesMax: config.replyBytesMax,
+    command: { words, entry, stated },
+    logged,
+    run() {
+      context.state.budget.step(words.length);
+      checkDatabase(work);
+      return context.runCommand(words, entry);
+    },
+  };
+  return work;
+}
+
+/** For a command of a block. `bytes` is its size there. */
+export function loggedWork(
+  context: Runner,
+  command: LoggedCommand,
+  bytes: number,
+  { author, start, aheadMs }: Pick<Origin, "author" | "start" | "aheadMs">,
+): Work {
+  const { user, words } = command;
+  const origin: Origin = { user, authority: USER_AUTHORITY, via: "client", author, start, now: start, aheadMs };
+  return commandWork(context, words, origin, "share", { command, bytes, isSignedByUser: false });
+}
+
+/** Only the users of a tenant reach its database, and they reach no other. Their commands need not state it. */
+export function checkDatabase({ command, database, tenant, user }: Work): void {
+  if (!isTenant(database) || user === "") return;
+  if (tenant === 0 || (command!.stated !== 0 && command!.stated !== tenant)) throw accessErrors.foreignDatabase();
+}

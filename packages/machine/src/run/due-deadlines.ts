@@ -1,0 +1,176 @@
+// Runs due deadlines as units of work. The tenant of a lane pays for them. A deadline that fails is suspended.
+//
+// Lanes take turns: the lane that has used the fewest steps runs next. While deadlines are late, a record keeps those steps for the
+// next commit. So a lane with cheap deadlines never waits behind a second large deadline of another lane.
+import { invariant, type Millis } from "@quorate/core";
+import { type ByteString, compareByteStrings } from "../bytes/byte-string.ts";
+import { sized, Unpacker, varint } from "../bytes/packing.ts";
+import type { CommandContext } from "../commands/command.ts";
+import type { RegisteredDeadline } from "../commands/table.ts";
+import type { Progress } from "../modules/module.ts";
+import { NO_MEMBER } from "../state/allowances.ts";
+import { type Deadline, deadlineOf, type Lane, type LaneName } from "../state/deadlines.ts";
+import { TURNS_KEY } from "../state/layout.ts";
+import { SUBJECTS } from "../state/suspensions.ts";
+
+export interface Pass {
+  /** The number of deadlines. The items of large deadlines have a limit of the same size. */
+  readonly count: number;
+  /** The work that projections may do for them. */
+  readonly projectionSteps: number;
+  readonly runsCommands: boolean;
+}
+
+interface Queue {
+  readonly lane: Lane;
+  readonly kind: RegisteredDeadline;
+  /** The time of its first deadline when the pass began. */
+  readonly since: Millis;
+  steps: number;
+  /** The keys of its next deadlines, the first one last. */
+  keys: ByteString[];
+  last: ByteString | undefined;
+}
+
+export function kindOf({ commands }: CommandContext, { kind }: LaneName): RegisteredDeadline {
+  const found = commands.deadlines.get(kind);
+  invariant(
+    found !== undefined,
+    () => `the state has a deadline of the kind ${kind}; start the replica with its module`,
+  );
+  return found;
+}
+
+/** The log time from which the payers of a lane have steps. Upkeep does not wait for them. */
+function readyAt(context: CommandContext, lane: Lane): Millis {
+  const { allowances, suspensions, tenants } = context.state;
+  const { module, runsCommands } = kindOf(context, lane);
+  // The release of a removed tenant deletes its deadlines.
+  if (!tenants.exists(lane.tenant) || suspensions.has(SUBJECTS.module(module))) return Infinity;
+  if (runsCommands !== true) return 0;
+  const tenant = tenants.at(lane.tenant);
+  return Math.max(allowances.readyAt(NO_MEMBER), tenant === undefined ? 0 : tenants.readyAt(tenant, false));
+}
+
+/** The log time at which the first deadline can run; `Infinity` if there is none. */
+export function nextDeadline(context: CommandContext): Millis {
+  let next = Infinity;
+  for (const lane of context.state.deadlines.lanes)
+    if (lane.next < next) next = Math.min(next, Math.max(lane.next, readyAt(context, lane)));
+  return next;
+}
+
+/** The next commit continues with the rest. Until then, expired keys and leases are already invisible; other deadlines are late. */
+export function* runDueDeadlines(context: CommandContext, pass: Pass): Generator<undefined, void> {
+  const { budget, config, deadlines, projections } = context.state;
+  const queues = dueQueues(context);
+  if (queues.length === 0) return;
+  const steps = readTurns(context);
+  for (const queue of queues) queue.steps = steps.get(queue.lane.prefix) ?? 0;
+  queues.sort(nextLast);
+  const late: Queue[] = [];
+  // The commit keeps the records of its deadlines in memory.
+  let [count, items, bytes, projected] = [0, 0, 0, 0];
+  const added = new Set<ByteString>();
+  for (let queue = queues.pop(); queue !== undefined; queue = queues.pop()) {
+    const key = nextKey(context, queue, added);
+    if (key === undefined) continue;
+    const isAtLimit = count >= pass.count || bytes >= config.writtenBytesPerCommit || projected >= pass.projectionSteps;
+    if (isAtLimit || (queue.kind.runsCommands === true && (!pass.runsCommands || budget.isSpent))) late.push(queue);
+    else if (readyAt(context, queue.lane) > context.time) {
+      // A lane that waits only for the shared allowance keeps its claim to the next turn.
+      if (context.state.allowances.readyAt(NO_MEMBER) > context.time) late.push(queue);
+    } else {
+      const [{ recordBytes, stepsUsed }, projectionSteps] = [budget, projections.steps];
+      // After a large deadline has used the items, each of the others gets one, up to the same number again.
+      const itemsMax = items < 2 * pass.count ? Math.max(1, pass.count - items) : 0;
+      deadlines.added = added;
+      const progress = runDeadline(context, key, queue.kind, itemsMax);
+      deadlines.added = undefined;
+      if (progress?.hasMore === true && added.delete(key)) queue.keys.push(key);
+      count++;
+      items += progress?.items ?? 0;
+      bytes += budget.recordBytes - recordBytes;
+      if (queue.kind.runsCommands !== true) projected += projections.steps - projectionSteps;
+      steps.set(queue.lane.prefix, (queue.steps += 1 + budget.stepsUsed - stepsUsed));
+      queues.splice(placeOf(queues, queue), 0, queue);
+      yield;
+    }
+  }
+  writeTurns(context, steps, late);
+}
+
+function dueQueues(context: CommandContext): Queue[] {
+  const queues: Queue[] = [];
+  for (const lane of context.state.deadlines.lanes)
+    if (lane.next <= context.time)
+      queues.push({ lane, kind: kindOf(context, lane), since: lane.next, steps: 0, keys: [], last: undefined });
+  return queues;
+}
+
+const nextLast = (one: Queue, other: Queue): number =>
+  other.steps - one.steps ||
+  other.since - one.since ||
+  compareByteStrings(other.kind.name, one.kind.name) ||
+  compareByteStrings(other.lane.prefix, one.lane.prefix);
+
+function placeOf(queues: readonly Queue[], queue: Queue): number {
+  let [low, high] = [0, queues.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (nextLast(queues[middle]!, queue) < 0) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+function nextKey(
+  { state, time }: CommandContext,
+  queue: Queue,
+  added: ReadonlySet<ByteString>,
+): ByteString | undefined {
+  for (;;) {
+    if (queue.keys.length === 0) queue.keys = queue.lane.due(time, queue.last).reverse();
+    const key = (queue.last = queue.keys.pop());
+    // An earlier deadline of this commit may have removed this one.
+    if (key === undefined || (!added.has(key) && state.batch.peek(key) !== undefined)) return key;
+  }
+}
+
+function runDeadline(context: CommandContext, key: ByteString, kind: RegisteredDeadline, itemsMax: number): Progress {
+  const { deadlines, suspensions } = context.state;
+  const deadline: Deadline = deadlineOf(key);
+  const { tenant } = deadline;
+  const result: { progress?: Progress } = {};
+  const outcome = context.runTask({
+    kind: kind.name,
+    via: kind.module === "kernel" ? "cluster" : "module",
+    database: tenant,
+    tenant,
+    payer: kind.runsCommands === true ? NO_MEMBER : undefined,
+    run() {
+      deadlines.remove(deadline);
+      result.progress = kind.run(context, deadline, itemsMax);
+      if (result.progress?.hasMore === true) deadlines.add(deadline);
+    },
+  });
+  if (outcome.kind === "done") return result.progress;
+  deadlines.remove(deadline);
+  suspensions.add({ subject: key, kind: kind.name, tenant, commit: context.index, error: outcome.reply });
+  return undefined;
+}
+
+/** The steps by which lanes are ahead of a late one, by their prefixes. */
+function readTurns({ state }: CommandContext): Map<ByteString, number> {
+  const steps = new Map<ByteString, number>();
+  for (const from = new Unpacker(state.batch.peek(TURNS_KEY) ?? ""); !from.done; )
+    steps.set(from.sized(), from.varint());
+  return steps;
+}
+
+function writeTurns({ state }: CommandContext, steps: ReadonlyMap<ByteString, number>, late: readonly Queue[]): void {
+  const least = late.reduce((min, queue) => Math.min(min, queue.steps), Infinity);
+  let record = "";
+  for (const [prefix, used] of steps) if (used > least) record += sized(prefix) + varint(Math.ceil(used - least));
+  if (record !== (state.batch.peek(TURNS_KEY) ?? "")) state.batch.set(TURNS_KEY, record || undefined);
+}

@@ -1,0 +1,74 @@
+// Runs every unit of work: through the stages, and then inside a savepoint and a meter. Work that throws is undone.
+//
+// This file imports no feature. `stages.ts` lists the stages.
+import { InvariantError } from "@quorate/core";
+import type { CommandContext } from "../commands/command.ts";
+import { DeclaredError, Interruption, OverBudget } from "../commands/command-error.ts";
+import { errors } from "../commands/errors.ts";
+import type { ErrorReply } from "../reply/reply.ts";
+import { POSTPONED } from "../state/postponed.ts";
+import { StoreFailure } from "../store/store.ts";
+import type { Execute, Outcome, Stage, Work } from "./work.ts";
+
+export const POSTPONEMENT: Outcome = { kind: "postponed", reply: POSTPONED };
+
+export interface Executor extends CommandContext {
+  /** No other unit contains the running one. */
+  readonly isOutermost: boolean;
+  readonly isQuery: boolean;
+  /** Gets an exception that is no declared error. Its text can differ between replicas, so it stays out of the state. */
+  reportDefect(error: unknown): void;
+}
+
+export function pipeline<Context extends Executor>(stages: readonly Stage<Context>[], context: Context): Execute {
+  return stages.reduceRight<Execute>(
+    (next, stage) => (work) => stage(work, context, next),
+    (work) => contain(work, context),
+  );
+}
+
+function contain(work: Work, context: Executor): Outcome {
+  const { isOutermost, state } = context;
+  const { budget } = state;
+  const outer = state.meta.database;
+  const before = isOutermost ? state.mark() : state.savepoint();
+  budget.begin(work.grant, work.limit, work.command?.words);
+  try {
+    state.select(work.database);
+    return { kind: "done", reply: work.run(context) };
+  } catch (error) {
+    state.rollback(before);
+    const isOverLimit = error instanceof OverBudget;
+    if (isOverLimit && (error.declared === POSTPONED || !budget.isWhole) && work.grant === "share") return POSTPONEMENT;
+    return { kind: "failed", reply: failureOf(error, work.command?.words[0] ?? work.kind, context), isOverLimit };
+  } finally {
+    budget.end();
+    if (!isOutermost) state.release(before);
+    state.select(outer);
+  }
+}
+
+/**
+ * The error reply for an exception. An unexpected exception is a defect, but it occurs on all replicas, so the reply is the same.
+ * Exceptions that can differ between replicas are thrown again: broken invariants, failures of the store, and stack overflows.
+ */
+export function failureOf(
+  error: unknown,
+  name: string,
+  context: Pick<Executor, "isQuery" | "reportDefect">,
+): ErrorReply {
+  if (error instanceof DeclaredError) return error.declared;
+  if (error instanceof InvariantError || error instanceof StoreFailure) throw error;
+  if (error instanceof Interruption && context.isQuery) throw error;
+  if (isStackOverflow(error))
+    throw new InvariantError(
+      `'${name.toLowerCase()}' ran out of stack; the depth at which this occurs can differ between replicas`,
+      { cause: error },
+    );
+  context.reportDefect(error);
+  return errors.commandDefect.reply(name.toLowerCase());
+}
+
+/** V8 and other engines report a stack overflow with this message. The depth at which it occurs depends on compiled code. */
+export const isStackOverflow = (error: unknown): boolean =>
+  error instanceof RangeError && error.message.startsWith("Maximum call stack size exceeded");

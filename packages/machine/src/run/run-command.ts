@@ -1,0 +1,56 @@
+// The limits of each command, also of a nested one: the sizes of its words, `maxmemory`, and the quotas of a tenant.
+import type { ByteString } from "../bytes/byte-string.ts";
+import { type CommandContext, type CommandDefinition, keysOf } from "../commands/command.ts";
+import { errors } from "../commands/errors.ts";
+import type { Reply } from "../reply/reply.ts";
+import { isTenant } from "../state/databases.ts";
+import { useOrder } from "../state/key-uses.ts";
+
+type Context = CommandContext & { readonly isQuery: boolean };
+type Words = readonly ByteString[];
+
+export function runWithinLimits(context: Context, command: CommandDefinition, words: Words): Reply {
+  const { argumentsMax, keyBytesMax, valueBytesMax } = context.config;
+  if (words.length > argumentsMax) throw errors.tooManyWords(argumentsMax);
+  let longest = 0;
+  for (const { length } of words) if (length > longest) longest = length;
+  if (longest > valueBytesMax) throw errors.stringTooLong();
+  if (longest > keyBytesMax && keysOf(command.keys, words).some((key) => key.length > keyBytesMax))
+    throw errors.keyTooLong(keyBytesMax);
+  const { meta } = context.state;
+  if (
+    meta.isFull !== 0 &&
+    command.flags.includes("grows") &&
+    command.runsScript !== true &&
+    !context.mayExceedMemory &&
+    command.onlyRemoves?.(words.slice(1)) !== true &&
+    command.ignoresMemoryLimit?.(words.slice(1)) !== true
+  )
+    throw errors.outOfMemory();
+  const { revision } = meta;
+  const reply = isTenant(meta.database)
+    ? runWithinQuotas(context, command, words)
+    : command.run(context, words.slice(1));
+  if (useOrder(meta) !== undefined) countReads(context, command, words, revision);
+  return reply;
+}
+
+function runWithinQuotas(context: Context, command: CommandDefinition, words: Words): Reply {
+  const { meta, tenants } = context.state;
+  const tenant = tenants.at(meta.database)!;
+  // EVAL_RO keeps its script if it comes through the log.
+  const mayStore = command.flags.includes("write") || (command.runsScript === true && !context.isQuery);
+  if (!mayStore || tenant.keys + tenant.bytes === 0) return command.run(context, words.slice(1));
+  const before = tenants.usageOf(tenant.database);
+  const reply = command.run(context, words.slice(1));
+  tenants.checkGrowth(tenant, before, command.flags.includes("grows") && command.runsScript !== true);
+  return reply;
+}
+
+/** The keys that a command has not changed since `revision` count as read. Nested commands count their own keys. */
+function countReads({ reads, state }: Context, command: CommandDefinition, words: Words, revision: number): void {
+  if (command.runsScript === true || command.within !== undefined || command.flags.includes("no-touch")) return;
+  const { headers, meta } = state;
+  for (const key of keysOf(command.keys, words))
+    if ((headers.get(key)?.revision ?? Infinity) <= revision) reads.add(meta.database, key, 1);
+}

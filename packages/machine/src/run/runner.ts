@@ -1,0 +1,472 @@
+// The context of running work. It starts each unit through the pipeline, and runs the commands inside a unit.
+import {
+  type ApplyContext,
+  type CommandGroup,
+  type CommitIndex,
+  isRejection,
+  type Level,
+  type MemberNumber,
+  type Millis,
+  printRejection,
+} from "@quorate/core";
+import { authorize, denialOf, isAdministrator, keyFilterOf } from "../access/authorize.ts";
+import type { ByteString } from "../bytes/byte-string.ts";
+import { decodeLogged } from "../bytes/logged-command.ts";
+import { categoriesIn } from "../commands/categories.ts";
+import {
+  type Authority,
+  arityFits,
+  type CommandDefinition,
+  type Message,
+  NESTING_MAX,
+  type ScriptObserver,
+  USER_AUTHORITY,
+} from "../commands/command.ts";
+import { OverBudget } from "../commands/command-error.ts";
+import { errors, unknownCommand, wrongArity } from "../commands/errors.ts";
+import { isVotedUserChange } from "../commands/guard.ts";
+import { Random } from "../commands/random.ts";
+import { type CommandTable, commandsWithin, type TableEntry } from "../commands/table.ts";
+import type { Module, Records } from "../modules/module.ts";
+import { ModuleRecords } from "../modules/module-records.ts";
+import { copyOfReply, OK, type Reply, replyBytes } from "../reply/reply.ts";
+import { NO_MEMBER } from "../state/allowances.ts";
+import { UPKEEP_LIMIT } from "../state/budget.ts";
+import type { MachineConfig } from "../state/config.ts";
+import { ReadCounts } from "../state/key-uses.ts";
+import type { Keyspace } from "../state/keyspace.ts";
+import { POSTPONED } from "../state/postponed.ts";
+import type { State } from "../state/state.ts";
+import { SUBJECTS } from "../state/suspensions.ts";
+import { runSteps } from "../steps.ts";
+import { commandWork, loggedWork } from "./command-work.ts";
+import { type Executor, failureOf, pipeline } from "./pipeline.ts";
+import { runWithinLimits } from "./run-command.ts";
+import type { Execute, Outcome, Stage, Task, Via, Work } from "./work.ts";
+
+/** A Byzantine author can state any timestamp. Records have 48 bits for a deadline that starts there. */
+const TIMESTAMP_MAX = 2 ** 47;
+
+/** Steps of a command in a transaction, besides those of its own work. */
+const CALL_STEPS = 10;
+const FAILURE_STEPS = 30;
+
+/** Called on one replica only. They must not use the machine. */
+export interface WorkObserver {
+  /** Before each outermost unit of a commit. */
+  begun?: ((name: string, kind: string) => void) | undefined;
+  /** The unit has thrown an exception that is no declared error. */
+  defect?: ((name: string, kind: string, error: unknown) => void) | undefined;
+  script?: ScriptObserver | undefined;
+}
+
+export interface RunnerOptions {
+  readonly commands: CommandTable;
+  readonly state: State;
+  readonly stages: readonly Stage<Runner>[];
+  readonly skipped?: ReadonlySet<string>;
+  readonly observer?: WorkObserver;
+}
+
+export class Runner implements Executor {
+  readonly commands: CommandTable;
+  readonly state: State;
+  readonly keys: Keyspace;
+  readonly config: MachineConfig;
+  readonly cluster: string;
+  readonly level: Level;
+  /** See `MachineOptions.skip`. */
+  readonly skipped: ReadonlySet<string>;
+  index: CommitIndex = 0;
+  time: Millis = 0;
+  innerReplyBytes = 0;
+  mayExceedMemory = false;
+  reads: ReadCounts = new ReadCounts();
+  /** Remaining size for the replies of this commit. */
+  replyBytesLeft = 0;
+  /** Commands of this commit that may have changed keys, and stored commands that did. */
+  commandCount = 0;
+  /** Of the last outermost unit. */
+  workKind = "";
+  /** The modules whose records this commit has used, by name. */
+  readonly recordsInUse: Map<string, Records> = new Map();
+  /** The commands in use, in lower and upper case. `toLowerCase` makes a new string, which a map must hash. */
+  readonly #used = new Map<string, TableEntry>();
+  readonly #observer: WorkObserver;
+  readonly #pipeline: Execute;
+  /** The defaults of work that no block contains. */
+  #idle: Work;
+  #work: Work;
+  #outermost: Work;
+  #units = 0;
+  #chainDigest = "";
+  #ordinal = 0;
+  /** Of nested commands. */
+  #depth = 0;
+  /** The current command was called by a script, directly or through other commands. */
+  #isInScript = false;
+  #random: Random | undefined;
+  #categories: ReadonlySet<string> | undefined;
+
+  constructor({ commands, state, stages, skipped = new Set(), observer = {} }: RunnerOptions) {
+    this.cluster = state.members.cluster.id;
+    this.level = state.levels.sealed.level;
+    this.commands = commands;
+    this.state = state;
+    this.keys = state.keys;
+    this.config = state.config;
+    this.skipped = skipped;
+    this.#observer = observer;
+    this.#pipeline = pipeline(stages, this);
+    this.#work = this.#outermost = this.#idle = this.#idleWork(0);
+  }
+
+  /** `aheadMs` is for the commands of timers. */
+  beginCommit(context: ApplyContext, aheadMs: Millis): void {
+    this.#begin(context, aheadMs);
+    this.commandCount = 0;
+    this.replyBytesLeft = this.config.replyBytesPerCommit;
+    this.state.beginCommit();
+  }
+
+  #begin({ index, time, chainDigest }: ApplyContext, aheadMs: Millis): void {
+    this.index = index;
+    this.time = time;
+    this.#work = this.#idle = this.#idleWork(Math.min(aheadMs, time));
+    this.#chainDigest = chainDigest;
+    this.#ordinal = 0;
+    if (this.recordsInUse.size > 0) this.recordsInUse.clear();
+  }
+
+  #idleWork(aheadMs: Millis): Work {
+    return {
+      kind: "",
+      user: "",
+      authority: USER_AUTHORITY,
+      via: "cluster",
+      author: NO_MEMBER,
+      start: this.time,
+      now: this.time,
+      aheadMs,
+      database: 0,
+      tenant: 0,
+      payer: undefined,
+      grant: "upkeep",
+      limit: UPKEEP_LIMIT,
+      replyBytesMax: this.config.replyBytesMax,
+      command: undefined,
+      logged: undefined,
+      run: () => OK,
+    };
+  }
+
+  get user(): string {
+    return this.#work.user;
+  }
+
+  get author(): MemberNumber {
+    return this.#work.author;
+  }
+
+  get start(): Millis {
+    return this.#work.start;
+  }
+
+  get now(): Millis {
+    return this.#work.now;
+  }
+
+  get aheadMs(): Millis {
+    return this.#work.aheadMs;
+  }
+
+  get via(): Via {
+    return this.#isInScript ? "script" : this.#work.via;
+  }
+
+  get authority(): Authority {
+    return this.#isInScript ? USER_AUTHORITY : this.#work.authority;
+  }
+
+  get isQuery(): boolean {
+    return this.#outermost.grant === "query";
+  }
+
+  get isOutermost(): boolean {
+    return this.#units === 1;
+  }
+
+  /** Of the last outermost unit: the commit, and its place in the commit. */
+  get workName(): string {
+    return `${this.index}/${this.#ordinal}`;
+  }
+
+  get workTenant(): number {
+    return this.#outermost.tenant;
+  }
+
+  get random(): Random {
+    this.#random ??= new Random(`${this.#chainDigest}/${this.#ordinal}`);
+    return this.#random;
+  }
+
+  get categories(): ReadonlySet<string> {
+    this.#categories ??= new Set(categoriesIn(this.commands));
+    return this.#categories;
+  }
+
+  #execute(work: Work): Outcome {
+    const outer = this.#work;
+    const { innerReplyBytes } = this;
+    const wasInScript = this.#isInScript;
+    if (this.#units++ === 0) this.#beginOutermost(work);
+    this.#work = work;
+    this.innerReplyBytes = 0;
+    try {
+      return this.#pipeline(work);
+    } finally {
+      this.#units--;
+      this.#work = outer;
+      this.innerReplyBytes = innerReplyBytes;
+      this.#isInScript = wasInScript;
+    }
+  }
+
+  #beginOutermost(work: Work): void {
+    this.#outermost = work;
+    this.#ordinal++;
+    this.#random = undefined;
+    this.workKind = work.command?.entry?.name ?? work.kind;
+    if (work.grant === "query") return;
+    this.state.projections.transaction++;
+    this.#observer.begun?.(this.workName, this.workKind);
+  }
+
+  /** For a stage that passes on another unit in place of the running one. */
+  become(work: Work): Work {
+    return (this.#work = work);
+  }
+
+  reportDefect(error: unknown): void {
+    if (!this.isQuery) this.#observer.defect?.(this.workName, this.workKind, error);
+  }
+
+  /** Runs a command of a block. */
+  runLogged(envelope: Uint8Array, { aheadMs = 0, author, timestamp }: CommandGroup): Reply {
+    const command = decodeLogged(envelope);
+    if (isRejection(command)) {
+      this.state.allowances.spendBytes(author, envelope.length);
+      return errors.invalidCommand.reply(printRejection(command));
+    }
+    const start = Math.max(this.time, Math.min(timestamp, TIMESTAMP_MAX));
+    // A Byzantine author can state any value. Unix times must not become negative.
+    const work = loggedWork(this, command, envelope.length, { author, start, aheadMs: Math.min(aheadMs, this.time) });
+    const { reply } = this.#execute(work);
+    if (reply !== POSTPONED && work.command!.entry?.flags.includes("changes-no-keys") !== true) this.commandCount++;
+    return reply;
+  }
+
+  /** Runs a read without the log. `wall` is the reader's clock. */
+  runQuery(words: readonly ByteString[], context: ApplyContext, wall: Millis, user: string, aheadMs: Millis): Reply {
+    this.#begin(context, aheadMs);
+    this.keys.wall = wall;
+    try {
+      return this.#execute(commandWork(this, words, { ...this.#idle, user, now: Math.max(this.time, wall) }, "query"))
+        .reply;
+    } finally {
+      this.keys.wall = undefined;
+    }
+  }
+
+  runTask(task: Task): Outcome {
+    const run = (): Reply => {
+      task.run(this);
+      return OK;
+    };
+    const database = task.database ?? this.state.meta.database;
+    return this.#runStored({ ...this.#idle, aheadMs: this.aheadMs, ...task, database, run });
+  }
+
+  runAs(user: string, via: Via, located: readonly ByteString[]): Reply {
+    return this.#runStored(commandWork(this, located, { ...this.#idle, user, via }, "whole")).reply;
+  }
+
+  #runStored(work: Work): Outcome {
+    const { meta } = this.state;
+    const { revision } = meta;
+    const outcome = this.#execute(work);
+    // Expiry and eviction are no commands, and a command of a block counts for the units inside it.
+    const counts = work.via !== "cluster" && (this.#units === 0 || this.#outermost.via === "cluster");
+    if (counts && meta.revision !== revision) this.commandCount++;
+    return outcome;
+  }
+
+  bill(member: MemberNumber): void {
+    this.#outermost.payer = member;
+  }
+
+  records({ name }: Pick<Module, "name">): Records {
+    if (!this.isQuery && this.state.suspensions.has(SUBJECTS.module(name))) throw errors.moduleSuspended(name);
+    let records = this.recordsInUse.get(name);
+    if (records === undefined)
+      this.recordsInUse.set(name, (records = new ModuleRecords(this.state, name, this.commands.deadlines)));
+    return records;
+  }
+
+  find(name: ByteString): TableEntry | undefined {
+    let command = this.#used.get(name);
+    if (command !== undefined) return command;
+    command = this.commands.get(name.toLowerCase());
+    if (command !== undefined) this.#used.set(command.name, command).set(command.name.toLowerCase(), command);
+    return command;
+  }
+
+  /** Runs the command of a unit. */
+  runCommand(words: readonly ByteString[], found: TableEntry | undefined): Reply {
+    return this.#run(this.#checked(words, found, this.authority), words);
+  }
+
+  call(
+    words: readonly ByteString[],
+    found: TableEntry | undefined = this.find(words[0] ?? ""),
+    takesTransaction = false,
+  ): Reply {
+    if (this.#work.grant === "upkeep") return this.#callFromUpkeep(words, found);
+    const { budget } = this.state;
+    budget.step(CALL_STEPS);
+    const before = isPlainRead(found) ? undefined : this.state.savepoint();
+    const wasInScript = this.#isInScript;
+    this.#depth++;
+    try {
+      if (this.#depth > NESTING_MAX) throw errors.nestedTooDeeply();
+      const command = this.#checked(words, found, this.authority);
+      if (!isNestable(command, this.authority) && !(takesTransaction && command.categories.includes("transaction")))
+        throw errors.notNestable(command.name.toLowerCase());
+      if (wasInScript && (command.runsScript === true || command.flags.includes("no-script")))
+        throw errors.notFromScript();
+      const reply = this.#run(command, words);
+      return this.state.dropsRecords ? copyOfReply(reply) : reply;
+    } catch (error) {
+      if (before !== undefined) this.state.rollback(before);
+      if (error instanceof OverBudget) throw error;
+      budget.step(FAILURE_STEPS);
+      const reply = failureOf(error, words[0] ?? "", this);
+      if (!this.isQuery) this.state.audit.noteFailure(found, words, this.state.meta.database, reply);
+      return reply;
+    } finally {
+      if (before !== undefined) this.state.release(before);
+      this.#depth--;
+      this.#isInScript = wasInScript;
+    }
+  }
+
+  /** Clients choose the data and the functions that such a command meets. So it is a unit with its own limits. */
+  #callFromUpkeep(words: readonly ByteString[], found: TableEntry | undefined): Reply {
+    const work = this.#work;
+    const limit = this.state.stepLimits.ofCommand(work.user, this.#outermost.payer ?? NO_MEMBER, found?.stepsMax);
+    const { database } = this.state.meta;
+    return this.#execute({ ...work, database, grant: "whole", limit, run: () => this.call(words, found) }).reply;
+  }
+
+  rehearse<T>(run: () => T): T {
+    const before = this.state.savepoint();
+    const chance = this.random.save();
+    const { innerReplyBytes, reads } = this;
+    this.reads = new ReadCounts();
+    try {
+      return this.state.budget.rehearse(() => this.state.audit.rehearse(run));
+    } finally {
+      this.reads = reads;
+      this.state.rollback(before);
+      this.state.release(before);
+      this.random.restore(chance);
+      this.innerReplyBytes = innerReplyBytes;
+    }
+  }
+
+  permits(command: TableEntry, words?: readonly ByteString[]): boolean {
+    return denialOf(this, command, words, this.authority) === undefined;
+  }
+
+  get isAdministrator(): boolean {
+    return isAdministrator(this, this.#isInScript);
+  }
+
+  get keyFilter(): ((key: ByteString) => boolean) | undefined {
+    return keyFilterOf(this);
+  }
+
+  useScript(source: ByteString, idOf: (source: ByteString) => ByteString): void {
+    const { allowances, budget, isByzantine } = this.state;
+    budget.useScript(source);
+    if (isByzantine && !this.isQuery) allowances.spendOnScript(this.author, idOf(source), source.length);
+  }
+
+  reportScriptCall(words: readonly ByteString[]): void {
+    this.#observer.script?.(words, this.author);
+  }
+
+  publish(message: Message): void {
+    // A script can make a long message from a short command. Messages stay in memory until the commit ends.
+    this.state.budget.write(message.channel.length + message.message.length);
+    this.keys.checkName(message.channel);
+    this.state.messages.push({ ...message, channel: this.state.scoped.nameOf(message.channel) });
+  }
+
+  check(words: readonly ByteString[], authority: Authority = this.authority): void {
+    const command = this.#checked(words, this.find(words[0] ?? ""), authority);
+    if (!isNestable(command, authority)) throw errors.notNestable(command.name.toLowerCase());
+    if (this.#isInScript) this.#checkNoAdministration(command, words);
+  }
+
+  /** A timer or a vote would run the command later, outside of the script. */
+  #checkNoAdministration(outermost: TableEntry, words: readonly ByteString[]): void {
+    const inner = commandsWithin(this.commands, outermost, words.slice(1));
+    for (const { command, depth, words: own } of [{ command: outermost, depth: 0, words }, ...inner]) {
+      // The search ends at this depth, but each timer starts at depth 0 again.
+      if (depth > NESTING_MAX) throw errors.nestedTooDeeply();
+      this.state.budget.unpack(own.length);
+      if (command?.flags.includes("admin")) throw errors.administrationInScript(command.name.toLowerCase());
+    }
+  }
+
+  #run(command: CommandDefinition, words: readonly ByteString[]): Reply {
+    if (command.runsScript === true) this.#enterScript();
+    const inner = this.innerReplyBytes;
+    const reply = runWithinLimits(this, command, words);
+    const { replyBytesMax } = this.#work;
+    const bytes = replyBytes(reply, replyBytesMax);
+    // The reply of this command usually contains the replies of its nested commands. They are not counted twice.
+    if (this.#depth > 0) this.innerReplyBytes = Math.max(this.innerReplyBytes, inner + bytes);
+    if (Math.max(bytes, this.innerReplyBytes) > replyBytesMax)
+      throw new OverBudget(errors.replyTooLarge.reply(replyBytesMax));
+    // The digest of the commit covers the replies.
+    if (this.#depth === 0) this.state.budget.readBytes(bytes);
+    return reply;
+  }
+
+  #enterScript(): void {
+    this.#isInScript = true;
+    // SCAN and KEYS add changed headers to the digest. A replica survives a stack overflow in a query, and a script can call
+    // them with little stack left. So the digest is updated here, where the stack is nearly empty.
+    if (this.isQuery) runSteps(this.state.headers.record());
+  }
+
+  #checked(words: readonly ByteString[], command: TableEntry | undefined, authority: Authority): TableEntry {
+    if (words.length === 0) throw errors.emptyCommand();
+    if (command === undefined) throw unknownCommand(words);
+    if (!arityFits(command, words.length)) throw wrongArity(command.name);
+    command.validate?.(words.slice(1));
+    if (command.flags.includes("connection") || (this.isQuery && !command.flags.includes("readonly")))
+      throw errors.notHere(command.name.toLowerCase());
+    authorize(this, command, words, authority, this.#isInScript);
+    return command;
+  }
+}
+
+const isNestable = ({ flags, name }: TableEntry, authority: Authority): boolean =>
+  !flags.includes("no-multi") || isVotedUserChange(name, authority);
+
+/** Such a command has nothing to undo. Other reads may call commands that write. */
+const isPlainRead = (command: CommandDefinition | undefined): boolean =>
+  command?.flags.includes("readonly") === true && command.flags.includes("fast");

@@ -1,0 +1,43 @@
+// Refuses a command whose time has passed. Runs a numbered command of a session once, and keeps its reply.
+import { encodeCommand } from "@quorate/core";
+import { bytesOf, utf8 } from "../../bytes/byte-string.ts";
+import { errors } from "../../commands/errors.ts";
+import type { ErrorReply } from "../../reply/reply.ts";
+import { SIGNATURE_STEPS } from "../../state/budget.ts";
+import { POSTPONED } from "../../state/postponed.ts";
+import type { Session } from "../../state/sessions.ts";
+import { POSTPONEMENT } from "../pipeline.ts";
+import type { Runner } from "../runner.ts";
+import { refusal, type Stage, type Work } from "../work.ts";
+import { SHORT_REPLY_BYTES } from "./reply-room.ts";
+
+export const replay: Stage<Runner> = (work, context, next) => {
+  if (work.logged === undefined) return next(work);
+  const { notAfter, session: numbering } = work.logged.command;
+  const isLate = notAfter < context.time;
+  if (numbering === undefined) return isLate ? refusal(errors.commandExpired.reply()) : next(work);
+  const { state } = context;
+  state.mark();
+  const session = state.sessions.read(utf8(numbering.id));
+  const error = session === undefined ? errors.sessionEnded.reply() : checkSender(work, context, session);
+  if (error !== undefined) return refusal(error);
+  const knownBytesMax = work.replyBytesMax;
+  // The session keeps the reply, so the reply must fit the quota of its tenant.
+  work.replyBytesMax = Math.min(knownBytesMax, Math.max(SHORT_REPLY_BYTES, state.tenants.spareBytes(session!.tenant)));
+  const reply = state.sessions.run(numbering, session!, work.start, isLate, knownBytesMax, () => next(work).reply);
+  return reply === POSTPONED ? POSTPONEMENT : { kind: "done", reply };
+};
+
+/** The user must own the session. If the session is bound to a client key, that key or a key of the user must have signed. */
+function checkSender({ author, logged, user }: Work, { state }: Runner, session: Session): ErrorReply | undefined {
+  if (state.sessions.isForeign(session, user)) return errors.foreignSession.reply();
+  const { command, isSignedByUser } = logged!;
+  if (session.clientKey === "" || isSignedByUser) return undefined;
+  state.allowances.spend(author, SIGNATURE_STEPS);
+  const { clientSignature, words } = command;
+  const unsigned = { ...command, words: words.map(bytesOf), clientSignature: undefined };
+  const isSigned =
+    clientSignature !== undefined &&
+    state.members.cluster.verify(bytesOf(session.clientKey), encodeCommand(unsigned), clientSignature);
+  return isSigned ? undefined : errors.clientSignature.reply();
+}

@@ -1,0 +1,33 @@
+// Limits the size of the replies of one commit. They stay in memory until the commit ends.
+import { errors } from "../../commands/errors.ts";
+import { replyBytes } from "../../reply/reply.ts";
+import type { Runner } from "../runner.ts";
+import { refusal, type Stage } from "../work.ts";
+
+/** Replies up to this size are returned even if a limit for many replies is reached. */
+export const SHORT_REPLY_BYTES = 1024;
+/** To unpack a kept reply, and to hash it. */
+const KEPT_BYTES_PER_STEP = 32;
+
+export const replyRoom: Stage<Runner> = (work, context, next) => {
+  if (work.logged === undefined) return next(work);
+  const { allowances, budget, config } = context.state;
+  const { mayBeLarge, stepsUsed } = budget;
+  const ordinaryBytes = Math.max(context.replyBytesLeft, SHORT_REPLY_BYTES);
+  const bytesMax = Math.min(config.replyBytesMax, mayBeLarge ? config.replyBytesPerCommit : ordinaryBytes);
+  work.replyBytesMax = bytesMax;
+  const outcome = next(work);
+  const bytes = replyBytes(outcome.reply, bytesMax);
+  // Without steps, no command has run: the reply is one that a session has kept.
+  if (budget.stepsUsed === stepsUsed) allowances.spend(work.author, bytes / KEPT_BYTES_PER_STEP);
+  // Only such a reply can be too large here. The client can request it again.
+  if (bytes > bytesMax && outcome.reply.kind !== "error") {
+    // Otherwise each further retry in this commit would unpack it in vain.
+    context.replyBytesLeft = 0;
+    budget.countAsLarge();
+    return refusal(errors.replyDeferred.reply());
+  }
+  if (mayBeLarge && (bytes > ordinaryBytes || !budget.mayBeLarge)) budget.countAsLarge();
+  else context.replyBytesLeft -= bytes;
+  return outcome;
+};

@@ -1,0 +1,25 @@
+// Refuses the commands of a tenant that has used its steps, and charges the tenant that pays for a unit of work.
+import { accessErrors } from "../../access/errors.ts";
+import type { Runner } from "../runner.ts";
+import { refusal, type Stage } from "../work.ts";
+
+/** The kind of the scheduled work of a journal. */
+export const JOURNAL = "journal";
+
+export const tenant: Stage<Runner> = (work, context, next) => {
+  if (work.tenant === 0 || !context.isOutermost) return next(work);
+  const { budget, tenants } = context.state;
+  const [payer, isQuery] = [tenants.at(work.tenant), work.grant === "query"];
+  if (payer === undefined) return next(work);
+  // After an idle period, log time is behind the timestamp of the command. A refusal costs nothing: otherwise clients that repeat
+  // their commands would keep the tenant without steps.
+  if (work.command !== undefined && tenants.readyAt(payer, isQuery) > work.now)
+    return refusal(accessErrors.tenantSteps.reply(payer.steps));
+  const { passiveSteps, stepsUsed } = budget;
+  const outcome = next(work);
+  const steps = budget.stepsUsed - stepsUsed;
+  const ofJournals = work.kind === JOURNAL ? steps : budget.passiveSteps - passiveSteps;
+  // Log time stands still while a cluster only reads.
+  tenants.spend(payer, steps, isQuery ? work.now : context.time, isQuery, ofJournals);
+  return outcome;
+};

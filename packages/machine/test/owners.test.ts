@@ -1,0 +1,138 @@
+// Stored work belongs to a user, not to a name.
+import { encoded } from "@quorate/test-kit/driver";
+import { describe, expect, it } from "vitest";
+import { printReply } from "../src/index.ts";
+import { VoteDriver, withUsers } from "./polls/fixtures.ts";
+
+const ROOT = "USER.SET root HASH scrypt$15$8$1$c2FsdHNhbHRzYWx0$aGFzaGhhc2hoYXNo ALLOW all";
+
+function replace(driver: VoteDriver, user: string): void {
+  driver.commit([
+    ["USER.DROP", user],
+    ["USER.SET", user, "ALLOW", "read", "ALLOW", "write", "DENY", "dangerous"],
+  ]);
+}
+
+function inSession(
+  driver: VoteDriver,
+  user: string,
+  id: string,
+  sequence: number,
+  words: readonly string[],
+  acknowledgedUpTo = 0,
+): string {
+  return printReply(driver.apply([encoded(words, { user, session: { id, sequence, acknowledgedUpTo } })])[0]!);
+}
+
+describe("the work of an anonymous client", () => {
+  it("loses its permissions when the cluster gets an administrator", () => {
+    const driver = new VoteDriver();
+    for (const line of ["TIMER.SET job 10 SET timed 1", "FEED.CREATE all PREFIX k", ROOT, "SET k 1"]) driver.cli(line);
+    driver.pass(10);
+    expect(driver.cli("GET timed")).toBe("(nil)");
+    expect(driver.cli("FEED.INFO all")).toContain("permission");
+  });
+
+  it("has the permissions of the user default while the cluster stays open", () => {
+    const driver = new VoteDriver();
+    for (const line of ["TIMER.SET a 10 SET a 1", "TIMER.SET b 20 SET b 1", "USER.RULES root on nopass +@all ~*"])
+      driver.cli(line);
+    driver.pass(10);
+    driver.cli("USER.RULES default -set");
+    driver.pass(10);
+    expect(driver.cli("MGET a b")).toBe('1) "1"\n2) (nil)');
+  });
+});
+
+describe("a new user with the name of a dropped one", () => {
+  it("gets neither the session, the timer nor the panel, also before later commits have removed them", () => {
+    const driver = withUsers();
+    const id = JSON.parse(driver.as("ann", "SESSION.OPEN"));
+    inSession(driver, "ann", id, 1, ["ECHO", "secret"]);
+    for (const line of ["TIMER.SET job 1000 DEL a", "PANEL.SET own VOTERS bob"]) driver.as("ann", line);
+    replace(driver, "ann");
+    expect(inSession(driver, "ann", id, 1, ["ECHO", "secret"])).toContain("NOPERM");
+    for (const line of [`SESSION.OUTCOME ${id} 1`, "TIMER.CANCEL job", "PANEL.DROP own"])
+      expect(driver.as("ann", line), line).toContain("NOPERM");
+  });
+
+  it("is neither the opener nor the voter of a grant", () => {
+    const driver = withUsers();
+    driver.as("root", "PANEL.SET ops VOTERS ann");
+    driver.as("root", "PANEL.GRANT ops 1 THRESHOLD ALL OPENER ann OPENER bob ALLOW dangerous");
+    replace(driver, "ann");
+    const open = "VOTE.OPEN ops flush 1000 THEN 1 FLUSHALL";
+    expect([driver.as("ann", open), driver.as("bob", open)]).toEqual([
+      expect.stringContaining("NOPERM"),
+      "(integer) 1",
+    ]);
+    expect(driver.as("ann", "VOTE.CAST 1 ann yes")).toContain("NOPERM");
+    expect(driver.cli("GET precious")).toBe('"1"');
+  });
+});
+
+it("a dropped user leaves no timer, vote, session, kept reply or deadline", () => {
+  const driver = withUsers();
+  driver.as("root", "PANEL.SET ops VOTERS bob");
+  const kinds = () =>
+    [...new Set(driver.entries().map(([key]) => key.slice(0, key[0] === "v" ? 2 : 1)))].filter((kind) => kind !== "vc");
+  const before = kinds();
+  inSession(driver, "ann", JSON.parse(driver.as("ann", "SESSION.OPEN")), 1, ["ECHO", "kept"]);
+  for (const line of [
+    "TIMER.SET job 9000000 DEL a",
+    "ONCE id ECHO kept",
+    "VOTE.OPEN ops open 9000000",
+    "VOTE.OPEN ops ended 9000000",
+  ])
+    expect(driver.as("ann", line)).not.toContain("error");
+  driver.as("bob", "VOTE.CAST 2 bob yes");
+  driver.cli("USER.DROP ann");
+  driver.passDeadlines(100);
+  expect([kinds(), driver.nextDeadline]).toEqual([before, undefined]);
+});
+
+it("the replies that sessions keep count for the quota of their tenant", () => {
+  const driver = new VoteDriver();
+  for (const line of [ROOT, "TENANT.SET shop BYTES 100000", "USER.SET ann ALLOW all TENANT shop"]) driver.cli(line);
+  const bytes = () => driver.machine.census.tenants[0]!.bytes;
+  const ids = [0, 1, 2, 3, 4].map(() => JSON.parse(driver.as("ann", "SESSION.OPEN")));
+  const large = ["EVAL", "return string.rep('x', 80000)", "0"];
+  expect(ids.map((id) => inSession(driver, "ann", id, 1, large).slice(0, 4))).toEqual([
+    '"xxx',
+    '"xxx',
+    "(err",
+    "(err",
+    "(err",
+  ]);
+  expect(bytes()).toBeGreaterThan(160_000);
+  expect(bytes()).toBeLessThan(200_000);
+  for (const id of ids) expect(inSession(driver, "ann", id, 2, ["DEL", "a"], 1)).toBe("(integer) 0");
+  expect(bytes()).toBeLessThan(1000);
+});
+
+describe("a function that an administrator calls", () => {
+  function call(driver: VoteDriver, words: string): string {
+    driver.user = "eve";
+    driver.run(
+      "FUNCTION",
+      "LOAD",
+      `#!lua name=app\nredis.register_function('report', function() return redis.call(${words}) end)`,
+    );
+    return driver.as("root", "FCALL report 0");
+  }
+
+  it.each([1, 8, 9, 10, 12])("cannot store an administrative command behind %i timers", (depth) => {
+    const driver = withUsers();
+    expect(call(driver, `${"'TIMER.SET', 'job', 1, ".repeat(depth)} 'EVICTION.SET', 1, 'noeviction'`)).toContain(
+      "(error)",
+    );
+    driver.passDeadlines(100);
+    expect(driver.machine.isFull).toBe(false);
+  });
+
+  it("cannot change the panel of another user", () => {
+    const driver = withUsers();
+    driver.as("bob", "PANEL.SET own VOTERS bob");
+    expect(call(driver, "'PANEL.SET', 'own', 'VOTERS', 'eve'")).toContain("NOPERM");
+  });
+});

@@ -1,0 +1,128 @@
+// Work that throws at any call of its meter stops no replica, and changes nothing for another tenant.
+import { Budget, commandTable } from "@quorate/machine";
+import { scaled } from "@quorate/test-kit";
+import { afterEach, expect, it } from "vitest";
+import { DEADLINE_LOADS, DUE_MS, hostileUserOf, type Load, MODULES, UPKEEP_LOADS, World } from "./loads.ts";
+
+const { begin, end, step } = Budget.prototype;
+afterEach(() => void Object.assign(Budget.prototype, { begin, end, step }));
+
+/** Runs the load. The call of the meter with this number throws, counted inside the work of this kind. */
+function runWithFault(kind: string, load: Load, faultAt: number) {
+  const world = new World();
+  for (const line of [
+    `TIMER.SET job ${DUE_MS} SET done 1`,
+    `LOCK.TRY lock first ${DUE_MS}`,
+    `LOCK.WAIT lock second ${9 * DUE_MS} ${9 * DUE_MS}`,
+  ])
+    world.must("ann", line);
+  let [calls, depth] = [0, 0];
+  let isOfKind = false;
+  Object.assign(Budget.prototype, {
+    begin(this: Budget, ...args: Parameters<typeof begin>) {
+      // The work of `ann` has the same kinds, and must stay intact.
+      if (depth++ === 0)
+        isOfKind = args[0] === "upkeep" && world.machine.lastWork.kind === kind && world.machine.lastWork.tenant !== 16;
+      begin.apply(this, args);
+    },
+    end(this: Budget) {
+      depth--;
+      end.call(this);
+    },
+    step(this: Budget, count?: number) {
+      if (depth > 0 && isOfKind && ++calls === faultAt) throw new TypeError("injected");
+      step.call(this, count);
+    },
+  });
+  load.arm(world, hostileUserOf(load), 2);
+  world.passDeadlines(DUE_MS + 1000);
+  Object.assign(Budget.prototype, { begin, end, step });
+  return { world, calls };
+}
+
+const viewOfAnn = (world: World): string[] => [
+  world.read("ann", "GET", "done"),
+  /second/.exec(world.read("ann", "LOCK.HOLDER", "lock"))?.[0] ?? "",
+  world.as("ann", "INCR writes"),
+];
+
+it("each registered kind of deadline, hook and projection has a load", () => {
+  expect(Object.keys(DEADLINE_LOADS).sort()).toEqual([...commandTable(MODULES).deadlines.keys()].sort());
+  const { modules } = new World().machine.commands;
+  const hooks = modules.flatMap(({ name, endCommit }) => (endCommit ? `${name}.endCommit` : []));
+  expect(Object.keys(UPKEEP_LOADS)).toEqual(expect.arrayContaining(hooks));
+  // The loads create indexes and feeds.
+  expect(modules.filter((each) => each.onProjectionDue ?? each.journals).map(({ name }) => name)).toEqual([
+    "redis",
+    "search",
+  ]);
+});
+
+it.each(Object.entries({ ...DEADLINE_LOADS, ...UPKEEP_LOADS }))(
+  "work of the kind %s that throws is undone and suspended, and runs after a retry",
+  (kind, load) => {
+    const { calls } = runWithFault(kind, load, 0);
+    expect(calls).toBeGreaterThan(0);
+    const stride = Math.ceil(calls / scaled({ small: 3, all: 25, long: 10_000 }));
+    let suspensions = 0;
+    for (let faultAt = 1; faultAt <= calls; faultAt += stride) {
+      const { world } = runWithFault(kind, load, faultAt);
+      // While eviction is suspended, the cluster is at `maxmemory` for all tenants.
+      if (kind !== "eviction") expect(viewOfAnn(world), `call ${faultAt}`).toEqual(['"1"', "second", "(integer) 1"]);
+      // An exception in a stored command is only the error of that command.
+      if (world.machine.census.suspended === 0) continue;
+      suspensions++;
+      expect(world.nextDeadline ?? Infinity, "suspended work asks for no commit").toBeGreaterThan(world.time + 1);
+      expect(world.read("root", "WORK.LIST")).toContain(`"${kind}"`);
+      expect(world.as("root", "WORK.RETRY 1")).toBe("(integer) 1");
+      world.passDeadlines(1000);
+      expect([world.machine.census.suspended, world.machine.isFull, world.machine.scrub()]).toEqual([0, false, true]);
+    }
+    expect(suspensions).toBeGreaterThan(0);
+  },
+);
+
+it("a module whose hook has failed refuses writes and answers reads, until a retry has sealed its block", () => {
+  const { world } = runWithFault("ledger.endCommit", UPKEEP_LOADS["ledger.endCommit"]!, 1);
+  const send = `ETH.SEND ${world.wallet.sign({ to: world.wallet.address }).raw}`;
+  const height = () => world.read("root", "ETH.QUERY", "eth_blockNumber", "[]");
+  expect(world.as("root", send)).toContain("the module 'ledger' is suspended");
+  expect([height(), world.as("root", "WORK.DROP 1")]).toEqual([
+    expect.stringContaining("0x0"),
+    expect.stringContaining("no deadline"),
+  ]);
+  world.must("root", "WORK.RETRY 1");
+  expect(height()).toContain("0x1");
+  expect(world.as("root", send)).toContain("success");
+  expect(height()).toContain("0x2");
+});
+
+it("a feed that has lost its notes starts again with all keys after a retry", () => {
+  const { world } = runWithFault("notes", UPKEEP_LOADS["notes"]!, 1);
+  world.must("root", "WORK.RETRY 1");
+  world.passDeadlines(1000);
+  const entries = world.read(
+    "eve",
+    "XRANGE",
+    JSON.parse(/"[^"]*:changes"/.exec(world.read("eve", "FEED.INFO", "changes"))![0]),
+    "-",
+    "+",
+  );
+  expect(entries).toMatch(/RESET.*"k\d".*"k\d".*READY/s);
+});
+
+it("an administrator drops a suspended timer together with its record", () => {
+  const { world } = runWithFault("timer", DEADLINE_LOADS["timer"]!, 1);
+  expect(world.read("root", "WORK.LIST")).toMatch(/"timer".*"k0".*"noisy".*'timer' failed/s);
+  expect(world.as("root", "WORK.DROP 1 1 7")).toBe("(integer) 1");
+  expect([world.read("eve", "TIMER.LIST"), world.read("root", "WORK.LIST")]).toEqual([
+    "(empty array)",
+    "(empty array)",
+  ]);
+});
+
+it("a timer that its user cancels is no longer suspended", () => {
+  const { world } = runWithFault("timer", DEADLINE_LOADS["timer"]!, 1);
+  world.must("eve", "TIMER.CANCEL k0");
+  expect(world.machine.census.suspended).toBe(0);
+});

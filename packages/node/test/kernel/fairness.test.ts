@@ -1,0 +1,48 @@
+// The backlog of one owner does not delay the deadlines of another one.
+import { expect, it } from "vitest";
+import { DEADLINE_LOADS, DUE_MS, hostileUserOf, World } from "./loads.ts";
+
+/** Small commits, so that 60 deadlines are a backlog. */
+const CONFIG = { deadlinesPerCommit: 8, stepsPerCommit: 20_000 };
+
+/** The deadlines of `ann` are due after those of the backlog. */
+function armVictim(world: World, timers: number): void {
+  world.many("ann", timers, (name) => ["TIMER.SET", name, String(DUE_MS + 5), "INCR", "done"]);
+  world.must("ann", `LOCK.TRY lock first ${DUE_MS + 5}`);
+  world.must("ann", `LOCK.WAIT lock second ${9 * DUE_MS} ${9 * DUE_MS}`);
+}
+
+function expectServedAfterTwoCommits(world: World, timers: number): void {
+  world.time += DUE_MS + 10;
+  for (let commit = 0; commit < 2; commit++, world.time++) world.commit([]);
+  expect(world.read("ann", "GET", "done")).toBe(`"${timers}"`);
+  expect(world.read("ann", "LOCK.HOLDER", "lock")).toContain("second");
+}
+
+it.each(Object.entries(DEADLINE_LOADS))(
+  "beside a backlog of the kind %s, the lock and the timers of another tenant run within two commits",
+  (_, load) => {
+    const world = new World(CONFIG);
+    armVictim(world, 2);
+    load.arm(world, hostileUserOf(load), 60);
+    expectServedAfterTwoCommits(world, 2);
+  },
+);
+
+it("all cheap timers of a tenant run between two large timers of another one", () => {
+  const world = new World({ stepsPerCommit: 20_000 });
+  armVictim(world, 50);
+  world.many("eve", 10, (name) => ["TIMER.SET", name, String(DUE_MS), "EVAL", "for i = 1, 1000000 do end", "0"]);
+  expectServedAfterTwoCommits(world, 50);
+  expect(world.read("eve", "TIMER.LIST")).toContain('"k');
+});
+
+it("a tenant without steps asks for no commit until it has steps again, or a higher quota", () => {
+  const world = new World();
+  world.must("root", "TENANT.SET noisy STEPS 1000");
+  world.many("eve", 2, (name) => ["TIMER.SET", name, "1", "EVAL", "for i = 1, 1000000 do end", "0"]);
+  world.passDeadlines(10);
+  expect(world.nextDeadline).toBeGreaterThan(world.time + 10_000);
+  world.must("root", "TENANT.SET noisy STEPS 0");
+  expect(world.nextDeadline).toBe(world.time + 1);
+});
