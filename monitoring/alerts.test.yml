@@ -62,3 +62,15 @@ tests:
             exp_annotations:
               summary: The backup of a to s3 is more than two hours late
               description: Look for "the scheduled backup failed" in its log. A replica without a quorum makes no backup.
+  - interval: 1m
+    input_series:
+      - { series: 'quorate_stake_alert{instance="a", kind="can-stop", member="paris"}', values: "1 1" }
+      - { series: 'quorate_stake_alert{instance="b", kind="can-stop", member="paris"}', values: "1 1" }
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: QuorateStakeAtRisk
+        exp_alerts:
+          - exp_labels: { severity: critical, kind: can-stop, member: paris }
+            exp_annotations:
+              summary: "The seat of paris endangers the cluster: can-stop"
+              description: Run `quorate stake list`, and follow "Alerts" in docs/stake.md.

@@ -88,3 +88,9 @@ groups:
         annotations:
           summary: The state of {{ $labels.instance }} differs from that of another replica
           description: Follow "Replicas have different states" in docs/operations.md, and report the problem.
+      - alert: QuorateStakeAtRisk
+        expr: max by (kind, member) (quorate_stake_alert) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "The seat of {{ $labels.member }} endangers the cluster: {{ $labels.kind }}"
+          description: Run `quorate stake list`, and follow "Alerts" in docs/stake.md.

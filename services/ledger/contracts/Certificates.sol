@@ -34,17 +34,21 @@ library Certificates {
         return keccak256(abi.encodePacked("\x19\x01", domain, message));
     }
 
-    function hashAttestation(bytes32 cluster, uint256 chainId, uint64 term, uint64 number, bytes32 blockHash)
-        internal
-        pure
-        returns (bytes32)
-    {
-        return hashMessage(cluster, chainId, keccak256(abi.encode(ATTESTATION, term, number, blockHash)));
+    /// The hash that the members sign for this certificate.
+    function hashAttestation(bytes32 cluster, uint256 chainId, Certificate calldata certificate) internal pure returns (bytes32) {
+        bytes memory message = abi.encode(ATTESTATION, certificate.committee.term, certificate.number, certificate.blockHash);
+        return hashMessage(cluster, chainId, keccak256(message));
     }
 
     /// The zero address if the signature is invalid.
     function signerOf(bytes32 hash, bytes calldata signature) internal pure returns (address signer) {
         (signer,,) = ECDSA.tryRecoverCalldata(hash, signature);
+    }
+
+    /// The member at this place of the committee, if the signature at that place is its own. Otherwise the zero address.
+    function signerAt(Certificate calldata certificate, bytes32 hash, uint256 i) internal pure returns (address) {
+        address signer = signerOf(hash, certificate.signatures[i]);
+        return signer == certificate.committee.attesters[i] ? signer : address(0);
     }
 
     /// Whether more than two thirds of the stake of the `trusted` committee have signed, and no signature is invalid.
@@ -56,14 +60,13 @@ library Certificates {
         Committee calldata committee = certificate.committee;
         if (hashCommittee(cluster, committee) != trusted) return false;
         if (certificate.signatures.length != committee.attesters.length) return false;
-        bytes32 hash = hashAttestation(cluster, chainId, committee.term, certificate.number, certificate.blockHash);
-        uint256 total;
-        uint256 signed;
+        bytes32 hash = hashAttestation(cluster, chainId, certificate);
+        uint256 total = 0;
+        uint256 signed = 0;
         for (uint256 i; i < committee.attesters.length; i++) {
             total += committee.stakes[i];
             if (certificate.signatures[i].length == 0) continue;
-            address signer = signerOf(hash, certificate.signatures[i]);
-            if (signer == address(0) || signer != committee.attesters[i]) return false;
+            if (signerAt(certificate, hash, i) == address(0)) return false;
             signed += committee.stakes[i];
         }
         return 3 * signed > 2 * total;

@@ -8,59 +8,71 @@ import {Governed} from "./Governed.sol";
 
 /// The tokens that holders have bonded to each candidate, their weights, their fees and their votes. No function loops over
 /// holders. The supply is below 2^128, so no sum overflows.
+///
+/// Each change of a position makes a new revision, and each committee rests on the positions of one revision. Exactly these
+/// positions earn the fees of that committee, and bear its offences.
 abstract contract Pools is Governed, IERC6372 {
     using Checkpoints for Checkpoints.Trace208;
 
     struct Pool {
-        /// Before a slash. Each withdrawal from a slashed pool bears its part.
         uint128 bonded;
-        uint128 unbonding;
-        uint256 weight;
-        /// The sum of all fees for one unit of weight, times `FEE_SCALE`.
-        uint256 feesPerWeight;
         /// Of 10,000.
         uint16 commission;
         bool isSlashed;
         bool isSeated;
         uint48 unseatedAt;
+        /// Of a slashed pool: the revision on which the offence rested.
+        uint48 offence;
     }
 
     struct Position {
-        uint128 amount;
-        uint32 lockSeconds;
-        bool isListed;
-        uint256 feesPerWeight;
+        /// By revision: the amount, and the lock in the lowest 32 bits.
+        Checkpoints.Trace208 history;
+        /// `claim` has passed so many entries of the history, and has paid up to these fees for one unit of weight.
+        uint32 claimedEntries;
+        uint208 claimedPerWeight;
+        uint128 burned;
     }
 
     struct Withdrawal {
         address candidate;
         uint48 unbondedAt;
+        /// The first one without these tokens.
+        uint48 revision;
         uint32 lockSeconds;
         uint128 amount;
     }
 
     uint256 internal constant COMMISSION_MAX = 10_000;
-    uint256 private constant FEE_SCALE = 2 ** 96;
+    uint256 private constant FEE_SCALE = 2 ** 80;
+    /// Entries of a history for one `claim`. The next call continues.
+    uint256 private constant CLAIM_ENTRIES_MAX = 100;
     uint256 private constant SLASHED_PERCENT = 5;
     address private constant BURNED = 0x000000000000000000000000000000000000dEaD;
 
     /// What holders can withdraw or claim, at most. The rest of the balance is fees that the next selection distributes.
     uint256 public reserved;
+    uint48 public revision;
     mapping(address candidate => Pool) internal _pools;
-    mapping(address candidate => mapping(address holder => Position)) internal _positions;
+    /// By revision.
+    mapping(address candidate => Checkpoints.Trace208) internal _weights;
+    /// By the revision of the committees: the sum of all fees so far for one unit of weight, times `FEE_SCALE`, modulo 2^208.
+    mapping(address candidate => Checkpoints.Trace208) private _feesPerWeight;
+    mapping(address candidate => mapping(address holder => Position)) private _positions;
     mapping(address holder => address[]) private _poolsOf;
-    mapping(address holder => uint256) private _fees;
+    mapping(address candidate => uint256) private _commissions;
     mapping(address holder => Withdrawal[]) private _withdrawals;
     mapping(address holder => Checkpoints.Trace208) private _votes;
     Checkpoints.Trace208 private _totalVotes;
-    /// From the time of a selection's weights to the time at which its committee began.
+    /// By revision: the time at which the first committee began that rests on it.
     Checkpoints.Trace208 private _selections;
 
     event Bonded(address indexed candidate, address indexed holder, uint256 amount, uint256 lockSeconds);
     event Unbonded(address indexed candidate, address indexed holder, uint256 amount, uint256 withdrawal);
     event Withdrawn(address indexed holder, uint256 withdrawal, uint256 amount);
     event Claimed(address indexed holder, uint256 amount);
-    event Slashed(address indexed candidate, uint256 burned);
+    event Slashed(address indexed candidate, uint48 revision);
+    event Burned(address indexed candidate, address indexed holder, uint256 amount);
 
     error LockOutOfBounds(uint256 least, uint256 most);
     error NotBonded(uint256 bonded);
@@ -72,7 +84,8 @@ abstract contract Pools is Governed, IERC6372 {
 
     /// Makes the notice period of a position longer, and so adds weight.
     function lock(address candidate, uint32 lockSeconds) external {
-        require(_positions[candidate][msg.sender].amount > 0, NotBonded(0));
+        collect(candidate, msg.sender);
+        require(_amountOf(candidate, msg.sender) > 0, NotBonded(0));
         _bond(candidate, msg.sender, 0, lockSeconds);
     }
 
@@ -82,30 +95,44 @@ abstract contract Pools is Governed, IERC6372 {
         uint256 releasedAt = _releasedAt(withdrawal);
         require(releasedAt != 0 && releasedAt <= block.timestamp, StillLocked(releasedAt));
         delete _withdrawals[msg.sender][id];
-        _pools[withdrawal.candidate].unbonding -= withdrawal.amount;
-        uint256 amount = _valueOf(withdrawal);
-        emit Withdrawn(msg.sender, id, amount);
-        _pay(msg.sender, amount);
+        collect(withdrawal.candidate, msg.sender);
+        uint128 loss = _lossOf(withdrawal, msg.sender);
+        emit Withdrawn(msg.sender, id, withdrawal.amount - loss);
+        if (loss > 0) _burn(withdrawal.candidate, msg.sender, loss);
+        _pay(msg.sender, withdrawal.amount - loss);
     }
 
-    /// Pays the sender's fees from this pool, and those that earlier calls have credited.
+    /// Pays the sender's fees from this pool. Those of the candidate include its commission.
     function claim(address candidate) external {
-        _credit(candidate, msg.sender);
-        uint256 amount = _fees[msg.sender];
-        require(amount > 0, ZeroAmount());
-        _fees[msg.sender] = 0;
+        Position storage position = _positions[candidate][msg.sender];
+        (uint256 amount, uint32 entries, uint208 perWeight) = _earned(candidate, msg.sender);
+        require(amount > 0 || entries == position.claimedEntries + CLAIM_ENTRIES_MAX, ZeroAmount());
+        (position.claimedEntries, position.claimedPerWeight) = (entries, perWeight);
+        if (candidate == msg.sender) _commissions[candidate] = 0;
         emit Claimed(msg.sender, amount);
         _pay(msg.sender, amount);
     }
 
-    /// `fees` is what `claim` would pay.
+    /// Burns the holder's part of a slash from its position, and so ends the votes of these tokens. Any account may call it.
+    function collect(address candidate, address holder) public {
+        (uint128 amount, uint32 lockSeconds) = _unpack(_positions[candidate][holder].history.latest());
+        (uint128 loss,) = _debtOf(candidate, holder);
+        if (loss == 0) return;
+        _setPosition(candidate, holder, amount - loss, lockSeconds);
+        _burn(candidate, holder, loss);
+    }
+
+    /// As after `collect`. `fees` is what `claim` would pay.
     function positionOf(address candidate, address holder)
         external
         view
-        returns (uint256 amount, uint256 lockSeconds, uint256 weight, uint256 fees)
+        returns (uint128 amount, uint32 lockSeconds, uint256 weight, uint256 fees)
     {
-        Position storage position = _positions[candidate][holder];
-        return (position.amount, position.lockSeconds, _weightOf(position), _fees[holder] + _earned(candidate, position));
+        (amount, lockSeconds) = _unpack(_positions[candidate][holder].history.latest());
+        (uint128 loss,) = _debtOf(candidate, holder);
+        amount -= loss;
+        weight = _weightOf(_pack(amount, lockSeconds));
+        (fees,,) = _earned(candidate, holder);
     }
 
     /// Each candidate to which the holder has ever bonded, also if that candidate has left.
@@ -117,7 +144,7 @@ abstract contract Pools is Governed, IERC6372 {
         return _withdrawals[holder].length;
     }
 
-    /// `amount` is 0 after `withdraw`. `releasedAt` is as in `StillLocked`.
+    /// `amount` is what `withdraw` would pay, and 0 afterwards. `releasedAt` is as in `StillLocked`.
     function withdrawalOf(address holder, uint256 id)
         external
         view
@@ -125,7 +152,7 @@ abstract contract Pools is Governed, IERC6372 {
     {
         require(id < _withdrawals[holder].length, NoWithdrawal());
         Withdrawal memory withdrawal = _withdrawals[holder][id];
-        return (withdrawal.candidate, _valueOf(withdrawal), _releasedAt(withdrawal));
+        return (withdrawal.candidate, withdrawal.amount - _lossOf(withdrawal, holder), _releasedAt(withdrawal));
     }
 
     /// The votes of a holder are the weights of its positions.
@@ -150,86 +177,137 @@ abstract contract Pools is Governed, IERC6372 {
     }
 
     function _bond(address candidate, address holder, uint256 amount, uint32 lockSeconds) internal {
-        Position storage position = _positions[candidate][holder];
-        uint256 least = position.amount == 0 ? 0 : position.lockSeconds;
+        Checkpoints.Trace208 storage history = _positions[candidate][holder].history;
+        (uint128 before, uint32 least) = _unpack(history.latest());
+        if (before == 0) least = 0;
         require(lockSeconds >= least && lockSeconds <= longestLockSeconds, LockOutOfBounds(least, longestLockSeconds));
-        if (!position.isListed) _poolsOf[holder].push(candidate);
-        position.isListed = true;
-        _pools[candidate].bonded += uint128(amount);
+        if (history.length() == 0) _poolsOf[holder].push(candidate);
         reserved += amount;
-        _setPosition(candidate, holder, position.amount + uint128(amount), lockSeconds);
+        _setPosition(candidate, holder, before + uint128(amount), lockSeconds);
         emit Bonded(candidate, holder, amount, lockSeconds);
     }
 
     function _unbond(address candidate, uint128 amount) internal returns (uint256 id) {
-        Position storage position = _positions[candidate][msg.sender];
+        collect(candidate, msg.sender);
+        (uint128 before, uint32 lockSeconds) = _unpack(_positions[candidate][msg.sender].history.latest());
         require(amount > 0, ZeroAmount());
-        require(amount <= position.amount, NotBonded(position.amount));
-        _pools[candidate].bonded -= amount;
-        _pools[candidate].unbonding += amount;
-        _setPosition(candidate, msg.sender, position.amount - amount, position.lockSeconds);
+        require(amount <= before, NotBonded(before));
+        _setPosition(candidate, msg.sender, before - amount, lockSeconds);
         id = _withdrawals[msg.sender].length;
-        _withdrawals[msg.sender].push(Withdrawal(candidate, clock(), position.lockSeconds, amount));
+        _withdrawals[msg.sender].push(Withdrawal(candidate, clock(), revision, lockSeconds, amount));
         emit Unbonded(candidate, msg.sender, amount, id);
     }
 
-    /// A pool is slashed at most once, and takes no tokens afterwards.
-    function _slash(address candidate) internal {
+    /// A pool bears one offence: the one with the most weight behind it. So an offender gains nothing by reporting a light one first.
+    function _slash(address candidate, uint48 offence) internal returns (bool) {
         Pool storage pool = _pools[candidate];
-        uint256 burned = ((uint256(pool.bonded) + pool.unbonding) * SLASHED_PERCENT) / 100;
-        pool.isSlashed = true;
-        emit Slashed(candidate, burned);
-        _pay(BURNED, burned);
+        Checkpoints.Trace208 storage weights = _weights[candidate];
+        if (pool.isSlashed && weights.upperLookupRecent(offence) <= weights.upperLookupRecent(pool.offence)) return false;
+        (pool.isSlashed, pool.offence) = (true, offence);
+        emit Slashed(candidate, offence);
+        collect(candidate, candidate);
+        return true;
+    }
+
+    /// The weight that earns the fees of the present committee.
+    function _earningWeightOf(address candidate) internal view returns (uint256) {
+        return _pools[candidate].isSlashed ? 0 : _weights[candidate].upperLookupRecent(_countedRevision());
     }
 
     function _reward(address candidate, uint256 fees) internal {
-        Pool storage pool = _pools[candidate];
-        if (pool.isSlashed || pool.weight == 0) return;
-        uint256 commission = (fees * pool.commission) / COMMISSION_MAX;
-        _fees[candidate] += commission;
-        pool.feesPerWeight += ((fees - commission) * FEE_SCALE) / pool.weight;
+        uint256 weight = _earningWeightOf(candidate);
+        if (fees == 0 || weight == 0) return;
+        uint256 commission = (fees * _pools[candidate].commission) / COMMISSION_MAX;
+        _commissions[candidate] += commission;
+        Checkpoints.Trace208 storage sums = _feesPerWeight[candidate];
+        sums.push(_countedRevision(), uint208(sums.latest() + ((fees - commission) * FEE_SCALE) / weight));
         reserved += fees;
     }
 
-    function _recordSelection(uint48 weightsAt) internal {
-        (, uint48 last,) = _selections.latestCheckpoint();
-        if (weightsAt > last) _selections.push(weightsAt, clock());
+    function _recordSelection(uint48 counted) internal {
+        if (counted > _countedRevision()) _selections.push(counted, clock());
+    }
+
+    function _amountOf(address candidate, address holder) internal view returns (uint128 amount) {
+        (amount,) = _unpack(_positions[candidate][holder].history.latest());
+    }
+
+    /// The revision on which the present committee rests.
+    function _countedRevision() private view returns (uint48 counted) {
+        (, counted,) = _selections.latestCheckpoint();
     }
 
     function _setPosition(address candidate, address holder, uint128 amount, uint32 lockSeconds) private {
-        _credit(candidate, holder);
+        uint208 entry = _pack(amount, lockSeconds);
+        (uint208 old,) = _positions[candidate][holder].history.push(++revision, entry);
+        _pools[candidate].bonded = _pools[candidate].bonded - uint128(old >> 32) + amount;
+        (uint208 before, uint208 weight) = (_weightOf(old), _weightOf(entry));
+        _replace(_weights[candidate], revision, before, weight);
+        _replace(_votes[holder], clock(), before, weight);
+        _replace(_totalVotes, clock(), before, weight);
+    }
+
+    function _replace(Checkpoints.Trace208 storage sum, uint48 key, uint208 before, uint208 weight) private {
+        sum.push(key, sum.latest() - before + weight);
+    }
+
+    /// Each entry of the history earns from the committees whose revision lies before the next entry.
+    function _earned(address candidate, address holder) private view returns (uint256 fees, uint32 entries, uint208 perWeight) {
         Position storage position = _positions[candidate][holder];
-        uint208 before = _weightOf(position);
-        (position.amount, position.lockSeconds) = (amount, lockSeconds);
-        uint208 weight = _weightOf(position);
-        _pools[candidate].weight = _pools[candidate].weight - before + weight;
-        _votes[holder].push(clock(), _votes[holder].latest() - before + weight);
-        _totalVotes.push(clock(), _totalVotes.latest() - before + weight);
+        Checkpoints.Trace208 storage history = position.history;
+        if (candidate == holder) fees = _commissions[candidate];
+        (entries, perWeight) = (position.claimedEntries, position.claimedPerWeight);
+        for (uint256 end = entries + CLAIM_ENTRIES_MAX; entries < end; entries++) {
+            uint48 next = entries < history.length() ? history.at(entries)._key : type(uint48).max;
+            uint208 sum = _feesPerWeight[candidate].upperLookupRecent(next - 1);
+            // The product is a holder's fees times `FEE_SCALE`, so it is below 2^208.
+            unchecked {
+                if (entries > 0) fees += (uint256(sum - perWeight) * _weightOf(history.at(entries - 1)._value)) / FEE_SCALE;
+            }
+            perWeight = sum;
+            if (next > _countedRevision()) break;
+        }
     }
 
-    function _credit(address candidate, address holder) private {
+    /// The holder's part of a slash that is not burned yet. Its position pays first, and its withdrawals pay the rest.
+    function _debtOf(address candidate, address holder) private view returns (uint128 ofPosition, uint128 rest) {
+        if (!_pools[candidate].isSlashed) return (0, 0);
         Position storage position = _positions[candidate][holder];
-        _fees[holder] += _earned(candidate, position);
-        position.feesPerWeight = _pools[candidate].feesPerWeight;
+        (uint256 liable,) = _unpack(position.history.upperLookupRecent(_pools[candidate].offence));
+        uint256 debt = Math.saturatingSub((liable * SLASHED_PERCENT) / 100, position.burned);
+        ofPosition = uint128(Math.min(debt, _amountOf(candidate, holder)));
+        rest = uint128(debt) - ofPosition;
     }
 
-    function _earned(address candidate, Position storage position) private view returns (uint256) {
-        return Math.mulDiv(_weightOf(position), _pools[candidate].feesPerWeight - position.feesPerWeight, FEE_SCALE);
+    function _lossOf(Withdrawal memory withdrawal, address holder) private view returns (uint128) {
+        if (withdrawal.revision <= _pools[withdrawal.candidate].offence) return 0;
+        (, uint128 rest) = _debtOf(withdrawal.candidate, holder);
+        return uint128(Math.min(rest, (withdrawal.amount * SLASHED_PERCENT + 99) / 100));
     }
 
-    function _weightOf(Position storage position) private view returns (uint208) {
-        return position.amount + (uint208(position.amount) * position.lockSeconds) / longestLockSeconds;
+    function _burn(address candidate, address holder, uint128 amount) private {
+        _positions[candidate][holder].burned += amount;
+        emit Burned(candidate, holder, amount);
+        _pay(BURNED, amount);
     }
 
-    function _valueOf(Withdrawal memory withdrawal) private view returns (uint256) {
-        uint256 percent = _pools[withdrawal.candidate].isSlashed ? 100 - SLASHED_PERCENT : 100;
-        return (withdrawal.amount * percent) / 100;
+    function _pack(uint128 amount, uint32 lockSeconds) private pure returns (uint208) {
+        return (uint208(amount) << 32) | lockSeconds;
+    }
+
+    function _unpack(uint208 entry) private pure returns (uint128 amount, uint32 lockSeconds) {
+        return (uint128(entry >> 32), uint32(entry));
+    }
+
+    function _weightOf(uint208 entry) private view returns (uint208) {
+        (uint208 amount, uint32 lockSeconds) = _unpack(entry);
+        return amount + (amount * lockSeconds) / longestLockSeconds;
     }
 
     /// The unbonding time begins when no committee rests on the tokens: after a selection with later weights, or without a seat.
     function _releasedAt(Withdrawal memory withdrawal) private view returns (uint256) {
         Pool storage pool = _pools[withdrawal.candidate];
-        uint256 freeAt = _selections.lowerLookup(withdrawal.unbondedAt + 1);
+        uint256 freeAt = _selections.lowerLookup(withdrawal.revision);
         uint256 unseatedAt = Math.max(pool.unseatedAt, withdrawal.unbondedAt);
         if (!pool.isSeated && (freeAt == 0 || unseatedAt < freeAt)) freeAt = unseatedAt;
         if (freeAt == 0) return 0;

@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity ^0.8.28;
 
+import {Checkpoints} from "@openzeppelin/contracts/utils/structs/Checkpoints.sol";
 import {Certificate, Certificates} from "./Certificates.sol";
 import {Pools} from "./Pools.sol";
 
 /// The candidates for the seats of the cluster. The replicas select among them by weight, and report each committee with `seat`.
 /// A candidate is named by its bonding account.
 contract Validators is Pools {
+    using Checkpoints for Checkpoints.Trace208;
+
     /// What a replica needs to take part. `key` is its Ed25519 key, and `peerAddress` is `host:port`.
     struct Replica {
         bytes32 key;
@@ -23,10 +26,11 @@ contract Validators is Pools {
         uint48 changesFrom;
     }
 
-    struct Attester {
-        address candidate;
-        /// 0 while the candidate uses the key.
-        uint48 replacedAt;
+    struct Term {
+        /// Of the positions on which its committee rests.
+        uint48 revision;
+        /// Its attestations can be slashed before this time. None of these positions is released earlier.
+        uint48 liableUntil;
     }
 
     struct Seat {
@@ -46,12 +50,13 @@ contract Validators is Pools {
     mapping(address account => bool) public isApproved;
     mapping(string name => address) public accountOf;
     mapping(address account => Candidate) private _candidates;
-    mapping(address attester => Attester) private _attesters;
+    mapping(address attester => address candidate) private _attesters;
+    mapping(bytes32 committee => Term) private _terms;
     mapping(bytes32 key => bool) private _usedKeys;
     address[] private _active;
     Seat[] private _seats;
 
-    /// The candidate has registered, has left, or has another replica.
+    /// The candidate has registered, has left, is slashed, or has another replica.
     event CandidateChanged(address indexed candidate);
     event Approved(address indexed account, bool isApproved);
     event Seated(bytes32 committee, Seat[] seats);
@@ -71,7 +76,9 @@ contract Validators is Pools {
     error TooManyChanges(uint256 allowedAt);
     error InvalidCertificate();
     error NoContradiction();
-    error UnknownAttester();
+    /// The committee has never been in office in this cluster, or its term has ended more than the unbonding time ago.
+    error NotLiable();
+    error NothingToSlash();
 
     /// Makes the sender a candidate, and bonds the value. A candidate that has left returns with its name and with new keys.
     function register(
@@ -103,7 +110,7 @@ contract Validators is Pools {
     /// Returns the id for `withdraw`. A candidate whose own tokens fall below `minStake` leaves.
     function unbond(address candidate, uint128 amount) external returns (uint256 id) {
         id = _unbond(candidate, amount);
-        if (candidate == msg.sender && _positions[candidate][candidate].amount < _parameters.minStake) _leave(candidate);
+        if (candidate == msg.sender && _amountOf(candidate, candidate) < _parameters.minStake) _leave(candidate);
     }
 
     /// Takes effect at once, also for a member.
@@ -126,22 +133,26 @@ contract Validators is Pools {
         if (!approved) _leave(account);
     }
 
-    /// Slashes the signer of a false attestation. `truth` certifies another hash for that block. It is not read if the block does
-    /// not exist yet. Only the present committee counts: the keys of an old one could certify a false block against honest members.
-    function slash(uint64 term, uint64 number, bytes32 blockHash, bytes calldata signature, Certificate calldata truth)
-        external
-    {
-        if (number < block.number) {
-            require(truth.number == number && truth.blockHash != blockHash, NoContradiction());
+    /// Slashes each member that has signed `forged`; one signature suffices. `truth` certifies another hash for that block. It is
+    /// not read if the block does not exist yet. Only the present committee counts for it: the keys of an old one could certify a
+    /// false block against honest members.
+    function slash(Certificate calldata forged, Certificate calldata truth) external {
+        if (forged.number < block.number) {
+            require(truth.number == forged.number && truth.blockHash != forged.blockHash, NoContradiction());
             require(Certificates.isValid(truth, cluster, block.chainid, committee), InvalidCertificate());
         }
-        bytes32 hash = Certificates.hashAttestation(cluster, block.chainid, term, number, blockHash);
-        Attester memory attester = _attesters[Certificates.signerOf(hash, signature)];
-        bool isLiable = attester.replacedAt == 0 || block.timestamp < attester.replacedAt + unbondingSeconds;
-        require(attester.candidate != address(0) && isLiable, UnknownAttester());
-        require(!_pools[attester.candidate].isSlashed, Banned());
-        _leave(attester.candidate);
-        _slash(attester.candidate);
+        Term memory term = _terms[Certificates.hashCommittee(cluster, forged.committee)];
+        require(block.timestamp < term.liableUntil, NotLiable());
+        bytes32 hash = Certificates.hashAttestation(cluster, block.chainid, forged);
+        bool hasSlashed = false;
+        for (uint256 i; i < forged.signatures.length; i++) {
+            address candidate = _attesters[Certificates.signerAt(forged, hash, i)];
+            if (candidate == address(0) || !_slash(candidate, term.revision)) continue;
+            hasSlashed = true;
+            _leave(candidate);
+            emit CandidateChanged(candidate);
+        }
+        require(hasSlashed, NothingToSlash());
     }
 
     function begin(bytes32 genesisHash) external onlySystem {
@@ -161,14 +172,17 @@ contract Validators is Pools {
         _enroll(account, name, replica, amount, lockSeconds, commission);
     }
 
-    /// Distributes the fees among the seats so far, and records the next seats. Their stakes rest on the weights at `weightsAt`.
-    function seat(bytes32 next, Seat[] calldata seats, uint48 weightsAt) external onlySystem {
+    /// Distributes the fees among the seats so far, and records the next seats. They rest on the positions of the revision
+    /// `counted`. A committee keeps its revision, so another revision needs another term.
+    function seat(bytes32 next, Seat[] calldata seats, uint48 counted) external onlySystem {
         uint256 fees = address(this).balance - reserved;
-        uint256 total;
-        for (uint256 i; i < _seats.length; i++) total += _seats[i].stake;
+        uint256 total = 0;
+        for (uint256 i; i < _seats.length; i++) {
+            if (_earningWeightOf(_seats[i].candidate) > 0) total += _seats[i].stake;
+        }
         for (uint256 i; i < _seats.length; i++) {
             Seat memory old = _seats[i];
-            _reward(old.candidate, (fees * old.stake) / total);
+            if (total > 0) _reward(old.candidate, (fees * old.stake) / total);
             (_pools[old.candidate].isSeated, _pools[old.candidate].unseatedAt) = (false, clock());
         }
         delete _seats;
@@ -176,7 +190,9 @@ contract Validators is Pools {
             _seats.push(seats[i]);
             _pools[seats[i].candidate].isSeated = true;
         }
-        _recordSelection(weightsAt);
+        _recordSelection(counted);
+        _terms[committee].liableUntil = clock() + unbondingSeconds;
+        _terms[next] = Term(counted, type(uint48).max);
         committee = next;
         emit Seated(next, seats);
     }
@@ -184,17 +200,17 @@ contract Validators is Pools {
     function candidateOf(address account)
         external
         view
-        returns (string memory name, Replica memory replica, bool isActive, Pool memory pool)
+        returns (string memory name, Replica memory replica, bool isActive, uint256 weight, Pool memory pool)
     {
         Candidate storage candidate = _candidates[account];
-        return (candidate.name, candidate.replica, candidate.isActive, _pools[account]);
+        return (candidate.name, candidate.replica, candidate.isActive, _poolWeight(account), _pools[account]);
     }
 
     /// The active candidates.
     function weights() external view returns (address[] memory accounts, uint256[] memory values) {
         accounts = _active;
         values = new uint256[](accounts.length);
-        for (uint256 i; i < accounts.length; i++) values[i] = _pools[accounts[i]].weight;
+        for (uint256 i; i < accounts.length; i++) values[i] = _poolWeight(accounts[i]);
     }
 
     function _enroll(
@@ -215,8 +231,8 @@ contract Validators is Pools {
         uint256 commissionMax = isNew ? COMMISSION_MAX : _pools[account].commission;
         require(commission <= commissionMax, CommissionOutOfBounds(commissionMax));
         _bond(account, account, amount, lockSeconds);
-        require(_positions[account][account].amount >= _parameters.minStake, StakeTooLow(_parameters.minStake));
-        if (_active.length == CANDIDATES_MAX) _displaceLightest(_pools[account].weight);
+        require(_amountOf(account, account) >= _parameters.minStake, StakeTooLow(_parameters.minStake));
+        if (_active.length == CANDIDATES_MAX) _displaceLightest(_poolWeight(account));
         (candidate.name, candidate.isActive) = (name, true);
         accountOf[name] = account;
         _pools[account].commission = commission;
@@ -224,12 +240,16 @@ contract Validators is Pools {
         _setReplica(account, replica);
     }
 
+    function _poolWeight(address account) private view returns (uint256) {
+        return _weights[account].latest();
+    }
+
     function _displaceLightest(uint256 weight) private {
         address lightest = _active[0];
         for (uint256 i = 1; i < _active.length; i++) {
-            if (_pools[_active[i]].weight < _pools[lightest].weight) lightest = _active[i];
+            if (_poolWeight(_active[i]) < _poolWeight(lightest)) lightest = _active[i];
         }
-        require(weight > _pools[lightest].weight, StakeTooLow(_pools[lightest].weight + 1));
+        require(weight > _poolWeight(lightest), StakeTooLow(_poolWeight(lightest) + 1));
         _leave(lightest);
     }
 
@@ -247,11 +267,9 @@ contract Validators is Pools {
     /// A key is used once, so a removed replica never returns, and each attestation has one liable pool.
     function _setReplica(address account, Replica calldata replica) private {
         require(replica.key != 0 && replica.attester != address(0), InvalidKey());
-        require(!_usedKeys[replica.key] && _attesters[replica.attester].candidate == address(0), KeyUsed());
-        address old = _candidates[account].replica.attester;
-        if (old != address(0)) _attesters[old].replacedAt = clock();
+        require(!_usedKeys[replica.key] && _attesters[replica.attester] == address(0), KeyUsed());
         _usedKeys[replica.key] = true;
-        _attesters[replica.attester].candidate = account;
+        _attesters[replica.attester] = account;
         _candidates[account].replica = replica;
         emit CandidateChanged(account);
     }

@@ -14,6 +14,7 @@ interface Candidate {
   readonly weight: string;
   readonly commission: number;
   readonly stake: number;
+  readonly seatedShare: number;
   readonly chance: number;
 }
 
@@ -35,6 +36,7 @@ export interface Stake {
   readonly parameters: { readonly seats: number; readonly isLottery: boolean; readonly minGasPrice: string };
   readonly candidates: readonly Candidate[];
   readonly proposals: readonly Proposal[];
+  readonly alerts: readonly { readonly member: string; readonly kind: string }[];
 }
 
 const timeOf = (seconds: number): string => new Date(1000 * seconds).toLocaleString();
@@ -46,6 +48,20 @@ function stateOf({ isActive, isReady, isSlashed, role }: Candidate): string {
   if (isSlashed) return `${roles[role]}, ${t("slashed", "已罚没")}`;
   if (!isActive) return `${roles[role]}, ${t("leaving", "正在退出")}`;
   return isReady ? roles[role] : `${roles[role]}, ${t("not ready", "未就绪")}`;
+}
+
+function alertOf(kind: string): string {
+  const stays = (reason: string): string =>
+    t(`is slashed, but keeps its seat: ${reason}`, `已被罚没，但仍保留席位：${reason}`);
+  const texts: Readonly<Record<string, string>> = {
+    "can-stop": t("alone can stop the cluster", "可独自使集群停止"),
+    "can-certify": t("alone can stop the cluster and certify any header", "可独自使集群停止，并认证任意区块头"),
+    "slashed-until-selection": stays(t("the selection has not ended", "选举尚未结束")),
+    "slashed-too-few-candidates": stays(t("fewer than four other candidates answer", "应答的其他候选者不足四名")),
+    "slashed-too-few-answers": stays(t("a third of the stake does not answer", "三分之一的权益未应答")),
+    "slashed-awaits-users": stays(t("the users keep the cluster in crash mode", "用户设置使集群停留在崩溃模式")),
+  };
+  return texts[kind] ?? kind;
 }
 
 function Selection({ stake }: { readonly stake: Stake }) {
@@ -75,6 +91,7 @@ export function Validators({ stake }: { readonly stake: Stake }) {
     stateOf(each),
     amount(each.bonded),
     amount(each.weight),
+    each.stake === 0 ? "" : percent(each.seatedShare),
     each.stake === 0 ? "" : percent(each.stake / total),
     percent(each.chance),
     percent(each.commission / 10_000),
@@ -85,6 +102,11 @@ export function Validators({ stake }: { readonly stake: Stake }) {
   });
   return (
     <>
+      {stake.alerts.map(({ kind, member }) => (
+        <p class="banner" key={member + kind}>
+          {member} {alertOf(kind)}
+        </p>
+      ))}
       <Selection stake={stake} />
       <Table
         title={t("Validators", "验证者")}
@@ -93,6 +115,7 @@ export function Validators({ stake }: { readonly stake: Stake }) {
           t("State", "状态"),
           t("Bonded ether", "已质押以太币"),
           t("Weight", "权重"),
+          t("Share of the seated weight", "在席权重占比"),
           t("Stake", "权益"),
           t("Chance of a seat", "获得席位的概率"),
           t("Commission", "佣金"),

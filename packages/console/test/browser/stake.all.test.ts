@@ -37,6 +37,7 @@ it.skipIf(chromium === undefined)("the page of the ledger shows the validators a
   const open = await ConsolePage.open(browser, `${url}/`);
   await open.go("#/ledger");
   await open.row("r1").getByText("2,250").waitFor();
+  await open.page.getByText("r1 alone can stop the cluster and certify any header").waitFor();
   await open.row("席位 to 5").getByText("active").waitFor();
   expect(open.problems).toEqual([]);
 });

@@ -62,6 +62,8 @@ export const codeKey = (hash: string): ByteString => `c${packHex(hash)}`;
 export const blockKey = (number: number): ByteString => `b${u48(number)}`;
 export const blockNumberKey = (hash: ByteString): ByteString => `n${hash}`;
 export const recentHashKey = (number: number): ByteString => `r${u48(number % RECENT_HASHES)}`;
+/** With stake, the hash of a block outlasts the history. Otherwise a forged header with its number could not be slashed. */
+export const removedHashKey = (number: number): ByteString => `o${u48(number)}`;
 export const transactionKey = (block: number, index: number): ByteString => `t${u48(block)}${u48(index)}`;
 /** The value is the key of the executed or parked transaction. */
 export const locationKey = (hash: ByteString): ByteString => `h${hash}`;

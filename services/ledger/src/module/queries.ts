@@ -20,7 +20,7 @@ import {
 import { pendingNonce, readParked } from "./parking.ts";
 import { type Scene, Simulation } from "./simulate.ts";
 import { dutyOf } from "./stake/duties.ts";
-import { handoversFrom, rawHeader, receiptPath, stakeReport, termReport, withStake } from "./stake/queries.ts";
+import { findRawHeader, handoversFrom, receiptPath, stakeReport, termReport, withStake } from "./stake/queries.ts";
 import { rulesOf } from "./stake/rules.ts";
 
 const PARAMETERS_BYTES_MAX = 1024 * 1024;
@@ -172,7 +172,7 @@ const STAKE_METHODS: Readonly<Record<string, Method>> = {
   quorate_getStake: (reader) => stakeReport(reader.ledger, reader.accounts("latest")),
   quorate_getHandovers: ({ ledger }, [term]) => handoversFrom(ledger, Number(quantityParameter(term, "the term"))),
   quorate_getDuty: ({ ledger }, [replica]) => dutyOf(ledger, Number(quantityParameter(replica, "the replica"))),
-  quorate_getRawHeader: (reader, [block]) => reader.withBlock(block, rawHeader),
+  quorate_getRawHeader: (reader, [block]) => findRawHeader(reader.ledger, reader.number(block)),
   quorate_getReceiptPath(reader, [hash]) {
     const included = reader.find(hash);
     return included && receiptPath(reader.ledger, included);

@@ -23,6 +23,7 @@ import {
   logIndexKey,
   OPEN_BLOCK,
   recentHashKey,
+  removedHashKey,
   transactionKey,
   undoKey,
 } from "./ledger.ts";
@@ -102,6 +103,7 @@ function removeBlocks(ledger: Ledger, head: Head, limit: number): Head {
     for (const address of loggingAddresses(transactions)) ledger.set(logIndexKey(address, firstBlock), "");
     ledger.set(blockKey(firstBlock), "");
     ledger.set(blockNumberKey(block.hash), "");
+    if (ledger.definition.settings.stake !== undefined) ledger.set(removedHashKey(firstBlock), block.hash);
     historyBytes -= block.storedBytes;
     left -= 1 + block.count;
   }

@@ -2,7 +2,7 @@
 // never with a state that differs from that of the other members.
 import type { Hex } from "@quorate/evm";
 import type { Identity, RouteHost, RunningReplica } from "@quorate/server";
-import { Attester, type Duty, type TermReport } from "../module/stake/index.ts";
+import { Attester, type Duty, type RawHeader, type TermReport } from "../module/stake/index.ts";
 import { queryOwn } from "./query-own.ts";
 
 /** The name of the service for requests between members. */
@@ -22,19 +22,19 @@ function attesterOf({ secret }: Identity): Attester {
 
 const signatures = new WeakMap<RunningReplica, Map<string, Hex>>();
 
-/** Undefined unless this replica has a seat in this term, and has the block. */
+/** Undefined unless this replica has a seat in this term, and knows the hash of the block. */
 export function attestOwn(replica: RunningReplica, term: unknown, number: unknown): Hex | undefined {
   const { identity } = replica;
   if (identity === undefined || !Number.isSafeInteger(number) || !replica.ready().ready) return undefined;
   const [kept, id] = [signatures.get(replica) ?? new Map<string, Hex>(), `${Number(term)} ${number}`];
   if (kept.has(id)) return kept.get(id);
   const report = queryOwn<TermReport>(replica, "quorate_getTerm");
-  const header = queryOwn<{ readonly hash: Hex }>(replica, "eth_getHeaderByNumber", number);
+  const header = queryOwn<RawHeader>(replica, "quorate_getRawHeader", number);
   if (header === undefined || report === undefined || report.committee.term !== term) return undefined;
   const attester = attesterOf(identity);
   if (!report.committee.attesters.includes(attester.address)) return undefined;
   if (kept.size >= SIGNATURES_KEPT) kept.clear();
-  kept.set(id, attester.attest(report, { term, number: number as number, blockHash: header.hash }));
+  kept.set(id, attester.attest(report, { term, number: number as number, blockHash: header.blockHash }));
   signatures.set(replica, kept);
   return kept.get(id);
 }
@@ -85,5 +85,14 @@ function addGauges({ instruments, replica }: Pick<RouteHost, "instruments" | "re
     "stake_selection_age_seconds",
     "Time since the last selection that succeeded has read the weights.",
     ({ weightsAt }) => Math.max(0, replica.now() / 1000 - weightsAt),
+  );
+  instruments.gauge(
+    "stake_alert",
+    "1 for a member that alone can stop the cluster or certify a header, or keeps its seat after a slash.",
+    (set) => {
+      for (const { kind, member } of queryOwn<TermReport>(replica, "quorate_getTerm")?.alerts ?? [])
+        set(1, { kind, member });
+    },
+    ["kind", "member"],
   );
 }

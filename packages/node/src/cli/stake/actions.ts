@@ -62,7 +62,7 @@ export class StakeActions {
     const positions = [];
     for (const candidate of pools) {
       const [amount, lockSeconds, weight, fees] = await this.#position(candidate, holder);
-      if (amount > 0n || (fees > 0n && candidate === pools[0]))
+      if (amount > 0n || fees > 0n)
         positions.push({
           candidate,
           amount: `${amount}`,

@@ -1,9 +1,20 @@
 // The texts of `quorate stake`.
-import type { CandidateReport, StakeReport } from "@quorate/ledger/stake";
+import type { CandidateReport, StakeAlert, StakeReport } from "@quorate/ledger/stake";
 import { columns, counted, printTime } from "../text.ts";
 
 const AWAITS_USERS =
   "No selection changes the seats until an administrator has a key, and each other user has a key or is bound to a member; see docs/stake.md";
+
+const ALERTS: Readonly<Record<StakeAlert["kind"], string>> = {
+  "can-stop": "alone can stop the cluster; bond more to other candidates",
+  "can-certify": "alone can stop the cluster and certify any header; bond more to other candidates",
+  "slashed-until-selection": "is slashed, and keeps its seat until the selection ends",
+  "slashed-too-few-candidates": "is slashed, but keeps its seat: fewer than four other candidates answer",
+  "slashed-too-few-answers": "is slashed, but keeps its seat: a third of the stake does not answer the roll call",
+  "slashed-awaits-users": "is slashed, but keeps its seat: the users keep the cluster in crash mode",
+};
+
+const percent = (share: number): string => `${(100 * share).toFixed(1)} %`;
 
 /** With at most six decimals. */
 export function ether(wei: bigint | string): string {
@@ -25,7 +36,7 @@ export function printStake(report: StakeReport): readonly string[] {
     stateOf(each),
     ether(each.bonded),
     ether(each.weight),
-    each.stake === 0 ? "-" : `${((100 * each.stake) / total).toFixed(1)} %`,
+    ...(each.stake === 0 ? ["-", "-"] : [percent(each.seatedShare), percent(each.stake / total)]),
     `${Math.round(100 * each.chance)} %`,
     each.account,
   ]);
@@ -42,8 +53,9 @@ export function printStake(report: StakeReport): readonly string[] {
     `term ${committee.term}: ${counted(committee.stakes.length, "member")}; the selection at ${printTime(1000 * Number(nextSelectionAt))} ${rule}`,
     `owner: ${owner}`,
     ...(report.awaitsUsers ? [AWAITS_USERS] : []),
+    ...report.alerts.map(({ kind, member }) => `alert: ${member} ${ALERTS[kind]}`),
     "",
-    ...columns([["candidate", "state", "bonded", "weight", "stake", "next seat", "account"], ...rows]),
+    ...columns([["candidate", "state", "bonded", "weight", "seated", "stake", "next seat", "account"], ...rows]),
     ...(votes.length === 0 ? [] : ["", ...columns([["proposal", "state", "for", "against"], ...votes])]),
   ];
 }

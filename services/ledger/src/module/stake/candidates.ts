@@ -4,7 +4,7 @@ import { type Address, fromHex, toHex } from "@quorate/evm";
 import { presentObservers, putObserver, removeObserver } from "@quorate/machine";
 import type { Ledger } from "../ledger.ts";
 import { Contract } from "./contract.ts";
-import { answerOf, CANDIDATES, type Candidate } from "./records.ts";
+import { answerOf, CANDIDATES, type Candidate, type Seat, TERM } from "./records.ts";
 
 export function copyCandidates(ledger: Ledger, accounts: readonly Address[]): void {
   if (accounts.length === 0) return;
@@ -13,6 +13,11 @@ export function copyCandidates(ledger: Ledger, accounts: readonly Address[]): vo
   for (const account of accounts)
     candidates.set(account, { ...contract.candidate(account).candidate, replica: candidates.get(account)?.replica });
   CANDIDATES.set(ledger, [...candidates.values()]);
+}
+
+export function slashedSeats(ledger: Ledger): readonly Seat[] {
+  const slashed = CANDIDATES.get(ledger).filter(({ isSlashed }) => isSlashed);
+  return TERM.get(ledger).seats.filter((seat) => slashed.some(({ replica }) => replica === seat.replica));
 }
 
 /** The members and the observers. */

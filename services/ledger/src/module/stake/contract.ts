@@ -23,15 +23,15 @@ import { blockAfter } from "../header.ts";
 import type { Ledger } from "../ledger.ts";
 import { executeOptions, record } from "../send.ts";
 import { PARAMETERS_TYPE } from "./changes.ts";
-import type { Candidate, Parameters } from "./records.ts";
+import type { Basis, Candidate, Parameters } from "./records.ts";
 import { VALIDATORS } from "./settings.ts";
 
 const SYSTEM: Address = "0xfffffffffffffffffffffffffffffffffffffffe";
 export const REPLICA_TYPE = "(bytes32,address,string)";
-const CANDIDATE_TYPE = `(string,${REPLICA_TYPE},bool,(uint128,uint128,uint256,uint256,uint16,bool,bool,uint48))`;
+const CANDIDATE_TYPE = `(string,${REPLICA_TYPE},bool,uint256,(uint128,uint16,bool,bool,uint48,uint48))`;
 
 /** The block of the present commit. */
-export const openBlock = (ledger: Ledger): Block =>
+const openBlock = (ledger: Ledger): Block =>
   blockAfter(readHead(ledger), ledger.context.now, ledger.definition.settings);
 
 export class Contract {
@@ -92,13 +92,20 @@ export class Contract {
   }
 
   candidate(account: Address): { readonly candidate: Candidate; readonly pool: Pool } {
-    type Returned = [string, [Hex, Address, string], boolean, [bigint, bigint, bigint, bigint, bigint, boolean]];
-    const [name, [key, attester, address], isActive, [bonded, unbonding, weight, , commission, isSlashed]] =
-      this.view<Returned>("candidateOf(address)", CANDIDATE_TYPE, account);
+    type Returned = [string, [Hex, Address, string], boolean, bigint, [bigint, bigint, boolean]];
+    const [name, [key, attester, address], isActive, weight, [bonded, commission, isSlashed]] = this.view<Returned>(
+      "candidateOf(address)",
+      CANDIDATE_TYPE,
+      account,
+    );
     return {
-      candidate: { account, name, key, attester, address, isActive },
-      pool: { bonded, unbonding, weight, commission: Number(commission), isSlashed },
+      candidate: { account, name, key, attester, address, isActive, isSlashed },
+      pool: { bonded, weight, commission: Number(commission) },
     };
+  }
+
+  basis(): Basis {
+    return { weightsAt: Number(this.#block.timestamp), revision: Number(this.view("revision()", "uint48")) };
   }
 
   /** Of the active candidates. */
@@ -110,8 +117,6 @@ export class Contract {
 
 export interface Pool {
   readonly bonded: bigint;
-  readonly unbonding: bigint;
   readonly weight: bigint;
   readonly commission: number;
-  readonly isSlashed: boolean;
 }

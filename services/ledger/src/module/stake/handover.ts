@@ -21,6 +21,7 @@ import {
   NAMED,
   NEXT_TERM,
   type NextTerm,
+  type Place,
   type Seat,
   TERM,
   type Term,
@@ -29,22 +30,22 @@ import {
 const NO_ACCOUNT = `0x${"0".repeat(40)}`;
 
 /** With the keys and the addresses that the contract has now. */
-export function seatsOf(ledger: Ledger, places: readonly Pick<Seat, "replica" | "stake">[]): readonly Seat[] {
+export function seatsOf(ledger: Ledger, places: readonly Place[]): readonly Seat[] {
   const holders = [...CANDIDATES.get(ledger), ...TERM.get(ledger).seats];
   const owners = new Map(replicasOf(ledger).map(({ number, publicKey }) => [toHex(publicKey), number]));
-  return places.map(({ replica, stake }) => {
+  return places.map(({ replica, stake, weight }) => {
     // After a restore, a member without a candidate may have the key that a candidate has registered.
     const isOwn = (holder: Candidate | Seat) =>
       holder.replica === replica && (owners.get(holder.key) ?? replica) === replica;
     const { address, attester, key } = holders.find(isOwn)!;
-    return { replica, stake, attester, key, address };
+    return { replica, stake, weight, attester, key, address };
   });
 }
 
 export const areEqual = (a: readonly Seat[], b: readonly Seat[]): boolean => JSON.stringify(a) === JSON.stringify(b);
 
 /** From now on, headers name these seats. That cannot be undone. */
-export function announce(ledger: Ledger, next: Pick<NextTerm, "directories" | "fault" | "seats" | "weightsAt">): void {
+export function announce(ledger: Ledger, next: Pick<NextTerm, "basis" | "directories" | "fault" | "seats">): void {
   const present = TERM.get(ledger);
   const term = { ...next, number: present.number + 1, signatures: present.seats.map((): Hex => "0x") };
   NEXT_TERM.set(ledger, term);
@@ -114,5 +115,5 @@ export function beginTerm(ledger: Ledger, term: Term): void {
   ]);
   TERM.set(ledger, term);
   NAMED.set(ledger, hash);
-  new Contract(ledger).transact("seat(bytes32,(address,uint32)[],uint48)", hash, seats, term.weightsAt);
+  new Contract(ledger).transact("seat(bytes32,(address,uint32)[],uint48)", hash, seats, term.basis.revision);
 }

@@ -4,7 +4,7 @@ import type { Ledger } from "../ledger.ts";
 import { seal } from "../seal.ts";
 import { copyCandidates, placeCandidates } from "./candidates.ts";
 import { type Change, note, PARAMETERS_TYPE, takeChanges } from "./changes.ts";
-import { Contract, openBlock, REPLICA_TYPE } from "./contract.ts";
+import { Contract, REPLICA_TYPE } from "./contract.ts";
 import { announce, areEqual, beginTerm, handOver, keepAnnouncement, seatsOf } from "./handover.ts";
 import { allowed, answerOf, CANDIDATES, domainOf, NEXT_TERM, PARAMETERS, STAGE, TERM } from "./records.ts";
 import { advanceSelection, endOf, wait } from "./roll-call.ts";
@@ -28,12 +28,15 @@ export function begin(ledger: Ledger, settings: StakeSettings): void {
   NEXT_TERM.set(ledger, undefined);
   copy(ledger, takeChanges(ledger));
   placeCandidates(ledger);
+  const contract = new Contract(ledger);
+  const weights = contract.weights();
   const seats = state.members.roster.members.map(({ number: replica, publicKey, stake }) => {
-    const { address = "" } = CANDIDATES.get(ledger).find((candidate) => candidate.replica === replica) ?? {};
-    return { replica, stake, attester: settings.attesters[replica]!, key: toHex(publicKey), address };
+    const { account, address = "" } = CANDIDATES.get(ledger).find((candidate) => candidate.replica === replica) ?? {};
+    const weight = `${(account && weights.get(account)) ?? 0}`;
+    return { replica, stake, weight, attester: settings.attesters[replica]!, key: toHex(publicKey), address };
   });
-  new Contract(ledger).transact("begin(bytes32)", domainOf(ledger).cluster);
-  beginTerm(ledger, { number: 0, seats, weightsAt: Number(openBlock(ledger).timestamp) });
+  contract.transact("begin(bytes32)", domainOf(ledger).cluster);
+  beginTerm(ledger, { number: 0, seats, basis: contract.basis() });
   wait(ledger, { call: 0, lastRollCall: 0, openedAt: time });
   note(ledger);
 }
@@ -94,10 +97,10 @@ function advance(ledger: Ledger): void {
   const next = NEXT_TERM.find(ledger);
   if (next !== undefined && !handOver(ledger, next)) return;
   placeCandidates(ledger);
-  const { seats, weightsAt } = TERM.get(ledger);
+  const { basis, seats } = TERM.get(ledger);
   const wanted = seatsOf(ledger, seats);
   if (areEqual(wanted, seats)) advanceSelection(ledger);
-  else announce(ledger, { seats: wanted, weightsAt, directories: {}, fault: state.members.roster.fault });
+  else announce(ledger, { seats: wanted, basis, directories: {}, fault: state.members.roster.fault });
   raiseLevel(ledger);
   ledger.records.setDeadline(STAKE_DEADLINE, "", endOf(ledger, STAGE.get(ledger)));
 }

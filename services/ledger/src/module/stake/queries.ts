@@ -13,13 +13,13 @@ import {
 } from "@quorate/evm";
 import { bytesOf, mayEnterByzantineMode } from "@quorate/machine";
 import type { Accounts } from "../accounts.ts";
-import { readTransactions, type StoredBlock } from "../blocks.ts";
+import { readBlock, readTransactions, type StoredBlock } from "../blocks.ts";
 import { hexOf } from "../encoding.ts";
 import { errors } from "../errors.ts";
 import { encodeReceipts } from "../header.ts";
 import type { Included } from "../json.ts";
-import type { Ledger } from "../ledger.ts";
-import { hasKey, replicasOf } from "./candidates.ts";
+import { type Ledger, removedHashKey } from "../ledger.ts";
+import { hasKey, replicasOf, slashedSeats } from "./candidates.ts";
 import { Contract } from "./contract.ts";
 import {
   answerOf,
@@ -29,6 +29,7 @@ import {
   domainOf,
   handoverOf,
   NEXT_TERM,
+  type Obstacle,
   PARAMETERS,
   type Parameters,
   STAGE,
@@ -39,6 +40,12 @@ import { endOf } from "./roll-call.ts";
 import { chancesOf } from "./selection.ts";
 import { VALIDATORS } from "./settings.ts";
 
+export interface StakeAlert {
+  readonly member: string;
+  /** The member alone has a third of the stake, or more than two thirds; or it keeps its seat after a slash, for this reason. */
+  readonly kind: "can-stop" | "can-certify" | `slashed-${Obstacle | "until-selection"}`;
+}
+
 export interface TermReport extends Domain {
   readonly committee: Committee;
   /** The numbers of the members, in the order of the committee. */
@@ -48,6 +55,7 @@ export interface TermReport extends Domain {
   readonly weightsAt: number;
   readonly nextSelectionAt: number;
   readonly candidateCount: number;
+  readonly alerts: readonly StakeAlert[];
 }
 
 export interface CandidateReport extends Omit<Candidate, "replica"> {
@@ -56,8 +64,9 @@ export interface CandidateReport extends Omit<Candidate, "replica"> {
   readonly bonded: string;
   readonly weight: string;
   readonly commission: number;
-  readonly isSlashed: boolean;
   readonly stake: number;
+  /** Of the weight of all seats, as the last selection has counted it; from 0 to 1. */
+  readonly seatedShare: number;
   /** Whether it has answered the last roll call that is over. */
   readonly isReady: boolean;
   /** Of a seat in the next selection, if the same candidates answer. For a draw, it is exact only if all answer. */
@@ -107,10 +116,22 @@ export function termReport(ledger: Ledger): TermReport {
     committee: committeeOf(term),
     replicas: term.seats.map(({ replica }) => replica),
     stage: NEXT_TERM.find(ledger) === undefined ? stage.kind : "handover",
-    weightsAt: term.weightsAt,
+    weightsAt: term.basis.weightsAt,
     nextSelectionAt: Math.ceil(endOf(ledger, { ...stage, kind: "waiting" }) / 1000),
     candidateCount: CANDIDATES.get(ledger).filter(({ isActive }) => isActive).length,
+    alerts: alertsOf(ledger, stage),
   };
+}
+
+function alertsOf(ledger: Ledger, { obstacle }: Stage): readonly StakeAlert[] {
+  const { members } = ledger.context.state.members.roster;
+  const [total, slashed] = [members.reduce((sum, { stake }) => sum + stake, 0), slashedSeats(ledger)];
+  return members.flatMap(({ name, number, stake }) => {
+    const kinds: StakeAlert["kind"][] = [];
+    if (3 * stake >= total) kinds.push(3 * stake > 2 * total ? "can-certify" : "can-stop");
+    if (slashed.some(({ replica }) => replica === number)) kinds.push(`slashed-${obstacle ?? "until-selection"}`);
+    return kinds.map((kind) => ({ member: name, kind }));
+  });
 }
 
 export function stakeReport(ledger: Ledger, accounts: Accounts): StakeReport {
@@ -134,13 +155,15 @@ export function stakeReport(ledger: Ledger, accounts: Accounts): StakeReport {
 
 function candidateReports(ledger: Ledger, contract: Contract): readonly CandidateReport[] {
   const [{ seats }, { lastRollCall }, replicas] = [TERM.get(ledger), STAGE.get(ledger), replicasOf(ledger)];
+  const seated = seats.reduce((sum, { weight }) => sum + Number(weight), 0);
   const entries = CANDIDATES.get(ledger).map(({ replica, ...candidate }) => {
-    const { bonded, commission, isSlashed, weight } = contract.candidate(candidate.account).pool;
-    const stake = seats.find((seat) => seat.replica === replica)?.stake ?? 0;
+    const { bonded, commission, weight } = contract.candidate(candidate.account).pool;
+    const seat = seats.find((each) => each.replica === replica);
+    const [stake, seatedShare] = [seat?.stake ?? 0, Number(seat?.weight ?? 0) / (seated || 1)];
     const isTaken = replicas.some((each) => each.number === replica && hasKey(each, candidate));
     const role: CandidateReport["role"] = !isTaken ? "none" : stake > 0 ? "member" : "observer";
     const isReady = replica !== undefined && (answerOf(replica).find(ledger)?.call ?? 0) >= Math.max(1, lastRollCall);
-    return { ...candidate, role, bonded: `${bonded}`, weight, commission, isSlashed, stake, isReady };
+    return { ...candidate, role, bonded: `${bonded}`, weight, commission, stake, seatedShare, isReady };
   });
   const eligible = entries.filter(({ isActive, isReady }) => isActive && (isReady || lastRollCall === 0));
   const parameters = PARAMETERS.get(ledger);
@@ -180,11 +203,19 @@ export interface RawHeader {
   readonly header: Hex;
 }
 
-export const rawHeader = ({ hash, header, number }: StoredBlock): RawHeader => ({
+const rawHeader = ({ hash, header, number }: StoredBlock): RawHeader => ({
   number,
   blockHash: hexOf(hash),
   header: hexOf(header),
 });
+
+/** The header of a block that has left the history is `0x`. Members still attest its hash, which a slash needs. */
+export function findRawHeader(ledger: Ledger, number: number): RawHeader | undefined {
+  const block = readBlock(ledger, number);
+  if (block !== undefined) return rawHeader(block);
+  const hash = ledger.get(removedHashKey(number));
+  return hash === "" ? undefined : { number, blockHash: hexOf(hash), header: "0x" };
+}
 
 export type ReceiptPath = Omit<ReceiptProof, "certificate" | "handovers"> & RawHeader;
 

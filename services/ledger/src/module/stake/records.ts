@@ -25,6 +25,7 @@ export interface Candidate {
   readonly attester: Address;
   readonly address: string;
   readonly isActive: boolean;
+  readonly isSlashed: boolean;
   /** Its member or observer. Undefined while another replica has its name or its key. */
   readonly replica?: MemberNumber | undefined;
 }
@@ -33,14 +34,25 @@ export interface Candidate {
 export interface Seat extends Pick<Candidate, "address" | "attester" | "key"> {
   readonly replica: MemberNumber;
   readonly stake: number;
+  /** From which the stake follows. A drawn seat does not have the weight of its candidate. */
+  readonly weight: string;
+}
+
+export type Place = Pick<Seat, "replica" | "stake" | "weight">;
+
+/** The positions on which stakes rest. */
+export interface Basis {
+  /** The timestamp at which their weights were read. */
+  readonly weightsAt: number;
+  /** As in the contract. */
+  readonly revision: number;
 }
 
 /** The seats are the members of the epoch. Unlike an epoch, a term does not end when its rounds run out. */
 export interface Term {
   readonly number: number;
   readonly seats: readonly Seat[];
-  /** The timestamp of the weights on which the stakes rest. */
-  readonly weightsAt: number;
+  readonly basis: Basis;
 }
 
 /** The next term, which waits for the attestations of the present one. */
@@ -65,7 +77,11 @@ export interface Stage {
   readonly closesAt: Millis;
   /** The replicas whose answer the call takes. */
   readonly asked: readonly MemberNumber[];
+  /** Why the last roll call has given no new committee. */
+  readonly obstacle?: Obstacle | undefined;
 }
+
+export type Obstacle = "too-few-answers" | "too-few-candidates" | "awaits-users";
 
 export interface Entrant extends Pick<Candidate, "account" | "key">, Pick<Seat, "replica"> {
   readonly weight: string;
@@ -75,13 +91,13 @@ export interface Entrant extends Pick<Candidate, "account" | "key">, Pick<Seat, 
 
 /** What a selection knows between its calls. */
 export interface Ballot {
-  readonly weightsAt: number;
+  readonly basis: Basis;
   /** The candidates as they were when the roll call began. */
   readonly entrants: readonly Entrant[];
   /** The members that have missed no call. */
   readonly answering: readonly MemberNumber[];
   readonly seed: Hex;
-  readonly selected: readonly Pick<Seat, "replica" | "stake">[];
+  readonly selected: readonly Place[];
 }
 
 /** The last answer of a replica. */

@@ -18,25 +18,28 @@ import {
 } from "@quorate/machine";
 import { errors } from "../errors.ts";
 import type { Ledger } from "../ledger.ts";
-import { replicasOf } from "./candidates.ts";
+import { replicasOf, slashedSeats } from "./candidates.ts";
 import { note } from "./changes.ts";
-import { Contract, openBlock } from "./contract.ts";
+import { Contract } from "./contract.ts";
 import { announce, areEqual, beginTerm, seatsOf } from "./handover.ts";
 import {
   type Answer,
   answerOf,
   BALLOT,
   type Ballot,
+  type Basis,
   CANDIDATES,
   committeeOf,
   domainOf,
   type Entrant,
+  type Obstacle,
   PARAMETERS,
+  type Place,
   STAGE,
   type Stage,
   TERM,
 } from "./records.ts";
-import { draw, heaviest, isPresent, STAKE_TOTAL, stakesOf } from "./selection.ts";
+import { draw, heaviest, isPresent, STAKE_TOTAL, stakesOf, type Weighted } from "./selection.ts";
 import { SEATS_MIN } from "./settings.ts";
 
 /** A call lasts a quarter of the period, and at most so long. A member that restarts meanwhile keeps its seat. */
@@ -49,9 +52,13 @@ export const answerStatement = (words: readonly string[]): readonly string[] => 
 
 const periodOf = (ledger: Ledger): Millis => 1000 * PARAMETERS.get(ledger).periodSeconds;
 
-/** The log time at which the stage ends by itself. */
-export const endOf = (ledger: Ledger, { closesAt, kind, openedAt }: Stage): Millis =>
-  kind === "waiting" ? openedAt + periodOf(ledger) : closesAt;
+const callMsOf = (ledger: Ledger): Millis => Math.min(CALL_MS_MAX, periodOf(ledger) / 4);
+
+/** The log time at which the stage ends by itself. While a slashed member has a seat, the selection does not wait for the period. */
+export function endOf(ledger: Ledger, { closesAt, kind, openedAt }: Stage): Millis {
+  if (kind !== "waiting") return closesAt;
+  return openedAt + (slashedSeats(ledger).length > 0 ? callMsOf : periodOf)(ledger);
+}
 
 /** The last answer with the present key of the replica. */
 export function lastAnswer(ledger: Ledger, replica: MemberNumber, key: Hex): Answer | undefined {
@@ -110,13 +117,13 @@ export function advanceSelection(ledger: Ledger): void {
 }
 
 function openRollCall(ledger: Ledger, stage: Stage): void {
-  const weights = new Contract(ledger).weights();
+  const contract = new Contract(ledger);
+  const weights = contract.weights();
   const entrants = CANDIDATES.get(ledger).flatMap(({ account, key, replica }) =>
     replica === undefined || !weights.has(account) ? [] : { account, key, replica, weight: `${weights.get(account)}` },
   );
   const answering = TERM.get(ledger).seats.map(({ replica }) => replica);
-  const weightsAt = Number(openBlock(ledger).timestamp);
-  BALLOT.set(ledger, { weightsAt, entrants, answering, seed: NO_SECRET, selected: [] });
+  BALLOT.set(ledger, { basis: contract.basis(), entrants, answering, seed: NO_SECRET, selected: [] });
   const asked = [...new Set([...answering, ...entrants.map(({ replica }) => replica)])];
   ask(ledger, { ...stage, kind: "roll-call", openedAt: ledger.context.time, asked });
 }
@@ -135,7 +142,7 @@ function closeRollCall(ledger: Ledger, stage: Stage, ballot: Ballot): void {
 }
 
 function ask(ledger: Ledger, stage: Stage): void {
-  const closesAt = ledger.context.time + Math.min(CALL_MS_MAX, periodOf(ledger) / 4);
+  const closesAt = ledger.context.time + callMsOf(ledger);
   STAGE.set(ledger, { ...stage, call: stage.call + 1, closesAt });
 }
 
@@ -157,36 +164,63 @@ function select(ledger: Ledger, stage: Stage, ballot: Ballot): void {
   const [term, { isLottery, seats }] = [TERM.get(ledger), PARAMETERS.get(ledger)];
   // After an outage, the first replicas that return must not get all seats.
   if (!isSupermajority(committeeOf(term).stakes, (at) => ballot.answering.includes(term.seats[at]!.replica)))
-    openRollCall(ledger, stage);
-  else if (ballot.entrants.filter(isPresent).length < SEATS_MIN || !prepareByzantineMode(ledger))
-    keepSeats(ledger, stage, term.weightsAt);
+    openRollCall(ledger, { ...stage, obstacle: "too-few-answers" });
+  else if (ballot.entrants.filter(isPresent).length < SEATS_MIN) dropSlashed(ledger, stage, ballot);
+  else if (!prepareByzantineMode(ledger)) keepSeats(ledger, stage, term.basis, "awaits-users");
   else {
     const entrants = ballot.entrants.map((entrant) => ({ ...entrant, weight: BigInt(entrant.weight) }));
-    const seated = isLottery ? draw(entrants, seats, ballot.seed) : heaviest(entrants, seats);
-    const selected = stakesOf(seated).map((stake, at) => ({ replica: seated[at]!.replica, stake }));
-    selected.sort((a, b) => a.replica - b.replica);
+    const selected = placesOf(isLottery ? draw(entrants, seats, ballot.seed) : heaviest(entrants, seats));
     BALLOT.set(ledger, { ...ballot, selected });
-    if (areEqual(seatsOf(ledger, selected), term.seats)) keepSeats(ledger, stage, ballot.weightsAt);
+    // An attestation names its term, and so the positions that are liable for it. Other positions need another term.
+    const isSame = ballot.basis.revision === term.basis.revision && areEqual(seatsOf(ledger, selected), term.seats);
+    if (isSame) keepSeats(ledger, stage, ballot.basis);
     else ask(ledger, { ...stage, kind: "confirming", asked: selected.map(({ replica }) => replica) });
   }
 }
 
-function keepSeats(ledger: Ledger, stage: Stage, weightsAt: number): void {
-  beginTerm(ledger, { ...TERM.get(ledger), weightsAt });
-  wait(ledger, stage);
+function placesOf(seated: readonly (Weighted & Pick<Place, "replica">)[]): readonly Place[] {
+  return stakesOf(seated)
+    .map((stake, at) => ({ replica: seated[at]!.replica, stake, weight: `${seated[at]!.weight}` }))
+    .sort((a, b) => a.replica - b.replica);
 }
 
-function confirm(ledger: Ledger, stage: Stage, { selected, weightsAt }: Ballot): void {
+/** Without enough candidates, the members stay, also those that are leaving. Slashed ones go if enough others have answered. */
+function dropSlashed(ledger: Ledger, stage: Stage, { answering }: Ballot): void {
+  const { basis, seats } = TERM.get(ledger);
+  const others = CANDIDATES.get(ledger).flatMap(({ account, isSlashed, replica }) => {
+    const seat = seats.find((each) => each.replica === replica && each.weight !== "0");
+    return seat && !isSlashed && answering.includes(seat.replica)
+      ? { ...seat, account, weight: BigInt(seat.weight) }
+      : [];
+  });
+  if (slashedSeats(ledger).length === 0 || others.length < SEATS_MIN || !prepareByzantineMode(ledger))
+    keepSeats(ledger, stage, basis, "too-few-candidates");
+  else {
+    announce(ledger, { seats: seatsOf(ledger, placesOf(others)), basis, directories: {}, fault: FAULT });
+    wait(ledger, stage);
+  }
+}
+
+function keepSeats(ledger: Ledger, stage: Stage, basis: Basis, obstacle?: Obstacle): void {
+  beginTerm(ledger, { ...TERM.get(ledger), basis });
+  wait(ledger, stage, obstacle);
+}
+
+function confirm(ledger: Ledger, stage: Stage, { basis, selected }: Ballot): void {
   const { seats } = TERM.get(ledger);
   const newcomers = selected.filter(({ replica }) => seats.every((seat) => seat.replica !== replica));
   const directories = Object.fromEntries(
     newcomers.map(({ replica }) => [replica, answerOf(replica).get(ledger).directory]),
   );
-  announce(ledger, { seats: seatsOf(ledger, selected), weightsAt, directories, fault: FAULT });
+  announce(ledger, { seats: seatsOf(ledger, selected), basis, directories, fault: FAULT });
   wait(ledger, stage);
 }
 
-export function wait(ledger: Ledger, stage: Pick<Stage, "call" | "lastRollCall" | "openedAt">): void {
+export function wait(
+  ledger: Ledger,
+  stage: Pick<Stage, "call" | "lastRollCall" | "openedAt">,
+  obstacle?: Obstacle,
+): void {
   BALLOT.set(ledger, undefined);
-  STAGE.set(ledger, { ...stage, kind: "waiting", closesAt: 0, asked: [] });
+  STAGE.set(ledger, { ...stage, kind: "waiting", closesAt: 0, asked: [], obstacle });
 }

@@ -11,8 +11,8 @@ export interface Weighted {
 
 /** Of all seats together: 3f + 1. */
 export const STAKE_TOTAL = 1_000_000;
-/** Below a third, so each committee survives the loss of any one member. */
-const STAKE_MAX = 300_000n;
+/** Below a third, so the committee survives the loss of any one member. */
+const STAKE_CAP = 300_000n;
 
 const compare = (a: bigint | string, b: bigint | string): number => (a < b ? -1 : a > b ? 1 : 0);
 const sumOf = (list: readonly Weighted[]): bigint => list.reduce((sum, { weight }) => sum + weight, 0n);
@@ -78,19 +78,31 @@ export function chancesOf(candidates: readonly Weighted[], seats: number, isLott
   );
 }
 
-/** The stakes of 4 to 100 seats: proportional to their weights, but at least 1 and at most `STAKE_MAX`. */
+const roundedUp = (dividend: bigint, divisor: bigint): bigint => (dividend + divisor - 1n) / divisor;
+const least = (...values: bigint[]): bigint => values.sort(compare)[0]!;
+
+/**
+ * The stakes of 4 to 100 seats: proportional to their weights, at least 1, and at most `STAKE_CAP`. The excess goes to the other
+ * seats, but no seat gets more than 5/4 of its share: so a quarter of the weight never has a third of the stake. The heavy seats
+ * keep the rest of their excess, above the cap.
+ */
 export function stakesOf(seated: readonly Weighted[]): readonly number[] {
-  const stakes = new Map<Weighted, number>();
-  const rest = byWeight(seated);
-  let [left, total] = [BigInt(STAKE_TOTAL), sumOf(rest)];
-  const give = (seat: Weighted, stake: bigint): void => {
-    stakes.set(seat, Number(stake));
-    [left, total] = [left - stake, total - seat.weight];
-  };
-  // From the heaviest seat on, each takes its part of what is left, and leaves 1 for each later seat. The last one takes the rest.
-  for (const [at, seat] of rest.entries()) {
-    const bounds = [(left * seat.weight + total - 1n) / total, STAKE_MAX, left - BigInt(rest.length - 1 - at)];
-    give(seat, bounds.sort(compare)[0]!);
+  const [sorted, all, total] = [byWeight(seated), sumOf(seated), BigInt(STAKE_TOTAL)];
+  const stakes = new Map<Weighted, bigint>();
+  let [left, weightLeft] = [total, all];
+  // From the heaviest seat on, each takes its part of what is left, and leaves 1 for each later seat.
+  for (const [at, seat] of sorted.entries()) {
+    const [part, bound] = [roundedUp(left * seat.weight, weightLeft), roundedUp(5n * total * seat.weight, 4n * all)];
+    stakes.set(seat, least(part, bound, STAKE_CAP, left - BigInt(sorted.length - 1 - at)));
+    [left, weightLeft] = [left - stakes.get(seat)!, weightLeft - seat.weight];
   }
-  return seated.map((seat) => stakes.get(seat)!);
+  const excessOf = ({ weight }: Weighted): bigint => roundedUp(total * weight, all) - STAKE_CAP;
+  const heavy = sorted.filter((seat) => excessOf(seat) > 0n);
+  let excessLeft = heavy.reduce((sum, seat) => sum + excessOf(seat), 0n);
+  for (const seat of heavy) {
+    const kept = roundedUp(left * excessOf(seat), excessLeft);
+    stakes.set(seat, stakes.get(seat)! + kept);
+    [left, excessLeft] = [left - kept, excessLeft - excessOf(seat)];
+  }
+  return seated.map((seat) => Number(stakes.get(seat)));
 }

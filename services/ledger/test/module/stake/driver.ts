@@ -5,6 +5,7 @@ import {
   type Address,
   type Certificate,
   type CertifiedHeader,
+  type Committee,
   decodeAbi,
   fromHex,
   type Hex,
@@ -18,8 +19,19 @@ import { readSettings } from "../../../src/genesis.ts";
 import { createLedgerModule } from "../../../src/module/index.ts";
 import type { Duty, RawHeader, StakeReport, TermReport } from "../../../src/module/stake/index.ts";
 import { nativeRecover } from "../../../src/recover.ts";
-import { type Fields, Wallet } from "../../wallet.ts";
-import { attesterOf, callOf, OWNER_SECRET, type Party, partyOf, REGISTER, REPLACE, stakeLedger } from "./genesis.ts";
+import { type Fields, Wallet, word } from "../../wallet.ts";
+import {
+  attesterOf,
+  callOf,
+  certificateValue,
+  OWNER_SECRET,
+  type Party,
+  partyOf,
+  REGISTER,
+  REPLACE,
+  SLASH,
+  stakeLedger,
+} from "./genesis.ts";
 
 export const [PERIOD, UNBONDING, LONGEST_LOCK] = [100, 1000, 9000];
 export const MEMBERS = 4;
@@ -195,6 +207,20 @@ export class StakeDriver extends Driver {
       this.#attesterWith(publicKey).attest(report, { term: committee.term, number, blockHash }),
     );
     return { header, certificate: { committee, number, blockHash, signatures, ...changes } };
+  }
+
+  /** A false certificate with the signatures of those attesters that are in the committee. */
+  forge(attesters: readonly Party["attester"][], number = 1, committee: Committee = this.term.committee): Certificate {
+    const [report, block] = [this.term, { number, blockHash: word(0xbad) }];
+    const signatures = committee.attesters.map(
+      (member) =>
+        attesters.find(({ address }) => address === member)?.attest(report, { ...block, term: committee.term }) ?? "0x",
+    );
+    return { committee, ...block, signatures };
+  }
+
+  slash(forged: Certificate, truth: CertifiedHeader = this.certify(1)): string {
+    return this.call(this.owner, SLASH, [certificateValue(forged), certificateValue(truth.certificate)]);
   }
 
   prove(hash: Hex, fromTerm = 0): ReceiptProof {

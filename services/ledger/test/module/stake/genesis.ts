@@ -5,7 +5,7 @@ import { Attester, VALIDATORS } from "../../../src/module/stake/index.ts";
 import { ledgerOf, Wallet } from "../../wallet.ts";
 
 export const CERTIFICATE_TYPE = "((uint64,address[],uint32[]),uint64,bytes32,bytes[])";
-export const SLASH = `slash(uint64,uint64,bytes32,bytes,${CERTIFICATE_TYPE})`;
+export const SLASH = `slash(${CERTIFICATE_TYPE},${CERTIFICATE_TYPE})`;
 export const REGISTER = "register(string,(bytes32,address,string),bytes,uint32,uint16)";
 export const REPLACE = "replaceReplica((bytes32,address,string),bytes)";
 export const OWNER_SECRET = 99;

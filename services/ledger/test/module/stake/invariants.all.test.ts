@@ -1,12 +1,12 @@
 // Random calls of the contract, with selections and slashes between them. A model counts the tokens of each holder.
-import type { Address } from "@quorate/evm";
+import { type Address, hashSignature } from "@quorate/evm";
 import { createRng, type Rng } from "@quorate/sim";
 import { SEED, scaled } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 import { VALIDATORS } from "../../../src/module/stake/index.ts";
-import { FUNDS, word } from "../../wallet.ts";
+import { FUNDS } from "../../wallet.ts";
 import { LONGEST_LOCK, PERIOD, StakeDriver, UNBONDING } from "./driver.ts";
-import { certificateValue, type Party, SLASH } from "./genesis.ts";
+import type { Party } from "./genesis.ts";
 
 const RUNS = scaled({ small: 1, all: 1, long: 100 });
 const CALLS = 120;
@@ -16,6 +16,7 @@ const BURNED = "0x000000000000000000000000000000000000dead";
 interface Withdrawal {
   readonly candidate: Party;
   amount: bigint;
+  readonly revision: bigint;
   /** The earliest time that any rule allows. */
   readonly notBefore: number;
 }
@@ -26,7 +27,11 @@ class Model {
   readonly #rng: Rng;
   readonly #positions = new Map<string, { amount: bigint; lock: number }>();
   readonly #withdrawals = new Map<Party, Withdrawal[]>(this.driver.parties.map((party) => [party, []]));
-  readonly #slashed = new Set<Party>();
+  /** The amounts of the positions, by the revision of the contract. */
+  readonly #revisions = new Map<bigint, ReadonlyMap<object, bigint>>();
+  /** What each position of a slashed pool still owes. */
+  readonly #debts = new Map<object, bigint>();
+  readonly #offences = new Map<Party, bigint>();
   /** The seconds at which each candidate has got new keys. */
   readonly #keyTimes = new Map<Party, number[]>(this.driver.parties.map((party) => [party, []]));
 
@@ -34,6 +39,12 @@ class Model {
     this.#rng = rng;
     for (const [at, amount] of AMOUNTS.entries())
       this.#position(this.driver.parties[at]!, this.driver.parties[at]!).amount = BigInt(amount);
+    this.#noteRevision();
+  }
+
+  #noteRevision(): void {
+    const amounts = [...this.#positions.values()].map((position) => [position, position.amount] as const);
+    this.#revisions.set(this.driver.view("revision()", "uint48"), new Map(amounts));
   }
 
   #position(candidate: Party, holder: Party) {
@@ -72,7 +83,7 @@ class Model {
         succeeds(driver.call(wallet, "unbond(address,uint128)", [address, amount])) &&
         this.#unbonded(candidate, holder, amount),
       withdraw: () => this.#withdraw(holder, succeeds),
-      slash: () => rng.chance(0.3) && succeeds(this.#slash(candidate)) && this.#slashed.add(candidate),
+      slash: () => rng.chance(0.3) && this.#slash(candidate, succeeds),
       pay: () => driver.transact(wallet, { to: address, value: amount, price: rng.pick([1, 977]) }),
       select: () => driver.select(),
       wait: () => (driver.time += 1000 * rng.pick([1, PERIOD, UNBONDING])),
@@ -85,6 +96,7 @@ class Model {
       "withdraw",
     ]) as keyof typeof actions;
     actions[action]();
+    this.#noteRevision();
     if (rng.chance(0.7)) driver.settle();
   }
 
@@ -107,7 +119,9 @@ class Model {
       const amount = Number(position.amount) - 499;
       expect(this.driver.call(wallet, "unbond(address,uint128)", [wallet.address, amount])).toBe("ok");
       this.#unbonded(party, party, amount);
+      this.#noteRevision();
       if (this.#enter(party, amount, { lock: position.lock }) === "ok") position.amount += BigInt(amount);
+      this.#noteRevision();
     }
   }
 
@@ -115,7 +129,8 @@ class Model {
     const position = this.#position(candidate, holder);
     position.amount -= BigInt(amount);
     const notBefore = Math.floor(this.driver.time / 1000) + Math.max(UNBONDING, position.lock);
-    this.#withdrawals.get(holder)!.push({ candidate, amount: BigInt(amount), notBefore });
+    const revision = this.driver.view<bigint>("revision()", "uint48");
+    this.#withdrawals.get(holder)!.push({ candidate, amount: BigInt(amount), notBefore, revision });
   }
 
   #withdraw(holder: Party, succeeds: (result: string) => boolean): void {
@@ -124,24 +139,32 @@ class Model {
     const before = driver.balance(holder.wallet.address);
     if (!succeeds(driver.call(holder.wallet, "withdraw(uint256)", [id]))) return;
     expect(driver.time / 1000).toBeGreaterThanOrEqual(list[id]!.notBefore);
-    expect(driver.balance(holder.wallet.address) - before).toBe(this.#valueOf(list[id]!.candidate, list[id]!.amount));
+    const { amount, candidate, revision } = list[id]!;
+    const isLiable = revision > (this.#offences.get(candidate) ?? revision);
+    const loss = this.#repay(this.#position(candidate, holder), isLiable ? (amount + 19n) / 20n : 0n);
+    expect(driver.balance(holder.wallet.address) - before).toBe(amount - loss);
     list[id]!.amount = 0n;
   }
 
-  #slash({ attester }: Party): string {
+  #slash(candidate: Party, succeeds: (result: string) => boolean): void {
     const { driver } = this;
-    const signature = attester.attest(driver.term, { term: 0, number: 1, blockHash: word(1) });
-    return driver.call(driver.owner, SLASH, [
-      0,
-      1,
-      word(1),
-      signature,
-      certificateValue(driver.certify(1).certificate),
-    ]);
+    if (this.#offences.has(candidate) || !succeeds(driver.slash(driver.forge([candidate.attester])))) return;
+    const [{ data }] = driver.rpc("eth_getLogs", { topics: [hashSignature("Slashed(address,uint48)")] });
+    this.#offences.set(candidate, BigInt(data));
+    for (const holder of driver.parties) {
+      const position = this.#position(candidate, holder);
+      this.#debts.set(position, (this.#revisions.get(BigInt(data))!.get(position) ?? 0n) / 20n);
+      position.amount -= this.#repay(position, position.amount);
+    }
+    for (const { wallet } of driver.parties)
+      driver.call(wallet, "collect(address,address)", [candidate.wallet.address, wallet.address]);
   }
 
-  #valueOf(candidate: Party, amount: bigint): bigint {
-    return this.#slashed.has(candidate) ? (amount * 95n) / 100n : amount;
+  #repay(position: object, most: bigint): bigint {
+    const debt = this.#debts.get(position) ?? 0n;
+    const paid = debt < most ? debt : most;
+    this.#debts.set(position, debt - paid);
+    return paid;
   }
 
   /** The tokens stay, the contract can pay all that it owes, and the weights, the votes and the members follow from the positions. */
@@ -160,24 +183,22 @@ class Model {
     const weights = new Map<Address, bigint>();
     for (const holder of parties) {
       let votes = 0n;
-      // Each position shows the credited fees, and so does one that is empty.
-      const credited = driver.position(BURNED, holder.wallet.address).fees;
       const [pools] = driver.view<[Address[]]>("poolsOf(address)", "(address[])", holder.wallet.address);
       expect(new Set(pools).size).toBe(pools.length);
       for (const candidate of parties) {
         const { amount, lock } = this.#position(candidate, holder);
+        if (pools.includes(candidate.wallet.address))
+          owed += driver.position(candidate.wallet.address, holder.wallet.address).fees;
         if (amount === 0n) continue;
         expect(pools).toContain(candidate.wallet.address);
         const weight = amount + (amount * BigInt(lock)) / BigInt(LONGEST_LOCK);
         const found = driver.position(candidate.wallet.address, holder.wallet.address);
         expect([found.amount, found.weight]).toEqual([amount, weight]);
         weights.set(candidate.wallet.address, (weights.get(candidate.wallet.address) ?? 0n) + weight);
-        [votes, owed] = [votes + weight, owed + this.#valueOf(candidate, amount) + found.fees - credited];
+        [votes, owed] = [votes + weight, owed + amount];
       }
       expect(driver.view("getVotes(address)", "uint256", holder.wallet.address)).toBe(votes);
-      owed += this.#withdrawals
-        .get(holder)!
-        .reduce((sum, each) => sum + this.#valueOf(each.candidate, each.amount), credited);
+      owed += this.#withdrawals.get(holder)!.reduce((sum, { amount }) => sum + amount, 0n);
     }
     const reserved = driver.view<bigint>("reserved()", "uint256");
     expect([owed <= reserved, reserved - owed < 1000n, reserved <= driver.balance(VALIDATORS)]).toEqual([

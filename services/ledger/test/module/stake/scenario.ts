@@ -4,7 +4,7 @@
 //
 // Meanwhile, replicas attest their newest blocks, and a prosecutor tries to slash them. In every second seed, one candidate attests a false block.
 import { encodeUtf8, memberStatement, toHex as plainHex } from "@quorate/core";
-import { type Attestation, type Hex, isSupermajority, keccak, toHex } from "@quorate/evm";
+import { type Attestation, type Committee, type Hex, isSupermajority, keccak, toHex } from "@quorate/evm";
 import {
   CLUSTER,
   DEFAULT_WORKLOAD,
@@ -24,6 +24,7 @@ import {
 import { readSettings } from "../../../src/genesis.ts";
 import { createLedgerModule } from "../../../src/module/index.ts";
 import type { Duty, StakeReport, TermReport } from "../../../src/module/stake/index.ts";
+import { STAKE_TOTAL } from "../../../src/module/stake/selection.ts";
 import { nativeRecover } from "../../../src/recover.ts";
 import { type Fields, Wallet } from "../../wallet.ts";
 import { payments, wallets } from "../exercise.ts";
@@ -69,6 +70,8 @@ export function stakeScenario(seed: number, canary?: Canary): Scenario {
 }
 
 interface Evidence extends Attestation {
+  readonly committee: Committee;
+  readonly signer: number;
   readonly signature: Hex;
 }
 
@@ -80,6 +83,7 @@ class StakeScript {
   readonly #violations: Violation[] = [];
   readonly #evidence: Evidence[] = [];
   readonly #dueAt = new Map<number, number>();
+  #hasOffended = false;
   #wiped: Replica | undefined;
   #dead: readonly Replica[] = [];
 
@@ -101,9 +105,9 @@ class StakeScript {
   check(): readonly Violation[] {
     const found = [...this.#violations];
     for (const [number, { wallet }] of PARTIES.entries()) {
-      // The sixth word of the pool, after three other words.
+      // The third word of the pool, after four other words.
       const pool = this.#query<string>("eth_call", callOf("candidateOf(address)", [wallet.address])) ?? "";
-      const isSlashed = pool.slice(2 + 64 * 8, 2 + 64 * 9).endsWith("1");
+      const isSlashed = pool.slice(2 + 64 * 6, 2 + 64 * 7).endsWith("1");
       if (isSlashed && number !== this.#offender)
         found.push({ kind: "safety", text: `the honest m${number} is slashed` });
       if (isSlashed) this.#run.note("slashed", 1);
@@ -151,7 +155,10 @@ class StakeScript {
         directory: replica.disk.directory,
         sign,
       });
-      if (duty.kind === "attest") this.#evidence.push({ ...duty.attestation, signature: words[2] as Hex });
+      if (duty.kind === "attest") {
+        const { committee } = this.#query<TermReport>("quorate_getTerm", 0, speaker)!;
+        this.#evidence.push({ ...duty.attestation, committee, signer: replica.self, signature: words[2] as Hex });
+      }
       this.#dueAt.set(replica.self, run.now + 150);
       run.submit(speaker.self, words, () => this.#dueAt.delete(replica.self));
     }
@@ -231,11 +238,14 @@ class StakeScript {
     const number = Number(header.number) + (this.#canary === "attests-early" ? 1 : 0);
     const sign = (signer: number, blockHash: Hex): void => {
       const attestation = { term: report.committee.term, number, blockHash };
-      this.#evidence.push({ ...attestation, signature: PARTIES[signer]!.attester.attest(report, attestation) });
+      const signature = PARTIES[signer]!.attester.attest(report, attestation);
+      this.#evidence.push({ ...attestation, committee: report.committee, signer, signature });
     };
-    sign(replica.self, header.hash);
-    if (this.#offender !== undefined && this.#evidence.length === 5)
-      sign(this.#offender, toHex(keccak(encodeUtf8("false"))));
+    if (report.replicas.includes(replica.self)) sign(replica.self, header.hash);
+    // Only the attestation of a member is an offence.
+    if (this.#offender === undefined || this.#hasOffended || !report.replicas.includes(this.#offender)) return;
+    this.#hasOffended = true;
+    sign(this.#offender, toHex(keccak(encodeUtf8("false"))));
   }
 
   /** Brings an attestation that some replica contradicts, or else any attestation. The members certify their own blocks. */
@@ -250,7 +260,8 @@ class StakeScript {
       blockHash: stated,
       number,
       signature,
-      term,
+      signer,
+      committee: signedIn,
     } = this.#rng.pick(suspects.length > 0 ? suspects : this.#evidence);
     const [{ committee }, blockHash = stated] = [report, hashAt(number)];
     const signatures = report.replicas.map((member): Hex => {
@@ -259,7 +270,9 @@ class StakeScript {
     });
     if (!isSupermajority(committee.stakes, (at) => signatures[at] !== "0x")) return;
     const truth = certificateValue({ committee, number, blockHash, signatures });
-    this.#send(PROSECUTOR, callOf(SLASH, [term, number, stated, signature, truth]));
+    const own = signedIn.attesters.map((each) => (each === PARTIES[signer]!.attester.address ? signature : "0x"));
+    const forged = certificateValue({ committee: signedIn, number, blockHash: stated, signatures: own });
+    this.#send(PROSECUTOR, callOf(SLASH, [forged, truth]));
     if (
       !this.#query<StakeReport>("quorate_getStake")!.candidates.some(
         ({ name, isActive }) => name === `m${this.#offender}` && isActive,
@@ -283,13 +296,15 @@ class StakeScript {
     }
     // One answer is in the state, so the other one is probably under way.
     const hasAnswered = ({ self }: Replica): boolean => this.#query("quorate_getDuty", self) === undefined;
+    // The cluster need not survive the death of a member with a third of the stake.
+    const dispensable = report?.replicas.filter((_, at) => report.committee.stakes[at]! < STAKE_TOTAL / 3) ?? [];
     if (report?.stage !== "roll-call" || !isCalm || !favoured.some(hasAnswered)) {
       run.after(2, () => this.#killWhenCalm(favoured));
       return;
     }
     this.#dead = [
       ...favoured.filter(({ self }) => !report.replicas.includes(self)),
-      run.replicas[this.#rng.pick(report.replicas)]!,
+      run.replicas[this.#rng.pick(dispensable)]!,
     ];
     for (const replica of this.#dead) {
       replica.crashAtAction(Number.POSITIVE_INFINITY);

@@ -85,19 +85,42 @@ it("a candidate that stays away from a draw gives up its own seat, and changes n
   );
 });
 
-it("the stakes add up to a million, lie between 1 and 30 %, and are proportional below that", () => {
+const UNEQUAL = fc.array(fc.oneof(fc.bigInt(1n, 1000n), fc.bigInt(1n, 10n ** 6n)), { minLength: 4, maxLength: 9 });
+const TOTAL = BigInt(STAKE_TOTAL);
+
+function forStakes(check: (seats: (Weighted & { stake: number })[], shareOf: (weight: bigint) => number) => void) {
   fc.assert(
-    fc.property(WEIGHTS, (weights) => {
-      const stakes = stakesOf(weighted(weights));
-      expect(stakes.reduce((sum, stake) => sum + stake)).toBe(STAKE_TOTAL);
-      expect([Math.min(...stakes) >= 1, Math.max(...stakes) <= 300_000]).toEqual([true, true]);
-      const free = weighted(weights).flatMap((seat, at) =>
-        stakes[at] === 300_000 ? [] : { ...seat, stake: stakes[at]! },
-      );
-      const left = BigInt(free.reduce((sum, { stake }) => sum + stake, 0));
-      for (const { stake, weight } of free)
-        expect(Math.abs(stake - Number((left * weight) / sumOf(free)))).toBeLessThanOrEqual(100);
+    fc.property(fc.oneof(WEIGHTS, UNEQUAL), (weights) => {
+      const [stakes, all] = [stakesOf(weighted(weights)), sumOf(weighted(weights))];
+      const seats = weighted(weights).map((seat, at) => ({ ...seat, stake: stakes[at]! }));
+      check(seats, (weight) => Number((TOTAL * weight + all - 1n) / all));
     }),
     { numRuns: scaled({ small: 50, all: 300, long: 5000 }) },
   );
+}
+
+it("the stakes add up to a million, and are proportional below 30 %", () => {
+  forStakes((seats) => {
+    expect(seats.reduce((sum, { stake }) => sum + stake, 0)).toBe(STAKE_TOTAL);
+    const free = seats.filter(({ stake }) => stake < 300_000);
+    const left = BigInt(free.reduce((sum, { stake }) => sum + stake, 0));
+    for (const { stake, weight } of free) {
+      expect(stake).toBeGreaterThanOrEqual(1);
+      expect(Math.abs(stake - Number((left * weight) / sumOf(free)))).toBeLessThanOrEqual(100);
+    }
+  });
+});
+
+it("no seat has more than 1.25 times its share of the seated weight, rounded up", () => {
+  forStakes((seats, shareOf) => {
+    for (const { stake, weight } of seats) expect(stake).toBeLessThanOrEqual(Math.ceil(shareOf(5n * weight) / 4));
+  });
+});
+
+it("a seat exceeds 30 % only up to its share of the weight, and only if the other seats can take no more", () => {
+  forStakes((seats, shareOf) => {
+    const room = seats.reduce((sum, { weight }) => sum + Math.min(300_000, Math.ceil(shareOf(5n * weight) / 4)), 0);
+    for (const { stake, weight } of seats)
+      expect(stake).toBeLessThanOrEqual(room >= STAKE_TOTAL ? 300_000 : Math.max(300_000, shareOf(weight)));
+  });
 });

@@ -7,7 +7,7 @@ import { readSettings } from "../../../src/genesis.ts";
 import { VALIDATORS } from "../../../src/module/stake/index.ts";
 import { word } from "../../wallet.ts";
 import { LONGEST_LOCK, PERIOD, StakeDriver, UNBONDING } from "./driver.ts";
-import { attesterOf, certificateValue, type Party, partyOf, REGISTER, SLASH, stakeLedger } from "./genesis.ts";
+import { attesterOf, type Party, partyOf, REGISTER, stakeLedger } from "./genesis.ts";
 
 const BURNED = "0x000000000000000000000000000000000000dead";
 const FALSE_HASH = word(0xbad);
@@ -54,7 +54,7 @@ describe("the selection", () => {
     for (let round = 0; round < 6; round++) {
       driver.select();
       seen.add(driver.members.join());
-      expect(stakeOf(driver, "r6")).toBe(300_000);
+      expect(stakeOf(driver, "r6")).toBeGreaterThan(990_000);
     }
     expect(seen.size).toBeGreaterThan(2);
   });
@@ -174,13 +174,7 @@ describe("the selection", () => {
     const driver = new StakeDriver({ store, cluster: { ...clusterOf(1), id: "c2" }, time: before.time });
     expect([driver.members, driver.observers.length, driver.term.committee.term]).toEqual([["r1"], 5, 0]);
     expect(driver.rpc("quorate_getHandovers", 0)).toEqual([]);
-    const slash = [
-      1,
-      1_000_000,
-      FALSE_HASH,
-      driver.party("r2").attester.attest(before.term, { term: 1, number: 1_000_000, blockHash: FALSE_HASH }),
-    ];
-    expect(driver.call(driver.owner, SLASH, [...slash, certificateValue(old.certificate)])).toBe("UnknownAttester");
+    expect(driver.slash(before.forge([driver.party("r2").attester], 1_000_000), old)).toBe("NotLiable");
     for (let round = 0; round < 2; round++) driver.select();
     expect([driver.members, driver.machine.membership.fault.byzantine]).toEqual([["r1", "r2", "r3", "r4"], 333_333]);
   });
@@ -433,66 +427,6 @@ describe("the contract", () => {
     // A member that restarts must keep the rules of the members that run.
     const { epoch } = machine.membership;
     expect([epoch, epoch + 1].map((each) => machine.levelOfEpoch(each))).toEqual([1, 2]);
-  });
-});
-
-describe("slashing", () => {
-  const slash = (
-    driver: StakeDriver,
-    attester: Party["attester"],
-    number: number,
-    truth = driver.certify(1),
-    blockHash = FALSE_HASH,
-  ) => {
-    const signature = attester.attest(driver.term, { term: 0, number, blockHash });
-    return driver.call(driver.owner, SLASH, [0, number, blockHash, signature, certificateValue(truth.certificate)]);
-  };
-
-  it("burns 5 % of a pool for a false attestation, also of the tokens that are unbonding, and bans the candidate", () => {
-    const driver = new StakeDriver();
-    const [offender, holder] = [driver.party("r2"), driver.party("r8").wallet];
-    driver.call(holder, "delegate(address,uint32)", [offender.wallet.address, 0], 1100);
-    unbond(driver, offender, 900);
-    unbond(driver, offender, 600, holder);
-    driver.select();
-    expect([...driver.members, ...driver.observers]).not.toContain("r2");
-    expect([slash(driver, offender.attester, 1), slash(driver, offender.attester, 1)]).toEqual(["ok", "Banned"]);
-    expect(driver.balance(BURNED)).toBe(100n);
-    expect(driver.enter(offender, 5000)).toBe("Banned");
-    driver.time += 1000 * UNBONDING;
-    const gains = [offender.wallet, holder].map((wallet) => {
-      const before = driver.balance(wallet.address);
-      driver.call(wallet, "withdraw(uint256)", [0]);
-      return driver.balance(wallet.address) - before;
-    });
-    expect(gains).toEqual([855n, 570n]);
-  });
-
-  it("needs no certificate for a block that does not exist, and holds a replaced key liable for the unbonding time", () => {
-    const driver = new StakeDriver();
-    const [first, second] = ["r5", "r6"].map((name) => {
-      const { attester } = driver.party(name);
-      driver.enter(driver.party(name));
-      return attester;
-    });
-    expect(slash(driver, first!, 1_000_000)).toBe("ok");
-    driver.time += 1000 * UNBONDING;
-    expect(slash(driver, second!, 1_000_000)).toBe("UnknownAttester");
-  });
-
-  it("spares a true attestation, also if an old committee or a minority certifies another hash", () => {
-    const driver = new StakeDriver();
-    const { attester } = driver.party("r1");
-    const { blockHash } = driver.certify(1).certificate;
-    const ofOld = driver.certify(1, { blockHash: FALSE_HASH });
-    bond(driver, "r6", 5000);
-    driver.select();
-    const { signatures } = driver.certify(1, { blockHash: FALSE_HASH }).certificate;
-    const ofFew = driver.certify(1, { blockHash: FALSE_HASH, signatures: signatures.with(0, "0x").with(1, "0x") });
-    const results = [driver.certify(1), driver.certify(2), ofOld, ofFew].map((truth) =>
-      slash(driver, attester, 1, truth, blockHash),
-    );
-    expect(results).toEqual(["NoContradiction", "NoContradiction", "InvalidCertificate", "InvalidCertificate"]);
   });
 });
 
