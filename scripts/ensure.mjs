@@ -36,6 +36,7 @@ const tasks = {
   "test:redis": () => [node(join(root, "scripts/redis-tests/run.ts"), ...rest)],
   "test:bullmq": () => [node(join(root, "scripts/bullmq-tests.ts"), ...rest)],
   "test:ethereum": () => [node(join(root, "packages/evm/test/state-tests.ts"), ...rest)],
+  "test:slither": () => [node(join(root, "scripts/slither.ts"))],
   "test:kubernetes": () => [["bash", join(root, "deploy/test/run.sh"), "kubernetes"]],
   "test:compose": () => [["bash", join(root, "deploy/test/run.sh"), "compose"]],
   build: () => [node(join(root, "scripts/build.ts"))],
@@ -91,6 +92,7 @@ const needs = {
   fix: () => [TOOLS],
   build: () => [TOOLS, CONTRACTS],
   contracts: () => [CONTRACTS],
+  "test:slither": () => [CONTRACTS],
   site: () => [SITE],
   quorate: () => (usesStake() ? [CONTRACTS] : []),
   screenshots: () => ["packages/console/test/browser"],
@@ -119,7 +121,7 @@ function usesStake() {
   );
   const paths = files.map((file) => resolve(process.env.INIT_CWD ?? ".", file)).filter(existsSync);
   const isNamed =
-    ["stake", "bridge", "relay"].includes(rest[0]) ||
+    ["stake", "bridge", "relay", "reconcile"].includes(rest[0]) ||
     (rest[0] === "local" && rest.some((word) => word.startsWith("--candidates")));
   return isNamed || paths.some((path) => statSync(path).isFile() && readFileSync(path, "utf8").includes('"stake"'));
 }

@@ -80,6 +80,9 @@ describe("examples", { timeout: EXAMPLE_MS }, () => {
     const output = runExample("bridge", TRANSFERS);
     expect(output).toMatch(/on anvil[\s\S]*relayer is killed/);
     expect(output).toContain(`each of ${TRANSFERS} transfers from chain 1338 has arrived once\nlocked`);
+    expect(output).toMatch(
+      /has lost the deposit of 100 GOLD[\s\S]*bears the loss of 100 GOLD[\s\S]*each token is backed/,
+    );
   });
 
   it("search: the index of the documentation answers while a replica is killed", () => {

@@ -2,7 +2,7 @@
 import { type Address, concat, getContractAddress, type Hex, numberToBytes, parseEther, toHex } from "viem";
 import { deployToken, ownArtifact } from "../shared/artifacts.ts";
 import { accountOf, type Cluster, founder } from "../shared/cluster.ts";
-import type { Connection, Contract } from "../shared/connection.ts";
+import { type Connection, type Contract, until } from "../shared/connection.ts";
 import { lineOf, quorate } from "../shared/processes.ts";
 
 export interface End {
@@ -20,22 +20,31 @@ export function addressOn({ chainId }: Connection, address: Address): Hex {
   return concat(["0x00010000", toHex(chain.length, { size: 1 }), toHex(chain), "0x14", address]);
 }
 
+/** Of each end, in a day. */
+const LIMIT = [parseEther("10000"), 86_400];
+
+/** Runs a verb as the founder, and returns its JSON. */
+export async function run(...words: string[]) {
+  const result = JSON.parse(await lineOf(quorate([...words, "--json"], keyOf(founder))));
+  if (result.error !== undefined) throw new Error(result.error.message);
+  return result;
+}
+
+export async function deployGateways(a: Connection, b: Connection): Promise<[Contract, Contract]> {
+  const { ends } = await run("bridge", `${a.urls}`, `${b.urls}`);
+  const gatewayOf = (at: number): Contract => ({ abi: ownArtifact("Gateway").abi, address: ends[at].gateway });
+  return [gatewayOf(0), gatewayOf(1)];
+}
+
 export async function openBridge({ ledger: a }: Cluster, { ledger: b }: Cluster) {
-  const { ends, error } = JSON.parse(
-    await lineOf(quorate(["bridge", `${a.urls}`, `${b.urls}`, "--json"], keyOf(founder))),
-  );
-  if (error !== undefined) throw new Error(error.message);
-  const [onA, onB] = [0, 1].map((at) => ({ abi: ownArtifact("Gateway").abi, address: ends[at].gateway })) as [
-    Contract,
-    Contract,
-  ];
+  const [onA, onB] = await deployGateways(a, b);
   const token = await deployToken(a, "GOLD", founder.address, parseEther("1000000"));
   // Each of the two contracts names the other one, so one address is computed from the nonce.
   const nonce = BigInt(await b.client.getTransactionCount(founder));
-  const counterpart = addressOn(b, getContractAddress({ from: founder.address, nonce }));
-  const vault = await a.deploy(founder, ownArtifact("TokenVault"), token.address, [[onA.address, counterpart]]);
-  const links = [[onB.address, addressOn(a, vault.address)]];
-  const bridged = await b.deploy(founder, ownArtifact("BridgedToken"), "Bridged GOLD", "GOLD", links);
+  const counterpart = getContractAddress({ from: founder.address, nonce });
+  const vault = await a.deploy(founder, ownArtifact("TokenVault"), token.address, onA.address, counterpart, ...LIMIT);
+  const values = ["Bridged GOLD", "GOLD", onB.address, vault.address, ...LIMIT];
+  const bridged = await b.deploy(founder, ownArtifact("BridgedToken"), ...values);
   return {
     token,
     home: { ledger: a, gateway: onA, bridge: vault },
@@ -49,4 +58,12 @@ export function startRelayer(a: End, b: End, account = accountOf(9)) {
   const relayer = quorate(["relay", `${a.ledger.urls}`, `${b.ledger.urls}`, "--gateways", gateways], keyOf(account));
   relayer.stdout!.resume();
   return relayer;
+}
+
+export const sentAt = ({ gateway, ledger }: End) => ledger.read(gateway, "sentCount");
+export const deliveredAt = ({ gateway, ledger }: End) => ledger.read(gateway, "deliveredCount");
+
+export async function arrival(from: End, to: End): Promise<void> {
+  for (let seen = await deliveredAt(to); seen < (await sentAt(from)); seen = await deliveredAt(to))
+    await until("a delivery", async () => (await deliveredAt(to)) > seen);
 }

@@ -1,4 +1,4 @@
-// Tokens cross between two ledgers, while validators change, a replica dies, and the relayer is killed.
+// Tokens cross between two ledgers, while validators change, a replica dies, and the relayer is killed. Then one ledger is restored.
 import assert from "node:assert/strict";
 import { setTimeout as pause } from "node:timers/promises";
 import { VALIDATORS } from "@quorate/ledger/stake";
@@ -9,15 +9,14 @@ import { callOf, until } from "../shared/connection.ts";
 import { runExample } from "../shared/processes.ts";
 import { sizeArgument } from "../shared/size.ts";
 import { followOnAnvil } from "./anvil.ts";
-import { addressOn, type End, openBridge, startRelayer } from "./bridge.ts";
+import { addressOn, arrival, deliveredAt, type End, openBridge, sentAt, startRelayer } from "./bridge.ts";
+import { restoreAndMove } from "./restore.ts";
 
 /** In each direction. */
 const TRANSFERS = sizeArgument("transfers", { usual: 1000, unit: 20, most: 5000 });
 const HOLDERS = [5, 6, 7, 8].map(accountOf);
 const FUNDS = parseEther("1000");
 
-const sentAt = ({ gateway, ledger }: End) => ledger.read(gateway, "sentCount");
-const deliveredAt = ({ gateway, ledger }: End) => ledger.read(gateway, "deliveredCount");
 const hashes: Hex[] = [];
 
 /** The holders send to each other, each through another replica, until `from` has sent so many transfers in all. */
@@ -33,17 +32,12 @@ async function transfer(from: End, to: End, total: number, amountOf = (number: n
   await Promise.all(sending);
 }
 
-async function arrival(from: End, to: End): Promise<void> {
-  for (let seen = await deliveredAt(to); seen < (await sentAt(from)); seen = await deliveredAt(to))
-    await until("a delivery", async () => (await deliveredAt(to)) > seen);
-}
-
 async function check(from: End, to: End): Promise<void> {
-  type Event = { sendId?: Hex; receiveId?: Hex; amount: bigint };
-  const listed = (events: Event[]) => events.map((each) => `${each.sendId ?? each.receiveId} ${each.amount}`).sort();
-  const sent = listed(await from.ledger.events(from.bridge, "CrosschainFungibleTransferSent"));
+  type Event = { id: Hex };
+  const listed = (events: Event[]) => events.map(({ id }) => id).sort();
+  const sent = listed(await from.ledger.events(from.bridge, "TransferSent"));
   assert.equal(sent.length, TRANSFERS);
-  assert.deepEqual(listed(await to.ledger.events(to.bridge, "CrosschainFungibleTransferReceived")), sent);
+  assert.deepEqual(listed(await to.ledger.events(to.bridge, "TransferPaid")), sent);
   console.log(`each of ${sent.length} transfers from chain ${from.ledger.chainId} has arrived once`);
 }
 
@@ -53,7 +47,7 @@ await runExample(async () => {
     startCluster(["--candidates", "4"], { chainId: 1338 }),
   ]);
   const [{ away, home, token }, verifyOnAnvil] = [await openBridge(a, b), await followOnAnvil(a)];
-  let relayer = startRelayer(home, away);
+  const relayers = [startRelayer(home, away)];
   for (const holder of HOLDERS) {
     await a.ledger.send(founder, callOf(token, "transfer", holder.address, 2n * FUNDS));
     await a.ledger.send(holder, callOf(token, "approve", home.bridge.address, maxUint256));
@@ -71,11 +65,11 @@ await runExample(async () => {
     },
     "r2 of chain 1338 is killed": () => kill(b, "r2"),
     async "the relayer is killed, and starts again after two seconds"() {
-      relayer.kill("SIGKILL");
+      relayers.pop()!.kill("SIGKILL");
       await pause(2000);
-      relayer = startRelayer(home, away);
+      relayers.push(startRelayer(home, away));
     },
-    "a second relayer starts": () => void startRelayer(home, away, accountOf(1)),
+    "a second relayer starts": () => void relayers.push(startRelayer(home, away, accountOf(1))),
   };
   for (const [at, [text, fault]] of Object.entries(faults).entries()) {
     const [total, before] = [Math.ceil((TRANSFERS * (at + 1)) / 4), await deliveredAt(away)];
@@ -94,4 +88,5 @@ await runExample(async () => {
   const locked = await a.ledger.read(token, "balanceOf", home.bridge.address);
   assert.equal(await b.ledger.read(away.bridge, "totalSupply"), locked);
   console.log(`locked on chain 1337 and minted on chain 1338: ${locked} units each`);
+  await restoreAndMove(a, { token, home, away }, relayers, HOLDERS[0]!);
 });

@@ -21,9 +21,14 @@ export const founder = accountOf(0);
 /** The ports of a second cluster follow those of the first one. */
 let portOffset = 20 * randomInt(500, 1000);
 
-export async function startCluster(flags: readonly string[] = [], { chainId = 1337, env = {} } = {}): Promise<Cluster> {
-  const own = ["--chain-id", `${chainId}`, "--port-offset", `${(portOffset += 10)}`, "--no-restart", "--json"];
-  const started = JSON.parse(await lineOf(quorate(["local", "--ledger", ...own, ...flags], env)));
+export function startCluster(flags: readonly string[] = [], { chainId = 1337, env = {} } = {}): Promise<Cluster> {
+  return runCluster(["--ledger", "--chain-id", `${chainId}`, ...flags], chainId, env);
+}
+
+/** With `--dir`, it runs an existing cluster. */
+export async function runCluster(flags: readonly string[], chainId: number, env: object = {}): Promise<Cluster> {
+  const own = ["--port-offset", `${(portOffset += 10)}`, "--no-restart", "--json"];
+  const started = JSON.parse(await lineOf(quorate(["local", ...own, ...flags], env)));
   if (started.error !== undefined) throw new Error(started.error.message);
   const urls = (started as Cluster).members.map(({ http }) => `http://${http}/eth`);
   return { ...started, ledger: new Connection(urls, chainId) };

@@ -11,7 +11,9 @@ const QUORATE = await bundleCommand(fileURLToPath(new URL("../..", import.meta.u
 export function adopt(child: ChildProcess): ChildProcess {
   atEnd(() => endProcess(child));
   // The example goes on during the clean-ups, and may start more programs.
-  process.once("exit", () => child.kill());
+  const end = (): void => void child.kill();
+  process.once("exit", end);
+  child.once("exit", () => process.off("exit", end));
   return child;
 }
 

@@ -8,8 +8,18 @@ import {Memory} from "@openzeppelin/contracts/utils/Memory.sol";
 import {RLP} from "@openzeppelin/contracts/utils/RLP.sol";
 import {CertifiedHeader, Checkpoint, LightClient} from "./LightClient.sol";
 
+interface ILedger {
+    function cluster() external view returns (bytes32);
+    function owner() external view returns (address);
+}
+
+// The contract `Validators` of the own ledger.
+ILedger constant LEDGER = ILedger(address(0x1000));
+
 /// One end of a bridge between two ledgers, by ERC-7786. It delivers each message of the other end at most once, in any order.
 /// Messages have sequence numbers from 1 on, which are also their `sendId` and `receiveId`.
+///
+/// A restore closes it for good: the restored state may lack deposits that the other end has paid, and deliveries of its own.
 contract Gateway is IERC7786GatewaySource {
     /// A delivery contains the whole receipt, and a transaction has at most 128 KiB.
     uint256 public constant PAYLOAD_BYTES_MAX = 16 * 1024;
@@ -24,6 +34,9 @@ contract Gateway is IERC7786GatewaySource {
     LightClient public immutable lightClient;
     uint256 public immutable remoteChainId;
     address public immutable remoteGateway;
+    /// The hash of the genesis of the own ledger, at the deployment.
+    bytes32 public immutable cluster;
+    bool private _isClosed;
     uint256 public sentCount;
     uint256 public deliveredCount;
     mapping(uint256 sequence => Sent) public sent;
@@ -32,8 +45,11 @@ contract Gateway is IERC7786GatewaySource {
     /// Has the fields of `MessageSent`.
     event MessageRepeated(bytes32 indexed sendId, bytes sender, bytes recipient, bytes payload, uint256 value, bytes[] attributes);
     event MessageDelivered(bytes32 indexed receiveId, address indexed recipient);
+    event GatewayClosed();
 
     error SameChain();
+    error Closed();
+    error NotOwner();
     error ValueNotSupported();
     error PayloadTooLarge(uint256 bytesMax);
     /// The recipient is no address on the chain at the other end.
@@ -48,6 +64,18 @@ contract Gateway is IERC7786GatewaySource {
         require(remote.chainId != block.chainid, SameChain());
         lightClient = new LightClient(remote, guardian);
         (remoteChainId, remoteGateway) = (remote.chainId, remoteGateway_);
+        cluster = LEDGER.cluster();
+    }
+
+    /// Cannot be undone. The guardian may call it too, because a vote of the owner can take days.
+    function close() external {
+        require(msg.sender == LEDGER.owner() || msg.sender == lightClient.guardian(), NotOwner());
+        _isClosed = true;
+        emit GatewayClosed();
+    }
+
+    function isOpen() public view returns (bool) {
+        return !_isClosed && LEDGER.cluster() == cluster;
     }
 
     function supportsAttribute(bytes4) external pure returns (bool) {
@@ -59,6 +87,8 @@ contract Gateway is IERC7786GatewaySource {
         payable
         returns (bytes32 sendId)
     {
+        // After an expiry, the other ledger may be gone.
+        require(isOpen() && block.timestamp <= lightClient.expiresAt(), Closed());
         if (attributes.length > 0) revert UnsupportedAttribute(bytes4(attributes[0]));
         require(msg.value == 0, ValueNotSupported());
         require(payload.length <= PAYLOAD_BYTES_MAX, PayloadTooLarge(PAYLOAD_BYTES_MAX));
@@ -80,6 +110,7 @@ contract Gateway is IERC7786GatewaySource {
 
     /// `index` and `path` lead to the receipt that has the event of the message.
     function deliver(uint256 sequence, CertifiedHeader calldata certified, uint256 index, bytes[] calldata path) external {
+        require(isOpen(), Closed());
         require(!isDelivered(sequence), AlreadyDelivered(sequence));
         _delivered[sequence >> 8] |= 1 << (sequence & 255);
         deliveredCount++;

@@ -36,7 +36,7 @@ contract LightClient {
     uint256 private constant TIMESTAMP = 11;
     uint256 private constant EXTRA_DATA = 12;
 
-    /// May name a committee after the trust has expired, and has no power before. The zero address: no account may.
+    /// May name a committee after the trust has expired, and has no power here before. The zero address: no account may.
     address public immutable guardian;
     Checkpoint public checkpoint;
 

@@ -15,7 +15,7 @@ export interface Artifact {
 }
 
 /** A release contains the compiled contracts. In the repository, `scripts/ensure.mjs` compiles them on first use. */
-export function readArtifact(name: "Validators" | "Gateway" | "LightClient"): Artifact {
+export function readArtifact(name: "Validators" | "Gateway" | "LightClient" | "TokenVault"): Artifact {
   const path = unlessRefused(() => createRequire(import.meta.url).resolve(`@quorate/ledger/artifacts/${name}.json`));
   if (path !== undefined && existsSync(path)) return JSON.parse(readFileSync(path, "utf8"));
   throw new ConfigurationError(`the contract ${name} is not compiled`, ["run npm run contracts"]);

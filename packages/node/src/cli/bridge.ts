@@ -1,4 +1,4 @@
-// `quorate bridge` and `quorate relay`: messages between two ledgers with stake. The actions load the EVM only when they run.
+// `quorate bridge`, `relay` and `reconcile`: messages between two ledgers with stake. The actions load the EVM only when they run.
 import { type Command, InvalidArgumentError } from "@commander-js/extra-typings";
 import type { Address } from "@quorate/evm";
 import type { Context } from "./io.ts";
@@ -38,7 +38,11 @@ export function addBridge(program: Command, context: Context): void {
       .option("--json", JSON_HELP);
 
   between("bridge", "deploy a gateway and a light client on each of two ledgers with stake")
-    .option("--guardian <address>", "account that can revive an expired light client (default: none)", address)
+    .option(
+      "--guardian <address>",
+      "account that can close the bridge, and revive it after an expiry (default: none)",
+      address,
+    )
     .addHelpText(
       "after",
       `${CLUSTERS_HELP}
@@ -68,4 +72,21 @@ Examples:
   quorate relay http://127.0.0.1:8001 http://127.0.0.1:8101 --gateways 0x5fbd…,0x5fbd… --account relayer.key`,
     )
     .action(async (a, b, options) => (await import("./bridge/actions.ts")).relay([a, b], options, context));
+
+  between("reconcile", "list the lost and the unsettled transfers of a token, and what its vault lacks")
+    .requiredOption("--vault <address>", "address of the TokenVault on A", address)
+    .option("--resend", "send the unsettled transfers of former bridges over the present one")
+    .addHelpText(
+      "after",
+      `${CLUSTERS_HELP}
+Only --resend needs an account. The command trusts the first replica of each cluster. Its figures are exact only while
+no transfer moves.
+
+--json prints one object:
+  { locked, minted, shortfall, resent, lost: [{ chainId, index, from, to, amount }], unsettled: [the same] }
+
+Examples:
+  quorate reconcile http://127.0.0.1:8001 http://127.0.0.1:8101 --vault 0x9fe4…`,
+    )
+    .action(async (a, b, options) => (await import("./bridge/actions.ts")).reconcileToken([a, b], options, context));
 }

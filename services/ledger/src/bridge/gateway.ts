@@ -4,9 +4,12 @@ import {
   type Address,
   type CertifiedHeader,
   type Committee,
+  decodeAbi,
   fromBigInt,
+  fromHex,
   type Hex,
   toHex,
+  unlessRefused,
 } from "@quorate/evm";
 import { BridgeError, type Chain, quantity, view } from "./chain.ts";
 
@@ -23,6 +26,10 @@ export function certifiedValue({ certificate, header }: CertifiedHeader): AbiVal
   const { blockHash, committee, number, signatures } = certificate;
   return [[committeeValue(committee), number, blockHash, signatures], header];
 }
+
+/** The data with which the recipient has reverted, from those of `RecipientFailed`. */
+export const reasonIn = (revert: Hex): Hex | undefined =>
+  unlessRefused(() => decodeAbi<[Address, Hex]>("(address,bytes)", fromHex(revert).subarray(4))[1]);
 
 /** The checkpoint of a light client. Times are Unix seconds. */
 export interface Trust {
@@ -98,7 +105,7 @@ export async function openGateways(
     const { cluster } = await chains[1 - at]!.request<{ cluster: Hex }>("quorate_getTerm");
     if ((await gateway.trust()).cluster !== cluster)
       throw new BridgeError(
-        `the gateway of chain ${chainId} follows another cluster; check the URLs. A restored cluster needs a new bridge`,
+        `the gateway of chain ${chainId} follows another cluster; check the URLs. After a restore, follow docs/bridge.md`,
       );
     return gateway;
   };

@@ -31,6 +31,7 @@ import { attest } from "./stake/handover.ts";
 import { begin, endCommit, STAKE_DEADLINE } from "./stake/hooks.ts";
 import { withStake } from "./stake/queries.ts";
 import { ready } from "./stake/roll-call.ts";
+import { type StakeRule, stakesOf } from "./stake/selection.ts";
 
 export type { LedgerSettings };
 
@@ -56,13 +57,19 @@ const COMMANDS: Readonly<Record<Verb, (ledger: Ledger, args: Arguments) => Reply
   attest: (ledger, args) => attest(withStake(ledger), args),
 };
 
-export function createLedgerModule(settings: LedgerSettings, recover: RecoverKey = recoverKey): Module {
+/** A canary of the economic simulator replaces `rule`. */
+export function createLedgerModule(
+  settings: LedgerSettings,
+  recover: RecoverKey = recoverKey,
+  rule: StakeRule = stakesOf,
+): Module {
   const definition: Definition = {
     settings,
     senders: settings.senders && new Set(settings.senders),
     deployers: settings.deployers && new Set(settings.deployers),
     initial: initialRecords(settings),
     recover,
+    stakesOf: rule,
     codes: new CodeCache(),
   };
   const open = (context: CommandContext): Ledger => new Ledger(context, context.records(MODULE), definition);

@@ -4,6 +4,7 @@ import { type ByteString, type CommandContext, type Records, u48 } from "@quorat
 import type { CodeCache } from "./code-cache.ts";
 import { hexOf, packHex, packNumber } from "./encoding.ts";
 import type { LedgerSettings } from "./settings.ts";
+import type { StakeRule } from "./stake/selection.ts";
 
 /** The parts that do not change. */
 export interface Definition {
@@ -13,6 +14,7 @@ export interface Definition {
   /** The records of the genesis. They apply while the state has no record with their key. */
   readonly initial: ReadonlyMap<ByteString, ByteString>;
   readonly recover: RecoverKey;
+  readonly stakesOf: StakeRule;
   readonly codes: CodeCache;
 }
 

@@ -1,6 +1,15 @@
-// What `quorate bridge` and `quorate relay` do.
+// What `quorate bridge`, `quorate relay` and `quorate reconcile` do.
 import type { Address } from "@quorate/evm";
-import { deployGateways, openGateways, type Progress, presentCheckpoint, Relayer } from "@quorate/ledger/bridge";
+import {
+  deployGateways,
+  openGateways,
+  type Progress,
+  presentCheckpoint,
+  Relayer,
+  reconcile,
+  resendFormer,
+  type TokenTransfer,
+} from "@quorate/ledger/bridge";
 import { type Context, commandName } from "../io.ts";
 import { readSigner } from "../ledger-remote.ts";
 import { columns } from "../text.ts";
@@ -93,4 +102,26 @@ function describe({ attempts, delivered, expiresAt, from, sent, term, to }: Prog
   const until = new Date(1000 * expiresAt).toISOString().slice(0, 16).replace("T", " ");
   const messages = `${Math.min(delivered, sent)} of ${sent} messages delivered, ${attempts.delivered} by this relayer`;
   return `${from} → ${to}: ${messages}; term ${term} is trusted until ${until} UTC`;
+}
+
+export async function reconcileToken(
+  clusters: Clusters,
+  options: Options & { readonly vault: Address; readonly resend?: true },
+  context: Context,
+): Promise<void> {
+  const chains = ledgersOf([clusters[0].slice(0, 1), clusters[1].slice(0, 1)], context);
+  const report = await reconcile(chains, options.vault);
+  const resent = options.resend ? await resendFormer(chains, options.vault, report, payerOf(options, context)) : 0;
+  const { locked, lost, minted, shortfall, unsettled } = report;
+  const rowOf = (state: string) => (each: TokenTransfer) =>
+    [state, each.chainId, each.index, each.from, each.to, each.amount].map(String);
+  const rows = [...lost.map(rowOf("lost")), ...unsettled.map(rowOf("unsettled"))];
+  const lines = [
+    `locked ${locked}, minted ${minted}, shortfall ${shortfall}`,
+    ...(rows.length === 0 ? [] : ["", ...columns([["transfer", "chain", "index", "from", "to", "amount"], ...rows])]),
+    ...(shortfall === 0n ? [] : ["", `Transfer ${shortfall} units of the token to the vault ${options.vault}.`]),
+    ...(options.resend ? ["", `Sent again: ${resent}. A relayer of the present bridge settles them.`] : []),
+  ];
+  const json = JSON.stringify({ ...report, resent }, (_, value) => (typeof value === "bigint" ? `${value}` : value));
+  context.stdout(`${options.json ? json : lines.join("\n")}\n`);
 }

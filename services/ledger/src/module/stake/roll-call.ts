@@ -39,7 +39,7 @@ import {
   type Stage,
   TERM,
 } from "./records.ts";
-import { draw, heaviest, isPresent, STAKE_TOTAL, stakesOf, type Weighted } from "./selection.ts";
+import { draw, heaviest, isPresent, STAKE_TOTAL, type Weighted } from "./selection.ts";
 import { SEATS_MIN } from "./settings.ts";
 
 /** A call lasts a quarter of the period, and at most so long. A member that restarts meanwhile keeps its seat. */
@@ -169,7 +169,7 @@ function select(ledger: Ledger, stage: Stage, ballot: Ballot): void {
   else if (!prepareByzantineMode(ledger)) keepSeats(ledger, stage, term.basis, "awaits-users");
   else {
     const entrants = ballot.entrants.map((entrant) => ({ ...entrant, weight: BigInt(entrant.weight) }));
-    const selected = placesOf(isLottery ? draw(entrants, seats, ballot.seed) : heaviest(entrants, seats));
+    const selected = placesOf(ledger, isLottery ? draw(entrants, seats, ballot.seed) : heaviest(entrants, seats));
     BALLOT.set(ledger, { ...ballot, selected });
     // An attestation names its term, and so the positions that are liable for it. Other positions need another term.
     const isSame = ballot.basis.revision === term.basis.revision && areEqual(seatsOf(ledger, selected), term.seats);
@@ -178,8 +178,9 @@ function select(ledger: Ledger, stage: Stage, ballot: Ballot): void {
   }
 }
 
-function placesOf(seated: readonly (Weighted & Pick<Place, "replica">)[]): readonly Place[] {
-  return stakesOf(seated)
+function placesOf({ definition }: Ledger, seated: readonly (Weighted & Pick<Place, "replica">)[]): readonly Place[] {
+  return definition
+    .stakesOf(seated)
     .map((stake, at) => ({ replica: seated[at]!.replica, stake, weight: `${seated[at]!.weight}` }))
     .sort((a, b) => a.replica - b.replica);
 }
@@ -196,7 +197,7 @@ function dropSlashed(ledger: Ledger, stage: Stage, { answering }: Ballot): void 
   if (slashedSeats(ledger).length === 0 || others.length < SEATS_MIN || !prepareByzantineMode(ledger))
     keepSeats(ledger, stage, basis, "too-few-candidates");
   else {
-    announce(ledger, { seats: seatsOf(ledger, placesOf(others)), basis, directories: {}, fault: FAULT });
+    announce(ledger, { seats: seatsOf(ledger, placesOf(ledger, others)), basis, directories: {}, fault: FAULT });
     wait(ledger, stage);
   }
 }

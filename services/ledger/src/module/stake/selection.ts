@@ -9,6 +9,8 @@ export interface Weighted {
   readonly isAbsent?: boolean;
 }
 
+export type StakeRule = (seated: readonly Weighted[]) => readonly number[];
+
 /** Of all seats together: 3f + 1. */
 export const STAKE_TOTAL = 1_000_000;
 /** Below a third, so the committee survives the loss of any one member. */

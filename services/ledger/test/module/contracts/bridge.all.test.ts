@@ -2,9 +2,7 @@
 import { type Input, RLP } from "@ethereumjs/rlp";
 import {
   type AbiValue,
-  type Address,
   type Certificate,
-  createdAddress,
   encodeCall,
   fromBigInt,
   fromHex,
@@ -17,71 +15,24 @@ import {
   toHex,
   typed,
 } from "@quorate/evm";
-import { printReply } from "@quorate/machine";
 import { waitUntil } from "@quorate/test-kit";
 import { clusterOf } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 import { artifactOf } from "../../../contracts/compile.mjs";
-import { CHECKPOINT, certifiedValue, committeeValue, DELIVER, HAND_OVER, RENEW } from "../../../src/bridge/gateway.ts";
-import { type Chain, deployGateways, openGateways, presentCheckpoint, Relayer } from "../../../src/bridge/index.ts";
+import { CHECKPOINT, certifiedValue, committeeValue, HAND_OVER, RENEW } from "../../../src/bridge/gateway.ts";
+import { deployGateways, openGateways, presentCheckpoint, Relayer } from "../../../src/bridge/index.ts";
 import { word } from "../../wallet.ts";
 import { StakeDriver, UNBONDING } from "../stake/driver.ts";
 import { attesterOf, OWNER_SECRET } from "../stake/genesis.ts";
 import { Contract } from "./contract.ts";
+import { AWAY, addressOn, chainOf, deliver, deployEnds, HOME, OWNER, TOKEN } from "./world.ts";
 
-const TOKEN = artifactOf(
-  "Token",
-  `import "@openzeppelin/contracts/token/ERC20/ERC20.sol";
-  // It also receives messages, while it is open.
-  contract Token is ERC20("Token", "TOK") {
-    bool isOpen;
-    uint256 public received;
-    constructor() { _mint(msg.sender, 1e9); }
-    function open() external { isOpen = true; }
-    // Makes a call in a receipt that is too large for a delivery.
-    function pad(address target, bytes calldata data) external {
-      (bool isDone,) = target.call(data);
-      require(isDone);
-      assembly { log0(0x10000, 0x20000) }
-    }
-    function receiveMessage(bytes32, bytes calldata, bytes calldata) external returns (bytes4) {
-      require(isOpen && tx.gasprice == 0);
-      received++;
-      return msg.sig;
-    }
-  }`,
-);
-const [HOME, AWAY] = [1337, 1338];
 const SEND = "sendMessage(bytes,bytes,bytes[])";
 const REPEAT = "repeatMessage(uint256,bytes,bytes,bytes)";
 const PAD = "pad(address,bytes)";
 const REVIVE = "revive(uint64,bytes32,uint64)";
 const TRUST_MS = 500 * UNBONDING;
 const payerOf = (secret: number) => ({ signer: new Signer(fromBigInt(BigInt(secret))), gasPriceMax: 1n });
-const OWNER = payerOf(OWNER_SECRET).signer.address;
-
-/** ERC-7930. */
-const addressOn = (chainId: number, address: Address): Hex =>
-  `0x0001000002${chainId.toString(16).padStart(4, "0")}14${address.slice(2)}`;
-
-function chainOf(driver: StakeDriver): Chain {
-  return {
-    async request(method, ...parameters) {
-      if (method === "quorate_getReceiptProof") return driver.prove(parameters[0] as Hex) as never;
-      if (method === "quorate_getCertificate") return driver.certify(parameters[0]) as never;
-      try {
-        return driver.rpc(method, ...parameters);
-      } catch (error) {
-        throw Object.assign(error as Error, { data: /REVERTED.*(0x[\da-f]*)/.exec(`${error}`)?.[1] });
-      }
-    },
-    async run(raw) {
-      const reply = driver.run("ETH.SEND", raw);
-      if (reply.kind === "error") throw new Error(printReply(reply));
-      return driver.rpc("eth_getTransactionReceipt", toHex(keccak(fromHex(raw))));
-    },
-  };
-}
 
 /** A token of the chain `home`, and its bridged form on the chain `away`. */
 async function bridge(settings: object = {}) {
@@ -97,21 +48,7 @@ async function bridge(settings: object = {}) {
   const addresses = await deployGateways(chains, checkpoints, payerOf(OWNER_SECRET), OWNER);
   const ends = await openGateways(chains, addresses);
   const [outbox, inbox] = [new Contract(home, addresses[0]), new Contract(away, addresses[1])];
-  const token = Contract.deploy(home, TOKEN, "()");
-  const vaultLink = [outbox.address, addressOn(AWAY, createdAddress(OWNER, 1n))];
-  const vault = Contract.deploy(home, artifactOf("TokenVault"), "(address,(address,bytes)[])", token.address, [
-    vaultLink,
-  ]);
-  const links = [[inbox.address, addressOn(HOME, vault.address)]];
-  const bridged = Contract.deploy(
-    away,
-    artifactOf("BridgedToken"),
-    "(string,string,(address,bytes)[])",
-    "T",
-    "T",
-    links,
-  );
-  token.call("approve(address,uint256)", [vault.address, 1e9]);
+  const { bridged, token, vault } = deployEnds(home, away, addresses, 1e6);
   const warnings: string[] = [];
   const pass = (ms: number): void => {
     for (const driver of [home, away]) driver.time = Math.max(home.time, away.time) + (driver === home ? ms : 0);
@@ -138,9 +75,6 @@ async function bridge(settings: object = {}) {
     },
   };
 }
-
-const deliver = (gateway: Contract, sequence: number, proof: ReceiptProof): string =>
-  gateway.call(DELIVER, [sequence, certifiedValue(proof), proof.index, proof.receiptPath]);
 
 const certifiedBy = (proof: ReceiptProof, changes: Partial<Certificate>): ReceiptProof => {
   return { ...proof, certificate: { ...proof.certificate, ...changes } };

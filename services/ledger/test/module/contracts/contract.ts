@@ -2,9 +2,12 @@
 import { type AbiValue, type Address, decodeAbi, encodeAbi, encodeCall, fromHex, type Hex, toHex } from "@quorate/evm";
 import { artifactOf } from "../../../contracts/compile.mjs";
 import { type Artifact, errorIn } from "../../../src/artifacts.ts";
+import { reasonIn } from "../../../src/bridge/gateway.ts";
 import type { StakeDriver } from "../stake/driver.ts";
 
-const ABI = ["Gateway", "LightClient", "BridgedToken", "MedianOracle"].flatMap((name) => artifactOf(name).abi);
+const ABI = ["Gateway", "LightClient", "TokenVault", "BridgedToken", "MedianOracle"].flatMap(
+  (name) => artifactOf(name).abi,
+);
 
 export class Contract {
   readonly address: Address;
@@ -37,10 +40,14 @@ export class Contract {
 }
 
 function transact(driver: StakeDriver, fields: object) {
-  return driver.transact(driver.owner, { ...fields, gas: 10_000_000, chainId: Number(driver.rpc("eth_chainId")) });
+  return driver.transact(driver.owner, { ...fields, gas: 10_000_000 });
 }
 
 function resultOf({ failure, revertReason }: { failure?: string; revertReason?: Hex }): string {
   if (failure === undefined) return "ok";
-  return errorIn(ABI as Artifact["abi"], revertReason)?.name ?? `${failure} ${revertReason}`;
+  const error = errorIn(ABI as Artifact["abi"], revertReason);
+  // The ends of a token's bridge are named by their own errors.
+  const cause =
+    error?.name === "RecipientFailed" ? errorIn(ABI as Artifact["abi"], reasonIn(revertReason!)) : undefined;
+  return (cause?.name.startsWith("ERC7786") === false ? cause : error)?.name ?? `${failure} ${revertReason}`;
 }

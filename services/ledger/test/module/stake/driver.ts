@@ -18,6 +18,7 @@ import { artifactOf } from "../../../contracts/compile.mjs";
 import { readSettings } from "../../../src/genesis.ts";
 import { createLedgerModule } from "../../../src/module/index.ts";
 import type { Duty, RawHeader, StakeReport, TermReport } from "../../../src/module/stake/index.ts";
+import type { StakeRule } from "../../../src/module/stake/selection.ts";
 import { nativeRecover } from "../../../src/recover.ts";
 import { type Fields, Wallet, word } from "../../wallet.ts";
 import {
@@ -44,13 +45,14 @@ const ERRORS = new Map(
     .map(({ inputs, name }) => [hashSignature(`${name}(${inputs.map(({ type }) => type)})`).slice(0, 10), name]),
 );
 
-interface StakeOptions extends DriveOptions {
+export interface StakeOptions extends DriveOptions {
   /** Of the candidates of the genesis. The first four are the members. */
   readonly amounts?: readonly number[];
   /** Candidates and further accounts. */
   readonly parties?: number;
   readonly stake?: object;
   readonly settings?: object;
+  readonly rule?: StakeRule;
 }
 
 export class StakeDriver extends Driver {
@@ -65,6 +67,7 @@ export class StakeDriver extends Driver {
   constructor({
     amounts = [1000, 900, 800, 700, 600, 500],
     parties: count = 8,
+    rule,
     settings,
     stake,
     ...options
@@ -78,7 +81,7 @@ export class StakeDriver extends Driver {
       stake: { periodSeconds: PERIOD, unbondingSeconds: UNBONDING, longestLockSeconds: LONGEST_LOCK, ...stake },
       settings,
     });
-    super({ ...options, cluster, modules: [createLedgerModule(readSettings(ledger), nativeRecover())] });
+    super({ ...options, cluster, modules: [createLedgerModule(readSettings(ledger), nativeRecover(), rule)] });
     this.parties = parties;
     this.commit([]);
   }
@@ -130,6 +133,7 @@ export class StakeDriver extends Driver {
   /** Returns the receipt, or throws the text of an error. */
   transact(wallet: Wallet, fields: Fields) {
     const { hash, raw } = wallet.sign({
+      chainId: Number(this.rpc("eth_chainId")),
       ...fields,
       nonce: Number(this.rpc("eth_getTransactionCount", wallet.address)),
     });

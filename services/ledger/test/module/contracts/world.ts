@@ -1,0 +1,265 @@
+// Two ledgers with a token that crosses between them. Either ledger can be restored. The caller acts as the relayer.
+import {
+  type AbiValue,
+  type Address,
+  createdAddress,
+  decodeAbi,
+  fromHex,
+  type Handover,
+  type Hex,
+  hashCommittee,
+  hashSignature,
+  keccak,
+  type ReceiptProof,
+  toHex,
+} from "@quorate/evm";
+import { fastDigester, MemoryStore, printReply, restoreAsNew } from "@quorate/machine";
+import { clusterOf } from "@quorate/test-kit/driver";
+import { artifactOf } from "../../../contracts/compile.mjs";
+import { CHECKPOINT, certifiedValue, committeeValue, DELIVER, HAND_OVER } from "../../../src/bridge/gateway.ts";
+import type { Chain } from "../../../src/bridge/index.ts";
+import { TRANSFER, type TransferFields } from "../../../src/bridge/reconcile.ts";
+import { Wallet } from "../../wallet.ts";
+import { StakeDriver, type StakeOptions } from "../stake/driver.ts";
+import { OWNER_SECRET } from "../stake/genesis.ts";
+import { Contract } from "./contract.ts";
+
+export const TOKEN = artifactOf(
+  "Token",
+  `import "@openzeppelin/contracts/token/ERC20/ERC20.sol";
+  // It also receives messages, while it is open.
+  contract Token is ERC20("Token", "TOK") {
+    bool isOpen;
+    uint256 public received;
+    constructor() { _mint(msg.sender, 1e9); }
+    function open() external { isOpen = true; }
+    function transfer(address to, uint256 amount) public override returns (bool) {
+      return to != address(0xbad) && super.transfer(to, amount);
+    }
+    // Makes a call in a receipt that is too large for a delivery.
+    function pad(address target, bytes calldata data) external {
+      (bool isDone,) = target.call(data);
+      require(isDone);
+      assembly { log0(0x10000, 0x20000) }
+    }
+    function receiveMessage(bytes32, bytes calldata, bytes calldata) external returns (bytes4) {
+      require(isOpen && tx.gasprice == 0);
+      received++;
+      return msg.sig;
+    }
+  }`,
+);
+/** The token refuses to pay it. */
+export const BLOCKED: Address = `0x${"bad".padStart(40, "0")}`;
+export const [HOME, AWAY] = [1337, 1338];
+export const OWNER = new Wallet(OWNER_SECRET).address;
+export const DAY = 86_400;
+
+/** 0 has the vault, and 1 the bridged token. */
+export type Side = 0 | 1;
+export const SIDES: readonly Side[] = [0, 1];
+export const otherThan = (side: Side): Side => (side === 0 ? 1 : 0);
+
+/** ERC-7930. */
+export const addressOn = (chainId: number, address: Address): Hex =>
+  `0x0001000002${chainId.toString(16).padStart(4, "0")}14${address.slice(2)}`;
+
+export function chainOf(driver: StakeDriver): Chain {
+  return {
+    async request(method, ...parameters) {
+      if (method === "quorate_getReceiptProof") return driver.prove(parameters[0] as Hex) as never;
+      if (method === "quorate_getCertificate") return driver.certify(parameters[0]) as never;
+      try {
+        return driver.rpc(method, ...parameters);
+      } catch (error) {
+        throw Object.assign(error as Error, { data: /REVERTED.*(0x[\da-f]*)/.exec(`${error}`)?.[1] });
+      }
+    },
+    async run(raw) {
+      const reply = driver.run("ETH.SEND", raw);
+      if (reply.kind === "error") throw new Error(printReply(reply));
+      return driver.rpc("eth_getTransactionReceipt", toHex(keccak(fromHex(raw))));
+    },
+  };
+}
+
+export const deliver = (
+  gateway: Contract,
+  sequence: number,
+  proof: Omit<ReceiptProof, "handovers" | "transactionPath">,
+): string => gateway.call(DELIVER, [sequence, certifiedValue(proof), proof.index, proof.receiptPath]);
+
+const nextAddress = (driver: StakeDriver): Address =>
+  createdAddress(OWNER, BigInt(driver.rpc("eth_getTransactionCount", OWNER)));
+
+export function deployEnds(home: StakeDriver, away: StakeDriver, gateways: readonly Address[], limit: number) {
+  const token = Contract.deploy(home, TOKEN, "()");
+  const types = "address,address,uint256,uint256)";
+  const values = [token.address, gateways[0]!, nextAddress(away), limit, DAY];
+  const vault = Contract.deploy(home, artifactOf("TokenVault"), `(address,${types}`, ...values);
+  const more = ["T", "T", gateways[1]!, vault.address, limit, DAY];
+  const bridged = Contract.deploy(away, artifactOf("BridgedToken"), `(string,string,${types}`, ...more);
+  token.call("approve(address,uint256)", [vault.address, 1e9]);
+  return { token, vault, bridged };
+}
+
+export interface Message {
+  /** The cluster that has sent it. It still proves the message after a restore has replaced it. */
+  readonly source: StakeDriver;
+  readonly hash: Hex;
+  readonly sequence: number;
+  readonly to: Side;
+  readonly gateway: Address;
+}
+
+const EVENTS = ["Sent", "Paid", "Refunded"] as const;
+export const MESSAGE_SENT = hashSignature("MessageSent(bytes32,bytes,bytes,bytes,uint256,bytes[])");
+
+export interface TokenEvent {
+  readonly kind: (typeof EVENTS)[number];
+  readonly id: Hex;
+  readonly amount: bigint;
+}
+
+export interface WorldOptions extends StakeOptions {
+  readonly limit?: number;
+  readonly gateway?: { readonly bytecode: Hex };
+}
+
+export class World {
+  readonly ledgers: [StakeDriver, StakeDriver];
+  readonly ends: readonly [Address, Address];
+  readonly token: Address;
+  readonly messages: Message[] = [];
+  readonly delivered = new Set<Message>();
+  onEvent: (side: Side, event: TokenEvent) => void = () => undefined;
+  readonly #options: WorldOptions;
+  #clusters = 0;
+
+  constructor(options: WorldOptions = {}) {
+    this.#options = options;
+    this.ledgers = [this.#start(0), this.#start(1)];
+    const { bridged, token, vault } = deployEnds(...this.ledgers, this.deployGateways(), options.limit ?? 1e6);
+    [this.token, this.ends] = [token.address, [vault.address, bridged.address]];
+  }
+
+  #start(side: Side, more: StakeOptions = {}): StakeDriver {
+    const { gateway: _, limit: __, ...options } = this.#options;
+    const cluster = { ...clusterOf(4, 1), id: `c${this.#clusters++}` };
+    return new StakeDriver({ ...options, cluster, settings: { chainId: [HOME, AWAY][side] }, ...more });
+  }
+
+  /** Returns a function that replaces the ledger by a new cluster with the present data. */
+  backUp(side: Side): () => void {
+    const pieces = [...this.ledgers[side].snapshot().pieces];
+    return () => {
+      const store = new MemoryStore();
+      restoreAsNew(store, fastDigester, pieces);
+      this.ledgers[side] = this.#start(side, { store, time: this.ledgers[side].time });
+    };
+  }
+
+  deployGateways(): readonly Address[] {
+    const addresses = this.ledgers.map(nextAddress);
+    for (const side of SIDES) {
+      const [own, remote] = [this.ledgers[side], this.ledgers[otherThan(side)]];
+      const { chainId, cluster, committee } = remote.term;
+      const times = [Math.floor(own.time / 1000), remote.view<bigint>("unbondingSeconds()", "uint32") / 2n];
+      const checkpoint = [cluster, chainId, committee.term, hashCommittee({ cluster }, committee), ...times];
+      const values = [checkpoint, addresses[otherThan(side)]!, BLOCKED];
+      Contract.deploy(
+        own,
+        this.#options.gateway ?? artifactOf("Gateway"),
+        `(${CHECKPOINT},address,address)`,
+        ...values,
+      );
+    }
+    return addresses;
+  }
+
+  end(side: Side): Contract {
+    return new Contract(this.ledgers[side], this.ends[side]);
+  }
+
+  gateway(side: Side): Contract {
+    return new Contract(this.ledgers[side], this.end(side).view<Address>("gateway()", "address"));
+  }
+
+  get chains(): readonly [Chain, Chain] {
+    return [chainOf(this.ledgers[0]), chainOf(this.ledgers[1])];
+  }
+
+  balance(side: Side, holder: Address = OWNER): bigint {
+    const token = side === 0 ? new Contract(this.ledgers[0], this.token) : this.end(1);
+    return token.view("balanceOf(address)", "uint256", holder);
+  }
+
+  get locked(): bigint {
+    return this.balance(0, this.ends[0]);
+  }
+
+  get minted(): bigint {
+    return this.end(1).view("totalSupply()");
+  }
+
+  cover(amount: bigint | number): void {
+    new Contract(this.ledgers[0], this.token).call("transfer(address,uint256)", [this.ends[0], amount]);
+  }
+
+  /** Calls the end of this side. Returns `ok`, or the name of the error. */
+  call(side: Side, signature: string, ...values: readonly AbiValue[]): string {
+    const end = this.end(side);
+    const result = end.call(signature, values);
+    this.note(side, end.hash);
+    return result;
+  }
+
+  send(side: Side, amount: number, to: Address = OWNER): string {
+    return this.call(side, "crosschainTransfer(bytes,uint256)", addressOn([AWAY, HOME][side]!, to), amount);
+  }
+
+  /** Notes the messages and the events of a transaction. */
+  note(side: Side, hash: Hex): void {
+    const source = this.ledgers[side];
+    for (const { address, data, topics } of source.rpc("eth_getTransactionReceipt", hash).logs) {
+      const kind = EVENTS.find((each) => topics[0] === hashSignature(`Transfer${each}(bytes32,${TRANSFER})`));
+      if (kind !== undefined)
+        this.onEvent(side, { kind, id: topics[1], amount: decodeAbi<TransferFields>(TRANSFER, fromHex(data))[4] });
+      if (topics[0] !== MESSAGE_SENT) continue;
+      const gateway = new Contract(source, address).view<Address>("remoteGateway()", "address");
+      this.messages.push({ source, hash, sequence: Number(topics[1]), to: otherThan(side), gateway });
+    }
+  }
+
+  deliver(message: Message): string {
+    const { hash, sequence, source, to } = message;
+    const target = this.ledgers[to];
+    if (target.rpc("eth_getCode", message.gateway) === "0x") return "no gateway";
+    const gateway = new Contract(target, message.gateway);
+    const light = new Contract(target, gateway.view<Address>("lightClient()", "address"));
+    const [, , term] = light.view<bigint[]>("checkpoint()", CHECKPOINT);
+    for (const handover of source.rpc<Handover[]>("quorate_getHandovers", Number(term)))
+      light.call(HAND_OVER, [certifiedValue(handover), committeeValue(handover.next)]);
+    const result = deliver(gateway, sequence, source.prove(hash));
+    this.note(to, gateway.hash);
+    if (result === "ok") this.delivered.add(message);
+    return result;
+  }
+
+  /** Tries each undelivered message once, also those that this causes. Returns the errors. */
+  relay(first = 0): readonly string[] {
+    const results: string[] = [];
+    for (let at = first; at < this.messages.length; at++)
+      if (!this.delivered.has(this.messages[at]!)) results.push(this.deliver(this.messages[at]!));
+    return results.filter((result) => result !== "ok");
+  }
+
+  /** Closes the bridge, and moves both ends to a new one. Returns the place of its first message. */
+  move(): number {
+    const first = this.messages.length;
+    for (const side of SIDES) this.gateway(side).call("close()");
+    const gateways = this.deployGateways();
+    for (const side of SIDES) this.call(side, "moveTo(address)", gateways[side]!);
+    return first;
+  }
+}

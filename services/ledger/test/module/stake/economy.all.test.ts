@@ -1,0 +1,80 @@
+import { readFileSync } from "node:fs";
+import { SEED, scaled } from "@quorate/test-kit";
+import { expect, it } from "vitest";
+import { artifactOf } from "../../../contracts/compile.mjs";
+import { STAKE_TOTAL, type StakeRule } from "../../../src/module/stake/selection.ts";
+import type { WorldOptions } from "../contracts/world.ts";
+import { simulateEconomy } from "./economy.ts";
+
+const SEEDS = scaled({ small: 2, all: 4, long: 2000 });
+const SLICE = Math.min(SEEDS, 50);
+const CANARY_SEEDS = 200;
+
+it.each(Array.from({ length: SEEDS / SLICE }, (_, at) => SEED + at * SLICE))(
+  `stake and bridge keep their guarantees in ${SLICE} random programs from seed %i`,
+  { timeout: 3_600_000 },
+  async (first) => {
+    const seen = new Set<string>();
+    for (let seed = first; seed < first + SLICE; seed++) {
+      const actions = await simulateEconomy(seed).catch((cause) =>
+        Promise.reject(new Error(`seed ${seed}`, { cause })),
+      );
+      for (const action of actions) seen.add(action);
+    }
+    const rare = SLICE < 50 ? [] : ["cover", "resend", "Refunded"];
+    expect([...seen]).toEqual(expect.arrayContaining(["Paid", "restore", "move", "equivocate", ...rare]));
+  },
+);
+
+/** The source of a contract, in which each first text is replaced by the second one. */
+function changed(name: string, ...changes: readonly (readonly [string, string])[]): string {
+  let source = readFileSync(new URL(`../../../contracts/${name}.sol`, import.meta.url), "utf8");
+  for (const [before, after] of changes) {
+    expect(source).toContain(before);
+    source = source.replace(before, () => after);
+  }
+  return source;
+}
+
+/** Gives all the excess of heavy seats to the later ones. The heaviest seat is the first. */
+const capped: StakeRule = (seats) => {
+  let [left, total] = [STAKE_TOTAL, seats.reduce((sum, { weight }) => sum + Number(weight), 0)];
+  return seats.map(({ weight }, at) => {
+    const stake = Math.min(Math.ceil((left * Number(weight)) / total), 300_000, left - (seats.length - 1 - at));
+    [left, total] = [left - stake, total - Number(weight)];
+    return stake;
+  });
+};
+
+const CANARIES: Record<string, [() => WorldOptions, RegExp]> = {
+  "the cap always holds": [() => ({ rule: capped }), /a quarter of the weight has a third/],
+  "a gateway ignores a restore": [
+    () => ({ gateway: artifactOf("Gateway", changed("Gateway", [" && LEDGER.cluster() == cluster", ""])) }),
+    /a restored ledger has (paid|sent)/,
+  ],
+  "fees follow the present weights": [
+    () => {
+      const pools = changed(
+        "Pools",
+        ["_weights[candidate].upperLookupRecent(_countedRevision())", "_weights[candidate].latest()"],
+        ["sums.push(_countedRevision(),", "sums.push(revision,"],
+        ["// SPDX", "//"],
+      );
+      const source = changed("Validators", [
+        'import {Pools} from "./Pools.sol";',
+        pools.replace(/import \{Checkpoints.*/, ""),
+      ]);
+      return { stake: { code: artifactOf("Validators", source).deployedBytecode } };
+    },
+    /fees do not follow/,
+  ],
+};
+
+it.each(Object.keys(CANARIES))("random programs find the canary: %s", { timeout: 3_600_000 }, async (name) => {
+  const [enable, reason] = CANARIES[name]!;
+  const options = enable();
+  const find = async (): Promise<void> => {
+    for (let seed = 1; seed <= CANARY_SEEDS; seed++) await simulateEconomy(seed, options);
+  };
+  await expect(find()).rejects.toThrow(reason);
+});

@@ -1,0 +1,368 @@
+// The economic simulator. Random programs of honest and hostile accounts run the real contracts on two machines with a bridge.
+// The model is plain data, so a restore takes it back together with its ledger.
+import assert from "node:assert/strict";
+import type { Hex } from "@quorate/evm";
+import { createRng, type Rng } from "@quorate/sim";
+import { reconcile } from "../../../src/bridge/index.ts";
+import { VALIDATORS } from "../../../src/module/stake/index.ts";
+import { BLOCKED, DAY, OWNER, otherThan, SIDES, type Side, World, type WorldOptions } from "../contracts/world.ts";
+import type { StakeDriver } from "./driver.ts";
+
+const STEPS = 40;
+/** The other parties only delegate. */
+const [CANDIDATES, PARTIES] = [7, 9];
+const MIN_STAKE = 100;
+/** Four candidates stay, so that each holder can leave. */
+const SLASHED_MAX = 2;
+const LIMIT = 5000;
+const BURNED = "0x000000000000000000000000000000000000dead";
+/** Those of docs/stake.md. */
+const RULES = { seats: 21, periodSeconds: DAY, unbondingSeconds: 14 * DAY, longestLockSeconds: 90 * DAY };
+
+interface Position {
+  readonly pool: number;
+  readonly holder: number;
+  /** Bonded or unbonding, without a slash. */
+  owed: bigint;
+  /** The most that it was ever owed. */
+  most: bigint;
+  withdrawals: number[];
+  /** When the last roll call began, and for the present committee. */
+  read: bigint;
+  counted: bigint;
+  fees: bigint;
+}
+
+interface Model {
+  readonly positions: Position[];
+  readonly slashed: number[];
+  readonly withdrawalCounts: number[];
+  readonly supply: bigint;
+  readAt: number;
+  countedAt: number;
+  readonly transfers: Record<"Sent" | "Paid" | "Refunded", Map<Hex, bigint>>;
+  covered: bigint;
+}
+
+const sum = (values: Iterable<bigint>): bigint => [...values].reduce((a, b) => a + b, 0n);
+const addressOf = (ledger: StakeDriver, party: number) => ledger.parties[party]!.wallet.address;
+const positionOf = (ledger: StakeDriver, { holder, pool }: Position) =>
+  ledger.position(addressOf(ledger, pool), addressOf(ledger, holder));
+const supplyOf = (ledger: StakeDriver): bigint =>
+  sum(
+    [VALIDATORS, BURNED, OWNER, ...ledger.parties.map(({ wallet }) => wallet.address)].map((each) =>
+      ledger.balance(each),
+    ),
+  );
+
+/** Rejects with the first violated guarantee. Resolves to the actions that had an effect. */
+export async function simulateEconomy(seed: number, options: WorldOptions = {}): Promise<ReadonlySet<string>> {
+  const economy = new Economy(createRng(`economy ${seed}`), options);
+  for (let step = 0; step < STEPS; step++) await economy.step();
+  economy.leave();
+  return economy.seen;
+}
+
+class Economy {
+  readonly seen = new Set<string>();
+  readonly #rng: Rng;
+  readonly #world: World;
+  readonly #models: Model[];
+  readonly #backups: (() => void)[][] = [[], []];
+  /** Restored, and not moved to a new bridge since. */
+  readonly #restored = new Set<Side>();
+  #hasRestored = false;
+  #firstMessage = 0;
+
+  constructor(rng: Rng, options: WorldOptions) {
+    const amounts = Array.from({ length: CANDIDATES }, () => rng.pick([MIN_STAKE, 1000, 25_000, 1e6, 1e6, 1e9]));
+    this.#rng = rng;
+    this.#world = new World({
+      ...options,
+      amounts,
+      parties: PARTIES,
+      limit: LIMIT,
+      stake: { ...RULES, ...options.stake },
+    });
+    this.#models = this.#world.ledgers.map((ledger) => ({
+      positions: amounts.map(BigInt).map((owed, pool) => {
+        return { pool, holder: pool, owed, most: owed, withdrawals: [], read: owed, counted: owed, fees: 0n };
+      }),
+      ...{ slashed: [], withdrawalCounts: new Array(PARTIES).fill(0), supply: supplyOf(ledger), covered: 0n },
+      ...{ readAt: 0, countedAt: ledger.term.weightsAt },
+      transfers: { Sent: new Map(), Paid: new Map(), Refunded: new Map() },
+    }));
+    this.#world.onEvent = (side, { amount, id, kind }) => {
+      const known = this.#models[side]!.transfers[kind];
+      assert(!this.#restored.has(side), `a restored ledger has ${kind.toLowerCase()} a transfer`);
+      assert(!known.has(id), `a transfer is ${kind.toLowerCase()} twice`);
+      known.set(id, amount);
+      this.seen.add(kind);
+    };
+    for (const side of SIDES) this.#backUp(side);
+  }
+
+  async step(): Promise<void> {
+    const [rng, world] = [this.#rng, this.#world];
+    const side = rng.pick(SIDES);
+    const ledger = world.ledgers[side];
+    for (const each of world.ledgers) each.time += 2000;
+    const actions = {
+      delegate: () => this.#delegate(side),
+      unbond: () => this.#unbond(side, rng.pick(this.#models[side]!.positions), rng.pick([1n, 2n])),
+      withdraw: () => this.#withdraw(side, rng.pick(this.#models[side]!.positions)),
+      fail: () => this.#fail(ledger),
+      equivocate: () => this.#equivocate(side),
+      period: () => this.#passPeriod(),
+      send: () =>
+        world.send(
+          side,
+          rng.pick([1, 70, 3000, LIMIT]),
+          rng.pick([OWNER, OWNER, OWNER, BLOCKED, world.ends[otherThan(side)]]),
+        ) === "ok",
+      relay: () => world.relay(this.#firstMessage),
+      replay: () => world.messages.length > 0 && world.deliver(rng.pick(world.messages)) === "ok",
+      resend: () => this.#resend(side),
+      backUp: () => this.#backUp(side),
+      restore: () => rng.pick(this.#backups[side]!)(),
+      move: () => this.#move(),
+      cover: () => this.#cover(),
+    };
+    const frequent = ["delegate", "period", "send", "send", "send", "relay", "relay", "relay"];
+    const action = rng.pick([...Object.keys(actions), ...frequent]) as keyof typeof actions;
+    if ((await actions[action]()) !== false) this.seen.add(action);
+    for (const each of SIDES) this.#observe(each);
+    this.#checkBridge();
+  }
+
+  #call(
+    side: Side,
+    party: number,
+    signature: string,
+    values: readonly (string | number | bigint)[],
+    value = 0,
+  ): boolean {
+    const ledger = this.#world.ledgers[side];
+    const result = ledger.call(ledger.parties[party]!.wallet, signature, values, value);
+    assert.match(result, /^[A-Za-z]+$/, `${signature} fails without a named error`);
+    return result === "ok";
+  }
+
+  #delegate(side: Side): boolean {
+    const [rng, ledger, { positions }] = [this.#rng, this.#world.ledgers[side], this.#models[side]!];
+    const [pool, holder] = [Math.floor(CANDIDATES * rng.next()), rng.pick([0, PARTIES - 2, PARTIES - 1])];
+    const [amount, lock] = [rng.pick([1, 999, 1e6, 9e9]), rng.pick([0, 0, 30 * DAY, 90 * DAY])];
+    if (!this.#call(side, holder, "delegate(address,uint32)", [addressOf(ledger, pool), lock], amount)) return false;
+    const find = () => positions.find((each) => each.pool === pool && each.holder === holder);
+    if (!find()) positions.push({ pool, holder, owed: 0n, most: 0n, withdrawals: [], read: 0n, counted: 0n, fees: 0n });
+    find()!.owed += BigInt(amount);
+    find()!.most += BigInt(amount);
+    return true;
+  }
+
+  /** A candidate that is not slashed keeps its least stake. */
+  #unbond(side: Side, position: Position, divisor: bigint): boolean {
+    const [ledger, model, { holder, pool }] = [this.#world.ledgers[side], this.#models[side]!, position];
+    const amount = (positionOf(ledger, position).amount - this.#keptBy(model, position)) / divisor;
+    if (amount === 0n) return false;
+    assert(
+      this.#call(side, holder, "unbond(address,uint128)", [addressOf(ledger, pool), amount]),
+      "a holder cannot unbond",
+    );
+    position.withdrawals.push(model.withdrawalCounts[holder]!++);
+    return true;
+  }
+
+  #keptBy({ slashed }: Model, { holder, pool }: Position): bigint {
+    return holder === pool && !slashed.includes(pool) ? BigInt(MIN_STAKE) : 0n;
+  }
+
+  /** Takes the fees, and the released tokens. */
+  #withdraw(side: Side, position: Position): void {
+    const ledger = this.#world.ledgers[side];
+    const gainOf = (signature: string, value: string | number): bigint | undefined => {
+      const before = ledger.balance(addressOf(ledger, position.holder));
+      if (!this.#call(side, position.holder, signature, [value])) return undefined;
+      return ledger.balance(addressOf(ledger, position.holder)) - before;
+    };
+    if (position.fees > 0n)
+      assert.equal(gainOf("claim(address)", addressOf(ledger, position.pool)), position.fees, "fees are not paid");
+    position.fees = 0n;
+    position.withdrawals = position.withdrawals.filter((id) => {
+      const gain = gainOf("withdraw(uint256)", id);
+      position.owed -= gain ?? 0n;
+      return gain === undefined;
+    });
+  }
+
+  /** Within the fault model. A failed member returns if the cluster would otherwise stop. */
+  #fail(ledger: StakeDriver): void {
+    const { name } = this.#rng.pick(ledger.parties.slice(0, CANDIDATES));
+    if (!ledger.down.delete(name)) ledger.down.add(name);
+    const { members } = ledger.machine.membership;
+    const stakeOf = (list: typeof members): number => list.reduce((total, { stake }) => total + stake, 0);
+    if (3 * stakeOf(members.filter((each) => ledger.down.has(each.name))) >= stakeOf(members)) ledger.down.delete(name);
+  }
+
+  #equivocate(side: Side): boolean {
+    const [ledger, { slashed }] = [this.#world.ledgers[side], this.#models[side]!];
+    const offender = ledger.party(this.#rng.pick(ledger.members));
+    const pool = ledger.parties.indexOf(offender);
+    if (slashed.length === SLASHED_MAX || slashed.includes(pool)) return false;
+    assert.equal(ledger.slash(ledger.forge([offender.attester])), "ok", "a forged attestation is not slashed");
+    slashed.push(pool);
+    return true;
+  }
+
+  /** An attacker may delegate when the roll call has begun. */
+  #passPeriod(isCalm = false): void {
+    const { ledgers } = this.#world;
+    const time = Math.max(...ledgers.map((ledger) => ledger.time)) + 1000 * DAY;
+    for (const side of SIDES) {
+      const ledger = ledgers[side];
+      ledger.time = time;
+      ledger.transact(ledger.owner, { to: OWNER, price: this.#rng.pick([1, 977, 1e6]) });
+      this.#observe(side);
+      if (!isCalm && this.#rng.chance(0.5)) this.#delegate(side);
+      const isSelecting = (): boolean => ledger.term.stage !== "waiting";
+      for (let call = 0; isSelecting(); call++) {
+        assert(call < 20, "a selection does not end");
+        ledger.settle();
+        this.#observe(side);
+        if (isSelecting()) ledger.tick();
+        this.#observe(side);
+      }
+    }
+  }
+
+  #backUp(side: Side): void {
+    const [restore, model] = [this.#world.backUp(side), structuredClone(this.#models[side]!)];
+    this.#backups[side]!.push(() => {
+      restore();
+      this.#models[side] = structuredClone(model);
+      this.#restored.add(side);
+      this.#hasRestored = true;
+      // The new cluster pays the fees of the old term, and reads the weights at once.
+      this.#observe(side, true);
+    });
+  }
+
+  #move(): void {
+    this.#restored.clear();
+    this.#firstMessage = this.#world.move();
+  }
+
+  #resend(side: Side): boolean {
+    const count = this.#models[side]!.transfers.Sent.size;
+    return count > 0 && this.#world.call(side, "resend(uint256)", Math.floor(count * this.#rng.next())) === "ok";
+  }
+
+  /** What the restores have lost, less what the owner has covered. */
+  get #loss(): bigint {
+    const lost = SIDES.flatMap((side) => {
+      const { Refunded, Sent } = this.#models[otherThan(side)]!.transfers;
+      return [...this.#models[side]!.transfers.Paid].flatMap(([id, amount]) =>
+        Sent.has(id) && !Refunded.has(id) ? [] : amount,
+      );
+    });
+    return sum(lost) - this.#models[0]!.covered;
+  }
+
+  async #cover(): Promise<boolean> {
+    const { shortfall } = await reconcile(this.#world.chains, this.#world.ends[0]);
+    assert.equal(
+      shortfall,
+      this.#loss > 0n ? this.#loss : 0n,
+      "the report has another shortfall than the restore has lost",
+    );
+    this.#world.cover(shortfall);
+    this.#models[0]!.covered += shortfall;
+    return shortfall > 0n;
+  }
+
+  #checkBridge(): void {
+    const { locked, minted } = this.#world;
+    const unsettled = SIDES.flatMap((side) => {
+      const [{ Refunded, Sent }, { Paid }] = [this.#models[side]!.transfers, this.#models[otherThan(side)]!.transfers];
+      return [...Sent].flatMap(([id, amount]) => (Paid.has(id) || Refunded.has(id) ? [] : amount));
+    });
+    assert.equal(minted + sum(unsettled) - locked, this.#loss, "the shortfall is not what the restores have lost");
+    if (!this.#hasRestored) assert.equal(this.#loss, 0n, "a bridge without a restore has lost tokens");
+    if (this.#restored.size === 0 && this.#world.end(0).view<boolean>("isReady()", "bool"))
+      assert(locked >= minted, "an open bridge has minted more than it has locked");
+  }
+
+  /** Checks the supply, the fees and the stakes. Follows the selection by its stages, not by the revisions of the contract. */
+  #observe(side: Side, isNew = false): void {
+    const [ledger, model] = [this.#world.ledgers[side], this.#models[side]!];
+    // The allowance of a light member pays for few transactions.
+    ledger.author = ledger.machine.membership.members.reduce((a, b) => (b.stake > a.stake ? b : a)).number;
+    const { committee, nextSelectionAt, stage, weightsAt } = ledger.term;
+    const found = model.positions.map((position) => ({ position, ...positionOf(ledger, position) }));
+    assert.equal(supplyOf(ledger), model.supply, "the supply has changed");
+    const weightOf = (pool: number) => sum(model.positions.map((each) => (each.pool === pool ? each.counted : 0n)));
+    const gainOf = (pool: number) =>
+      sum(found.map(({ fees, position }) => (position.pool === pool ? fees - position.fees : 0n)));
+    for (const { fees, position } of found) {
+      const due = (gainOf(position.pool) * position.counted) / (weightOf(position.pool) || 1n);
+      assert(
+        Math.abs(Number(fees - position.fees - due)) <= PARTIES,
+        "fees do not follow the weights that were counted",
+      );
+    }
+    const [isRead, isCounted] = [
+      stage === "roll-call" && nextSelectionAt !== model.readAt,
+      weightsAt !== model.countedAt,
+    ];
+    if (isRead || isNew) {
+      // The contract counts the tokens of a slash until they are collected, but a slashed pool gets no further seat.
+      for (const { position, weight } of found) position.read = weight;
+      model.readAt = nextSelectionAt;
+    }
+    for (const { fees, position } of found)
+      Object.assign(position, { fees }, (isCounted || isNew) && { counted: position.read });
+    model.countedAt = weightsAt;
+    // The first committee of a cluster is not selected.
+    if (committee.term === 0) return;
+    const seats = ledger.machine.membership.members.map(({ name, stake }) => {
+      return { stake: BigInt(stake), weight: weightOf(ledger.parties.indexOf(ledger.party(name))) };
+    });
+    const totalOf = (field: "stake" | "weight", mask = -1) =>
+      sum(seats.map((seat, at) => ((mask >> at) & 1 ? seat[field] : 0n)));
+    for (let mask = 1; mask < 2 ** seats.length; mask++)
+      if (4n * totalOf("weight", mask) < totalOf("weight"))
+        assert(
+          3n * totalOf("stake", mask) < totalOf("stake"),
+          "less than a quarter of the weight has a third of the stake",
+        );
+  }
+
+  /** All holders leave. Only a slashed pool keeps something back, and only the tokens that stay have votes. */
+  leave(): void {
+    for (const side of SIDES) {
+      this.#world.ledgers[side].down.clear();
+      for (const position of this.#models[side]!.positions) this.#unbond(side, position, 1n);
+    }
+    // The first selection may have read its weights before.
+    for (let round = 0; round < 2; round++) this.#passPeriod(true);
+    for (const side of SIDES) {
+      const [ledger, model] = [this.#world.ledgers[side], this.#models[side]!];
+      ledger.time += 1000 * RULES.longestLockSeconds;
+      for (const position of model.positions) {
+        this.#withdraw(side, position);
+        const lost = position.owed - this.#keptBy(model, position);
+        const lostMax = model.slashed.includes(position.pool) ? position.most / 20n : 0n;
+        assert(lost >= 0n && lost <= lostMax, `a holder leaves with ${lost} less than it is owed`);
+      }
+      for (let holder = 0; holder < PARTIES; holder++) {
+        const weights = model.positions.map((each) => (each.holder === holder ? positionOf(ledger, each).weight : 0n));
+        assert.equal(
+          ledger.view("getVotes(address)", "uint256", addressOf(ledger, holder)),
+          sum(weights),
+          "votes without weight",
+        );
+      }
+      assert.equal(supplyOf(ledger), model.supply, "the supply has changed");
+    }
+  }
+}
