@@ -72,6 +72,20 @@ jobs:
       - run: bash -c "$COMMAND"
       - if: failure()
         run: echo "::error::To repeat this job, run $COMMAND"
+  slither:
+    runs-on: ubuntu-latest
+    timeout-minutes: 20
+    env:
+      COMMAND: npm run test:slither
+    steps:
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v7
+        with:
+          node-version: "24"
+      - run: pipx install slither-analyzer==0.11.6
+      - run: bash -c "$COMMAND"
+      - if: failure()
+        run: echo "::error::To repeat this job, run $COMMAND"
   suite:
     name: ${{ matrix.name }}
     runs-on: ubuntu-latest
