@@ -86,6 +86,8 @@ class StakeScript {
   #hasOffended = false;
   #wiped: Replica | undefined;
   #dead: readonly Replica[] = [];
+  /** Answers no call before the deaths. Otherwise one commit could contain all answers, and end the roll call. */
+  #late: number | undefined;
 
   constructor(run: ScenarioRun, hasOffender: boolean, canary: Canary | undefined) {
     this.#run = run;
@@ -147,7 +149,7 @@ class StakeScript {
       const speaker = isImitated ? this.#newest : replica;
       if (!isReady(speaker) || run.now < (this.#dueAt.get(replica.self) ?? 0)) continue;
       const duty = this.#query<Duty>("quorate_getDuty", replica.self, speaker);
-      if (duty === undefined) continue;
+      if (duty === undefined || (duty.kind === "ready" && replica.self === this.#late)) continue;
       const key = replica.publicKeys[0]!;
       const sign = (words: readonly string[]) => plainHex(toyKeys([key]).sign(key, memberStatement(CLUSTER, words)));
       const words = PARTIES[replica.self]!.attester.fulfil(duty, {
@@ -293,6 +295,8 @@ class StakeScript {
     if (favoured.length === 0 && isCalm && report?.stage === "waiting") {
       favoured = present.filter(({ self }) => !report.replicas.includes(self) && self !== this.#offender).slice(0, 2);
       for (const { self } of favoured) this.#send(PARTIES[self]!.wallet, callOf("bond(uint32)", [0], 100_000));
+      const { stakes } = report.committee;
+      if (favoured.length > 0) this.#late = report.replicas[stakes.indexOf(Math.min(...stakes))];
     }
     // One answer is in the state, so the other one is probably under way.
     const hasAnswered = ({ self }: Replica): boolean => this.#query("quorate_getDuty", self) === undefined;
@@ -302,6 +306,7 @@ class StakeScript {
       run.after(2, () => this.#killWhenCalm(favoured));
       return;
     }
+    this.#late = undefined;
     this.#dead = [
       ...favoured.filter(({ self }) => !report.replicas.includes(self)),
       run.replicas[this.#rng.pick(dispensable)]!,
