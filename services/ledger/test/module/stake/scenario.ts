@@ -166,7 +166,7 @@ class StakeScript {
     }
   }
 
-  /** One lost disk at a time is within the bounds of each committee. */
+  /** One lost disk at a time is within the bounds of a committee, unless its member has a third of the stake. */
   #causeFault(): void {
     const [rng, { nemesis, replicas }] = [this.#rng, this.#run];
     const [member, restartMs] = [rng.pick(replicas).self, 20 + 600 * rng.next()];
@@ -183,6 +183,7 @@ class StakeScript {
       "aim",
       "blackout",
     ] as const);
+    if (verb === "wipe" && this.#mayHaveThird(member)) return;
     if (verb === "wipe" && this.#hasRecovered) this.#wiped = replicas[member];
     if (verb === "wipe" && this.#wiped?.self === member) nemesis.apply({ verb, member, restartMs });
     if (verb === "crash-at") nemesis.apply({ verb, member, restartMs, action: 1 + Math.floor(40 * rng.next()) });
@@ -207,6 +208,16 @@ class StakeScript {
         faults: [{ at: 0, fault }],
       });
     }
+  }
+
+  /** Now, or in a committee that is chosen already. */
+  #mayHaveThird(member: number): boolean {
+    const { candidates = [], stage } = this.#query<StakeReport>("quorate_getStake") ?? {};
+    const own = candidates.find(({ name }) => name === PARTIES[member]!.name);
+    if (own === undefined) return false;
+    const lightest = candidates.filter((each) => each !== own).slice(1 - MEMBERS);
+    const isHeavy = 2 * Number(own.weight) >= lightest.reduce((sum, { weight }) => sum + Number(weight), 0);
+    return 3 * own.stake >= STAKE_TOTAL || (isHeavy && (stage === "confirming" || stage === "handover"));
   }
 
   get #hasRecovered(): boolean {
