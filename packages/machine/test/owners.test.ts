@@ -6,12 +6,9 @@ import { VoteDriver, withUsers } from "./polls/fixtures.ts";
 
 const ROOT = "USER.SET root HASH scrypt$15$8$1$c2FsdHNhbHRzYWx0$aGFzaGhhc2hoYXNo ALLOW all";
 
-function replace(driver: VoteDriver, user: string): void {
-  driver.commit([
-    ["USER.DROP", user],
-    ["USER.SET", user, "ALLOW", "read", "ALLOW", "write", "DENY", "dangerous"],
-  ]);
-}
+const REPLACE_ANN = ["USER.DROP ann", "USER.SET ann ALLOW read ALLOW write DENY dangerous"].map((line) =>
+  encoded(line.split(" ")),
+);
 
 function inSession(
   driver: VoteDriver,
@@ -50,17 +47,21 @@ describe("a new user with the name of a dropped one", () => {
     const id = JSON.parse(driver.as("ann", "SESSION.OPEN"));
     inSession(driver, "ann", id, 1, ["ECHO", "secret"]);
     for (const line of ["TIMER.SET job 1000 DEL a", "PANEL.SET own VOTERS bob"]) driver.as("ann", line);
-    replace(driver, "ann");
-    expect(inSession(driver, "ann", id, 1, ["ECHO", "secret"])).toContain("NOPERM");
-    for (const line of [`SESSION.OUTCOME ${id} 1`, "TIMER.CANCEL job", "PANEL.DROP own"])
-      expect(driver.as("ann", line), line).toContain("NOPERM");
+    const attempts = [
+      encoded(["ECHO", "secret"], { user: "ann", session: { id, sequence: 1, acknowledgedUpTo: 0 } }),
+      ...[`SESSION.OUTCOME ${id} 1`, "TIMER.CANCEL job", "PANEL.DROP own"].map((line) =>
+        encoded(line.split(" "), { user: "ann" }),
+      ),
+    ];
+    const replies = driver.apply([...REPLACE_ANN, ...attempts]).slice(REPLACE_ANN.length);
+    expect(replies.map(printReply)).toEqual(attempts.map(() => expect.stringContaining("NOPERM")));
   });
 
   it("is neither the opener nor the voter of a grant", () => {
     const driver = withUsers();
     driver.as("root", "PANEL.SET ops VOTERS ann");
     driver.as("root", "PANEL.GRANT ops 1 THRESHOLD ALL OPENER ann OPENER bob ALLOW dangerous");
-    replace(driver, "ann");
+    driver.apply(REPLACE_ANN);
     const open = "VOTE.OPEN ops flush 1000 THEN 1 FLUSHALL";
     expect([driver.as("ann", open), driver.as("bob", open)]).toEqual([
       expect.stringContaining("NOPERM"),

@@ -173,8 +173,10 @@ describe("a panel without a grant", () => {
     const driver = withUsers();
     driver.as("ann", "PANEL.SET p VOTERS root");
     driver.as("ann", "VOTE.OPEN p s 1000 THEN 2 GETDEL precious");
-    driver.as("root", line);
-    expect([approve(driver, 1, "root"), isIntact(driver)]).toEqual(["failed", true]);
+    // The next commit would remove the vote of a dropped user.
+    driver.user = "root";
+    const [, verdict] = driver.commit([line.split(" "), ["VOTE.CAST", "1", "root", "yes"]]);
+    expect([verdict, isIntact(driver)]).toEqual([{ kind: "simple", text: "failed" }, true]);
   });
 });
 
