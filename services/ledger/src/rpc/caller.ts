@@ -11,11 +11,11 @@ const [SEND, PARK, QUERY] = ["ETH.SEND", "PARK", "ETH.QUERY"].map((word) => Buff
 
 export class Caller {
   readonly #host: RouteHost;
-  readonly #user: string | undefined;
+  readonly user: string | undefined;
 
   constructor(host: RouteHost, user: string | undefined) {
     this.#host = host;
-    this.#user = user;
+    this.user = user;
   }
 
   /** Resolves after the commit. `status` is as in ETH.SEND. */
@@ -40,7 +40,7 @@ export class Caller {
     const { replica, access } = this.#host;
     return new Promise((resolve, reject) => {
       const connection = new Connection({ replica, access, onBroken: () => connection.close(), onDefect: reject });
-      connection.user = this.#user;
+      connection.user = this.user;
       connection.stale = stale;
       connection.run(words, (reply) => {
         // The connection is still delivering this reply.

@@ -46,9 +46,9 @@ export const OTHERS: ReadonlyMap<string, Method> = new Map(
     eth_syncing: () => "false",
     eth_accounts: () => "[]",
     eth_newFilter: async ({ caller, filters }, [filter]) =>
-      json(filters.add(await Cursor.open(caller, logsOf(filter)))),
+      json(filters.add(await Cursor.open(caller, logsOf(filter)), caller.user)),
     eth_newBlockFilter: async ({ caller, filters }) =>
-      json(filters.add(await Cursor.open(caller, { kind: "headers" }))),
+      json(filters.add(await Cursor.open(caller, { kind: "headers" }), caller.user)),
     eth_uninstallFilter: ({ filters }, [id]) => json(filters.remove(id)),
     async eth_getFilterChanges({ caller, filters }, [id]) {
       const cursor = filters.use(id);
