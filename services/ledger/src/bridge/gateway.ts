@@ -27,9 +27,9 @@ export function certifiedValue({ certificate, header }: CertifiedHeader): AbiVal
   return [[committeeValue(committee), number, blockHash, signatures], header];
 }
 
-/** The data with which the recipient has reverted, from those of `RecipientFailed`. */
-export const reasonIn = (revert: Hex): Hex | undefined =>
-  unlessRefused(() => decodeAbi<[Address, Hex]>("(address,bytes)", fromHex(revert).subarray(4))[1]);
+/** The fields of `RecipientFailed`: the recipient, and the data with which it has reverted. */
+export const recipientFailureIn = (revert: Hex): readonly [Address, Hex] | undefined =>
+  unlessRefused(() => decodeAbi<[Address, Hex]>("(address,bytes)", fromHex(revert).subarray(4)));
 
 /** The checkpoint of a light client. Times are Unix seconds. */
 export interface Trust {

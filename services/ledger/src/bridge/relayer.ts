@@ -5,7 +5,15 @@ import { type CertifiedHeader, encodeCall, type Handover, type ReceiptProof, toH
 import { type Artifact, errorIn, readArtifact } from "../artifacts.ts";
 import { TRANSACTION_BYTES_MAX } from "../module/commands.ts";
 import { BridgeError, FailedTransaction, openSender, type Payer, quantity, revertOf } from "./chain.ts";
-import { certifiedValue, committeeValue, DELIVER, type Gateway, HAND_OVER, RENEW, reasonIn } from "./gateway.ts";
+import {
+  certifiedValue,
+  committeeValue,
+  DELIVER,
+  type Gateway,
+  HAND_OVER,
+  RENEW,
+  recipientFailureIn,
+} from "./gateway.ts";
 
 const POLL_MS = 100;
 /** Of an idle relayer, between two checks of the committee. */
@@ -26,9 +34,6 @@ const DATA_BYTES_MAX = TRANSACTION_BYTES_MAX - 256;
 
 const REMEDIES: Readonly<Record<string, string>> = {
   Closed: "the owner has closed the bridge, or the ledger was restored; move to a new bridge, see docs/bridge.md",
-  LimitReached: "the transfer waits for the next period",
-  NotReady: "the vault has not covered the supply yet",
-  Shortfall: "transfer the missing tokens to the vault; see quorate reconcile",
   Expired: "no relayer has renewed the light client in time; its guardian must call revive, see docs/bridge.md",
   RecipientFailed: "the recipient refuses the message, or needs more --gas",
   UnknownCommittee: "the validators have changed meanwhile",
@@ -225,9 +230,12 @@ export class Relayer {
   }
 
   #explain(error: unknown): string {
-    const outer = errorIn(this.#abi, revertOf(error));
-    if (outer === undefined) return (error as Error).message;
-    const refusal = (outer.name === "RecipientFailed" && errorIn(this.#abi, reasonIn(revertOf(error)!))) || outer;
+    const refusal = errorIn(this.#abi, revertOf(error));
+    if (refusal === undefined) return (error as Error).message;
+    const [recipient, reason] = (refusal.name === "RecipientFailed" && recipientFailureIn(revertOf(error)!)) || [];
+    const cause = errorIn(this.#abi, reason);
+    // Any contract can imitate these errors, so the relayer gives no advice for them.
+    if (cause !== undefined) return `the recipient ${recipient} reports ${cause.text}`;
     return [`the contract refuses it: ${refusal.text}`, REMEDIES[refusal.name] ?? []].flat().join("; ");
   }
 }

@@ -358,6 +358,28 @@ describe("the relayer", () => {
     expect(warnings[0]).toMatch(/Expired\(since \d+\); .* guardian must call revive/);
   });
 
+  it("names the recipient that reports an error, because any contract can imitate one of a vault", async () => {
+    const { away, outbox, relayer, warnings } = await bridge();
+    const source = `contract Imitator { error Shortfall(uint256); fallback() external { revert Shortfall(5); } }`;
+    const { address } = Contract.deploy(away, artifactOf("Imitator", source), "()");
+    outbox.call(SEND, [addressOn(AWAY, address), "0x", []]);
+    await relayer().round();
+    expect(warnings).toEqual([expect.stringContaining(`the recipient ${address} reports Shortfall(missing 5)`)]);
+  });
+
+  it("carries a refusal back, and pays nothing for a transfer that waits for the limit", async () => {
+    const { away, bridged, locked, minted, pass, relayer, transfer, warnings } = await bridge();
+    bridged.call("setLimit(uint256)", [10]);
+    const [there, back] = [relayer(), relayer(100, 1)];
+    for (const amount of [11, 6, 5]) {
+      transfer(amount);
+      await there.round();
+    }
+    for (let at = 0; at < 4; at++, pass(1000)) await Promise.all([there.round(), back.round()]);
+    expect([locked(), minted(), warnings[0]]).toEqual([11n, 6n, expect.stringContaining("LimitReached")]);
+    expect(away.rpc("eth_getTransactionCount", away.party("r1").wallet.address)).toBe("0x2");
+  });
+
   it("refuses gateways that are not the ends of one bridge between these clusters", async () => {
     const { addresses, chains, token } = await bridge();
     await expect(openGateways([chains[0], chains[0]], addresses)).rejects.toThrow("follows another cluster");

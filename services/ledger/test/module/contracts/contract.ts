@@ -2,7 +2,7 @@
 import { type AbiValue, type Address, decodeAbi, encodeAbi, encodeCall, fromHex, type Hex, toHex } from "@quorate/evm";
 import { artifactOf } from "../../../contracts/compile.mjs";
 import { type Artifact, errorIn } from "../../../src/artifacts.ts";
-import { reasonIn } from "../../../src/bridge/gateway.ts";
+import { recipientFailureIn } from "../../../src/bridge/gateway.ts";
 import type { StakeDriver } from "../stake/driver.ts";
 
 const ABI = ["Gateway", "LightClient", "TokenVault", "BridgedToken", "MedianOracle"].flatMap(
@@ -48,6 +48,8 @@ function resultOf({ failure, revertReason }: { failure?: string; revertReason?: 
   const error = errorIn(ABI as Artifact["abi"], revertReason);
   // The ends of a token's bridge are named by their own errors.
   const cause =
-    error?.name === "RecipientFailed" ? errorIn(ABI as Artifact["abi"], reasonIn(revertReason!)) : undefined;
+    error?.name === "RecipientFailed"
+      ? errorIn(ABI as Artifact["abi"], recipientFailureIn(revertReason!)?.[1])
+      : undefined;
   return (cause?.name.startsWith("ERC7786") === false ? cause : error)?.name ?? `${failure} ${revertReason}`;
 }
