@@ -79,9 +79,12 @@ import type {
 
 /**
  * A state without any record in the log counts as the remains of a lost log. So each replica writes this record first.
- * In the first round of an epoch, the record also says that the state is proven under the rule of that epoch.
+ * In the first round of an epoch, the record also says that the state is proven under the rule of that epoch, and of no later one.
  */
-const BEGUN = Uint8Array.of(34);
+const BEGUN = Uint8Array.of(36);
+
+const provenRoundOf = (records: readonly LogRecord[]): Round =>
+  records.reduce((proven, { bytes, round }) => (bytes[0] === BEGUN[0] ? round : Math.max(proven, round)), 0);
 
 export function createSupervisor<Reply>(
   options: SupervisorOptions,
@@ -123,7 +126,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   #records: readonly LogRecord[] = [];
   /** The log has a durable record, or its sync is under way. */
   #log: "empty" | "syncing" | "used" = "empty";
-  /** The highest round that the start found in the log, or that of the last proof since then. */
+  /** The state is proven under the rule of the epoch of this round. */
   #provenRound: Round = 0;
   #durableIndex: CommitIndex;
   #flushedIndex: CommitIndex = 0;
@@ -270,7 +273,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     for (const end of ends) this.#ends.add(end);
     this.#records = [...records];
     if (this.#records.length > 0) this.#log = "used";
-    this.#provenRound = this.#records.reduce((highest, { round }) => Math.max(highest, round), 0);
+    this.#provenRound = provenRoundOf(this.#records);
     this.#state = "started";
     this.#findPlace();
     this.#turn();
@@ -538,6 +541,19 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     this.#plan();
   }
 
+  /**
+   * The log can outlive the state or the End that its proof is about. The replica withdraws such a proof durably before it takes
+   * commits or a state, because these may be false. Returns whether the log allows the replica to take them.
+   */
+  #limitProof(): boolean {
+    const { index } = this.#history;
+    if (this.#provenRound >= firstRoundOf({ epoch: this.#ends.epochOf(index + 1) + 1 })) {
+      this.#provenRound = index < this.epoch.start ? 0 : firstRoundOf(this.epoch);
+      this.#syncProof();
+    }
+    return this.#log !== "syncing";
+  }
+
   get #statePoint(): EpochPoint | undefined {
     const point = this.#running?.runtime.statePoint;
     return point && { epoch: this.epoch.epoch, point };
@@ -740,11 +756,11 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     if (history.index >= until && !follower.isDiscarded) {
       follower.stop();
       this.#handover.passed();
-      if (this.role === "member" && this.#mayRun()) this.#startRuntime();
+      if (this.role === "member" && this.#mayRun() && this.#limitProof()) this.#startRuntime();
     } else if (this.role === "leaving" || this.role === "retired") {
       follower.stop();
       this.#handover.abandon();
-    } else if (this.#isLogUsed()) {
+    } else if (this.#isLogUsed() && this.#limitProof()) {
       follower.run(now, until);
       // A source without a quorum has no newer commit, but the cluster may have many.
       if (isEndless && follower.isCaughtUp && now - follower.currentAt < CURRENT_MS) this.#askForSeat(now);
@@ -760,15 +776,17 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   }
 
   #isLogUsed(): boolean {
-    if (this.#log === "empty") {
-      this.#log = "syncing";
-      this.#ports.log.append(0, BEGUN);
-      this.#ports.log.sync(() => {
-        this.#log = "used";
-        this.#plan();
-      });
-    }
+    if (this.#log === "empty") this.#syncProof();
     return this.#log === "used";
+  }
+
+  #syncProof(): void {
+    this.#log = "syncing";
+    this.#ports.log.append(this.#provenRound, BEGUN);
+    this.#ports.log.sync(() => {
+      this.#log = "used";
+      this.#plan();
+    });
   }
 
   /**

@@ -20,7 +20,7 @@ export function recordsAfter({ epoch }: Epoch, records: readonly LogRecord[]): r
 }
 
 /** The round of the supervisor's record for an epoch. It precedes all rounds of the epoch's runtime. */
-export function firstRoundOf({ epoch }: Epoch): Round {
+export function firstRoundOf({ epoch }: Pick<Epoch, "epoch">): Round {
   return epoch * EPOCH_ROUNDS;
 }
 

@@ -54,6 +54,8 @@ export class Disk implements Log {
   isHonest = true;
   /** If true, a crash keeps only the synced records. */
   losesUnsynced = false;
+  /** If true, a crash keeps all records, as when only the process is killed. */
+  keepsUnsynced = false;
   #reported = 1;
   #reads = 0;
   /** The most reads that were under way at the same time. */
@@ -135,7 +137,7 @@ export class Disk implements Log {
     this.#generation += 1;
     this.#reads = 0;
     const extra = this.losesUnsynced || this.#rng.chance(0.5) ? 0 : this.#rng.integer(this.#next - this.#durable + 1);
-    this.#cut(this.#durable + extra);
+    this.#cut(this.keepsUnsynced ? this.#next : this.#durable + extra);
   }
 
   /** The end of the log is lost although it was durable. Returns whether anything was lost. */

@@ -9,6 +9,7 @@ import {
   FOLLOW,
   type Frame,
   isSupervisorFrame,
+  NO_OFFER,
   OFFER,
   PIECE,
   statementOf,
@@ -86,6 +87,15 @@ function askForAttestation(run: ScenarioRun): void {
   });
 }
 
+/** The checkers see what the victim does after its last discard. */
+function forgetDiscardedStates({ recorder }: ScenarioRun): void {
+  const { onMark } = recorder;
+  recorder.onMark = (member, mark) => {
+    if (member === VICTIM && mark === "follower-state-discarded") recorder.forgetLog(VICTIM);
+    onMark(member, mark);
+  };
+}
+
 function keepReading(run: ScenarioRun): void {
   run.world.replicas[VICTIM]!.read(wordsOf(["GET", "owner"]), (answer) => {
     const name = answer.kind === "reply" && (replyValue(answer.reply) === "honest" ? "true reads" : "false reads");
@@ -131,18 +141,7 @@ function falseState({ ahead, asks = false, faults = [], reflects = false, ...par
           () => (reflects ? reflectAttestation(run, state, ahead > 0 ? 1 : 0, reveal) : reveal()),
         );
       });
-      when(
-        run,
-        () => run.recorder.marks.counts.has("follower-state-discarded"),
-        () => run.recorder.forgetLog(VICTIM),
-      );
-      // The victim can take the attested false state again, and discards it each time.
-      if (reflects && ahead <= 0)
-        when(
-          run,
-          () => run.notes.has("true reads") || !run.open,
-          () => run.recorder.forgetLog(VICTIM),
-        );
+      forgetDiscardedStates(run);
     },
     check: (run) => [
       ...expectThat(!run.notes.has("false reads"), "safety", `${run.notes.get("false reads")} false reads`),
@@ -151,6 +150,86 @@ function falseState({ ahead, asks = false, faults = [], reflects = false, ...par
       ...expectThat(!run.notes.has("unproven attestations"), "safety", "a member has attested an unproven state"),
       ...(asks ? expectNote(run, "epoch at the request", { least: 1 }) : []),
       ...(reflects ? expectNote(run, "reflected attestations", { least: 1 }) : []),
+    ],
+  });
+}
+
+/** Answers the victim's requests with a false state of the End's index. A second member has signed it before it had the End. */
+function offerDeceivedAttestation(run: ScenarioRun, { bytes, digest, point }: Snapshot): void {
+  const { network, replicas } = run.world;
+  const send = (frame: Frame): void => replicas[VICTIM]!.receive(FAULTY, encodeFrame(frame));
+  const claim = { first: 0, last: point.index, digest, bytes: 0, point: new Uint8Array(0) };
+  const signatures = new Map(
+    [FAULTY, HONEST[0]!].map((member) => {
+      const keys = toyKeys([toyKey(member, 0)]);
+      return [member, keys.sign(toyKey(member, 0), statementOf(keys, 0, claim))];
+    }),
+  );
+  network.sent = (from, to, request) => {
+    const frame = from === VICTIM && to === FAULTY && isSupervisorFrame(request) ? decodeFrame(request) : undefined;
+    if (frame?.kind !== FOLLOW) return;
+    const { id } = frame;
+    run.after(REFLECT_MS, () => {
+      if (!frame.takesState) return send({ kind: NO_OFFER, id, isGone: true, ageMs: 0 });
+      send({ kind: OFFER, id, claim, signatures, later: [], isNewest: true, ageMs: 0 });
+      send({ kind: PIECE, id, piece: 0, isLast: true, bytes });
+    });
+  };
+}
+
+/** The victim proves a true state, and is killed before that state is durable. Its log keeps the proof. */
+function outlivedProof(parts: Pick<Scenario, "name" | "about">, loses: "commits" | "state" | "ends"): Scenario {
+  return defineScenario({
+    ...parts,
+    stakes: equalStakes(4),
+    workload: { ...DEFAULT_WORKLOAD, clients: 0 },
+    faults: [{ at: 250, fault: { verb: "crash", member: VICTIM, power: false } }, CHANGE_MODEL],
+    chaosMs: [6_000, 6_000],
+    script(run) {
+      const { network, replicas } = run.world;
+      const victim = replicas[VICTIM]!;
+      const { disk } = victim;
+      const { model } = disk;
+      const attack = (): void => {
+        disk.keepsUnsynced = true;
+        victim.crash();
+        disk.model = model;
+        const { start } = decodeEnd(disk.ends[0]!)!.next;
+        run.note("commits that are not durable", start - disk.state!.index);
+        if (loses !== "commits") disk.state = undefined;
+        if (loses === "ends") disk.ends = [];
+        for (const member of HONEST) network.block(member, VICTIM, true);
+        const state = forgeState(run, start);
+        const stop = loses === "ends" ? supplySnapshots(run, { round: FAR_ROUND, choose: () => state }) : undefined;
+        if (loses !== "ends") offerDeceivedAttestation(run, state);
+        victim.start();
+        when(
+          run,
+          () => victim.index === start,
+          () => {
+            network.sent = () => undefined;
+            stop?.();
+            // The second restart must not revive the proof.
+            victim.crash();
+            victim.start();
+            run.after(500, () => network.heal());
+            keepReading(run);
+          },
+        );
+        forgetDiscardedStates(run);
+      };
+      run.submit(FAULTY, ["SET", "owner", "honest"]);
+      run.after(2_000, () => {
+        disk.model = { ...model, syncMs: 40, flushEveryMs: 1_000 };
+        victim.start();
+        when(run, () => disk.records.some(({ round }) => round > FAR_ROUND), attack);
+      });
+    },
+    check: (run) => [
+      ...expectThat(!run.notes.has("false reads"), "safety", `${run.notes.get("false reads")} false reads`),
+      ...expectNote(run, "commits that are not durable", { least: 1 }),
+      ...expectNote(run, "true reads", { least: 10 }),
+      ...expectMarks(run, "follower-state-discarded", 1),
     ],
   });
 }
@@ -203,4 +282,25 @@ export const FALSE_STATES: readonly Scenario[] = [
     ahead: -1,
     asks: true,
   }),
+  outlivedProof(
+    {
+      name: "proof-before-state",
+      about: "a member is killed before its proven state is durable, and then takes a false state: it discards that",
+    },
+    "commits",
+  ),
+  outlivedProof(
+    {
+      name: "proof-without-state",
+      about: "a member has lost its proven state but not its log, and then takes a false state: it discards that",
+    },
+    "state",
+  ),
+  outlivedProof(
+    {
+      name: "proof-without-end",
+      about: "a member has lost the End too, and takes a false state under the old rule: it discards that",
+    },
+    "ends",
+  ),
 ];
