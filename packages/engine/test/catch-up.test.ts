@@ -4,11 +4,29 @@ import type { EpochCore } from "../src/core.ts";
 import { GONE } from "../src/messages.ts";
 import { CatchUp } from "../src/sync/catch-up.ts";
 
-it("the members that have deleted the blocks supply snapshots in turn, although the same one answers last", () => {
+function create() {
   const members = ["a", "b", "c", "d"].map((name) => ({ name, stake: 1, publicKey: new Uint8Array(0) }));
   const committee = createCommittee({ members, fault: { crash: 0, byzantine: 1 } });
-  const core = { committee, log: { point: { index: 7 } }, pace: { linked: [true, true, true, false] } };
-  const catchUp = new CatchUp(core as unknown as EpochCore, () => undefined);
+  const [dag, log] = [{ top: 9 }, { point: { index: 7 } }];
+  const core = { committee, dag, log, pace: { linked: [true, true, true, false] } };
+  return { catchUp: new CatchUp(core as unknown as EpochCore, () => undefined), dag, log };
+}
+
+it("the members that have deleted the blocks supply snapshots in turn, although the same one answers last", () => {
+  const { catchUp } = create();
   for (const member of [1, 2, 0]) catchUp.ended(member, GONE, 0, 0);
   expect(Array.from({ length: 6 }, () => catchUp.nextStateSource(0))).toEqual([0, 1, 2, 0, 1, 2]);
+});
+
+it("a replica needs a snapshot until it has caught up, although old blocks yield a commit between two answers", () => {
+  const { catchUp, dag, log } = create();
+  for (const member of [1, 2]) {
+    catchUp.reported(member, [900, 900, 900, 9]);
+    catchUp.ended(member, GONE, 0, 0);
+    log.point.index += 1;
+    dag.top += 1;
+  }
+  expect(catchUp.needsState(0)).toBe(true);
+  dag.top = 900;
+  expect(catchUp.needsState(0)).toBe(false);
 });

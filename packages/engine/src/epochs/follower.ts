@@ -84,6 +84,8 @@ export class Follower<T extends Ticket> {
   /** Transfers without a result since the last one with a result, and whether a source lacked the commits. */
   #failures = 0;
   #isGone = false;
+  /** The sources whose last answer since the last snapshot was that they lack the commits. */
+  readonly #lacking = new Set<MemberNumber>();
   #lapAt: Millis | undefined;
   #pauseUntil: Millis = 0;
   #stateMsMax: Millis = BYZANTINE_TRANSFER_MS;
@@ -116,8 +118,14 @@ export class Follower<T extends Ticket> {
     return this.#isNewest && !this.hasCommits;
   }
 
-  /** Whether no source has the next commit any more. */
+  /**
+   * Whether no source has the next commit any more. In Byzantine mode, one honest member that lacks it suffices, because a
+   * Byzantine source could supply one old commit in each turn.
+   */
   get needsState(): boolean {
+    const { fault, members } = this.#ports.ends.epoch;
+    const stake = members.reduce((sum, { number, stake }) => sum + (this.#lacking.has(number) ? stake : 0), 0);
+    if (fault.byzantine > 0 && stake > fault.byzantine) return true;
     return this.#isGone && this.#failures >= this.#ports.sources().length;
   }
 
@@ -143,6 +151,7 @@ export class Follower<T extends Ticket> {
     this.#transfer = undefined;
     this.#queue = this.#queue.filter((commit) => commit === this.#ports.history.partial);
     this.#succeeded(false);
+    this.#lacking.clear();
     this.wakeAt = Number.POSITIVE_INFINITY;
   }
 
@@ -189,6 +198,8 @@ export class Follower<T extends Ticket> {
     const transfer = this.#transfer;
     if (transfer?.source !== from || transfer.id !== answer.id) return;
     transfer.heardAt = now;
+    if (answer.kind === NO_OFFER && answer.isGone) this.#lacking.add(from);
+    else this.#lacking.delete(from);
     if (answer.kind === NO_OFFER) {
       if (!answer.isGone && !this.isDiscarded) this.#queuedCurrentAt = sentAt(transfer, now) - answer.ageMs;
       this.#isGone ||= answer.isGone;
@@ -316,6 +327,7 @@ export class Follower<T extends Ticket> {
     if (!restore.finish(claim.last, claim.digest)) return false;
     this.restoredAt = pointOf(claim);
     this.restoredIn = epoch;
+    this.#lacking.clear();
     this.isDiscarded = false;
     this.#ports.restored(claim.last);
     this.#ports.handover.abandon();

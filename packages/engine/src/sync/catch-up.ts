@@ -27,8 +27,8 @@ export class CatchUp {
   #askedAt: Millis = 0;
   #turnEndsAt: Millis = 0;
   #lastSource = -1;
-  /** Members that answered `GONE`, and the own commit index at that time. */
-  readonly #forgotten = new Map<AuthorIndex, CommitIndex>();
+  /** Members that answered `GONE` since the last restore, with the own commit index and their round at that time. */
+  readonly #forgotten = new Map<AuthorIndex, { readonly index: CommitIndex; readonly round: Round }>();
   /** After a restore: the time until which the source keeps the blocks since the snapshot. */
   #replayUntil: Millis = 0;
   #snapshotSource: AuthorIndex | undefined;
@@ -83,7 +83,7 @@ export class CatchUp {
     if (outcome === MORE && position > 0 && position <= this.#position) return;
     this.#source = undefined;
     this.#position = position;
-    if (outcome === GONE) this.#forgotten.set(from, this.#core.log.point.index);
+    if (outcome === GONE) this.#forgotten.set(from, { index: this.#core.log.point.index, round: this.#highest[from]! });
     if (outcome === MORE && (position > 0 || this.#rounds().some((round, author) => round > this.#asked[author]!)))
       this.#ask(from, now);
     else {
@@ -95,6 +95,7 @@ export class CatchUp {
 
   /** Call it after a restore. The source keeps the blocks since the snapshot until `replayUntil`. */
   restored(replayUntil: Millis, source: AuthorIndex | undefined): void {
+    this.#forgotten.clear();
     this.#snapshotSource = source;
     this.#replayUntil = replayUntil;
   }
@@ -105,8 +106,8 @@ export class CatchUp {
    * behind.
    */
   needsState(now: Millis): boolean {
-    const { committee, log, pace } = this.#core;
-    const hasForgotten = (member: AuthorIndex) => this.#forgotten.get(member) === log.point.index;
+    const { committee, pace } = this.#core;
+    const hasForgotten = (member: AuthorIndex) => this.#hasForgotten(member);
     let stake = 0;
     for (const member of this.#forgotten.keys()) if (hasForgotten(member)) stake += committee.stakes[member]!;
     if (stake < honestStake(committee.thresholds)) return false;
@@ -117,13 +118,20 @@ export class CatchUp {
     return this.#sources().every(hasForgotten);
   }
 
+  /** A later commit alone does not void a `GONE`: a Byzantine member could supply a few old blocks after each one. */
+  #hasForgotten(member: AuthorIndex): boolean {
+    const { dag, log } = this.#core;
+    const gone = this.#forgotten.get(member);
+    return gone !== undefined && (gone.index === log.point.index || dag.top < gone.round);
+  }
+
   /** Of the linked members that have answered `GONE`, the one whose last transfer is the oldest. `preferred` wins a tie. */
   nextStateSource(preferred: AuthorIndex): AuthorIndex {
-    const { log, pace } = this.#core;
+    const { pace } = this.#core;
     const turnOf = (member: AuthorIndex): number => this.#stateSources.indexOf(member);
     let source = preferred;
-    for (const [member, index] of this.#forgotten)
-      if (index === log.point.index && pace.linked[member] && turnOf(member) < turnOf(source)) source = member;
+    for (const member of this.#forgotten.keys())
+      if (this.#hasForgotten(member) && pace.linked[member] && turnOf(member) < turnOf(source)) source = member;
     this.#stateSources = [...this.#stateSources.filter((member) => member !== source), source];
     return source;
   }

@@ -1,0 +1,41 @@
+import { expect, it } from "vitest";
+import { Follower } from "../src/epochs/follower.ts";
+import { FOLLOW, type Frame, type FrameOf, NO_OFFER, OFFER, PIECE } from "../src/epochs/frames.ts";
+
+const FAULTY = 0;
+/** Shorter than the silence after which a follower leaves its source. */
+const DRIP_MS = 4_000;
+
+it("a follower asks an honest member for a snapshot, although a Byzantine member supplies old commits slowly", () => {
+  const members = [0, 1, 2, 3].map((number) => ({ number, stake: 1 }));
+  const history = { index: 5 };
+  const requests: { to: number; frame: FrameOf<typeof FOLLOW> }[] = [];
+  const ports = {
+    ends: { epoch: { epoch: 1, members, fault: { crash: 0, byzantine: 1 } } },
+    history,
+    keys: { hash: () => new Uint8Array(32) },
+    sources: () => [0, 1, 2],
+    isBarred: () => false,
+    send: (to: number, frame: Frame) => frame.kind === FOLLOW && requests.push({ to, frame }),
+    verified: () => history.index++,
+  };
+  const follower = new Follower(ports as never);
+  Object.assign(follower, { isProven: () => true, isClaimed: () => true, add: () => undefined });
+  const emptyCommit = new Uint8Array(7);
+  for (let now = 0; now < 30_000; now += 1) {
+    follower.run(now, 1_000);
+    const { frame, to } = requests.at(-1)!;
+    const { id } = frame;
+    if (to !== FAULTY) {
+      follower.received(to, { kind: NO_OFFER, id, isGone: true, ageMs: 0 }, now);
+      continue;
+    }
+    now += DRIP_MS;
+    const next = history.index + 1;
+    const claim = { first: next, last: next, digest: "", bytes: emptyCommit.length, point: new Uint8Array(0) };
+    follower.received(to, { kind: OFFER, id, claim, signatures: new Map(), later: [], isNewest: false, ageMs: 0 }, now);
+    follower.received(to, { kind: PIECE, id, piece: 0, isLast: true, bytes: emptyCommit }, now);
+  }
+  expect(history.index).toBeGreaterThan(5);
+  expect(requests.some(({ frame, to }) => to !== FAULTY && frame.takesState)).toBe(true);
+});
