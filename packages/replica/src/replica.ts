@@ -221,7 +221,8 @@ class OpenReplica implements OpenedReplica {
     checkName(member, this.#place);
     this.#cluster = clusterOf({ genesis, genesisHash: this.genesisHash });
     this.#keys = new KeyRing({ genesisHash: this.genesisHash, privateKey, nextKey, log });
-    const initialState = genesis.initialState && options.initialState;
+    const [hash, path] = [genesis.initialState, options.initialState];
+    const initialState = hash && path ? { hash, path } : undefined;
     this.#encryption = options.encryptionKeys && new ReplicaEncryption(options.encryptionKeys, initialState, log);
     checkLevel(genesis.level);
     checkFirstUsers(this.#cluster, modules);

@@ -10,7 +10,7 @@ import { viaDraft } from "../disk/draft.ts";
 import { StorageError } from "../disk/log/storage-error.ts";
 import { type EncryptionKey, type EncryptionKeys, findKey } from "../encryption/encryption-key.ts";
 import { ByteReader, fileChunks } from "./byte-reader.ts";
-import { changed, checkHash, frameOf, HASH_BYTES, parseHead, takeFrame } from "./framing.ts";
+import { changed, checkHash, corrupt, frameOf, HASH_BYTES, parseHead, takeFrame } from "./framing.ts";
 
 const FORMAT = "quorate-encrypted-backup-1";
 const HEAD_BYTES_MAX = 256;
@@ -156,10 +156,31 @@ function* decrypted(path: string, key: EncryptionKey): Generator<Buffer, void> {
   }
 }
 
+/** Throws before the last chunk if the backup has another hash. So the key never completes a copy of a foreign file. */
+function* withHash(chunks: Generator<Buffer, void>, expected: string, path: string): Generator<Buffer, void> {
+  const [reader, hash] = [new ByteReader(chunks), createHash("sha256")];
+  try {
+    for (const chunk of reader.takeUntil(HASH_BYTES)) {
+      hash.update(chunk);
+      yield chunk;
+    }
+    const digest = hash.digest();
+    if (digest.toString("hex") !== expected) throw corrupt(path, `its hash is not ${expected}`);
+    yield digest;
+  } finally {
+    reader.close();
+  }
+}
+
 /** Replaces a backup atomically by one that the first key encrypts. Returns false if it has that key already. */
-export async function reencryptBackup(path: string, keys: EncryptionKeys, trust?: BackupTrust): Promise<boolean> {
+export async function reencryptBackup(
+  path: string,
+  keys: EncryptionKeys,
+  { hash, ...trust }: BackupTrust & { readonly hash?: string | undefined } = {},
+): Promise<boolean> {
   if (backupKeyId(path) === keys[0].id) return false;
-  const bytes = encryptBackup(plainChunks(path, keys, trust), keys[0]);
+  const chunks = plainChunks(path, keys, trust);
+  const bytes = encryptBackup(hash === undefined ? chunks : withHash(chunks, hash, path), keys[0]);
   await viaDraft(path, (draft) => pipeline(bytes, createWriteStream(draft, { mode: 0o600, flush: true })));
   return true;
 }

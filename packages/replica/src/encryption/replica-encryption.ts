@@ -7,16 +7,22 @@ import { reencryptBackup } from "../backup/encrypted-backup.ts";
 import type { DataDirectory } from "../disk/log/data-directory.ts";
 import { type EncryptionKeys, findKey } from "./encryption-key.ts";
 
+/** The backup with which the cluster began, and its hash in the genesis. */
+interface InitialState {
+  readonly path: string;
+  readonly hash: string;
+}
+
 export class ReplicaEncryption {
   keys: EncryptionKeys;
-  /** The backup with which the cluster began. A member reads it again after it has lost its disk. */
-  readonly #initialState: string | undefined;
+  /** A member reads this file again after it has lost its disk. */
+  readonly #initialState: InitialState | undefined;
   readonly #log: Log;
   #isInitialStateBehind = false;
   /** Changes of files run one after the other. */
   #working: Promise<unknown> = Promise.resolve();
 
-  constructor(keys: EncryptionKeys, initialState: string | undefined, log: Log) {
+  constructor(keys: EncryptionKeys, initialState: InitialState | undefined, log: Log) {
     this.keys = keys;
     this.#initialState = initialState;
     this.#log = log;
@@ -40,7 +46,7 @@ export class ReplicaEncryption {
 
   report(data: DataDirectory | undefined): StatusReport["storage"]["encryption"] {
     if (data === undefined) return undefined;
-    const remaining = [...data.earlier, ...(this.#isInitialStateBehind ? [this.#initialState!] : [])];
+    const remaining = [...data.earlier, ...(this.#isInitialStateBehind ? [this.#initialState!.path] : [])];
     return { key: data.keyId!, remaining: remaining.map((path) => basename(path)) };
   }
 
@@ -52,10 +58,10 @@ export class ReplicaEncryption {
 
   /** The replica runs without this file, so a failure only shows in the status. */
   async #encryptInitialState(keys: EncryptionKeys): Promise<void> {
-    const path = this.#initialState;
+    const { hash, path } = this.#initialState ?? {};
     try {
-      // The cluster can have begun without encryption. The reader of this file compares its hash with the genesis.
-      if (path !== undefined && existsSync(path)) await reencryptBackup(path, keys, { acceptsPlain: true });
+      // The cluster can have begun without encryption.
+      if (path !== undefined && existsSync(path)) await reencryptBackup(path, keys, { acceptsPlain: true, hash });
       this.#isInitialStateBehind = false;
     } catch (error) {
       this.#isInitialStateBehind = true;
