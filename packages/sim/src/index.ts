@@ -77,6 +77,7 @@ export { replyValue, type Words, wordsOf } from "./machine/words.ts";
 export { missedMarks, RUN_MARKS } from "./run/marks.ts";
 export { checkRun, type Outcome, type RunStats, runScenario } from "./run/run-scenario.ts";
 export { type RunOptions, ScenarioRun } from "./run/scenario-run.ts";
+export { interruptTransfer } from "./scenario/interrupted-transfers.ts";
 export { crashDuringHandover } from "./scenario/named/epochs.ts";
 export { randomMemberScenario } from "./scenario/random-members.ts";
 export {

@@ -8,6 +8,7 @@ export const {
   CANARIES,
   crashDuringHandover,
   detect,
+  interruptTransfer,
   missedMarks,
   randomMachineScenario,
   randomMemberScenario,

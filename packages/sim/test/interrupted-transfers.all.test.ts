@@ -1,0 +1,25 @@
+import { atScale } from "@quorate/test-kit";
+import { expect, it } from "vitest";
+import { interruptTransfer, runScenario, SCENARIOS } from "./in-one-piece.ts";
+
+const LOSSES = ["process", "power", "disk"] as const;
+
+/** The replica fails at each of its first `actions`; at size `all`, only at each `every`-th one. */
+const SWEEPS = [
+  { name: "false-state-before-end", member: 3, fromMs: 2_000, actions: 30, every: 2 },
+  { name: "false-state-after-end", member: 3, fromMs: 2_000, actions: 30, every: 4 },
+  { name: "false-state-offered-again", member: 3, fromMs: 2_000, actions: 30, every: 10 },
+  { name: "old-snapshots-in-sequence", member: 3, fromMs: 1, actions: 40, every: 20 },
+  { name: "stale-learner", member: 3, fromMs: 3_700, actions: 130, every: 20 },
+  { name: "founder-loses-power", member: 2, fromMs: 0, actions: 6, every: 1 },
+];
+
+it.each(SWEEPS)("$name holds when the replica fails at one of its steps", ({ actions, every, name, ...aim }) => {
+  const scenario = SCENARIOS.find((each) => each.name === name)!;
+  const step = atScale("long") ? 1 : every;
+  for (let action = step; action <= actions; action += step)
+    for (const loses of atScale("long") ? LOSSES : [LOSSES[(action / step) % LOSSES.length]!]) {
+      const { reasons, verdict } = runScenario(interruptTransfer(scenario, { ...aim, action, loses }), { seed: 1 });
+      expect({ action, loses, verdict, reasons }).toEqual({ action, loses, verdict: "held", reasons: [] });
+    }
+});
