@@ -52,6 +52,8 @@ export interface DeadlineKind {
    * that all such work shares. Other kinds do little work, and wait for neither.
    */
   readonly runsCommands?: boolean;
+  /** It chooses a member that pays, with `context.bill`. So it does not wait for the shared allowance. */
+  readonly billsMember?: boolean;
   /** The deadline is removed first. One that it adds runs in a later commit. If the work has items, it does at most `itemsMax`. */
   run(context: CommandContext, deadline: Deadline, itemsMax: number): Progress;
   /** Runs instead if the owner of the deadline, or the suspended deadline, is dropped. It removes the records of the deadline. */

@@ -44,12 +44,15 @@ export function kindOf({ commands }: CommandContext, { kind }: LaneName): Regist
 /** The log time from which the payers of a lane have steps. Upkeep does not wait for them. */
 function readyAt(context: CommandContext, lane: Lane): Millis {
   const { allowances, suspensions, tenants } = context.state;
-  const { module, runsCommands } = kindOf(context, lane);
+  const { billsMember, module, runsCommands } = kindOf(context, lane);
   // The release of a removed tenant deletes its deadlines.
   if (!tenants.exists(lane.tenant) || suspensions.has(SUBJECTS.module(module))) return Infinity;
   if (runsCommands !== true) return 0;
   const tenant = tenants.at(lane.tenant);
-  return Math.max(allowances.readyAt(NO_MEMBER), tenant === undefined ? 0 : tenants.readyAt(tenant, false));
+  return Math.max(
+    billsMember === true ? 0 : allowances.readyAt(NO_MEMBER),
+    tenant === undefined ? 0 : tenants.readyAt(tenant, false),
+  );
 }
 
 /** The log time at which the first deadline can run; `Infinity` if there is none. */
@@ -171,6 +174,8 @@ function readTurns({ state }: CommandContext): Map<ByteString, number> {
 function writeTurns({ state }: CommandContext, steps: ReadonlyMap<ByteString, number>, late: readonly Queue[]): void {
   const least = late.reduce((min, queue) => Math.min(min, queue.steps), Infinity);
   let record = "";
-  for (const [prefix, used] of steps) if (used > least) record += sized(prefix) + varint(Math.ceil(used - least));
+  // A late lane that has had a turn stays one step ahead of a lane that becomes due later.
+  for (const [prefix, used] of steps)
+    if (used >= least) record += sized(prefix) + varint(Math.max(1, Math.ceil(used - least)));
   if (record !== (state.batch.peek(TURNS_KEY) ?? "")) state.batch.set(TURNS_KEY, record || undefined);
 }

@@ -57,8 +57,9 @@ export class Lane implements LaneName {
   readonly #earliest = new Map<ByteString, Millis>();
   /** Undefined after the earliest deadline was removed. */
   #next: Millis | undefined;
-  #restFrom: Millis = 0;
+  #restFrom: Millis = Number.POSITIVE_INFINITY;
 
+  /** An empty lane. */
   constructor(batch: Batch, name: LaneName) {
     this.#batch = batch;
     this.tenant = name.tenant;
@@ -126,8 +127,11 @@ export class Deadlines {
   constructor(batch: Batch, suspensions: Pick<Suspensions, "remove">) {
     this.#batch = batch;
     this.#suspensions = suspensions;
-    for (let next = this.first(DEADLINES); next !== undefined; )
-      next = this.first(DEADLINES, endOf(this.#laneOf(next, prefixOf(next)).prefix));
+    for (let next = this.first(DEADLINES); next !== undefined; ) {
+      const lane = this.#laneOf(next, prefixOf(next));
+      lane.forget();
+      next = this.first(DEADLINES, endOf(lane.prefix));
+    }
   }
 
   add(deadline: Deadline): void {

@@ -37,6 +37,14 @@ it("all cheap timers of a tenant run between two large timers of another one", (
   expect(world.read("eve", "TIMER.LIST")).toContain('"k');
 });
 
+it("a timer that becomes due during a backlog of large timers runs before the next large one", () => {
+  const world = new World({ stepsPerCommit: 20_000 });
+  world.must("ann", "TIMER.SET job 2 SET done 1");
+  world.many("eve", 3, (name) => ["TIMER.SET", name, "1", "EVAL", "for i = 1, 1000000 do end", "0"]);
+  world.passDeadlines(2);
+  expect(world.read("ann", "GET", "done")).toBe('"1"');
+});
+
 it("a tenant without steps asks for no commit until it has steps again, or a higher quota", () => {
   const world = new World();
   world.must("root", "TENANT.SET noisy STEPS 1000");

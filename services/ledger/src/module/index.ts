@@ -5,7 +5,6 @@ import {
   type Arguments,
   bulk,
   type CommandContext,
-  type Deadline,
   type Module,
   type Reply,
   syntaxError,
@@ -20,7 +19,7 @@ import { initialRecords } from "./genesis.ts";
 import { blockAfter } from "./header.ts";
 import { type Definition, Ledger } from "./ledger.ts";
 import { addressParameter } from "./parameters.ts";
-import { PARKED, READY, runParked, unpark } from "./parking.ts";
+import { PARKED, READY, runParked, unpark, withdraw } from "./parking.ts";
 import { query } from "./queries.ts";
 import { EMPTY_BLOCK, openEmptyBlock, seal } from "./seal.ts";
 import { decode, send } from "./send.ts";
@@ -73,15 +72,23 @@ export function createLedgerModule(
     codes: new CodeCache(),
   };
   const open = (context: CommandContext): Ledger => new Ledger(context, context.records(MODULE), definition);
-  const drop = (context: CommandContext, { id }: Deadline): undefined => void unpark(open(context), id);
   const { stake } = settings;
   return {
     ...moduleWith((verb, context, args) => COMMANDS[verb](open(context), args)),
     deadlines: [
       { name: EMPTY_BLOCK, run: (context) => void openEmptyBlock(open(context)) },
       { name: STAKE_DEADLINE, run: (context) => void note(open(context)) },
-      { name: READY, runsCommands: true, run: (context, deadline) => runParked(open(context), deadline) },
-      { name: PARKED, run: drop, discard: drop },
+      {
+        name: READY,
+        runsCommands: true,
+        billsMember: true,
+        run: (context, deadline) => runParked(open(context), deadline),
+      },
+      {
+        name: PARKED,
+        run: (context, { id }) => unpark(open(context), id),
+        discard: (context, { id }) => withdraw(open(context), id),
+      },
     ],
     endCommit: (context) => (stake === undefined ? seal : endCommit)(open(context)),
     ...(stake && { selectsMembers: true, begin: (context) => begin(open(context), stake) }),

@@ -74,7 +74,7 @@ export const undoKey = (block: number, index: number): ByteString => `u${u48(blo
 /** Exists if the block has a log of this address. */
 export const logIndexKey = (address: ByteString, block: number): ByteString => `l${address}${u48(block)}`;
 export const parkedKey = (sender: Address, nonce: bigint): ByteString => `p${packHex(sender)}${packNumber(nonce)}`;
-/** The members that have sent a parked transaction again. */
+/** The members and users that have sent a parked transaction again. */
 export const repeatersKey = (parked: ByteString): ByteString => `q${parked}`;
 export const senderOfParked = (key: ByteString): Address => hexOf(key.slice(1, 21));
 export const parkedBytesKey = (author: number): ByteString => `m${author}`;

@@ -25,11 +25,15 @@ const PARKED_MS = 60_000;
 const MEMBER_BYTES_MAX = 4 * 1024 * 1024;
 const OVERHEAD_BYTES = 256;
 
-interface Parked {
-  /** The member whose block contained the transaction. Hooks have the author -1, so the record has one more. */
+/** The member whose block contained the transaction, and the user that has sent it. */
+interface Sender {
+  /** Hooks have the author -1, so the record has one more. */
   readonly author: number;
   /** The transaction runs with its permissions and limits. */
   readonly owner: Owner;
+}
+
+interface Parked extends Sender {
   readonly expiresAt: number;
   readonly hash: ByteString;
   readonly raw: ByteString;
@@ -50,13 +54,24 @@ export function readParked(ledger: Ledger, key: ByteString): Parked | undefined 
 
 /** Replaces a parked transaction with the same key. */
 export function park(ledger: Ledger, key: ByteString, hash: ByteString, raw: ByteString): void {
-  const { author, state, time, user } = ledger.context;
-  const owner = state.owners.of(user);
   unpark(ledger, key);
+  store(ledger, key, { ...senderOf(ledger), expiresAt: ledger.context.time + PARKED_MS, hash, raw }, []);
+}
+
+const senderOf = ({ context }: Ledger): Sender => ({
+  author: context.author,
+  owner: context.state.owners.of(context.user),
+});
+const packSender = ({ author, owner }: Sender): ByteString => varint(author + 1) + packOwner(owner);
+const isSame = (one: Sender, other: Sender): boolean => packOwner(one.owner) === packOwner(other.owner);
+
+function store(ledger: Ledger, key: ByteString, parked: Parked, repeaters: readonly Sender[]): void {
+  const { author, expiresAt, hash, owner, raw } = parked;
   if (addBytes(ledger, author, OVERHEAD_BYTES + raw.length) > MEMBER_BYTES_MAX) throw errors.parkingFull();
-  ledger.set(key, varint(author + 1) + packOwner(owner) + varint(time + PARKED_MS) + sized(hash) + raw);
+  ledger.set(key, packSender(parked) + varint(expiresAt) + sized(hash) + raw);
   ledger.set(locationKey(hash), key);
-  ledger.records.setDeadline(PARKED, key, time + PARKED_MS, owner.id);
+  if (repeaters.length > 0) ledger.set(repeatersKey(key), repeaters.map(packSender).join(""));
+  ledger.records.setDeadline(PARKED, key, expiresAt, owner.id);
 }
 
 export function unpark(ledger: Ledger, key: ByteString): void {
@@ -69,18 +84,41 @@ export function unpark(ledger: Ledger, key: ByteString): void {
   ledger.records.clearDeadline(PARKED, key, parked.expiresAt, parked.owner.id);
 }
 
-/** The members that have sent the parked transaction. Each of them can pay its steps. */
-function payersOf(ledger: Ledger, key: ByteString, { author }: Parked): readonly number[] {
-  const payers = [author];
-  for (const from = new Unpacker(ledger.get(repeatersKey(key))); !from.done; ) payers.push(from.varint() - 1);
-  return payers;
+/** The later senders of a parked transaction. */
+function repeatersOf(ledger: Ledger, key: ByteString): readonly Sender[] {
+  const repeaters: Sender[] = [];
+  for (const from = new Unpacker(ledger.get(repeatersKey(key))); !from.done; )
+    repeaters.push({ author: from.varint() - 1, owner: unpackOwner(from) });
+  return repeaters;
 }
 
-/** Otherwise a member without steps could park the transactions of others first, and they would expire. */
-export function addPayer(ledger: Ledger, key: ByteString): void {
-  const { author } = ledger.context;
-  if (payersOf(ledger, key, readParked(ledger, key)!).includes(author)) return;
-  ledger.set(repeatersKey(key), ledger.get(repeatersKey(key)) + varint(author + 1));
+/** Otherwise a member or a user without steps could park the transactions of others first, and they would never run. */
+export function addRepeater(ledger: Ledger, key: ByteString): void {
+  const [sender, known] = [senderOf(ledger), [readParked(ledger, key)!, ...repeatersOf(ledger, key)]];
+  if (known.some(({ author }) => author === sender.author) && known.some((each) => isSame(each, sender))) return;
+  ledger.set(repeatersKey(key), ledger.get(repeatersKey(key)) + packSender(sender));
+}
+
+/** Parks a transaction again for the next user that has sent it. It keeps its place in the bytes of its member. */
+function passOn(ledger: Ledger, key: ByteString, parked: Parked, repeaters: readonly Sender[]): void {
+  const next = repeaters.find((each) => !isSame(each, parked));
+  if (next === undefined) return;
+  const { owner } = next;
+  store(
+    ledger,
+    key,
+    { ...parked, owner },
+    repeaters.map((each) => (isSame(each, parked) ? { ...each, owner } : each)),
+  );
+  const sender = senderOfParked(key);
+  if (isNext(ledger, key)) wake(ledger, sender, new Accounts(ledger).nonce(sender));
+}
+
+/** The user of the parked transaction was dropped. */
+export function withdraw(ledger: Ledger, key: ByteString): void {
+  const [parked, repeaters] = [readParked(ledger, key), repeatersOf(ledger, key)];
+  unpark(ledger, key);
+  if (parked !== undefined) passOn(ledger, key, parked, repeaters);
 }
 
 function addBytes(ledger: Ledger, author: number, bytes: number): number {
@@ -102,7 +140,7 @@ export function wake(ledger: Ledger, sender: Address, nonce: bigint): void {
 }
 
 /**
- * Runs the next parked transaction of a sender, as its user. An invalid one is dropped. Of the members that have sent the
+ * Runs the next parked transaction of a sender, as its user. If that fails, the next user that has sent it gets a turn. Of the members that have sent the
  * transaction, the one with the fullest allowance pays. The transaction waits for half of that allowance, so commands come first.
  */
 export function runParked(ledger: Ledger, { id, owner }: Deadline): { readonly hasMore: boolean } | undefined {
@@ -113,9 +151,10 @@ export function runParked(ledger: Ledger, { id, owner }: Deadline): { readonly h
   const key = parkedKey(sender, nonce);
   const parked = readParked(ledger, key);
   if (parked === undefined) return undefined;
-  const payer = payersOf(ledger, key, parked).reduce((best, other) =>
-    allowances.spareAt(other) < allowances.spareAt(best) ? other : best,
-  );
+  const repeaters = repeatersOf(ledger, key);
+  const payer = [parked, ...repeaters]
+    .map(({ author }) => author)
+    .reduce((best, other) => (allowances.spareAt(other) < allowances.spareAt(best) ? other : best));
   const readyAt = Math.max(context.time, allowances.spareAt(payer));
   if (readyAt > context.time || parked.owner.id !== owner) {
     records.setDeadline(READY, id, readyAt, parked.owner.id);
@@ -123,7 +162,10 @@ export function runParked(ledger: Ledger, { id, owner }: Deadline): { readonly h
   }
   unpark(ledger, key);
   context.bill(payer);
-  context.runAs(owners.userOf(parked.owner), "module", ["ETH.SEND", parked.raw]);
+  if (context.runAs(owners.userOf(parked.owner), "module", ["ETH.SEND", parked.raw]).kind === "error") {
+    passOn(ledger, key, parked, repeaters);
+    return undefined;
+  }
   // The transaction has woken its successor for the next commit. This deadline runs it sooner.
   const next = readParked(ledger, parkedKey(sender, nonce + 1n));
   if (next?.owner.id !== owner) return undefined;

@@ -34,7 +34,7 @@ import { errors } from "./errors.ts";
 import { blockAfter } from "./header.ts";
 import { type Ledger, locationKey, OPEN_BLOCK, parkedKey, transactionKey, undoKey } from "./ledger.ts";
 import { dataParameter } from "./parameters.ts";
-import { addPayer, isNext, NONCES_AHEAD_MAX, park, unpark, wake } from "./parking.ts";
+import { addRepeater, isNext, NONCES_AHEAD_MAX, park, unpark, wake } from "./parking.ts";
 import { noteEvents } from "./stake/changes.ts";
 import { rulesOf } from "./stake/rules.ts";
 
@@ -110,7 +110,7 @@ export function send(ledger: Ledger, [given = "", ...options]: Arguments): Reply
   const hasRun = location.startsWith("t");
   // Otherwise a parked transaction would depend on the allowance of the member that has parked it.
   const isWaiting = location !== "" && !hasRun && !isNext(ledger, location);
-  if (parks && isWaiting) addPayer(ledger, location);
+  if (parks && isWaiting) addRepeater(ledger, location);
   if (parks && (hasRun || isWaiting)) return array([bulk(hexOf(hash)), bulk("known")]);
   if (hasRun) throw errors.alreadyKnown();
 

@@ -277,6 +277,32 @@ describe("parked transactions", () => {
     expect(Number(ledger.rpc("eth_getTransactionCount", ledger.alice.address))).toBe(nonce);
   });
 
+  it.each(["USER.SET ann OFF", "USER.DROP ann"])(
+    "a user cannot hold back a transaction by parking it first, with %s",
+    (line) => {
+      const ledger = new LedgerDriver();
+      for (const line of ["USER.RULES root on nopass +@all ~*", "USER.SET ann ALLOW all DENY admin"]) ledger.cli(line);
+      const [first, second] = [0, 1].map(() => ledger.alice.sign({ to: CAROL, value: 1 }));
+      ledger.user = "ann";
+      ledger.send(second!);
+      ledger.user = "root";
+      expect(ledger.send(second!)).toEqual(["known"]);
+      ledger.cli(line);
+      ledger.send(first!);
+      ledger.idle();
+      expect([ledger.balance(CAROL), ledger.keys.filter((key) => /^[pqm]/.test(key))]).toEqual([2n, []]);
+    },
+  );
+
+  it("timers that have used their allowance do not delay a parked transaction", () => {
+    const ledger = new LedgerDriver({}, { cluster: clusterOf(4, 1), config: { stepsPerSecond: 40_000 } });
+    ledger.run("TIMER.SET", "slow", "1", "EVAL", "while true do end", "0");
+    ledger.idle(1);
+    ledger.send(...[1, 0].map((nonce) => ledger.alice.sign({ nonce, to: CAROL, value: 1 })));
+    ledger.idle();
+    expect(ledger.balance(CAROL)).toBe(2n);
+  });
+
   it("a member without steps cannot hold back a transaction by parking it", () => {
     const ledger = new LedgerDriver({}, { cluster: clusterOf(4, 1), config: { stepsPerSecond: 40_000 } });
     const [first, second] = [0, 1].map(() => ledger.alice.sign({ to: CAROL }));
