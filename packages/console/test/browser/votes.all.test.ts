@@ -11,7 +11,6 @@ it.skipIf(chromium === undefined)("the console shows the progress of votes, and 
   const other = await cluster.connect(2);
   const run = (line: string): Promise<string> => other.run(...line.split(" "));
   await run(`PANEL.SET release VOTERS ann bob key:${"ab".repeat(32)}`);
-  await run("VOTE.OPEN release ship 600000 THEN 3 SET version 1.4");
   await run("VOTE.OPEN release temperature 600000 MEDIAN 0 LENGTH 2");
 
   // Without users, on a phone, in Chinese.
@@ -19,7 +18,7 @@ it.skipIf(chromium === undefined)("the console shows the progress of votes, and 
     locale: "zh-CN",
     viewport: { width: 390, height: 800 },
   });
-  await phone.go("#/votes?id=2");
+  await phone.go("#/votes?id=1");
   await phone.page.getByLabel("投票人").selectOption("bob");
   await phone.page.getByLabel("2 个数值").fill("20.5, 61");
   await phone.page.getByRole("button", { name: "投票" }).click();
@@ -32,6 +31,7 @@ it.skipIf(chromium === undefined)("the console shows the progress of votes, and 
   await run(`USER.SET bob TOKEN ${bobToken} ALLOW all`);
   await run(`AUTH ${bobToken}`);
   await run(`USER.SET ann TOKEN ${annToken} ALLOW vote`);
+  await run("VOTE.OPEN release ship 600000 THEN 3 SET version 1.4");
   const console = await ConsolePage.open(browser, cluster.url(1));
   const { page } = console;
   await console.go("#/votes");
@@ -39,7 +39,7 @@ it.skipIf(chromium === undefined)("the console shows the progress of votes, and 
   await page.getByRole("button", { name: "Sign in" }).click();
   await page.getByRole("link", { name: "ship" }).click();
   await page.getByText("SET version 1.4").waitFor();
-  await run("VOTE.CAST 1 bob yes");
+  await run("VOTE.CAST 2 bob yes");
   await page.getByRole("img", { name: "1 of 2 for yes" }).waitFor();
   await page.getByRole("button", { name: "Vote yes" }).click();
   await page.getByText("approved").waitFor();
