@@ -76,6 +76,13 @@ describe("the stake", () => {
   });
 });
 
+it("a light seat does not lower the step limit of the other members", () => {
+  const scene = new Scene({ amounts: [1e9, 1e9, 1e9, 1e9, 100], stake: { seats: 5 } });
+  scene.select();
+  const script = ["EVAL", "local n = 0 for i = 1, 4000000 do n = n + i end return 1", "0"];
+  expect([0, 4].map((author) => scene.as("", author, () => scene.run(...script).kind))).toEqual(["integer", "error"]);
+});
+
 describe("fees", () => {
   const pay = (scene: Scene) => scene.transact(scene.owner, { to: BURNED, price: 1000 });
 
