@@ -295,8 +295,10 @@ class Economy {
   /** Checks the supply, the fees and the stakes. Follows the selection by its stages, not by the revisions of the contract. */
   #observe(side: Side, isNew = false): void {
     const [ledger, model] = [this.#world.ledgers[side], this.#models[side]!];
-    // The allowance of a light member pays for few transactions.
-    ledger.author = ledger.machine.membership.members.reduce((a, b) => (b.stake > a.stake ? b : a)).number;
+    // The allowance of a light member pays for few transactions. After a restore, a member has the debt of its number.
+    const authors = ledger.machine.membership.members.toSorted((a, b) => b.stake - a.stake).map(({ number }) => number);
+    if (isNew) ledger.author = authors.find((author) => ledger.as("", author, () => ledger.cli("SET a 1")) === "OK")!;
+    else if (ledger.term.committee.term > 0) ledger.author = authors[0]!;
     const { committee, nextSelectionAt, stage, weightsAt } = ledger.term;
     const found = model.positions.map((position) => ({ position, ...positionOf(ledger, position) }));
     assert.equal(supplyOf(ledger), model.supply, "the supply has changed");
