@@ -153,7 +153,7 @@ export class Deadlines {
   }
 
   /** The first deadline whose key has this prefix. */
-  first(prefix: ByteString, from = prefix): Deadline | undefined {
+  first(prefix: ByteString, from: ByteString = prefix): Deadline | undefined {
     const [entry] = this.#batch.range({ from, to: endOf(prefix), limit: 1 });
     return entry && deadlineOf(entry[0]);
   }

@@ -41,8 +41,6 @@ export class Users {
   readonly #batch: Batch;
   /** By name. An entry is valid while its record is the current one. */
   readonly #decoded = new ByteMap<Decoded>();
-  /** The last result of `#recall`. */
-  readonly #last: { name: string | undefined; user: StoredUser | undefined } = { name: undefined, user: undefined };
 
   constructor(batch: Batch) {
     this.#batch = batch;
@@ -77,21 +75,11 @@ export class Users {
   }
 
   stepsMax(name: string): number {
-    return this.#recall(name)?.stepsMax ?? 0;
+    return this.#peek(name)?.stepsMax ?? 0;
   }
 
   tenantOf(name: string): number {
-    return this.#recall(name)?.tenant ?? 0;
-  }
-
-  /** Only between commands: undoing a change does not reset the remembered result. */
-  #recall(name: string): StoredUser | undefined {
-    const last = this.#last;
-    if (last.name !== name) {
-      last.name = name;
-      last.user = this.#peek(name);
-    }
-    return last.user;
+    return this.#peek(name)?.tenant ?? 0;
   }
 
   #peek(name: string): StoredUser | undefined {
@@ -144,7 +132,6 @@ export class Users {
   }
 
   #changed(): void {
-    this.#last.name = undefined;
     this.#batch.put(REVISION, varint(this.revision + 1));
   }
 }
