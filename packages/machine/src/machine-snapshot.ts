@@ -6,7 +6,7 @@ import { type ByteString, byteString, bytesOf } from "./bytes/byte-string.ts";
 import { sized, Unpacker } from "./bytes/packing.ts";
 import type { ContentHash, Digester } from "./digest/digester.ts";
 import { contentOf, DIGESTS_KEY, type Digesters, packDigests, readDigests, stateDigest } from "./digest/digests.ts";
-import { META_KEY } from "./state/layout.ts";
+import { ALLOWANCES_KEY, BYTE_ALLOWANCES_KEY, META_KEY } from "./state/layout.ts";
 import { LEVELS_KEY, levelIn } from "./state/levels.ts";
 import { MEMBERS_KEY } from "./state/members.ts";
 import { packMeta, unpackMeta } from "./state/meta.ts";
@@ -117,6 +117,15 @@ export class Restoration {
   }
 }
 
+/** A new member must not inherit the used allowance of the old member with its number. */
+const OF_OLD_CLUSTER: ReadonlySet<string> = new Set([
+  DIGESTS_KEY,
+  MEMBERS_KEY,
+  LEVELS_KEY,
+  ALLOWANCES_KEY,
+  BYTE_ALLOWANCES_KEY,
+]);
+
 /** Makes the content of a snapshot the first state of a new cluster. Its log time and its members begin anew; its genesis has the level. */
 export function restoreAsNew(store: Store, digester: Digester, from: Iterable<Uint8Array>): void {
   const replacement = store.replace();
@@ -125,7 +134,7 @@ export function restoreAsNew(store: Store, digester: Digester, from: Iterable<Ui
     const content = digester.content();
     for (const piece of from) {
       const kept = reader.read(piece).flatMap(([key, value]): Entry[] => {
-        if (key === DIGESTS_KEY || key === MEMBERS_KEY || key === LEVELS_KEY) return [];
+        if (OF_OLD_CLUSTER.has(key)) return [];
         if (key !== META_KEY) return [[key, value]];
         const meta = unpackMeta(value);
         return [[key, packMeta({ ...meta, time: 0, fence: meta.fence + TOKENS_SKIPPED })]];

@@ -1,7 +1,17 @@
 import { atScale } from "@quorate/test-kit";
 import { clusterOf, Driver, encoded, moduleOf } from "@quorate/test-kit/driver";
 import { expect, it } from "vitest";
-import { type CommandDefinition, integer, MemoryStore, NO_KEYS, OK, POSTPONED, printReply } from "../src/index.ts";
+import {
+  type CommandDefinition,
+  fastDigester,
+  integer,
+  MemoryStore,
+  NO_KEYS,
+  OK,
+  POSTPONED,
+  printReply,
+  restoreAsNew,
+} from "../src/index.ts";
 import { Key, VoteDriver } from "./polls/fixtures.ts";
 
 const work: CommandDefinition = {
@@ -46,6 +56,14 @@ it("a member with the least stake does not lower the limit of steps of the other
     return printReply(driver.run("WORK", "1000000"));
   });
   expect(replies).toEqual(["OK", expect.stringContaining("limit of 200000 steps")]);
+});
+
+it("a member of a restored cluster does not inherit the debt of an old member", () => {
+  const [old, store] = [new Driver(BYZANTINE), new MemoryStore()];
+  expect([old.run("WORK", "1500000"), old.run("WORK", "1")]).toEqual([OK, POSTPONED]);
+  old.commit([]);
+  restoreAsNew(store, fastDigester, old.snapshot().pieces);
+  expect(new Driver({ ...BYZANTINE, store }).run("WORK", "1")).toEqual(OK);
 });
 
 it("a member gets its stake's share of the steps, and those of one saved second", () => {
