@@ -346,7 +346,7 @@ export class Projections {
   /** `rank` counts the journals of the database from 1. */
   #tell(journal: Projection, rank: number, change: JournalChange | undefined): number {
     const { budget, meta } = this.#state;
-    if (journal.output === undefined || !budget.isInCommand) return this.onJournalChange(journal, change);
+    if (journal.output === undefined) return this.onJournalChange(journal, change);
     const { noteCount } = this;
     const { projections } = meta;
     const steps = budget.runPassive(rank, this.#workLeft(rank), () => this.onJournalChange(journal, change));
@@ -363,7 +363,7 @@ export class Projections {
     const { budget, config, meta, stepLimits, tenants } = this.#state;
     const used = budget.usedByJournal(rank);
     let steps = ((PASSIVE_STEPS_SHARE * stepLimits.ofCluster(NO_MEMBER)) / rank - used.steps) / 2;
-    if (tenants.journalsReadyAt > meta.time)
+    if (budget.isInCommand && tenants.journalsReadyAt > meta.time)
       steps = Math.min(steps, PASSIVE_STEPS_MIN + budget.ownSteps / rank - used.steps);
     const bytes = ((PASSIVE_BYTES_SHARE * config.recordBytesPerCommand) / rank - used.bytes) / 2;
     return { steps: Math.max(0, Math.floor(steps)), bytes: Math.floor(bytes) };

@@ -7,6 +7,7 @@ import type { Stage } from "../work.ts";
 
 export const afterLimit: Stage<Runner> = (work, context, next) => {
   const outcome = next(work);
+  if (work.grant === "query") return outcome;
   if (outcome.kind !== "failed" || !outcome.isOverLimit || work.command?.entry?.afterLimit === undefined)
     return outcome;
   const { entry, words } = work.command;
