@@ -75,6 +75,8 @@ export function* backupPieces(path: string, keys?: EncryptionKeys, trust?: Backu
   try {
     reader.takeLine(HEAD_BYTES_MAX);
     for (let piece = takeFrame(reader, path); piece.length > 0; piece = takeFrame(reader, path)) yield piece;
+    // The hash is checked at the end of the file.
+    for (const _ of reader.takeUntil(0));
   } finally {
     reader.close();
   }

@@ -114,18 +114,20 @@ export async function checkEncryptedBackup(path: string): Promise<void> {
 export interface BackupTrust {
   /** Set it only if the operator or a known hash vouches for the file. */
   readonly acceptsPlain?: boolean | undefined;
+  /** The known hash, in hex. Each reading checks it again, because another process can replace the file. */
+  readonly hash?: string | undefined;
 }
 
 /** The bytes of a backup without encryption. With keys, a plain file is refused: any writer of the folder can have made it. */
 export function plainChunks(
   path: string,
   keys: EncryptionKeys | undefined,
-  { acceptsPlain = false }: BackupTrust = {},
+  { acceptsPlain = false, hash }: BackupTrust = {},
 ): Generator<Buffer, void> {
   const id = backupKeyId(path);
-  if (id !== undefined) return decrypted(path, findKey(keys, id, path));
-  if (keys !== undefined && !acceptsPlain) throw notEncrypted(path);
-  return fileChunks(path);
+  if (id === undefined && keys !== undefined && !acceptsPlain) throw notEncrypted(path);
+  const chunks = id === undefined ? fileChunks(path) : decrypted(path, findKey(keys, id, path));
+  return hash === undefined ? chunks : withHash(chunks, hash, path);
 }
 
 function* decrypted(path: string, key: EncryptionKey): Generator<Buffer, void> {
@@ -173,14 +175,9 @@ function* withHash(chunks: Generator<Buffer, void>, expected: string, path: stri
 }
 
 /** Replaces a backup atomically by one that the first key encrypts. Returns false if it has that key already. */
-export async function reencryptBackup(
-  path: string,
-  keys: EncryptionKeys,
-  { hash, ...trust }: BackupTrust & { readonly hash?: string | undefined } = {},
-): Promise<boolean> {
+export async function reencryptBackup(path: string, keys: EncryptionKeys, trust?: BackupTrust): Promise<boolean> {
   if (backupKeyId(path) === keys[0].id) return false;
-  const chunks = plainChunks(path, keys, trust);
-  const bytes = encryptBackup(hash === undefined ? chunks : withHash(chunks, hash, path), keys[0]);
+  const bytes = encryptBackup(plainChunks(path, keys, trust), keys[0]);
   await viaDraft(path, (draft) => pipeline(bytes, createWriteStream(draft, { mode: 0o600, flush: true })));
   return true;
 }

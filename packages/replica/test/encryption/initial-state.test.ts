@@ -2,7 +2,7 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { temporaryDirectory } from "@quorate/test-kit";
 import { expect, it, vi } from "vitest";
-import { backupBytes, checkBackup } from "../../src/backup/backup-file.ts";
+import { backupBytes, backupPieces, checkBackup } from "../../src/backup/backup-file.ts";
 import { parseEncryptionKeys } from "../../src/encryption/encryption-key.ts";
 import { ReplicaEncryption } from "../../src/encryption/replica-encryption.ts";
 
@@ -28,4 +28,14 @@ it("a replica encrypts a plain initial state only if the genesis has its hash", 
   writeFileSync(path, own);
   await encryption.begin();
   expect(await checkBackup(path, keys)).toMatchObject({ hash });
+});
+
+it("the pieces of an initial state end with an error if the file was replaced after its check", async () => {
+  const path = join(temporaryDirectory("initial-state"), "initial-state");
+  writeFileSync(path, backupOf("own"));
+  const { hash } = await checkBackup(path);
+  const read = (): string => Buffer.concat([...backupPieces(path, undefined, { hash })]).toString();
+  expect(read()).toBe("own");
+  writeFileSync(path, backupOf("foreign".repeat(1_000_000)));
+  expect(read).toThrow(`its hash is not ${hash}`);
 });

@@ -123,7 +123,7 @@ async function fillState(store: LmdbStore, digester: Digester, options: Instance
   });
   if (hash !== genesis.initialState)
     throw new StorageError("configuration", `${path} is not the backup that this cluster starts with: ${todo}`);
-  restoreAsNew(store, digester, backupPieces(path, encryptionKeys, trust));
+  restoreAsNew(store, digester, backupPieces(path, encryptionKeys, { ...trust, hash }));
   store.keepRestored();
 }
 
