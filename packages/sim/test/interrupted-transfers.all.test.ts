@@ -1,4 +1,4 @@
-import { atScale } from "@quorate/test-kit";
+import { scaled } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 import { interruptTransfer, runScenario, SCENARIOS } from "./in-one-piece.ts";
 
@@ -14,11 +14,16 @@ const SWEEPS = [
   { name: "founder-loses-power", member: 2, fromMs: 0, actions: 6, every: 1 },
 ];
 
+function lossesAt(run: number): readonly (typeof LOSSES)[number][] {
+  const one = [LOSSES[run % LOSSES.length]!];
+  return scaled<ReturnType<typeof lossesAt>>({ small: one, all: one, long: LOSSES });
+}
+
 it.each(SWEEPS)("$name holds when the replica fails at one of its steps", ({ actions, every, name, ...aim }) => {
   const scenario = SCENARIOS.find((each) => each.name === name)!;
-  const step = atScale("long") ? 1 : every;
+  const step = scaled({ small: every, all: every, long: 1 });
   for (let action = step; action <= actions; action += step)
-    for (const loses of atScale("long") ? LOSSES : [LOSSES[(action / step) % LOSSES.length]!]) {
+    for (const loses of lossesAt(action / step)) {
       const { reasons, verdict } = runScenario(interruptTransfer(scenario, { ...aim, action, loses }), { seed: 1 });
       expect({ action, loses, verdict, reasons }).toEqual({ action, loses, verdict: "held", reasons: [] });
     }
