@@ -33,7 +33,7 @@ export const LIST = {
   missing: (field: Field): ByteString => `m${numberOf(field)}`,
 } as const;
 
-/** The removal of a document can have no budget. This limit bounds its work. */
+/** Expiry and eviction must be able to remove each document. This limit bounds that work. */
 export const ENTRIES_MAX = 20_000;
 export const TAG_BYTES_MAX = 1024;
 /** Positions between two texts of a document, so that no phrase spans them. */
