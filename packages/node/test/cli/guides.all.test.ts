@@ -133,9 +133,12 @@ it("the relayer of the guide serves both directions", { timeout: 900_000 }, asyn
   let offset = shell.offset;
   while (Math.abs(offset - shell.offset) < 10) offset = await freeOffset(4);
   // The lines of the page start the same verb with `npm start`.
-  const names = { "npm start --": "exec quorate local", "--port-offset 100": `--port-offset ${offset}` };
+  const names = { "npm start --": "exec quorate local" };
   const [first, second] = page.clusters.split("\n");
-  const lines = [`${first} --port-offset ${shell.offset}`, second!];
+  const lines = [
+    `${first} --port-offset ${shell.offset}`,
+    second!.replace(/--port-offset 100\b/, `--port-offset ${offset}`),
+  ];
   const env = { QUORATE_REDIS_LISTEN: undefined, QUORATE_HTTP_LISTEN: undefined, QUORATE_PEERS_LISTEN: undefined };
   await Promise.all(lines.map((line) => shell.serve(line, { names, env, until: /Ctrl-C/ })));
   const [signIn, deploy, relay] = page.bridge.replaceAll(":8101", `:${8001 + offset}`).split("\n");
