@@ -68,5 +68,7 @@ export interface MachineSnapshot {
   readonly index: CommitIndex;
   readonly digest: Digest;
   readonly pieces: Iterable<Uint8Array>;
+  /** As `pieces`, from the first entry whose key is not before this one. */
+  piecesFrom(key: Uint8Array): Iterable<Uint8Array>;
   close(): void;
 }

@@ -101,7 +101,7 @@ export { type UserChange, userChanges } from "./commands/users.ts";
 export { cryptographicDigester } from "./digest/cryptographic-digester.ts";
 export { type ContentHash, type Digester, fastDigester } from "./digest/digester.ts";
 export { type Census, createMachine, type Machine, type MachineOptions } from "./machine.ts";
-export { type Restoration, restoreAsNew, SnapshotError } from "./machine-snapshot.ts";
+export { piecesFrom, type Restoration, restoreAsNew, SnapshotError } from "./machine-snapshot.ts";
 export {
   defineModule,
   type ModuleCommand,

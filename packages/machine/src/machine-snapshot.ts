@@ -10,7 +10,15 @@ import { ALLOWANCES_KEY, BYTE_ALLOWANCES_KEY, META_KEY } from "./state/layout.ts
 import { LEVELS_KEY, levelIn } from "./state/levels.ts";
 import { MEMBERS_KEY } from "./state/members.ts";
 import { packMeta, unpackMeta } from "./state/meta.ts";
-import { type Entry, pagesOf, type Store, type StoreReplacement, type StoreSnapshot } from "./store/store.ts";
+import {
+  type Entry,
+  pagesOf,
+  STORE_KEY_BYTES_MAX,
+  type Store,
+  type StoreReader,
+  type StoreReplacement,
+  type StoreSnapshot,
+} from "./store/store.ts";
 
 const PIECE_BYTES = 64 * 1024;
 /** The old cluster may have granted fencing tokens after the snapshot. Other systems refuse all tokens below those. */
@@ -33,7 +41,8 @@ export function snapshotOf(store: Store, digest: Digest, level: Level): MachineS
     level,
     index: snapshot.index,
     digest,
-    pieces: { [Symbol.iterator]: () => pieces(snapshot) },
+    pieces: { [Symbol.iterator]: () => piecesFrom(snapshot, new Uint8Array(0)) },
+    piecesFrom: (key) => piecesFrom(snapshot, key),
     close: () => snapshot.close(),
   };
 }
@@ -50,10 +59,14 @@ export function* verify(snapshot: StoreSnapshot, digesters: Digesters): Generato
   return digests.index === snapshot.index && digests.content === content.value();
 }
 
-/** Joins entries until a piece is full. An entry is never split, so a large value makes a large piece. */
-function* pieces(snapshot: StoreSnapshot): Generator<Uint8Array> {
+/**
+ * Joins the entries from a key on until a piece is full. An entry is never split, so a large value makes a large piece. A peer may
+ * choose the key: one that is too long for a store gives no piece.
+ */
+export function* piecesFrom(reader: StoreReader, from: Uint8Array): Generator<Uint8Array> {
+  if (from.length > STORE_KEY_BYTES_MAX) return;
   let piece = "";
-  for (const page of pagesOf(snapshot, "")) {
+  for (const page of pagesOf(reader, byteString(from))) {
     for (const [key, value] of page) {
       piece += sized(key) + sized(value);
       if (piece.length < PIECE_BYTES) continue;

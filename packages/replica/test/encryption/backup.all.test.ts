@@ -16,7 +16,7 @@ const fileOf = (bytes: Iterable<Uint8Array>): string => {
 };
 
 function plainOf(...pieces: readonly Buffer[]): Uint8Array[] {
-  const snapshot = { pieces, level: 2, index: 7, digest: "", close: () => undefined };
+  const snapshot = { pieces, level: 2, index: 7, digest: "", piecesFrom: () => [], close: () => undefined };
   return [...backupBytes(snapshot, { cluster: "c", index: 7, time: "now" })];
 }
 

@@ -7,7 +7,14 @@ import { parseEncryptionKeys } from "../../src/encryption/encryption-key.ts";
 import { ReplicaEncryption } from "../../src/encryption/replica-encryption.ts";
 
 function backupOf(text: string): Buffer {
-  const snapshot = { pieces: [Buffer.from(text)], level: 1, index: 7, digest: "", close: () => undefined };
+  const snapshot = {
+    pieces: [Buffer.from(text)],
+    level: 1,
+    index: 7,
+    digest: "",
+    piecesFrom: () => [],
+    close: () => undefined,
+  };
   return Buffer.concat([...backupBytes(snapshot, { cluster: "c", index: 7, time: "now" })]);
 }
 
