@@ -56,8 +56,9 @@ export type Message =
     }
   /**
    * Requests the blocks above these rounds, by author. `position` continues an answer from the log; it is 0 at first.
+   * The answer has up to `parts` times `Tuning.bulkBytesMax` bytes.
    */
-  | { readonly kind: typeof WANT; readonly rounds: readonly Round[]; readonly position: number }
+  | { readonly kind: typeof WANT; readonly rounds: readonly Round[]; readonly position: number; readonly parts: number }
   /** Ends an answer to `WANT`. After `MORE`, the receiver asks again with this position. */
   | { readonly kind: typeof END; readonly outcome: Outcome; readonly position: number }
   /** Requests single blocks. In Byzantine mode, a future block stands for all new blocks of its author up to that round. */
@@ -93,6 +94,8 @@ export type Message =
 const PIECE_BYTES_MAX = 2 * 1024 * 1024;
 /** The largest number of blocks in one `FETCH`. */
 export const FETCH_MAX = 1024;
+/** The largest answer to `WANT` must fit into the queue of a link. */
+export const PARTS_MAX = 8;
 
 export function encodeMessage(message: Message): Uint8Array {
   const writer = new Writer(64);
@@ -109,6 +112,7 @@ export function encodeMessage(message: Message): Uint8Array {
     case WANT:
       writeRounds(writer, message.rounds);
       writer.varint(message.position);
+      writer.varint(message.parts);
       break;
     case END:
       writer.byte(message.outcome);
@@ -185,7 +189,12 @@ function readMessage(reader: Reader, members: number): Message | undefined {
         digest: reader.sizedHex(64),
       };
     case WANT:
-      return { kind, rounds: readRounds(reader, members), position: reader.varint() };
+      return {
+        kind,
+        rounds: readRounds(reader, members),
+        position: reader.varint(),
+        parts: reader.varintUpTo(PARTS_MAX, "too-large"),
+      };
     case END:
       return { kind, outcome: reader.varintUpTo(GONE, "bad-tag") as Outcome, position: reader.varint() };
     case FETCH: {

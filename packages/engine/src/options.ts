@@ -40,7 +40,7 @@ export interface Tuning {
   readonly blockBytesMax: number;
   /** Interval of keep-alives on idle links. */
   readonly keepAliveMs: Millis;
-  /** Bytes of one answer to a member that is behind. */
+  /** Bytes of one part of an answer to a member that is behind. An answer has up to eight parts. */
   readonly bulkBytesMax: number;
   /** Bytes of blocks that this replica reads and sends in a second for one member that is behind. */
   readonly answerBytesPerSecond: number;

@@ -706,7 +706,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
         break;
       }
       case WANT:
-        this.#answers.want(from, message.rounds, message.position);
+        this.#answers.want(from, message);
         break;
       case END:
         if (!this.#catchUp.isSource(from)) break;

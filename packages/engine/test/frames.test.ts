@@ -77,7 +77,7 @@ it.each<[string, Message]>([
 });
 
 it.each<[string, (round: number) => Message]>([
-  ["all blocks", () => ({ kind: WANT, rounds: [0, 0, 0, 0], position: 0 })],
+  ["all blocks", () => ({ kind: WANT, rounds: [0, 0, 0, 0], position: 0, parts: 8 })],
   ["one block a thousand times", (round) => ({ kind: FETCH, blocks: new Array(1000).fill({ round, author: 0 }) })],
 ])("a member that asks for %s without a pause gets only its budget, and another member gets its own", (_, request) => {
   const answerBytesPerSecond = 1024 * 1024;
@@ -113,7 +113,7 @@ it("a member that has used up its budget with single blocks still gets whole rou
   };
   for (let ms = 100; ms < 400; ms++) {
     replica.receive(3, encodeMessage({ kind: FETCH, blocks: [{ round: 1, author: 0 }] }));
-    if (ms === 200) replica.receive(3, encodeMessage({ kind: WANT, rounds: [0, 0, 0, 0], position: 0 }));
+    if (ms === 200) replica.receive(3, encodeMessage({ kind: WANT, rounds: [0, 0, 0, 0], position: 0, parts: 1 }));
     world.events.runUntil(ms + 1);
   }
   expect(ends).toBe(1);

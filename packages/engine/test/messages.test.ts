@@ -35,7 +35,7 @@ const MESSAGES: readonly Message[] = [
     checkpoint: 9,
     digest: "00ff",
   },
-  { kind: WANT, rounds: [1, 2, 3], position: 5 },
+  { kind: WANT, rounds: [1, 2, 3], position: 5, parts: 2 },
   { kind: END, outcome: MORE, position: 12 },
   { kind: FETCH, blocks: [{ round: 4, author: 2 }] },
   { kind: FRONTIER_REQUEST, id: 3 },

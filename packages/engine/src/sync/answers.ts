@@ -14,10 +14,17 @@ import type { Budgets } from "./budgets.ts";
 /** Each search is charged as this many bytes, even if it finds no block. */
 const SEARCH_BYTES = 4096;
 
+interface Want {
+  readonly rounds: readonly Round[];
+  readonly position: number;
+  /** The parts that the answer may still have, this one included. */
+  readonly parts: number;
+}
+
 /** The unanswered requests of one member. */
 interface Requests {
   /** A newer request replaces an older one. */
-  want: { readonly rounds: readonly Round[]; readonly position: number } | undefined;
+  want: Want | undefined;
   /** Single blocks, in order. */
   blocks: Block[];
   /** Byzantine mode, by author: the member asked for a block that is not here yet. It gets each new block up to that round. */
@@ -28,7 +35,7 @@ interface Requests {
 interface AnswersOptions {
   readonly budgets: Budgets;
   readonly checkpoints: Checkpoints;
-  /** Bytes of one answer. */
+  /** Bytes of one part of an answer. */
   readonly bytesMax: number;
   /** Called after each read of the log: `run` can then serve the next request. */
   readDone(): void;
@@ -83,8 +90,8 @@ export class Answers {
   }
 
   /** A member asks for the blocks above these rounds, by author, oldest first. */
-  want(from: AuthorIndex, rounds: readonly Round[], position: number): void {
-    this.#requests[from]!.want = { rounds, position };
+  want(from: AuthorIndex, want: Want): void {
+    this.#requests[from]!.want = want;
   }
 
   linkDown(member: AuthorIndex): void {
@@ -125,22 +132,29 @@ export class Answers {
       this.#sendBlock(to, requests.blocks.shift()!);
       return;
     }
-    const { position, rounds } = requests.want;
+    const { want } = requests;
     requests.want = undefined;
     this.#charge(to, SEARCH_BYTES);
-    if (position > 0) this.#sendFromLog(to, rounds, position);
-    else this.#sendAbove(to, rounds);
+    if (want.position > 0) this.#sendFromLog(to, want);
+    else this.#sendAbove(to, want);
   }
 
-  #sendAbove(to: AuthorIndex, rounds: readonly Round[]): void {
+  /** Ends a part after which more blocks follow. The next part needs no request, which would cost a round trip. */
+  #continue(to: AuthorIndex, { parts, position, rounds }: Want): void {
+    if (parts > 1) this.#requests[to]!.want ??= { rounds, position, parts: parts - 1 };
+    else this.#send(to, { kind: END, outcome: MORE, position });
+  }
+
+  #sendAbove(to: AuthorIndex, want: Want): void {
+    const { rounds } = want;
     const { dag, mark } = this.#core;
     const above = Math.min(...rounds.map((round, author) => this.lacksAbove(round, author)));
     if (above === Number.POSITIVE_INFINITY) this.#send(to, { kind: END, outcome: ALL, position: 0 });
-    else if (above < dag.floor || !this.#sendFromMemory(to, rounds, above)) {
+    else if (above < dag.floor || !this.#sendFromMemory(to, want, above)) {
       const found = this.#checkpoints.find(above);
       mark(found === undefined ? "blocks-deleted" : "blocks-from-log", { member: to, round: above });
       if (found === undefined) this.#send(to, { kind: END, outcome: GONE, position: 0 });
-      else this.#sendFromLog(to, rounds, found);
+      else this.#sendFromLog(to, { ...want, position: found });
     }
   }
 
@@ -158,7 +172,7 @@ export class Answers {
   }
 
   /** Returns false, and sends nothing, if the oldest block is not in memory. */
-  #sendFromMemory(to: AuthorIndex, rounds: readonly Round[], above: Round): boolean {
+  #sendFromMemory(to: AuthorIndex, { parts, rounds }: Want, above: Round): boolean {
     const { dag } = this.#core;
     const blocks: Block[] = [];
     let outcome: Outcome = ALL;
@@ -179,11 +193,14 @@ export class Answers {
     if (proofs.some(({ bytes }) => bytes === undefined)) return false;
     this.#sendBlocks(to, blocks);
     for (const block of proofs) this.#sendBlock(to, block);
-    this.#send(to, { kind: END, outcome, position: 0 });
+    const sent = [...rounds];
+    for (const { author, round } of lastBlocks) sent[author] = round;
+    if (outcome === MORE) this.#continue(to, { rounds: sent, position: 0, parts });
+    else this.#send(to, { kind: END, outcome, position: 0 });
     return true;
   }
 
-  #sendFromLog(to: AuthorIndex, rounds: readonly Round[], position: number): void {
+  #sendFromLog(to: AuthorIndex, { parts, position, rounds }: Want): void {
     this.#read(to, position, this.#bytesMax, (records) => {
       const { dag, own, self } = this.#core;
       const isWanted = (bytes: Uint8Array): boolean => {
@@ -203,7 +220,7 @@ export class Answers {
       this.#sendBlocks(to, blocks);
       const last = records.at(-1);
       if (last === undefined) this.#send(to, { kind: END, outcome: ALL, position: 0 });
-      else this.#send(to, { kind: END, outcome: MORE, position: last.position + 1 });
+      else this.#continue(to, { rounds, position: last.position + 1, parts });
     });
   }
 

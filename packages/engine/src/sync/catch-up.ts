@@ -2,7 +2,7 @@
 // time. It sends from memory, or from its log. If no member's log goes back far enough, a snapshot of the state is needed.
 import { type AuthorIndex, type CommitIndex, honestStake, type Millis, type Round } from "@quorate/core";
 import type { EpochCore } from "../core.ts";
-import { GONE, type Message, MORE, type Outcome, WANT } from "../messages.ts";
+import { GONE, type Message, MORE, type Outcome, PARTS_MAX, WANT } from "../messages.ts";
 
 /** After this time without an answer, the replica asks the next source. */
 const TIMEOUT_MS = 500;
@@ -10,6 +10,8 @@ const TIMEOUT_MS = 500;
 const TURN_MS = 10_000;
 /** The pause between a complete answer and the next request. */
 const PAUSE_MS = 20;
+/** After a faster answer, the next one may have twice as many parts; after a slower one, half as many. */
+const ANSWER_MS = 2000;
 
 export class CatchUp {
   readonly #core: EpochCore;
@@ -25,6 +27,8 @@ export class CatchUp {
   #position = 0;
   #asked: readonly Round[] = [];
   #askedAt: Millis = 0;
+  #heardAt: Millis = 0;
+  #parts = 1;
   #turnEndsAt: Millis = 0;
   #lastSource = -1;
   /** Members that answered `GONE` since the last restore, with the own commit index and their round at that time. */
@@ -83,6 +87,8 @@ export class CatchUp {
     if (outcome === MORE && position > 0 && position <= this.#position) return;
     this.#source = undefined;
     this.#position = position;
+    const isFast = outcome === MORE && now - this.#askedAt < ANSWER_MS;
+    this.#parts = isFast ? Math.min(PARTS_MAX, 2 * this.#parts) : Math.ceil(this.#parts / 2);
     if (outcome === GONE) this.#forgotten.set(from, { index: this.#core.log.point.index, round: this.#highest[from]! });
     if (outcome === MORE && (position > 0 || this.#rounds().some((round, author) => round > this.#asked[author]!)))
       this.#ask(from, now);
@@ -138,14 +144,14 @@ export class CatchUp {
 
   /** Call it for each received block. A block from the source restarts the timeout. */
   progress(from: AuthorIndex, now: Millis): void {
-    if (from === this.#source) this.#askedAt = now;
+    if (from === this.#source) this.#heardAt = now;
   }
 
   run(now: Millis): void {
     const { farAhead, missing } = this.#core.intake;
     this.wakeAt = Number.POSITIVE_INFINITY;
     if (this.#source === undefined && !this.#isBehind && missing.size === 0 && farAhead === undefined) return;
-    if (now >= Math.min(this.#askedAt + TIMEOUT_MS, this.#turnEndsAt)) this.#source = undefined;
+    if (now >= Math.min(this.#heardAt + TIMEOUT_MS, this.#turnEndsAt)) this.#source = undefined;
     if (this.#source === undefined) {
       const source = this.#chooseSource();
       this.#isBehind = source !== undefined;
@@ -158,16 +164,16 @@ export class CatchUp {
       this.#turnEndsAt = now + TURN_MS;
       this.#ask(source, now);
     }
-    this.wakeAt = this.#askedAt + TIMEOUT_MS;
+    this.wakeAt = this.#heardAt + TIMEOUT_MS;
   }
 
   #ask(member: AuthorIndex, now: Millis): void {
     this.#source = member;
     this.#lastSource = member;
-    this.#askedAt = now;
+    this.#askedAt = this.#heardAt = now;
     this.#core.intake.farAhead = undefined;
     this.#asked = this.#rounds();
-    this.#send(member, { kind: WANT, rounds: this.#asked, position: this.#position });
+    this.#send(member, { kind: WANT, rounds: this.#asked, position: this.#position, parts: this.#parts });
   }
 
   /**

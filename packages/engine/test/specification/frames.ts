@@ -19,7 +19,7 @@ const clocks = { wall: 1e12, count: 1e12 };
 
 /** The type needs one entry for each kind. */
 type Samples<Item extends { readonly kind: number }, Kinds> = {
-  readonly [Name in keyof Kinds as Kinds[Name] extends Item["kind"] ? Exclude<Name, "GONE"> : never]: Omit<
+  readonly [Name in keyof Kinds as Kinds[Name] extends Item["kind"] ? Exclude<Name, "GONE" | "PARTS_MAX"> : never]: Omit<
     Extract<Item, { readonly kind: Kinds[Name] }>,
     "kind"
   >;
@@ -27,7 +27,7 @@ type Samples<Item extends { readonly kind: number }, Kinds> = {
 
 const MESSAGES: Samples<messages.Message, typeof messages> = {
   HEADS: { ...clocks, rounds, majority: clocks, sentAt: 5, echo: 4, heldMs: 0.5, checkpoint: 200, digest },
-  WANT: { rounds, position: 200 },
+  WANT: { rounds, position: 200, parts: 8 },
   END: { outcome: messages.MORE, position: 200 },
   FETCH: { blocks: [ref] },
   FRONTIER_REQUEST: { id: 200 },

@@ -428,7 +428,7 @@ def verify_end(data, genesis, epoch):
 # Messages
 # The frames of the vectors are for three members. Kinds count from 2, and n is a varint.
 FRAMES = dict(enumerate([
-    "HEADS rounds n n n n n n n n sized", "WANT rounds n", "END u8 n", "FETCH list(ref)", "FRONTIER_REQUEST n",
+    "HEADS rounds n n n n n n n n sized", "WANT rounds n n", "END u8 n", "FETCH list(ref)", "FRONTIER_REQUEST n",
     "FRONTIER n n", "RECOVERY_REQUEST flag", "RECOVERY n rounds", "STATE_REQUEST n", "STATE piece sized",
     "SIGNATURE sized sized", "DIGEST_REQUEST n", "DIGEST n sized", "REFUSAL n", "POSITION n flag",
     "END_CERTIFICATE sized", "END_SIGNATURE n signature", "FOLLOW n n n n flag flag",

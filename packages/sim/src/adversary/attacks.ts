@@ -116,9 +116,9 @@ export function expensiveRequest({ members }: Committee, round: number, rng: Rng
   switch (rng.integer(6)) {
     case 0:
       // The receiver reads its log, and finds no block to send.
-      return { kind: WANT, rounds: members.map(() => 2 ** 30), position: rng.pick([1, 2 ** 50]) };
+      return { kind: WANT, rounds: members.map(() => 2 ** 30), position: rng.pick([1, 2 ** 50]), parts: 8 };
     case 1:
-      return { kind: WANT, rounds: members.map(() => rng.integer(round + 1)), position: 0 };
+      return { kind: WANT, rounds: members.map(() => rng.integer(round + 1)), position: 0, parts: 8 };
     case 2: {
       const name = { round: Math.max(1, round - rng.integer(8)), author: rng.integer(members.length) };
       return { kind: FETCH, blocks: new Array(64).fill(name) };

@@ -72,6 +72,7 @@ export class ScenarioRun implements WorkloadHost {
       rules,
       tuning,
       delays,
+      bandwidth: scenario.bandwidth,
       noticeMs,
       disk,
       adversaries,

@@ -2,6 +2,7 @@
 import { ATTACKS } from "./named/attacks.ts";
 import { BYZANTINE } from "./named/byzantine.ts";
 import { CERTIFICATES } from "./named/certificates.ts";
+import { DISTANT } from "./named/distant.ts";
 import { DURABILITY } from "./named/durability.ts";
 import { EPOCHS } from "./named/epochs.ts";
 import { EXPIRY } from "./named/expiry.ts";
@@ -34,6 +35,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...EXPIRY,
   ...LINKS_AND_CLOCKS,
   ...DURABILITY,
+  ...DISTANT,
   ...TRANSITIONS,
   ...EPOCHS,
   ...REMOVED_KEYS,

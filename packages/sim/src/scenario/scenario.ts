@@ -14,6 +14,7 @@ import type { ScenarioRun } from "../run/scenario-run.ts";
 import { DEFAULT_WORKLOAD, type Workload, type WorkloadSpec } from "../workload/workload.ts";
 import type { DelayModel } from "../world/delays.ts";
 import { type DiskModel, FAST_DISK } from "../world/disk.ts";
+import type { Bandwidth } from "../world/network.ts";
 import type { Adversaries } from "../world/world.ts";
 
 export interface Scenario {
@@ -28,6 +29,8 @@ export interface Scenario {
   readonly rules: Partial<Rules>;
   readonly tuning: Partial<Tuning>;
   readonly delays: DelayModel;
+  /** Default: no limit. */
+  readonly bandwidth?: Bandwidth | undefined;
   /** Shortest and longest time until members notice a link that broke silently. */
   readonly noticeMs: readonly [Millis, Millis];
   readonly disk: DiskModel;

@@ -13,8 +13,22 @@ export interface Endpoint {
   receive(from: AuthorIndex, frame: Uint8Array, channel: Channel): void;
 }
 
+/** Of each direction of each link. */
+export interface Bandwidth {
+  readonly bytesPerSecond: number;
+  /** If more bytes wait on one channel, the link breaks, as in the real transport. */
+  readonly queueBytesMax: number;
+}
+
+export const megabits = (perSecond: number): Bandwidth => ({
+  bytesPerSecond: perSecond * 125_000,
+  queueBytesMax: 16 * 1024 * 1024,
+});
+
 export interface NetworkOptions {
   readonly delays: DelayModel;
+  /** Default: frames need no time to leave. */
+  readonly bandwidth?: Bandwidth | undefined;
   /** Shortest and longest time until members notice a link that broke silently. */
   readonly noticeMs: readonly [Millis, Millis];
 }
@@ -29,6 +43,8 @@ interface Link {
   generation: number;
   /** When the last frame of each channel and direction arrives. */
   readonly arrivals: Map<string, Millis>;
+  /** By sender: when the last frame of each channel has left. */
+  readonly queues: Map<AuthorIndex, Record<Channel, Millis>>;
 }
 
 interface HeldFrame {
@@ -47,6 +63,7 @@ export class Network {
   readonly #held = new Map<AuthorIndex, HeldFrame[]>();
   readonly #factors = new Map<AuthorIndex, number>();
   delays: DelayModel;
+  bandwidth: Bandwidth | undefined;
   readonly #noticeMs: readonly [Millis, Millis];
   /** Share of the frames that are lost. */
   loss = 0;
@@ -62,6 +79,7 @@ export class Network {
     this.#rng = rng;
     this.#endpoints = endpoints;
     this.delays = options.delays;
+    this.bandwidth = options.bandwidth;
     this.#noticeMs = options.noticeMs;
     this.#links = endpoints.flatMap((_, b) =>
       Array.from(endpoints.slice(0, b).keys(), (a) => ({
@@ -71,6 +89,7 @@ export class Network {
         readyAt: 0,
         generation: 0,
         arrivals: new Map(),
+        queues: new Map(),
       })),
     );
   }
@@ -150,10 +169,28 @@ export class Network {
     return drawDelay(this.delays, from, to, this.#rng) * (this.#factors.get(from) ?? 1);
   }
 
+  /** Returns when the frame has left; undefined if its queue is full. `bulk` gets the bandwidth that `blocks` leaves. */
+  #enqueue({ queues }: Link, from: AuthorIndex, channel: Channel, bytes: number): Millis | undefined {
+    const { now } = this.#events;
+    if (this.bandwidth === undefined) return now;
+    const bytesPerMs = this.bandwidth.bytesPerSecond / 1000;
+    const queue = queues.get(from) ?? { blocks: now, bulk: now };
+    queues.set(from, queue);
+    if ((queue[channel] - now) * bytesPerMs > this.bandwidth.queueBytesMax) return undefined;
+    queue.bulk = Math.max(now, queue.bulk) + bytes / bytesPerMs;
+    if (channel === "blocks") queue.blocks = Math.max(now, queue.blocks) + bytes / bytesPerMs;
+    return queue[channel];
+  }
+
   #deliver(link: Link, from: AuthorIndex, to: AuthorIndex, channel: Channel, frame: Uint8Array): void {
     const { generation } = link;
     const key = `${from} ${channel}`;
-    const time = Math.max(this.#events.now + this.#delay(from, to), link.arrivals.get(key) ?? 0);
+    const leftAt = this.#enqueue(link, from, channel, frame.length);
+    if (leftAt === undefined) {
+      this.#break(link, false);
+      return;
+    }
+    const time = Math.max(leftAt + this.#delay(from, to), link.arrivals.get(key) ?? 0);
     link.arrivals.set(key, time);
     this.sent(from, to, frame, time);
     this.#events.at(time, () => {
@@ -172,6 +209,7 @@ export class Network {
       if (link.generation !== generation || link.isUp || link.isBlocked || !first.isUp || !second.isUp) return;
       link.isUp = true;
       link.arrivals.clear();
+      link.queues.clear();
       first.linkUp(b);
       second.linkUp(a);
     });

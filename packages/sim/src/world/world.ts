@@ -19,7 +19,7 @@ import { Clock } from "./clock.ts";
 import { type DelayModel, LAN } from "./delays.ts";
 import { Disk, type DiskModel, FAST_DISK } from "./disk.ts";
 import { Events } from "./events.ts";
-import { Network } from "./network.ts";
+import { type Bandwidth, Network } from "./network.ts";
 import { Replica, type ReplicaObserver, type Wire } from "./replica.ts";
 import { CLUSTER, toyKey, toyKeys } from "./toy-crypto.ts";
 import { describeFrame, EVENT, Trace } from "./trace.ts";
@@ -42,6 +42,7 @@ export interface WorldOptions {
   readonly rules?: Partial<Rules>;
   readonly tuning?: Partial<Tuning>;
   readonly delays?: DelayModel;
+  readonly bandwidth?: Bandwidth | undefined;
   /** Shortest and longest time until members notice a link that broke silently. */
   readonly noticeMs?: readonly [Millis, Millis];
   readonly disk?: DiskModel;
@@ -66,7 +67,7 @@ export class World {
   readonly coalition: Coalition;
 
   constructor(options: WorldOptions) {
-    const { adversaries, committee, delays = LAN, noticeMs = [1, 3], spares = 0 } = options;
+    const { adversaries, bandwidth, committee, delays = LAN, noticeMs = [1, 3], spares = 0 } = options;
     this.events = new Events(committee.members.length);
     this.rng = createRng(options.seed);
     this.trace = new Trace(() => this.events.now, options.sink);
@@ -84,7 +85,7 @@ export class World {
     );
     this.replicas = endpoints.map((endpoint) => (endpoint instanceof Replica ? endpoint : endpoint.replica));
     this.honest = this.replicas.filter(({ self }) => !isByzantine(self));
-    this.network = new Network(this.events, this.rng.fork("network"), endpoints, { delays, noticeMs });
+    this.network = new Network(this.events, this.rng.fork("network"), endpoints, { bandwidth, delays, noticeMs });
     for (const replica of this.replicas.slice(0, members.length)) replica.start();
     for (const { disk } of this.replicas.slice(members.length)) disk.renewDirectory();
   }

@@ -122,7 +122,8 @@ const requestedLogReads = attack({
   script: (run) => {
     run.after(500, keepWriting(run, HONEST));
     run.after(600, () => {
-      for (let nth = 0; nth < 1_600; nth++) send(run, 0, { kind: WANT, rounds: [127, 127, 127, 127], position: 1 });
+      for (let nth = 0; nth < 1_600; nth++)
+        send(run, 0, { kind: WANT, rounds: [127, 127, 127, 127], position: 1, parts: 8 });
     });
     run.after(900, () => run.note("reads at a time", run.world.replicas[0]!.disk.readsMax));
   },
