@@ -21,8 +21,8 @@ abstract contract Pools is Governed, IERC6372 {
         bool isSlashed;
         bool isSeated;
         uint48 unseatedAt;
-        /// Of a slashed pool: the revision on which the offence rested.
-        uint48 offence;
+        /// Of a slashed pool: the earliest revision on which an offence rested.
+        uint48 firstOffence;
     }
 
     struct Position {
@@ -31,6 +31,9 @@ abstract contract Pools is Governed, IERC6372 {
         /// `claim` has passed so many entries of the history, and has paid up to these fees for one unit of weight.
         uint32 claimedEntries;
         uint208 claimedPerWeight;
+        /// `collect` has passed so many offences of the pool. The most tokens behind one of them are liable.
+        uint32 collectedOffences;
+        uint128 liable;
         uint128 burned;
     }
 
@@ -47,6 +50,8 @@ abstract contract Pools is Governed, IERC6372 {
     uint256 private constant FEE_SCALE = 2 ** 80;
     /// Entries of a history for one `claim`. The next call continues.
     uint256 private constant CLAIM_ENTRIES_MAX = 100;
+    /// For one `collect`. The offender chooses the number of its offences, and must not lock the tokens of its delegators.
+    uint256 private constant COLLECT_OFFENCES_MAX = 32;
     uint256 private constant SLASHED_PERCENT = 5;
     address private constant BURNED = 0x000000000000000000000000000000000000dEaD;
 
@@ -59,6 +64,9 @@ abstract contract Pools is Governed, IERC6372 {
     /// By the revision of the committees: the sum of all fees so far for one unit of weight, times `FEE_SCALE`, modulo 2^208.
     mapping(address candidate => Checkpoints.Trace208) private _feesPerWeight;
     mapping(address candidate => mapping(address holder => Position)) private _positions;
+    /// The revisions on which the proven offences rested.
+    mapping(address candidate => uint48[]) private _offences;
+    mapping(address candidate => mapping(uint48 offence => bool)) private _isProven;
     mapping(address holder => address[]) private _poolsOf;
     mapping(address candidate => uint256) private _commissions;
     mapping(address holder => Withdrawal[]) private _withdrawals;
@@ -79,6 +87,8 @@ abstract contract Pools is Governed, IERC6372 {
     error NoWithdrawal();
     /// `releasedAt` is 0 while the present committee still rests on these tokens.
     error StillLocked(uint256 releasedAt);
+    /// The pool has more offences than one call can examine. Call `collect`, and try again.
+    error CollectFirst();
     error TransferFailed();
     error FutureLookup();
 
@@ -95,7 +105,7 @@ abstract contract Pools is Governed, IERC6372 {
         uint256 releasedAt = _releasedAt(withdrawal);
         require(releasedAt != 0 && releasedAt <= block.timestamp, StillLocked(releasedAt));
         delete _withdrawals[msg.sender][id];
-        collect(withdrawal.candidate, msg.sender);
+        require(collect(withdrawal.candidate, msg.sender), CollectFirst());
         uint128 loss = _lossOf(withdrawal, msg.sender);
         emit Withdrawn(msg.sender, id, withdrawal.amount - loss);
         if (loss > 0) _burn(withdrawal.candidate, msg.sender, loss);
@@ -114,10 +124,14 @@ abstract contract Pools is Governed, IERC6372 {
     }
 
     /// Burns the holder's part of a slash from its position, and so ends the votes of these tokens. Any account may call it.
-    function collect(address candidate, address holder) public {
-        (uint128 amount, uint32 lockSeconds) = _unpack(_positions[candidate][holder].history.latest());
+    /// Returns false if offences are left for the next call.
+    function collect(address candidate, address holder) public returns (bool isComplete) {
+        Position storage position = _positions[candidate][holder];
+        (uint128 amount, uint32 lockSeconds) = _unpack(position.history.latest());
         (uint128 loss,) = _debtOf(candidate, holder);
-        if (loss == 0) return;
+        (position.liable, position.collectedOffences) = _liableOf(candidate, holder);
+        isComplete = position.collectedOffences == _offences[candidate].length;
+        if (loss == 0) return isComplete;
         _setPosition(candidate, holder, amount - loss, lockSeconds);
         _burn(candidate, holder, loss);
     }
@@ -198,12 +212,13 @@ abstract contract Pools is Governed, IERC6372 {
         emit Unbonded(candidate, msg.sender, amount, id);
     }
 
-    /// A pool bears one offence: the one with the most weight behind it. So an offender gains nothing by reporting a light one first.
+    /// Each offence counts. If one could replace another, the offender would report a term that rests on the tokens of others.
     function _slash(address candidate, uint48 offence) internal returns (bool) {
         Pool storage pool = _pools[candidate];
-        Checkpoints.Trace208 storage weights = _weights[candidate];
-        if (pool.isSlashed && weights.upperLookupRecent(offence) <= weights.upperLookupRecent(pool.offence)) return false;
-        (pool.isSlashed, pool.offence) = (true, offence);
+        if (_isProven[candidate][offence]) return false;
+        _isProven[candidate][offence] = true;
+        _offences[candidate].push(offence);
+        if (!pool.isSlashed || offence < pool.firstOffence) (pool.isSlashed, pool.firstOffence) = (true, offence);
         emit Slashed(candidate, offence);
         collect(candidate, candidate);
         return true;
@@ -269,18 +284,27 @@ abstract contract Pools is Governed, IERC6372 {
         }
     }
 
+    /// The values of `liable` and `collectedOffences` after the next `collect`.
+    function _liableOf(address candidate, address holder) private view returns (uint128 liable, uint32 count) {
+        Position storage position = _positions[candidate][holder];
+        uint48[] storage offences = _offences[candidate];
+        (liable, count) = (position.liable, position.collectedOffences);
+        for (uint256 end = Math.min(offences.length, count + COLLECT_OFFENCES_MAX); count < end; count++) {
+            (uint128 amount,) = _unpack(position.history.upperLookupRecent(offences[count]));
+            if (amount > liable) liable = amount;
+        }
+    }
+
     /// The holder's part of a slash that is not burned yet. Its position pays first, and its withdrawals pay the rest.
     function _debtOf(address candidate, address holder) private view returns (uint128 ofPosition, uint128 rest) {
-        if (!_pools[candidate].isSlashed) return (0, 0);
-        Position storage position = _positions[candidate][holder];
-        (uint256 liable,) = _unpack(position.history.upperLookupRecent(_pools[candidate].offence));
-        uint256 debt = Math.saturatingSub((liable * SLASHED_PERCENT) / 100, position.burned);
+        (uint256 liable,) = _liableOf(candidate, holder);
+        uint256 debt = (liable * SLASHED_PERCENT) / 100 - _positions[candidate][holder].burned;
         ofPosition = uint128(Math.min(debt, _amountOf(candidate, holder)));
         rest = uint128(debt) - ofPosition;
     }
 
     function _lossOf(Withdrawal memory withdrawal, address holder) private view returns (uint128) {
-        if (withdrawal.revision <= _pools[withdrawal.candidate].offence) return 0;
+        if (withdrawal.revision <= _pools[withdrawal.candidate].firstOffence) return 0;
         (, uint128 rest) = _debtOf(withdrawal.candidate, holder);
         return uint128(Math.min(rest, (withdrawal.amount * SLASHED_PERCENT + 99) / 100));
     }

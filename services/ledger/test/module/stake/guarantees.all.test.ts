@@ -1,6 +1,6 @@
 // The guarantees at the start of docs/stake.md: the accounts that get stake and fees, and those that bear a slash.
 import { describe, expect, it } from "vitest";
-import { PERIOD, StakeDriver, UNBONDING } from "./driver.ts";
+import { LONGEST_LOCK, PERIOD, StakeDriver, UNBONDING } from "./driver.ts";
 import type { Party } from "./genesis.ts";
 
 const BURNED = "0x000000000000000000000000000000000000dead";
@@ -175,6 +175,47 @@ describe("a slash", () => {
     scene.select();
     expect([scene.slash(light), scene.balance(BURNED)]).toEqual(["ok", 50n]);
     expect([scene.offend("r1"), scene.balance(BURNED), scene.slash(light)]).toEqual(["ok", 5000n, "NothingToSlash"]);
+  });
+
+  it.each([0, 1])("is not shifted to other holders by a term with more weight; reported at place %i", (place) => {
+    const scene = new Scene({ amounts: MILLIONS });
+    const first = scene.forge([scene.attester("r1")]);
+    scene.unbond("r1", "r1", 999_000);
+    scene.delegate("r8", "r1", 2e6);
+    scene.select();
+    const offences = [first].toSpliced(place, 0, scene.forge([scene.attester("r1")]));
+    expect(offences.map((forged) => scene.slash(forged))).toEqual(["ok", "ok"]);
+    scene.time += 1000 * UNBONDING;
+    expect(scene.gainOf("r1", "withdraw(uint256)", 0) + scene.of("r1", "r1").amount).toBe(950_000n);
+    expect(scene.of("r8", "r1").amount).toBe(1_900_000n);
+  });
+
+  it("is not halved by a term with half of the tokens and a longer lock", () => {
+    const scene = new Scene({ amounts: MILLIONS });
+    const first = scene.forge([scene.attester("r1")]);
+    scene.unbond("r1", "r1", 499_000);
+    scene.by("r1", "lock(address,uint32)", [scene.party("r1").wallet.address, LONGEST_LOCK]);
+    scene.select();
+    scene.offend("r1");
+    expect([scene.slash(first), scene.balance(BURNED)]).toEqual(["ok", 50_000n]);
+  });
+
+  it("for many terms takes several calls of collect, and no withdrawal comes before them", () => {
+    const scene = new Scene({ amounts: MILLIONS, stake: { unbondingSeconds: 100 * PERIOD } });
+    const offences = Array.from({ length: 33 }, () => {
+      scene.delegate("r8", "r1", 1000);
+      scene.select();
+      return scene.forge([scene.attester("r1")]);
+    });
+    scene.unbond("r8", "r1", 33_000);
+    scene.select();
+    const truth = scene.certify(1);
+    expect(new Set(offences.map((forged) => scene.slash(forged, truth)))).toEqual(new Set(["ok"]));
+    scene.time += 100_000 * PERIOD;
+    const [{ address }, holder] = [scene.party("r1").wallet, scene.party("r8").wallet];
+    expect(scene.call(holder, "withdraw(uint256)", [0])).toBe("CollectFirst");
+    scene.by("r8", "collect(address,address)", [address, holder.address]);
+    expect(scene.gainOf("r8", "withdraw(uint256)", 0)).toBe(31_350n);
   });
 
   it("ends the votes of the burned tokens", () => {
