@@ -34,7 +34,7 @@ contract Gateway is IERC7786GatewaySource {
     LightClient public immutable lightClient;
     uint256 public immutable remoteChainId;
     address public immutable remoteGateway;
-    /// The hash of the genesis of the own ledger, at the deployment.
+    /// The hash of the genesis of the own ledger.
     bytes32 public immutable cluster;
     bool private _isClosed;
     uint256 public sentCount;
@@ -47,6 +47,7 @@ contract Gateway is IERC7786GatewaySource {
     event MessageDelivered(bytes32 indexed receiveId, address indexed recipient);
     event GatewayClosed();
 
+    error WrongCluster();
     error SameChain();
     error Closed();
     error NotOwner();
@@ -60,11 +61,12 @@ contract Gateway is IERC7786GatewaySource {
     /// The message stays undelivered, so the delivery can be repeated.
     error RecipientFailed(address recipient, bytes reason);
 
-    constructor(Checkpoint memory remote, address remoteGateway_, address guardian) {
+    /// A restored ledger keeps its chain id, so any account can send a lost deployment again. It then names another `cluster_`.
+    constructor(bytes32 cluster_, Checkpoint memory remote, address remoteGateway_, address guardian) {
+        require(cluster_ == LEDGER.cluster(), WrongCluster());
         require(remote.chainId != block.chainid, SameChain());
         lightClient = new LightClient(remote, guardian);
-        (remoteChainId, remoteGateway) = (remote.chainId, remoteGateway_);
-        cluster = LEDGER.cluster();
+        (cluster, remoteChainId, remoteGateway) = (cluster_, remote.chainId, remoteGateway_);
     }
 
     /// Cannot be undone. The guardian may call it too, because a vote of the owner can take days.

@@ -84,8 +84,8 @@ const CONTRACTS = {
 
 export const FUNDS = 10n ** 18n;
 
-/** The genesis data of a ledger with the contracts above, in which each wallet has `FUNDS`. */
-export function ledgerOf(wallets: readonly Wallet[], settings: object = {}): object {
-  const funded = Object.fromEntries(wallets.map(({ address }) => [address, { balance: `${FUNDS}` }]));
+/** The genesis data of a ledger with the contracts above, in which each wallet has `funds`. */
+export function ledgerOf(wallets: readonly Wallet[], settings: object = {}, funds = FUNDS): object {
+  const funded = Object.fromEntries(wallets.map(({ address }) => [address, { balance: `${funds}` }]));
   return { chainId: CHAIN_ID, allocations: { ...funded, ...CONTRACTS }, ...settings };
 }

@@ -3,7 +3,7 @@ import { type Address, createdAddress, encodeAbi, fromHex, hashCommittee, toHex 
 import { readArtifact } from "../artifacts.ts";
 import { type TermReport, VALIDATORS } from "../module/stake/index.ts";
 import { BridgeError, type Chain, openSender, type Payer, view } from "./chain.ts";
-import { CHECKPOINT, type Trust } from "./gateway.ts";
+import { GATEWAY_ARGUMENTS, type Trust } from "./gateway.ts";
 
 const DEPLOY_GAS = 8_000_000;
 
@@ -32,7 +32,9 @@ export async function deployGateways(
   for (const [at, sender] of senders.entries()) {
     const { chainId, cluster, committee, term, time, trustSeconds } = checkpoints[1 - at]!;
     const remote = [cluster, chainId, term, committee, time, trustSeconds];
-    const values = toHex(encodeAbi(`(${CHECKPOINT},address,address)`, [remote, addresses[1 - at]!, guardian]));
+    const values = toHex(
+      encodeAbi(GATEWAY_ARGUMENTS, [checkpoints[at]!.cluster, remote, addresses[1 - at]!, guardian]),
+    );
     await sender.send(undefined, fromHex(bytecode + values.slice(2)), DEPLOY_GAS);
   }
   return addresses as [Address, Address];

@@ -16,6 +16,7 @@ import { BridgeError, type Chain, quantity, view } from "./chain.ts";
 const COMMITTEE = "(uint64,address[],uint32[])";
 const CERTIFIED = `((${COMMITTEE},uint64,bytes32,bytes[]),bytes)`;
 export const CHECKPOINT = "(bytes32,uint64,uint64,bytes32,uint64,uint64)";
+export const GATEWAY_ARGUMENTS: string = `(bytes32,${CHECKPOINT},address,address)`;
 export const DELIVER: string = `deliver(uint256,${CERTIFIED},uint256,bytes[])`;
 export const HAND_OVER: string = `handOver(${CERTIFIED},${COMMITTEE})`;
 export const RENEW: string = `renew(${CERTIFIED})`;

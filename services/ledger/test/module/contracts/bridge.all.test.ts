@@ -19,7 +19,7 @@ import { waitUntil } from "@quorate/test-kit";
 import { clusterOf } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 import { artifactOf } from "../../../contracts/compile.mjs";
-import { CHECKPOINT, certifiedValue, committeeValue, HAND_OVER, RENEW } from "../../../src/bridge/gateway.ts";
+import { certifiedValue, committeeValue, GATEWAY_ARGUMENTS, HAND_OVER, RENEW } from "../../../src/bridge/gateway.ts";
 import { deployGateways, openGateways, presentCheckpoint, Relayer } from "../../../src/bridge/index.ts";
 import { word } from "../../wallet.ts";
 import { StakeDriver, UNBONDING } from "../stake/driver.ts";
@@ -99,8 +99,8 @@ describe("the gateway", () => {
     const richer = proof.receiptPath.map((node) => node.replaceAll("0777", "7777") as Hex);
     // Another gateway on the same chain has a message with the same number.
     const { chainId, cluster, committee: hash, term, time, trustSeconds } = checkpoints[1];
-    const values = [[cluster, chainId, term, hash, time, trustSeconds], inbox.address, OWNER];
-    const impostor = Contract.deploy(home, artifactOf("Gateway"), `(${CHECKPOINT},address,address)`, ...values);
+    const values = [home.term.cluster, [cluster, chainId, term, hash, time, trustSeconds], inbox.address, OWNER];
+    const impostor = Contract.deploy(home, artifactOf("Gateway"), GATEWAY_ARGUMENTS, ...values);
     expect(impostor.call(SEND, [addressOn(AWAY, OWNER), "0x", []])).toBe("ok");
     expect(vault.call("crosschainTransfer(bytes,uint256)", [addressOn(AWAY, OWNER), 2e9])).not.toBe("ok");
     const cases: Record<string, [ReceiptProof, string]> = {
@@ -148,7 +148,8 @@ describe("the gateway", () => {
       Contract.deploy(
         driver,
         artifactOf("Gateway"),
-        `(${CHECKPOINT},address,address)`,
+        GATEWAY_ARGUMENTS,
+        driver.term.cluster,
         checkpoint,
         outbox.address,
         OWNER,

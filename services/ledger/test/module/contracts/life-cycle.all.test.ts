@@ -61,6 +61,20 @@ describe.each(SIDES)("after a restore of ledger %i", (side) => {
     expect([world.send(side, 1), ...world.relay()]).toEqual(["Closed", "Closed"]);
   });
 
+  it("the lost transactions of a move open no gateway when an attacker sends them again", () => {
+    const world = new World();
+    world.send(0, 1000);
+    world.relay();
+    const restore = world.backUp(side);
+    world.relay(world.move());
+    restore();
+    world.repeatLost(side);
+    const [first, before] = [world.messages.length, world.balance(side)];
+    world.send(otherThan(side), 20);
+    world.relay(first);
+    expect([world.balance(side) - before, world.send(side, 1)]).toEqual([0n, "Closed"]);
+  });
+
   it("the runbook names the lost transfer, settles the others, and ends with all tokens backed", async () => {
     const world = restored();
     const { lost, shortfall, unsettled } = await followRunbook(world);

@@ -16,12 +16,20 @@ import {
 import { fastDigester, MemoryStore, printReply, restoreAsNew } from "@quorate/machine";
 import { clusterOf } from "@quorate/test-kit/driver";
 import { artifactOf } from "../../../contracts/compile.mjs";
-import { CHECKPOINT, certifiedValue, committeeValue, DELIVER, HAND_OVER } from "../../../src/bridge/gateway.ts";
+import {
+  CHECKPOINT,
+  certifiedValue,
+  committeeValue,
+  DELIVER,
+  GATEWAY_ARGUMENTS,
+  HAND_OVER,
+} from "../../../src/bridge/gateway.ts";
 import type { Chain } from "../../../src/bridge/index.ts";
 import { TRANSFER, type TransferFields } from "../../../src/bridge/reconcile.ts";
 import { Wallet } from "../../wallet.ts";
 import { StakeDriver, type StakeOptions } from "../stake/driver.ts";
 import { OWNER_SECRET } from "../stake/genesis.ts";
+import type { Call } from "../stake/governor.ts";
 import { Contract } from "./contract.ts";
 
 export const TOKEN = artifactOf(
@@ -89,8 +97,7 @@ export const deliver = (
   proof: Omit<ReceiptProof, "handovers" | "transactionPath">,
 ): string => gateway.call(DELIVER, [sequence, certifiedValue(proof), proof.index, proof.receiptPath]);
 
-const nextAddress = (driver: StakeDriver): Address =>
-  createdAddress(OWNER, BigInt(driver.rpc("eth_getTransactionCount", OWNER)));
+const nextAddress = (driver: StakeDriver): Address => createdAddress(OWNER, BigInt(driver.nonceOf(OWNER)));
 
 export function deployEnds(home: StakeDriver, away: StakeDriver, gateways: readonly Address[], limit: number) {
   const token = Contract.deploy(home, TOKEN, "()");
@@ -134,6 +141,7 @@ export class World {
   readonly delivered = new Set<Message>();
   onEvent: (side: Side, event: TokenEvent) => void = () => undefined;
   readonly #options: WorldOptions;
+  readonly #lost: StakeDriver["ownerSigned"][] = [new Map(), new Map()];
   #clusters = 0;
 
   constructor(options: WorldOptions = {}) {
@@ -146,17 +154,27 @@ export class World {
   #start(side: Side, more: StakeOptions = {}): StakeDriver {
     const { gateway: _, limit: __, ...options } = this.#options;
     const cluster = { ...clusterOf(4, 1), id: `c${this.#clusters++}` };
-    return new StakeDriver({ ...options, cluster, settings: { chainId: [HOME, AWAY][side] }, ...more });
+    const settings = { ...options.settings, chainId: [HOME, AWAY][side] };
+    return new StakeDriver({ ...options, cluster, settings, ...more });
   }
 
   /** Returns a function that replaces the ledger by a new cluster with the present data. */
   backUp(side: Side): () => void {
+    const { ownerSigned } = this.ledgers[side];
     const pieces = [...this.ledgers[side].snapshot().pieces];
     return () => {
       const store = new MemoryStore();
       restoreAsNew(store, fastDigester, pieces);
+      this.#lost[side] = ownerSigned;
       this.ledgers[side] = this.#start(side, { store, time: this.ledgers[side].time });
     };
+  }
+
+  /** A restored ledger keeps its chain id. So any account can send the lost transactions of the owner again. */
+  repeatLost(side: Side): void {
+    const [ledger, lost] = [this.ledgers[side], this.#lost[side]!];
+    for (let nonce = ledger.nonceOf(OWNER); lost.has(nonce); nonce++)
+      this.note(side, ledger.submit(lost.get(nonce)!).transactionHash);
   }
 
   deployGateways(): readonly Address[] {
@@ -166,13 +184,8 @@ export class World {
       const { chainId, cluster, committee } = remote.term;
       const times = [Math.floor(own.time / 1000), remote.view<bigint>("unbondingSeconds()", "uint32") / 2n];
       const checkpoint = [cluster, chainId, committee.term, hashCommittee({ cluster }, committee), ...times];
-      const values = [checkpoint, addresses[otherThan(side)]!, BLOCKED];
-      Contract.deploy(
-        own,
-        this.#options.gateway ?? artifactOf("Gateway"),
-        `(${CHECKPOINT},address,address)`,
-        ...values,
-      );
+      const values = [own.term.cluster, checkpoint, addresses[otherThan(side)]!, BLOCKED];
+      Contract.deploy(own, this.#options.gateway ?? artifactOf("Gateway"), GATEWAY_ARGUMENTS, ...values);
     }
     return addresses;
   }
@@ -254,12 +267,23 @@ export class World {
     return results.filter((result) => result !== "ok");
   }
 
+  /** Makes the calls as the owner of the ledger. */
+  govern = (side: Side, calls: readonly Call[]): void => {
+    for (const [to, signature, ...values] of calls) {
+      const contract = new Contract(this.ledgers[side], to);
+      contract.call(signature, values);
+      this.note(side, contract.hash);
+    }
+  };
+
   /** Closes the bridge, and moves both ends to a new one. Returns the place of its first message. */
   move(): number {
-    const first = this.messages.length;
-    for (const side of SIDES) this.gateway(side).call("close()");
-    const gateways = this.deployGateways();
-    for (const side of SIDES) this.call(side, "moveTo(address)", gateways[side]!);
+    const [first, gateways] = [this.messages.length, this.deployGateways()];
+    for (const side of SIDES)
+      this.govern(side, [
+        [this.gateway(side).address, "close()"],
+        [this.ends[side], "moveTo(address)", gateways[side]!],
+      ]);
     return first;
   }
 }

@@ -20,7 +20,7 @@ import { createLedgerModule } from "../../../src/module/index.ts";
 import type { Duty, RawHeader, StakeReport, TermReport } from "../../../src/module/stake/index.ts";
 import type { StakeRule } from "../../../src/module/stake/selection.ts";
 import { nativeRecover } from "../../../src/recover.ts";
-import { type Fields, Wallet, word } from "../../wallet.ts";
+import { type Fields, type Signed, Wallet, word } from "../../wallet.ts";
 import {
   attesterOf,
   callOf,
@@ -47,9 +47,10 @@ const ERRORS = new Map(
 
 export interface StakeOptions extends DriveOptions {
   /** Of the candidates of the genesis. The first four are the members. */
-  readonly amounts?: readonly number[];
+  readonly amounts?: readonly (number | bigint)[];
   /** Candidates and further accounts. */
   readonly parties?: number;
+  readonly funds?: bigint;
   readonly stake?: object;
   readonly settings?: object;
   readonly rule?: StakeRule;
@@ -62,10 +63,13 @@ export class StakeDriver extends Driver {
   readonly down = new Set<string>();
   /** The user of transactions. Duties have none. */
   sender = "";
+  /** The signed transactions of the owner, by their nonces. */
+  readonly ownerSigned = new Map<number, Signed>();
   #keys = 1000;
 
   constructor({
     amounts = [1000, 900, 800, 700, 600, 500],
+    funds,
     parties: count = 8,
     rule,
     settings,
@@ -78,6 +82,7 @@ export class StakeDriver extends Driver {
       members: parties.slice(0, cluster.first.members.length),
       candidates: amounts.map((amount, at) => [parties[at]!, amount]),
       funded: parties.map(({ wallet }) => wallet),
+      funds,
       stake: { periodSeconds: PERIOD, unbondingSeconds: UNBONDING, longestLockSeconds: LONGEST_LOCK, ...stake },
       settings,
     });
@@ -132,11 +137,17 @@ export class StakeDriver extends Driver {
 
   /** Returns the receipt, or throws the text of an error. */
   transact(wallet: Wallet, fields: Fields) {
-    const { hash, raw } = wallet.sign({
-      chainId: Number(this.rpc("eth_chainId")),
-      ...fields,
-      nonce: Number(this.rpc("eth_getTransactionCount", wallet.address)),
-    });
+    const nonce = this.nonceOf(wallet.address);
+    const signed = wallet.sign({ chainId: Number(this.rpc("eth_chainId")), ...fields, nonce });
+    if (wallet === this.owner) this.ownerSigned.set(nonce, signed);
+    return this.submit(signed);
+  }
+
+  nonceOf(address: Address): number {
+    return Number(this.rpc("eth_getTransactionCount", address));
+  }
+
+  submit({ hash, raw }: Signed) {
     const reply = this.as(this.sender, this.author, () => this.run("ETH.SEND", raw));
     if (reply.kind === "error") throw new Error(reply.text);
     return this.rpc("eth_getTransactionReceipt", hash);

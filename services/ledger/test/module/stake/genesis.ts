@@ -42,13 +42,15 @@ interface StakeOptions {
   /** With their amounts. */
   readonly candidates: readonly (readonly [Party, number | bigint])[];
   readonly funded: readonly Wallet[];
+  /** Of each of these, and of the owner. */
+  readonly funds?: bigint | undefined;
   readonly stake?: object | undefined;
   readonly settings?: object | undefined;
 }
 
-export function stakeLedger({ candidates, funded, members, settings, stake }: StakeOptions): object {
+export function stakeLedger({ candidates, funded, funds, members, settings, stake }: StakeOptions): object {
   code ??= artifactOf("Validators").deployedBytecode;
-  return ledgerOf([new Wallet(OWNER_SECRET), ...funded], {
+  const more = {
     ...settings,
     stake: {
       ...{
@@ -65,7 +67,8 @@ export function stakeLedger({ candidates, funded, members, settings, stake }: St
       }),
       ...stake,
     },
-  });
+  };
+  return ledgerOf([new Wallet(OWNER_SECRET), ...funded], more, funds);
 }
 
 /** The fields of a transaction to the contract. */

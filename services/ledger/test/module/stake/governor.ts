@@ -1,0 +1,70 @@
+// The contract `Governance` as the owner of a ledger with stake.
+import assert from "node:assert/strict";
+import { type AbiValue, type Address, encodeCall, type Hex, keccak, toHex } from "@quorate/evm";
+import { artifactOf } from "../../../contracts/compile.mjs";
+import { VALIDATORS } from "../../../src/module/stake/index.ts";
+import type { Wallet } from "../../wallet.ts";
+import { Contract } from "../contracts/contract.ts";
+import type { StakeDriver } from "./driver.ts";
+
+export const QUORUM_PERCENT = 33n;
+const [DELAY, VOTING, TIMELOCK] = [1, 5, 1];
+const PROPOSAL = "address[],uint256[],bytes[]";
+const GOVERNANCE = artifactOf("Governance");
+
+export type Call = readonly [to: Address, signature: string, ...values: AbiValue[]];
+
+/** Undefined while the account of the genesis is the owner. */
+export function findGovernor(ledger: StakeDriver): Contract | undefined {
+  const owner = ledger.view<Address>("owner()", "address");
+  if (owner === ledger.owner.address) return undefined;
+  return new Contract(ledger, new Contract(ledger, owner).view<Address>("governor()", "address"));
+}
+
+export function installGovernor(ledger: StakeDriver): Contract {
+  const values = [VALIDATORS, DELAY, VOTING, TIMELOCK, 0, QUORUM_PERCENT];
+  const governor = Contract.deploy(ledger, GOVERNANCE, "(address,uint48,uint32,uint256,uint256,uint256)", ...values);
+  const timelock = governor.view<Address>("timelock()", "address");
+  assert.equal(ledger.call(ledger.owner, "transferOwnership(address)", [timelock]), "ok");
+  return governor;
+}
+
+/** Its snapshot is over when the constructor returns. */
+export class Proposal {
+  readonly #ledger: StakeDriver;
+  readonly #governor: Contract;
+  readonly #values: readonly AbiValue[];
+  readonly #id: bigint;
+
+  constructor(ledger: StakeDriver, governor: Contract, calls: readonly Call[]) {
+    const data = calls.map(([, signature, ...values]) => toHex(encodeCall(signature, values)));
+    const [fields, title] = [[calls.map(([to]) => to), calls.map(() => 0), data], `at ${ledger.time}`];
+    assert.equal(governor.call(`propose(${PROPOSAL},string)`, [...fields, title]), "ok");
+    [this.#ledger, this.#governor, this.#values] = [ledger, governor, [...fields, toHex(keccak(Buffer.from(title)))]];
+    this.#id = governor.view(`hashProposal(${PROPOSAL},bytes32)`, "uint256", ...this.#values);
+    this.#outlast(DELAY);
+  }
+
+  vote(voter: Wallet, isFor: boolean): void {
+    const data = toHex(encodeCall("castVote(uint256,uint8)", [this.#id, Number(isFor)]));
+    assert.equal(this.#ledger.transact(voter, { to: this.#governor.address, data }).failure, undefined);
+  }
+
+  /** Against the proposal, and for it. */
+  get votes(): readonly bigint[] {
+    return this.#governor.view("proposalVotes(uint256)", "(uint256,uint256)", this.#id);
+  }
+
+  /** Returns the transaction that has executed the calls, or undefined if the proposal is defeated. */
+  finish(): Hex | undefined {
+    this.#outlast(VOTING);
+    if (this.#governor.call(`queue(${PROPOSAL},bytes32)`, this.#values) !== "ok") return undefined;
+    this.#outlast(TIMELOCK);
+    assert.equal(this.#governor.call(`execute(${PROPOSAL},bytes32)`, this.#values), "ok");
+    return this.#governor.hash;
+  }
+
+  #outlast(seconds: number): void {
+    this.#ledger.time += 1000 * (seconds + 1);
+  }
+}
