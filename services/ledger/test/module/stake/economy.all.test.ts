@@ -22,7 +22,7 @@ it.each(Array.from({ length: SEEDS / SLICE }, (_, at) => SEED + at * SLICE))(
       for (const action of actions) seen.add(action);
     }
     const rare = SLICE < 50 ? [] : ["cover", "resend", "Refunded"];
-    expect([...seen]).toEqual(expect.arrayContaining(["Paid", "restore", "move", "equivocate", ...rare]));
+    expect([...seen]).toEqual(expect.arrayContaining(["Paid", "restore", "move", "equivocate", "vote", ...rare]));
   },
 );
 
@@ -46,26 +46,41 @@ const capped: StakeRule = (seats) => {
   });
 };
 
+function withPools(...changes: readonly (readonly [string, string])[]): WorldOptions {
+  const pools = changed("Pools", ...changes, ["// SPDX", "//"]).replace(/import \{Checkpoints.*/, "");
+  const source = changed("Validators", ['import {Pools} from "./Pools.sol";', pools]);
+  return { stake: { code: artifactOf("Validators", source).deployedBytecode } };
+}
+
+const withGateway = (change: readonly [string, string]): WorldOptions => ({
+  gateway: artifactOf("Gateway", changed("Gateway", change)),
+});
+
 const CANARIES: Record<string, [() => WorldOptions, RegExp]> = {
   "the cap always holds": [() => ({ rule: capped }), /a quarter of the weight has a third/],
   "a gateway ignores a restore": [
-    () => ({ gateway: artifactOf("Gateway", changed("Gateway", [" && LEDGER.cluster() == cluster", ""])) }),
+    () => withGateway([" && LEDGER.cluster() == cluster", ""]),
     /a restored ledger has (paid|sent)/,
   ],
+  "a lost deployment opens a gateway": [
+    () => withGateway(["require(cluster_ == LEDGER.cluster(), WrongCluster());", "cluster_ = LEDGER.cluster();"]),
+    /a restored ledger has (paid|sent)/,
+  ],
+  "an offence replaces the earlier ones": [
+    () =>
+      withPools(["if (amount > liable) liable = amount;", "liable = uint128(Math.max(amount, 20 * position.burned));"]),
+    /does not lose 5 %/,
+  ],
+  "votes follow the present weights": [
+    () => withPools(["_votes[holder].upperLookupRecent(_past(time))", "_votes[holder].latest()"]),
+    /votes are not the weights of the snapshot/,
+  ],
   "fees follow the present weights": [
-    () => {
-      const pools = changed(
-        "Pools",
+    () =>
+      withPools(
         ["_weights[candidate].upperLookupRecent(_countedRevision())", "_weights[candidate].latest()"],
         ["sums.push(_countedRevision(),", "sums.push(revision,"],
-        ["// SPDX", "//"],
-      );
-      const source = changed("Validators", [
-        'import {Pools} from "./Pools.sol";',
-        pools.replace(/import \{Checkpoints.*/, ""),
-      ]);
-      return { stake: { code: artifactOf("Validators", source).deployedBytecode } };
-    },
+      ),
     /fees do not follow/,
   ],
 };

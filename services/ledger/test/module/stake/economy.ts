@@ -1,43 +1,67 @@
 // The economic simulator. Random programs of honest and hostile accounts run the real contracts on two machines with a bridge.
 // The model is plain data, so a restore takes it back together with its ledger.
 import assert from "node:assert/strict";
-import type { Hex } from "@quorate/evm";
+import type { Committee, Hex } from "@quorate/evm";
 import { createRng, type Rng } from "@quorate/sim";
 import { reconcile } from "../../../src/bridge/index.ts";
 import { VALIDATORS } from "../../../src/module/stake/index.ts";
+import type { Contract } from "../contracts/contract.ts";
 import { BLOCKED, DAY, OWNER, otherThan, SIDES, type Side, World, type WorldOptions } from "../contracts/world.ts";
 import type { StakeDriver } from "./driver.ts";
+import { type Call, findGovernor, installGovernor, Proposal, QUORUM_PERCENT } from "./governor.ts";
 
 const STEPS = 40;
 /** The other parties only delegate. */
 const [CANDIDATES, PARTIES] = [7, 9];
-const MIN_STAKE = 100;
+const MIN_STAKE = 10n ** 18n;
 /** Four candidates stay, so that each holder can leave. */
 const SLASHED_MAX = 2;
 const LIMIT = 5000;
 const BURNED = "0x000000000000000000000000000000000000dead";
-/** Those of docs/stake.md. */
-const RULES = { seats: 21, periodSeconds: DAY, unbondingSeconds: 14 * DAY, longestLockSeconds: 90 * DAY };
+/** The driver has rules of its own. Without them, the genesis has the default ones. */
+const DEFAULT_RULES = Object.fromEntries(
+  ["seats", "requiresApproval", "minStake", "periodSeconds", "unbondingSeconds", "longestLockSeconds"].map((rule) => [
+    rule,
+    undefined,
+  ]),
+);
+const [UNBONDING, LONGEST_LOCK] = [14 * DAY, 90 * DAY];
 
 interface Position {
   readonly pool: number;
   readonly holder: number;
   /** Bonded or unbonding, without a slash. */
   owed: bigint;
-  /** The most that it was ever owed. */
-  most: bigint;
+  /** The most tokens that stood behind one offence. */
+  liable: bigint;
   withdrawals: number[];
   /** When the last roll call began, and for the present committee. */
   read: bigint;
   counted: bigint;
+  /** The tokens of the weight `read`. */
+  readAmount: bigint;
   fees: bigint;
+}
+
+interface Term {
+  readonly committee: Committee;
+  /** The pools with a seat, without those that were slashed before. */
+  readonly pools: readonly number[];
+  /** Of the positions. */
+  readonly amounts: readonly bigint[];
+  /** The pools that are slashed for this term. */
+  readonly proven: number[];
+  lastSeenAt: number;
 }
 
 interface Model {
   readonly positions: Position[];
   readonly slashed: number[];
+  terms: Term[];
   readonly withdrawalCounts: number[];
   readonly supply: bigint;
+  /** The last commit that was checked. */
+  observedIndex: number;
   readAt: number;
   countedAt: number;
   readonly transfers: Record<"Sent" | "Paid" | "Refunded", Map<Hex, bigint>>;
@@ -45,6 +69,9 @@ interface Model {
 }
 
 const sum = (values: Iterable<bigint>): bigint => [...values].reduce((a, b) => a + b, 0n);
+const emptyPosition = (pool: number, holder: number): Position => {
+  return { pool, holder, owed: 0n, liable: 0n, withdrawals: [], read: 0n, counted: 0n, readAmount: 0n, fees: 0n };
+};
 const addressOf = (ledger: StakeDriver, party: number) => ledger.parties[party]!.wallet.address;
 const positionOf = (ledger: StakeDriver, { holder, pool }: Position) =>
   ledger.position(addressOf(ledger, pool), addressOf(ledger, holder));
@@ -75,21 +102,25 @@ class Economy {
   #firstMessage = 0;
 
   constructor(rng: Rng, options: WorldOptions) {
-    const amounts = Array.from({ length: CANDIDATES }, () => rng.pick([MIN_STAKE, 1000, 25_000, 1e6, 1e6, 1e9]));
+    const amounts = Array.from(
+      { length: CANDIDATES },
+      () => MIN_STAKE * rng.pick([1n, 10n, 250n, 10_000n, 10_000n, 10n ** 7n]),
+    );
     this.#rng = rng;
     this.#world = new World({
       ...options,
       amounts,
       parties: PARTIES,
       limit: LIMIT,
-      stake: { ...RULES, ...options.stake },
+      funds: 10n ** 10n * MIN_STAKE,
+      stake: { ...DEFAULT_RULES, ...options.stake },
     });
     this.#models = this.#world.ledgers.map((ledger) => ({
-      positions: amounts.map(BigInt).map((owed, pool) => {
-        return { pool, holder: pool, owed, most: owed, withdrawals: [], read: owed, counted: owed, fees: 0n };
+      positions: amounts.map((owed, pool) => {
+        return { ...emptyPosition(pool, pool), owed, read: owed, counted: owed, readAmount: owed };
       }),
       ...{ slashed: [], withdrawalCounts: new Array(PARTIES).fill(0), supply: supplyOf(ledger), covered: 0n },
-      ...{ readAt: 0, countedAt: ledger.term.weightsAt },
+      ...{ terms: [], observedIndex: 0, readAt: 0, countedAt: ledger.term.weightsAt },
       transfers: { Sent: new Map(), Paid: new Map(), Refunded: new Map() },
     }));
     this.#world.onEvent = (side, { amount, id, kind }) => {
@@ -99,7 +130,16 @@ class Economy {
       known.set(id, amount);
       this.seen.add(kind);
     };
-    for (const side of SIDES) this.#backUp(side);
+    const { govern } = this.#world;
+    this.#world.govern = (side, calls) => {
+      const governor = findGovernor(this.#world.ledgers[side]);
+      if (governor === undefined) govern(side, calls);
+      else assert(this.#propose(side, governor, calls, true), "all holders together cannot govern");
+    };
+    for (const side of SIDES) {
+      this.#observe(side);
+      this.#backUp(side);
+    }
   }
 
   async step(): Promise<void> {
@@ -113,6 +153,7 @@ class Economy {
       withdraw: () => this.#withdraw(side, rng.pick(this.#models[side]!.positions)),
       fail: () => this.#fail(ledger),
       equivocate: () => this.#equivocate(side),
+      vote: () => this.#vote(side),
       period: () => this.#passPeriod(),
       send: () =>
         world.send(
@@ -128,7 +169,7 @@ class Economy {
       move: () => this.#move(),
       cover: () => this.#cover(),
     };
-    const frequent = ["delegate", "period", "send", "send", "send", "relay", "relay", "relay"];
+    const frequent = ["delegate", "unbond", "period", "send", "send", "send", "relay", "relay", "relay"];
     const action = rng.pick([...Object.keys(actions), ...frequent]) as keyof typeof actions;
     if ((await actions[action]()) !== false) this.seen.add(action);
     for (const each of SIDES) this.#observe(each);
@@ -140,7 +181,7 @@ class Economy {
     party: number,
     signature: string,
     values: readonly (string | number | bigint)[],
-    value = 0,
+    value = 0n,
   ): boolean {
     const ledger = this.#world.ledgers[side];
     const result = ledger.call(ledger.parties[party]!.wallet, signature, values, value);
@@ -151,12 +192,14 @@ class Economy {
   #delegate(side: Side): boolean {
     const [rng, ledger, { positions }] = [this.#rng, this.#world.ledgers[side], this.#models[side]!];
     const [pool, holder] = [Math.floor(CANDIDATES * rng.next()), rng.pick([0, PARTIES - 2, PARTIES - 1])];
-    const [amount, lock] = [rng.pick([1, 999, 1e6, 9e9]), rng.pick([0, 0, 30 * DAY, 90 * DAY])];
+    const [amount, lock] = [
+      rng.pick([1n, 999n, 10_000n * MIN_STAKE, 90_000_000n * MIN_STAKE]),
+      rng.pick([0, 0, 30 * DAY, LONGEST_LOCK]),
+    ];
     if (!this.#call(side, holder, "delegate(address,uint32)", [addressOf(ledger, pool), lock], amount)) return false;
     const find = () => positions.find((each) => each.pool === pool && each.holder === holder);
-    if (!find()) positions.push({ pool, holder, owed: 0n, most: 0n, withdrawals: [], read: 0n, counted: 0n, fees: 0n });
-    find()!.owed += BigInt(amount);
-    find()!.most += BigInt(amount);
+    if (!find()) positions.push(emptyPosition(pool, holder));
+    find()!.owed += amount;
     return true;
   }
 
@@ -174,7 +217,7 @@ class Economy {
   }
 
   #keptBy({ slashed }: Model, { holder, pool }: Position): bigint {
-    return holder === pool && !slashed.includes(pool) ? BigInt(MIN_STAKE) : 0n;
+    return holder === pool && !slashed.includes(pool) ? MIN_STAKE : 0n;
   }
 
   /** Takes the fees, and the released tokens. */
@@ -204,14 +247,69 @@ class Economy {
     if (3 * stakeOf(members.filter((each) => ledger.down.has(each.name))) >= stakeOf(members)) ledger.down.delete(name);
   }
 
+  /** In any liable term. An offender may report further offences, to lower its loss. */
   #equivocate(side: Side): boolean {
-    const [ledger, { slashed }] = [this.#world.ledgers[side], this.#models[side]!];
-    const offender = ledger.party(this.#rng.pick(ledger.members));
-    const pool = ledger.parties.indexOf(offender);
-    if (slashed.length === SLASHED_MAX || slashed.includes(pool)) return false;
-    assert.equal(ledger.slash(ledger.forge([offender.attester])), "ok", "a forged attestation is not slashed");
-    slashed.push(pool);
+    const [ledger, { positions, slashed, terms }] = [this.#world.ledgers[side], this.#models[side]!];
+    const offences = terms
+      .filter(({ lastSeenAt }) => ledger.time < lastSeenAt + 1000 * UNBONDING)
+      .flatMap((term) => term.pools.flatMap((pool) => (term.proven.includes(pool) ? [] : { pool, term })))
+      .filter(({ pool }) => slashed.length < SLASHED_MAX || slashed.includes(pool));
+    if (offences.length === 0) return false;
+    const chosen = this.#rng.pick(offences);
+    const ofPool = offences.filter(({ pool }) => pool === chosen.pool);
+    for (const { pool, term } of this.#rng.pick([[chosen], ofPool, ofPool.toReversed()])) {
+      const result = ledger.slash(ledger.forge([ledger.parties[pool]!.attester], 1, term.committee));
+      // Several terms can rest on the same positions.
+      const isKnown = result === "NothingToSlash" && slashed.includes(pool);
+      assert(result === "ok" || isKnown, "a forged attestation is not slashed");
+      term.proven.push(pool);
+      if (!slashed.includes(pool)) slashed.push(pool);
+      for (const [at, amount] of term.amounts.entries())
+        if (positions[at]!.pool === pool && amount > positions[at]!.liable) positions[at]!.liable = amount;
+    }
     return true;
+  }
+
+  /** From the first vote on, the holders own the ledger. They then also close and move the bridge. */
+  #vote(side: Side): boolean {
+    const [ledger, seats] = [this.#world.ledgers[side], this.#rng.pick([4, 5, 21])];
+    const governor = findGovernor(ledger) ?? installGovernor(ledger);
+    const seatsNow = () => Number(ledger.view("parameters()", "uint8"));
+    const before = seatsNow();
+    const isExecuted = this.#propose(side, governor, [[VALIDATORS, "setSeats(uint8)", seats]], false);
+    assert.equal(seatsNow(), isExecuted ? seats : before, "the seats do not follow the vote");
+    return isExecuted;
+  }
+
+  /** Holders change their positions after the snapshot. Returns whether the calls are executed. */
+  #propose(side: Side, governor: Contract, calls: readonly Call[], isUnanimous: boolean): boolean {
+    const [rng, ledger, { positions, slashed }] = [this.#rng, this.#world.ledgers[side], this.#models[side]!];
+    for (const { holder, pool } of positions.filter(({ pool }) => slashed.includes(pool)))
+      this.#call(side, 0, "collect(address,address)", [addressOf(ledger, pool), addressOf(ledger, holder)]);
+    const weights = ledger.parties.map((_, holder) => this.#weightOf(side, holder));
+    const proposal = new Proposal(ledger, governor, calls);
+    this.#observe(side);
+    if (rng.chance(0.5)) this.#delegate(side);
+    else this.#unbond(side, rng.pick(positions), 2n);
+    this.#observe(side);
+    const votes = [0n, 0n];
+    for (const [holder, weight] of weights.entries()) {
+      if (!isUnanimous && rng.chance(0.3)) continue;
+      const isFor = isUnanimous || rng.chance(0.6);
+      proposal.vote(ledger.parties[holder]!.wallet, isFor);
+      votes[Number(isFor)]! += weight;
+    }
+    assert.deepEqual(proposal.votes, votes, "the votes are not the weights of the snapshot");
+    const [[against, approving], hash] = [votes as [bigint, bigint], proposal.finish()];
+    const isAccepted = approving > against && approving >= (sum(weights) * QUORUM_PERCENT) / 100n;
+    assert.equal(hash !== undefined, isAccepted, "the result does not follow the votes");
+    if (hash !== undefined) this.#world.note(side, hash);
+    return isAccepted;
+  }
+
+  #weightOf(side: Side, holder: number): bigint {
+    const own = this.#models[side]!.positions.filter((each) => each.holder === holder);
+    return sum(own.map((each) => positionOf(this.#world.ledgers[side], each).weight));
   }
 
   /** An attacker may delegate when the roll call has begun. */
@@ -244,6 +342,10 @@ class Economy {
       this.#hasRestored = true;
       // The new cluster pays the fees of the old term, and reads the weights at once.
       this.#observe(side, true);
+      if (!this.#rng.chance(0.3)) return;
+      const { locked } = this.#world;
+      this.#world.repeatLost(side);
+      this.#models[0]!.covered += this.#world.locked - locked;
     });
   }
 
@@ -295,10 +397,11 @@ class Economy {
   /** Checks the supply, the fees and the stakes. Follows the selection by its stages, not by the revisions of the contract. */
   #observe(side: Side, isNew = false): void {
     const [ledger, model] = [this.#world.ledgers[side], this.#models[side]!];
-    // The allowance of a light member pays for few transactions. After a restore, a member has the debt of its number.
-    const authors = ledger.machine.membership.members.toSorted((a, b) => b.stake - a.stake).map(({ number }) => number);
-    if (isNew) ledger.author = authors.find((author) => ledger.as("", author, () => ledger.cli("SET a 1")) === "OK")!;
-    else if (ledger.term.committee.term > 0) ledger.author = authors[0]!;
+    if (!isNew && model.observedIndex === ledger.machine.index) return;
+    model.observedIndex = ledger.machine.index;
+    const { members } = ledger.machine.membership;
+    // The allowance of a light member pays for few transactions.
+    ledger.author = members.toSorted((a, b) => b.stake - a.stake)[0]!.number;
     const { committee, nextSelectionAt, stage, weightsAt } = ledger.term;
     const found = model.positions.map((position) => ({ position, ...positionOf(ledger, position) }));
     assert.equal(supplyOf(ledger), model.supply, "the supply has changed");
@@ -318,17 +421,24 @@ class Economy {
     ];
     if (isRead || isNew) {
       // The contract counts the tokens of a slash until they are collected, but a slashed pool gets no further seat.
-      for (const { position, weight } of found) position.read = weight;
+      for (const { amount, position, weight } of found) Object.assign(position, { read: weight, readAmount: amount });
       model.readAt = nextSelectionAt;
     }
     for (const { fees, position } of found)
       Object.assign(position, { fees }, (isCounted || isNew) && { counted: position.read });
     model.countedAt = weightsAt;
+    const pools = members.map(({ name }) => ledger.parties.indexOf(ledger.party(name)));
+    if (isNew) model.terms = [];
+    if (model.terms.at(-1)?.committee.term !== committee.term) {
+      // A term that only drops a slashed member rests on the positions of the term before.
+      const amounts = (!isCounted && model.terms.at(-1)?.amounts) || model.positions.map((each) => each.readAmount);
+      const unslashed = pools.filter((pool) => !model.slashed.includes(pool));
+      model.terms.push({ committee, amounts, pools: unslashed, proven: [], lastSeenAt: 0 });
+    }
+    model.terms.at(-1)!.lastSeenAt = ledger.time;
     // The first committee of a cluster is not selected.
     if (committee.term === 0) return;
-    const seats = ledger.machine.membership.members.map(({ name, stake }) => {
-      return { stake: BigInt(stake), weight: weightOf(ledger.parties.indexOf(ledger.party(name))) };
-    });
+    const seats = members.map(({ stake }, at) => ({ stake: BigInt(stake), weight: weightOf(pools[at]!) }));
     const totalOf = (field: "stake" | "weight", mask = -1) =>
       sum(seats.map((seat, at) => ((mask >> at) & 1 ? seat[field] : 0n)));
     for (let mask = 1; mask < 2 ** seats.length; mask++)
@@ -349,18 +459,16 @@ class Economy {
     for (let round = 0; round < 2; round++) this.#passPeriod(true);
     for (const side of SIDES) {
       const [ledger, model] = [this.#world.ledgers[side], this.#models[side]!];
-      ledger.time += 1000 * RULES.longestLockSeconds;
+      ledger.time += 1000 * LONGEST_LOCK;
       for (const position of model.positions) {
         this.#withdraw(side, position);
         const lost = position.owed - this.#keptBy(model, position);
-        const lostMax = model.slashed.includes(position.pool) ? position.most / 20n : 0n;
-        assert(lost >= 0n && lost <= lostMax, `a holder leaves with ${lost} less than it is owed`);
+        assert.equal(lost, position.liable / 20n, "a holder does not lose 5 % of its tokens behind an offence");
       }
       for (let holder = 0; holder < PARTIES; holder++) {
-        const weights = model.positions.map((each) => (each.holder === holder ? positionOf(ledger, each).weight : 0n));
         assert.equal(
           ledger.view("getVotes(address)", "uint256", addressOf(ledger, holder)),
-          sum(weights),
+          this.#weightOf(side, holder),
           "votes without weight",
         );
       }
