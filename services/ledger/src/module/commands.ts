@@ -126,7 +126,8 @@ const DEFINITIONS: Readonly<Record<Verb, Omit<CommandDefinition, "run">>> = {
     arity: 1,
     flags: ["readonly"],
     keys: NO_KEYS,
-    summary: "Returns the address, topic, stream and last sequence number of each `ETH.FOLLOW`.",
+    summary:
+      "Returns the address, topic, stream and last sequence number of each `ETH.FOLLOW` whose stream the user may access.",
     syntax: "ETH.FOLLOWS",
     examples: [
       FOLLOW,

@@ -12,6 +12,8 @@ const WORDS = {
   unknownMethod: "ETHMETHOD the method {0} does not exist/is not available",
   tooManyLogs: "ETHLIMIT query returned more than {0} results or read too much; use a smaller block range",
   tooManyFollows: "ETHLIMIT at most {0} follows are allowed, and {1} for one address; remove one with ETH.UNFOLLOW",
+  tooManyOwnFollows:
+    "ETHLIMIT a user may have at most {0} follows, and {1} for one address; remove one with ETH.UNFOLLOW",
   reverted: "REVERTED execution reverted with the data {0}",
   halted: "ETH execution failed: {0}",
   estimateFailed: "ETH gas required exceeds allowance ({0})",

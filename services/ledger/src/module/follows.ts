@@ -28,9 +28,12 @@ import { addressParameter, hashParameter } from "./parameters.ts";
 
 const FOLLOWS_MAX = 1024;
 const PER_ADDRESS_MAX = 16;
+/** A user that is no administrator gets one of so many parts of both limits. */
+const SHARES = 4;
 const LENGTH_DEFAULT = 100_000;
 /** The entries of one block. An entry counts as its data and `ENTRY_BYTES`. */
 const BLOCK_BYTES_MAX = 8 * 1024 * 1024;
+const USER_BLOCK_BYTES_MAX = BLOCK_BYTES_MAX / 2;
 const ENTRY_BYTES = 512;
 
 interface Follow {
@@ -61,33 +64,61 @@ function packFollows(follows: readonly Follow[]): ByteString {
     .join("");
 }
 
-/** Replaces the follow that the arguments name by the result of `change`. Returns whether the follow existed. */
-function edit(
-  ledger: Ledger,
-  [address, name, stream = ""]: Arguments,
-  change: (kept: Pick<Follow, "topic" | "stream" | "sequence">) => Follow[],
-): boolean {
-  const key = FOLLOWS + packHex(addressParameter(address, "address"));
-  const topic = name === "*" ? "" : hashParameter(name, "topic");
-  const before = unpackFollows(ledger.get(key));
-  const old = before.find((each) => each.topic === topic && each.stream === stream);
-  const after = [...before.filter((each) => each !== old), ...change(old ?? { topic, stream, sequence: 0 })];
-  const count = Number(ledger.get(FOLLOW_COUNT)) + after.length - before.length;
-  if (count > FOLLOWS_MAX || after.length > PER_ADDRESS_MAX) throw errors.tooManyFollows(FOLLOWS_MAX, PER_ADDRESS_MAX);
+const countOf = (ledger: Ledger): number => Number(ledger.get(FOLLOW_COUNT));
+const read = (ledger: Ledger, key: ByteString): readonly Follow[] => unpackFollows(ledger.get(key));
+
+function readAll(ledger: Ledger): readonly (readonly [key: ByteString, follows: readonly Follow[]])[] {
+  return ledger.records.range({ from: FOLLOWS, to: "g", limit: FOLLOWS_MAX + 1 }).map(([key, record]) => {
+    const follows = unpackFollows(record);
+    ledger.charge(follows.length);
+    return [key, follows];
+  });
+}
+
+function write(ledger: Ledger, key: ByteString, before: readonly Follow[], after: readonly Follow[]): void {
+  const count = countOf(ledger) + after.length - before.length;
   ledger.set(key, packFollows(after));
   ledger.set(FOLLOW_COUNT, count === 0 ? "" : String(count));
-  return old !== undefined;
+}
+
+/** The follow that the arguments name, and the other ones of its address. */
+function find(ledger: Ledger, [address, name, stream = ""]: Arguments) {
+  const key = FOLLOWS + packHex(addressParameter(address, "address"));
+  const topic = name === "*" ? "" : hashParameter(name, "topic");
+  const all = read(ledger, key);
+  const old = all.find((each) => each.topic === topic && each.stream === stream);
+  return { key, topic, stream, all, old, others: all.filter((each) => each !== old) };
 }
 
 export function follow(ledger: Ledger, args: Arguments): Reply {
-  const [, , stream = "", option, count = String(LENGTH_DEFAULT)] = args;
+  const [, , , option, count = String(LENGTH_DEFAULT)] = args;
   if (args.length !== 3 && (args.length !== 5 || word(option) !== "maxlen")) throw syntaxError();
   const length = rangedInteger(count, 1, 2 ** 40, () => errors.invalidArgument("MAXLEN must be a positive integer"));
   const { context } = ledger;
+  const { all, key, old, others, stream, topic } = find(ledger, args);
   context.check(appendTo(stream));
   const owner = context.state.owners.of(context.user);
-  edit(ledger, args, (kept) => [{ ...kept, length, owner }]);
+  write(ledger, key, all, [...others, { topic, stream, length, owner, sequence: old?.sequence ?? 0 }]);
+  keepLimit(ledger, [[key, read(ledger, key)]], PER_ADDRESS_MAX);
+  if (countOf(ledger) > FOLLOWS_MAX / SHARES) keepLimit(ledger, readAll(ledger), FOLLOWS_MAX);
   return OK;
+}
+
+/** The follows of deleted users stay until their room is needed, so that another user can continue their sequence. */
+function keepLimit(ledger: Ledger, records: ReturnType<typeof readAll>, limit: number): void {
+  const { isAdministrator, state, user } = ledger.context;
+  const { owners } = state;
+  const all = records.flatMap(([, follows]) => follows);
+  if (!isAdministrator && all.filter(({ owner }) => owners.is(owner, user)).length > limit / SHARES)
+    throw errors.tooManyOwnFollows(FOLLOWS_MAX / SHARES, PER_ADDRESS_MAX / SHARES);
+  if (all.length <= limit) return;
+  const hasUser = ({ owner }: Follow): boolean => {
+    const name = owners.userOf(owner);
+    return name === "" || state.users.idOf(name) !== undefined;
+  };
+  if (all.every(hasUser)) throw errors.tooManyFollows(FOLLOWS_MAX, PER_ADDRESS_MAX);
+  for (const [key, follows] of records)
+    if (!follows.every(hasUser)) write(ledger, key, follows, follows.filter(hasUser));
 }
 
 const appendTo = (stream: ByteString): Arguments => ["XADD", stream, "*", "field", "value"];
@@ -104,18 +135,21 @@ function isPermitted(
 }
 
 export function unfollow(ledger: Ledger, args: Arguments): Reply {
-  return integer(edit(ledger, args, () => []) ? 1 : 0);
+  const { all, key, old, others } = find(ledger, args);
+  write(ledger, key, all, others);
+  return integer(old === undefined ? 0 : 1);
 }
 
 export function listFollows(ledger: Ledger): Reply {
+  const { keyFilter } = ledger.context;
   return array(
-    ledger.records
-      .range({ from: FOLLOWS, to: "g", limit: FOLLOWS_MAX })
-      .flatMap(([key, record]) =>
-        unpackFollows(record).map(({ topic, stream, sequence }) =>
+    readAll(ledger).flatMap(([key, follows]) =>
+      follows
+        .filter(({ stream }) => keyFilter?.(stream) !== false)
+        .map(({ topic, stream, sequence }) =>
           array([bulk(hexOf(key.slice(1))), bulk(topic === "" ? "*" : hexOf(topic)), bulk(stream), integer(sequence)]),
         ),
-      ),
+    ),
   );
 }
 
@@ -128,7 +162,7 @@ export function copyEvents(ledger: Ledger, block: number, transactions: readonly
   const countUnpaid = (steps: number): void => void (unpaidSteps += steps);
   const byAddress = new ByteMap<Follow[]>();
   const permitted = new Map<Follow, boolean>();
-  let bytesLeft = BLOCK_BYTES_MAX;
+  const takesBytes = blockBytes();
   for (const { hash, firstLog, logs } of transactions)
     for (const [at, log] of logs.entries()) {
       let follows = byAddress.get(log.address);
@@ -141,7 +175,7 @@ export function copyEvents(ledger: Ledger, block: number, transactions: readonly
         if (!permitted.has(each)) permitted.set(each, isPermitted(ledger.context, each, countUnpaid));
         if (!permitted.get(each)) continue;
         const isPaid = copies++ === 0;
-        if (!(isPaid || hasSteps) || (bytesLeft -= ENTRY_BYTES + 2 * log.data.length) < 0) continue;
+        if (!(isPaid || hasSteps) || !takesBytes(each.owner, ENTRY_BYTES + 2 * log.data.length)) continue;
         const place = ["sequence", each.sequence, "block", block, "index", firstLog + at, "transaction", hexOf(hash)];
         const { stepsUsed } = budget;
         ledger.context.call(
@@ -153,6 +187,19 @@ export function copyEvents(ledger: Ledger, block: number, transactions: readonly
   allowances.spend(author, unpaidSteps);
   for (const [address, follows] of byAddress)
     if (follows.length > 0) ledger.set(FOLLOWS + address, packFollows(follows));
+}
+
+/** Counts the entries of one block. The function returns whether an entry has room. */
+function blockBytes(): (owner: Owner, bytes: number) => boolean {
+  const byUser = new Map<string, number>();
+  let total = 0;
+  return ({ name }, bytes) => {
+    const own = (byUser.get(name) ?? 0) + bytes;
+    if (total + bytes > BLOCK_BYTES_MAX || (name !== "" && own > USER_BLOCK_BYTES_MAX)) return false;
+    byUser.set(name, own);
+    total += bytes;
+    return true;
+  };
 }
 
 function fieldsOf({ address, topics, data }: StoredLog): readonly string[] {

@@ -1,8 +1,8 @@
-// A follow writes its stream long after its command, so it needs the permissions of its user each time.
+// A follow writes its stream long after its command, so it needs the permissions of its user each time. Users share its limits.
 import { fastDigester, MemoryStore, restoreAsNew } from "@quorate/machine";
 import { clusterOf, splitLine } from "@quorate/test-kit/driver";
-import { expect, it } from "vitest";
-import { LOGGER, word } from "../wallet.ts";
+import { describe, expect, it } from "vitest";
+import { COUNTER, LOGGER, word } from "../wallet.ts";
 import { LedgerDriver } from "./driver.ts";
 
 const HASH = "scrypt$15$8$1$c2FsdA$U0VDUkVU";
@@ -43,4 +43,55 @@ it("a follow without a user writes nothing in a guarded cluster", () => {
   const guarded = new LedgerDriver({}, { cluster: { ...cluster, users }, store });
   guarded.alice.sign({ to: LOGGER });
   expect(emit(guarded, "planted", "eve")).toBe("(integer) 1");
+});
+
+class Users extends LedgerDriver {
+  constructor(...names: readonly string[]) {
+    super();
+    this.cli(USERS[0]!);
+    for (const name of names) this.cli(`USER.RULES ${name} on +@read +@write ~${name}:*`);
+  }
+
+  by(user: string, line: string): string {
+    this.user = user;
+    return this.cli(line);
+  }
+
+  /** Returns the number of follows that the user gets. */
+  takeAll(user: string, addressAt: (at: number) => string): number {
+    let count = 0;
+    while (this.by(user, `ETH.FOLLOW ${addressAt(count)} * ${user}:${count}`) === "OK") count++;
+    return count;
+  }
+}
+
+describe.each([
+  ["one address", 4, () => LOGGER],
+  ["the ledger", 256, (at: number) => `0x${`${at}`.padStart(40, "0")}`],
+])("of the follows of %s", (_, share, addressAt) => {
+  it("a user gets a quarter, and those of a deleted user make room", () => {
+    const names = ["a", "b", "c", "d", "e"];
+    const ledger = new Users(...names);
+    expect(names.map((name) => ledger.takeAll(name, addressAt))).toEqual([share, share, share, share, 0]);
+    expect(ledger.by("a", `ETH.FOLLOW ${addressAt(0)} * a:0 MAXLEN 5`)).toBe("OK");
+    ledger.by("root", "USER.DROP b");
+    expect(ledger.takeAll("e", addressAt)).toBe(share);
+    expect(ledger.by("root", "ETH.FOLLOWS")).not.toContain('"b:');
+  });
+});
+
+it("the events of one user leave room in their block for those of another user", () => {
+  const ledger = new Users("ann", "eve");
+  ledger.by("ann", `ETH.FOLLOW ${COUNTER} * ann:events`);
+  for (const stream of [1, 2, 3, 4]) ledger.by("eve", `ETH.FOLLOW ${LOGGER} * eve:${stream} MAXLEN 1`);
+  const flood = ledger.alice.sign({ to: LOGGER, data: word(4096), gas: 3_000_000 });
+  expect(ledger.send(flood, ledger.alice.sign({ to: COUNTER }))).toEqual(["success", "success"]);
+  expect(ledger.by("ann", "XLEN ann:events")).toBe("(integer) 1");
+});
+
+it("ETH.FOLLOWS shows only the streams that the user may access", () => {
+  const ledger = new Users("ann", "eve");
+  for (const user of ["ann", "eve"]) ledger.by(user, `ETH.FOLLOW ${LOGGER} * ${user}:events`);
+  const streams = ["eve", "root"].map((user) => ledger.by(user, "ETH.FOLLOWS").match(/\w+:events/g));
+  expect(streams).toEqual([["eve:events"], ["ann:events", "eve:events"]]);
 });
