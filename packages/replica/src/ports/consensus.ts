@@ -424,6 +424,7 @@ export class Consensus {
     this.#supervisor.stop();
     this.#pending.resubmissions.refuse("stopping");
     this.#reads.stop();
+    this.#hooks.close();
     this.#begun();
   }
 

@@ -1,5 +1,4 @@
 // The replica's hooks for the engine's `MachineAdapter`: the file of the state, failed work, the log and metrics.
-import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { type CommitIndex, concatBytes, type Level, LevelError } from "@quorate/core";
 import type { MachineHooks, ReplyTicket } from "@quorate/engine";
 import type { Machine, Reply } from "@quorate/machine";
@@ -8,6 +7,7 @@ import type { Clock } from "../clock.ts";
 import { StorageError } from "../disk/log/storage-error.ts";
 import type { LmdbStore } from "../disk/state/index.ts";
 import type { ReplicaObserver } from "../telemetry/observer.ts";
+import { StartMarker } from "./start-marker.ts";
 
 export type CommandTicket = ReplyTicket<Reply>;
 
@@ -37,12 +37,14 @@ const WAITING_BYTES_MAX = 24 * 1024 * 1024;
 export interface ReplicaHooks extends MachineHooks<Reply> {
   /** The log has been read. */
   started(): void;
+  close(): void;
 }
 
 export function machineHooks(options: MachineOptions): ReplicaHooks {
-  const { applied, clock, flush, keepLevel, log, machine, marker, observer, room, store } = options;
-  const suspect = existsSync(marker) ? reportLastStart(readFileSync(marker, "utf8"), log) : undefined;
-  const markWork = (name: string, kind: string): void => writeFileSync(marker, `${name} ${kind}`);
+  const { applied, clock, flush, keepLevel, log, machine, observer, room, store } = options;
+  const marker = new StartMarker(options.marker);
+  const suspect = marker.found === undefined ? undefined : reportLastStart(marker.found, log);
+  const markWork = (name: string, kind: string): void => marker.write(`${name} ${kind}`);
   machine.observer.defect = (work, kind, cause) =>
     log.error({ work, kind, cause }, "a unit of work threw an exception, and was undone");
   let isStarting = true;
@@ -54,13 +56,14 @@ export function machineHooks(options: MachineOptions): ReplicaHooks {
     started() {
       isStarting = false;
       machine.observer.begun = undefined;
-      rmSync(marker, { force: true });
+      marker.remove();
     },
+    close: () => marker.close(),
     now: clock.monotonic,
     isFull: () => !isStarting && store.overlayBytes > WAITING_BYTES_MAX,
     begin(index) {
-      if (isStarting) writeFileSync(marker, String(index));
-      // A file for each unit is slow, so only the commit that has ended the last start gets them.
+      if (isStarting) marker.write(String(index));
+      // A write for each unit is slow, so only the commit that has ended the last start gets them.
       machine.observer.begun = isStarting && index === suspect ? markWork : undefined;
     },
     // The blocks of a commit are durable at their authors, so the state may be ahead of the log of this replica.
@@ -77,7 +80,7 @@ export function machineHooks(options: MachineOptions): ReplicaHooks {
       // The operator must not skip a commit because of an old build, or a fault of this disk.
       if (error instanceof LevelError) {
         keepLevel(error.level);
-        rmSync(marker, { force: true });
+        marker.remove();
       } else if (!(error instanceof StorageError)) {
         const { kind, name, tenant } = machine.lastWork;
         log.error({ commit, work: name, kind, database: tenant }, "this commit cannot be applied");
