@@ -39,6 +39,7 @@ export interface ReplicaOptions
       | "encryptionKeys"
       | "rebuild"
       | "log"
+      | "onStep"
       | "skip"
       | "clock"
       | "files"

@@ -11,6 +11,7 @@ import type { EncryptionKeys } from "./encryption/encryption-key.ts";
 import type { KeyRing } from "./members/key-ring.ts";
 import type { Place } from "./members/place.ts";
 import type { ReplicaObserver } from "./telemetry/observer.ts";
+import type { StartStep } from "./telemetry/start-steps.ts";
 import type { Transport } from "./transport/transport.ts";
 
 export interface InstanceOptions {
@@ -34,6 +35,7 @@ export interface InstanceOptions {
   readonly onLocked: () => Promise<void>;
   /** Called when the directory is open, and before the state is. */
   readonly onDirectory: () => Promise<void> | undefined;
+  readonly onStep: (step: StartStep) => void;
   readonly modules: readonly Module[];
   readonly createTransport: (boot: number) => Transport;
   readonly clock: Clock;

@@ -68,12 +68,15 @@ async function open(options: InstanceOptions, distrust: string | undefined): Pro
         cipher: data.cipher,
       });
     }
+    options.onStep("log");
     state = await openState(data, trial, options, (index) => consensus?.flushed(index));
     const { consensusOptions, start } = await prepareConsensus(options, data, state);
+    options.onStep("records");
     const { store } = state;
     if (data.blockLog !== undefined) data.blockLog.reusableBytes = () => store.reusableBytes;
     consensus = new Consensus({ ...consensusOptions, onFailure });
     await consensus.start(start);
+    options.onStep("replay");
     if (corruption !== undefined) throw new StateLost(corruption.message);
     isOpen = true;
     return new OpenInstance(data, trial, state, consensus);

@@ -76,6 +76,7 @@ import { statusReport } from "./report/status.ts";
 import { type Durations, StatusHistory } from "./report/status-history.ts";
 import { eventLoopLag } from "./telemetry/event-loop-lag.ts";
 import { NO_OBSERVER, type ReplicaObserver } from "./telemetry/observer.ts";
+import type { StartStep } from "./telemetry/start-steps.ts";
 import { LinkedPeers } from "./transport/peers.ts";
 import type { Transport } from "./transport/transport.ts";
 
@@ -109,6 +110,8 @@ export interface ReplicaOptions {
   readonly openServers?: (replica: RunningReplica) => Promise<readonly ClientServer[]>;
   readonly log?: Log;
   readonly observer?: ReplicaObserver;
+  /** Called at the end of each step of a start. */
+  readonly onStep?: ((step: StartStep) => void) | undefined;
   /** Reasons for missing links, by member name. */
   readonly linkProblems?: () => Readonly<Record<string, string>>;
   readonly clock?: Clock;
@@ -255,6 +258,7 @@ class OpenReplica implements OpenedReplica {
     if (this.#areServersOpened) return;
     this.#areServersOpened = true;
     this.#servers = (await this.#options.openServers?.(this)) ?? [];
+    this.#options.onStep?.("servers");
   }
 
   get isStarted(): boolean {
@@ -622,6 +626,7 @@ class OpenReplica implements OpenedReplica {
       skip: this.#options.skip,
       onLocked: () => this.#openServers(),
       onDirectory: () => this.#encryption?.begin(),
+      onStep: (step) => this.#options.onStep?.(step),
       modules: this.#options.modules,
       createTransport: (boot) => this.peers.share(createTransport(boot)),
       clock: this.#clock,

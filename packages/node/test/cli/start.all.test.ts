@@ -61,6 +61,15 @@ describe("start", () => {
     expect(one.messages).toEqual([{ kind: "open" }, { kind: "ready" }]);
   });
 
+  it("logs the duration of each step, by the clock and in CPU time", async () => {
+    const one = begin((await initialize()).config);
+    await one.sent("ready");
+    const steps = [["program", "servers", "log", "state", "verify", "records", "replay"], ["catchUp"]];
+    const expected = steps.map((names) => Object.fromEntries(names.map((name) => [name, expect.any(Number)])));
+    expect(lines(one).map(({ ms }) => ms)).toEqual(expected);
+    expect(lines(one).map(({ cpuMs }) => cpuMs)).toEqual(expected);
+  });
+
   it.each(["SIGTERM", "SIGINT", "orphaned"] as const)("exits 0 after %s and can be started again", async (event) => {
     const { config } = await initialize();
     const one = begin(config);

@@ -1,7 +1,7 @@
 // Runs a replica until a signal stops it. If the process that started this one ends, the replica stops too.
 import { dirname, join } from "node:path";
 import type { FaultBounds } from "@quorate/core";
-import { createLogger, type Logger, nextKeyFile, scheduleBackups } from "@quorate/replica";
+import { createLogger, type Logger, nextKeyFile, type StartStep, StartSteps, scheduleBackups } from "@quorate/replica";
 import type { SecretServer } from "@quorate/replica/open";
 import { type Log, type RunningReplica, type ServerTls, validUntil } from "@quorate/server";
 import type { ReplicaConfig } from "../../config/load-config.ts";
@@ -59,7 +59,9 @@ export async function runReplica({ onOpen, reload, ...options }: RunOptions, io:
   for (const event of ["SIGTERM", "SIGINT", "orphaned"] as const) on(event, () => stop(event));
 
   const faults = io.host && new LocalFaults(io.host);
-  const opening = openReplica({ ...options, log, faults });
+  const steps = new StartSteps();
+  steps.end("program");
+  const opening = openReplica({ ...options, log, faults, onStep: steps.end });
   let endWatch: (() => void) | undefined;
   const watch = (replica: DeployedReplica, { servers }: ReplicaConfig, certificates: ReplicaFiles["tls"]): void => {
     endWatch?.();
@@ -83,12 +85,13 @@ export async function runReplica({ onOpen, reload, ...options }: RunOptions, io:
       const { durability } = config;
       log.warn({ durability }, "this durability can lose acknowledged commands; see docs/operations.md");
     }
-    log.info({ ...addressesOf(replica, config) }, "open");
+    log.info({ ...addressesOf(replica, config), ...steps.take() }, "open");
     io.host?.tell({ kind: "open" } satisfies ReplicaMessage);
     const poll = setInterval(() => {
       if (!replica.ready().ready) return;
       clearInterval(poll);
-      log.info({ commit: replica.appliedIndex }, "ready");
+      steps.end("catchUp");
+      log.info({ commit: replica.appliedIndex, ...steps.take() }, "ready");
       const { epoch, fault } = replica.epoch;
       if (epoch > 0) io.host?.tell({ kind: "epoch", fault } satisfies ReplicaMessage);
       io.host?.tell({ kind: "ready" } satisfies ReplicaMessage);
@@ -143,15 +146,22 @@ function logLearner(replica: RunningReplica, log: Log): void {
   void replica.stopped.then(() => clearInterval(timer));
 }
 
+interface OpenOptions extends ReplicaOptions {
+  readonly log: Log;
+  readonly faults?: LocalFaults | undefined;
+  readonly onStep?: (step: StartStep) => void;
+}
+
 /** Opens a replica as its configuration says. */
 export function openReplica({
   config,
   faults,
   files,
   log,
+  onStep,
   rebuild,
   secretServer,
-}: ReplicaOptions & { readonly log: Log; readonly faults?: LocalFaults | undefined }): Promise<DeployedReplica> {
+}: OpenOptions): Promise<DeployedReplica> {
   const { access, data, durability, member, peers, skip } = config;
   const servers = Object.fromEntries(
     [...config.servers].map(([name, { listen, settings }]) => [
@@ -177,6 +187,7 @@ export function openReplica({
     secretServer,
     servers: { ...servers, http, signInRequired: access === "users" },
     log,
+    onStep,
     wrapTransport: faults && ((create) => faults.transport(create)),
   });
 }

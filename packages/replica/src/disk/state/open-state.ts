@@ -75,9 +75,12 @@ export async function openState(
       { store, config: configOf(genesis.limits), cluster, ...digesters, modules, cacheBytes, skip: options.skip },
       data.statePath,
     );
+    options.onStep("state");
     const isRebooted = data.start.kind === "restart" && !data.start.isSameBoot;
-    if (isSuspect || isRebooted || store.usedBytes <= SMALL_STATE_BYTES)
+    if (isSuspect || isRebooted || store.usedBytes <= SMALL_STATE_BYTES) {
       await verifyState(store, machine, data.statePath);
+      options.onStep("verify");
+    }
     return { store, machine };
   } catch (error) {
     await store?.close();
