@@ -29,9 +29,8 @@ export async function prepareConsensus(
   const ends = data.ends.found;
   const epoch = ends.length === 0 ? cluster.first : decodeEnd(ends.at(-1)!)!.next;
   if (data.id === "" && ends.length === 0 && machine.membership.epoch === 0) checkFounder(options);
-  const records: LogRecord[] = [];
-  for await (const { bytes, round, sequence } of data.blockLog?.range() ?? [])
-    records.push({ position: sequence, round, bytes });
+  const stored = (await data.blockLog?.records()) ?? [];
+  const records = stored.map(({ bytes, round, sequence }): LogRecord => ({ position: sequence, round, bytes }));
   const divergence = divergenceIn(records);
   if (divergence?.isFinal === true)
     throw options.rebuild

@@ -209,12 +209,12 @@ export class BlockLog {
   }
 
   /** All records in order. */
-  async *range(): AsyncGenerator<LogRecord, void, undefined> {
-    for (let sequence = 1; ; ) {
-      const records = await this.readFrom(sequence, STAGING_BYTES);
-      if (records.length === 0) return;
-      yield* records;
-      sequence = records.at(-1)!.sequence + 1;
+  async records(): Promise<LogRecord[]> {
+    const all: LogRecord[] = [];
+    for (;;) {
+      const records = await this.readFrom((all.at(-1)?.sequence ?? 0) + 1, STAGING_BYTES);
+      if (records.length === 0) return all;
+      for (const record of records) all.push(record);
     }
   }
 

@@ -43,8 +43,8 @@ export interface Files {
   lock(directory: string): Promise<() => Promise<void>>;
 }
 
-export async function readAll(file: OpenFile): Promise<Buffer> {
-  const bytes = Buffer.alloc(file.size);
+/** `bytes` has the size of the file. */
+export async function readAll(file: OpenFile, bytes: Buffer = Buffer.alloc(file.size)): Promise<Buffer> {
   const length = await file.read(bytes, 0);
   return bytes.subarray(0, length);
 }

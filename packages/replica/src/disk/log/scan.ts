@@ -40,13 +40,16 @@ export async function scanLog(files: Files, directory: string, identity: LogIden
   const scanner = new Scanner();
   try {
     let previous: number | undefined;
+    // To touch new memory takes longer than to read a segment. The scanner keeps no part of the buffer.
+    let buffer = Buffer.alloc(0);
     for (const name of await files.list(directory)) {
       const number = segmentNumber(name);
       if (number === undefined) continue;
       const path = join(directory, name);
       const file = await files.open(path);
       scanner.files.push(file);
-      const content = await readAll(file);
+      if (buffer.length !== file.size) buffer = Buffer.alloc(file.size);
+      const content = await readAll(file, buffer);
       const header = checkSegmentHeader(content, identity, number, path);
       // A crash may have kept the previous opening from removing it.
       if (header === "stale") {

@@ -160,7 +160,8 @@ const RESTORE_BYTES = 1024 * 1024;
 /** A flush of more takes several transactions. After each one there is room for more commits in memory. */
 const TRANSACTION_BYTES = 8 * 1024 * 1024;
 const SCRUB_BYTES = 1024 * 1024;
-/** Keys that one step of `checkKeys` reads. */
+const SCRUB_RECORDS = 1_000;
+/** Keys that one step of `checkKeys` or `lookUpKeys` reads. */
 const KEYS_PER_STEP = 10_000;
 
 const randomShare = (): number => SHARE_MIN + (1 - SHARE_MIN) * Math.random();
@@ -355,6 +356,26 @@ export class LmdbStore implements Store {
     }
     const expected = entryCount(content);
     if (count !== expected) throw new StorageError("corruption", `the state has ${count} of ${expected} records`);
+  }
+
+  /**
+   * Does the rest of the work of `scrub` for the whole state, in steps, without reading the values again. Call it only after all
+   * records were read: a corrupt key would make the filter hide a record.
+   */
+  *lookUpKeys(): Generator<undefined, void> {
+    if (this.isEncrypted) {
+      // The keys of LMDB are those of the nodes.
+      for (let from: ByteString | undefined = ""; from !== undefined; yield) from = this.scrub(from, SCRUB_RECORDS);
+      return;
+    }
+    const content = this.#contents[this.#current.content];
+    let count = 0;
+    for (const key of content.getKeys()) {
+      this.#format.checkFound(content, key);
+      this.#filter.add(key);
+      if (++count % KEYS_PER_STEP === 0) yield;
+    }
+    this.#filter.incompleteFrom = undefined;
   }
 
   /** Readers see the new state at once. A restart finds it after its commit is released. */

@@ -34,7 +34,6 @@ export interface OpenedState {
   readonly machine: Machine;
 }
 
-const SCRUB_RECORDS = 1_000;
 /** Each start verifies a state up to this size. With small records that takes about a second. */
 const SMALL_STATE_BYTES = 16 * 1024 * 1024;
 /** Memory for keys in use. A process with a small heap needs the rest for its commits. */
@@ -183,8 +182,7 @@ export async function verifyState(store: LmdbStore, machine: Machine, path: stri
       }
       await setImmediate();
     }
-    for (let from: string | undefined = ""; from !== undefined; await setImmediate())
-      from = store.scrub(from, SCRUB_RECORDS);
+    for (const _ of store.lookUpKeys()) await setImmediate();
   } catch (error) {
     throw unreadable(path, error);
   }

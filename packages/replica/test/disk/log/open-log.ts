@@ -30,11 +30,7 @@ export async function openLog(
   });
 }
 
-export async function recordsOf(log: BlockLog): Promise<LogRecord[]> {
-  const records: LogRecord[] = [];
-  for await (const record of log.range()) records.push(record);
-  return records;
-}
+export const recordsOf = (log: BlockLog): Promise<LogRecord[]> => log.records();
 
 /** A record with unique content. */
 export function record(sequence: number, length = 40): LogRecord {

@@ -128,6 +128,22 @@ describe("LmdbStore", () => {
     expect(() => [...openStore(path).checkKeys()]).toThrow("119 of 120 records");
   });
 
+  it("finds with lookUpKeys a flipped bit in a branch page, which a walk over all records does not notice", async () => {
+    const { bytes, file, path } = await written();
+    const at = pagesOf(bytes, BRANCH)[0]!.nodes[2]! + NODE_HEADER_BYTES + "key:".length;
+    put(file, at, bytes[at]! ^ 2);
+    const store = openStore(path);
+    expect(store.range({ from: "", limit: 999 })).toEqual(ENTRIES);
+    expect(() => [...store.lookUpKeys()]).toThrow(CORRUPTION);
+  });
+
+  it("completes its key filter with lookUpKeys, and finds every key afterwards", async () => {
+    const store = openStore((await written()).path);
+    Array.from(store.lookUpKeys());
+    expect(store.unfilteredFrom).toBeUndefined();
+    expect(readAll(store)).toEqual({ wrong: 0, refused: 0 });
+  });
+
   it.each([
     ['"content":"a","index":1', 11, 2],
     ['"content":"a","index":1', 22, 2],
