@@ -103,6 +103,8 @@ export interface Client extends Sent<string> {
 /** The state that all clients returned by `with` share. */
 export interface Shared {
   readonly http: Http;
+  /** Undefined without users, and with a token alone. */
+  readonly user: string | undefined;
   readonly sender: (deadline: Deadline) => Promise<RequestSender>;
   /** The signal is aborted when watches must begin again: with another Byzantine bound, or with other replicas. */
   readonly changed: () => AbortSignal;

@@ -51,7 +51,7 @@ export interface ConnectOptions {
 export function connect(urls: string | readonly string[], options: ConnectOptions = {}): Client {
   const { timeoutMs = 15_000, attemptMs = 3_000, sessionMs = 600_000, byzantine = "auto", log = () => {} } = options;
   const targets = parseUrls(typeof urls === "string" ? [urls] : urls);
-  const credentials = { ...targets.credentials, ...options };
+  const credentials = { ...targets, ...options };
   const http = new Http(new Replicas(targets.urls, log), {
     fetch: options.fetch ?? ((...args) => globalThis.fetch(...args)),
     headers: authorization(credentials),
@@ -95,6 +95,7 @@ export function connect(urls: string | readonly string[], options: ConnectOption
   };
   return createClient({
     http,
+    user: credentials.user,
     async sender(deadline) {
       if (faults === undefined) await beforeDeadline((discovery ??= discover()), deadline);
       return (sender ??= createSender());
@@ -140,7 +141,7 @@ function signingUser({ token, user }: Credentials): string {
 
 type Credentials = Pick<ConnectOptions, "token" | "user" | "password">;
 
-function parseUrls(texts: readonly string[]): { readonly urls: readonly string[]; readonly credentials: Credentials } {
+function parseUrls(texts: readonly string[]): Credentials & { readonly urls: readonly string[] } {
   if (texts.length === 0) throw new QuorateError("USAGE", "connect() needs the URL of at least one replica");
   let credentials: Credentials = {};
   const urls = texts.map((text) => {
@@ -151,7 +152,7 @@ function parseUrls(texts: readonly string[]): { readonly urls: readonly string[]
       credentials = { user: decodeURIComponent(url.username), password: decodeURIComponent(url.password) };
     return url.origin + url.pathname.replace(/\/$/, "");
   });
-  return { urls: [...new Set(urls)], credentials };
+  return { urls: [...new Set(urls)], ...credentials };
 }
 
 /** `URL.canParse` is missing in some supported browsers. */

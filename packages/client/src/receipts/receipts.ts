@@ -14,6 +14,7 @@ import { bytesOf, type Verifier } from "./verifier.ts";
 /** The part of a client that gets receipts from the replicas. */
 interface Shared {
   readonly http: Http;
+  readonly user: string | undefined;
   readonly log: Log;
   readonly timeoutMs: number;
   readonly signal?: AbortSignal;
@@ -61,7 +62,8 @@ export function receiptsOf(client: Sender, verifier: Verifier): Receipts {
       const number = await client.run(
         write((reply) => integer(tuple(reply, 2)[0]!), "RECEIPT.RUN", tag, ...command.words),
       );
-      const proven = await fetchReceipt(shared, verifier, number, (entry) => entry.tag === tag && isOf(entry, command));
+      const isMeant = (entry: Entry) => entry.tag === tag && isOf(entry, command) && isBy(entry, shared.user);
+      const proven = await fetchReceipt(shared, verifier, number, isMeant);
       const error = errorIn(proven.entry.reply);
       if (error !== undefined) throw new ProvenRejection(error.code, `${error.code} ${error.message}`, proven);
       return { ...proven, value: command.decode(proven.entry.reply) };
@@ -73,6 +75,9 @@ function isOf({ database, words }: Entry, command: Command): boolean {
   const isEqual = words.every((word, at) => equalBytes(toBytes(word), toBytes(command.words[at] ?? "")));
   return isEqual && words.length === command.words.length && database === 0;
 }
+
+/** A reply depends on the permissions of its user, and a replica can run the command as one of its own users. */
+const isBy = ({ user }: Entry, meant: string | undefined): boolean => user === "" || !meant || user === meant;
 
 /** Asks the replicas in turn. Each one that gives a final answer without a valid receipt is not asked again. */
 async function fetchReceipt(

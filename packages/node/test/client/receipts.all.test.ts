@@ -120,6 +120,24 @@ describe("a receipt", () => {
     await expect(receipts.run(cmd.incr("n"))).rejects.toThrow(/the receipt is of another command/);
   });
 
+  it("is refused if a replica has run the command as another user", async () => {
+    const password = "a long password";
+    const { client, urls, verifier } = await open({ replicas: 1 });
+    await client.set("k", "v");
+    await client.command("USER.SET", "root", "PASSWORD", password, "ALLOW", "all");
+    const asEve: typeof fetch = (url, init) => {
+      const headers = { ...init?.headers, authorization: `Basic ${btoa(`eve:${password}`)}` };
+      return fetch(url, { ...init, headers });
+    };
+    const [root, fooled] = [fetch, asEve].map((each) => connect(urls, { user: "root", password, fetch: each }));
+    atEnd(() => Promise.all([root!.close(), fooled!.close()]));
+    await root!.command("USER.SET", "eve", "PASSWORD", password);
+    await root!.command("USER.RULES", "eve", "+@all", "-@admin", "resetkeys", "~other");
+    const keysOf = (each: quorate.Client) => receiptsOf(each, verifier).run(cmd.command("KEYS", "*"));
+    expect((await keysOf(root!)).value).toEqual(["k"]);
+    await expect(keysOf(fooled!)).rejects.toThrow(/the receipt is of another command/);
+  });
+
   it("comes from the next replica if one sends nonsense, and is not awaited after an abort", async () => {
     let answer: (() => Promise<Response>) | undefined;
     const lying: typeof fetch = (url, init) => (String(url).includes("/receipts/") && answer?.()) || fetch(url, init);
