@@ -1,4 +1,5 @@
 // A ledger behind several replicas. They take turns, because a replica can lie, and each member has its own allowance of steps.
+import { randomInt } from "node:crypto";
 import { type Chain, revertOf } from "@quorate/ledger/bridge";
 import type { Context } from "../io.ts";
 import { ledgerOf } from "../ledger-remote.ts";
@@ -16,17 +17,23 @@ function environmentOf(side: string, env: Context["env"]): Context["env"] {
   return Object.fromEntries(own.map(([name, value]) => [name.replace(prefix, "QUORATE_"), value]));
 }
 
+/** In a fixed order, a replica could delay an answer so that its next turn meets each further attempt of a message. */
+function shuffle(list: unknown[]): void {
+  for (let left = list.length; left > 0; left--) list.push(...list.splice(randomInt(left), 1));
+}
+
 /** If a replica fails, the next one gets the request. That is safe, because a transaction runs at most once. */
 export function ledgerBehind(urls: readonly string[], side: string, env: Context["env"]): Chain {
   const replicas = urls.map((url) => {
     const remote = new Remote({ url }, environmentOf(side, env));
     return { ledger: ledgerOf(remote), signs: remote.signs, avoidedUntil: 0 };
   });
-  let turnEndsAt = 0;
+  let [turn, turnEndsAt] = [0, 0];
   const inTurn = async <Result>(ask: (ledger: Chain) => Promise<Result>): Promise<Result> => {
     const now = performance.now();
     if (now >= turnEndsAt) {
       replicas.push(replicas.shift()!);
+      if (turn++ % replicas.length === 0) shuffle(replicas);
       turnEndsAt = now + TURN_MS;
     }
     const errors: RemoteError[] = [];
