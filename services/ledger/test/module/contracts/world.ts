@@ -247,7 +247,8 @@ export class World {
   deliver(message: Message): string {
     const { hash, sequence, source, to } = message;
     const target = this.ledgers[to];
-    if (target.rpc("eth_getCode", message.gateway) === "0x") return "no gateway";
+    // After a restore, the address of a lost gateway has no code, or that of another contract.
+    if (!target.rpc("eth_getCode", message.gateway).includes(hashSignature(DELIVER).slice(2, 10))) return "no gateway";
     const gateway = new Contract(target, message.gateway);
     const light = new Contract(target, gateway.view<Address>("lightClient()", "address"));
     const [, , term] = light.view<bigint[]>("checkpoint()", CHECKPOINT);
