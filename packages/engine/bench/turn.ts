@@ -33,14 +33,6 @@ class CountingMachine implements StateMachine<Client> {
   digest(): string {
     return "00";
   }
-
-  snapshot(): never {
-    throw new Error("no snapshot is needed here");
-  }
-
-  restore(): never {
-    throw new Error("no snapshot is needed here");
-  }
 }
 
 const [members = 3, seconds = 1, byzantine = 0] = process.argv.slice(2).map(Number);

@@ -60,5 +60,6 @@ export type {
   SupervisorOptions,
   SupervisorPorts,
   SupervisorStart,
+  TransferStatus,
 } from "./supervisor-interface.ts";
 export { catchUpMs } from "./time/cluster-clock.ts";

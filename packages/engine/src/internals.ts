@@ -40,6 +40,9 @@ export { Follower } from "./epochs/follower.ts";
 export {
   ATTEST,
   ATTESTATION,
+  CHUNK_REQUEST,
+  CHUNKS,
+  type Claim,
   decodeFrame,
   END_CERTIFICATE,
   END_SIGNATURE,
@@ -51,17 +54,23 @@ export {
   isSupervisorFrame,
   NO_OFFER,
   OFFER,
+  PAGE,
+  PAGE_CHUNKS,
+  PAGE_REQUEST,
   PIECE,
   POSITION,
   READY,
+  RELEASE,
+  TARGET,
+  TARGET_REQUEST,
 } from "./epochs/frames.ts";
 export { Handover } from "./epochs/handover.ts";
 export { Health } from "./epochs/health.ts";
+export { decodeCommits, encodePoint } from "./epochs/history.ts";
 export { Prover } from "./epochs/prover.ts";
+export { Source } from "./epochs/source.ts";
 export {
   ALL,
-  DIGEST,
-  DIGEST_REQUEST,
   decodeMessage,
   END,
   encodeMessage,
@@ -75,8 +84,6 @@ export {
   RECOVERY_REQUEST,
   REFUSAL,
   SIGNATURE,
-  STATE,
-  STATE_REQUEST,
   WANT,
 } from "./messages.ts";
 export { Forwarder } from "./observers/forwarder.ts";
@@ -89,5 +96,7 @@ export { EngineRuntime } from "./runtime.ts";
 export { EpochSupervisor } from "./supervisor.ts";
 export { Answers } from "./sync/answers.ts";
 export { Recovery } from "./sync/recovery.ts";
-export { StateReceiver } from "./sync/state-transfer.ts";
 export { ClusterClock } from "./time/cluster-clock.ts";
+export { FIRST_PLACE, type Place, SnapshotReader } from "./transfer/snapshot-reader.ts";
+export { StateCopy } from "./transfer/state-copy.ts";
+export { TargetSearch, targetStatement } from "./transfer/target-search.ts";

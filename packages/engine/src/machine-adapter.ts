@@ -67,8 +67,8 @@ export interface MachineHooks<Reply> {
   /** The machine has written its changes to its store. The hook must make them durable at once. */
   flush?(): void;
 
-  /** Divides the bytes of a snapshot for the transfer. Default: the pieces of the machine. */
-  divide?(pieces: Iterable<Uint8Array>): Iterable<Uint8Array>;
+  /** See `SupervisedMachine.leftover`. */
+  leftover?(): StateSnapshot | undefined;
   /** Throws if there is no room for a received piece. The restore then fails. */
   checkRoom?(bytes: number): void;
   /** The received state has replaced the state. The hook must make it durable. */
@@ -182,13 +182,12 @@ export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Repl
     return this.#machine.digest;
   }
 
-  snapshot(): StateSnapshot {
-    const { close, pieces } = this.machineSnapshot();
-    return { pieces: (this.#hooks.divide?.(pieces) ?? pieces)[Symbol.iterator](), close };
+  leftover(): StateSnapshot | undefined {
+    return this.#hooks.leftover?.();
   }
 
   /** Completes a partly applied commit first. */
-  machineSnapshot(): MachineSnapshot {
+  snapshot(): MachineSnapshot {
     if (this.#current !== undefined) this.#work(this.#current, Number.POSITIVE_INFINITY);
     return this.#machine.snapshot();
   }

@@ -7,7 +7,10 @@ export type Mark =
   | "recovery-rejoining"
   | "recovery-ended"
   | "snapshot-requested"
+  | "snapshot-chosen"
   | "snapshot-refused"
+  | "snapshot-source-lost"
+  | "snapshot-copied"
   | "snapshot-abandoned"
   | "snapshot-restored"
   | "snapshot-resumed"
@@ -26,9 +29,9 @@ export type Mark =
   | "end-signed"
   | "epoch-ended"
   | "epoch-started"
+  | "epoch-too-weak"
   | "member-retired"
   | "member-became-spare"
-  | "follower-snapshot-served"
   | "follower-snapshot-restored"
   | "follower-state-discarded"
   | "follower-refused"
@@ -53,12 +56,17 @@ export const MARKS: Readonly<Record<Mark, MarkLine>> = {
   "recovery-resumed": warn("the last start ended during a recovery: asking the other members again"),
   "recovery-rejoining": info("enough members have answered: waiting for the round of the first own block"),
   "recovery-ended": info("the recovery has ended"),
-  "snapshot-requested": info("the other members have deleted blocks that this replica needs: requesting a snapshot"),
-  "snapshot-refused": warn("the snapshot is too old, damaged or contradicted: trying the next member"),
-  "snapshot-abandoned": warn("the source of the snapshot is silent or too slow: trying the next member"),
+  "snapshot-requested": info("the other members lack blocks or commits that this replica needs: requesting a snapshot"),
+  "snapshot-chosen": info("enough members offer the same snapshot: copying it"),
+  "snapshot-refused": warn("a member sent a false offer, manifest or chunk of a snapshot: using the other sources"),
+  "snapshot-source-lost": warn(
+    "a source of the snapshot is silent, or has closed the snapshot: using the other sources",
+  ),
+  "snapshot-abandoned": warn("the snapshot has too few sources left, or cannot be restored: requesting another one"),
+  "snapshot-copied": info("the snapshot is complete, and has the right digest"),
   "snapshot-restored": info("the snapshot has replaced the state: fetching the blocks since the snapshot"),
   "snapshot-resumed": info("the last start ended directly after a snapshot: fetching the blocks since the snapshot"),
-  "snapshot-served": info("sending a snapshot to a member"),
+  "snapshot-served": info("offering a snapshot to another replica"),
   "snapshot-expired": warn("the transfer of a snapshot retains too much of the block log: ending the transfer"),
   "own-blocks-kept": debug("own blocks are newer than the horizon of the snapshot: keeping the blocks"),
   "proposal-resumed": debug("the block log ends with a proposal that has no certificate: proposing it again"),
@@ -73,12 +81,14 @@ export const MARKS: Readonly<Record<Mark, MarkLine>> = {
   "end-signed": debug("the last state of the epoch is durable: waiting for the signatures of a quorum"),
   "epoch-ended": info("a quorum has signed the end of the epoch"),
   "epoch-started": info("taking part in an epoch"),
+  "epoch-too-weak": warn(
+    "the newest known epoch tolerates less Byzantine stake than the configured minimum: waiting for its end",
+  ),
   "member-retired": info("the new members run without this replica"),
   "member-became-spare": info("a spare has taken the seat of this replica: following the log as a spare"),
-  "follower-snapshot-served": info("sending a snapshot to a replica that follows the log"),
   "follower-snapshot-restored": info("a snapshot has replaced the state: following the commits since the snapshot"),
   "follower-state-discarded": warn("the newest committee has not proven the state: requesting a snapshot"),
-  "follower-refused": warn("the commits or the snapshot of a source lack a valid proof: trying the next source"),
+  "follower-refused": warn("the commits of a source lack a valid proof: trying the next source"),
   "follower-falls-back": info("the feeders supply no commits, or their regular check is due: following the members"),
   "follower-removed": info("a commit has removed this observer"),
   "frame-malformed": warn("a member sent a malformed frame"),

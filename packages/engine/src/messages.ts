@@ -21,12 +21,8 @@ export const FRONTIER_REQUEST = 6;
 export const FRONTIER = 7;
 export const RECOVERY_REQUEST = 8;
 export const RECOVERY = 9;
-export const STATE_REQUEST = 10;
-export const STATE = 11;
-export const SIGNATURE = 12;
-export const DIGEST_REQUEST = 13;
-export const DIGEST = 14;
-export const REFUSAL = 15;
+export const SIGNATURE = 10;
+export const REFUSAL = 11;
 
 /** The end of an answer to `WANT`: the sender has sent all blocks, has more, or has deleted the requested blocks. */
 export type Outcome = typeof ALL | typeof MORE | typeof GONE;
@@ -72,26 +68,11 @@ export type Message =
   | { readonly kind: typeof RECOVERY_REQUEST; readonly needsRounds: boolean }
   /** The sender's newest own block, and the newest round that it accepted of each author. */
   | { readonly kind: typeof RECOVERY; readonly round: Round; readonly rounds: readonly Round[] }
-  /** Requests a piece of a snapshot. Piece 0 begins a new snapshot. */
-  | { readonly kind: typeof STATE_REQUEST; readonly piece: number }
-  | {
-      readonly kind: typeof STATE;
-      readonly piece: number;
-      readonly isLast: boolean;
-      readonly digest: Digest;
-      /** In piece 0, and in no other. */
-      readonly point: CommitPoint | undefined;
-      readonly bytes: Uint8Array;
-    }
   /** Byzantine mode: the sender signed blocks. */
   | ({ readonly kind: typeof SIGNATURE } & BlockSignature)
   /** Byzantine mode: the sender can never sign the receiver's proposal of this round. */
-  | { readonly kind: typeof REFUSAL; readonly round: Round }
-  /** Byzantine mode: requests the digest of the receiver's log and state at this checkpoint. */
-  | { readonly kind: typeof DIGEST_REQUEST; readonly checkpoint: CommitIndex }
-  | { readonly kind: typeof DIGEST; readonly checkpoint: CommitIndex; readonly digest: Digest };
+  | { readonly kind: typeof REFUSAL; readonly round: Round };
 
-const PIECE_BYTES_MAX = 2 * 1024 * 1024;
 /** The largest number of blocks in one `FETCH`. */
 export const FETCH_MAX = 1024;
 /** The largest answer to `WANT` must fit into the queue of a link. */
@@ -136,29 +117,12 @@ export function encodeMessage(message: Message): Uint8Array {
       writer.varint(message.round);
       writeRounds(writer, message.rounds);
       break;
-    case STATE_REQUEST:
-      writer.varint(message.piece);
-      break;
-    case STATE:
-      writer.varint(message.piece);
-      writer.flag(message.isLast);
-      writer.sizedHex(message.digest);
-      if (message.point !== undefined) writePoint(writer, message.point);
-      writer.sized(message.bytes);
-      break;
     case SIGNATURE:
       writer.sized(message.digests);
       writer.sized(message.signature);
       break;
     case REFUSAL:
       writer.varint(message.round);
-      break;
-    case DIGEST_REQUEST:
-      writer.varint(message.checkpoint);
-      break;
-    case DIGEST:
-      writer.varint(message.checkpoint);
-      writer.sizedHex(message.digest);
       break;
   }
   return writer.finish();
@@ -209,19 +173,6 @@ function readMessage(reader: Reader, members: number): Message | undefined {
       return { kind, id: reader.varint(), round: reader.round() };
     case RECOVERY:
       return { kind, round: reader.round(), rounds: readRounds(reader, members) };
-    case STATE_REQUEST:
-      return { kind, piece: reader.varint() };
-    case STATE: {
-      const piece = reader.varint();
-      return {
-        kind,
-        piece,
-        isLast: reader.flag(),
-        digest: reader.sizedHex(64),
-        point: piece === 0 ? readPoint(reader, members) : undefined,
-        bytes: reader.sized(PIECE_BYTES_MAX),
-      };
-    }
     case SIGNATURE: {
       const digests = reader.sized(reader.remaining);
       const signed = { kind, digests, signature: reader.sized(SIGNATURE_BYTES) } as const;
@@ -229,17 +180,13 @@ function readMessage(reader: Reader, members: number): Message | undefined {
     }
     case REFUSAL:
       return { kind, round: reader.round() };
-    case DIGEST_REQUEST:
-      return { kind, checkpoint: reader.varint() };
-    case DIGEST:
-      return { kind, checkpoint: reader.varint(), digest: reader.sizedHex(64) };
     default:
       reader.fail("bad-tag", { kind });
       return undefined;
   }
 }
 
-/** A commit point as a record of the log and as the beginning of a snapshot. */
+/** A commit point as a record of the log and in the claim of a snapshot. */
 export function writePoint(writer: Writer, point: CommitPoint): void {
   writer.varint(point.index);
   writeRef(writer, point);

@@ -48,7 +48,13 @@ export interface Tuning {
   readonly payloadBurstBytes: number;
   /** The lowest such share. */
   readonly payloadBytesPerSecondMin: number;
-  /** Bytes that the log retains for a member that takes a snapshot, besides twice the bytes of the snapshot that were sent. */
+  /** The size of the chunks in which this replica asks for a snapshot; at most 1 MiB. */
+  readonly chunkBytes: number;
+  /** Bytes of snapshots that this replica sends in a second, to all receivers together. */
+  readonly snapshotBytesPerSecond: number;
+  /** The replica takes no part in an epoch with a lower Byzantine bound, and takes no state or commit under its rule. */
+  readonly byzantineMin: number;
+  /** Bytes by which the log may grow while a replica takes a snapshot, besides the bytes that were scanned and sent for it. */
   readonly retainedBytesMax: number;
   /** Memory for the recent commits while a learner or a late member has a link. */
   readonly followedBytesMax: number;
@@ -64,6 +70,9 @@ export const DEFAULT_TUNING: Tuning = {
   answerBytesPerSecond: 128 * 1024 * 1024,
   payloadBurstBytes: 24 * 1024 * 1024,
   payloadBytesPerSecondMin: 256 * 1024,
+  chunkBytes: 256 * 1024,
+  snapshotBytesPerSecond: 128 * 1024 * 1024,
+  byzantineMin: 0,
   retainedBytesMax: 1024 * 1024 * 1024,
   followedBytesMax: 256 * 1024 * 1024,
   feederCheckMs: 300_000,

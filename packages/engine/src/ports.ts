@@ -122,8 +122,11 @@ export interface Commit<T extends Ticket = Ticket> {
 
 /** A view of the state that later commits do not change. */
 export interface StateSnapshot {
-  /** The pieces of the state, made one at a time. A piece is at most 1 MiB. */
-  readonly pieces: Iterator<Uint8Array>;
+  /**
+   * The entries from this key on, in the order of their keys. An entry is its key and its value, each after its length. A piece has
+   * one or more whole entries.
+   */
+  piecesFrom(key: Uint8Array): Iterable<Uint8Array>;
   close(): void;
 }
 
@@ -154,8 +157,6 @@ export interface StateMachine<T extends Ticket = Ticket> {
   apply(commit: Commit<T>): Progress;
   /** Digest of the state and of the commits that led to it. Detects divergence and verifies snapshots. */
   digest(): Digest;
-  snapshot(): StateSnapshot;
-  restore(): StateRestore;
 }
 
 /**
@@ -179,6 +180,8 @@ export interface Ports<T extends Ticket = Ticket> {
   readonly crypto?: Crypto;
   /** The runtime adds to these counters. Default: new ones. */
   readonly counters?: Counters;
+  /** Called when `Runtime.needsState` has changed. */
+  needChanged?(): void;
   /** Called each time that the engine takes a rare path. */
   readonly mark?: MarkListener;
 }

@@ -106,6 +106,10 @@ export interface Runtime<T extends Ticket = Ticket> {
   readonly statePoint: CommitPoint | undefined;
   /** The state may differ from that of the other members. */
   readonly isDoubtful: boolean;
+  /** An honest member has deleted blocks that this replica needs. */
+  readonly needsState: boolean;
+  /** A snapshot helps only if it includes this commit. After a restart, the state may be ahead of the commit log. */
+  readonly stateIndexMin: CommitIndex;
 
   /**
    * Starts with the records of the log. Links may come up at any time; frames that arrive before the start are dropped.
@@ -131,6 +135,10 @@ export interface Runtime<T extends Ticket = Ticket> {
   /** Takes a frame of another member. The bytes must not change afterwards. */
   receive(from: AuthorIndex, frame: Uint8Array): void;
 
+  /** While the owner copies a snapshot, the runtime fetches no rounds and refuses clients. */
+  setCopying(isCopying: boolean): void;
+  /** A snapshot of this commit has replaced the state. `keepers` keep the blocks since then for `keptMs`. */
+  restored(point: CommitPoint, keepers: readonly AuthorIndex[], keptMs: Millis): void;
   /** Reports that the state is durable up to this commit. The log may then delete older records. */
   stateDurable(index: CommitIndex): void;
   status(): RuntimeStatus;

@@ -2,14 +2,7 @@
 //
 // In one turn, the core processes all input, and the runtime appends the new records and syncs them once. It then sends
 // the own blocks that are durable, applies commits, and runs the timers that are due.
-import {
-  type AuthorIndex,
-  type CommitIndex,
-  ConfigurationError,
-  type Digest,
-  type Millis,
-  type Round,
-} from "@quorate/core";
+import { type AuthorIndex, type CommitIndex, ConfigurationError, type Millis, type Round } from "@quorate/core";
 import { Certifier } from "./byzantine/certifier.ts";
 import { PayloadPace } from "./byzantine/payload-pace.ts";
 import { Signatures } from "./byzantine/signatures.ts";
@@ -22,23 +15,18 @@ import { decodeBlock } from "./dag/decode-block.ts";
 import { type GraphRound, graphOf } from "./dag/graph.ts";
 import { hasMember } from "./dag/mask.ts";
 import {
-  DIGEST,
-  DIGEST_REQUEST,
   decodeMessage,
   END,
   encodeMessage,
   FETCH,
   FRONTIER,
   FRONTIER_REQUEST,
-  GONE,
   HEADS,
   type Message,
   RECOVERY,
   RECOVERY_REQUEST,
   REFUSAL,
   SIGNATURE,
-  STATE,
-  STATE_REQUEST,
   WANT,
 } from "./messages.ts";
 import type { EngineOptions } from "./options.ts";
@@ -51,10 +39,9 @@ import { type OwnCommands, Submissions } from "./propose/submissions.ts";
 import type { Availability, CommandWriter, Runtime, RuntimeStatus, Start, Unfinished } from "./runtime-interface.ts";
 import { Answers } from "./sync/answers.ts";
 import { Budgets } from "./sync/budgets.ts";
-import { CatchUp } from "./sync/catch-up.ts";
+import { CatchUp, replayMs } from "./sync/catch-up.ts";
 import { Fetcher } from "./sync/fetcher.ts";
 import { RECOVERY_KIND, Recovery } from "./sync/recovery.ts";
-import { replayMs, StateReceiver, StateSource } from "./sync/state-transfer.ts";
 import { ClusterClock } from "./time/cluster-clock.ts";
 import { RoundTrips } from "./time/round-trips.ts";
 
@@ -103,14 +90,14 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
   readonly #recovery: Recovery;
   readonly #checkpoints: Checkpoints;
   readonly #comparison: Comparison;
-  readonly #source: StateSource;
-  readonly #receiver: StateReceiver;
   /** In Byzantine mode. */
   readonly #payloads: PayloadPace | undefined;
   readonly #signer: Signer | undefined;
   readonly #certifier: Certifier | undefined;
   readonly counters: Counters;
   availability: Availability = "stopped";
+  needsState = false;
+  #isCopying = false;
   #now: Millis = 0;
   #isRunning = false;
   #isStopped = false;
@@ -156,20 +143,11 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     const budgets = new Budgets(committee.members.length, tuning, mark);
     this.#recovery = new Recovery(core, log, send, (lastRound) => this.#signer?.mayHaveSigned(lastRound));
     const crypto = committee.fault.byzantine === 0 ? undefined : ports.crypto;
-    const checkpoints = new Checkpoints(core, log, crypto);
+    const checkpoints = new Checkpoints(core, log);
     this.#checkpoints = checkpoints;
     const readDone = () => this.#plan();
     this.#answers = new Answers(core, ports, { budgets, bytesMax: tuning.bulkBytesMax, checkpoints, readDone }, send);
     this.#comparison = new Comparison(core, ports, () => this.#progress === "working");
-    const { retainedBytesMax } = tuning;
-    const onlyAtCheckpoints = crypto !== undefined;
-    this.#source = new StateSource({ budgets, machine, mark, onlyAtCheckpoints, retainedBytesMax }, send);
-    this.#receiver = new StateReceiver(
-      core,
-      { budgets, machine },
-      (point, state) => checkpoints.digestOf(point, state),
-      send,
-    );
     if (crypto === undefined) return;
     const signatures = new Signatures(committee.members.length, self, crypto, this.counters);
     const payloads = (this.#payloads = new PayloadPace(committee, self, tuning, machine));
@@ -179,7 +157,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
   }
 
   get #isRestoring(): boolean {
-    return this.#receiver.isActive || this.#core.log.isRestoring || this.#catchUp.needsState(this.#now);
+    return this.#isCopying || this.#core.log.isRestoring || this.#catchUp.needsState(this.#now);
   }
 
   get logTime(): Millis {
@@ -207,9 +185,8 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     return this.#comparison.isDoubtful;
   }
 
-  /** The position from which a snapshot is served. */
-  get #servedPoint(): CommitPoint {
-    return this.#ports.machine.isSealed === true ? this.#appliedPoint : this.#core.log.point;
+  get stateIndexMin(): CommitIndex {
+    return Math.max(this.#core.log.point.index + 1, this.#ports.machine.index);
   }
 
   start(start: Start<T>): void {
@@ -244,8 +221,6 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     this.availability = "stopped";
     this.#ports.loop.wakeAt(Number.POSITIVE_INFINITY, this.#run);
     this.#submissions.closed = true;
-    this.#source.close();
-    this.#receiver.abort();
     const { own } = this.#core;
     // A backup may have completed a partly applied commit, and answered its tickets.
     const commits = this.#core.commits.filter(({ index }) => index > this.#ports.machine.index);
@@ -345,7 +320,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
   }
 
   stateDurable(index: CommitIndex): void {
-    this.#checkpoints.stateDurable(index, this.#source.round - this.#options.rules.gcDepth);
+    this.#checkpoints.stateDurable(index);
     if (this.#progress === "waiting") this.#plan();
   }
 
@@ -404,7 +379,8 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     this.#load(records);
     const { log, mark, own } = this.#core;
     if (log.isRestoring) mark("snapshot-resumed", { commit: log.point.index });
-    if (restored !== undefined && restored.index > log.point.index) this.#continueAfter(restored, this.#now, 0);
+    if (restored !== undefined && restored.index > log.point.index)
+      this.#continueAfter(restored, [], this.#now + replayMs(0));
     if (own.proposed !== undefined) mark("proposal-resumed", { round: own.proposed.round });
     this.#isRunning = true;
     this.#comparison.started();
@@ -517,10 +493,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     this.#recovery.appended();
   }
 
-  readonly #append = (round: Round, bytes: Uint8Array): number => {
-    this.#source.appended(bytes.length);
-    return this.#ports.log.append(round, bytes);
-  };
+  readonly #append = (round: Round, bytes: Uint8Array): number => this.#ports.log.append(round, bytes);
 
   /** Starts a sync if a record needs one. Returns whether the sync has already completed. */
   #sync(): boolean {
@@ -612,22 +585,8 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
       block.tickets = undefined;
     }
     this.#comparison.applied(commit, this.#now);
-    if (!isCheckpoint) {
-      if (this.#checkpointBytes > CHECKPOINT_BYTES_MAX) this.#core.wantCheckpoint();
-      return;
-    }
-    this.#writeCheckpoint(commit.point);
-    const digest = this.#digestOf(commit.point);
-    if (digest === undefined) return;
-    this.#checkpoints.note(commit.index, digest);
-    this.#source.checkpoint(commit.point, this.#now);
-  }
-
-  /** The digest that members compare; undefined if the state machine is at another commit. */
-  #digestOf(point: CommitPoint): Digest | undefined {
-    const { machine } = this.#ports;
-    if (machine.index !== point.index || this.#progress !== "done") return undefined;
-    return this.#checkpoints.digestOf(point, machine.digest());
+    if (isCheckpoint) this.#writeCheckpoint(commit.point);
+    else if (this.#checkpointBytes > CHECKPOINT_BYTES_MAX) this.#core.wantCheckpoint();
   }
 
   #writeCheckpoint(point: CommitPoint): void {
@@ -641,28 +600,31 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     this.#checkpoints.write(point);
   }
 
-  /** If a snapshot is complete and confirmed, restores it and continues after its commit. */
-  #takeState(now: Millis): void {
-    const taken = this.#receiver.finish();
-    if (taken === undefined) return;
-    this.#continueAfter(taken.point, now, now - taken.startedAt, taken.from);
-    this.#core.mark("snapshot-restored", { commit: taken.point.index });
+  setCopying(isCopying: boolean): void {
+    if (isCopying !== this.#isCopying) this.#plan();
+    this.#isCopying = isCopying;
   }
 
-  /** A snapshot of this commit has replaced the state. Its transfer took `stateMs`. */
-  #continueAfter(point: CommitPoint, now: Millis, stateMs: Millis, source?: AuthorIndex): void {
+  restored(point: CommitPoint, keepers: readonly AuthorIndex[], keptMs: Millis): void {
+    this.needsState = false;
+    this.#continueAfter(point, keepers, this.#ports.loop.now() + keptMs);
+    this.#core.mark("snapshot-restored", { commit: point.index });
+    this.#plan();
+  }
+
+  #continueAfter(point: CommitPoint, keepers: readonly AuthorIndex[], keptUntil: Millis): void {
     this.#appendRecords();
     this.#core.restore(point);
     this.#appliedPoint = point;
     this.#progress = "done";
     this.#comparison.replaced();
     this.#checkpoints.restored(point);
-    this.#catchUp.restored(now + replayMs(stateMs), source);
+    this.#catchUp.restored(keptUntil, keepers);
     this.#writeCheckpoint(point);
   }
 
   get #mayCatchUp(): boolean {
-    return !this.#receiver.isActive && !this.#isFull;
+    return !this.#isCopying && !this.#isFull;
   }
 
   #runPeriodic(): void {
@@ -673,8 +635,10 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
     const { fetches } = this.#fetcher;
     this.#fetcher.run(now);
     if (this.#mayCatchUp) this.#catchUp.run(now);
-    this.#receiver.run(now);
-    this.#source.run(now);
+    if (this.#catchUp.needsState(now) !== this.needsState) {
+      this.needsState = !this.needsState;
+      this.#ports.needChanged?.();
+    }
     this.counters.fetches += this.#fetcher.fetches - fetches;
     if (now >= this.#keepAliveAt) this.#sendKeepAlives();
   }
@@ -701,7 +665,6 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
         if (this.#certifier === undefined) core.own.reported(rounds[core.self]!);
         this.#catchUp.reported(from, rounds);
         this.#comparison.reported(from, checkpoint, digest);
-        this.#receiver.reached(from, checkpoint);
         if (echo === 0) this.#sendHeads(from);
         break;
       }
@@ -709,10 +672,7 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
         this.#answers.want(from, message);
         break;
       case END:
-        if (!this.#catchUp.isSource(from)) break;
-        this.#catchUp.ended(from, message.outcome, message.position, now);
-        if (message.outcome === GONE && this.#catchUp.needsState(now) && !this.#receiver.isActive)
-          this.#receiver.begin(this.#catchUp.nextStateSource(from), now);
+        if (this.#catchUp.isSource(from)) this.#catchUp.ended(from, message.outcome, message.position, now);
         break;
       case FETCH:
         this.#answers.fetch(from, message.blocks);
@@ -733,31 +693,11 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
         this.#catchUp.reported(from, message.rounds);
         this.#recovery.replied(from, message);
         break;
-      case STATE_REQUEST:
-        if (this.#comparison.isDoubtful) break;
-        if (this.#source.requested(from, message.piece, this.#servedPoint, now)) core.wantCheckpoint();
-        break;
       case SIGNATURE:
         this.#certifier?.signed(from, message);
         break;
       case REFUSAL:
         this.#certifier?.refused(from, message.round, now);
-        break;
-      case STATE:
-        this.#receiver.received(from, message, now);
-        this.#takeState(now);
-        break;
-      case DIGEST_REQUEST: {
-        const point = this.#servedPoint;
-        // If the cluster commits nothing, the source of a snapshot uses its last commit as the checkpoint.
-        const isLast = message.checkpoint === point.index;
-        const digest = this.#checkpoints.digestAt(message.checkpoint) ?? (isLast ? this.#digestOf(point) : undefined);
-        if (digest !== undefined) this.#send(from, { kind: DIGEST, checkpoint: message.checkpoint, digest });
-        break;
-      }
-      case DIGEST:
-        this.#receiver.reported(from, message.checkpoint, message.digest, now);
-        this.#takeState(now);
         break;
     }
   }
@@ -818,8 +758,6 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
       this.#recovery.wakeAt,
       this.#signer?.wakeAt ?? Number.POSITIVE_INFINITY,
       this.#certifier?.wakeAt ?? Number.POSITIVE_INFINITY,
-      this.#receiver.wakeAt,
-      this.#source.wakeAt,
     );
     if (at === this.#wakeAt && at > this.#now) return;
     this.#wakeAt = at;
@@ -843,7 +781,6 @@ export class EngineRuntime<T extends Ticket> implements Runtime<T> {
   #send(to: AuthorIndex, message: Message): void {
     this.counters.frames += 1;
     // The end of an answer must not overtake its blocks.
-    const isBulk = message.kind === STATE || message.kind === END;
-    this.#ports.links.send(to, isBulk ? "bulk" : "blocks", encodeMessage(message));
+    this.#ports.links.send(to, message.kind === END ? "bulk" : "blocks", encodeMessage(message));
   }
 }

@@ -17,7 +17,17 @@ import type {
 } from "@quorate/core";
 import type { MarkListener } from "./marks.ts";
 import type { Rules, Tuning } from "./options.ts";
-import type { Channel, Links, Log, LogRecord, Loop, StateMachine, Ticket } from "./ports.ts";
+import type {
+  Channel,
+  Links,
+  Log,
+  LogRecord,
+  Loop,
+  StateMachine,
+  StateRestore,
+  StateSnapshot,
+  Ticket,
+} from "./ports.ts";
 import type { Runtime, RuntimeStatus } from "./runtime-interface.ts";
 
 export interface SupervisorOptions {
@@ -52,6 +62,10 @@ export interface SupervisedMachine<T extends Ticket = Ticket> extends StateMachi
   readonly chain: Chain;
   /** Begins to make the state durable now. The owner calls `stateDurable` afterwards. */
   flush(): void;
+  snapshot(): StateSnapshot;
+  restore(): StateRestore;
+  /** The entries that a restore had written when the last process ended. To close them deletes them. Called once. */
+  leftover(): StateSnapshot | undefined;
 }
 
 /** The result of a command that an observer has forwarded. The owners of the two supervisors agree on the bytes of the reply. */
@@ -98,8 +112,34 @@ export interface Peer extends EpochMember {
   readonly role: Exclude<Role, "retired"> | "feeder";
 }
 
+/** The copy of another member's state. */
+export interface TransferStatus {
+  /** The last commit in that state. */
+  readonly commitIndex: CommitIndex;
+  /** Its size; undefined until the sources have listed all chunks. */
+  readonly bytes: number | undefined;
+  readonly doneBytes: number;
+  /** Bytes from the sources. The other ones came from the own disk. */
+  readonly fetchedBytes: number;
+  readonly bytesPerSecond: number;
+  readonly remainingMs: Millis | undefined;
+  readonly sources: readonly { readonly member: MemberNumber; readonly bytes: number }[];
+}
+
 export interface Supervisor<T extends Ticket = Ticket>
-  extends Omit<Runtime<T>, "start" | "receive" | "witnesses" | "handOver" | "statePoint" | "isDoubtful"> {
+  extends Omit<
+    Runtime<T>,
+    | "start"
+    | "receive"
+    | "witnesses"
+    | "handOver"
+    | "statePoint"
+    | "isDoubtful"
+    | "needsState"
+    | "stateIndexMin"
+    | "setCopying"
+    | "restored"
+  > {
   /** The newest epoch that a certificate proves. */
   readonly epoch: Epoch;
   readonly role: Role;
@@ -111,6 +151,8 @@ export interface Supervisor<T extends Ticket = Ticket>
   readonly ageMs: Millis | undefined;
   /** The state may be false, and a snapshot will replace it. Do not read it. */
   readonly isStateDiscarded: boolean;
+  /** Defined while this replica copies a state. */
+  readonly transfer: TransferStatus | undefined;
 
   /** The state must be durable. Links may come up at any time afterwards. */
   start(start: SupervisorStart): void;

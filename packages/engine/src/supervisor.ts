@@ -38,6 +38,8 @@ import { Follower } from "./epochs/follower.ts";
 import {
   ATTEST,
   ATTESTATION,
+  CHUNK_REQUEST,
+  CHUNKS,
   CONFIRM,
   decodeFrame,
   END_CERTIFICATE,
@@ -49,13 +51,19 @@ import {
   type FrameOf,
   isSupervisorFrame,
   NO_OFFER,
+  NO_TARGET,
+  PAGE,
+  PAGE_REQUEST,
   POSITION,
   type Question,
   READY,
+  RELEASE,
+  TARGET,
+  TARGET_REQUEST,
 } from "./epochs/frames.ts";
 import { Handover } from "./epochs/handover.ts";
 import { Health } from "./epochs/health.ts";
-import { type EpochPoint, History } from "./epochs/history.ts";
+import { type EpochPoint, History, pointOf } from "./epochs/history.ts";
 import { FIRST_POSITION, Link, Peers } from "./epochs/peers.ts";
 import { Prover } from "./epochs/prover.ts";
 import { Reports, type ReportTicket } from "./epochs/reports.ts";
@@ -75,7 +83,12 @@ import type {
   SupervisorOptions,
   SupervisorPorts,
   SupervisorStart,
+  TransferStatus,
 } from "./supervisor-interface.ts";
+import { replayMs } from "./sync/catch-up.ts";
+import { type Restored, StateReceiver } from "./transfer/state-receiver.ts";
+import { StateSource } from "./transfer/state-source.ts";
+import type { Need } from "./transfer/target-search.ts";
 
 /**
  * A state without any record in the log counts as the remains of a lost log. So each replica writes this record first.
@@ -111,6 +124,8 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   readonly #handover: Handover<ReplyTicket<Reply>>;
   readonly #follower: Follower<ReplyTicket<Reply>>;
   readonly #source: Source<ReplyTicket<Reply>>;
+  readonly #stateReceiver: StateReceiver<ReplyTicket<Reply>>;
+  readonly #stateSource: StateSource<ReplyTicket<Reply>>;
   readonly #attester: Attester;
   readonly #prover: Prover;
   readonly #observation: Observation<ReplyTicket<Reply>>;
@@ -136,6 +151,8 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   readonly #started = new Set<MemberNumber>();
   /** The last epoch whose members are known to run without this replica. */
   #succeededEpoch = -1;
+  /** The last epoch that was reported as weaker than the configured minimum. */
+  #weakEpoch = -1;
   /** The last runtime's time minus the wall clock, and its lead over the wall clocks. */
   #clock = { offset: 0, aheadMs: 0 };
   #timeAsked: Millis = 0;
@@ -177,20 +194,22 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
       sources: () => observation.choice.sources(members(), observation.isCurrent, loop.now()),
       misbehaved: (source) => observation.choice.avoid(source, loop.now()),
       verified: (batch, epoch) => observation.verified(batch, epoch),
-      restored: (index) => {
-        // A discarded state may have had a higher index.
-        this.#durableIndex = Math.min(this.#durableIndex, index);
-        this.#flushedIndex = Math.min(this.#flushedIndex, index - 1);
-      },
     });
     this.#source = new Source({
       ...common,
-      machine,
-      retainedBytesMax: tuning.retainedBytesMax,
-      at: () => this.#statePoint,
       isRunning: () => this.#running !== undefined || this.#observation.isCurrent,
       ageMs: () => (this.role === "observer" ? observation.ageMs : serves(this.availability) ? 0 : AGE_MS_MAX),
       relay: () => observation.relay,
+    });
+    this.#stateReceiver = new StateReceiver({ ...common, loop, machine, tuning, isBarred, sources: members });
+    this.#stateSource = new StateSource({
+      ...common,
+      loop,
+      machine,
+      tuning,
+      at: () => this.#statePoint,
+      mayServe: (peer) =>
+        this.#maySupply && this.role !== "observer" && peers.mayFollow(peer) && this.#removalOf(peer) === 0,
     });
     this.#forwardedRequests = new ForwardedRequests({
       peers,
@@ -234,6 +253,10 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     return ageMs < AGE_MS_MAX ? ageMs : Math.floor(this.time - this.logTime);
   }
 
+  get transfer(): TransferStatus | undefined {
+    return this.#stateReceiver.status(this.#ports.loop.now());
+  }
+
   get availability(): Availability {
     if (this.#state !== "started") return "stopped";
     const availability = this.#running?.runtime.availability;
@@ -275,6 +298,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     if (this.#records.length > 0) this.#log = "used";
     this.#provenRound = provenRoundOf(this.#records);
     this.#state = "started";
+    this.#stateReceiver.start(this.#ports.loop.now());
     this.#findPlace();
     this.#turn();
   }
@@ -283,7 +307,8 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     this.#state = "stopped";
     this.#running?.runtime.stop();
     this.#follower.stop();
-    this.#source.close();
+    this.#stateReceiver.close();
+    this.#stateSource.close();
     this.#prover.stop();
     this.#observation.forwarder.stop();
     this.#handover.abandon();
@@ -327,6 +352,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   linkUp(member: MemberNumber): void {
     const link = new Link();
     this.#peers.linked.set(member, link);
+    this.#stateReceiver.linkUp(member);
     this.#connect(member, link);
     this.#linksChanged();
   }
@@ -337,6 +363,8 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     if (index !== undefined) this.#running!.runtime.linkDown(index);
     this.#follower.linkDown(member, this.#ports.loop.now());
     this.#source.end(member);
+    this.#stateReceiver.linkDown(member, this.#ports.loop.now());
+    this.#stateSource.linkDown(member);
     this.#attester.linkDown(member);
     this.#observation.forwarder.linkDown(member);
     this.#forwardedRequests.linkDown(member);
@@ -366,7 +394,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
 
   stateDurable(index: CommitIndex): void {
     this.#durableIndex = Math.max(this.#durableIndex, index);
-    this.#running?.runtime.stateDurable(Math.min(index, this.#source.pinnedIndex(this.#ports.loop.now())));
+    this.#running?.runtime.stateDurable(Math.min(index, this.#stateSource.pinnedIndex(this.#ports.loop.now())));
     if (this.#running === undefined || this.#isSealed) this.#plan();
   }
 
@@ -408,7 +436,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     const none = { round: 0, ownsSlots: false, isIgnored: false, equivocations: 0, recovers: false };
     return {
       availability: this.availability,
-      isRestoring: this.#follower.isRestoring,
+      isRestoring: this.#stateReceiver.isCopying,
       divergence: this.#observation.divergence,
       round: 0,
       undecidedRound: 0,
@@ -451,6 +479,18 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
       case FOLLOW:
         this.#supply(from, frame, now);
         break;
+      case TARGET_REQUEST:
+      case PAGE_REQUEST:
+      case CHUNK_REQUEST:
+      case RELEASE:
+        this.#stateSource.requested(from, frame, now);
+        break;
+      case TARGET:
+      case NO_TARGET:
+      case PAGE:
+      case CHUNKS:
+        this.#stateReceiver.received(from, frame, now);
+        break;
       case FORWARD:
         this.#forwardedRequests.requested(from, frame);
         break;
@@ -491,7 +531,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     const until = this.#removalOf(to);
     if (!this.#peers.mayFollow(to) || !this.#maySupply || (until > 0 && request.index >= until))
       this.#peers.send(to, { kind: NO_OFFER, id: request.id, isGone: true, ageMs: AGE_MS_MAX });
-    else this.#source.requested(to, until > 0 ? { ...request, until, takesState: false } : request, now);
+    else this.#source.requested(to, until > 0 ? { ...request, until } : request, now);
   }
 
   /** The commit that has removed this observer; otherwise 0. */
@@ -526,13 +566,15 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     if (!(history.index === start ? history.digest() === this.#ends.last!.digest : isAttested)) {
       this.#mark("follower-state-discarded", { epoch, commit: history.index });
       follower.discardState();
+      this.#stopTransfer();
+      this.#stateSource.close();
       this.#observation.forwarder.stop();
       this.#handover.abandon();
       this.#handover.refuse();
       return;
     }
     // Queued commits, an open transfer and a commit point may stem from the earlier epoch.
-    follower.stop();
+    this.#stopFollowing();
     if (!isAttested) follower.restoredAt = undefined;
     this.#provenRound = firstRoundOf(this.epoch);
     this.#ports.log.append(this.#provenRound, BEGUN);
@@ -561,7 +603,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
 
   #attest(question: Question): Uint8Array | undefined {
     if (question.topic === "chain") return this.#sign(this.#prover.statement(question.last));
-    const claim = this.#history.claim(question, this.#statePoint);
+    const claim = this.#history.claim(question);
     return this.#sign(claim && statementOf(this.#ports.keys, this.#ends.epochOf(claim.last), claim));
   }
 
@@ -578,7 +620,8 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
 
   #advanced(isMembershipNew: boolean): void {
     if (isMembershipNew) this.#findPlace();
-    if (isMembershipNew || this.#source.isWaiting || this.#attester.isWaiting) this.#plan();
+    if (isMembershipNew || this.#source.isWaiting || this.#stateSource.isWaiting || this.#attester.isWaiting)
+      this.#plan();
     if (this.#levelToReport !== undefined) this.#plan();
   }
 
@@ -646,7 +689,14 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
   #linksChanged(): void {
     this.#updateHealth();
     this.#history.isFollowed = this.#peers.hasFollower;
-    if (this.#running === undefined || this.epoch.epoch > 0 || this.#isSealed) this.#plan();
+    if (
+      this.#running === undefined ||
+      this.epoch.epoch > 0 ||
+      this.#isSealed ||
+      this.#running.runtime.needsState ||
+      this.#stateReceiver.isActive
+    )
+      this.#plan();
   }
 
   #plan(): void {
@@ -665,6 +715,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     this.#reports.wakeAt = Number.POSITIVE_INFINITY;
     this.#signEnd();
     if (this.#running === undefined) this.#follow(now);
+    else this.#supplyRuntime(this.#running, now);
     if (this.#observation.run(now)) {
       this.#ports.changed?.();
       this.#plan();
@@ -676,10 +727,11 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     for (const [member, link] of this.#peers.linked) this.#connect(member, link);
     this.#retire();
     this.#source.run(now);
+    this.#stateSource.run(now);
     this.#attester.run(now);
     this.#prover.run(now);
     this.#ports.links.flush();
-    this.#setTimer();
+    this.#setTimer(now);
   }
 
   #recordDirectory(self: EpochMember, now: Millis): void {
@@ -749,22 +801,78 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     const until = isEndless ? Number.POSITIVE_INFINITY : this.epoch.start;
     const hasMore = follower.apply(until);
     if (hasMore) this.#plan();
-    if (hasMore || history.partial !== undefined) return;
+    if (hasMore || history.partial !== undefined) {
+      // The next turn that reaches them sets their timers again.
+      follower.wakeAt = this.#stateReceiver.wakeAt = Number.POSITIVE_INFINITY;
+      return;
+    }
     // A former member would get its answers only after it has caught up.
     if (this.role === "learner") this.#handover.abandon();
     this.#proveState();
-    if (history.index >= until && !follower.isDiscarded) {
-      follower.stop();
+    if (this.isTooWeak) this.#awaitStrongerEpoch();
+    else if (history.index >= until && !follower.isDiscarded) {
+      this.#stopFollowing();
       this.#handover.passed();
       if (this.role === "member" && this.#mayRun() && this.#limitProof()) this.#startRuntime();
     } else if (this.role === "leaving" || this.role === "retired") {
-      follower.stop();
+      this.#stopFollowing();
       this.#handover.abandon();
     } else if (this.#isLogUsed() && this.#limitProof()) {
-      follower.run(now, until);
+      if (!this.#stateReceiver.isCopying) follower.run(now, until);
+      else follower.pause();
+      const restored = this.#runTransfer(follower.needsState, { indexMin: follower.index + 1, needsPoint: false }, now);
+      if (restored !== undefined) follower.restored(restored.claim, restored.epoch.epoch, restored.sources[0], now);
       // A source without a quorum has no newer commit, but the cluster may have many.
       if (isEndless && follower.isCaughtUp && now - follower.currentAt < CURRENT_MS) this.#askForSeat(now);
+    } else this.#stateReceiver.wakeAt = Number.POSITIVE_INFINITY;
+  }
+
+  /** Under the rule of such an epoch, a single faulty member could supply false blocks, commits or states. */
+  get isTooWeak(): boolean {
+    return this.epoch.fault.byzantine < this.#options.tuning.byzantineMin;
+  }
+
+  #awaitStrongerEpoch(): void {
+    const { epoch, fault } = this.epoch;
+    this.#stopFollowing();
+    this.#handover.abandon();
+    this.#handover.refuse();
+    if (this.#weakEpoch < epoch)
+      this.#mark("epoch-too-weak", { epoch, byzantine: fault.byzantine, minimum: this.#options.tuning.byzantineMin });
+    this.#weakEpoch = epoch;
+  }
+
+  #stopFollowing(): void {
+    this.#follower.stop();
+    this.#stopTransfer();
+  }
+
+  #stopTransfer(): void {
+    this.#stateReceiver.stop(this.#ports.loop.now());
+  }
+
+  /** A copy that has begun continues, also if the state seems unnecessary for a moment. */
+  #runTransfer(isNeeded: boolean, need: Need, now: Millis): Restored | undefined {
+    if (!isNeeded && !this.#stateReceiver.isCopying) {
+      this.#stopTransfer();
+      return undefined;
     }
+    const restored = this.#stateReceiver.run(now, need);
+    if (restored === undefined) return undefined;
+    // A discarded state may have had a higher index.
+    this.#durableIndex = Math.min(this.#durableIndex, restored.claim.last);
+    this.#flushedIndex = Math.min(this.#flushedIndex, restored.claim.last - 1);
+    this.#plan();
+    return restored;
+  }
+
+  /** The runtime continues during the copy, and keeps its own blocks, its log and its signing records. */
+  #supplyRuntime({ indexes, runtime }: Running<Reply>, now: Millis): void {
+    const restored = this.#runTransfer(runtime.needsState, { indexMin: runtime.stateIndexMin, needsPoint: true }, now);
+    runtime.setCopying(this.#stateReceiver.isCopying);
+    if (restored === undefined) return;
+    const keepers = restored.sources.map((member) => indexes.get(member)!);
+    runtime.restored(pointOf(restored.claim)!.point, keepers, replayMs(restored.tookMs));
   }
 
   #askForSeat(now: Millis): void {
@@ -817,9 +925,12 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
       { committee, self: epoch.members.indexOf(self), rules, tuning, origin, level: machine.levelOfEpoch(epoch.epoch) },
       {
         loop: loopOf(loop, (time, run) => isCurrent() && this.#wakeRuntimeAt(time, run)),
-        log: logOf(epoch, log),
+        log: logOf(epoch, log, (bytes) => void (this.#stateSource.logBytes += bytes)),
         links: linksOf(epoch, links, isCurrent),
-        machine: machineOf(epoch, machine, this.#history, () => this.#noted()),
+        machine: machineOf(epoch, machine, this.#history, (timeBefore, at) => {
+          if (this.#stateSource.isWaiting) this.#stateSource.applied(timeBefore, at, loop.now());
+        }),
+        needChanged: () => this.#plan(),
         crypto: cryptoOf(epoch, self, keys),
         counters: this.counters,
         mark: (mark, facts) =>
@@ -854,12 +965,6 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     });
   }
 
-  #noted(): void {
-    if (!this.#source.isWaiting) return;
-    this.#source.run(this.#ports.loop.now(), true);
-    this.#plan();
-  }
-
   /** Whether a quorum of the newest epoch has its first state on disk. */
   get isSucceeded(): boolean {
     const { committee, epoch } = this.#ends;
@@ -881,10 +986,18 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
     this.#ports.loop.wakeAt(Math.min(time, this.#wakeAt), this.#wake);
   }
 
-  #setTimer(): void {
+  #setTimer(now: Millis): void {
     const before = this.#wakeAt;
     const parts = [this.#follower, this.#source, this.#attester, this.#prover, this.#reports, this.#observation];
-    this.#wakeAt = Math.min(this.#handover.until ?? Number.POSITIVE_INFINITY, ...parts.map(({ wakeAt }) => wakeAt));
+    const transferAt = Math.min(this.#stateReceiver.wakeAt, this.#stateSource.wakeAt);
+    // A timer would cost a transfer a millisecond for each step.
+    const hasWork = transferAt <= now;
+    if (hasWork) this.#plan();
+    this.#wakeAt = Math.min(
+      this.#handover.until ?? Number.POSITIVE_INFINITY,
+      hasWork ? Number.POSITIVE_INFINITY : transferAt,
+      ...parts.map(({ wakeAt }) => wakeAt),
+    );
     if (this.#wakeAt !== before) this.#armTimer();
   }
 

@@ -12,12 +12,6 @@ function create() {
   return { catchUp: new CatchUp(core as unknown as EpochCore, () => undefined), dag, log };
 }
 
-it("the members that have deleted the blocks supply snapshots in turn, although the same one answers last", () => {
-  const { catchUp } = create();
-  for (const member of [1, 2, 0]) catchUp.ended(member, GONE, 0, 0);
-  expect(Array.from({ length: 6 }, () => catchUp.nextStateSource(0))).toEqual([0, 1, 2, 0, 1, 2]);
-});
-
 it("a replica needs a snapshot until it has caught up, although old blocks yield a commit between two answers", () => {
   const { catchUp, dag, log } = create();
   for (const member of [1, 2]) {

@@ -12,7 +12,7 @@ import {
   writeWord,
 } from "../src/dag/block.ts";
 import { decodeBlock } from "../src/dag/decode-block.ts";
-import { decodeMessage, END, encodeMessage, FETCH, type Message, SIGNATURE, STATE, WANT } from "../src/messages.ts";
+import { decodeMessage, END, encodeMessage, FETCH, type Message, SIGNATURE, WANT } from "../src/messages.ts";
 import { DEFAULT_RULES } from "../src/options.ts";
 import { committeeOf } from "./committee.ts";
 
@@ -68,10 +68,7 @@ it.each<[string, Message]>([
   ["a signature for a digest and one byte", { kind: SIGNATURE, ...signed(33) }],
   ["a signature for no digest", { kind: SIGNATURE, ...signed(0) }],
   ["a short signature", { kind: SIGNATURE, ...signed(32, 63) }],
-  [
-    "a first piece without a commit",
-    { kind: STATE, piece: 0, isLast: true, digest: "", point: undefined, bytes: NONE },
-  ],
+  ["a request for an answer of nine parts", { kind: WANT, rounds: [0, 0, 0, 0], position: 0, parts: 9 }],
 ])("%s is malformed", (_, message) => {
   expect(decodeMessage(encodeMessage(message), 4)).toBeUndefined();
 });

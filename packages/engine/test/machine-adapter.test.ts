@@ -15,7 +15,7 @@ function restore(target: MachineAdapter<Reply>): boolean {
   const source = adapterWith({});
   source.apply({ index: 1, time: 1, digest: "00", endsEpoch: false, blocks: [] });
   const restoring = target.restore();
-  for (const piece of source.machineSnapshot().pieces) restoring.write(piece);
+  for (const piece of source.snapshot().pieces) restoring.write(piece);
   return restoring.finish(1, source.digest());
 }
 

@@ -15,8 +15,6 @@ import {
   REFUSAL,
   readPoint,
   SIGNATURE,
-  STATE,
-  STATE_REQUEST,
   WANT,
   writePoint,
 } from "../src/messages.ts";
@@ -42,10 +40,8 @@ const MESSAGES: readonly Message[] = [
   { kind: FRONTIER, id: 3, round: 8 },
   { kind: RECOVERY_REQUEST, needsRounds: true },
   { kind: RECOVERY, round: 5, rounds: [5, 6, 7] },
-  { kind: STATE_REQUEST, piece: 1 },
   { kind: REFUSAL, round: 300 },
   { kind: SIGNATURE, digests: new Uint8Array(64).fill(1), signature: new Uint8Array(64).fill(2) },
-  { kind: STATE, piece: 1, isLast: false, digest: "ab", point: undefined, bytes: Uint8Array.of(2, 3) },
 ];
 
 it.each(MESSAGES.map((message) => [message.kind, message] as const))(

@@ -5,10 +5,10 @@ import { expect, it } from "vitest";
 import { committeeOf } from "./committee.ts";
 
 /** An endless snapshot. */
-function* emptyPieces(sent: () => void): Generator<Uint8Array> {
+function* endlessPieces(sent: () => void): Generator<Uint8Array> {
   for (;;) {
     sent();
-    yield new Uint8Array(0);
+    yield Uint8Array.of(1, 1, 0);
   }
 }
 
@@ -19,13 +19,14 @@ it("a source that sends pieces for ever does not prevent the recovery of a lost 
     seed: 1,
     committee: committeeOf(4, 0, 1),
     rules: { gcDepth: 24, weakDepth: 12, checkpointCommits: 8 },
+    tuning: { chunkBytes: 16 },
     delays: { kind: "constant", ms: 50 },
     createMachine: () => {
       const machine = createMachine({ store: new MemoryStore() });
       const { snapshot } = machine;
       // Each replica creates one when it is made, and one when it starts.
       if (created++ % 4 === 2)
-        machine.snapshot = () => ({ ...snapshot.call(machine), pieces: emptyPieces(() => pieces++) });
+        machine.snapshot = () => ({ ...snapshot.call(machine), piecesFrom: () => endlessPieces(() => pieces++) });
       return machine;
     },
   });

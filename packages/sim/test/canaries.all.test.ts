@@ -11,7 +11,6 @@ const FIRST_SEEDS: Readonly<Record<string, number>> = {
   "false-previous-digest": 34,
   "link-threshold": 21,
   "not-woken": 20,
-  "unconfirmed-state": 8,
 };
 
 /** Canaries that share a scenario need each intact run only once. */

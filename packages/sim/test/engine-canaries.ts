@@ -8,8 +8,8 @@ import {
   encodeMessage,
   FRONTIER,
   Signer,
-  StateReceiver,
   StrippedBlocks,
+  TargetSearch,
   Verdicts,
   WithheldBlocks,
 } from "@quorate/engine/internals";
@@ -190,8 +190,8 @@ export const ENGINE_CANARIES: readonly Canary[] = [
   {
     name: "unconfirmed-state",
     about: "a member takes over a state that no honest member confirms",
-    scenario: () => findScenario("byzantine-misreport", 1)!,
-    sabotage: () => replace(StateReceiver.prototype, "isConfirmed", () => true),
+    scenario: () => findScenario("byzantine-false-snapshot", 1)!,
+    sabotage: () => replace(TargetSearch.prototype, "isHonest", () => true),
     report: /has the state|the logs differ|does not match/,
   },
   {

@@ -9,9 +9,12 @@ import {
   Handover,
   Health,
   Prover,
+  StateCopy,
+  statementOf,
+  TargetSearch,
 } from "@quorate/engine/internals";
 import { findScenario } from "../src/scenario/registry.ts";
-import { CLUSTER, toyKeys } from "../src/world/toy-crypto.ts";
+import { CLUSTER, toyKey, toyKeys } from "../src/world/toy-crypto.ts";
 import { type Canary, replace } from "./canary.ts";
 
 const named = (name: string): Canary["scenario"] => {
@@ -112,7 +115,7 @@ export const EPOCH_CANARIES: readonly Canary[] = [
     name: "follower-without-proof",
     about: "a follower takes the word of its source",
     scenario: named("false-state-for-follower"),
-    sabotage: () => replace(Follower.prototype, "isProven", () => true),
+    sabotage: () => replace(TargetSearch.prototype, "isHonest", () => true),
     report: /the logs differ/,
   },
   {
@@ -125,9 +128,40 @@ export const EPOCH_CANARIES: readonly Canary[] = [
   {
     name: "attestation-without-epoch",
     about: "an attestation counts in a later epoch than its signer knew",
-    scenario: named("false-state-attested"),
-    sabotage: () => replace(Ends.prototype, "epochOf", () => 1),
-    report: /\d+ false reads/,
+    scenario: named("false-commits-attested"),
+    sabotage() {
+      const { isProven } = Follower.prototype;
+      replace(Follower.prototype, "isProven", function (this: Follower<never>, attested) {
+        const keys = toyKeys([]);
+        const statement = statementOf(keys, 0, attested.claim);
+        const valid = [...attested.signatures].filter(([member, signature]) =>
+          keys.verify(toyKey(member, 0), statement, signature),
+        );
+        return valid.length > 1 || isProven.call(this, attested);
+      });
+    },
+    report: /has applied a forged commit/,
+  },
+  {
+    name: "commits-without-proof",
+    about: "a follower applies commits that no honest member has attested",
+    scenario: named("false-commits-attested"),
+    sabotage: () => replace(Follower.prototype, "isProven", () => true),
+    report: /has applied a forged commit/,
+  },
+  {
+    name: "chunk-not-checked",
+    about: "a replica writes the chunks of a source without their check",
+    scenario: named("false-chunks"),
+    sabotage: () => replace(StateCopy.prototype, "isChunk", () => true),
+    report: /has written a false chunk/,
+  },
+  {
+    name: "no-minimum-fault-model",
+    about: "a replica ignores its minimum fault model",
+    scenario: named("minimum-fault-model"),
+    sabotage: () => replace(EpochSupervisor.prototype, "isTooWeak", false),
+    report: /has taken a false state/,
   },
   {
     name: "follower-applies-unverified",

@@ -1,4 +1,4 @@
-// Attestations prove commits or a state to a follower, and the chain of receipts to a client. A claim is proven to a follower if an
+// Attestations prove commits to a follower, and the chain of receipts to a client. A claim is proven to a follower if an
 // honest member has signed it. In crash mode, the signature of the source suffices. Members sign only on request.
 //
 // Only members of the newest epoch attest, also for older commits. An earlier committee may have had a lower Byzantine bound, and
@@ -36,20 +36,15 @@ export function statementOf(keys: Keys, epoch: number, claim: Claim): Uint8Array
   return concatBytes([DOMAIN, keys.hash(writer.finish())]);
 }
 
-/** Whether the End of the last epoch proves the claim. */
-export function isEndState({ last: end }: Ends, { digest, first, last, point }: Claim): boolean {
-  return first === 0 && point.length === 0 && end?.next.start === last && end.digest === digest;
-}
-
-/** Whether these signatures prove the claim, if they are valid. */
-export function suffices(ends: Ends, claim: Claim, signatures: Signatures): boolean {
-  return isEndState(ends, claim) || signedStake(ends.epoch, signatures) > ends.epoch.fault.byzantine;
+/** Whether these signatures prove a claim, if they are valid. */
+export function suffices({ epoch }: Ends, signatures: Signatures): boolean {
+  return signedStake(epoch, signatures) > epoch.fault.byzantine;
 }
 
 export function isProven(ends: Ends, keys: Keys, claim: Claim, signatures: Signatures): boolean {
   const { epoch } = ends;
   const statement = statementOf(keys, ends.epochOf(claim.last), claim);
-  return isEndState(ends, claim) || isSigned(epoch, epoch.fault.byzantine + 1, statement, signatures, keys.verify);
+  return isSigned(epoch, epoch.fault.byzantine + 1, statement, signatures, keys.verify);
 }
 
 export interface CollectorPorts {

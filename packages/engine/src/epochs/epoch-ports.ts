@@ -3,7 +3,7 @@ import type { Epoch, EpochMember, Millis, Round } from "@quorate/core";
 import type { EngineCommit } from "../order/commit.ts";
 import type { Crypto, Links, Log, LogRecord, Loop, StateMachine, Ticket } from "../ports.ts";
 import type { Keys, SupervisedMachine } from "../supervisor-interface.ts";
-import type { EpochCommit, History } from "./history.ts";
+import type { EpochCommit, EpochPoint, History } from "./history.ts";
 
 const EPOCH_ROUNDS = 2 ** 31;
 /** Replaces a record of another epoch. No kind of record begins with 0. */
@@ -34,11 +34,14 @@ export function loopOf(loop: Loop, wakeAt: Loop["wakeAt"]): Loop {
   };
 }
 
-export function logOf({ epoch }: Epoch, log: Log): Log {
+export function logOf({ epoch }: Epoch, log: Log, appended: (bytes: number) => void): Log {
   const base: Round = epoch * EPOCH_ROUNDS;
   const own = (record: LogRecord): LogRecord => (record.round > base ? record : { ...record, bytes: FOREIGN });
   return {
-    append: (round, bytes) => log.append(base + round, bytes),
+    append(round, bytes) {
+      appended(bytes.length);
+      return log.append(base + round, bytes);
+    },
     sync: (done) => log.sync(done),
     find: (above) => log.find(base + above),
     read: (position, bytesMax, done) => log.read(position, bytesMax, (records) => done(records.map(own))),
@@ -79,12 +82,12 @@ export function commitOf<T extends Ticket>({ epoch, members }: Epoch, commit: En
   return { epoch, index: commit.index, time: commit.time, digest: commit.digest, endsEpoch: commit.endsEpoch, blocks };
 }
 
-/** `noted` is called when the history has kept a claim about the present state. */
+/** `applied` is called after each commit, with the log time before it. */
 export function machineOf<T extends Ticket>(
   epoch: Epoch,
   machine: SupervisedMachine<T>,
   history: History<T>,
-  noted: () => void,
+  applied: (timeBefore: Millis, at: EpochPoint) => void,
 ): StateMachine<T> {
   return {
     get index() {
@@ -103,11 +106,9 @@ export function machineOf<T extends Ticket>(
       const made = commit as unknown as EngineCommit;
       const { time } = history;
       const progress = history.apply(history.partial ?? commitOf(epoch, made));
-      if (progress === "done" && history.note(time, { epoch: epoch.epoch, point: made.point })) noted();
+      if (progress === "done") applied(time, { epoch: epoch.epoch, point: made.point });
       return progress;
     },
     digest: () => history.digest(),
-    snapshot: () => machine.snapshot(),
-    restore: () => history.restore(),
   };
 }

@@ -1,13 +1,13 @@
 // Brings the state up to date without a DAG: for learners, for observers, and for members that lack the last commit of the epoch before.
 //
-//   idle ──► asking ──► receiving ──► commits are queued and applied, or a snapshot replaces the state ──► idle
+//   idle ──► asking ──► receiving a stream of offers, whose commits are queued and applied ──► idle
 //               └───────────┴──► no offer, a false proof, or silence: the next source
 //
-// The follower applies nothing before an honest member has attested it.
+// The follower applies nothing before an honest member has attested it. If no source has the next commit, it needs a snapshot.
 import { type CommitIndex, concatBytes, type Digest, type MemberNumber, type Millis } from "@quorate/core";
 import type { MarkListener } from "../marks.ts";
 import type { Batch } from "../observers/relay.ts";
-import type { Loop, StateRestore, Ticket } from "../ports.ts";
+import type { Loop, Ticket } from "../ports.ts";
 import type { Keys } from "../supervisor-interface.ts";
 import { isProven } from "./attestations.ts";
 import type { Ends } from "./ends.ts";
@@ -21,8 +21,10 @@ const SILENCE_MS = 5000;
 const HELD_MS_MAX = 2500;
 /** The follower changes its source after this time, because a Byzantine source could supply commits too slowly. */
 const TURN_MS = 10_000;
-/** A Byzantine source could send pieces of a snapshot for ever. Each transfer that takes too long doubles the limit. */
-const BYZANTINE_TRANSFER_MS = 600_000;
+/** With more bytes of queued commits, the follower confirms no piece. So the source pauses. */
+const QUEUED_BYTES_MAX = 8 * 1024 * 1024;
+/** Memory of a block besides its payload, roughly. */
+const BLOCK_BYTES = 256;
 /** The shortest time for one lap through sources that have nothing. It doubles up to its limit. */
 const PAUSE_MS_MIN = 5;
 const PAUSE_MS_MAX = 500;
@@ -35,22 +37,31 @@ interface Transfer {
   readonly id: number;
   readonly source: MemberNumber;
   readonly askedAt: Millis;
-  readonly takesState: boolean;
   heardAt: Millis;
-  offer: FrameOf<typeof OFFER> | undefined;
-  /** The epoch in which the offer was proven, and the size of its commits. */
-  epoch: number;
-  bytesMax: number;
-  piece: number;
-  /** For commits. */
-  readonly pieces: Uint8Array[];
+  /** The time by which the source must have supplied `bytes`, without the time that these bytes may take. */
+  dueAt: Millis;
   bytes: number;
-  /** For a state. */
-  restore: StateRestore | undefined;
+  /** The last commit that is applied or queued. */
+  index: CommitIndex;
+  /** Numbers of pieces. */
+  received: number;
+  confirmed: number;
+  offered: Offered | undefined;
+}
+
+interface Offered {
+  readonly offer: FrameOf<typeof OFFER>;
+  /** The epoch in which the offer was proven. */
+  readonly epoch: number;
+  readonly pieces: Uint8Array[];
+  missingBytes: number;
 }
 
 /** An answer may have waited in the network, or for a process that was paused. It is at most `HOLD_MS` older than this. */
 const sentAt = ({ askedAt }: Transfer, now: Millis): Millis => Math.min(now, askedAt + HOLD_MS);
+
+const sizeOf = ({ blocks }: EpochCommit): number =>
+  blocks.reduce((sum, { payload }) => sum + BLOCK_BYTES + payload.length, 0);
 
 interface FollowerPorts<T extends Ticket> {
   readonly ends: Ends;
@@ -67,28 +78,23 @@ interface FollowerPorts<T extends Ticket> {
   /** The source was silent, or has sent something false. */
   misbehaved(source: MemberNumber): void;
   verified(batch: Batch, epoch: number): void;
-  /** A snapshot has replaced the state durably. */
-  restored(index: CommitIndex): void;
 }
 
 export class Follower<T extends Ticket> {
   readonly #ports: FollowerPorts<T>;
   /** Proven commits that are not applied, oldest first. */
   #queue: EpochCommit<T>[] = [];
+  #queuedBytes = 0;
   #transfer: Transfer | undefined;
   #lastId = 0;
   #source: MemberNumber = -1;
-  /** The last source that was asked for a snapshot. */
-  #stateSource: MemberNumber | undefined;
   #turnEndsAt: Millis = Number.NEGATIVE_INFINITY;
-  /** Transfers without a result since the last one with a result, and whether a source lacked the commits. */
+  /** Transfers without a result since the last one with a result. */
   #failures = 0;
-  #isGone = false;
   /** The sources whose last answer since the last snapshot was that they lack the commits. */
   readonly #lacking = new Set<MemberNumber>();
   #lapAt: Millis | undefined;
   #pauseUntil: Millis = 0;
-  #stateMsMax: Millis = BYZANTINE_TRANSFER_MS;
   #isNewest = false;
   /** When the state was last up to date, as the sources say, and the same with the queued commits. */
   currentAt: Millis = Number.NEGATIVE_INFINITY;
@@ -105,10 +111,6 @@ export class Follower<T extends Ticket> {
     this.#ports = ports;
   }
 
-  get isRestoring(): boolean {
-    return this.#transfer?.restore !== undefined;
-  }
-
   get hasCommits(): boolean {
     return this.#queue.length > 0;
   }
@@ -123,14 +125,17 @@ export class Follower<T extends Ticket> {
    * Byzantine source could supply one old commit in each turn.
    */
   get needsState(): boolean {
+    if (this.index === 0) return true;
     const { fault, members } = this.#ports.ends.epoch;
     const stake = members.reduce((sum, { number, stake }) => sum + (this.#lacking.has(number) ? stake : 0), 0);
     if (fault.byzantine > 0 && stake > fault.byzantine) return true;
-    return this.#isGone && this.#failures >= this.#ports.sources().length;
+    if (this.#lacking.size === 0) return false;
+    const sources = this.#ports.sources();
+    return this.#failures >= sources.length && sources.some((source) => this.#lacking.has(source));
   }
 
-  /** The last commit that the follower need not fetch. */
-  get #index(): CommitIndex {
+  /** The last commit that the follower need not fetch. The first state of a cluster may be a backup, so 0 needs a snapshot. */
+  get index(): CommitIndex {
     return this.isDiscarded ? 0 : this.#ports.history.index;
   }
 
@@ -143,15 +148,22 @@ export class Follower<T extends Ticket> {
   /** Takes commits that the own runtime has made. */
   add(commits: readonly EpochCommit<T>[]): void {
     this.#queue = this.#queue.concat(commits);
+    for (const commit of commits) this.#queuedBytes += sizeOf(commit);
   }
 
   /** Ends the transfer, and drops the commits that are not begun. */
   stop(): void {
-    this.#transfer?.restore?.abort();
     this.#transfer = undefined;
     this.#queue = this.#queue.filter((commit) => commit === this.#ports.history.partial);
+    this.#queuedBytes = this.#queue.reduce((sum, commit) => sum + sizeOf(commit), 0);
     this.#succeeded(false);
     this.#lacking.clear();
+    this.wakeAt = Number.POSITIVE_INFINITY;
+  }
+
+  /** Ends the stream while a snapshot is copied. */
+  pause(): void {
+    this.#transfer = undefined;
     this.wakeAt = Number.POSITIVE_INFINITY;
   }
 
@@ -174,6 +186,8 @@ export class Follower<T extends Ticket> {
       }
       handover.applied(commit);
       this.#queue.shift();
+      this.#queuedBytes -= sizeOf(commit);
+      this.#confirm(loop.now());
     }
     this.currentAt = Math.max(this.currentAt, this.#queuedCurrentAt);
     return false;
@@ -184,12 +198,12 @@ export class Follower<T extends Ticket> {
     const transfer = this.#transfer;
     if (transfer !== undefined && this.#ports.isBarred(transfer.source)) this.#failed(now);
     else if (transfer !== undefined && now >= this.#deadlineOf(transfer)) {
-      if (transfer.restore !== undefined && now < transfer.heardAt + SILENCE_MS) this.#stateMsMax *= 2;
       this.#isNewest = false;
       this.#ports.misbehaved(transfer.source);
       this.#failed(now);
     }
-    if (this.#transfer === undefined && !this.hasCommits && now >= this.#pauseUntil) this.#ask(now, until);
+    if (this.#transfer === undefined && !this.hasCommits && this.index > 0 && now >= this.#pauseUntil)
+      this.#ask(now, until);
     if (this.#transfer !== undefined) this.wakeAt = this.#deadlineOf(this.#transfer);
     else this.wakeAt = now < this.#pauseUntil ? this.#pauseUntil : Number.POSITIVE_INFINITY;
   }
@@ -201,9 +215,8 @@ export class Follower<T extends Ticket> {
     if (answer.kind === NO_OFFER && answer.isGone) this.#lacking.add(from);
     else this.#lacking.delete(from);
     if (answer.kind === NO_OFFER) {
-      if (!answer.isGone && !this.isDiscarded) this.#queuedCurrentAt = sentAt(transfer, now) - answer.ageMs;
-      this.#isGone ||= answer.isGone;
-      this.#isNewest = !answer.isGone && this.#index > 0;
+      if (!answer.isGone) this.#queuedCurrentAt = sentAt(transfer, now) - answer.ageMs;
+      this.#isNewest = !answer.isGone;
       this.#failed(now);
     } else if (!(answer.kind === OFFER ? this.#accept(transfer, answer) : this.#take(transfer, answer, now))) {
       this.#ports.mark("follower-refused", { member: from });
@@ -222,129 +235,116 @@ export class Follower<T extends Ticket> {
     return digest === claim.digest;
   }
 
-  #deadlineOf({ askedAt, bytes, heardAt, offer, restore }: Transfer): Millis {
-    if (offer === undefined && this.#isNewest) return askedAt + HELD_MS_MAX;
+  /** A snapshot that the members of this epoch have proven has replaced the state. `source` has the commits after it. */
+  restored(claim: Claim, epoch: number, source: MemberNumber | undefined, now: Millis): void {
+    this.stop();
+    this.restoredAt = pointOf(claim);
+    this.restoredIn = epoch;
+    this.isDiscarded = false;
+    this.#source = source ?? this.#source;
+    this.#turnEndsAt = now + TURN_MS;
+    this.#ports.handover.abandon();
+    this.#ports.mark("follower-snapshot-restored", { commit: claim.last });
+  }
+
+  #deadlineOf({ askedAt, bytes, confirmed, dueAt, heardAt, offered, received }: Transfer): Millis {
+    if (confirmed < received) return Number.POSITIVE_INFINITY;
+    if (offered === undefined && this.#isNewest) return askedAt + HELD_MS_MAX;
     if (this.#ports.ends.epoch.fault.byzantine === 0) return heardAt + SILENCE_MS;
     // Commits must arrive at 100 bytes in a millisecond.
-    return Math.min(heardAt + SILENCE_MS, askedAt + (restore ? this.#stateMsMax : TURN_MS + bytes / 100));
+    return Math.min(heardAt + SILENCE_MS, dueAt + bytes / 100);
   }
 
   #ask(now: Millis, until: CommitIndex): void {
-    const { send } = this.#ports;
     const sources = this.#ports.sources();
     if (sources.length === 0) return;
-    // Another source may still have the commits, which cost less than a snapshot.
-    const takesState = this.#index === 0 || this.needsState;
-    // Snapshots have their own rotation. Otherwise a Byzantine source could supply each one, and always an old or a false one.
-    const lastAsked = takesState ? this.#stateSource : undefined;
-    if (lastAsked !== undefined || now >= this.#turnEndsAt || !sources.includes(this.#source)) {
-      this.#source = sources.find((member) => member > (lastAsked ?? this.#source)) ?? sources[0]!;
+    if (now >= this.#turnEndsAt || !sources.includes(this.#source)) {
+      this.#source = sources.find((member) => member > this.#source) ?? sources[0]!;
       this.#turnEndsAt = now + TURN_MS;
     }
-    if (takesState) this.#stateSource = this.#source;
     this.#lapAt ??= now;
-    const [id, source] = [++this.#lastId, this.#source];
-    const content = { offer: undefined, epoch: 0, bytesMax: 0, piece: 0, pieces: [], bytes: 0, restore: undefined };
-    this.#transfer = { id, source, askedAt: now, heardAt: now, takesState, ...content };
-    send(source, {
+    const [id, source, { index }] = [++this.#lastId, this.#source, this];
+    const times = { askedAt: now, heardAt: now, dueAt: now + TURN_MS };
+    this.#transfer = { id, source, index, bytes: 0, received: 0, confirmed: 0, offered: undefined, ...times };
+    this.#ports.send(source, {
       kind: FOLLOW,
       id,
       piece: 0,
-      index: this.#index,
+      index,
       until: Number.isFinite(until) ? until : 0,
-      takesState,
       waits: this.#isNewest,
     });
   }
 
+  /** Lets the source send more pieces, if the queue has room. The source is not to blame for the time without room. */
+  #confirm(now: Millis): void {
+    const transfer = this.#transfer;
+    if (transfer === undefined || transfer.confirmed === transfer.received || this.#queuedBytes > QUEUED_BYTES_MAX)
+      return;
+    const { id, received, source } = transfer;
+    transfer.confirmed = received;
+    transfer.dueAt += now - transfer.heardAt;
+    transfer.heardAt = now;
+    this.#ports.send(source, { kind: FOLLOW, id, piece: received, index: 0, until: 0, waits: false });
+  }
+
   #accept(transfer: Transfer, offer: FrameOf<typeof OFFER>): boolean {
-    const { ends, history } = this.#ports;
     const all = [offer, ...offer.later];
-    const isState = offer.claim.first === 0;
     // The claims that a feeder passes on may overlap, and may begin with commits that are applied.
     const fits = ({ claim: { first, last } }: Attested, at: number): boolean => {
-      const before = all[at - 1]?.claim.last ?? this.#index;
-      return (
-        last > before && (isState ? transfer.takesState && at === 0 : first > 0 && first <= before + 1 && before > 0)
-      );
+      const before = all[at - 1]?.claim.last ?? transfer.index;
+      return last > before && first > 0 && first <= before + 1;
     };
-    if (transfer.offer !== undefined || !all.every(fits) || !all.every((each) => this.isProven(each))) return false;
-    transfer.offer = offer;
-    transfer.epoch = ends.epoch.epoch;
-    transfer.bytesMax = all.reduce((sum, { claim }) => sum + claim.bytes, 0);
-    if (isState) transfer.restore = history.restore();
+    if (transfer.offered !== undefined || !all.every(fits) || !all.every((each) => this.isProven(each))) return false;
+    const missingBytes = all.reduce((sum, { claim }) => sum + claim.bytes, 0);
+    transfer.offered = { offer, epoch: this.#ports.ends.epoch.epoch, pieces: [], missingBytes };
     return true;
   }
 
   #take(transfer: Transfer, { bytes, isLast, piece }: FrameOf<typeof PIECE>, now: Millis): boolean {
-    const { id, offer, restore, source } = transfer;
-    if (offer === undefined || piece !== transfer.piece++ || (bytes.length === 0 && !isLast)) return false;
+    const { offered } = transfer;
+    if (offered === undefined || piece !== transfer.received++) return false;
+    if (bytes.length === 0 || bytes.length > offered.missingBytes) return false;
     transfer.bytes += bytes.length;
-    if (restore !== undefined) restore.write(bytes);
-    else if (transfer.bytes > transfer.bytesMax) return false;
-    else transfer.pieces.push(bytes);
-    if (!isLast) {
-      this.#ports.send(source, {
-        kind: FOLLOW,
-        id,
-        piece: transfer.piece,
-        index: 0,
-        until: 0,
-        takesState: false,
-        waits: false,
-      });
-      return true;
+    offered.missingBytes -= bytes.length;
+    offered.pieces.push(bytes);
+    if (isLast) {
+      const { offer } = offered;
+      if (!this.#queueCommits(transfer, offered)) return false;
+      if (offer.isNewest) this.#queuedCurrentAt = sentAt(transfer, now) - offer.ageMs;
+      this.#succeeded(offer.isNewest);
+      // A Byzantine source may ignore the window, or supply commits slowly without end.
+      const isTurnOver = this.#ports.ends.epoch.fault.byzantine > 0 && now >= this.#turnEndsAt + SILENCE_MS;
+      if (offer.isLast || offer.isNewest || isTurnOver || this.#queuedBytes > 4 * QUEUED_BYTES_MAX)
+        this.#transfer = undefined;
     }
-    transfer.restore = undefined;
-    if (
-      !(restore === undefined
-        ? this.#queueCommits([offer, ...offer.later], transfer)
-        : this.#replaceState(offer.claim, restore, transfer.epoch))
-    )
-      return false;
-    // The source of a snapshot has the commits after it.
-    if (restore !== undefined) this.#turnEndsAt = now + TURN_MS;
-    this.#transfer = undefined;
-    if (offer.isNewest) this.#queuedCurrentAt = sentAt(transfer, now) - offer.ageMs;
-    this.#succeeded(offer.isNewest);
+    this.#confirm(now);
     return true;
   }
 
-  #queueCommits(claims: readonly Attested[], { epoch, pieces }: Transfer): boolean {
+  #queueCommits(transfer: Transfer, { epoch, offer, pieces }: Offered): boolean {
     const all = pieces.length === 1 ? pieces[0]! : concatBytes(pieces);
     let at = 0;
-    for (const { claim, signatures } of claims) {
+    transfer.offered = undefined;
+    for (const { claim, signatures } of [offer, ...offer.later]) {
       const bytes = all.subarray(at, (at += claim.bytes));
       const decoded = decodeCommits<T>(this.#ports.keys, claim, bytes);
       if (decoded === undefined || !this.isClaimed(claim, decoded.digest)) return false;
       this.add(decoded.commits);
+      transfer.index = claim.last;
       this.#ports.verified({ claim, signatures, bytes }, epoch);
     }
     return true;
   }
 
-  #replaceState(claim: Claim, restore: StateRestore, epoch: number): boolean {
-    if (!restore.finish(claim.last, claim.digest)) return false;
-    this.restoredAt = pointOf(claim);
-    this.restoredIn = epoch;
-    this.#lacking.clear();
-    this.isDiscarded = false;
-    this.#ports.restored(claim.last);
-    this.#ports.handover.abandon();
-    this.#ports.mark("follower-snapshot-restored", { commit: claim.last });
-    return true;
-  }
-
   #succeeded(isNewest: boolean): void {
     this.#failures = 0;
-    this.#isGone = false;
     this.#isNewest = isNewest;
     this.#pauseUntil = 0;
     this.#lapAt = undefined;
   }
 
   #failed(now: Millis): void {
-    this.#transfer?.restore?.abort();
     this.#transfer = undefined;
     this.#turnEndsAt = now;
     this.#failures += 1;

@@ -10,6 +10,7 @@ import {
   Writer,
   writeSignatures,
 } from "@quorate/core";
+import type { Place } from "../transfer/snapshot-reader.ts";
 
 export const POSITION = 16;
 export const END_CERTIFICATE = 17;
@@ -24,6 +25,14 @@ export const READY = 25;
 export const FORWARD = 26;
 export const FORWARDED = 27;
 export const CONFIRM = 28;
+export const TARGET_REQUEST = 29;
+export const TARGET = 30;
+export const NO_TARGET = 31;
+export const PAGE_REQUEST = 32;
+export const PAGE = 33;
+export const CHUNK_REQUEST = 34;
+export const CHUNKS = 35;
+export const RELEASE = 36;
 
 export const isSupervisorFrame = (frame: Uint8Array): boolean => frame[0]! >= POSITION;
 
@@ -61,6 +70,13 @@ export interface Attested {
   readonly signatures: Signatures;
 }
 
+/** An entry of a manifest. The chunk begins at the end of the one before. */
+export interface ListedChunk {
+  readonly size: number;
+  readonly hash: Uint8Array;
+  readonly end: Place;
+}
+
 /** `more`: a part of the reply, which the next frame continues. `refused` and `overloaded`: certainly not applied. */
 const OUTCOMES = ["done", "more", "refused", "overloaded", "unknown"] as const;
 
@@ -69,18 +85,20 @@ export type Frame =
   | ({ readonly kind: typeof POSITION } & Position)
   | { readonly kind: typeof END_CERTIFICATE; readonly end: Uint8Array }
   | { readonly kind: typeof END_SIGNATURE; readonly epoch: number; readonly signature: Uint8Array }
-  /** Piece 0 begins the transfer `id`, and asks for an offer of the commits after `index`, up to `until` if that is not 0. */
+  /**
+   * Piece 0 begins the stream `id`, and asks for the commits after `index`, up to `until` if that is not 0. Another number confirms
+   * that so many pieces have arrived.
+   */
   | {
       readonly kind: typeof FOLLOW;
       readonly id: number;
       readonly piece: number;
       readonly index: CommitIndex;
       readonly until: CommitIndex;
-      readonly takesState: boolean;
       /** The follower knows that it has caught up, so the source may wait for a new commit. */
       readonly waits: boolean;
     }
-  /** Piece 0 follows without a request. `isNewest`: the source had no later commit, and was up to date `ageMs` ago. */
+  /** The pieces of the commits follow. `isNewest`: the source had no later commit, and was up to date `ageMs` ago. */
   | {
       readonly kind: typeof OFFER;
       readonly id: number;
@@ -89,6 +107,8 @@ export type Frame =
       /** An observer passes on the claims that it has received. These follow `claim`, and so do their bytes. */
       readonly later: readonly Attested[];
       readonly isNewest: boolean;
+      /** The stream has no further offer. */
+      readonly isLast: boolean;
       readonly ageMs: Millis;
     }
   /** `isGone`: the source has later commits, but cannot supply them. Otherwise it has none. */
@@ -117,7 +137,39 @@ export type Frame =
   | ({ readonly kind: typeof ATTEST } & Question)
   | ({ readonly kind: typeof ATTESTATION; readonly signature: Uint8Array } & Question)
   /** A learner has caught up. The receiver writes MEMBER.READY, or for a spare MEMBER.DEAD. */
-  | ({ readonly kind: typeof READY; readonly directory: string; readonly signature: Uint8Array } & LastCommit);
+  | ({ readonly kind: typeof READY; readonly directory: string; readonly signature: Uint8Array } & LastCommit)
+  /** Asks for a state with the commit `indexMin` or a later one. The later frames of this transfer have the same `id`. */
+  | {
+      readonly kind: typeof TARGET_REQUEST;
+      readonly id: number;
+      readonly indexMin: CommitIndex;
+      /** The source pins its state when log time or the index passes a multiple of this number, or after so many idle milliseconds. */
+      readonly step: number;
+      /** The receiver prefers the state that the source has pinned for it before. */
+      readonly resumes: boolean;
+    }
+  /** The signature is empty if the last End proves the state. `isHeld`: the state was pinned for an earlier request. */
+  | {
+      readonly kind: typeof TARGET;
+      readonly id: number;
+      readonly claim: Claim;
+      readonly isHeld: boolean;
+      readonly signature: Uint8Array;
+    }
+  /** The sender offers no state, or has closed its snapshot. */
+  | { readonly kind: typeof NO_TARGET; readonly id: number }
+  | { readonly kind: typeof PAGE_REQUEST; readonly id: number; readonly from: Place; readonly chunkBytes: number }
+  | {
+      readonly kind: typeof PAGE;
+      readonly id: number;
+      readonly chunks: readonly ListedChunk[];
+      readonly isLast: boolean;
+    }
+  /** With the size 0, it only reports how far the receiver has come, and gets no answer. */
+  | { readonly kind: typeof CHUNK_REQUEST; readonly id: number; readonly from: Place; readonly size: number }
+  | { readonly kind: typeof CHUNKS; readonly id: number; readonly bytes: Uint8Array }
+  /** The receiver needs the snapshot no more. `keepsLog`: it has restored the state, and needs the blocks since then. */
+  | { readonly kind: typeof RELEASE; readonly id: number; readonly keepsLog: boolean };
 
 /** The last commit in a state, and its log time. */
 export interface LastCommit {
@@ -131,7 +183,16 @@ const END_BYTES_MAX = 256 * 1024;
 const POINT_BYTES_MAX = 1024 * 1024;
 const PIECE_BYTES_MAX = 2 * 1024 * 1024;
 const DIGEST_BYTES_MAX = 64;
+const HASH_BYTES = 32;
+const KEY_BYTES_MAX = 2048;
 export const LATER_CLAIMS_MAX = 255;
+export const STEP_MIN = 128;
+export const STEP_MAX = 4096;
+export const PAGE_CHUNKS = 64;
+/** Of one request for chunks. */
+export const REQUESTED_BYTES_MAX: number = 1024 * 1024;
+/** Requests for chunks that may wait at a source. */
+export const REQUESTS_MAX = 32;
 
 export function encodeFrame(frame: Frame): Uint8Array {
   const writer = new Writer("bytes" in frame ? frame.bytes.length + 48 : 128);
@@ -150,7 +211,6 @@ export function encodeFrame(frame: Frame): Uint8Array {
       break;
     case FOLLOW:
       for (const value of [frame.id, frame.piece, frame.index, frame.until]) writer.varint(value);
-      writer.flag(frame.takesState);
       writer.flag(frame.waits);
       break;
     case OFFER:
@@ -161,6 +221,7 @@ export function encodeFrame(frame: Frame): Uint8Array {
         writeSignatures(writer, signatures);
       }
       writer.flag(frame.isNewest);
+      writer.flag(frame.isLast);
       writer.varint(frame.ageMs);
       break;
     case NO_OFFER:
@@ -197,8 +258,61 @@ export function encodeFrame(frame: Frame): Uint8Array {
       writer.varint(frame.time);
       writer.raw(frame.signature);
       break;
+    default:
+      writeTransferFrame(writer, frame);
   }
   return writer.finish();
+}
+
+type TransferKind =
+  | typeof TARGET_REQUEST
+  | typeof TARGET
+  | typeof NO_TARGET
+  | typeof PAGE_REQUEST
+  | typeof PAGE
+  | typeof CHUNK_REQUEST
+  | typeof CHUNKS
+  | typeof RELEASE;
+
+function writeTransferFrame(writer: Writer, frame: FrameOf<TransferKind>): void {
+  const writePlace = ({ key, skip }: Place): void => {
+    writer.sized(key);
+    writer.varint(skip);
+  };
+  writer.varint(frame.id);
+  switch (frame.kind) {
+    case TARGET_REQUEST:
+      for (const value of [frame.indexMin, frame.step]) writer.varint(value);
+      writer.flag(frame.resumes);
+      break;
+    case TARGET:
+      writeClaim(writer, frame.claim);
+      writer.flag(frame.isHeld);
+      writer.sized(frame.signature);
+      break;
+    case NO_TARGET:
+      break;
+    case PAGE_REQUEST:
+    case CHUNK_REQUEST:
+      writePlace(frame.from);
+      writer.varint(frame.kind === PAGE_REQUEST ? frame.chunkBytes : frame.size);
+      break;
+    case PAGE:
+      writer.varint(frame.chunks.length);
+      for (const { end, hash, size } of frame.chunks) {
+        writer.varint(size);
+        writer.sized(hash);
+        writePlace(end);
+      }
+      writer.flag(frame.isLast);
+      break;
+    case CHUNKS:
+      writer.sized(frame.bytes);
+      break;
+    case RELEASE:
+      writer.flag(frame.keepsLog);
+      break;
+  }
 }
 
 /** Undefined if the bytes are not a frame of a supervisor. */
@@ -229,7 +343,6 @@ function readFrame(reader: Reader): Frame | undefined {
         piece: number(),
         index: number(),
         until: number(),
-        takesState: reader.flag(),
         waits: reader.flag(),
       };
     case OFFER:
@@ -239,6 +352,7 @@ function readFrame(reader: Reader): Frame | undefined {
         later: Array.from({ length: reader.count(LATER_CLAIMS_MAX, 1) }, attested),
         ...attested(),
         isNewest: reader.flag(),
+        isLast: reader.flag(),
         ageMs: number(),
       };
     case NO_OFFER:
@@ -271,6 +385,34 @@ function readFrame(reader: Reader): Frame | undefined {
         time: reader.varint(),
         signature: signature(),
       };
+    default:
+      return readTransferFrame(reader, kind);
+  }
+}
+
+function readTransferFrame(reader: Reader, kind: number): FrameOf<TransferKind> | undefined {
+  const id = reader.varint();
+  const place = (): Place => ({ key: reader.sized(KEY_BYTES_MAX), skip: reader.varint() });
+  const size = (): number => reader.varintUpTo(REQUESTED_BYTES_MAX, "too-large");
+  const chunk = (): ListedChunk => ({ size: size(), hash: reader.sized(HASH_BYTES), end: place() });
+  const step = (): number => Math.max(STEP_MIN, reader.varintUpTo(STEP_MAX, "too-large"));
+  switch (kind) {
+    case TARGET_REQUEST:
+      return { kind, id, indexMin: reader.varint(), step: step(), resumes: reader.flag() };
+    case TARGET:
+      return { kind, id, claim: readClaim(reader), isHeld: reader.flag(), signature: reader.sized(SIGNATURE_BYTES) };
+    case NO_TARGET:
+      return { kind, id };
+    case PAGE_REQUEST:
+      return { kind, id, from: place(), chunkBytes: size() };
+    case PAGE:
+      return { kind, id, chunks: Array.from({ length: reader.count(PAGE_CHUNKS, 4) }, chunk), isLast: reader.flag() };
+    case CHUNK_REQUEST:
+      return { kind, id, from: place(), size: size() };
+    case CHUNKS:
+      return { kind, id, bytes: reader.sized(REQUESTED_BYTES_MAX) };
+    case RELEASE:
+      return { kind, id, keepsLog: reader.flag() };
     default:
       reader.fail("bad-tag", { kind });
       return undefined;

@@ -48,11 +48,8 @@ const BLOCK_WEIGHT = 1024;
 const RECENT_WEIGHT_MAX = 1024 * BLOCK_WEIGHT;
 /** One claim covers at most so much weight besides its first commit. */
 const CLAIM_WEIGHT_MAX = 2 * 1024 * 1024;
-const STATES_KEPT = 8;
 /** With fewer differences, the source may be the replica that has diverged. The other members have told it by then. */
 export const DIFFERENCES_MAX = 3;
-/** A member attests its present state only after this time without a commit. Otherwise a peer could cause a digest at each commit. */
-export const STILL_MS: Millis = 125;
 const NO_BYTES = new Uint8Array(0);
 
 export class History<T extends Ticket> {
@@ -67,14 +64,10 @@ export class History<T extends Ticket> {
   #weight = 0;
   #index: CommitIndex;
   #membership: Membership;
-  /** Claims about the states after the commits at which all members take a digest. */
-  readonly #states = new Map<CommitIndex, Claim>();
   /** Log time after the last commit. */
   time: Millis;
   /** When the state last changed, by the monotonic clock. */
   appliedAt: Millis = Number.NEGATIVE_INFINITY;
-  /** The weight of all commits so far. */
-  totalWeight = 0;
   /** A peer may follow, so the history keeps more. */
   isFollowed = false;
   /** The first commits with another digest than that of their source, since the last equal digest. */
@@ -131,21 +124,12 @@ export class History<T extends Ticket> {
         this.#entries = [];
         this.#first = this.#weight = 0;
         this.differences = [];
-        this.#states.clear();
         // The new state may have the index of the old one.
         this.#index = -1;
         this.#refresh();
         return true;
       },
     };
-  }
-
-  /** Keeps a claim about the present state if all members take a digest after this commit. Returns whether they do. */
-  note(timeBefore: Millis, at: EpochPoint): boolean {
-    if (!this.isFollowed || !isDigestDue(timeBefore, this.time)) return false;
-    this.#states.set(this.#index, this.stateClaim(at));
-    for (const index of this.#states.keys()) if (this.#states.size > STATES_KEPT) this.#states.delete(index);
-    return true;
   }
 
   /** Of the present state. No commit may be partly applied. */
@@ -159,12 +143,8 @@ export class History<T extends Ticket> {
     return { first: 0, last: this.index, bytes: 0, digest: this.digest(), point };
   }
 
-  /** Undefined if the history lacks the subject, or if the subject is too large. `at` is the position of the present state. */
-  claim({ first, last }: Subject, at: EpochPoint | undefined): Claim | undefined {
-    if (first === 0) {
-      const isStill = last === this.index && !this.partial && this.#loop.now() >= this.appliedAt + STILL_MS;
-      return this.#states.get(last) ?? (isStill ? this.stateClaim(at) : undefined);
-    }
+  /** Undefined if the history lacks the commits, or if they are too large. */
+  claim({ first, last }: Subject): Claim | undefined {
     if (last < first || this.lastOfClaim(first, last) !== last) return undefined;
     const encoded = this.#range(first, last).map((entry) => {
       if (entry.encoded !== undefined) return entry.encoded;
@@ -215,7 +195,6 @@ export class History<T extends Ticket> {
     }
     this.#entries.push({ commit, weight, stateDigest: undefined, encoded: undefined });
     this.#weight += weight;
-    this.totalWeight += weight;
   }
 
   /** A backup also completes a partly applied commit, so each access looks at the machine. */
@@ -293,7 +272,7 @@ export function decodeCommits<T extends Ticket>(
   return reader.failure === undefined ? { commits, digest: digestOfHashes(keys, hashes) } : undefined;
 }
 
-function encodePoint({ epoch, point }: EpochPoint): Uint8Array {
+export function encodePoint({ epoch, point }: EpochPoint): Uint8Array {
   const writer = new Writer(128);
   writer.varint(epoch);
   writer.varint(point.credits.length);

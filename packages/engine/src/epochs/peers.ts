@@ -7,11 +7,14 @@ import type { Channel, Links } from "../ports.ts";
 import type { Peer } from "../supervisor-interface.ts";
 import type { Ends } from "./ends.ts";
 import {
+  CHUNKS,
   END_CERTIFICATE,
   END_SIGNATURE,
   encodeFrame,
   type Frame,
+  NO_OFFER,
   OFFER,
+  PAGE,
   PIECE,
   POSITION,
   type Position,
@@ -20,6 +23,8 @@ import {
 export const FIRST_POSITION: Position = { epoch: 0, isRunning: true };
 /** The peer's next position asks for more. */
 const ENDS_AT_ONCE = 64;
+/** Large frames, and those that must not overtake them. */
+const BULK: ReadonlySet<number> = new Set([OFFER, NO_OFFER, PIECE, PAGE, CHUNKS]);
 
 export class Link {
   /** What the peer has stated on each channel. */
@@ -143,9 +148,7 @@ export class Peers {
   }
 
   readonly send = (to: MemberNumber, frame: Frame): void => {
-    // An offer and its pieces stay in order.
-    const isBulk = frame.kind === PIECE || frame.kind === OFFER;
-    if (this.linked.has(to)) this.#links.send(to, isBulk ? "bulk" : "blocks", encodeFrame(frame));
+    if (this.linked.has(to)) this.#links.send(to, BULK.has(frame.kind) ? "bulk" : "blocks", encodeFrame(frame));
   };
 
   /** Sends the certificates, the position and the signature that the peer lacks. */

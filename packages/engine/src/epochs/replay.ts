@@ -70,8 +70,6 @@ function replayEpoch(
     nextDeadline: Number.POSITIVE_INFINITY,
     apply: (commit) => applyWhole(machine, epoch, commit as EngineCommit),
     digest: () => machine.digest(),
-    snapshot: () => machine.snapshot(),
-    restore: unused,
   };
   const origin = before && { index: epoch.start, time: before.time, digest: before.digest };
   // The commits do not depend on the member that derives them.

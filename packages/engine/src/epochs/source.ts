@@ -1,14 +1,11 @@
-// Supplies followers with commits, or with a snapshot if the history lacks the commits. Each follower has one transfer. An observer
-// cannot attest, so it supplies only commits whose proof it has received.
+// Supplies followers with commits. Each follower has one stream. An observer cannot attest, so it supplies only commits whose proof
+// it has received.
 //
-//   waiting ──► attesting ──► sending: an offer with its proof, then one piece for each request
+//   waiting ──► attesting ──► sending: an offer with its proof, then its pieces ──► waiting, until the follower has caught up
 //      └────────────┴──► no offer
-import { type CommitIndex, concatBytes, type MemberNumber, type Millis, type Signatures } from "@quorate/core";
-import type { MarkListener } from "../marks.ts";
+import { type CommitIndex, concatBytes, type MemberNumber, type Millis } from "@quorate/core";
 import type { Relay } from "../observers/relay.ts";
-import type { StateSnapshot, Ticket } from "../ports.ts";
-import type { SupervisedMachine } from "../supervisor-interface.ts";
-import { replayMs } from "../sync/state-transfer.ts";
+import type { Ticket } from "../ports.ts";
 import { ATTEST_MS_MAX, Collection, type CollectorPorts, statementOf, suffices } from "./attestations.ts";
 import {
   type ATTESTATION,
@@ -20,66 +17,49 @@ import {
   OFFER,
   PIECE,
 } from "./frames.ts";
-import { type EpochPoint, type History, STILL_MS } from "./history.ts";
+import type { History } from "./history.ts";
 
 /** A member that runs its epoch holds a request for so long, until it has a new commit. */
 export const HOLD_MS: Millis = 1000;
-/** Shortest times between two offers, two snapshots and two pieces for one follower. */
+/** The shortest time between two offers for one follower. */
 const OFFER_EVERY_MS = 10;
-const STATE_EVERY_MS = 500;
-const PIECE_EVERY_MS = 5;
-const PIECE_BYTES = 512 * 1024;
+const PIECE_BYTES = 256 * 1024;
+/** Pieces that the follower has not confirmed. They fill at most half of the queue of a link. */
+const WINDOW_PIECES = 32;
 /** After a larger offer, the follower waits longer for the next one. */
 const OFFERED_BYTES_PER_MS = 128 * 1024;
-/** A transfer ends if the follower asks for no piece in this time. */
+/** A stream has no further offer after this time, so that the follower can change its source without a loss. */
+const STREAM_MS = 5000;
+/** A stream ends if the follower confirms no piece in this time. */
 const IDLE_MS = 30_000;
-/** Further replicas that are no members wait for their snapshot. */
-const SNAPSHOTS_MAX = 16;
-const NO_BYTES = new Uint8Array(0);
 
 type Request = FrameOf<typeof FOLLOW>;
 
-interface Content extends StateSnapshot {
-  readonly claim: Claim;
-  readonly later?: readonly Attested[];
+interface Content {
+  readonly bytes: Uint8Array;
   readonly isNewest: boolean;
-}
-
-interface Attesting {
-  readonly kind: "attesting";
-  readonly content: Content;
-  readonly collection: Collection;
 }
 
 type Stage =
   | { readonly kind: "waiting" }
-  | Attesting
-  /** `next` is the piece that follows. It is read ahead, so that each piece can say whether it is the last one. */
-  | { readonly kind: "sending"; readonly content: Content; next: Uint8Array; piece: number; isWanted: boolean };
+  | ({ readonly kind: "attesting"; readonly claim: Claim; readonly collection: Collection } & Content)
+  | { readonly kind: "sending"; rest: Uint8Array; readonly isLast: boolean };
 
-interface Transfer {
+interface Stream {
   readonly request: Request;
+  readonly startedAt: Millis;
+  /** The last commit that the follower has, or that was offered. */
+  index: CommitIndex;
+  /** Numbers of pieces. */
+  sent: number;
+  confirmed: number;
   stage: Stage;
   /** When the stage began, or sent its last piece. */
   since: Millis;
 }
 
-/** A member that takes a snapshot needs the blocks since then. */
-interface Pin {
-  readonly index: CommitIndex;
-  readonly openedAt: Millis;
-  until: Millis;
-  /** The pin ends when the weight of all commits passes this value. */
-  weightMax: number;
-}
-
 interface SourcePorts<T extends Ticket> extends CollectorPorts {
   readonly history: History<T>;
-  readonly machine: SupervisedMachine<T>;
-  readonly mark: MarkListener;
-  readonly retainedBytesMax: number;
-  /** The position of the present state; undefined without a runtime. */
-  at(): EpochPoint | undefined;
   isRunning(): boolean;
   /** Time since this replica was last known to be up to date. */
   ageMs(): Millis;
@@ -89,62 +69,55 @@ interface SourcePorts<T extends Ticket> extends CollectorPorts {
 
 export class Source<T extends Ticket> {
   readonly #ports: SourcePorts<T>;
-  readonly #transfers = new Map<MemberNumber, Transfer>();
-  /** By follower: the earliest times of its next offer and its next snapshot. */
-  readonly #allowed = new Map<MemberNumber, { offerAt: Millis; stateAt: Millis }>();
-  readonly #pins = new Map<MemberNumber, Pin>();
+  readonly #streams = new Map<MemberNumber, Stream>();
+  /** By follower: the earliest time of its next offer. */
+  readonly #allowedAt = new Map<MemberNumber, Millis>();
   wakeAt: Millis = Number.POSITIVE_INFINITY;
-  /** A transfer waits for a commit. */
+  /** A stream waits for a commit. */
   isWaiting = false;
 
   constructor(ports: SourcePorts<T>) {
     this.#ports = ports;
   }
 
-  /** The log must keep the blocks after this commit. */
-  pinnedIndex(now: Millis): CommitIndex {
-    let least = Number.POSITIVE_INFINITY;
-    for (const [follower, { index, until, weightMax }] of this.#pins) {
-      if (now < until && this.#ports.history.totalWeight <= weightMax) least = Math.min(least, index);
-      else this.#pins.delete(follower);
-    }
-    return least;
-  }
-
   requested(from: MemberNumber, request: Request, now: Millis): void {
-    const transfer = this.#transfers.get(from);
-    if (request.piece === 0) {
-      this.end(from);
-      this.#transfers.set(from, { request, stage: { kind: "waiting" }, since: now });
-    } else if (transfer?.request.id === request.id && transfer.stage.kind === "sending")
-      transfer.stage.isWanted = request.piece === transfer.stage.piece;
+    const stream = this.#streams.get(from);
+    const { id, index, piece } = request;
+    if (piece === 0)
+      this.#streams.set(from, {
+        request,
+        startedAt: now,
+        index,
+        sent: 0,
+        confirmed: 0,
+        stage: { kind: "waiting" },
+        since: now,
+      });
+    else if (stream?.request.id === id) stream.confirmed = Math.min(piece, stream.sent);
   }
 
   attested(from: MemberNumber, frame: FrameOf<typeof ATTESTATION>): void {
-    for (const { stage } of this.#transfers.values())
-      if (stage.kind === "attesting") stage.collection.take(from, frame);
+    for (const { stage } of this.#streams.values()) if (stage.kind === "attesting") stage.collection.take(from, frame);
   }
 
-  /** Ends the transfer of a follower, if there is one. */
+  /** Ends the stream of a follower, if there is one. */
   end(follower: MemberNumber): void {
-    const stage = this.#transfers.get(follower)?.stage;
-    if (stage !== undefined && stage.kind !== "waiting") stage.content.close();
-    this.#transfers.delete(follower);
+    this.#streams.delete(follower);
   }
 
-  close(): void {
-    for (const follower of this.#transfers.keys()) this.end(follower);
-  }
-
-  /** `isNoted`: all members have kept a claim about the present state. */
-  run(now: Millis, isNoted = false): void {
+  run(now: Millis): void {
     this.wakeAt = Number.POSITIVE_INFINITY;
     this.isWaiting = false;
-    for (const [follower, transfer] of this.#transfers) {
-      if (transfer.stage.kind === "waiting") this.#choose(follower, transfer, now, isNoted);
-      if (transfer.stage.kind === "attesting") this.#offer(follower, transfer, transfer.stage, now);
-      if (transfer.stage.kind === "sending") this.#sendPiece(follower, transfer, transfer.stage, now);
+    for (const [follower, stream] of this.#streams) {
+      if (stream.stage.kind === "waiting") this.#choose(follower, stream, now);
+      if (stream.stage.kind === "attesting") this.#awaitProof(follower, stream, stream.stage, now);
+      if (stream.stage.kind === "sending") this.#sendPieces(follower, stream, stream.stage, now);
     }
+  }
+
+  /** Pieces that may be under way. */
+  get windowPieces(): number {
+    return WINDOW_PIECES;
   }
 
   /** Whether the time has come. If not, the source wakes then. */
@@ -153,146 +126,113 @@ export class Source<T extends Ticket> {
     return now >= at;
   }
 
-  #choose(follower: MemberNumber, transfer: Transfer, now: Millis, isNoted: boolean): void {
-    const { at, history, isRunning, relay } = this.#ports;
-    const { index, takesState, until, waits } = transfer.request;
-    const allowed = this.#allowed.get(follower) ?? { offerAt: now, stateAt: now };
-    this.#allowed.set(follower, allowed);
-    if (!this.#isDue(allowed.offerAt, now)) return;
+  #choose(follower: MemberNumber, stream: Stream, now: Millis): void {
+    const { history, isRunning } = this.#ports;
+    const { index, request } = stream;
+    const relay = this.#ports.relay();
+    const until = Math.min(history.index, request.until || history.index);
+    if (!this.#isDue(this.#allowedAt.get(follower) ?? now, now)) return;
     if (index >= history.index) {
-      if (!waits || !isRunning() || this.#isDue(transfer.since + HOLD_MS, now)) this.#refuse(follower, transfer, false);
+      if (!request.waits || !isRunning() || this.#isDue(stream.since + HOLD_MS, now))
+        this.#refuse(follower, stream, false);
       else this.isWaiting = true;
       return;
     }
-    if (relay() !== undefined) {
-      // A commit that is not applied yet may remove the follower.
-      if (relay()!.last > history.index) this.isWaiting = true;
-      else allowed.offerAt = now + OFFER_EVERY_MS + this.#passOn(follower, transfer, relay()!) / OFFERED_BYTES_PER_MS;
+    // A commit that is not applied yet may remove the follower.
+    if (relay !== undefined && relay.last > history.index) {
+      this.isWaiting = true;
       return;
     }
-    // The first state of a cluster may be a backup that the follower lacks. The new members may be too few to attest the last commits.
-    const needsState = index === 0 || (takesState && this.#isAtEnd);
-    const last = needsState ? undefined : history.lastOfClaim(index + 1, until === 0 ? history.index : until);
-    if (last !== undefined) {
-      const claim = history.claim({ first: index + 1, last }, undefined)!;
-      const pieces = piecesOf(history.encode(claim));
-      allowed.offerAt = now + OFFER_EVERY_MS + claim.bytes / OFFERED_BYTES_PER_MS;
-      this.#attest(transfer, { claim, isNewest: last === history.index, pieces, close: () => undefined }, now);
-    } else if (!takesState) this.#refuse(follower, transfer, true);
-    else if (!this.#hasRoomForState(follower)) this.isWaiting = true;
-    else if (this.#isDue(allowed.stateAt, now) && !history.partial && this.#isAttestable(now, isNoted)) {
-      allowed.stateAt = now + STATE_EVERY_MS;
-      const noted = isNoted && !this.#isAtEnd ? history.claim({ first: 0, last: history.index }, undefined) : undefined;
-      const claim = noted ?? history.stateClaim(this.#isAtEnd ? undefined : at());
-      this.#openState(follower, transfer, claim, now);
-    } else this.isWaiting = true;
+    const bytes = relay ? this.#passOn(follower, stream, relay, until, now) : this.#attest(stream, until, now);
+    if (bytes === undefined) this.#refuse(follower, stream, true);
+    else this.#allowedAt.set(follower, now + OFFER_EVERY_MS + bytes / OFFERED_BYTES_PER_MS);
   }
 
-  /** Returns the size of the offer. */
-  #passOn(follower: MemberNumber, transfer: Transfer, relay: Relay): number {
-    const { history } = this.#ports;
-    const { index, until } = transfer.request;
-    const batches = index === 0 ? [] : relay.after(index, Math.min(history.index, until || history.index));
-    const [first, ...later] = batches;
+  /** Returns the size of the offer; undefined if the relay lacks the commits. */
+  #passOn(follower: MemberNumber, stream: Stream, relay: Relay, until: CommitIndex, now: Millis): number | undefined {
+    const batches = relay.after(stream.index, until);
+    if (batches.length === 0) return undefined;
     const bytes = concatBytes(batches.map((batch) => batch.bytes));
-    if (first === undefined) this.#refuse(follower, transfer, true);
-    else {
-      const isNewest = batches.at(-1)!.claim.last >= history.index;
-      const content = { claim: first.claim, later, isNewest, pieces: piecesOf(bytes), close: () => undefined };
-      this.#beginSending(follower, transfer, content, first.signatures);
-    }
+    this.#offer(
+      follower,
+      stream,
+      batches,
+      { bytes, isNewest: batches.at(-1)!.claim.last >= this.#ports.history.index },
+      now,
+    );
     return bytes.length;
   }
 
-  #hasRoomForState(follower: MemberNumber): boolean {
-    const open = [...this.#transfers.values()].filter(
-      ({ stage }) => stage.kind !== "waiting" && stage.content.claim.first === 0,
+  /** Returns the size of the offer; undefined if the history lacks the commits. */
+  #attest(stream: Stream, until: CommitIndex, now: Millis): number | undefined {
+    const { ends, history, keys } = this.#ports;
+    const first = stream.index + 1;
+    const last = history.lastOfClaim(first, until);
+    if (last === undefined) return undefined;
+    const claim = history.claim({ first, last })!;
+    const collection = new Collection(
+      this.#ports,
+      { topic: "log", first, last },
+      statementOf(keys, ends.epochOf(last), claim),
     );
-    return open.length < SNAPSHOTS_MAX || this.#ports.ends.epoch.members.some(({ number }) => number === follower);
+    stream.stage = {
+      kind: "attesting",
+      claim,
+      collection,
+      bytes: history.encode(claim),
+      isNewest: last === history.index,
+    };
+    stream.since = now;
+    if (!suffices(ends, collection.signatures)) collection.ask();
+    return claim.bytes;
   }
 
-  get #isAtEnd(): boolean {
-    const { ends, history } = this.#ports;
-    return ends.last?.next.start === history.index;
-  }
-
-  /** Whether the present state needs no other signature, or the other members can give theirs. */
-  #isAttestable(now: Millis, isNoted: boolean): boolean {
-    const { epoch, self } = this.#ports.ends;
-    const isHonestAlone = (self?.stake ?? 0) > epoch.fault.byzantine;
-    return isHonestAlone || isNoted || this.#isAtEnd || this.#isDue(this.#ports.history.appliedAt + 2 * STILL_MS, now);
-  }
-
-  #openState(follower: MemberNumber, transfer: Transfer, claim: Claim, now: Millis): void {
-    const { ends, history, machine, mark, retainedBytesMax } = this.#ports;
-    mark("follower-snapshot-served", { member: follower, commit: claim.last });
-    if (ends.epoch.members.some(({ number }) => number === follower)) {
-      const weightMax = history.totalWeight + retainedBytesMax;
-      this.#pins.set(follower, { index: claim.last, openedAt: now, until: now + IDLE_MS, weightMax });
-    }
-    this.#attest(transfer, { ...machine.snapshot(), claim, isNewest: false }, now);
-  }
-
-  #attest(transfer: Transfer, content: Content, now: Millis): void {
-    const { ends, keys } = this.#ports;
-    const { claim } = content;
-    const question = { topic: "log", first: claim.first, last: claim.last } as const;
-    const collection = new Collection(this.#ports, question, statementOf(keys, ends.epochOf(claim.last), claim));
-    transfer.stage = { kind: "attesting", content, collection };
-    transfer.since = now;
-    if (!suffices(ends, claim, collection.signatures)) collection.ask();
+  #awaitProof(follower: MemberNumber, stream: Stream, stage: Extract<Stage, { kind: "attesting" }>, now: Millis): void {
+    const { signatures } = stage.collection;
+    if (suffices(this.#ports.ends, signatures))
+      this.#offer(follower, stream, [{ claim: stage.claim, signatures }], stage, now);
+    else if (this.#isDue(stream.since + ATTEST_MS_MAX, now)) this.#refuse(follower, stream, true);
   }
 
   #offer(
     follower: MemberNumber,
-    transfer: Transfer,
-    { collection: { signatures }, content }: Attesting,
+    stream: Stream,
+    claims: readonly Attested[],
+    { bytes, isNewest }: Content,
     now: Millis,
   ): void {
-    if (suffices(this.#ports.ends, content.claim, signatures))
-      this.#beginSending(follower, transfer, content, signatures);
-    else if (this.#isDue(transfer.since + ATTEST_MS_MAX, now)) this.#refuse(follower, transfer, true);
-  }
-
-  #beginSending(follower: MemberNumber, transfer: Transfer, content: Content, signatures: Signatures): void {
-    const { claim, isNewest, later = [], pieces } = content;
     const { ageMs, send } = this.#ports;
-    send(follower, { kind: OFFER, id: transfer.request.id, claim, signatures, later, isNewest, ageMs: ageMs() });
-    transfer.stage = { kind: "sending", content, next: pieces.next().value ?? NO_BYTES, piece: 0, isWanted: true };
-    transfer.since = Number.NEGATIVE_INFINITY;
+    const { id, until } = stream.request;
+    const { claim, signatures } = claims[0]!;
+    stream.index = claims.at(-1)!.claim.last;
+    const isLast = isNewest || (until > 0 && stream.index >= until) || now >= stream.startedAt + STREAM_MS;
+    send(follower, { kind: OFFER, id, claim, signatures, later: claims.slice(1), isNewest, isLast, ageMs: ageMs() });
+    stream.stage = { kind: "sending", rest: bytes, isLast };
+    stream.since = now;
   }
 
-  #sendPiece(
-    follower: MemberNumber,
-    transfer: Transfer,
-    stage: Extract<Stage, { kind: "sending" }>,
-    now: Millis,
-  ): void {
-    if (!stage.isWanted) {
-      if (this.#isDue(transfer.since + IDLE_MS, now)) this.end(follower);
-      return;
+  #sendPieces(follower: MemberNumber, stream: Stream, stage: Extract<Stage, { kind: "sending" }>, now: Millis): void {
+    while (stage.rest.length > 0 && stream.sent - stream.confirmed < this.windowPieces) {
+      const bytes = stage.rest.subarray(0, PIECE_BYTES);
+      stage.rest = stage.rest.subarray(bytes.length);
+      this.#ports.send(follower, {
+        kind: PIECE,
+        id: stream.request.id,
+        piece: stream.sent++,
+        isLast: stage.rest.length === 0,
+        bytes,
+      });
+      stream.since = now;
     }
-    if (!this.#isDue(transfer.since + PIECE_EVERY_MS, now)) return;
-    const { done, value } = stage.content.pieces.next();
-    const { next: bytes, piece } = stage;
-    this.#ports.send(follower, { kind: PIECE, id: transfer.request.id, piece, isLast: done === true, bytes });
-    Object.assign(stage, { next: value, piece: piece + 1, isWanted: false });
-    transfer.since = now;
-    const pin = stage.content.claim.first === 0 ? this.#pins.get(follower) : undefined;
-    if (pin !== undefined) {
-      pin.until = now + replayMs(done === true ? now - pin.openedAt : 0);
-      pin.weightMax += 2 * bytes.length;
+    if (stage.rest.length > 0 ? this.#isDue(stream.since + IDLE_MS, now) : stage.isLast) this.end(follower);
+    else if (stage.rest.length === 0) {
+      stream.stage = { kind: "waiting" };
+      this.wakeAt = Math.min(this.wakeAt, this.#allowedAt.get(follower)!);
     }
-    if (done === true) this.end(follower);
-    else this.#isDue(now + IDLE_MS, now);
   }
 
-  #refuse(follower: MemberNumber, { request }: Transfer, isGone: boolean): void {
+  #refuse(follower: MemberNumber, { request }: Stream, isGone: boolean): void {
     this.#ports.send(follower, { kind: NO_OFFER, id: request.id, isGone, ageMs: this.#ports.ageMs() });
     this.end(follower);
   }
-}
-
-function* piecesOf(bytes: Uint8Array): Generator<Uint8Array, undefined> {
-  for (let at = 0; at < bytes.length; at += PIECE_BYTES) yield bytes.subarray(at, at + PIECE_BYTES);
 }

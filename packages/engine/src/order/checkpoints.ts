@@ -1,16 +1,12 @@
-// Checkpoints: the commits from which a restart continues. Their digests confirm snapshots.
-import { type CommitIndex, type Digest, Reader, type Round, toHex, Writer } from "@quorate/core";
+// Checkpoints: the commits from which a restart continues.
+import { type CommitIndex, Reader, type Round, Writer } from "@quorate/core";
 import type { EpochCore } from "../core.ts";
 import { readPoint, writePoint } from "../messages.ts";
-import type { Crypto, Log, LogRecord } from "../ports.ts";
+import type { Log, LogRecord } from "../ports.ts";
 import type { CommitPoint } from "./commit.ts";
-import { digestText } from "./log-digest.ts";
 
 /** First byte of a checkpoint's record. */
 export const CHECKPOINT_KIND = 32;
-
-/** Number of digests that are kept for members that restore a snapshot. */
-const DIGESTS_KEPT = 64;
 
 export interface Checkpoint {
   readonly point: CommitPoint;
@@ -60,29 +56,12 @@ interface Kept {
 export class Checkpoints {
   readonly #core: EpochCore;
   readonly #log: Log;
-  readonly #crypto: Crypto | undefined;
   #kept: Kept[] = [];
   #gapRound: Round = 0;
-  readonly #digests = new Map<CommitIndex, Digest>();
 
-  /** Byzantine mode needs `crypto`, because members then rely on the digests. */
-  constructor(core: EpochCore, log: Log, crypto: Crypto | undefined) {
+  constructor(core: EpochCore, log: Log) {
     this.#core = core;
     this.#log = log;
-    this.#crypto = crypto;
-  }
-
-  /** The digest of a checkpoint. `state` is the machine's digest. */
-  digestOf(point: CommitPoint, state: Digest): Digest {
-    if (this.#crypto === undefined) return digestText(point.digestHigh, point.digestLow) + state;
-    const writer = new Writer(128);
-    writePoint(writer, point);
-    return toHex(this.#crypto.hash(writer.finish())) + state;
-  }
-
-  /** The digest of one of the last `DIGESTS_KEPT` own checkpoints. */
-  digestAt(index: CommitIndex): Digest | undefined {
-    return this.#digests.get(index);
   }
 
   /** The position from which the log has all blocks above a round; undefined if the log lacks any of them. */
@@ -111,11 +90,6 @@ export class Checkpoints {
     this.#kept.push({ index, horizon: Math.max(0, round - this.#core.rules.gcDepth), isDurable: true });
   }
 
-  note(index: CommitIndex, digest: Digest): void {
-    this.#digests.set(index, digest);
-    for (const old of this.#digests.keys()) if (this.#digests.size > DIGESTS_KEPT) this.#digests.delete(old);
-  }
-
   /** Call it when a sync begins. Call the returned function when that sync ends. */
   syncing(): () => void {
     const written = this.#kept.filter(({ isDurable }) => !isDurable);
@@ -124,14 +98,11 @@ export class Checkpoints {
     };
   }
 
-  /**
-   * Lets the log delete the records before the newest durable checkpoint that the durable state includes. Rounds above
-   * `servedHorizon` stay for the receivers of snapshots.
-   */
-  stateDurable(index: CommitIndex, servedHorizon: Round): void {
+  /** Lets the log delete the records before the newest durable checkpoint that the durable state includes. */
+  stateDurable(index: CommitIndex): void {
     const safe = this.#kept.findLastIndex((kept) => kept.isDurable && kept.index <= index);
     if (safe < 0) return;
     this.#kept = this.#kept.slice(safe);
-    this.#log.forget(Math.min(this.#kept[0]!.horizon, servedHorizon));
+    this.#log.forget(this.#kept[0]!.horizon);
   }
 }

@@ -7,15 +7,12 @@ import type { Tuning } from "../options.ts";
 /**
  * - `bytes`: bytes of blocks that are read from the log or sent for the member.
  * - `certificates`: certificates from the member that were checked, and whose blocks were not kept.
- * - `snapshots`: snapshots and checkpoints that the member asks for.
  */
-export type Resource = "bytes" | "certificates" | "snapshots";
+export type Resource = "bytes" | "certificates";
 
 /** A member that was idle may spend the budget of this much time at once. */
-const BURST_MS: Readonly<Record<Resource, Millis>> = { bytes: 50, certificates: 1000, snapshots: 2000 };
+const BURST_MS: Readonly<Record<Resource, Millis>> = { bytes: 50, certificates: 1000 };
 const CERTIFICATES_PER_SECOND = 100;
-/** A member that waits for a snapshot asks once a second. */
-const SNAPSHOTS_PER_SECOND = 2;
 
 interface Account {
   /** The time at which the budget has paid for all requests so far. */
@@ -33,12 +30,10 @@ export class Budgets {
     this.#perSecond = {
       bytes: answerBytesPerSecond,
       certificates: CERTIFICATES_PER_SECOND,
-      snapshots: SNAPSHOTS_PER_SECOND,
     };
     this.#accounts = Array.from({ length: members }, () => ({
       bytes: open(),
       certificates: open(),
-      snapshots: open(),
     }));
     this.#mark = mark;
   }

@@ -13,6 +13,16 @@ const PAUSE_MS = 20;
 /** After a faster answer, the next one may have twice as many parts; after a slower one, half as many. */
 const ANSWER_MS = 2000;
 
+const REPLAY_MS_MIN = 30_000;
+
+/**
+ * How long a source keeps the blocks since a snapshot whose transfer took `stateMs`. A receiver that needs longer for the blocks
+ * than for the snapshot cannot catch up.
+ */
+export function replayMs(stateMs: Millis): Millis {
+  return Math.max(REPLAY_MS_MIN, stateMs);
+}
+
 export class CatchUp {
   readonly #core: EpochCore;
   readonly #send: (to: AuthorIndex, message: Message) => void;
@@ -33,11 +43,9 @@ export class CatchUp {
   #lastSource = -1;
   /** Members that answered `GONE` since the last restore, with the own commit index and their round at that time. */
   readonly #forgotten = new Map<AuthorIndex, { readonly index: CommitIndex; readonly round: Round }>();
-  /** After a restore: the time until which the source keeps the blocks since the snapshot. */
+  /** After a restore: the time until which its sources keep the blocks since the snapshot. */
   #replayUntil: Millis = 0;
-  #snapshotSource: AuthorIndex | undefined;
-  /** The members that were asked for a snapshot, the most recent one last. */
-  #stateSources: readonly AuthorIndex[] = [];
+  #keepers: readonly AuthorIndex[] = [];
   #pauseUntil: Millis = 0;
   wakeAt: Millis = Number.POSITIVE_INFINITY;
 
@@ -99,10 +107,10 @@ export class CatchUp {
     }
   }
 
-  /** Call it after a restore. The source keeps the blocks since the snapshot until `replayUntil`. */
-  restored(replayUntil: Millis, source: AuthorIndex | undefined): void {
+  /** Call it after a restore. The `keepers` keep the blocks since the snapshot until `replayUntil`. */
+  restored(replayUntil: Millis, keepers: readonly AuthorIndex[]): void {
     this.#forgotten.clear();
-    this.#snapshotSource = source;
+    this.#keepers = keepers;
     this.#replayUntil = replayUntil;
   }
 
@@ -118,9 +126,8 @@ export class CatchUp {
     for (const member of this.#forgotten.keys()) if (hasForgotten(member)) stake += committee.stakes[member]!;
     if (stake < honestStake(committee.thresholds)) return false;
     if (now >= this.#replayUntil) return true;
-    // The snapshot's source counts before its next report too: its last `GONE` has removed it from the sources.
-    const keeper = this.#snapshotSource;
-    if (keeper !== undefined && pace.linked[keeper] && !hasForgotten(keeper)) return false;
+    // A keeper counts before its next report too: its last `GONE` has removed it from the sources.
+    if (this.#keepers.some((keeper) => pace.linked[keeper] && !hasForgotten(keeper))) return false;
     return this.#sources().every(hasForgotten);
   }
 
@@ -129,17 +136,6 @@ export class CatchUp {
     const { dag, log } = this.#core;
     const gone = this.#forgotten.get(member);
     return gone !== undefined && (gone.index === log.point.index || dag.top < gone.round);
-  }
-
-  /** Of the linked members that have answered `GONE`, the one whose last transfer is the oldest. `preferred` wins a tie. */
-  nextStateSource(preferred: AuthorIndex): AuthorIndex {
-    const { pace } = this.#core;
-    const turnOf = (member: AuthorIndex): number => this.#stateSources.indexOf(member);
-    let source = preferred;
-    for (const member of this.#forgotten.keys())
-      if (this.#hasForgotten(member) && pace.linked[member] && turnOf(member) < turnOf(source)) source = member;
-    this.#stateSources = [...this.#stateSources.filter((member) => member !== source), source];
-    return source;
   }
 
   /** Call it for each received block. A block from the source restarts the timeout. */

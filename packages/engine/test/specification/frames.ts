@@ -1,6 +1,7 @@
 // One frame of each kind, for three members.
 import { toHex } from "@quorate/core";
 import * as frames from "../../src/epochs/frames.ts";
+import { encodePoint } from "../../src/epochs/history.ts";
 import * as messages from "../../src/messages.ts";
 
 const signature = new Uint8Array(64).fill(7);
@@ -14,15 +15,15 @@ const attested = {
   claim: { first: 1, last: 200, bytes: 3, digest, point: bytes },
   signatures: new Map([[2, signature]]),
 };
+const place = { key: bytes, skip: 200 };
 const question = { topic: "chain", first: 0, last: 200 } as const;
 const clocks = { wall: 1e12, count: 1e12 };
 
 /** The type needs one entry for each kind. */
 type Samples<Item extends { readonly kind: number }, Kinds> = {
-  readonly [Name in keyof Kinds as Kinds[Name] extends Item["kind"] ? Exclude<Name, "GONE" | "PARTS_MAX"> : never]: Omit<
-    Extract<Item, { readonly kind: Kinds[Name] }>,
-    "kind"
-  >;
+  readonly [Name in keyof Kinds as Kinds[Name] extends Item["kind"]
+    ? Exclude<Name, "GONE" | `${string}_MAX`>
+    : never]: Omit<Extract<Item, { readonly kind: Kinds[Name] }>, "kind">;
 };
 
 const MESSAGES: Samples<messages.Message, typeof messages> = {
@@ -34,11 +35,7 @@ const MESSAGES: Samples<messages.Message, typeof messages> = {
   FRONTIER: { id: 200, round: 300 },
   RECOVERY_REQUEST: { needsRounds: true },
   RECOVERY: { round: 300, rounds },
-  STATE_REQUEST: { piece: 200 },
-  STATE: { piece: 0, isLast: true, digest, point, bytes },
   SIGNATURE: { digests: new Uint8Array(32), signature },
-  DIGEST_REQUEST: { checkpoint: 200 },
-  DIGEST: { checkpoint: 200, digest },
   REFUSAL: { round: 300 },
 };
 
@@ -46,8 +43,8 @@ const FRAMES: Samples<frames.Frame, typeof frames> = {
   POSITION: { epoch: 200, isRunning: true },
   END_CERTIFICATE: { end: bytes },
   END_SIGNATURE: { epoch: 200, signature },
-  FOLLOW: { id: 200, piece: 0, index: 300, until: 0, takesState: true, waits: false },
-  OFFER: { ...attested, id: 200, later: [attested], isNewest: true, ageMs: 300 },
+  FOLLOW: { id: 200, piece: 0, index: 300, until: 0, waits: false },
+  OFFER: { ...attested, id: 200, later: [attested], isNewest: true, isLast: true, ageMs: 300 },
   NO_OFFER: { id: 200, isGone: true, ageMs: 300 },
   PIECE: { id: 200, piece: 300, isLast: true, bytes },
   ATTEST: question,
@@ -56,6 +53,19 @@ const FRAMES: Samples<frames.Frame, typeof frames> = {
   FORWARD: { id: 200, until: 300, bytes },
   FORWARDED: { id: 200, outcome: "done", index: 300, time: 2 ** 40, aheadMs: 0, bytes },
   CONFIRM: { size: 200 },
+  TARGET_REQUEST: { id: 200, indexMin: 300, step: 128, resumes: true },
+  TARGET: {
+    id: 200,
+    claim: { ...attested.claim, first: 0, bytes: 0, point: encodePoint({ epoch: 1, point }) },
+    isHeld: true,
+    signature,
+  },
+  NO_TARGET: { id: 200 },
+  PAGE_REQUEST: { id: 200, from: place, chunkBytes: 300 },
+  PAGE: { id: 200, chunks: [{ size: 300, hash: bytes, end: place }], isLast: true },
+  CHUNK_REQUEST: { id: 200, from: place, size: 300 },
+  CHUNKS: { id: 200, bytes },
+  RELEASE: { id: 200, keepsLog: true },
 };
 
 const encodeAll = <Item>(samples: object, kinds: Record<string, unknown>, encode: (item: Item) => Uint8Array) =>

@@ -426,19 +426,21 @@ def verify_end(data, genesis, epoch):
 
 
 # Messages
-# The frames of the vectors are for three members. Kinds count from 2, and n is a varint.
+# The frames of the vectors are for three members. Kinds count from 2 and from 16, and n is a varint.
 FRAMES = dict(enumerate([
     "HEADS rounds n n n n n n n n sized", "WANT rounds n n", "END u8 n", "FETCH list(ref)", "FRONTIER_REQUEST n",
-    "FRONTIER n n", "RECOVERY_REQUEST flag", "RECOVERY n rounds", "STATE_REQUEST n", "STATE piece sized",
-    "SIGNATURE sized sized", "DIGEST_REQUEST n", "DIGEST n sized", "REFUSAL n", "POSITION n flag",
-    "END_CERTIFICATE sized", "END_SIGNATURE n signature", "FOLLOW n n n n flag flag",
-    "OFFER n list(signed_claim) signed_claim flag n", "NO_OFFER n flag n", "PIECE n n flag sized", "ATTEST n n n",
+    "FRONTIER n n", "RECOVERY_REQUEST flag", "RECOVERY n rounds", "SIGNATURE sized sized", "REFUSAL n",
+], start=2)) | dict(enumerate([
+    "POSITION n flag", "END_CERTIFICATE sized", "END_SIGNATURE n signature", "FOLLOW n n n n flag",
+    "OFFER n list(signed_claim) signed_claim flag flag n", "NO_OFFER n flag n", "PIECE n n flag sized", "ATTEST n n n",
     "ATTESTATION n n n signature", "READY sized n n signature", "FORWARD n n sized", "FORWARDED n n n n n sized",
-    "CONFIRM n",
-], start=2))
+    "CONFIRM n", "TARGET_REQUEST n n n flag", "TARGET n n n n sized position flag sized", "NO_TARGET n",
+    "PAGE_REQUEST n place n", "PAGE n list(chunk) flag", "CHUNK_REQUEST n place n", "CHUNKS n sized", "RELEASE n flag",
+], start=16))
 TYPES = {
     "n": "varint", "rounds": "n n n", "ref": "n n", "credit": "flag n", "signer": "n signature",
     "point": "n ref n n n list(ref) credit credit credit flag", "signed_claim": "n n n sized sized list(signer)",
+    "place": "sized n", "chunk": "n sized place",
 }
 
 
@@ -448,8 +450,10 @@ def read_fields(r, types):
             read_fields(r, TYPES[name])
         elif name.startswith("list("):
             r.list(lambda: read_fields(r, name[5:-1]))
-        elif name == "piece":
-            read_fields(r, "flag sized point" if r.varint() == 0 else "flag sized")
+        elif name == "position":
+            inner = Reader(r.sized())
+            read_fields(inner, "n n point")
+            inner.finish()
         else:
             r.bytes(64) if name == "signature" else getattr(r, name)()
 

@@ -363,7 +363,7 @@ export class Consensus {
   snapshot(): MachineSnapshot | undefined {
     let snapshot: MachineSnapshot | undefined;
     this.#guard(() => {
-      snapshot = this.#machine.machineSnapshot();
+      snapshot = this.#machine.snapshot();
     });
     return snapshot;
   }

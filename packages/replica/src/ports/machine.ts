@@ -1,5 +1,5 @@
 // The replica's hooks for the engine's `MachineAdapter`: the file of the state, failed work, the log and metrics.
-import { type CommitIndex, concatBytes, type Level, LevelError } from "@quorate/core";
+import { type CommitIndex, type Level, LevelError } from "@quorate/core";
 import type { MachineHooks, ReplyTicket } from "@quorate/engine";
 import type { Machine, Reply } from "@quorate/machine";
 import type { Log } from "@quorate/server";
@@ -29,8 +29,6 @@ export interface MachineOptions {
   readonly flush: () => void;
 }
 
-/** Each piece costs a round trip. To take a larger one over would block the event loop for more than some 50 ms. */
-const PIECE_BYTES = 256 * 1024;
 /** Above this size of the changes that are not in the file, later commits wait. */
 const WAITING_BYTES_MAX = 24 * 1024 * 1024;
 
@@ -87,7 +85,6 @@ export function machineHooks(options: MachineOptions): ReplicaHooks {
       }
     },
     flush,
-    divide: joined,
     checkRoom(bytes) {
       if (room() < bytes) throw new StorageError("disk-full", "no room for the state of another member");
     },
@@ -119,22 +116,4 @@ function reportLastStart(marker: string, log: Log): CommitIndex {
       "the last start ended while it ran this unit of work; if that repeats, skip the work",
     );
   return commit;
-}
-
-/** Pieces of about the same size. */
-function* joined(pieces: Iterable<Uint8Array>): Generator<Uint8Array, undefined> {
-  let parts: Uint8Array[] = [];
-  let bytes = 0;
-  for (const piece of pieces) {
-    for (let at = 0; at < piece.length; at += PIECE_BYTES) {
-      const part = piece.subarray(at, at + PIECE_BYTES);
-      parts.push(part);
-      bytes += part.length;
-      if (bytes < PIECE_BYTES) continue;
-      yield concatBytes(parts);
-      parts = [];
-      bytes = 0;
-    }
-  }
-  if (bytes > 0) yield concatBytes(parts);
 }

@@ -6,8 +6,6 @@ import {
   BLOCK_KIND,
   Block,
   type BlockSignature,
-  DIGEST,
-  DIGEST_REQUEST,
   decodeMessage,
   END,
   encodeMessage,
@@ -24,7 +22,6 @@ import {
   REFUSAL,
   readWord,
   SIGNATURE,
-  STATE,
   withoutSignatures,
   withSignatures,
 } from "@quorate/engine/internals";
@@ -32,7 +29,6 @@ import type { Rng } from "../rng.ts";
 import {
   borrowedCertificate,
   expensiveRequest,
-  FalseSource,
   malformedBlock,
   malformedSignature,
   oldCertificates,
@@ -129,9 +125,6 @@ export class Adversary {
   #round: Round = 0;
   #until: Round = 0;
   #oldCertificates: readonly (readonly Uint8Array[])[] = [];
-  readonly #falseSource: FalseSource;
-  /** The first piece of a false state, until the honest digest of its checkpoint is known. */
-  #firstPiece: { readonly to: AuthorIndex; readonly frame: Uint8Array } | undefined;
 
   constructor({ coalition, committee, crypto, self, send }: AdversaryOptions) {
     this.#coalition = coalition;
@@ -139,7 +132,6 @@ export class Adversary {
     this.#crypto = crypto;
     this.#self = self;
     this.#send = send;
-    this.#falseSource = new FalseSource((to, message) => send(to, encodeMessage(message)), coalition.rng);
   }
 
   /** Sends frames that answer nothing. `records` is the log of the runtime. */
@@ -153,10 +145,11 @@ export class Adversary {
       for (const frame of rng.shuffle(this.#oldCertificates).slice(0, BURST).flat()) this.#send(to, frame);
     }
     if (this.#coalition.does("request", 0.25)) {
-      const frame = encodeMessage(expensiveRequest(this.#committee, this.#round, rng));
+      const frame = expensiveRequest(this.#committee, this.#round, rng);
       for (let sent = 0; sent < BURST; sent++) this.#send(to, frame);
     }
-    if (this.#coalition.does("false-snapshot")) this.#falseSource.offer(to);
+    if (this.#coalition.does("false-snapshot"))
+      this.#send(to, encodeMessage({ kind: END, outcome: GONE, position: 0 }));
   }
 
   /** Takes a frame that the runtime sends. Returns what is sent instead. */
@@ -178,7 +171,6 @@ export class Adversary {
       ];
     if (frame[0] === BLOCK_KIND && isActing && this.#coalition.does("malform", 0.3))
       return [{ frame: malformedBlock(frame, this.#committee.members.length, rng), delay }];
-    if (frame[0] === STATE && this.#withholdsFirstPiece(to, frame)) return [];
     const isProof = frame[0] === SIGNATURE || (frame[0] === BLOCK_KIND && !isProposal(frame));
     if (isProof && isActing && this.#coalition.does("withhold", 0.5)) return [];
     const isLeftOut = to === this.#round % this.#committee.members.length;
@@ -208,24 +200,6 @@ export class Adversary {
     }
     const message = decodeMessage(frame, members.length);
     if (message?.kind === SIGNATURE) this.#countForTwin(from, message);
-    if (message?.kind === DIGEST && this.#firstPiece !== undefined) {
-      for (const sent of [this.#firstPiece.frame, frame]) this.#send(this.#firstPiece.to, sent);
-      this.#firstPiece = undefined;
-    }
-    if (message === undefined || !this.#coalition.behaviours.has("false-snapshot")) return true;
-    return !this.#falseSource.take(from, message);
-  }
-
-  /** Asks for the honest digest, to report it together with the false state. */
-  #withholdsFirstPiece(to: AuthorIndex, frame: Uint8Array): boolean {
-    const message = decodeMessage(frame, this.#committee.members.length);
-    if (message?.kind !== STATE || message.point === undefined || !this.#coalition.does("misreport", 0.5)) return false;
-    this.#firstPiece = { to, frame };
-    const request = encodeMessage({ kind: DIGEST_REQUEST, checkpoint: message.point.index });
-    const honest = [...this.#committee.members.keys()].filter(
-      (member) => member !== this.#self && !this.#coalition.members.includes(member),
-    );
-    for (const member of honest) this.#send(member, request);
     return true;
   }
 

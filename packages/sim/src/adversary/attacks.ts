@@ -1,22 +1,21 @@
-// Frames that a Byzantine member makes up: malformed, repeated or expensive ones, and false snapshots.
+// Frames that a Byzantine member makes up: malformed, repeated or expensive ones.
 import { type AuthorIndex, type Committee, type Crypto, concatBytes } from "@quorate/core";
 import {
   Block,
   type BlockSignature,
   blocksIn,
-  DIGEST_REQUEST,
+  CHUNK_REQUEST,
   decodeMessage,
-  END,
+  encodeFrame,
   encodeMessage,
   FETCH,
-  GONE,
+  FIRST_PLACE,
   HEADS,
   isProposal,
   isProvedBy,
-  type Message,
+  PAGE_REQUEST,
   RECOVERY_REQUEST,
-  STATE,
-  STATE_REQUEST,
+  TARGET_REQUEST,
   WANT,
   withoutSignatures,
   withSignatures,
@@ -112,23 +111,36 @@ export function oldCertificates(records: Iterable<{ readonly bytes: Uint8Array }
 }
 
 /** A request that costs its receiver much more than its sender. */
-export function expensiveRequest({ members }: Committee, round: number, rng: Rng): Message {
+export function expensiveRequest({ members }: Committee, round: number, rng: Rng): Uint8Array {
   switch (rng.integer(6)) {
     case 0:
       // The receiver reads its log, and finds no block to send.
-      return { kind: WANT, rounds: members.map(() => 2 ** 30), position: rng.pick([1, 2 ** 50]), parts: 8 };
+      return encodeMessage({
+        kind: WANT,
+        rounds: members.map(() => 2 ** 30),
+        position: rng.pick([1, 2 ** 50]),
+        parts: 8,
+      });
     case 1:
-      return { kind: WANT, rounds: members.map(() => rng.integer(round + 1)), position: 0, parts: 8 };
+      return encodeMessage({ kind: WANT, rounds: members.map(() => rng.integer(round + 1)), position: 0, parts: 8 });
     case 2: {
       const name = { round: Math.max(1, round - rng.integer(8)), author: rng.integer(members.length) };
-      return { kind: FETCH, blocks: new Array(64).fill(name) };
+      return encodeMessage({ kind: FETCH, blocks: new Array(64).fill(name) });
     }
     case 3:
-      return { kind: STATE_REQUEST, piece: rng.integer(4) };
-    case 4:
-      return { kind: DIGEST_REQUEST, checkpoint: rng.integer(round + 1) };
+      return encodeFrame({ kind: TARGET_REQUEST, id: 1, indexMin: 0, step: 128, resumes: rng.chance(0.5) });
+    case 4: {
+      const key = new Uint8Array(rng.pick([0, 1, 2048])).fill(rng.integer(256));
+      const from = rng.pick([FIRST_PLACE, { key, skip: rng.pick([0, 5, 2 ** 40]) }]);
+      const size = rng.pick([0, 1, 2 ** 20]);
+      return encodeFrame(
+        rng.chance(0.5)
+          ? { kind: PAGE_REQUEST, id: 1, from, chunkBytes: size }
+          : { kind: CHUNK_REQUEST, id: 1, from, size },
+      );
+    }
     default:
-      return { kind: RECOVERY_REQUEST, needsRounds: false };
+      return encodeMessage({ kind: RECOVERY_REQUEST, needsRounds: false });
   }
 }
 
@@ -136,38 +148,4 @@ export function expensiveRequest({ members }: Committee, round: number, rng: Rng
 export function withoutDigest(frame: Uint8Array, members: number): Uint8Array {
   const message = frame[0] === HEADS ? decodeMessage(frame, members) : undefined;
   return message?.kind === HEADS ? encodeMessage({ ...message, checkpoint: 0, digest: "" }) : frame;
-}
-
-type Piece = Extract<Message, { readonly kind: typeof STATE }>;
-
-/** Offers itself as the source of a snapshot. Then it is silent, or sends an old snapshot of an honest member, or a damaged one. */
-export class FalseSource {
-  readonly #send: (to: AuthorIndex, message: Message) => void;
-  readonly #rng: Rng;
-  readonly #pieces: Piece[] = [];
-  #donor: AuthorIndex | undefined;
-
-  constructor(send: (to: AuthorIndex, message: Message) => void, rng: Rng) {
-    this.#send = send;
-    this.#rng = rng;
-  }
-
-  offer(to: AuthorIndex): void {
-    this.#send(to, { kind: END, outcome: GONE, position: 0 });
-    if (this.#pieces.length === 0) this.#send(to, { kind: STATE_REQUEST, piece: 0 });
-  }
-
-  /** Returns whether the message is dealt with, and the runtime must not get it. */
-  take(from: AuthorIndex, message: Message): boolean {
-    if (message.kind === STATE && message.piece === this.#pieces.length && (this.#donor ?? from) === from) {
-      this.#donor = from;
-      this.#pieces.push(message);
-      if (!message.isLast) this.#send(from, { kind: STATE_REQUEST, piece: message.piece + 1 });
-    }
-    if (message.kind !== STATE_REQUEST) return false;
-    const piece = this.#pieces[message.piece];
-    if (piece === undefined || this.#rng.chance(0.1)) return true;
-    this.#send(from, this.#rng.chance(0.9) ? piece : { ...piece, bytes: piece.bytes.subarray(1) });
-    return true;
-  }
 }

@@ -1,7 +1,7 @@
 // The place of a Byzantine member in the network: a replica, and an adversary between it and its links.
 import { createCommittee, type Epoch, encodeCommand, type MemberNumber } from "@quorate/core";
 import type { Channel } from "@quorate/engine";
-import { cryptoOf, isSupervisorFrame, recordsOf } from "@quorate/engine/internals";
+import { CHUNKS, cryptoOf, isSupervisorFrame, PAGE, recordsOf } from "@quorate/engine/internals";
 import type { Machine } from "@quorate/machine";
 import { wordsOf } from "../machine/words.ts";
 import type { Rng } from "../rng.ts";
@@ -11,7 +11,7 @@ import type { Replica, Wire } from "../world/replica.ts";
 import { toyKeys } from "../world/toy-crypto.ts";
 import { Adversary, type Coalition } from "./adversary.ts";
 import { BadCommands } from "./bad-commands.ts";
-import { type Attacker, falseState, refusedForward, tamperWith } from "./epoch-attacks.ts";
+import { type Attacker, refusedForward, StateMemory, tamperWith } from "./epoch-attacks.ts";
 
 export interface ByzantineMemberOptions {
   readonly coalition: Coalition;
@@ -26,24 +26,29 @@ export interface ByzantineMemberOptions {
 
 const RESTART_MS = 50;
 const SUBMIT_MS = 40;
+/** Just before the receiver of a state asks another source for a chunk or a page, and just before it gives the source up. */
+const STALLS_MS = [200, 900, 4_500];
 const COMMAND_BYTES_MAX = 40;
 
 export class ByzantineMember implements Endpoint {
   readonly replica: Replica;
   readonly #options: ByzantineMemberOptions;
+  readonly #memory: StateMemory;
   /** Of the newest epoch that the replica knows. Undefined if that epoch lacks this member. */
   #seat: { readonly epoch: Epoch; readonly adversary: Adversary | undefined } | undefined;
 
   constructor(options: ByzantineMemberOptions) {
     const { createReplica, events, network, rng, self } = options;
     this.#options = options;
+    const stallMs = rng.fork("stall").pick(STALLS_MS);
     const wire: Wire = {
       connect: () => network().connect(self),
       disconnect: (how) => network().disconnect(self, how),
       send: (to, channel, frame) => {
         if (isSupervisorFrame(frame)) {
-          const sent = tamperWith(frame, this.#attacker);
-          if (sent !== undefined) events.after(0, () => network().send(self, to, channel, sent));
+          const sent = this.#memory.takes(frame) ? undefined : tamperWith(frame, this.#attacker);
+          const isStalled = (frame[0] === PAGE || frame[0] === CHUNKS) && options.coalition.does("delay");
+          if (sent !== undefined) events.after(isStalled ? stallMs : 0, () => network().send(self, to, channel, sent));
           return;
         }
         for (const sent of this.#adversary!.outgoing(this.#indexOf(to), frame))
@@ -55,6 +60,7 @@ export class ByzantineMember implements Endpoint {
       this.replica.disk.replace();
       events.after(RESTART_MS, () => this.replica.start());
     });
+    this.#memory = new StateMemory(this.replica, () => this.#attacker);
     let badCommands: BadCommands | undefined;
     // Its blocks need content. Bytes that are no command have no effect on the state.
     const submit = (): void => {
@@ -63,6 +69,8 @@ export class ByzantineMember implements Endpoint {
         : Uint8Array.from({ length: 1 + rng.integer(COMMAND_BYTES_MAX) }, () => 0xff);
       this.replica.submit(bytes, () => undefined);
       if (this.isUp) this.#adversary?.attack(recordsOf(this.#epoch, this.replica.disk.records));
+      if (options.coalition.behaviours.has("false-snapshot") && rng.chance(0.1))
+        this.#memory.collect(rng.pick(this.#epoch.members).number);
       events.after(SUBMIT_MS * rng.next(), submit);
     };
     submit();
@@ -82,9 +90,11 @@ export class ByzantineMember implements Endpoint {
 
   receive(from: number, frame: Uint8Array, channel: Channel): void {
     const { network, self } = this.#options;
-    const answers = isSupervisorFrame(frame) ? [...falseState(frame, this.#attacker), ...refusedForward(frame)] : [];
-    for (const answer of answers) network().send(self, from, "bulk", answer);
-    if (answers.length > 0) return;
+    const answer = isSupervisorFrame(frame) ? (this.#memory.answer(from, frame) ?? refusedForward(frame)) : undefined;
+    if (answer !== undefined) {
+      network().send(self, from, "bulk", answer);
+      return;
+    }
     const isOwn = isSupervisorFrame(frame) || this.#indexOf(from) < 0;
     if (isOwn || this.#adversary?.incoming(this.#indexOf(from), frame) !== false)
       this.replica.receive(from, frame, channel);

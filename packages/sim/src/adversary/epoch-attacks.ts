@@ -1,25 +1,30 @@
 // What a Byzantine member does to the frames of its supervisor: false certificates, commits, states and positions.
-import { concatBytes, type Epoch, encodeEnd, endStatement } from "@quorate/core";
+import { type CommitIndex, type Epoch, encodeEnd, endStatement, type MemberNumber } from "@quorate/core";
 import type { Keys } from "@quorate/engine";
 import {
   ATTESTATION,
+  CHUNKS,
   decodeFrame,
   END_CERTIFICATE,
   END_SIGNATURE,
   encodeFrame,
-  FOLLOW,
   FORWARD,
   FORWARDED,
   type Frame,
   NO_OFFER,
   OFFER,
+  PAGE,
   PIECE,
   POSITION,
   statementOf,
+  TARGET,
+  TARGET_REQUEST,
 } from "@quorate/engine/internals";
 import { createMachine, MemoryStore } from "@quorate/machine";
+import type { Replica } from "../world/replica.ts";
 import { CLUSTER } from "../world/toy-crypto.ts";
 import type { Coalition } from "./adversary.ts";
+import { type OfferedState, offeredState, ScriptedSource } from "./scripted-source.ts";
 
 export interface Attacker {
   readonly coalition: Coalition;
@@ -40,29 +45,66 @@ export function tamperWith(bytes: Uint8Array, attacker: Attacker): Uint8Array | 
 }
 
 /** An observer trusts the reply of its upstream, as a client of one replica does. So the simulated member only refuses. */
-export function refusedForward(bytes: Uint8Array): readonly Uint8Array[] {
+export function refusedForward(bytes: Uint8Array): Uint8Array | undefined {
   const request = decodeFrame(bytes);
-  if (request?.kind !== FORWARD) return [];
+  if (request?.kind !== FORWARD) return undefined;
   const nothing = { index: 0, time: 0, aheadMs: 0, bytes: new Uint8Array(0) };
-  return [encodeFrame({ kind: FORWARDED, id: request.id, outcome: "refused", ...nothing })];
+  return encodeFrame({ kind: FORWARDED, id: request.id, outcome: "refused", ...nothing });
 }
 
-/** The frames with which the member answers a follower's request for a state; none if its supervisor answers. */
-export function falseState(bytes: Uint8Array, attacker: Attacker): readonly Uint8Array[] {
-  const request = decodeFrame(bytes);
-  if (request?.kind !== FOLLOW || !request.takesState || !attacker.coalition.does("false-snapshot", 0.7)) return [];
-  const machine = createMachine({ store: new MemoryStore() });
-  while (machine.index <= request.index) machine.apply({ index: machine.index + 1, time: 0, chainDigest: "" }, []);
-  const { digest, index, pieces } = machine.snapshot();
-  const claim = { first: 0, last: index, digest, bytes: 0, point: new Uint8Array(0) };
-  const { id } = request;
-  const offer = forged(
-    { kind: OFFER, id, claim, signatures: new Map(), later: [], isNewest: true, ageMs: 0 },
-    attacker,
-  );
-  return [offer, { kind: PIECE, id, piece: 0, isLast: true, bytes: concatBytes([...pieces]) } as const].map(
-    encodeFrame,
-  );
+/** The id with which the member asks its own supervisor for a state. No honest replica reaches it. */
+const OWN_REQUEST = 2 ** 40;
+const REMEMBERED_MAX = 8;
+
+/** Keeps true states of the own replica, and offers them later. It also offers states that it has invented. */
+export class StateMemory {
+  readonly #replica: Replica;
+  readonly #attacker: () => Attacker;
+  readonly #remembered: OfferedState[] = [];
+  readonly #source = new ScriptedSource((indexMin) => this.#choose(indexMin));
+
+  constructor(replica: Replica, attacker: () => Attacker) {
+    this.#replica = replica;
+    this.#attacker = attacker;
+  }
+
+  /** Makes the own supervisor pin a state, as if this peer had asked. */
+  collect(peer: MemberNumber): void {
+    const request = { kind: TARGET_REQUEST, id: OWN_REQUEST, indexMin: 1, step: 128, resumes: false } as const;
+    if (this.#remembered.length < REMEMBERED_MAX) this.#replica.receive(peer, encodeFrame(request));
+  }
+
+  /** Looks at a frame of the own supervisor. Returns whether the frame was meant for this memory. */
+  takes(bytes: Uint8Array): boolean {
+    const frame = bytes[0] === TARGET ? decodeFrame(bytes) : undefined;
+    if (frame?.kind !== TARGET || frame.id !== OWN_REQUEST) return false;
+    this.#remembered.push({ claim: frame.claim, snapshot: this.#replica.machine.snapshot() });
+    return true;
+  }
+
+  /** Undefined if the own supervisor answers. */
+  answer(from: MemberNumber, request: Uint8Array): Uint8Array | undefined {
+    const answer = this.#source.answer(
+      from,
+      decodeFrame(request),
+      this.#replica.publicKeys.at(-1)!,
+      this.#attacker().epoch.epoch,
+    );
+    return answer && encodeFrame(answer);
+  }
+
+  #choose(indexMin: CommitIndex): OfferedState | undefined {
+    const { coalition, epoch } = this.#attacker();
+    if (!coalition.does("false-snapshot", 0.7) || indexMin > this.#replica.index + 100) return undefined;
+    const old = this.#remembered.find(({ claim }) => claim.last >= indexMin);
+    if (old !== undefined && coalition.rng.chance(0.6)) return old;
+    const machine = createMachine({ store: new MemoryStore() });
+    const index = Math.max(indexMin, this.#replica.index + 100);
+    while (machine.index < index) machine.apply({ index: machine.index + 1, time: 0, chainDigest: "" }, []);
+    const anchor = { index, round: 2 ** 20, author: 0, time: 0, digestHigh: 0, digestLow: 0 };
+    const point = { ...anchor, covering: [], credits: epoch.members.map(() => 0), ownersChanged: false };
+    return offeredState(machine.snapshot(), { epoch: epoch.epoch, point });
+  }
 }
 
 function forged(frame: Frame, { coalition, epoch, keys }: Attacker): Frame {
@@ -87,6 +129,11 @@ function forged(frame: Frame, { coalition, epoch, keys }: Attacker): Frame {
         ...frame,
         signatures: new Map([[own.number, keys.sign(own.publicKey, statementOf(keys, epoch.epoch, frame.claim))]]),
       };
+    case PAGE:
+      return coalition.rng.chance(0.5)
+        ? frame
+        : { ...frame, chunks: frame.chunks.map((chunk) => ({ ...chunk, hash: keys.hash(chunk.hash) })) };
+    case CHUNKS:
     case PIECE: {
       const bytes = frame.bytes.slice();
       if (bytes.length > 0) bytes[bytes.length - 1 - coalition.rng.integer(Math.min(8, bytes.length))]! ^= 1;

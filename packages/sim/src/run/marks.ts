@@ -22,7 +22,7 @@ type Runs = "named" | "members" | "random";
 
 function runsOf(mark: RunMark): Runs {
   // No random scenario changes the fault model while a member is Byzantine.
-  if (mark === "follower-state-discarded") return "named";
+  if (mark === "follower-state-discarded" || mark === "epoch-too-weak") return "named";
   return /^(end-|epoch-|follower-|member-retired)/.test(mark) ? "members" : "random";
 }
 
@@ -56,8 +56,7 @@ export class MarkCounts {
     } else if (mark === "proposal-withdrawn") this.#withdrawing.add(member);
     else if (mark === "snapshot-requested") this.#copying.add(member);
     else if (mark === "snapshot-restored" && this.#hasDefaultRules) this.#count("snapshot-with-default-rules");
-    if (mark === "snapshot-restored" || mark === "snapshot-refused" || mark === "snapshot-abandoned")
-      this.#copying.delete(member);
+    if (mark === "snapshot-copied" || mark === "snapshot-abandoned") this.#copying.delete(member);
   }
 
   proposed(member: AuthorIndex): void {

@@ -3,6 +3,7 @@
 import type { AuthorIndex, CommitIndex, Digest, Epoch, Millis } from "@quorate/core";
 import { BLOCK_KIND, isProposal, type Mark, type MarkFacts, type RuntimeStatus } from "@quorate/engine";
 import { readWord } from "@quorate/engine/internals";
+import { SnapshotError } from "@quorate/machine";
 import type { AppliedCommand, CommandName, LogEntry, MemorySample, ReplicaLog } from "../checkers/types.ts";
 import type { MachineClients } from "../machine/machine-workload.ts";
 import type { Scenario } from "../scenario/scenario.ts";
@@ -42,6 +43,7 @@ export class RunRecorder implements ReplicaObserver {
   readonly marks: MarkCounts;
   /** By the number of the epoch. */
   readonly #epochs = new Map<number, { readonly epoch: Epoch; readonly chains: Chains }>();
+  readonly #hasProvenManifest = new Map<AuthorIndex, boolean>();
   readonly #byzantine: readonly AuthorIndex[];
   /** Called for each mark of an honest replica. */
   onMark: (member: AuthorIndex, mark: Mark) => void = () => undefined;
@@ -97,7 +99,14 @@ export class RunRecorder implements ReplicaObserver {
     this.#clients().scrub(replica, "after a snapshot");
   }
 
-  marked({ runtime, self }: Replica, mark: Mark, { member }: MarkFacts): void {
+  /** A manifest that an honest member has sent lists only true chunks. */
+  refused({ self }: Replica, cause: unknown): void {
+    if (this.#hasProvenManifest.get(self) === true && cause instanceof SnapshotError)
+      this.violations.add(`chunks: replica ${self} has written a false chunk`);
+  }
+
+  marked({ runtime, self }: Replica, mark: Mark, { manifest, member }: MarkFacts): void {
+    if (mark === "snapshot-chosen") this.#hasProvenManifest.set(self, manifest === "proven");
     if (mark === "epoch-ended") this.#noteEpoch(runtime!.epoch);
     if (!this.#byzantine.includes(member as AuthorIndex)) {
       if (mark === "frame-malformed") this.violations.add(`the honest member ${member} sent a malformed frame`);

@@ -37,6 +37,7 @@ const TARGETS: readonly Mark[] = [
   "recovery-ended",
   "snapshot-requested",
   "snapshot-served",
+  "snapshot-chosen",
   "snapshot-restored",
   "proposal-refused",
   "proposal-withdrawn",
@@ -145,8 +146,8 @@ export function nearWithdrawals(
   return schedule;
 }
 
-/** The first member that asks for a snapshot is silent until it has given the source up. */
-export const STALLED_SNAPSHOT: TimedFault = aimAt("snapshot-requested", [
+/** The first member that has chosen a snapshot is silent until it has given the sources up. */
+export const STALLED_SNAPSHOT: TimedFault = aimAt("snapshot-chosen", [
   [0, { verb: "hold", from: [0] }],
   [5_500, { verb: "release", from: [0] }],
 ]);

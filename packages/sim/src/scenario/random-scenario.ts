@@ -110,6 +110,7 @@ export function randomScenario(seed: number | string, options: RandomOptions = {
       keepAliveMs: rng.pick([200, 1_000]),
       answerBytesPerSecond: rng.pick([1, 1, 128]) * 1024 * 1024,
       retainedBytesMax: rng.pick([200_000, 1024 ** 3]),
+      chunkBytes: rng.fork("chunks").pick([256, 4096, 256 * 1024]),
     },
     workload: randomWorkload(pace, members >= 10, rng),
     uses: rng.pick(WORKLOADS),

@@ -1,8 +1,8 @@
 // The disk of one member: the log, and the last state that was written. What is not synced when the process crashes is lost
 // from some point on.
-import type { Millis, Round } from "@quorate/core";
-import type { Log, LogRecord } from "@quorate/engine";
-import type { Machine } from "@quorate/machine";
+import { concatBytes, type Millis, Reader, type Round } from "@quorate/core";
+import type { Log, LogRecord, StateSnapshot } from "@quorate/engine";
+import { byteString, type Machine, MemoryStore, piecesFrom } from "@quorate/machine";
 import type { Rng } from "../rng.ts";
 import type { Events } from "./events.ts";
 
@@ -33,6 +33,8 @@ export class Disk implements Log {
   model: DiskModel;
   records: LogRecord[] = [];
   state: ReturnType<Machine["snapshot"]> | undefined;
+  /** The bytes that an unfinished restore has written. */
+  restoring: Uint8Array[] = [];
   /** The End certificates. */
   ends: Uint8Array[] = [];
   /** The id of the log. */
@@ -132,6 +134,24 @@ export class Disk implements Log {
     this.#stateAt = this.#next;
   }
 
+  /** The whole entries that the last process has restored. */
+  leftover(): StateSnapshot | undefined {
+    const { restoring } = this;
+    if (restoring.length === 0) return undefined;
+    const reader = new Reader(concatBytes(restoring));
+    const next = (): string => byteString(reader.sized(reader.remaining));
+    const entries = new Map<string, string>();
+    for (
+      let [key, value] = [next(), next()];
+      reader.failure === undefined && key !== "";
+      [key, value] = [next(), next()]
+    )
+      entries.set(key, value);
+    const store = new MemoryStore();
+    store.commit(1, [...entries]);
+    return { piecesFrom: (key) => piecesFrom(store, key), close: () => void restoring.splice(0) };
+  }
+
   /** The process died: the disk keeps all that is durable, and maybe some of the rest. */
   crash(): void {
     this.#generation += 1;
@@ -153,6 +173,7 @@ export class Disk implements Log {
     this.#reads = 0;
     this.records = [];
     this.ends = [];
+    this.restoring = [];
     this.renewDirectory();
     this.state?.close();
     this.state = undefined;

@@ -16,6 +16,7 @@ import {
   type Channel,
   createSupervisor,
   firstCheckpoint,
+  type MachineAdapter,
   type Mark,
   type MarkFacts,
   type Rules,
@@ -43,6 +44,8 @@ export interface ReplicaObserver {
   committed(replica: Replica, commit: AppliedCommit): void;
   /** The state of another member replaced the own one. */
   restored(replica: Replica, index: CommitIndex, digest: Digest): void;
+  /** The machine has refused the state of another member. */
+  refused(replica: Replica, cause: unknown): void;
   /** The engine took a rare path. */
   marked(replica: Replica, mark: Mark, facts: MarkFacts): void;
   received(replica: Replica, from: AuthorIndex, frame: Uint8Array): void;
@@ -124,6 +127,8 @@ export class Replica implements Endpoint {
   #isFlushing = false;
   /** The build for the next start. */
   levelMax: Level = LEVEL_MAX;
+  /** The settings for the next start. */
+  tuning: Tuning;
   /** Additional duration of each turn. */
   turnMs: Millis = 0;
   #busyUntil: Millis = 0;
@@ -135,6 +140,7 @@ export class Replica implements Endpoint {
     this.clock = options.clock;
     this.disk = options.disk;
     this.#options = options;
+    this.tuning = options.tuning;
     this.publicKeys = [toyKey(options.self, 0)];
     this.machine = options.createMachine(options.cluster, this.levelMax);
     this.#server = this.#createServer();
@@ -160,7 +166,8 @@ export class Replica implements Endpoint {
 
   start(): void {
     if (this.#state !== "stopped") return;
-    const { cluster, createMachine, disk, observer, rules, self, trace, tuning, wire } = this.#options;
+    const { cluster, createMachine, disk, observer, rules, self, trace, wire } = this.#options;
+    const { tuning } = this;
     if (!this.isLogComplete) disk.replace();
     this.#generation += 1;
     this.#state = "running";
@@ -346,31 +353,60 @@ export class Replica implements Endpoint {
         },
         flush: () => undefined,
       },
-      machine: adaptMachine(this.machine, {
-        committed: (commit) => {
-          this.#act();
-          trace.add(EVENT.commit, self, commit.index, commit.blocks.length);
-          trace.line(self, () => `applies commit ${commit.index} with ${commit.blocks.length} blocks`);
-          observer.committed?.(this, commit);
-          for (const read of this.#overdue.splice(0)) this.#query(read);
-          this.#flushLater();
-        },
-        flush: () =>
-          events.after(
-            disk.model.syncMs,
-            later(() => this.#flush()),
-          ),
-        answered: (index, commands) => this.#server.committed(index, commands),
-        restored: (index, digest) => {
-          trace.add(EVENT.restored, self, index, 0);
-          trace.line(self, () => `takes over the state of commit ${index}`);
-          observer.restored?.(this, index, digest);
-          disk.write(this.machine.snapshot());
-          this.#flushLater();
-          this.#server.committed(index, 0);
-        },
-      }),
+      machine: this.#withRestoresOnDisk(
+        adaptMachine(this.machine, {
+          refused: (cause) => observer.refused?.(this, cause),
+          leftover: () => disk.leftover(),
+          committed: (commit) => {
+            this.#act();
+            trace.add(EVENT.commit, self, commit.index, commit.blocks.length);
+            trace.line(self, () => `applies commit ${commit.index} with ${commit.blocks.length} blocks`);
+            observer.committed?.(this, commit);
+            for (const read of this.#overdue.splice(0)) this.#query(read);
+            this.#flushLater();
+          },
+          flush: () =>
+            events.after(
+              disk.model.syncMs,
+              later(() => this.#flush()),
+            ),
+          answered: (index, commands) => this.#server.committed(index, commands),
+          restored: (index, digest) => {
+            trace.add(EVENT.restored, self, index, 0);
+            trace.line(self, () => `takes over the state of commit ${index}`);
+            observer.restored?.(this, index, digest);
+            disk.write(this.machine.snapshot());
+            this.#flushLater();
+            this.#server.committed(index, 0);
+          },
+        }),
+      ),
     };
+  }
+
+  #withRestoresOnDisk(adapter: MachineAdapter<Reply>): MachineAdapter<Reply> {
+    const begin = adapter.restore.bind(adapter);
+    adapter.restore = () => {
+      const { abort, finish, write } = begin();
+      const written: Uint8Array[] = [];
+      return {
+        write: (piece) => {
+          this.#act();
+          write(piece);
+          written.push(piece);
+          this.disk.restoring = written;
+        },
+        finish: (index, digest) => {
+          written.length = 0;
+          return finish(index, digest);
+        },
+        abort: () => {
+          written.length = 0;
+          abort();
+        },
+      };
+    };
+    return adapter;
   }
 
   #createServer(): Server {

@@ -1,6 +1,13 @@
 // The simulator's hooks for the engine's `MachineAdapter`: they report commits to the checkers, and pause long commits.
 import type { CommandGroup, CommitIndex, Digest, Millis, Round } from "@quorate/core";
-import { type CommittedBlock, commandsOf, MachineAdapter, type Ticket, WORK_MS_MAX } from "@quorate/engine";
+import {
+  type CommittedBlock,
+  commandsOf,
+  MachineAdapter,
+  type StateSnapshot,
+  type Ticket,
+  WORK_MS_MAX,
+} from "@quorate/engine";
 import type { Machine, Reply } from "@quorate/machine";
 
 export interface CommandTicket extends Ticket {
@@ -29,6 +36,9 @@ export interface StateObserver {
   /** Called after the replies. */
   answered(index: CommitIndex, commands: number): void;
   restored(index: CommitIndex, digest: Digest): void;
+  /** The machine has refused a complete snapshot. */
+  refused(cause: unknown): void;
+  leftover(): StateSnapshot | undefined;
   flush(): void;
 }
 
@@ -58,5 +68,7 @@ export function adaptMachine(machine: Machine, observer: Partial<StateObserver>)
       ),
     flush: () => observer.flush?.(),
     restored: (index, digest) => observer.restored?.(index, digest),
+    restoreFailed: (_, cause) => observer.refused?.(cause),
+    leftover: () => observer.leftover?.(),
   });
 }

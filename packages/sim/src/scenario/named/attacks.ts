@@ -4,41 +4,48 @@ import {
   BLOCK_KIND,
   type BlockHeader,
   type BlockSignature,
-  DIGEST,
-  DIGEST_REQUEST,
+  CHUNKS,
+  decodeFrame,
   decodeMessage,
   END,
+  encodeFrame,
   encodeMessage,
   encodeSignatures,
+  FIRST_PLACE,
   FRONTIER,
   FRONTIER_REQUEST,
+  type Frame,
   GONE,
   headerBytesMax,
   isFor,
   isProposal,
+  isSupervisorFrame,
   type Message,
   NO_DIGEST,
+  PAGE,
+  PAGE_REQUEST,
   readWord,
   SIGNATURE,
-  STATE,
-  STATE_REQUEST,
+  TARGET,
+  TARGET_REQUEST,
   WANT,
   withSignatures,
   writeHeader,
 } from "@quorate/engine/internals";
-import { oldCertificates, signDigests, withoutDigest } from "../../adversary/attacks.ts";
-import { falsify } from "../../adversary/byzantine-member.ts";
+import { oldCertificates, signDigests } from "../../adversary/attacks.ts";
+import { type OfferedState, ScriptedSource } from "../../adversary/scripted-source.ts";
 import { wordsOf } from "../../machine/words.ts";
 import type { ScenarioRun } from "../../run/scenario-run.ts";
 import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
-import { createToyCrypto } from "../../world/toy-crypto.ts";
+import { createToyCrypto, toyKey } from "../../world/toy-crypto.ts";
 import { defineScenario, equalStakes, regionDelays, type Scenario } from "../scenario.ts";
-import { expectNote, keepWriting, noteWrite, undecidedRoundOf, when } from "./expect.ts";
+import { expectMarks, expectNote, keepWriting, noteWrite, undecidedRoundOf, when } from "./expect.ts";
 
 const BYZANTINE = 3;
 const HONEST = [0, 1, 2];
 const CRYPTO = createToyCrypto({ self: BYZANTINE, seed: 1 });
 const SILENT: Scenario["adversaries"] = { members: [BYZANTINE], behaviours: ["silent"] };
+const ASK_FOR_STATE = encodeFrame({ kind: TARGET_REQUEST, id: 1, indexMin: 1, step: 128, resumes: false });
 
 function attack(parts: Pick<Scenario, "name" | "about"> & Partial<Scenario>): Scenario {
   return defineScenario({
@@ -57,9 +64,10 @@ function send({ world }: ScenarioRun, to: AuthorIndex, what: Message | Uint8Arra
 }
 
 /** Shows the Byzantine member its messages. Its runtime gets those for which `take` returns false. */
-function overhear({ world }: ScenarioRun, take: (from: AuthorIndex, message: Message) => boolean): void {
+function overhear({ world }: ScenarioRun, take: (from: AuthorIndex, message: Message | Frame) => boolean): void {
   world.network.tamper = (frame, from, to) => {
-    const message = to === BYZANTINE && frame[0] !== BLOCK_KIND ? decodeMessage(frame, 4) : undefined;
+    if (to !== BYZANTINE || frame[0] === BLOCK_KIND) return frame;
+    const message = isSupervisorFrame(frame) ? decodeFrame(frame) : decodeMessage(frame, 4);
     return message !== undefined && take(from, message) ? undefined : frame;
   };
 }
@@ -130,28 +138,32 @@ const requestedLogReads = attack({
   check: (run) => expectNote(run, "reads at a time", { least: 1, most: 1 }),
 });
 
-/** The member asks for the next piece of a snapshot every 20 s. Without a limit, the logs would hold about 3,000 records. */
+/** The member asks for the next page of a snapshot every 20 s. Without a limit, the logs would hold about 3,000 records. */
 function pinnedLog(parts: Pick<Scenario, "name" | "about"> & Partial<Scenario>, values: number): Scenario {
   return attack({
     adversaries: SILENT,
     chaosMs: [80_000, 80_000],
     script: (run) => {
-      const next = HONEST.map(() => 0);
+      const next = HONEST.map(() => FIRST_PLACE);
       overhear(run, (from, message) => {
-        if (message.kind === STATE) next[from] = message.piece + 1;
+        if (message.kind === PAGE) next[from] = message.chunks.at(-1)!.end;
         return false;
       });
       for (let nth = 0; nth < values; nth++) run.submit(0, ["SET", `large${nth}`, "v".repeat(64 * 1024)]);
+      run.after(700, () => {
+        for (const member of HONEST) send(run, member, ASK_FOR_STATE);
+      });
       run.after(1_000, () =>
         every(run, 20_000, () => {
-          for (const member of HONEST) send(run, member, { kind: STATE_REQUEST, piece: next[member]! });
+          for (const member of HONEST)
+            send(run, member, encodeFrame({ kind: PAGE_REQUEST, id: 1, from: next[member]!, chunkBytes: 1000 }));
         }),
       );
       every(run, 250, () => run.open && run.submit(0, ["SET", "x", String(run.now).padEnd(values * 400)]));
       const pinned = () => undecidedRoundOf(run, 0) - run.world.replicas[0]!.disk.records[0]!.round;
       run.after(79_000, () => run.note("rounds in the log", pinned()));
     },
-    check: (run) => expectNote(run, "rounds in the log", { most: 200 }),
+    check: (run) => [...expectMarks(run, "snapshot-served", 3), ...expectNote(run, "rounds in the log", { most: 200 })],
     ...parts,
   });
 }
@@ -159,7 +171,7 @@ function pinnedLog(parts: Pick<Scenario, "name" | "about"> & Partial<Scenario>, 
 const requestsAfterLastPiece = pinnedLog(
   {
     name: "requests-after-last-piece",
-    about: "a member keeps asking for pieces after the last one of a snapshot: the others delete their old blocks",
+    about: "a member keeps asking for pages after the last one of a snapshot: the others delete their old blocks",
   },
   0,
 );
@@ -326,49 +338,91 @@ function returnInTurn(at: number): Scenario["faults"] {
   ];
 }
 
-const sourceConfirmsItself = attack({
-  name: "source-confirms-itself",
-  about: "a source sends a false state and then reports the honest digest: the receiver refuses the state",
-  faults: returnInTurn(5_000),
-  chaosMs: [8_000, 8_000],
-  script: (run) => {
-    falsify(run.world.replicas[BYZANTINE]!.machine);
-    let first: Uint8Array | undefined;
-    run.world.network.tamper = (frame, from, to) => {
-      const message = frame[0] === BLOCK_KIND ? undefined : decodeMessage(frame, 4);
-      if (from === BYZANTINE && message?.kind === STATE && message.point !== undefined && first === undefined) {
-        first = frame;
-        run.after(50, () => send(run, 0, { kind: DIGEST_REQUEST, checkpoint: message.point!.index }));
+/** The Byzantine member offers the true state. `change` decides what it then sends, and after which time. */
+function treacherousSource(
+  parts: Pick<Scenario, "name" | "about">,
+  change: (frame: Frame) => { readonly frame: Frame; readonly afterMs: number } | undefined,
+  refusals: number,
+): Scenario {
+  return attack({
+    ...parts,
+    tuning: { chunkBytes: 256 },
+    faults: [
+      { at: 500, fault: { verb: "partition", groups: [[2], [0, 1, BYZANTINE]] } },
+      { at: 3_500, fault: { verb: "heal" } },
+    ],
+    chaosMs: [8_000, 8_000],
+    script: (run) => {
+      const replica = run.world.replicas[2]!;
+      run.world.network.tamper = (bytes, from) => {
+        const changed = from === BYZANTINE && isSupervisorFrame(bytes) ? change(decodeFrame(bytes)!) : undefined;
+        if (changed === undefined) return bytes;
+        run.note("changed frames", 1);
+        run.after(changed.afterMs, () => replica.receive(BYZANTINE, encodeFrame(changed.frame)));
         return undefined;
-      }
-      if (to === BYZANTINE && message?.kind === DIGEST && first !== undefined) {
-        for (const sent of [first, frame]) send(run, 2, sent);
-        run.note("forged", 1);
-      }
-      // Its digests would show that its state is false, and its runtime would stop.
-      return withoutDigest(frame, 4);
-    };
-    run.after(1_500, keepWriting(run, [0]));
-    run.after(2_100, () => run.after(4_000, keepWriting(run, [0])));
+      };
+      run.after(600, () => {
+        for (let nth = 0; nth < 100; nth++) run.submit(0, ["SET", `key${nth}`, "v".repeat(1000)]);
+        run.after(7_000, keepWriting(run, [0]));
+      });
+      when(
+        run,
+        () => run.recorder.restores > 0,
+        () => run.note("restored after", run.now - run.clientsAt - 3_500),
+      );
+    },
+    check: (run) => [
+      ...expectNote(run, "changed frames", { least: 1 }),
+      ...expectNote(run, "restored after", { most: 3_000 }),
+      ...expectMarks(run, "snapshot-refused", refusals, refusals),
+      ...expectMarks(run, "snapshot-abandoned", 0, 0),
+    ],
+  });
+}
+
+const falseChunks = treacherousSource(
+  {
+    name: "false-chunks",
+    about: "a source changes a byte in each chunk: the receiver stores none, and uses the other sources",
   },
-  check: (run) => expectNote(run, "forged", { least: 1 }),
-});
+  (frame) =>
+    frame.kind === CHUNKS
+      ? { frame: { ...frame, bytes: frame.bytes.with(-1, ~frame.bytes.at(-1)!) }, afterMs: 0 }
+      : undefined,
+  1,
+);
+
+const falsePages = treacherousSource(
+  { name: "false-pages", about: "a source ends the manifest early: the receiver takes the page of the other sources" },
+  (frame) => (frame.kind === PAGE ? { frame: { ...frame, isLast: true }, afterMs: 0 } : undefined),
+  1,
+);
+
+const stallingSource = treacherousSource(
+  {
+    name: "stalling-source",
+    about: "a source answers just before it would be given up: the other sources take over its requests",
+  },
+  (frame) => (frame.kind === PAGE || frame.kind === CHUNKS ? { frame, afterMs: 4_900 } : undefined),
+  0,
+);
 
 const unconfirmedPieces = attack({
   name: "unconfirmed-pieces",
-  about: "a source pushes pieces of a checkpoint that no member confirms: the next member has its turn after 5 s",
+  about: "a member offers a state that no other member has, and pushes its chunks: the receiver ignores them",
   faults: returnInTurn(5_000),
   chaosMs: [13_000, 13_000],
   script: (run) => {
     const bytes = new Uint8Array(100);
-    const anchor = { index: 1e9, round: 1e9, author: 0, time: 0, digestHigh: 0, digestLow: 0 };
-    const point = { ...anchor, covering: [], credits: [8, 8, 8, 8], ownersChanged: false };
-    overhear(run, (from, { kind }) => {
-      if (kind !== STATE_REQUEST || run.notes.has("pieces")) return kind === STATE_REQUEST;
+    overhear(run, (from, message) => {
+      if (message.kind !== TARGET_REQUEST) return false;
+      const { id } = message;
+      const claim = { first: 0, last: 1e9, digest: "00", bytes: 0, point: bytes };
+      const source = new ScriptedSource(() => ({ claim, snapshot: run.world.replicas[BYZANTINE]!.machine.snapshot() }));
+      send(run, from, encodeFrame(source.answer(from, message, toyKey(BYZANTINE, 0), 0)!));
       every(run, 50, () => {
-        const piece = run.notes.get("pieces") ?? 0;
-        send(run, from, { kind: STATE, piece, isLast: false, digest: "00", point: piece ? undefined : point, bytes });
-        run.note("pieces", piece + 1);
+        send(run, from, encodeFrame({ kind: CHUNKS, id, bytes }));
+        run.note("pieces", (run.notes.get("pieces") ?? 0) + 1);
       });
       return true;
     });
@@ -390,23 +444,23 @@ function falseSource(parts: Pick<Scenario, "name" | "about">, sendsOldState: boo
     faults: returnInTurn(40_000),
     chaosMs: [55_000, 55_000],
     script: (run) => {
-      const pieces: Message[] = [];
+      let old: OfferedState | undefined;
+      const source = new ScriptedSource(() => old);
       const replica = run.world.replicas[victim]!;
       overhear(run, (from, message) => {
-        if (message.kind === STATE) {
-          pieces[message.piece] = message;
-          if (!message.isLast) send(run, from, { kind: STATE_REQUEST, piece: message.piece + 1 });
-        }
-        if (message.kind === STATE_REQUEST && sendsOldState) send(run, from, pieces[message.piece]!);
+        if (message.kind === TARGET)
+          old = { claim: message.claim, snapshot: run.world.replicas[from]!.machine.snapshot() };
+        if (message.kind === TARGET_REQUEST && sendsOldState)
+          send(run, from, encodeFrame(source.answer(from, message, toyKey(BYZANTINE, 0), 0)!));
         if (message.kind === WANT && from === victim) send(run, from, { kind: END, outcome: GONE, position: 0 });
-        return from === victim && (message.kind === STATE_REQUEST || message.kind === WANT);
+        return from === victim && (message.kind === TARGET_REQUEST || message.kind === WANT);
       });
       run.after(1_500, keepWriting(run, [0]));
-      run.after(300, () => send(run, 0, { kind: STATE_REQUEST, piece: 0 }));
+      run.after(300, () => send(run, 0, ASK_FOR_STATE));
       run.after(37_000, () => run.after(4_000, keepWriting(run, [0])));
       run.after(40_000, () => {
         const [since, before] = [run.now, replica.index];
-        run.note("pieces", pieces.length);
+        run.note("old state", old?.claim.last ?? 0);
         run.note("commits lost", 0);
         every(run, 2, () => {
           send(run, victim, { kind: END, outcome: GONE, position: 0 });
@@ -417,7 +471,7 @@ function falseSource(parts: Pick<Scenario, "name" | "about">, sendsOldState: boo
       });
     },
     check: (run) => [
-      ...expectNote(run, "pieces", { least: 2 }),
+      ...expectNote(run, "old state", { least: 1 }),
       ...expectNote(run, "commits lost", { most: 0 }),
       ...expectNote(run, "back after", { most: 10_000 }),
     ],
@@ -428,7 +482,7 @@ function falseSource(parts: Pick<Scenario, "name" | "about">, sendsOldState: boo
 const silentSource = falseSource(
   {
     name: "silent-snapshot-source",
-    about: "a member keeps offering itself as the source of a snapshot, and sends none: the next member has its turn",
+    about: "a member keeps reporting deleted blocks, and offers no snapshot: the other members supply one",
   },
   false,
 );
@@ -447,7 +501,9 @@ export const ATTACKS: readonly Scenario[] = [
   unorderedFrontier,
   listedOldHistory,
   leftOutBlock,
-  sourceConfirmsItself,
+  falseChunks,
+  falsePages,
+  stallingSource,
   unconfirmedPieces,
   silentSource,
   oldSnapshot,

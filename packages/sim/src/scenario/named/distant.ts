@@ -92,4 +92,5 @@ export function distantLearner(load: DistantLoad): Scenario {
 
 export const DISTANT: readonly Scenario[] = [
   distantMember({ stateMb: 2, writtenMbPerSecond: 4, withinMs: 8_000 }, 2_000, 0),
+  distantLearner({ stateMb: 8, writtenMbPerSecond: 3, withinMs: 8_000 }),
 ];

@@ -173,20 +173,21 @@ const lostLogEnd: Scenario = defineScenario({
 
 const LARGE_VALUE = "v".repeat(64 * 1024);
 
-/** The copy takes some 40 s. Then only its source still has the blocks since it began. */
+/** The copy takes some 40 s. Then only its sources still have the blocks since it began. */
 function lostDiskOfLargeState(parts: Pick<Scenario, "name" | "about"> & Partial<Scenario>): Scenario {
   return defineScenario({
     rules: { gcDepth: 24, weakDepth: 12, checkpointCommits: 8 },
+    tuning: { chunkBytes: 1400 },
     workload: { ...DEFAULT_WORKLOAD, thinkMs: 50 },
     faults: [{ at: 2_000, fault: { verb: "wipe", member: 0, restartMs: 50 } }],
     chaosMs: [60_000, 60_000],
     script: (run) => {
       const { network, replicas } = run.world;
       for (let nth = 0; nth < 20; nth++) run.submit(1, ["SET", `large${nth}`, LARGE_VALUE]);
-      const isCopying = () => replicas[0]!.runtime?.status().isRestoring === true;
+      const isCopying = () => replicas[0]!.runtime?.transfer !== undefined;
       when(run, isCopying, () => {
         const { index } = replicas[1]!;
-        // Each piece costs a request.
+        // Each page of the manifest costs a request.
         network.slow(0, 200);
         const isCopied = () => run.recorder.restores > 0;
         when(run, isCopied, () => {

@@ -1,19 +1,22 @@
 // A cluster enters Byzantine mode while one member is down. A faulty member reaches that member first, hides the End, and supplies
 // a false state under the rule of crash mode. Until the End arrives, no rule can protect the member.
-import { type CommitIndex, concatBytes, decodeEnd, encodeCommand } from "@quorate/core";
+import { type CommitIndex, decodeEnd, encodeCommand } from "@quorate/core";
 import {
   ATTEST,
   ATTESTATION,
+  decodeCommits,
   decodeFrame,
   encodeFrame,
-  FOLLOW,
   type Frame,
   isSupervisorFrame,
-  NO_OFFER,
   OFFER,
   PIECE,
   statementOf,
+  TARGET,
+  TARGET_REQUEST,
 } from "@quorate/engine/internals";
+import { byteString, bytesOf } from "@quorate/machine";
+import { type OfferedState, offeredState, ScriptedSource } from "../../adversary/scripted-source.ts";
 import type { TimedFault } from "../../fault/fault.ts";
 import { BASIC_WORKLOAD } from "../../machine/machine-workload.ts";
 import { replyValue, wordsOf } from "../../machine/words.ts";
@@ -22,7 +25,7 @@ import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
 import { CLUSTER, toyKey, toyKeys } from "../../world/toy-crypto.ts";
 import { defineScenario, equalStakes, type Scenario } from "../scenario.ts";
 import { expectMarks, expectNote, expectThat, rebootAt, when } from "./expect.ts";
-import { FAULTY, type Snapshot, supplySnapshots, VICTIM } from "./faulty-source.ts";
+import { FAULTY, supplySnapshots, VICTIM } from "./faulty-source.ts";
 
 const HONEST = [1, 2];
 const FAR_ROUND = 5_000;
@@ -30,43 +33,56 @@ const FAR_ROUND = 5_000;
 const REFLECT_MS = 5;
 const CHANGE_MODEL: TimedFault = { at: 300, fault: { verb: "change", change: "model", member: 0 } };
 
-function forgeState({ world }: ScenarioRun, index: CommitIndex): Snapshot {
+export function forgeState({ world }: ScenarioRun, index: CommitIndex): OfferedState {
   const machine = BASIC_WORKLOAD.createMachine({ id: CLUSTER, first: world.first, verify: () => false });
   const command = { notAfter: Number.MAX_SAFE_INTEGER, session: undefined, user: "", clientSignature: undefined };
   const payload = [encodeCommand({ ...command, words: wordsOf(["SET", "owner", "forged"]) })];
   const groups = [{ author: FAULTY, timestamp: 0, aheadMs: 0, payload }];
   while (machine.index < index)
     machine.apply({ index: machine.index + 1, time: 0, chainDigest: "" }, machine.index === 0 ? groups : []);
-  const { digest, pieces } = machine.snapshot();
-  const anchor = { round: FAR_ROUND, author: FAULTY, covering: [], credits: [0, 0, 0, 0], ownersChanged: false };
+  const credits = world.first.members.map(() => 0);
+  const anchor = { round: FAR_ROUND, author: FAULTY, covering: [], credits, ownersChanged: false };
   const point = { ...anchor, index, time: 0, digestHigh: 0, digestLow: 0 };
-  return { point, digest, bytes: concatBytes([...pieces]) };
+  return offeredState(machine.snapshot(), { epoch: 0, point });
 }
 
 /**
- * The faulty member gets the victim's attestation of the false state, and adds its own signature. It offers both whenever the
- * victim asks it for a state.
+ * Whenever the victim asks for a state, the faulty member offers the false one with a valid signature of the new epoch. With
+ * `isJoined`, an honest member that has missed the End answers the same under the old epoch.
  */
-function reflectAttestation(run: ScenarioRun, state: Snapshot, epoch: number, then: () => void): void {
+function offerAgain(run: ScenarioRun, state: OfferedState, isJoined: boolean): void {
   const { network, replicas } = run.world;
-  const send = (frame: Frame): void => replicas[VICTIM]!.receive(FAULTY, encodeFrame(frame));
-  let offer: Extract<Frame, { readonly kind: typeof OFFER }> | undefined;
+  const source = new ScriptedSource(() => state);
   network.sent = (from, to, bytes) => {
-    const frame = from === VICTIM && to === FAULTY && isSupervisorFrame(bytes) ? decodeFrame(bytes) : undefined;
-    if (frame?.kind === OFFER && offer === undefined) {
-      const key = toyKey(FAULTY, 0);
-      const keys = toyKeys([key]);
-      const own = keys.sign(key, statementOf(keys, epoch, frame.claim));
-      offer = { ...frame, signatures: new Map([[FAULTY, own], ...frame.signatures]) };
-      run.after(0, then);
-    } else if (frame?.kind === FOLLOW && frame.takesState)
-      run.after(REFLECT_MS, () => {
-        run.note("reflected attestations", 1);
-        send({ ...offer!, id: frame.id });
-        send({ kind: PIECE, id: frame.id, piece: 0, isLast: true, bytes: state.bytes });
-      });
+    const isFaulty = to === FAULTY;
+    if (from !== VICTIM || !isSupervisorFrame(bytes) || !(isFaulty || (isJoined && to === HONEST[0]))) return;
+    if (!isFaulty && run.notes.has("deceived offers")) return;
+    const answer = source.answer(to, decodeFrame(bytes), toyKey(to, 0), isFaulty ? 1 : 0);
+    if (answer === undefined) return;
+    run.note(isFaulty ? "repeated offers" : "deceived offers", 1);
+    run.after(REFLECT_MS, () => replicas[VICTIM]!.receive(to, encodeFrame(answer)));
   };
-  send({ kind: FOLLOW, id: 1, piece: 0, index: 0, until: 0, takesState: true, waits: false });
+}
+
+/** The faulty member changes a value in the commits that it supplies. A second member has attested that before it had the End. */
+function forgeCommits(run: ScenarioRun, victim: number): void {
+  const { network, replicas } = run.world;
+  let offer: Extract<Frame, { readonly kind: typeof OFFER }> | undefined;
+  network.tamper = (bytes, from, to) => {
+    const frame = from === FAULTY && to === victim && isSupervisorFrame(bytes) ? decodeFrame(bytes) : undefined;
+    if (frame?.kind === OFFER) offer = frame;
+    if (frame?.kind !== PIECE) return frame?.kind === OFFER ? undefined : bytes;
+    const forged = bytesOf(byteString(frame.bytes).replace("honest", "forged"));
+    const claim = { ...offer!.claim, digest: decodeCommits(toyKeys([]), offer!.claim, forged)!.digest };
+    const sign = (member: number) => {
+      const keys = toyKeys([toyKey(member, 0)]);
+      return [member, keys.sign(toyKey(member, 0), statementOf(keys, 0, claim))] as const;
+    };
+    const signatures =
+      claim.digest === offer!.claim.digest ? offer!.signatures : new Map([FAULTY, HONEST[0]!].map(sign));
+    replicas[victim]!.receive(FAULTY, encodeFrame({ ...offer!, claim, signatures }));
+    return encodeFrame({ ...frame, bytes: forged });
+  };
 }
 
 /** The faulty member withholds the last commit of the epoch, and asks the victim to attest its state after it has the End. */
@@ -75,11 +91,12 @@ function askForAttestation(run: ScenarioRun): void {
   const victim = replicas[VICTIM]!;
   network.tamper = (bytes, from, to) => (from === FAULTY && to === VICTIM && bytes[0] === OFFER ? undefined : bytes);
   network.sent = (from, _, bytes) => {
-    if (from === VICTIM && bytes[0] === ATTESTATION) run.note("unproven attestations", 1);
+    if (from === VICTIM && (bytes[0] === ATTESTATION || bytes[0] === TARGET)) run.note("unproven attestations", 1);
   };
   run.after(700, () => {
     run.note("epoch at the request", victim.runtime!.epoch.epoch);
-    victim.receive(FAULTY, encodeFrame({ kind: ATTEST, topic: "log", first: 0, last: victim.index }));
+    victim.receive(FAULTY, encodeFrame({ kind: ATTEST, topic: "chain", first: 0, last: 0 }));
+    victim.receive(FAULTY, encodeFrame({ kind: TARGET_REQUEST, id: 1, indexMin: 0, step: 128, resumes: false }));
   });
   run.after(900, () => {
     network.tamper = (bytes) => bytes;
@@ -131,15 +148,12 @@ function falseState({ ahead, asks = false, faults = [], reflects = false, ...par
           stop();
           // The victim gets the End from the faulty member, and asks that member first.
           run.after(1_000, () => network.heal());
+          if (reflects) offerAgain(run, state, ahead > 0);
           if (asks) askForAttestation(run);
           keepReading(run);
         };
         victim.start();
-        when(
-          run,
-          () => victim.index === state.point.index,
-          () => (reflects ? reflectAttestation(run, state, ahead > 0 ? 1 : 0, reveal) : reveal()),
-        );
+        when(run, () => victim.index === state.claim.last, reveal);
       });
       forgetDiscardedStates(run);
     },
@@ -149,32 +163,9 @@ function falseState({ ahead, asks = false, faults = [], reflects = false, ...par
       ...expectMarks(run, "follower-state-discarded", 1),
       ...expectThat(!run.notes.has("unproven attestations"), "safety", "a member has attested an unproven state"),
       ...(asks ? expectNote(run, "epoch at the request", { least: 1 }) : []),
-      ...(reflects ? expectNote(run, "reflected attestations", { least: 1 }) : []),
+      ...(reflects ? expectNote(run, "repeated offers", { least: 1 }) : []),
     ],
   });
-}
-
-/** Answers the victim's requests with a false state of the End's index. A second member has signed it before it had the End. */
-function offerDeceivedAttestation(run: ScenarioRun, { bytes, digest, point }: Snapshot): void {
-  const { network, replicas } = run.world;
-  const send = (frame: Frame): void => replicas[VICTIM]!.receive(FAULTY, encodeFrame(frame));
-  const claim = { first: 0, last: point.index, digest, bytes: 0, point: new Uint8Array(0) };
-  const signatures = new Map(
-    [FAULTY, HONEST[0]!].map((member) => {
-      const keys = toyKeys([toyKey(member, 0)]);
-      return [member, keys.sign(toyKey(member, 0), statementOf(keys, 0, claim))];
-    }),
-  );
-  network.sent = (from, to, request) => {
-    const frame = from === VICTIM && to === FAULTY && isSupervisorFrame(request) ? decodeFrame(request) : undefined;
-    if (frame?.kind !== FOLLOW) return;
-    const { id } = frame;
-    run.after(REFLECT_MS, () => {
-      if (!frame.takesState) return send({ kind: NO_OFFER, id, isGone: true, ageMs: 0 });
-      send({ kind: OFFER, id, claim, signatures, later: [], isNewest: true, ageMs: 0 });
-      send({ kind: PIECE, id, piece: 0, isLast: true, bytes });
-    });
-  };
 }
 
 /** The victim proves a true state, and is killed before that state is durable. Its log keeps the proof. */
@@ -201,13 +192,14 @@ function outlivedProof(parts: Pick<Scenario, "name" | "about">, loses: "commits"
         for (const member of HONEST) network.block(member, VICTIM, true);
         const state = forgeState(run, start);
         const stop = loses === "ends" ? supplySnapshots(run, { round: FAR_ROUND, choose: () => state }) : undefined;
-        if (loses !== "ends") offerDeceivedAttestation(run, state);
+        if (loses === "commits") forgeCommits(run, VICTIM);
+        if (loses === "state") offerAgain(run, state, false);
         victim.start();
         when(
           run,
-          () => victim.index === start,
+          () => victim.index === start || run.notes.has("repeated offers"),
           () => {
-            network.sent = () => undefined;
+            network.tamper = (bytes) => bytes;
             stop?.();
             // The second restart must not revive the proof.
             victim.crash();
@@ -218,7 +210,8 @@ function outlivedProof(parts: Pick<Scenario, "name" | "about">, loses: "commits"
         );
         forgetDiscardedStates(run);
       };
-      run.submit(FAULTY, ["SET", "owner", "honest"]);
+      run.submit(FAULTY, ["SET", "owner", "nobody"]);
+      run.after(260, () => run.submit(FAULTY, ["SET", "owner", "honest"]));
       run.after(2_000, () => {
         disk.model = { ...model, syncMs: 40, flushEveryMs: 1_000 };
         victim.start();
@@ -229,12 +222,77 @@ function outlivedProof(parts: Pick<Scenario, "name" | "about">, loses: "commits"
       ...expectThat(!run.notes.has("false reads"), "safety", `${run.notes.get("false reads")} false reads`),
       ...expectNote(run, "commits that are not durable", { least: 1 }),
       ...expectNote(run, "true reads", { least: 10 }),
-      ...expectMarks(run, "follower-state-discarded", 1),
+      ...expectMarks(run, loses === "state" ? "snapshot-refused" : "follower-state-discarded", 1),
     ],
   });
 }
 
+const OBSERVER = 4;
+
+const falseCommitsAttested = defineScenario({
+  name: "false-commits-attested",
+  about: "a member that has missed the End attests false commits: an observer that has the End refuses them",
+  stakes: equalStakes(4),
+  spares: 1,
+  workload: { ...DEFAULT_WORKLOAD, clients: 0 },
+  faults: [
+    { at: 0, fault: { verb: "change", change: "observe", member: 0 } },
+    { ...CHANGE_MODEL, at: 800 },
+    { at: 2_000, fault: { verb: "partition", groups: [[OBSERVER], [...HONEST, VICTIM]] } },
+  ],
+  chaosMs: [4_500, 4_500],
+  script(run) {
+    run.after(3_000, () => {
+      forgeCommits(run, OBSERVER);
+      run.submit(FAULTY, ["SET", "owner", "honest"]);
+    });
+    run.after(4_400, () => {
+      const read = run.world.replicas[OBSERVER]!.machine.query(wordsOf(["GET", "owner"]), 0);
+      if ("reply" in read && replyValue(read.reply) === "forged") run.note("forged", 1);
+      run.world.network.tamper = (bytes) => bytes;
+    });
+  },
+  check: (run) => [
+    ...expectThat(!run.notes.has("forged"), "safety", "an observer has applied a forged commit"),
+    ...expectMarks(run, "follower-refused", 1),
+  ],
+});
+
+const minimumFaultModel = defineScenario({
+  name: "minimum-fault-model",
+  about: "a faulty member hides the End from a member with a minimum fault model: that member takes no state from it",
+  stakes: equalStakes(4),
+  workload: { ...DEFAULT_WORKLOAD, clients: 0 },
+  faults: [{ at: 100, fault: { verb: "crash", member: VICTIM, power: false } }, CHANGE_MODEL],
+  chaosMs: [6_000, 6_000],
+  script(run) {
+    const { network, replicas } = run.world;
+    const victim = replicas[VICTIM]!;
+    run.after(150, () => run.submit(FAULTY, ["SET", "owner", "honest"]));
+    run.after(2_000, () => {
+      const state = forgeState(run, 2_000);
+      for (const member of HONEST) network.block(member, VICTIM, true);
+      const stop = supplySnapshots(run, { round: FAR_ROUND, choose: () => state });
+      victim.tuning = { ...victim.tuning, byzantineMin: 1 };
+      victim.start();
+      keepReading(run);
+      run.after(2_000, () => {
+        run.note("false states", run.recorder.restores);
+        stop();
+        network.heal();
+      });
+    });
+  },
+  check: (run) => [
+    ...expectThat(run.notes.get("false states") === 0, "safety", "the member has taken a false state"),
+    ...expectNote(run, "true reads", { least: 10 }),
+    ...expectMarks(run, "epoch-too-weak", 1, 1),
+  ],
+});
+
 export const FALSE_STATES: readonly Scenario[] = [
+  falseCommitsAttested,
+  minimumFaultModel,
   falseState({
     name: "false-state-before-end",
     about: "a member has a false state from before the End: it applies the last commit, and discards the result",
@@ -265,14 +323,14 @@ export const FALSE_STATES: readonly Scenario[] = [
   }),
   falseState({
     name: "false-state-attested",
-    about: "a member attests a false state before it has the End: that signature proves nothing after the End",
+    about: "a member that has missed the End signs a false state too: that signature proves nothing after the End",
     ahead: 2_000,
     reflects: true,
   }),
   falseState({
     name: "false-state-offered-again",
     about:
-      "a faulty member offers a discarded state again, with valid signatures: another member supplies the next state",
+      "a faulty member offers a discarded state again, with a valid signature: other members supply the next state",
     ahead: 0,
     reflects: true,
   }),
@@ -285,14 +343,15 @@ export const FALSE_STATES: readonly Scenario[] = [
   outlivedProof(
     {
       name: "proof-before-state",
-      about: "a member is killed before its proven state is durable, and then takes a false state: it discards that",
+      about:
+        "a member is killed before its proven state is durable, and then takes false commits: it discards the result",
     },
     "commits",
   ),
   outlivedProof(
     {
       name: "proof-without-state",
-      about: "a member has lost its proven state but not its log, and then takes a false state: it discards that",
+      about: "a member has lost its proven state but not its log, and is offered a false state: it refuses that",
     },
     "state",
   ),

@@ -1,35 +1,30 @@
 // A script speaks for a faulty member, and chooses the snapshots that a member which is behind gets from it.
-import type { Digest, Millis, Round } from "@quorate/core";
+import type { Millis, Round } from "@quorate/core";
 import {
   BLOCK_KIND,
-  type CommitPoint,
+  decodeFrame,
   decodeMessage,
   END,
+  encodeFrame,
   encodeMessage,
   GONE,
   HEADS,
   isSupervisorFrame,
   type Message,
-  STATE,
-  STATE_REQUEST,
   WANT,
 } from "@quorate/engine/internals";
+import { type OfferedState, ScriptedSource } from "../../adversary/scripted-source.ts";
 import type { ScenarioRun } from "../../run/scenario-run.ts";
+import { toyKey } from "../../world/toy-crypto.ts";
 
 export const FAULTY = 0;
 export const VICTIM = 3;
 export const REPORT_EVERY_MS: Millis = 100;
 
-export interface Snapshot {
-  readonly point: CommitPoint;
-  readonly digest: Digest;
-  readonly bytes: Uint8Array;
-}
-
 interface Supply {
   /** The faulty member reports blocks of this round. */
   readonly round: Round;
-  choose(): Snapshot | undefined;
+  choose(): OfferedState | undefined;
   /** Whether the member leaves a request for blocks without an answer. Otherwise it says that they are deleted. */
   stalls?(): boolean;
 }
@@ -39,33 +34,29 @@ export function supplySnapshots(run: ScenarioRun, { choose, round, stalls }: Sup
   const { committee, network, replicas } = run.world;
   const own = new WeakSet<Uint8Array>();
   let isFaulty = true;
-  let snapshot: Snapshot | undefined;
-  const send = (message: Message): void => {
-    const bytes = encodeMessage(message);
+  const source = new ScriptedSource(choose);
+  const send = (bytes: Uint8Array): void => {
     own.add(bytes);
     network.send(FAULTY, VICTIM, "blocks", bytes);
   };
   const answer = (request: Message | undefined): void => {
-    if (request?.kind === WANT && stalls?.() !== true) send({ kind: END, outcome: GONE, position: 0 });
-    if (request?.kind !== STATE_REQUEST) return;
-    const { piece } = request;
-    if (piece === 0) snapshot = choose();
-    if (snapshot === undefined) return;
-    const last = { ...snapshot, point: undefined, bytes: new Uint8Array(0) };
-    send({ kind: STATE, piece, isLast: piece > 0, ...(piece > 0 ? last : snapshot) });
+    if (request?.kind === WANT && stalls?.() !== true) send(encodeMessage({ kind: END, outcome: GONE, position: 0 }));
   };
   const report = (): void => {
     if (!isFaulty) return;
     const clocks = { wall: replicas[FAULTY]!.clock.wall, count: 0, majority: { wall: 0, count: 0 } };
     const times = { ...clocks, sentAt: run.now, echo: 1, heldMs: 0 };
     const rounds = committee.members.map((_, author) => (author === VICTIM ? 0 : round));
-    send({ kind: HEADS, rounds, ...times, checkpoint: 0, digest: "" });
+    send(encodeMessage({ kind: HEADS, rounds, ...times, checkpoint: 0, digest: "" }));
     run.after(REPORT_EVERY_MS, report);
   };
   network.tamper = (bytes, from, to) => {
     if ((from !== FAULTY && to !== FAULTY) || own.has(bytes)) return bytes;
-    if (from === VICTIM && bytes[0] !== BLOCK_KIND && !isSupervisorFrame(bytes))
-      answer(decodeMessage(bytes, committee.members.length));
+    if (from !== VICTIM || bytes[0] === BLOCK_KIND) return undefined;
+    if (isSupervisorFrame(bytes)) {
+      const frame = source.answer(VICTIM, decodeFrame(bytes), toyKey(FAULTY, 0), 0);
+      if (frame !== undefined) send(encodeFrame(frame));
+    } else answer(decodeMessage(bytes, committee.members.length));
     return undefined;
   };
   report();

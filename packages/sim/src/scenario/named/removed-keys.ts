@@ -8,11 +8,14 @@ import {
   type Frame,
   isSupervisorFrame,
   OFFER,
-  PIECE,
+  PAGE,
   POSITION,
+  TARGET,
 } from "@quorate/engine/internals";
+import { endlessEntries, offeredState, ScriptedSource } from "../../adversary/scripted-source.ts";
 import type { TimedFault } from "../../fault/fault.ts";
 import type { ScenarioRun } from "../../run/scenario-run.ts";
+import { toyKey } from "../../world/toy-crypto.ts";
 import { defineScenario, equalStakes, type Scenario } from "../scenario.ts";
 import { expectThat, when } from "./expect.ts";
 
@@ -42,6 +45,7 @@ function endlessState(name: string, victim: MemberNumber, start: TimedFault["fau
     about: "a removed member sends a state that never ends: its receiver changes to a present member",
     stakes: equalStakes(4),
     spares: 1,
+    tuning: { chunkBytes: 64 },
     faults: [
       REMOVAL,
       { at: 400, fault: { verb: "partition", groups: [[victim], [B, C, D].filter((other) => other !== victim)] } },
@@ -51,20 +55,23 @@ function endlessState(name: string, victim: MemberNumber, start: TimedFault["fau
     calmMs: 500,
     script(run) {
       const { ends } = run.world.replicas[B]!.disk;
-      const send = steal(run, (from, frame) => {
-        if (frame.kind !== FOLLOW) return;
-        const { id, piece } = frame;
+      const source = new ScriptedSource(() => {
         const { digest, next } = decodeEnd(ends[0]!)!;
-        const claim = { first: 0, last: next.start, digest, bytes: 0, point: new Uint8Array(0) };
-        if (piece === 0)
-          send(from, { kind: OFFER, id, claim, signatures: new Map(), later: [], isNewest: false, ageMs: 0 });
-        run.after(1_000, () => send(from, { kind: PIECE, id, piece, isLast: false, bytes: Uint8Array.of(0) }));
+        return offeredState({ index: next.start, digest, piecesFrom: endlessEntries, close: () => undefined });
+      });
+      const send = steal(run, (from, frame) => {
+        const answer = source.answer(from, frame, toyKey(THIEF, 0), 1);
+        if (answer !== undefined) run.after(answer.kind === TARGET ? 0 : 100, () => send(from, answer));
+        if (answer?.kind === PAGE) run.note("pages", 1);
       });
       run.after(700, () => {
         send(victim, { kind: END_CERTIFICATE, end: ends[0]! });
         send(victim, { kind: POSITION, epoch: 1, isRunning: false });
       });
     },
+    // A learner does not ask a removed member.
+    check: ({ notes }) =>
+      expectThat(notes.has("pages") === (victim === D), "no-progress", "the wrong replica has asked the thief"),
   });
 }
 
@@ -80,7 +87,7 @@ const commitsAfterRemoval = defineScenario({
     const source = run.world.replicas[B]!;
     const ask = (): void => {
       const index = source.index + 30;
-      send(B, { kind: FOLLOW, id: 1, piece: 0, index, until: 0, takesState: false, waits: true });
+      send(B, { kind: FOLLOW, id: 1, piece: 0, index, until: 0, waits: true });
       run.submit(B, ["MEMBER.REMOVE", "m0"]);
     };
     when(run, () => source.index > 10, ask);

@@ -323,7 +323,7 @@ const restartsAroundSnapshot = defineScenario({
   about: "a member restarts during a snapshot, and again before it has the blocks since the next one: it catches up",
   rules: { gcDepth: 24, weakDepth: 12, checkpointCommits: 8 },
   faults: [
-    rebootAt("snapshot-requested"),
+    rebootAt("snapshot-chosen"),
     rebootAt("snapshot-restored"),
     { at: 50, fault: { verb: "crash", member: C, power: false } },
     { at: 1_200, fault: { verb: "restart", member: C } },

@@ -1,0 +1,191 @@
+// Takes over the state of other members: for a member that is far behind, a learner, a spare or an observer.
+//
+//   idle ──► searching ──► copying ──► the digest matches: the state is replaced ──► idle
+//                ▲────────────┘ too few sources are left, or the digest differs
+//
+// The old state stays in use until the new one is complete. A false, slow or silent source costs only time.
+import type { MemberNumber, Millis } from "@quorate/core";
+import { CHUNKS, NO_TARGET, PAGE } from "../epochs/frames.ts";
+import type { History } from "../epochs/history.ts";
+import type { Tuning } from "../options.ts";
+import type { StateSnapshot, Ticket } from "../ports.ts";
+import type { SupervisedMachine, TransferStatus } from "../supervisor-interface.ts";
+import { type CopyPorts, StateCopy, type Supply } from "./state-copy.ts";
+import { type Answer, type Need, type SearchPorts, type Target, TargetSearch } from "./target-search.ts";
+
+/** Each failed copy doubles the time for which a source may be silent, because a narrow link may be the cause. */
+const SILENCE_MS_MIN: Millis = 5000;
+const SILENCE_MS_MAX: Millis = 20_000;
+/** A single source could list chunks for ever. Each copy that takes too long doubles the limit. */
+const SINGLE_SOURCE_MS: Millis = 600_000;
+/** The pause after a copy that the machine has refused. The own disk may be full. */
+const PAUSE_MS: Millis = 1000;
+/** If the replica needs no state for so long after its start, it deletes the part that an earlier start has copied. */
+const LEFTOVER_MS: Millis = 30_000;
+
+interface ReceiverPorts<T extends Ticket> extends SearchPorts, CopyPorts {
+  readonly history: History<T>;
+  readonly machine: SupervisedMachine<T>;
+  readonly tuning: Tuning;
+}
+
+export interface Restored extends Target {
+  readonly tookMs: Millis;
+}
+
+export class StateReceiver<T extends Ticket> {
+  readonly #ports: ReceiverPorts<T>;
+  readonly #search: TargetSearch;
+  #copy: StateCopy | undefined;
+  /** Defined if only one source speaks for the manifest: when its time is over. */
+  #singleUntil: Millis | undefined;
+  #singleMs = SINGLE_SOURCE_MS;
+  #lastSingle: MemberNumber = -1;
+  /** Copies that have failed since the last complete one. */
+  #failures = 0;
+  #pauseUntil: Millis = Number.NEGATIVE_INFINITY;
+  #leftover: { readonly state: StateSnapshot; readonly until: Millis } | undefined;
+  wakeAt: Millis = Number.POSITIVE_INFINITY;
+
+  constructor(ports: ReceiverPorts<T>) {
+    this.#ports = ports;
+    this.#search = new TargetSearch(ports);
+  }
+
+  get isCopying(): boolean {
+    return this.#copy !== undefined;
+  }
+
+  get isActive(): boolean {
+    return this.#search.isActive;
+  }
+
+  status(now: Millis): TransferStatus | undefined {
+    return this.#copy?.status(now);
+  }
+
+  start(now: Millis): void {
+    const state = this.#ports.machine.leftover();
+    this.#leftover = state && { state, until: now + LEFTOVER_MS };
+    this.#search.resumes = state !== undefined;
+  }
+
+  /** The replica needs no state, or must not take the one that it copies. */
+  stop(now: Millis): void {
+    this.#copy?.options.restore.abort();
+    this.#endCopy();
+    this.#search.end();
+    if (now >= (this.#leftover?.until ?? now)) this.#dropLeftover();
+    this.wakeAt = this.#leftover?.until ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** The process ends. The sources keep their snapshots, and the disk keeps the copied part, for the next start. */
+  close(): void {
+    this.#endCopy();
+  }
+
+  linkUp(member: MemberNumber): void {
+    this.#copy?.linkUp(member);
+  }
+
+  linkDown(member: MemberNumber, now: Millis): void {
+    this.#search.linkDown(member);
+    this.#copy?.linkDown(member, now);
+  }
+
+  received(from: MemberNumber, frame: Answer | Supply, now: Millis): void {
+    const copy = this.#copy;
+    if (frame.kind === PAGE || frame.kind === CHUNKS) copy?.received(from, frame, now);
+    else if (this.#search.received(from, frame) && this.#singleUntil === undefined) copy!.add(from, now);
+    else if (frame.kind === NO_TARGET && frame.id === copy?.options.target.id) copy.refused(from);
+  }
+
+  /** Call it while the replica needs a state or copies one. Returns the target if it has replaced the state. */
+  run(now: Millis, need: Need): Restored | undefined {
+    this.wakeAt = this.#pauseUntil;
+    if (now < this.#pauseUntil) return undefined;
+    const copy = this.#copy ?? this.#begin(now, need);
+    this.wakeAt = this.#search.wakeAt;
+    if (copy === undefined) return undefined;
+    const { restore, target } = copy.options;
+    // Blocks or commits may have arrived during the copy.
+    if (target.claim.last < need.indexMin) {
+      this.stop(now);
+      this.wakeAt = now;
+      return undefined;
+    }
+    if (target.epoch === this.#ports.ends.epoch) this.#search.askOthers();
+    const isLate = now >= (this.#singleUntil ?? Number.POSITIVE_INFINITY);
+    const progress = isLate ? "stuck" : copy.run(now);
+    this.wakeAt = copy.wakeAt;
+    if (progress === "copying") return undefined;
+    if (isLate) this.#singleMs *= 2;
+    const { fetchedBytes, doneBytes } = copy.status(now);
+    const facts = { commit: target.claim.last, doneBytes, fetchedBytes };
+    this.#endCopy();
+    if (progress === "stuck") restore.abort();
+    else if (restore.finish(target.claim.last, target.claim.digest)) {
+      const tookMs = now - copy.startedAt;
+      this.#ports.mark("snapshot-copied", { ...facts, tookMs: Math.round(tookMs) });
+      this.#search.end(copy.sources);
+      this.#search.narrow();
+      this.#failures = 0;
+      this.#dropLeftover();
+      this.stop(now);
+      return { ...target, sources: copy.sources, tookMs };
+    }
+    this.#ports.mark("snapshot-abandoned", { ...facts, sources: copy.sources.join() });
+    this.#search.end();
+    this.#search.widen();
+    this.#failures += 1;
+    this.wakeAt = this.#pauseUntil = now + (progress === "stuck" ? 0 : PAUSE_MS);
+    return undefined;
+  }
+
+  #begin(now: Millis, need: Need): StateCopy | undefined {
+    const { history, machine, mark, tuning } = this.#ports;
+    const target = this.#search.run(now, need);
+    if (target === undefined) return undefined;
+    let { sources } = target;
+    // The new members may be too few to prove a manifest, or the one that failed. The End still proves the whole state.
+    if (target.isEndState && (this.#failures > 0 || !this.#search.isHonest(target.epoch, sources))) {
+      this.#lastSingle = sources.find((member) => member > this.#lastSingle) ?? sources[0]!;
+      this.#singleUntil = now + this.#singleMs;
+      sources = [this.#lastSingle];
+    }
+    const isSingle = this.#singleUntil !== undefined;
+    mark("snapshot-chosen", {
+      commit: target.claim.last,
+      sources: sources.join(),
+      manifest: isSingle ? "unproven" : "proven",
+    });
+    // A snapshot would complete a partly applied commit at once.
+    const own = history.index > 0 && history.partial === undefined ? [machine.snapshot()] : [];
+    const leftover = this.#leftover === undefined ? [] : [{ ...this.#leftover.state, close: () => undefined }];
+    this.#copy = new StateCopy(
+      this.#ports,
+      {
+        target,
+        restore: history.restore(),
+        locals: [...leftover, ...own],
+        chunkBytes: tuning.chunkBytes,
+        silenceMs: Math.min(SILENCE_MS_MAX, SILENCE_MS_MIN * 2 ** this.#failures),
+        proves: (senders) => (isSingle ? senders.length > 0 : this.#search.isHonest(target.epoch, senders)),
+      },
+      now,
+    );
+    for (const member of sources) this.#copy.add(member, now);
+    return this.#copy;
+  }
+
+  #endCopy(): void {
+    for (const local of this.#copy?.options.locals ?? []) local.close();
+    this.#copy = this.#singleUntil = undefined;
+  }
+
+  #dropLeftover(): void {
+    this.#leftover?.state.close();
+    this.#leftover = undefined;
+    this.#search.resumes = false;
+  }
+}

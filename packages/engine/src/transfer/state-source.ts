@@ -1,0 +1,314 @@
+// Supplies states to other replicas. Each receiver has at most one lease: a pinned snapshot, and for a member the blocks since then.
+//
+//   waiting for the next step of the log ──► serving pages and chunks ──► released: keeps only the blocks ──► ended
+//
+// A lease outlives its link, so that a receiver can continue after its own restart. Only progress extends a lease.
+import type { CommitIndex, MemberNumber, Millis } from "@quorate/core";
+import type { CollectorPorts } from "../epochs/attestations.ts";
+import {
+  CHUNK_REQUEST,
+  CHUNKS,
+  type Claim,
+  type FrameOf,
+  type ListedChunk,
+  NO_TARGET,
+  PAGE,
+  PAGE_CHUNKS,
+  type PAGE_REQUEST,
+  RELEASE,
+  REQUESTS_MAX,
+  TARGET,
+  TARGET_REQUEST,
+} from "../epochs/frames.ts";
+import type { EpochPoint, History } from "../epochs/history.ts";
+import type { MarkListener } from "../marks.ts";
+import type { Tuning } from "../options.ts";
+import type { Loop, StateSnapshot, Ticket } from "../ports.ts";
+import type { SupervisedMachine } from "../supervisor-interface.ts";
+import { replayMs } from "../sync/catch-up.ts";
+import { FIRST_PLACE, isBefore, type Place, SnapshotReader } from "./snapshot-reader.ts";
+import { isEndState, targetStatement } from "./target-search.ts";
+
+/** A receiver gets two snapshots in a second, and four at once. */
+const SNAPSHOT_EVERY_MS: Millis = 500;
+const SNAPSHOT_BURST_MS: Millis = 1500;
+/** Further replicas that are no members are refused. */
+const SNAPSHOTS_MAX = 16;
+/** A turn scans about so many bytes. Against the rate, they count a quarter. */
+const SCAN_BYTES = 1024 * 1024;
+const SCAN_WEIGHT = 0.25;
+/** Each request counts as at least so many bytes. */
+const REQUEST_BYTES_MIN = 4096;
+/** Timers are not exact, so the source may be so far ahead of its limits. */
+const BURST_MS: Millis = 2;
+const NO_BYTES = new Uint8Array(0);
+
+export type StateRequest = FrameOf<typeof TARGET_REQUEST | typeof PAGE_REQUEST | typeof CHUNK_REQUEST | typeof RELEASE>;
+
+interface Cursor {
+  readonly reader: SnapshotReader;
+  /** A read is progress if it begins here or later. Undefined after the last byte. */
+  reached: Place | undefined;
+}
+
+interface Opened {
+  readonly snapshot: StateSnapshot;
+  readonly scan: Cursor;
+  readonly send: Cursor;
+  page: { from: Place; readonly chunkBytes: number; readonly chunks: ListedChunk[] } | undefined;
+  readonly requests: FrameOf<typeof CHUNK_REQUEST>[];
+  /** Pages and chunks take turns. */
+  isPageNext: boolean;
+}
+
+interface Lease {
+  id: number;
+  readonly claim: Claim;
+  /** The epoch in which this replica has vouched for the state. */
+  readonly epoch: number;
+  readonly openedAt: Millis;
+  until: Millis;
+  /** The lease ends when the log has grown to so many bytes. */
+  logBytesMax: number;
+  /** Undefined after the release. */
+  opened: Opened | undefined;
+}
+
+interface SourcePorts<T extends Ticket> extends CollectorPorts {
+  readonly history: History<T>;
+  readonly loop: Loop;
+  readonly machine: SupervisedMachine<T>;
+  readonly mark: MarkListener;
+  readonly tuning: Tuning;
+  /** The position of the present state; undefined without a runtime. */
+  at(): EpochPoint | undefined;
+  /** Whether the peer may have the state, and this replica may supply it. */
+  mayServe(peer: MemberNumber): boolean;
+}
+
+export class StateSource<T extends Ticket> {
+  readonly #ports: SourcePorts<T>;
+  readonly #waiting = new Map<MemberNumber, FrameOf<typeof TARGET_REQUEST>>();
+  /** The lease that was served last comes last. */
+  readonly #leases = new Map<MemberNumber, Lease>();
+  /** By receiver: the earliest time of its next snapshot. */
+  readonly #allowedAt = new Map<MemberNumber, Millis>();
+  /** The work so far is within the limits of rate and time from then on. */
+  #paidAt: Millis = Number.NEGATIVE_INFINITY;
+  /** The owner adds the size of each record that it appends to the log. */
+  logBytes = 0;
+  wakeAt: Millis = Number.POSITIVE_INFINITY;
+
+  constructor(ports: SourcePorts<T>) {
+    this.#ports = ports;
+  }
+
+  /** A receiver waits for a state. */
+  get isWaiting(): boolean {
+    return this.#waiting.size > 0;
+  }
+
+  /** The log must keep the blocks after this commit. */
+  pinnedIndex(now: Millis): CommitIndex {
+    this.#expire(now);
+    let least = Number.POSITIVE_INFINITY;
+    for (const [peer, { claim }] of this.#leases) if (this.#isMember(peer)) least = Math.min(least, claim.last);
+    return least;
+  }
+
+  requested(from: MemberNumber, request: StateRequest, now: Millis): void {
+    this.#expire(now);
+    const lease = this.#leases.get(from);
+    const opened = lease?.id === request.id ? lease.opened : undefined;
+    if (request.kind === TARGET_REQUEST) this.#takeRequest(from, request);
+    else if (request.kind === RELEASE) this.#release(from, request, now);
+    else if (opened === undefined) this.#ports.send(from, { kind: NO_TARGET, id: request.id });
+    else if (request.kind !== CHUNK_REQUEST) opened.page = { ...request, chunks: [] };
+    else if (request.size === 0) this.#noteProgress(lease!, opened.send, request.from, now);
+    else if (opened.requests.length < REQUESTS_MAX) opened.requests.push(request);
+  }
+
+  linkDown(peer: MemberNumber): void {
+    this.#waiting.delete(peer);
+    const opened = this.#leases.get(peer)?.opened;
+    if (opened !== undefined) forgetRequests(opened);
+  }
+
+  close(): void {
+    for (const peer of this.#leases.keys()) this.#end(peer);
+  }
+
+  /** Call it after each commit of the runtime. All members see the same commits, and so pin the same state. */
+  applied(timeBefore: Millis, at: EpochPoint, now: Millis): void {
+    const { index, time } = this.#ports.history;
+    for (const [peer, request] of this.#waiting) {
+      const { step } = request;
+      // Log time may stand still.
+      const isStep = Math.floor(time / step) > Math.floor(timeBefore / step) || index % step === 0;
+      if (isStep && now >= (this.#allowedAt.get(peer) ?? now)) this.#open(peer, request, at, now);
+    }
+  }
+
+  run(now: Millis): void {
+    const { at, history } = this.#ports;
+    this.wakeAt = Number.POSITIVE_INFINITY;
+    this.#expire(now);
+    for (const [peer, request] of this.#waiting) {
+      // If the cluster needs the receiver for a quorum, no further commit comes.
+      const stillAt = Math.max(history.appliedAt + request.step, this.#allowedAt.get(peer) ?? now);
+      if (this.#isDue(stillAt, now) && history.partial === undefined) this.#open(peer, request, at(), now);
+    }
+    for (const [peer, lease] of this.#leases) {
+      this.#isDue(lease.until, now);
+      if (!hasRequests(lease) || !this.#isDue(this.#paidAt - BURST_MS, now)) continue;
+      this.#serve(peer, lease, now);
+      this.wakeAt = now;
+      return;
+    }
+  }
+
+  #isDue(at: Millis, now: Millis): boolean {
+    if (now < at) this.wakeAt = Math.min(this.wakeAt, at);
+    return now >= at;
+  }
+
+  #isMember(peer: MemberNumber): boolean {
+    return this.#ports.ends.epoch.members.some(({ number }) => number === peer);
+  }
+
+  #expire(now: Millis): void {
+    const { mark, mayServe, send } = this.#ports;
+    for (const [peer, lease] of this.#leases) {
+      const isOverBudget = this.logBytes > lease.logBytesMax;
+      if (isOverBudget) mark("snapshot-expired", { member: peer, commit: lease.claim.last });
+      if (now < lease.until && !isOverBudget && mayServe(peer)) continue;
+      if (hasRequests(lease)) send(peer, { kind: NO_TARGET, id: lease.id });
+      this.#end(peer);
+    }
+  }
+
+  #end(peer: MemberNumber): void {
+    this.#leases.get(peer)?.opened?.snapshot.close();
+    this.#leases.delete(peer);
+  }
+
+  #release(peer: MemberNumber, { id, keepsLog }: FrameOf<typeof RELEASE>, now: Millis): void {
+    if (this.#waiting.get(peer)?.id === id) this.#waiting.delete(peer);
+    const lease = this.#leases.get(peer);
+    if (lease?.id !== id || lease.opened === undefined) return;
+    lease.opened.snapshot.close();
+    lease.opened = undefined;
+    lease.until = now + replayMs(now - lease.openedAt);
+    if (!keepsLog) this.#end(peer);
+  }
+
+  #takeRequest(peer: MemberNumber, request: FrameOf<typeof TARGET_REQUEST>): void {
+    const { ends, history, mayServe, send } = this.#ports;
+    const { id, indexMin, resumes } = request;
+    const held = this.#leases.get(peer);
+    this.#waiting.delete(peer);
+    if (resumes && held?.opened !== undefined && held.epoch === ends.epoch.epoch && held.claim.last >= indexMin) {
+      held.id = id;
+      forgetRequests(held.opened);
+      this.#offer(peer, id, held.claim, true);
+      return;
+    }
+    this.#end(peer);
+    if (mayServe(peer) && history.index >= Math.max(indexMin, ends.epoch.start)) this.#waiting.set(peer, request);
+    else send(peer, { kind: NO_TARGET, id });
+  }
+
+  /** Returns whether this replica may vouch for the state. If not, it refuses the request. */
+  #offer(peer: MemberNumber, id: number, claim: Claim, isHeld: boolean): boolean {
+    const { ends, keys, mayServe, send, sign } = this.#ports;
+    const isOfEpoch = claim.last > ends.epoch.start;
+    const signature = isOfEpoch ? sign(targetStatement(keys, ends.epoch.epoch, claim, id)) : undefined;
+    const hasRoom = isHeld || this.#isMember(peer) || this.#leases.size < SNAPSHOTS_MAX;
+    const isOffered = hasRoom && mayServe(peer) && (signature !== undefined || isEndState(ends, claim));
+    send(
+      peer,
+      isOffered ? { kind: TARGET, id, claim, isHeld, signature: signature ?? NO_BYTES } : { kind: NO_TARGET, id },
+    );
+    return isOffered;
+  }
+
+  #open(peer: MemberNumber, { id }: FrameOf<typeof TARGET_REQUEST>, at: EpochPoint | undefined, now: Millis): void {
+    const { ends, history, machine, mark, tuning } = this.#ports;
+    const { epoch, start } = ends.epoch;
+    const earliest = now - SNAPSHOT_BURST_MS;
+    this.#waiting.delete(peer);
+    this.#allowedAt.set(peer, Math.max(earliest, this.#allowedAt.get(peer) ?? earliest) + SNAPSHOT_EVERY_MS);
+    const claim = history.stateClaim(history.index === start ? undefined : at);
+    if (!this.#offer(peer, id, claim, false)) return;
+    const snapshot = machine.snapshot();
+    const cursor = (): Cursor => ({ reader: new SnapshotReader(snapshot), reached: FIRST_PLACE });
+    const opened = { snapshot, scan: cursor(), send: cursor(), page: undefined, requests: [], isPageNext: true };
+    const limits = { until: now + replayMs(0), logBytesMax: this.logBytes + tuning.retainedBytesMax };
+    this.#leases.set(peer, { id, claim, epoch, openedAt: now, opened, ...limits });
+    mark("snapshot-served", { member: peer, commit: claim.last });
+  }
+
+  /** Does one unit of work. The source then rests for as long as the work took, and keeps to its rate. */
+  #serve(peer: MemberNumber, lease: Lease, now: Millis): void {
+    const { loop, send, tuning } = this.#ports;
+    const opened = lease.opened!;
+    const startedAt = loop.now();
+    const scans = opened.page !== undefined && (opened.isPageNext || opened.requests.length === 0);
+    let charged = 0;
+    if (scans) charged = SCAN_WEIGHT * this.#scan(peer, lease, now);
+    else {
+      const { from, size } = opened.requests.shift()!;
+      send(peer, { kind: CHUNKS, id: lease.id, bytes: this.#read(lease, opened.send, from, size, now) });
+      charged = size;
+    }
+    opened.isPageNext = !scans;
+    const rateMs = (1000 * Math.max(REQUEST_BYTES_MIN, charged)) / tuning.snapshotBytesPerSecond;
+    this.#paidAt = Math.max(this.#paidAt, startedAt) + Math.max(rateMs, 2 * (loop.now() - startedAt));
+    this.#leases.delete(peer);
+    this.#leases.set(peer, lease);
+  }
+
+  /** Continues the requested page, and sends it if it is complete. Returns the bytes that it has read. */
+  #scan(peer: MemberNumber, lease: Lease, now: Millis): number {
+    const { keys, send } = this.#ports;
+    const opened = lease.opened!;
+    const page = opened.page!;
+    let scanned = 0;
+    while (scanned < SCAN_BYTES && opened.page !== undefined) {
+      const bytes = this.#read(lease, opened.scan, page.from, page.chunkBytes, now);
+      const end = opened.scan.reader.place;
+      scanned += bytes.length;
+      page.from = end ?? FIRST_PLACE;
+      page.chunks.push({ size: bytes.length, hash: keys.hash(bytes), end: page.from });
+      if (end !== undefined && page.chunks.length < PAGE_CHUNKS) continue;
+      send(peer, { kind: PAGE, id: lease.id, chunks: page.chunks, isLast: end === undefined });
+      opened.page = undefined;
+    }
+    return scanned;
+  }
+
+  #read(lease: Lease, cursor: Cursor, from: Place, size: number, now: Millis): Uint8Array {
+    const bytes = cursor.reader.read(from, size);
+    if (cursor.reached === undefined || isBefore(from, cursor.reached)) return bytes;
+    cursor.reached = cursor.reader.place;
+    // A large state takes long to copy, and the log grows meanwhile.
+    lease.logBytesMax += bytes.length;
+    lease.until = now + replayMs(now - lease.openedAt);
+    return bytes;
+  }
+
+  /** The receiver takes its chunks from elsewhere, and has come so far. */
+  #noteProgress(lease: Lease, cursor: Cursor, place: Place, now: Millis): void {
+    if (cursor.reached === undefined || !isBefore(cursor.reached, place)) return;
+    cursor.reached = place;
+    lease.until = now + replayMs(now - lease.openedAt);
+  }
+}
+
+const hasRequests = ({ opened }: Lease): boolean =>
+  opened !== undefined && (opened.page !== undefined || opened.requests.length > 0);
+
+function forgetRequests(opened: Opened): void {
+  opened.page = undefined;
+  opened.requests.length = 0;
+}
