@@ -1,6 +1,8 @@
 // How long a member with a lost disk takes to copy a large state, and what the clients of the others notice.
-import { rmSync } from "node:fs";
+// Then: what it fetches after it was killed during the copy, and after an absence in which few keys have changed.
+import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import type { StatusReport } from "@quorate/client/api";
 import { endScope } from "@quorate/test-kit";
 import { type ProcessCluster, startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { now, pause } from "./load/clock.ts";
@@ -12,10 +14,18 @@ const KEYS_PER_COMMAND = 100;
 const WRITERS = 16;
 const WRITES_PER_SECOND = 300;
 const BEFORE_MS = 15_000;
+const HEAP_MB = 512;
+const KILLED_AT_SHARE = 0.8;
+const CHANGED_KEYS = 500;
 
 export async function benchLostDisk(mib: number): Promise<readonly object[]> {
   try {
-    const cluster = await startProcessCluster({ replicas: 3, durability: "fsync", readyMs: 900_000 });
+    const cluster = await startProcessCluster({
+      replicas: 3,
+      durability: "fsync",
+      nodeFlags: [`--max-old-space-size=${HEAP_MB}`],
+      readyMs: 900_000,
+    });
     await fill(cluster, (mib * MIB) / VALUE.length);
     console.error(`${mib} MiB written`);
     const load = new SteadyLoad(cluster);
@@ -27,7 +37,9 @@ export async function benchLostDisk(mib: number): Promise<readonly object[]> {
     await cluster.start(2);
     const seconds = (now() - began) / 1000;
     const during = load.take();
+    const fetchedAgain = await killDuringCopy(cluster, mib * MIB);
     await load.stop();
+    const fetchedChanges = await changeFewKeys(cluster, (mib * MIB) / VALUE.length, seconds);
     return [
       {
         state: `${mib} MiB`,
@@ -37,11 +49,61 @@ export async function benchLostDisk(mib: number): Promise<readonly object[]> {
         "median meanwhile": at(during, 0.5),
         "p99 before": at(before, 0.99),
         "p99 meanwhile": at(during, 0.99),
+        "fetched after a kill at 80 %, % of the state": fetchedAgain,
+        "fetched for 500 changed keys, %": fetchedChanges,
       },
     ];
   } finally {
     await endScope();
   }
+}
+
+/** Of the last copy of the third replica. */
+function fetchedPercent(cluster: ProcessCluster, logBytesBefore: number): number {
+  const lines = readLog(cluster).slice(logBytesBefore).split("\n");
+  const { doneBytes, fetchedBytes } = JSON.parse(lines.findLast((line) => line.includes('"snapshot-copied"')) ?? "{}");
+  return Math.round((1000 * fetchedBytes) / doneBytes) / 10;
+}
+
+const readLog = (cluster: ProcessCluster): string => readFileSync(join(cluster.directoryOf(2), "log.jsonl"), "utf8");
+
+async function killDuringCopy(cluster: ProcessCluster, bytes: number): Promise<number> {
+  await cluster.kill(2);
+  rmSync(join(cluster.directoryOf(2), "data"), { recursive: true });
+  let isReady = false;
+  const started = cluster.start(2).then(
+    () => void (isReady = true),
+    () => undefined,
+  );
+  for (let share = 0; share < KILLED_AT_SHARE; await pause(50)) {
+    if (isReady) return Number.NaN;
+    const response = await fetch(`${cluster.httpUrl(0)}/v1/status`).catch(() => undefined);
+    const transfer = ((await response?.json()) as StatusReport | undefined)?.members[2]?.transfer;
+    share = (transfer?.doneBytes ?? 0) / bytes;
+  }
+  await cluster.kill(2);
+  await started;
+  const { length } = readLog(cluster);
+  await cluster.start(2);
+  return fetchedPercent(cluster, length);
+}
+
+/** Writes to one further key until the other replicas have deleted the blocks. They keep them for a while after a copy. */
+async function changeFewKeys(cluster: ProcessCluster, keys: number, copySeconds: number): Promise<number> {
+  const client = new RedisClient({ host: "127.0.0.1", port: cluster.redisPort(0) });
+  const writeFor = async (ms: number): Promise<void> => {
+    for (const until = now() + ms; now() < until; ) await client.run(["SET", "hot", VALUE.repeat(8)]);
+  };
+  // The third replica writes its state to its disk meanwhile.
+  await writeFor(Math.max(30, 3 * copySeconds) * 1000);
+  await cluster.kill(2);
+  for (let nth = 0; nth < CHANGED_KEYS; nth++)
+    await client.run(["SET", `key:${Math.floor(Math.random() * keys)}`, `${nth}${VALUE}`]);
+  await writeFor(30_000);
+  client.close();
+  const { length } = readLog(cluster);
+  await cluster.start(2);
+  return fetchedPercent(cluster, length);
 }
 
 const at = (latencies: readonly number[], share: number): number =>

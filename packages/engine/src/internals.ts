@@ -66,7 +66,7 @@ export {
 } from "./epochs/frames.ts";
 export { Handover } from "./epochs/handover.ts";
 export { Health } from "./epochs/health.ts";
-export { decodeCommits, encodePoint } from "./epochs/history.ts";
+export { decodeCommits, encodePoint, pointOf } from "./epochs/history.ts";
 export { Prover } from "./epochs/prover.ts";
 export { Source } from "./epochs/source.ts";
 export {

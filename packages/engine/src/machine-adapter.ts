@@ -47,7 +47,10 @@ interface Machine<Reply> {
   finishRestore(restoration: Restoration, expected: { readonly index: CommitIndex; readonly digest: Digest }): void;
 }
 
-type Restoration = Pick<StateRestore, "write" | "abort">;
+interface Restoration {
+  write(piece: Uint8Array): void;
+  abort(): void;
+}
 
 /** The hooks of a commit, then those of a snapshot, each in the order of their calls. */
 export interface MachineHooks<Reply> {
@@ -210,11 +213,13 @@ export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Repl
       restoration = machine.beginRestore();
     });
     return {
-      write: (piece) =>
+      write: (piece) => {
         attempt(() => {
           hooks.checkRoom?.(piece.length);
           restoration!.write(piece);
-        }),
+        });
+        return failure === undefined;
+      },
       finish: (index, digest) => {
         attempt(() => machine.finishRestore(restoration!, { index, digest }));
         if (failure !== undefined) {

@@ -132,7 +132,8 @@ export interface StateSnapshot {
 
 /** A state that arrives from another member. The present state stays in use until `finish`. */
 export interface StateRestore {
-  write(piece: Uint8Array): void;
+  /** Returns false if the restore has failed, for example on a full disk. `finish` then reports that. */
+  write(piece: Uint8Array): boolean;
   /** Replaces the state durably, and returns false if the pieces do not form the state with this digest. */
   finish(index: CommitIndex, digest: Digest): boolean;
   abort(): void;

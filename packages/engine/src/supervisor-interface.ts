@@ -122,7 +122,6 @@ export interface TransferStatus {
   /** Bytes from the sources. The other ones came from the own disk. */
   readonly fetchedBytes: number;
   readonly bytesPerSecond: number;
-  readonly remainingMs: Millis | undefined;
   readonly sources: readonly { readonly member: MemberNumber; readonly bytes: number }[];
 }
 
@@ -154,6 +153,11 @@ export interface Supervisor<T extends Ticket = Ticket>
   /** Defined while this replica copies a state. */
   readonly transfer: TransferStatus | undefined;
 
+  /** The newest known epoch tolerates less Byzantine stake than `Tuning.byzantineMin`. */
+  readonly isTooWeak: boolean;
+
+  /** What a peer has reported about its copy of a state in the last seconds. Nothing proves the figures. */
+  transferOf(peer: MemberNumber): TransferStatus | undefined;
   /** The state must be durable. Links may come up at any time afterwards. */
   start(start: SupervisorStart): void;
   /** Replaces `submit` on an observer. A reply arrives when the own state includes the command. */

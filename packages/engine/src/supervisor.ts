@@ -55,6 +55,7 @@ import {
   PAGE,
   PAGE_REQUEST,
   POSITION,
+  PROGRESS,
   type Question,
   READY,
   RELEASE,
@@ -255,6 +256,10 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
 
   get transfer(): TransferStatus | undefined {
     return this.#stateReceiver.status(this.#ports.loop.now());
+  }
+
+  transferOf(peer: MemberNumber): TransferStatus | undefined {
+    return this.#stateSource.reportOf(peer, this.#ports.loop.now());
   }
 
   get availability(): Availability {
@@ -483,6 +488,7 @@ export class EpochSupervisor<Reply> implements Supervisor<ReplyTicket<Reply>> {
       case PAGE_REQUEST:
       case CHUNK_REQUEST:
       case RELEASE:
+      case PROGRESS:
         this.#stateSource.requested(from, frame, now);
         break;
       case TARGET:

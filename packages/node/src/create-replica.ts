@@ -41,6 +41,8 @@ export interface ReplicaOptions
       | "log"
       | "onStep"
       | "skip"
+      | "snapshotBytesPerSecond"
+      | "byzantineMin"
       | "clock"
       | "files"
     > {

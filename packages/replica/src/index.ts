@@ -52,6 +52,7 @@ export { joinWords, type NewKey, rotationWords } from "./members/signed-words.ts
 export { DivergenceError } from "./ports/divergence.ts";
 export { isUndecided } from "./report/explain-replica.ts";
 export { printDuration } from "./report/print-duration.ts";
+export { printTransfer } from "./report/print-transfer.ts";
 export { readVersion } from "./report/version.ts";
 export { limitLines } from "./telemetry/limited-log.ts";
 export { createLogger, type Logger } from "./telemetry/logger.ts";

@@ -31,6 +31,8 @@ export interface InstanceOptions {
   readonly distrust: string | undefined;
   /** See `ReplicaOptions`. */
   readonly skip: readonly string[] | undefined;
+  readonly snapshotBytesPerSecond: number | undefined;
+  readonly byzantineMin: number | undefined;
   /** Called when no other process can use the directory any more, and before anything is read. */
   readonly onLocked: () => Promise<void>;
   /** Called when the directory is open, and before the state is. */

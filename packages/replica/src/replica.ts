@@ -99,6 +99,10 @@ export interface ReplicaOptions {
   readonly initialState?: string | undefined;
   /** If the log is corrupt or the state has diverged, recover from the other members instead of throwing. */
   readonly rebuild?: boolean;
+  /** Limits the bytes of snapshots that this replica sends to all others together. Default: 128 MiB. */
+  readonly snapshotBytesPerSecond?: number | undefined;
+  /** The replica takes no part in an epoch that tolerates less Byzantine stake, and takes no data under its rule. Default: 0. */
+  readonly byzantineMin?: number | undefined;
   readonly createTransport: (boot: number) => Transport;
   /** All replicas of a cluster need the same modules, in the same order. */
   readonly modules: readonly Module[];
@@ -624,6 +628,8 @@ class OpenReplica implements OpenedReplica {
       rebuild: this.#options.rebuild === true || distrust !== undefined,
       distrust,
       skip: this.#options.skip,
+      snapshotBytesPerSecond: this.#options.snapshotBytesPerSecond,
+      byzantineMin: this.#options.byzantineMin,
       onLocked: () => this.#openServers(),
       onDirectory: () => this.#encryption?.begin(),
       onStep: (step) => this.#options.onStep?.(step),

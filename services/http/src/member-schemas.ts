@@ -1,5 +1,12 @@
 // The JSON of `/v1/members`. See schemas.ts.
-import type { MemberChange, MemberChanged, MemberChangeRequest, MemberPlan, MembersReport } from "@quorate/client/api";
+import type {
+  MemberChange,
+  MemberChanged,
+  MemberChangeRequest,
+  MemberPlan,
+  MembersReport,
+  TransferReport,
+} from "@quorate/client/api";
 import { z } from "zod";
 
 const whole = z.int().min(0);
@@ -9,6 +16,16 @@ const newName = z.string().regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/, {
 });
 const name = z.string().min(1).max(255);
 const stake = z.exactOptional(whole.min(1));
+
+export const transferReport: z.ZodType<TransferReport> = z.strictObject({
+  commitIndex: whole,
+  bytes: whole.nullable(),
+  doneBytes: whole,
+  fetchedBytes: whole,
+  bytesPerSecond: whole,
+  remainingMs: z.number().min(0).nullable(),
+  sources: z.array(z.strictObject({ name: z.string(), bytes: whole })),
+});
 
 const add = { kind: z.literal("add"), name: newName, stake, spareAfterMs: z.exactOptional(whole.min(1)) };
 const observe = { kind: z.literal("observe"), name: newName, feeders: z.exactOptional(z.array(newName).min(1)) };
@@ -96,6 +113,7 @@ export const membersReport: z.ZodType<MembersReport> = z.strictObject({
       isObserver: z.boolean(),
       replaces: z.string().nullable(),
       spareAfterMs: whole.nullable(),
+      transfer: transferReport.optional(),
       up: z.boolean(),
       address: z.string().nullable(),
       expiresAt: z.number().nullable(),

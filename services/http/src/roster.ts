@@ -43,7 +43,11 @@ export function readRoster(replica: RunningReplica, status: StatusReport = repli
   const recovering = status.members.filter(({ recovers, self }) => recovers || (self && status.mode !== "normal"));
   const { joining, ...epoch } = newest(replica, up);
   const failed = [...epoch.members.filter(({ number }) => !up.has(number)), ...recovering];
-  return { ...epoch, joining, up, failed: new Set(failed.map(numberOf)) };
+  const withTransfer = (one: JoiningReport): JoiningReport => {
+    const transfer = [...status.learners, ...status.spares].find(({ name }) => name === one.name)?.transfer;
+    return transfer === undefined ? one : { ...one, transfer };
+  };
+  return { ...epoch, joining: joining.map(withTransfer), up, failed: new Set(failed.map(numberOf)) };
 }
 
 /** The state has a change a moment before the replica runs its epoch. The state of a replica that catches up is older. */

@@ -27,7 +27,14 @@ import type {
   StatusReport,
 } from "@quorate/client/api";
 import { z } from "zod";
-import { memberChange, memberChanged, memberChangeRequest, memberPlan, membersReport } from "./member-schemas.ts";
+import {
+  memberChange,
+  memberChanged,
+  memberChangeRequest,
+  memberPlan,
+  membersReport,
+  transferReport,
+} from "./member-schemas.ts";
 import { ballotList, ballotRequest, vote, voteChanged, voteList, voteRequest } from "./vote-schemas.ts";
 import { bytes, jsonWord, whole } from "./word-schemas.ts";
 
@@ -294,9 +301,16 @@ const member = z.strictObject({
   ownsSlots: z.boolean(),
   isIgnored: z.boolean(),
   equivocations: whole,
+  transfer: transferReport.optional(),
 });
 
-const peer = z.strictObject({ name: z.string(), number: whole, self: z.boolean(), up: z.boolean() });
+const peer = z.strictObject({
+  name: z.string(),
+  number: whole,
+  self: z.boolean(),
+  up: z.boolean(),
+  transfer: transferReport.optional(),
+});
 
 export const statusReport: z.ZodType<StatusReport> = z.strictObject({
   version: z.string(),
@@ -323,6 +337,7 @@ export const statusReport: z.ZodType<StatusReport> = z.strictObject({
   epoch: whole,
   role: z.enum(["member", "learner", "spare", "observer", "leaving", "retired"]),
   mode: z.enum(MODES),
+  transfer: transferReport.optional(),
   ready: z.boolean(),
   quorum: z.strictObject({ reachable: whole, needed: whole, reached: z.boolean() }),
   round: whole,

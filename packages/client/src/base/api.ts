@@ -153,6 +153,8 @@ export type SocketResponse =
 
 /** One member in the status of a replica, as that replica sees it. */
 export interface MemberReport {
+  /** What another replica reports while it copies a snapshot. */
+  readonly transfer?: TransferReport | undefined;
   readonly name: string;
   /** The position in this epoch, as in the block graph. */
   readonly index: number;
@@ -182,7 +184,7 @@ export interface MemberReport {
 }
 
 /** A replica that is not a member: a learner, a spare, or a member that was removed. */
-export type PeerReport = Pick<MemberReport, "name" | "number" | "self" | "up">;
+export type PeerReport = Pick<MemberReport, "name" | "number" | "self" | "transfer" | "up">;
 
 /** The response of `GET /v1/status`, and the output of `quorate status --json`. */
 /** The feature level, as far as the reporting replica has applied the log. */
@@ -229,6 +231,8 @@ export interface StatusReport {
    * members. `halted`: it stopped.
    */
   readonly mode: "normal" | "recovering" | "restoring" | "suspicious" | "halted";
+  /** Missing unless the replica copies a snapshot. */
+  readonly transfer?: TransferReport | undefined;
   /** The replica serves linearizable operations. */
   readonly ready: boolean;
   readonly quorum: { readonly reachable: number; readonly needed: number; readonly reached: boolean };
@@ -266,6 +270,20 @@ export interface StatusReport {
   readonly leaving: readonly PeerReport[];
 }
 
+/** The progress of a replica that copies a snapshot. */
+export interface TransferReport {
+  /** The last commit in the snapshot. */
+  readonly commitIndex: number;
+  /** Its size; null until the sources have listed all of it. */
+  readonly bytes: number | null;
+  readonly doneBytes: number;
+  /** Bytes from other members. The replica has found the rest on its own disk. */
+  readonly fetchedBytes: number;
+  readonly bytesPerSecond: number;
+  readonly remainingMs: number | null;
+  readonly sources: readonly { readonly name: string; readonly bytes: number }[];
+}
+
 /** A replica that is invited, catches up to become a member, or waits as a spare. */
 export interface JoiningReport {
   /** The replica is invited as an observer. */
@@ -278,6 +296,8 @@ export interface JoiningReport {
   readonly spareAfterMs: number | null;
   readonly up: boolean;
   readonly address: string | null;
+  /** Missing unless the learner copies a snapshot. */
+  readonly transfer?: TransferReport | undefined;
   /** When the token expires, in Unix milliseconds; null for a learner. */
   readonly expiresAt: number | null;
 }

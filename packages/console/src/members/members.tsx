@@ -12,6 +12,7 @@ import { useEffect } from "preact/hooks";
 import { RequestError, remove, request } from "../cluster/api.ts";
 import { status } from "../cluster/live.ts";
 import { timeOfDay } from "../format.ts";
+import { transferText } from "../cluster/transfer-text.ts";
 import { t } from "../preferences.ts";
 import { Level } from "./level.tsx";
 import { Plan, quorumText } from "./plan.tsx";
@@ -139,7 +140,8 @@ function summaryOf({ epoch, tolerance }: MembersReport): string {
   return `${quorum} ${t(`Any ${left} may fail now.`, `当前可容忍任意 ${left} 个成员故障。`)}`;
 }
 
-function joiningText({ expiresAt, isObserver, replaces, spareAfterMs, up }: JoiningReport): string {
+function joiningText({ expiresAt, isObserver, replaces, spareAfterMs, transfer, up }: JoiningReport): string {
+  if (transfer !== undefined) return transferText(transfer);
   if (spareAfterMs !== null && expiresAt === null) {
     const seconds = spareAfterMs / 1000;
     if (!up) return t("spare, not connected", "备用副本，未连接");

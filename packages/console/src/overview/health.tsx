@@ -2,6 +2,7 @@
 import type { MemberReport, StatusReport } from "@quorate/client/api";
 import { stakeWords } from "@quorate/core";
 import { tolerance } from "../cluster/live.ts";
+import { transferText } from "../cluster/transfer-text.ts";
 import { t } from "../preferences.ts";
 import { stakeInChinese } from "./findings-zh.ts";
 
@@ -17,6 +18,7 @@ export function Health({ report }: { readonly report: StatusReport }) {
           <span>{headline(report, down)}</span>
         </h1>
         <p class="soft">{toleranceText(left, report)}</p>
+        {report.transfer && <p class="soft">{`${report.replica.name} ${transferText(report.transfer)}`}</p>}
       </div>
       <QuorumBar members={members} needed={quorum.needed} />
     </section>

@@ -10,6 +10,7 @@ import {
   Writer,
   writeSignatures,
 } from "@quorate/core";
+import type { TransferStatus } from "../supervisor-interface.ts";
 import type { Place } from "../transfer/snapshot-reader.ts";
 
 export const POSITION = 16;
@@ -33,6 +34,7 @@ export const PAGE = 33;
 export const CHUNK_REQUEST = 34;
 export const CHUNKS = 35;
 export const RELEASE = 36;
+export const PROGRESS = 37;
 
 export const isSupervisorFrame = (frame: Uint8Array): boolean => frame[0]! >= POSITION;
 
@@ -165,11 +167,12 @@ export type Frame =
       readonly chunks: readonly ListedChunk[];
       readonly isLast: boolean;
     }
-  /** With the size 0, it only reports how far the receiver has come, and gets no answer. */
   | { readonly kind: typeof CHUNK_REQUEST; readonly id: number; readonly from: Place; readonly size: number }
   | { readonly kind: typeof CHUNKS; readonly id: number; readonly bytes: Uint8Array }
   /** The receiver needs the snapshot no more. `keepsLog`: it has restored the state, and needs the blocks since then. */
-  | { readonly kind: typeof RELEASE; readonly id: number; readonly keepsLog: boolean };
+  | { readonly kind: typeof RELEASE; readonly id: number; readonly keepsLog: boolean }
+  /** The sender has written the state up to `place`. A source then keeps its snapshot, and each member can show the figures. */
+  | { readonly kind: typeof PROGRESS; readonly id: number; readonly place: Place; readonly status: TransferStatus };
 
 /** The last commit in a state, and its log time. */
 export interface LastCommit {
@@ -184,6 +187,7 @@ const POINT_BYTES_MAX = 1024 * 1024;
 const PIECE_BYTES_MAX = 2 * 1024 * 1024;
 const DIGEST_BYTES_MAX = 64;
 const HASH_BYTES = 32;
+const SOURCES_MAX = 1024;
 const KEY_BYTES_MAX = 2048;
 export const LATER_CLAIMS_MAX = 255;
 export const STEP_MIN = 128;
@@ -272,7 +276,8 @@ type TransferKind =
   | typeof PAGE
   | typeof CHUNK_REQUEST
   | typeof CHUNKS
-  | typeof RELEASE;
+  | typeof RELEASE
+  | typeof PROGRESS;
 
 function writeTransferFrame(writer: Writer, frame: FrameOf<TransferKind>): void {
   const writePlace = ({ key, skip }: Place): void => {
@@ -312,6 +317,14 @@ function writeTransferFrame(writer: Writer, frame: FrameOf<TransferKind>): void 
     case RELEASE:
       writer.flag(frame.keepsLog);
       break;
+    case PROGRESS: {
+      const { bytes = 0, bytesPerSecond, commitIndex, doneBytes, sources } = frame.status;
+      writePlace(frame.place);
+      for (const value of [commitIndex, bytes, doneBytes, frame.status.fetchedBytes, bytesPerSecond, sources.length])
+        writer.varint(value);
+      for (const source of sources) for (const value of [source.member, source.bytes]) writer.varint(value);
+      break;
+    }
   }
 }
 
@@ -413,10 +426,24 @@ function readTransferFrame(reader: Reader, kind: number): FrameOf<TransferKind> 
       return { kind, id, bytes: reader.sized(REQUESTED_BYTES_MAX) };
     case RELEASE:
       return { kind, id, keepsLog: reader.flag() };
+    case PROGRESS:
+      return { kind, id, place: place(), status: readTransferStatus(reader) };
     default:
       reader.fail("bad-tag", { kind });
       return undefined;
   }
+}
+
+function readTransferStatus(reader: Reader): TransferStatus {
+  const number = (): number => reader.varint();
+  return {
+    commitIndex: number(),
+    bytes: number() || undefined,
+    doneBytes: number(),
+    fetchedBytes: number(),
+    bytesPerSecond: number(),
+    sources: Array.from({ length: reader.count(SOURCES_MAX, 2) }, () => ({ member: number(), bytes: number() })),
+  };
 }
 
 export function writeClaim(writer: Writer, { bytes, digest, first, last, point }: Claim): void {

@@ -31,8 +31,6 @@ const WINDOW_BYTES_MAX = 8 * 1024 * 1024;
 /** Another source is asked too after this time, or after three times its own time for an answer. */
 const LATE_MS_MIN: Millis = 250;
 const PAGE_LATE_MS: Millis = 1000;
-/** A source that gets no request hears of the progress at this interval, so that it keeps its snapshot. */
-const REPORT_EVERY_MS: Millis = 5000;
 /** A turn hashes and writes chunks for at most this time. */
 const WORK_MS_MAX: Millis = 10;
 
@@ -89,7 +87,6 @@ interface Source {
   answerMsMin: Millis;
   /** Its last answer, or the request that it has got while it owed none. */
   heardAt: Millis;
-  askedAt: Millis;
   /** While its link is down: when the copy stops waiting for it. */
   lostAt: Millis | undefined;
   bytes: number;
@@ -123,23 +120,26 @@ export class StateCopy {
     return this.#sources.map(({ number }) => number);
   }
 
+  /** The first byte that is not written. */
+  get place(): Place {
+    return this.#open[0]?.from ?? this.#page?.from ?? FIRST_PLACE;
+  }
+
   status(now: Millis): TransferStatus {
     const bytesPerSecond = Math.round((1000 * this.#writtenBytes) / Math.max(1, now - this.startedAt));
     const bytes = this.#page === undefined ? this.#listedBytes : undefined;
-    const isKnown = bytes !== undefined && bytesPerSecond > 0;
     return {
       commitIndex: this.options.target.claim.last,
       bytes,
       doneBytes: this.#writtenBytes,
       fetchedBytes: this.#fetchedBytes,
       bytesPerSecond,
-      remainingMs: isKnown ? Math.round((1000 * (bytes - this.#writtenBytes)) / bytesPerSecond) : undefined,
       sources: this.#sources.map((source) => ({ member: source.number, bytes: source.bytes })),
     };
   }
 
   add(number: MemberNumber, now: Millis): void {
-    const times = { answerMs: 0, answerMsMin: Number.POSITIVE_INFINITY, heardAt: now, askedAt: now, lostAt: undefined };
+    const times = { answerMs: 0, answerMsMin: Number.POSITIVE_INFINITY, heardAt: now, lostAt: undefined };
     this.#sources.push({ number, requests: [], page: undefined, window: this.options.chunkBytes, bytes: 0, ...times });
   }
 
@@ -171,13 +171,13 @@ export class StateCopy {
     if (!isTrue) this.#drop(source, "snapshot-refused");
   }
 
-  /** `stuck`: the remaining sources cannot complete the copy. */
+  /** `stuck`: the remaining sources cannot complete the copy. `complete` also if the restore has failed. */
   run(now: Millis): "copying" | "complete" | "stuck" {
     this.wakeAt = Number.POSITIVE_INFINITY;
     for (const source of this.#sources)
       if (this.#ports.isBarred(source.number) || now >= this.#deadlineOf(source))
         this.#drop(source, "snapshot-source-lost");
-    this.#work(now);
+    if (!this.#work(now)) return "complete";
     const page = this.#page;
     if (page === undefined && this.#writtenBytes === this.#listedBytes) return "complete";
     if (this.#sources.length === 0 || (page !== undefined && !this.#mayBeProven(page, this.#sources))) return "stuck";
@@ -224,25 +224,24 @@ export class StateCopy {
 
   #send(source: Source, frame: Frame, now: Millis): void {
     if (!owes(source)) source.heardAt = now;
-    source.askedAt = now;
     this.#ports.send(source.number, frame);
   }
 
-  /** Writes the chunks that are next in order, and opens further ones. */
-  #work(now: Millis): void {
+  /** Writes the chunks that are next in order, and opens further ones. Returns false if the restore has failed. */
+  #work(now: Millis): boolean {
     const [open, listed] = [this.#open, this.#listed];
     for (;;) {
       const [first] = open;
       if (first?.bytes !== undefined) {
-        this.options.restore.write(first.bytes);
+        if (!this.options.restore.write(first.bytes)) return false;
         this.#writtenBytes += first.size;
         first.bytes = undefined;
         open.shift();
       } else if (listed.length > 0 && open.length < OPEN_CHUNKS_MAX) open.push(this.#withLocalBytes(listed.shift()!));
-      else return;
+      else return true;
       if (this.#ports.loop.now() < now + WORK_MS_MAX) continue;
       this.wakeAt = now;
-      return;
+      return true;
     }
   }
 
@@ -322,8 +321,6 @@ export class StateCopy {
       source.requests.push({ chunks, size, at: now });
       requested += size;
     }
-    if (this.#isDue(source.askedAt + REPORT_EVERY_MS, now) && this.#open.length > 0)
-      this.#send(source, { kind: CHUNK_REQUEST, id, from: this.#open[0]!.from, size: 0 }, now);
   }
 
   #takeChunks(source: Source, bytes: Uint8Array, now: Millis): boolean {

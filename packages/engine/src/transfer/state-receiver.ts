@@ -5,7 +5,7 @@
 //
 // The old state stays in use until the new one is complete. A false, slow or silent source costs only time.
 import type { MemberNumber, Millis } from "@quorate/core";
-import { CHUNKS, NO_TARGET, PAGE } from "../epochs/frames.ts";
+import { CHUNKS, NO_TARGET, PAGE, PROGRESS } from "../epochs/frames.ts";
 import type { History } from "../epochs/history.ts";
 import type { Tuning } from "../options.ts";
 import type { StateSnapshot, Ticket } from "../ports.ts";
@@ -20,6 +20,7 @@ const SILENCE_MS_MAX: Millis = 20_000;
 const SINGLE_SOURCE_MS: Millis = 600_000;
 /** The pause after a copy that the machine has refused. The own disk may be full. */
 const PAUSE_MS: Millis = 1000;
+export const REPORT_EVERY_MS: Millis = 1000;
 /** If the replica needs no state for so long after its start, it deletes the part that an earlier start has copied. */
 const LEFTOVER_MS: Millis = 30_000;
 
@@ -44,6 +45,7 @@ export class StateReceiver<T extends Ticket> {
   /** Copies that have failed since the last complete one. */
   #failures = 0;
   #pauseUntil: Millis = Number.NEGATIVE_INFINITY;
+  #reportAt: Millis = Number.NEGATIVE_INFINITY;
   #leftover: { readonly state: StateSnapshot; readonly until: Millis } | undefined;
   wakeAt: Millis = Number.POSITIVE_INFINITY;
 
@@ -117,8 +119,11 @@ export class StateReceiver<T extends Ticket> {
     if (target.epoch === this.#ports.ends.epoch) this.#search.askOthers();
     const isLate = now >= (this.#singleUntil ?? Number.POSITIVE_INFINITY);
     const progress = isLate ? "stuck" : copy.run(now);
-    this.wakeAt = copy.wakeAt;
-    if (progress === "copying") return undefined;
+    if (progress === "copying") {
+      if (now >= this.#reportAt) this.#report(copy, now);
+      this.wakeAt = Math.min(copy.wakeAt, this.#reportAt);
+      return undefined;
+    }
     if (isLate) this.#singleMs *= 2;
     const { fetchedBytes, doneBytes } = copy.status(now);
     const facts = { commit: target.claim.last, doneBytes, fetchedBytes };
@@ -138,6 +143,8 @@ export class StateReceiver<T extends Ticket> {
     this.#search.end();
     this.#search.widen();
     this.#failures += 1;
+    // The restore may have lacked the space.
+    if (progress === "complete") this.#dropLeftover();
     this.wakeAt = this.#pauseUntil = now + (progress === "stuck" ? 0 : PAUSE_MS);
     return undefined;
   }
@@ -176,6 +183,12 @@ export class StateReceiver<T extends Ticket> {
     );
     for (const member of sources) this.#copy.add(member, now);
     return this.#copy;
+  }
+
+  #report(copy: StateCopy, now: Millis): void {
+    const frame = { kind: PROGRESS, id: copy.options.target.id, place: copy.place, status: copy.status(now) } as const;
+    for (const member of this.#ports.sources()) this.#ports.send(member, frame);
+    this.#reportAt = now + REPORT_EVERY_MS;
   }
 
   #endCopy(): void {

@@ -15,6 +15,7 @@ import {
   PAGE,
   PAGE_CHUNKS,
   type PAGE_REQUEST,
+  PROGRESS,
   RELEASE,
   REQUESTS_MAX,
   TARGET,
@@ -24,9 +25,10 @@ import type { EpochPoint, History } from "../epochs/history.ts";
 import type { MarkListener } from "../marks.ts";
 import type { Tuning } from "../options.ts";
 import type { Loop, StateSnapshot, Ticket } from "../ports.ts";
-import type { SupervisedMachine } from "../supervisor-interface.ts";
+import type { SupervisedMachine, TransferStatus } from "../supervisor-interface.ts";
 import { replayMs } from "../sync/catch-up.ts";
 import { FIRST_PLACE, isBefore, type Place, SnapshotReader } from "./snapshot-reader.ts";
+import { REPORT_EVERY_MS } from "./state-receiver.ts";
 import { isEndState, targetStatement } from "./target-search.ts";
 
 /** A receiver gets two snapshots in a second, and four at once. */
@@ -34,6 +36,7 @@ const SNAPSHOT_EVERY_MS: Millis = 500;
 const SNAPSHOT_BURST_MS: Millis = 1500;
 /** Further replicas that are no members are refused. */
 const SNAPSHOTS_MAX = 16;
+const RESUMPTIONS_MAX = 2;
 /** A turn scans about so many bytes. Against the rate, they count a quarter. */
 const SCAN_BYTES = 1024 * 1024;
 const SCAN_WEIGHT = 0.25;
@@ -43,7 +46,9 @@ const REQUEST_BYTES_MIN = 4096;
 const BURST_MS: Millis = 2;
 const NO_BYTES = new Uint8Array(0);
 
-export type StateRequest = FrameOf<typeof TARGET_REQUEST | typeof PAGE_REQUEST | typeof CHUNK_REQUEST | typeof RELEASE>;
+export type StateRequest = FrameOf<
+  typeof TARGET_REQUEST | typeof PAGE_REQUEST | typeof CHUNK_REQUEST | typeof RELEASE | typeof PROGRESS
+>;
 
 interface Cursor {
   readonly reader: SnapshotReader;
@@ -68,6 +73,7 @@ interface Lease {
   readonly epoch: number;
   readonly openedAt: Millis;
   until: Millis;
+  resumptions: number;
   /** The lease ends when the log has grown to so many bytes. */
   logBytesMax: number;
   /** Undefined after the release. */
@@ -93,6 +99,7 @@ export class StateSource<T extends Ticket> {
   readonly #leases = new Map<MemberNumber, Lease>();
   /** By receiver: the earliest time of its next snapshot. */
   readonly #allowedAt = new Map<MemberNumber, Millis>();
+  readonly #reports = new Map<MemberNumber, { readonly status: TransferStatus; readonly at: Millis }>();
   /** The work so far is within the limits of rate and time from then on. */
   #paidAt: Millis = Number.NEGATIVE_INFINITY;
   /** The owner adds the size of each record that it appends to the log. */
@@ -122,13 +129,21 @@ export class StateSource<T extends Ticket> {
     const opened = lease?.id === request.id ? lease.opened : undefined;
     if (request.kind === TARGET_REQUEST) this.#takeRequest(from, request);
     else if (request.kind === RELEASE) this.#release(from, request, now);
-    else if (opened === undefined) this.#ports.send(from, { kind: NO_TARGET, id: request.id });
+    else if (request.kind === PROGRESS) {
+      this.#reports.set(from, { status: request.status, at: now });
+      if (opened !== undefined) this.#noteProgress(lease!, opened.send, request.place, now);
+    } else if (opened === undefined) this.#ports.send(from, { kind: NO_TARGET, id: request.id });
     else if (request.kind !== CHUNK_REQUEST) opened.page = { ...request, chunks: [] };
-    else if (request.size === 0) this.#noteProgress(lease!, opened.send, request.from, now);
     else if (opened.requests.length < REQUESTS_MAX) opened.requests.push(request);
   }
 
+  reportOf(peer: MemberNumber, now: Millis): TransferStatus | undefined {
+    const report = this.#reports.get(peer);
+    return report !== undefined && now < report.at + 3 * REPORT_EVERY_MS ? report.status : undefined;
+  }
+
   linkDown(peer: MemberNumber): void {
+    this.#reports.delete(peer);
     this.#waiting.delete(peer);
     const opened = this.#leases.get(peer)?.opened;
     if (opened !== undefined) forgetRequests(opened);
@@ -193,6 +208,7 @@ export class StateSource<T extends Ticket> {
   }
 
   #release(peer: MemberNumber, { id, keepsLog }: FrameOf<typeof RELEASE>, now: Millis): void {
+    if (keepsLog) this.#reports.delete(peer);
     if (this.#waiting.get(peer)?.id === id) this.#waiting.delete(peer);
     const lease = this.#leases.get(peer);
     if (lease?.id !== id || lease.opened === undefined) return;
@@ -210,6 +226,8 @@ export class StateSource<T extends Ticket> {
     if (resumes && held?.opened !== undefined && held.epoch === ends.epoch.epoch && held.claim.last >= indexMin) {
       held.id = id;
       forgetRequests(held.opened);
+      // The receiver begins again with the first page, and that must count as progress.
+      if (held.resumptions++ < RESUMPTIONS_MAX) held.opened.scan.reached = held.opened.send.reached = FIRST_PLACE;
       this.#offer(peer, id, held.claim, true);
       return;
     }
@@ -244,7 +262,7 @@ export class StateSource<T extends Ticket> {
     const cursor = (): Cursor => ({ reader: new SnapshotReader(snapshot), reached: FIRST_PLACE });
     const opened = { snapshot, scan: cursor(), send: cursor(), page: undefined, requests: [], isPageNext: true };
     const limits = { until: now + replayMs(0), logBytesMax: this.logBytes + tuning.retainedBytesMax };
-    this.#leases.set(peer, { id, claim, epoch, openedAt: now, opened, ...limits });
+    this.#leases.set(peer, { id, claim, epoch, openedAt: now, opened, resumptions: 0, ...limits });
     mark("snapshot-served", { member: peer, commit: claim.last });
   }
 
@@ -297,7 +315,7 @@ export class StateSource<T extends Ticket> {
     return bytes;
   }
 
-  /** The receiver takes its chunks from elsewhere, and has come so far. */
+  /** The receiver may take all its chunks from elsewhere. */
   #noteProgress(lease: Lease, cursor: Cursor, place: Place, now: Millis): void {
     if (cursor.reached === undefined || !isBefore(cursor.reached, place)) return;
     cursor.reached = place;

@@ -123,7 +123,8 @@ export class TargetSearch {
       offers.map(([member]) => member),
     );
     const best = this.#best(request, offers);
-    if (isEnough || best !== undefined) request.endsAt ??= 2 * now - request.askedAt + 2 * request.frame.step;
+    if (isEnough || best !== undefined)
+      request.endsAt ??= now + this.patienceMs(now - request.askedAt, request.frame.step);
     const isAnswered = ![...request.answers.values()].includes("open");
     const endsAt = isAnswered
       ? request.askedAt + this.#pauseMs
@@ -182,6 +183,11 @@ export class TargetSearch {
 
   narrow(): void {
     this.#step = STEP_MIN;
+  }
+
+  /** How long slower members are awaited. A member that is behind is idle, and so answers first. */
+  patienceMs(elapsedMs: Millis, step: number): Millis {
+    return elapsedMs + 2 * step;
   }
 
   /** Whether one of these members is honest. */

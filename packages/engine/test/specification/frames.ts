@@ -66,6 +66,18 @@ const FRAMES: Samples<frames.Frame, typeof frames> = {
   CHUNK_REQUEST: { id: 200, from: place, size: 300 },
   CHUNKS: { id: 200, bytes },
   RELEASE: { id: 200, keepsLog: true },
+  PROGRESS: {
+    id: 200,
+    place,
+    status: {
+      commitIndex: 300,
+      bytes: 70_000,
+      doneBytes: 300,
+      fetchedBytes: 200,
+      bytesPerSecond: 100,
+      sources: [{ member: 2, bytes: 200 }],
+    },
+  },
 };
 
 const encodeAll = <Item>(samples: object, kinds: Record<string, unknown>, encode: (item: Item) => Uint8Array) =>

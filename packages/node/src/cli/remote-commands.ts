@@ -12,7 +12,7 @@ import type {
 } from "@quorate/client/api";
 import { printTolerance, stakeWords } from "@quorate/core";
 import { byteString, printReply, type Reply, utf8 } from "@quorate/machine";
-import { isUndecided, printDuration } from "@quorate/replica";
+import { isUndecided, printDuration, printTransfer } from "@quorate/replica";
 import { EXIT, exitCodeOf } from "./exit-code.ts";
 import type { Context } from "./io.ts";
 import { JSON_HELP } from "./options.ts";
@@ -51,6 +51,7 @@ Exit codes:
   { version, cluster { id, rule, fault, stake, quorum },
     replica { name, index, uptimeSeconds, incarnation, durability },
     mode, ready, quorum { reachable, needed, reached },
+    transfer { commitIndex, bytes, doneBytes, fetchedBytes, bytesPerSecond, remainingMs, sources },
     round, ownRound, undecidedRound, commitIndex, appliedIndex, logTime,
     storage { logBytes, flushedIndex, pressure, encryption { key, remaining } },
     servers: [{ name, address, connections }],
@@ -89,6 +90,10 @@ function printStatus(report: StatusReport, url: string): string {
           ],
       ...(report.observers.length > 0 ? [["feeds", report.observers.map(({ name }) => name).join(", ")]] : []),
       ["mode", report.mode],
+      ...(report.transfer === undefined ? [] : [["snapshot", printTransfer(report.transfer)]]),
+      ...[...report.members, ...report.learners].flatMap(({ name, transfer }) =>
+        transfer ? [["snapshot", `${name} copies the state: ${printTransfer(transfer)}`]] : [],
+      ),
       [
         "version",
         `${report.version}, up to level ${report.level.build}; the cluster has level ${report.level.current}`,

@@ -71,6 +71,7 @@ describe("loadConfig", () => {
       "backup.s3.url": ["s3://one", "s3://two/a", "s3://three/a/"],
       "backup.s3.endpoint": ["https://one", "https://two", "http://three:1"],
       durability: ["fsync", "os", "memory"],
+      "snapshot.rate": ["4", "8", "16"],
       access: ["open", "users", "open"],
       skip: ["1", "2,3", "4"],
       "log.level": ["debug", "info", "warn"],

@@ -42,6 +42,8 @@ export interface ReplicaConfig {
   /** The servers that are on, by the name of their service. */
   readonly servers: ReadonlyMap<string, ServerConfig>;
   readonly skip: readonly string[];
+  readonly snapshotBytesPerSecond: number;
+  readonly byzantineMin: number;
   /** `users`: clients must sign in. */
   readonly access: "open" | "users";
   readonly insecure: boolean;
@@ -231,6 +233,8 @@ interface Parsed {
   readonly peers: { readonly listen: Address; readonly addresses?: ReadonlyMap<string, Address> };
   readonly join?: ParsedJoin;
   readonly skip?: readonly string[];
+  readonly snapshot?: { readonly rate?: number };
+  readonly minimum?: { readonly byzantine?: number };
   readonly access?: "open" | "users";
   readonly insecure?: boolean;
   readonly encryption?: { readonly variable?: string; readonly command?: string };
@@ -292,6 +296,8 @@ function assemble(
     join,
     servers,
     skip: parsed.skip ?? [],
+    snapshotBytesPerSecond: (parsed.snapshot?.rate ?? 128) * 2 ** 20,
+    byzantineMin: parsed.minimum?.byzantine ?? 0,
     access: parsed.access ?? "open",
     insecure: parsed.insecure ?? false,
     encryption: keySources((kind) => (kind === "file" ? path("encryption.file") : parsed.encryption?.[kind])),

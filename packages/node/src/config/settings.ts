@@ -81,6 +81,23 @@ export const SETTINGS: readonly Setting[] = [
     schema: z.array(z.coerce.string().regex(/^[1-9]\d*(?:\/[1-9]\d*)?$/, { error: SKIP_ERROR }), { error: SKIP_ERROR }),
   },
   {
+    key: "snapshot.rate",
+    help: "MiB of snapshots that this replica sends in a second, to all others together",
+    value: "MIB",
+    fromText: Number,
+    // With less, a receiver would take its source for silent.
+    schema: z.number({ error: "give a number of MiB" }).min(4, { error: "give 4 or more" }),
+    default: "128",
+  },
+  {
+    key: "minimum.byzantine",
+    help: "take no part and no data in an epoch that tolerates less Byzantine stake",
+    value: "STAKE",
+    fromText: Number,
+    schema: z.int({ error: "give a whole number" }).min(0, { error: "give 0 or more" }),
+    default: "0",
+  },
+  {
     key: "access",
     help: "users: clients must sign in, even if no user exists yet",
     value: "open|users",

@@ -26,6 +26,7 @@ import {
   type Supervisor,
   type SupervisorOptions,
   type SupervisorStart,
+  type TransferStatus,
 } from "@quorate/engine";
 import { byteString, type Machine, POSTPONED, type Reply } from "@quorate/machine";
 import {
@@ -264,6 +265,7 @@ export class Consensus {
       ),
       isChanging: now - this.#changedAt < CHANGE_MS,
       isStopped: this.#isStopped,
+      isTooWeak: this.#supervisor.isTooWeak,
     };
   }
 
@@ -383,6 +385,11 @@ export class Consensus {
   /** The last rounds of the block graph. */
   graph(): readonly GraphRound[] {
     return this.#supervisor.graph(this.#supervisor.status().round - GRAPH_ROUNDS);
+  }
+
+  /** The copy of a state that this replica makes, or that the peer has reported. */
+  transfer(peer?: MemberNumber): TransferStatus | undefined {
+    return peer === undefined ? this.#supervisor.transfer : this.#supervisor.transferOf(peer);
   }
 
   status(): ConsensusStatus {

@@ -1,7 +1,7 @@
 // The replica's hooks for the engine's `MachineAdapter`: the file of the state, failed work, the log and metrics.
 import { type CommitIndex, type Level, LevelError } from "@quorate/core";
 import type { MachineHooks, ReplyTicket } from "@quorate/engine";
-import type { Machine, Reply } from "@quorate/machine";
+import { type Machine, piecesFrom, type Reply } from "@quorate/machine";
 import type { Log } from "@quorate/server";
 import type { Clock } from "../clock.ts";
 import { StorageError } from "../disk/log/storage-error.ts";
@@ -85,6 +85,21 @@ export function machineHooks(options: MachineOptions): ReplicaHooks {
       }
     },
     flush,
+    leftover() {
+      const entries = store.leftover();
+      if (entries === undefined) return undefined;
+      return {
+        *piecesFrom(key) {
+          try {
+            yield* piecesFrom(entries, key);
+          } catch (error) {
+            // The other members supply the chunks that are corrupt here.
+            if (!(error instanceof StorageError)) throw error;
+          }
+        },
+        close: entries.close,
+      };
+    },
     checkRoom(bytes) {
       if (room() < bytes) throw new StorageError("disk-full", "no room for the state of another member");
     },

@@ -54,7 +54,11 @@ export async function prepareConsensus(
       first: cluster.first,
       directory: data.id,
       rules: rulesOf(genesis),
-      tuning: DEFAULT_TUNING,
+      tuning: {
+        ...DEFAULT_TUNING,
+        snapshotBytesPerSecond: options.snapshotBytesPerSecond ?? DEFAULT_TUNING.snapshotBytesPerSecond,
+        byzantineMin: options.byzantineMin ?? DEFAULT_TUNING.byzantineMin,
+      },
     },
     // Servers refuse commands that add data below the same limit.
     room: () => files.freeBytes(directory) - DEFAULT_LOG_TUNING.softFreeBytes,

@@ -23,7 +23,11 @@ export interface Standing {
   /** The epoch has just begun, so some members may not run it yet. */
   readonly isChanging: boolean;
   readonly isStopped: boolean;
+  /** The epoch tolerates less Byzantine stake than the configured minimum. */
+  readonly isTooWeak: boolean;
 }
+
+export const TOO_WEAK = "the newest epoch that it knows tolerates less Byzantine stake than minimum.byzantine";
 
 const MODES: Readonly<Record<Availability, ConsensusStatus["mode"]>> = {
   ready: "normal",
@@ -67,13 +71,14 @@ function modeOf({ availability, isRestoring }: RuntimeStatus, isStopped: boolean
 }
 
 /** Whether linearizable operations can be served, and if not, why. */
-export function readinessOf({ committee, isChanging, isStopped, role, roundsBehindMax, status }: Standing): {
+export function readinessOf({ committee, isChanging, isStopped, isTooWeak, role, roundsBehindMax, status }: Standing): {
   readonly ready: boolean;
   readonly why: string;
 } {
   const { availability, members, roundsBehind } = status;
   if (availability === "stopped") return { ready: false, why: isStopped ? "it has stopped" : "it reads its log" };
   if (availability === "removed") return { ready: false, why: "it was removed from the cluster" };
+  if (isTooWeak) return { ready: false, why: TOO_WEAK };
   if (role === "learner") return { ready: false, why: "it is not a member yet" };
   if (role === "observer") {
     const ready = availability === "ready";

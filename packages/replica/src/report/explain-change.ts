@@ -1,9 +1,11 @@
 // Findings about changes of the members: what a learner, a late member or a removed one waits for.
+
 import type { Finding } from "@quorate/client/api";
 import { stakeWords } from "@quorate/core";
 import { RECOVERED, RECOVERED_TODO } from "../transport/facts.ts";
 import type { ExplainInput } from "./explain.ts";
 import { downMembers } from "./explain-members.ts";
+import { printTransfer } from "./print-transfer.ts";
 
 type Wait = Pick<Finding, "kind" | "rule" | "todo" | "what">;
 
@@ -50,14 +52,17 @@ function waitOf(input: ExplainInput): (Wait & Partial<Pick<Finding, "severity">>
 }
 
 function waitOfLearner(input: ExplainInput): Wait {
-  const { appliedIndex, members, mode, replica } = input.status;
+  const { appliedIndex, members, mode, replica, transfer } = input.status;
   if (members.every(({ up }) => !up))
     return {
       kind: "unknown-key",
       what: `no epoch that ${replica.name} knows names its key, and no member has accepted it as a learner${describeMissing(input)}`,
       todo: `if ${replica.name} is a member, give it the key of that member; if it is new, check that its invitation was not cancelled, and that peers.addresses names a present member`,
     };
-  const progress = mode === "restoring" ? "fetches a snapshot" : `follows the log, at commit ${appliedIndex}`;
+  const progress =
+    mode === "restoring"
+      ? `fetches a snapshot${transfer ? `: ${printTransfer(transfer)}` : ""}`
+      : `follows the log, at commit ${appliedIndex}`;
   return {
     kind: "learner",
     what: `${replica.name} is a learner, and ${progress}${describeMissing(input)}`,

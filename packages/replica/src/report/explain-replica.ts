@@ -1,11 +1,14 @@
 // Findings about the replica itself: its mode, its disk, undecided rounds, and the load of its process.
+
 import type { Finding, StatusReport } from "@quorate/client/api";
 import { stakeWords, thresholds } from "@quorate/core";
 import { catchUpMs } from "@quorate/engine";
 import { CONTINUE_FROM_ONE } from "../ports/divergence.ts";
+import { TOO_WEAK } from "../ports/status.ts";
 import type { ExplainInput } from "./explain.ts";
 import { downMembers } from "./explain-members.ts";
 import { printDuration } from "./print-duration.ts";
+import { printTransfer } from "./print-transfer.ts";
 
 const UNDECIDED_MS = 5_000;
 const BEHIND_COMMITS = 256;
@@ -78,6 +81,16 @@ function explainMode({ status, since, dump, notReadyBecause, recovering = [] }: 
         },
       ];
     case "recovering": {
+      if (notReadyBecause === TOO_WEAK)
+        return [
+          {
+            kind: "recovering",
+            severity: "critical",
+            ...common,
+            what: `${replica.name} answers nothing, because ${TOO_WEAK}`,
+            todo: "check its links to the members; if the cluster has lowered its fault model, lower minimum.byzantine and restart the replica",
+          },
+        ];
       const { needed, reachable } = recoveryStake(status, recovering);
       const missing = needed - reachable;
       const { atLeast, atMost, print } = stakeWords(members);
@@ -101,7 +114,7 @@ function explainMode({ status, since, dump, notReadyBecause, recovering = [] }: 
           kind: "restoring",
           severity: status.ready ? "warning" : "critical",
           ...common,
-          what: `${replica.name} fetches a snapshot, because the other members have deleted the blocks that it missed`,
+          what: `${replica.name} fetches a snapshot, because the other members have deleted the blocks that it missed${status.transfer ? `: ${printTransfer(status.transfer)}` : ""}`,
           todo: "wait until it has the snapshot; the other members serve clients",
         },
       ];

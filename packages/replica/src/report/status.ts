@@ -1,5 +1,5 @@
 // The status of a replica as servers report it.
-import type { PeerReport, StatusReport } from "@quorate/client/api";
+import type { PeerReport, StatusReport, TransferReport } from "@quorate/client/api";
 import { createCommittee, type EpochMember, type Genesis, LEVEL_MAX } from "@quorate/core";
 import type { Peer } from "@quorate/engine";
 import { commonLevel, presentObservers, supportOf } from "@quorate/machine";
@@ -71,6 +71,7 @@ export function statusReport(options: StatusOptions): StatusReport {
     epoch: epoch.epoch,
     role: role === "learner" && isSpare(options, self?.number) ? "spare" : role,
     mode: status.mode,
+    ...transferReport(options),
     ready: isReady,
     quorum: {
       reachable: reachableStake,
@@ -97,6 +98,7 @@ export function statusReport(options: StatusOptions): StatusReport {
       stake,
       self: number === self?.number,
       ...(status.members[index] ?? NO_MEMBER),
+      ...transferReport(options, number),
     })),
     learners: learners.filter(({ number }) => !isSpare(options, number)),
     spares: learners.filter(({ number }) => isSpare(options, number)),
@@ -126,10 +128,32 @@ function levelReport({ genesis, instance, place: { epoch } }: StatusOptions): St
   };
 }
 
-function peerReports({ instance, place }: StatusOptions, role: Exclude<Peer["role"], "member">): readonly PeerReport[] {
+/** Of this replica, or of a peer. Empty if it copies no state. */
+function transferReport({ instance, place }: StatusOptions, peer?: number): { readonly transfer?: TransferReport } {
+  const status = instance?.consensus.transfer(peer);
+  if (status === undefined) return {};
+  const { bytes = null, bytesPerSecond, doneBytes } = status;
+  const known = [...place.epoch.members, ...place.peers];
+  const sources = status.sources.map(({ member, ...rest }) => ({
+    name: known.find(({ number }) => number === member)?.name ?? String(member),
+    ...rest,
+  }));
+  const isKnown = bytes !== null && bytes >= doneBytes && bytesPerSecond > 0;
+  const remainingMs = isKnown ? Math.round((1000 * (bytes - doneBytes)) / bytesPerSecond) : null;
+  return { transfer: { ...status, bytes, remainingMs, sources } };
+}
+
+function peerReports(options: StatusOptions, role: Exclude<Peer["role"], "member">): readonly PeerReport[] {
+  const { instance, place } = options;
   const own = place.role === role && place.self !== undefined ? [place.self] : [];
   return [...own, ...place.peers.filter((peer) => peer.role === role)].map(({ name, number }: EpochMember) => {
     const self = number === place.self?.number;
-    return { name, number, self, up: self || instance?.consensus.linked.has(number) === true };
+    return {
+      name,
+      number,
+      self,
+      up: self || instance?.consensus.linked.has(number) === true,
+      ...transferReport(options, number),
+    };
   });
 }

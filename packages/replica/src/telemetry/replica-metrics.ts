@@ -1,7 +1,7 @@
 // Metrics that are read at each scrape: of the process, the status, the state, the disk and the links to other members.
 import { readdirSync, statfsSync, statSync } from "node:fs";
 import { join } from "node:path";
-import type { MemberReport, StatusReport } from "@quorate/client/api";
+import type { MemberReport, StatusReport, TransferReport } from "@quorate/client/api";
 import type { Census } from "@quorate/machine";
 import type { Instruments, SetValue } from "@quorate/server";
 import { type PeerFacts, peersByName, type TransportFacts } from "../transport/facts.ts";
@@ -205,6 +205,30 @@ export function addStatusMetrics({ counterOf, gauge }: Instruments, status: () =
       for (const each of ROLES) set(Number(each === role), { role: each });
     },
     ["role"],
+  );
+  const transferGauge = (name: string, help: string, read: (transfer: TransferReport) => number | null): void =>
+    gauge(
+      `transfer_${name}`,
+      `While a replica copies a snapshot: ${help}.`,
+      (set) => {
+        // A replica without a state serves no metrics, so the members show what it reports.
+        const { learners, members, replica, spares, transfer } = status();
+        for (const each of [{ name: replica.name, transfer }, ...members, ...learners, ...spares]) {
+          const value = each.transfer === undefined ? null : read(each.transfer);
+          if (value !== null) set(value, { replica: each.name });
+        }
+      },
+      ["replica"],
+    );
+  transferGauge("bytes", "its size, when that is known", ({ bytes }) => bytes);
+  transferGauge("done_bytes", "the bytes that are written", ({ doneBytes }) => doneBytes);
+  transferGauge("fetched_bytes", "the bytes that came from other members", ({ fetchedBytes }) => fetchedBytes);
+  transferGauge("bytes_per_second", "the mean rate", ({ bytesPerSecond }) => bytesPerSecond);
+  transferGauge("sources", "the number of its sources", ({ sources }) => sources.length);
+  transferGauge(
+    "remaining_seconds",
+    "the estimated time until its end",
+    ({ remainingMs }) => remainingMs && remainingMs / 1000,
   );
   gauge("learners", "Replicas that catch up to become members.", (set) => set(status().learners.length));
   gauge("spares_up", "Spares that have a link.", (set) => set(status().spares.filter(({ up }) => up).length));

@@ -63,7 +63,7 @@ export class ScriptedSource {
     const snapshot = this.#served.get(from);
     if (snapshot === undefined) return undefined;
     const reader = new SnapshotReader(snapshot);
-    if (request?.kind === CHUNK_REQUEST && request.size > 0)
+    if (request?.kind === CHUNK_REQUEST)
       return { kind: CHUNKS, id: request.id, bytes: reader.read(request.from, request.size) };
     if (request?.kind !== PAGE_REQUEST) return undefined;
     const chunks = [];

@@ -392,9 +392,9 @@ export class Replica implements Endpoint {
       return {
         write: (piece) => {
           this.#act();
-          write(piece);
           written.push(piece);
           this.disk.restoring = written;
+          return write(piece);
         },
         finish: (index, digest) => {
           written.length = 0;

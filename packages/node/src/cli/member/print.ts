@@ -8,6 +8,7 @@ import type {
   ObserverReport,
   PlanStage,
 } from "@quorate/client/api";
+import { printTransfer } from "@quorate/replica";
 import { columns, counted, memberColumns, printTime } from "../text.ts";
 
 export function printMembers({ epoch, joining, members, observers, tolerance }: MembersReport): string {
@@ -33,7 +34,8 @@ function observerText({ feeders, up }: ObserverReport): string {
   return `observer, ${feeders.length > 0 ? `fed by ${feeders.join(", ")}` : up ? "up" : "down"}`;
 }
 
-function joiningText({ expiresAt, isObserver, replaces, spareAfterMs, up }: JoiningReport): string {
+function joiningText({ expiresAt, isObserver, replaces, spareAfterMs, transfer, up }: JoiningReport): string {
+  if (transfer !== undefined) return `learner, copies the state: ${printTransfer(transfer)}`;
   if (isObserver) return `observer, invited until ${printTime(expiresAt!)}`;
   if (spareAfterMs !== null && expiresAt === null) return `spare after ${spareAfterMs / 1000} s, ${up ? "up" : "down"}`;
   const state = expiresAt === null ? `learner, ${up ? "catches up" : "down"}` : `invited until ${printTime(expiresAt)}`;

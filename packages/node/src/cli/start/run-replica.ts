@@ -182,6 +182,8 @@ export function openReplica({
     encryptionKeys: files.encryptionKeys,
     rebuild,
     skip,
+    snapshotBytesPerSecond: config.snapshotBytesPerSecond,
+    byzantineMin: config.byzantineMin,
     listen: peers.listen,
     peers: peers.addresses,
     secretServer,

@@ -36,6 +36,8 @@ export interface LmdbStoreOptions {
   readonly genesisHash: Uint8Array;
   /** Encrypts a new state. An existing state keeps its format. */
   readonly cipher?: Cipher | undefined;
+  /** Keeps the entries of an unfinished restore for `leftover`. */
+  readonly keepsLeftover?: boolean;
   /** Called when the state of a commit is durable. */
   readonly onFlushed?: (index: CommitIndex) => void;
   /** Called when a flush fails. Nothing is flushed after that. */
@@ -187,6 +189,8 @@ export class LmdbStore implements Store {
   #reader: StoreReader;
   /** Has the keys of the waiting commits, and the keys of the file that `scrub` has verified. */
   #filter: KeyFilter;
+  /** The database of a restore that an earlier process has not finished. */
+  #leftover: Current["content"] | undefined;
   /** Databases that are being emptied. */
   readonly #clearing = new Set<Current["content"]>();
   #released: CommitIndex = 0;
@@ -224,11 +228,13 @@ export class LmdbStore implements Store {
     this.#reader = this.#format.reader(this.#contents[this.#current.content]);
     this.#filter = this.#newFilter();
     this.#overlay = this.#replay();
-    // Removes databases of unfinished restores.
-    for (const name of CONTENTS) {
-      const aside = this.#contents[name];
-      if (name !== this.#current.content && aside.getKeysCount({ limit: 1 }) > 0) aside.clearSync();
-    }
+    // Of the databases of unfinished restores, at most the largest one stays.
+    const asides = CONTENTS.filter(
+      (name) => name !== this.#current.content && this.#contents[name].getKeysCount({ limit: 1 }) > 0,
+    );
+    asides.sort((left, right) => entryCount(this.#contents[right]) - entryCount(this.#contents[left]));
+    if (options.keepsLeftover === true) this.#leftover = asides.shift();
+    for (const name of asides) this.#contents[name].clearSync();
   }
 
   get index(): CommitIndex {
@@ -381,7 +387,11 @@ export class LmdbStore implements Store {
   /** Readers see the new state at once. A restart finds it after its commit is released. */
   replace(): StoreReplacement {
     const name = CONTENTS.find(
-      (each) => each !== this.#current.content && each !== this.#durable && !this.#clearing.has(each),
+      (each) =>
+        each !== this.#current.content &&
+        each !== this.#durable &&
+        each !== this.#leftover &&
+        !this.#clearing.has(each),
     );
     if (name === undefined)
       throw new StorageError("storage-failed", "the states of earlier restores are being removed");
@@ -419,6 +429,21 @@ export class LmdbStore implements Store {
         this.#plan();
       },
       abort: () => this.#clear(name),
+    };
+  }
+
+  /** The entries that an earlier process has restored. They may be corrupt. `close` deletes them. */
+  leftover(): (StoreReader & { close(): void }) | undefined {
+    const name = this.#leftover;
+    if (name === undefined) return undefined;
+    const reader = this.#format.reader(this.#contents[name]);
+    return {
+      get: (key) => reader.get(key),
+      range: (range) => reader.range(range),
+      close: () => {
+        if (this.#leftover === name) this.#clear(name);
+        this.#leftover = undefined;
+      },
     };
   }
 

@@ -139,6 +139,7 @@ function openStore(
       path: data.statePath,
       genesisHash,
       cipher: data.cipher,
+      keepsLeftover: true,
       onFlushed: flushed,
       onFailure: (error) => onFailure(error instanceof Error ? error : new Error(String(error))),
     });
