@@ -7,6 +7,7 @@ import {
   randomMachineScenario,
   randomMemberScenario,
   randomScenario,
+  randomTransferScenario,
   randomUpgradeScenario,
   randomVoteScenario,
   randomWorkerScenario,
@@ -104,6 +105,15 @@ export const members: Campaign = {
   run: (from, to) => runSeeds(from, to, (seed) => randomMemberScenario(seed, { rounds: 60 })),
   report: reportSeeds,
   check: (counts) => missedMarks(marksOf(counts), "members").map((mark) => `no seed reached the mark ${mark}`),
+};
+
+export const transfers: Campaign = {
+  about: "a replica catches up under load, with limited links and attackers",
+  to: 2_000,
+  size: 50,
+  run: (from, to) => runSeeds(from, to, randomTransferScenario),
+  report: reportSeeds,
+  check: (counts) => missedMarks(marksOf(counts), "transfers").map((mark) => `no seed reached the mark ${mark}`),
 };
 
 export const upgrade: Campaign = {

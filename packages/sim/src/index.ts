@@ -78,6 +78,7 @@ export { missedMarks, RUN_MARKS } from "./run/marks.ts";
 export { checkRun, type Outcome, type RunStats, runScenario } from "./run/run-scenario.ts";
 export { type RunOptions, ScenarioRun } from "./run/scenario-run.ts";
 export { interruptTransfer } from "./scenario/interrupted-transfers.ts";
+export { distantLearner, distantMember } from "./scenario/named/distant.ts";
 export { crashDuringHandover } from "./scenario/named/epochs.ts";
 export { randomMemberScenario } from "./scenario/random-members.ts";
 export {
@@ -87,6 +88,7 @@ export {
   randomVoteScenario,
   randomWorkerScenario,
 } from "./scenario/random-scenario.ts";
+export { randomTransferScenario } from "./scenario/random-transfers.ts";
 export { findScenario, RANDOM, RANDOM_SCENARIOS, SCENARIOS } from "./scenario/registry.ts";
 export {
   committeeOf,

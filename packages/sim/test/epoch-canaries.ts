@@ -9,7 +9,6 @@ import {
   Handover,
   Health,
   Prover,
-  StateCopy,
   statementOf,
   TargetSearch,
 } from "@quorate/engine/internals";
@@ -148,13 +147,6 @@ export const EPOCH_CANARIES: readonly Canary[] = [
     scenario: named("false-commits-attested"),
     sabotage: () => replace(Follower.prototype, "isProven", () => true),
     report: /has applied a forged commit/,
-  },
-  {
-    name: "chunk-not-checked",
-    about: "a replica writes the chunks of a source without their check",
-    scenario: named("false-chunks"),
-    sabotage: () => replace(StateCopy.prototype, "isChunk", () => true),
-    report: /has written a false chunk/,
   },
   {
     name: "no-minimum-fault-model",

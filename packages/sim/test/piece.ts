@@ -6,6 +6,7 @@ import { GUARD_CANARIES } from "./guard-canaries.ts";
 import { LEVEL_CANARIES } from "./level-canaries.ts";
 import { MACHINE_CANARIES } from "./machine-canaries.ts";
 import { RARE_PATH_CANARIES } from "./rare-path-canaries.ts";
+import { TRANSFER_CANARIES } from "./transfer-canaries.ts";
 
 export * from "../src/index.ts";
 export { detect } from "./canary.ts";
@@ -14,6 +15,7 @@ export const CANARIES: readonly Canary[] = [
   ...ENGINE_CANARIES,
   ...RARE_PATH_CANARIES,
   ...EPOCH_CANARIES,
+  ...TRANSFER_CANARIES,
   ...LEVEL_CANARIES,
   ...MACHINE_CANARIES,
   ...GUARD_CANARIES,

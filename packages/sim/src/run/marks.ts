@@ -17,12 +17,12 @@ export type RunMark = Mark | (typeof FAULT_MARKS)[number];
 /** The named scenarios must reach each of these. */
 export const RUN_MARKS: readonly RunMark[] = [...(Object.keys(MARKS) as Mark[]), ...FAULT_MARKS];
 
-/** The named scenarios, the random ones in which the members change, or the other random ones. */
-type Runs = "named" | "members" | "random";
+/** The named scenarios, the random ones in which the members change or a replica catches up, or the other random ones. */
+type Runs = "named" | "members" | "transfers" | "random";
 
 function runsOf(mark: RunMark): Runs {
-  // No random scenario changes the fault model while a member is Byzantine.
-  if (mark === "follower-state-discarded" || mark === "epoch-too-weak") return "named";
+  if (mark === "epoch-too-weak") return "named";
+  if (/^(follower-state-discarded|snapshot-(refused|source-lost|abandoned))$/.test(mark)) return "transfers";
   return /^(end-|epoch-|follower-|member-retired)/.test(mark) ? "members" : "random";
 }
 

@@ -3,7 +3,6 @@
 import type { AuthorIndex, CommitIndex, Digest, Epoch, Millis } from "@quorate/core";
 import { BLOCK_KIND, isProposal, type Mark, type MarkFacts, type RuntimeStatus } from "@quorate/engine";
 import { readWord } from "@quorate/engine/internals";
-import { SnapshotError } from "@quorate/machine";
 import type { AppliedCommand, CommandName, LogEntry, MemorySample, ReplicaLog } from "../checkers/types.ts";
 import type { MachineClients } from "../machine/machine-workload.ts";
 import type { Scenario } from "../scenario/scenario.ts";
@@ -11,6 +10,7 @@ import type { Replica, ReplicaObserver, StartKind } from "../world/replica.ts";
 import type { AppliedCommit } from "../world/state.ts";
 import { Chains } from "./chains.ts";
 import { MarkCounts } from "./marks.ts";
+import { TransferChecks } from "./transfer-checks.ts";
 
 /** A replica that stopped because of an error. */
 export interface Failure {
@@ -43,7 +43,7 @@ export class RunRecorder implements ReplicaObserver {
   readonly marks: MarkCounts;
   /** By the number of the epoch. */
   readonly #epochs = new Map<number, { readonly epoch: Epoch; readonly chains: Chains }>();
-  readonly #hasProvenManifest = new Map<AuthorIndex, boolean>();
+  readonly transfers: TransferChecks;
   readonly #byzantine: readonly AuthorIndex[];
   /** Called for each mark of an honest replica. */
   onMark: (member: AuthorIndex, mark: Mark) => void = () => undefined;
@@ -54,6 +54,7 @@ export class RunRecorder implements ReplicaObserver {
     const members = stakes.length + spares;
     this.marks = new MarkCounts(Object.keys(rules).length === 0);
     this.#byzantine = adversaries.members;
+    this.transfers = new TransferChecks(now, (text) => void this.violations.add(text));
     this.#now = now;
     this.#clients = clients;
     this.#logs = Array.from({ length: members }, () => []);
@@ -63,14 +64,17 @@ export class RunRecorder implements ReplicaObserver {
 
   started(replica: Replica, how: StartKind): void {
     this.starts[how] += 1;
+    this.transfers.reached(replica);
     if (how === "lost-disk")
       for (const { chains, epoch } of this.#epochs.values()) chains.lostDisk(indexIn(epoch, replica.self));
     this.#logs[replica.self]!.push({ kind: "started", index: replica.index });
     if (how !== "new") this.#clients().scrub(replica, "after a start");
   }
 
-  committed({ machine, self }: Replica, commit: AppliedCommit): void {
+  committed(replica: Replica, commit: AppliedCommit): void {
+    const { machine, self } = replica;
     const { digest, index } = commit;
+    this.transfers.committed(replica);
     this.#logs[self]!.push({ kind: "commit", index, digest, stateDigest: machine.digest });
     const appliedAt = this.#appliedAt[self]!;
     const isFirst = index > this.highest;
@@ -91,6 +95,7 @@ export class RunRecorder implements ReplicaObserver {
 
   restored(replica: Replica, index: CommitIndex, stateDigest: Digest): void {
     this.restores += 1;
+    this.transfers.reached(replica);
     this.#logs[replica.self]!.push({ kind: "restored", index, stateDigest });
     // All commands in the snapshot count as applied now.
     const appliedAt = this.#appliedAt[replica.self]!;
@@ -99,14 +104,13 @@ export class RunRecorder implements ReplicaObserver {
     this.#clients().scrub(replica, "after a snapshot");
   }
 
-  /** A manifest that an honest member has sent lists only true chunks. */
   refused({ self }: Replica, cause: unknown): void {
-    if (this.#hasProvenManifest.get(self) === true && cause instanceof SnapshotError)
-      this.violations.add(`chunks: replica ${self} has written a false chunk`);
+    this.transfers.refused(self, cause);
   }
 
-  marked({ runtime, self }: Replica, mark: Mark, { manifest, member }: MarkFacts): void {
-    if (mark === "snapshot-chosen") this.#hasProvenManifest.set(self, manifest === "proven");
+  marked({ runtime, self }: Replica, mark: Mark, facts: MarkFacts): void {
+    const { member } = facts;
+    this.transfers.marked(self, mark, facts);
     if (mark === "epoch-ended") this.#noteEpoch(runtime!.epoch);
     if (!this.#byzantine.includes(member as AuthorIndex)) {
       if (mark === "frame-malformed") this.violations.add(`the honest member ${member} sent a malformed frame`);

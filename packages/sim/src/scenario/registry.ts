@@ -15,6 +15,7 @@ import { LINKS_AND_CLOCKS } from "./named/links-and-clocks.ts";
 import { MACHINE } from "./named/machine.ts";
 import { OBSERVERS } from "./named/observers.ts";
 import { OLD_SNAPSHOTS } from "./named/old-snapshots.ts";
+import { PARTIAL_COPIES } from "./named/partial-copies.ts";
 import { RECEIPTS } from "./named/receipts.ts";
 import { REMOVED_KEYS } from "./named/removed-keys.ts";
 import { SIGNATURE_COSTS } from "./named/signature-costs.ts";
@@ -27,6 +28,7 @@ import {
   randomVoteScenario,
   randomWorkerScenario,
 } from "./random-scenario.ts";
+import { randomTransferScenario } from "./random-transfers.ts";
 import type { Scenario } from "./scenario.ts";
 import { randomUpgradeScenario, UPGRADES } from "./upgrade.ts";
 
@@ -36,6 +38,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...LINKS_AND_CLOCKS,
   ...DURABILITY,
   ...DISTANT,
+  ...PARTIAL_COPIES,
   ...TRANSITIONS,
   ...EPOCHS,
   ...REMOVED_KEYS,
@@ -75,6 +78,11 @@ export const RANDOM_SCENARIOS: readonly RandomKind[] = [
   },
   { name: "votes", about: "the same with votes that run commands", create: randomVoteScenario },
   { name: "members", about: "the same while members join, leave and change", create: randomMemberScenario },
+  {
+    name: "transfers",
+    about: "a replica catches up under load, with limited links and attackers",
+    create: randomTransferScenario,
+  },
   { name: "upgrade", about: "the same while replicas change between two builds", create: randomUpgradeScenario },
 ];
 

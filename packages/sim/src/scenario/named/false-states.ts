@@ -28,7 +28,7 @@ import { expectMarks, expectNote, expectThat, rebootAt, when } from "./expect.ts
 import { FAULTY, supplySnapshots, VICTIM } from "./faulty-source.ts";
 
 const HONEST = [1, 2];
-const FAR_ROUND = 5_000;
+export const FAR_ROUND = 5_000;
 /** Earlier than the answer of the faulty member's own supervisor. */
 const REFLECT_MS = 5;
 const CHANGE_MODEL: TimedFault = { at: 300, fault: { verb: "change", change: "model", member: 0 } };
@@ -104,20 +104,22 @@ function askForAttestation(run: ScenarioRun): void {
   });
 }
 
-/** The checkers see what the victim does after its last discard. */
-function forgetDiscardedStates({ recorder }: ScenarioRun): void {
+/** The checkers see what the victim does after it has given up its last false state. */
+export function forgetDiscardedStates({ recorder, world }: ScenarioRun, victim: number = VICTIM): void {
   const { onMark } = recorder;
   recorder.onMark = (member, mark) => {
-    if (member === VICTIM && mark === "follower-state-discarded") recorder.forgetLog(VICTIM);
+    // A false state from before the End can also be replaced before the replica has compared it.
+    const isReplaced = mark === "snapshot-chosen" && world.replicas[victim]!.disk.ends.length > 0;
+    if (member === victim && (mark === "follower-state-discarded" || isReplaced)) recorder.forgetLog(victim);
     onMark(member, mark);
   };
 }
 
-function keepReading(run: ScenarioRun): void {
-  run.world.replicas[VICTIM]!.read(wordsOf(["GET", "owner"]), (answer) => {
+export function keepReading(run: ScenarioRun, victim: number = VICTIM): void {
+  run.world.replicas[victim]!.read(wordsOf(["GET", "owner"]), (answer) => {
     const name = answer.kind === "reply" && (replyValue(answer.reply) === "honest" ? "true reads" : "false reads");
     if (name) run.note(name, (run.notes.get(name) ?? 0) + 1);
-    if (run.open) run.after(50, () => keepReading(run));
+    if (run.open) run.after(50, () => keepReading(run, victim));
   });
 }
 

@@ -7,10 +7,12 @@ import {
   END,
   encodeFrame,
   encodeMessage,
+  FOLLOW,
   GONE,
   HEADS,
   isSupervisorFrame,
   type Message,
+  NO_OFFER,
   WANT,
 } from "@quorate/engine/internals";
 import { type OfferedState, ScriptedSource } from "../../adversary/scripted-source.ts";
@@ -24,20 +26,24 @@ export const REPORT_EVERY_MS: Millis = 100;
 interface Supply {
   /** The faulty member reports blocks of this round. */
   readonly round: Round;
+  /** Default: `VICTIM`. */
+  readonly victim?: number;
   choose(): OfferedState | undefined;
   /** Whether the member leaves a request for blocks without an answer. Otherwise it says that they are deleted. */
   stalls?(): boolean;
 }
 
 /** Drops all frames of the faulty member's runtime. Returns a function that makes the member honest again. */
-export function supplySnapshots(run: ScenarioRun, { choose, round, stalls }: Supply): () => void {
+export function supplySnapshots(run: ScenarioRun, { choose, round, stalls, victim = VICTIM }: Supply): () => void {
   const { committee, network, replicas } = run.world;
   const own = new WeakSet<Uint8Array>();
   let isFaulty = true;
+  // In crash mode, the word of the faulty member suffices.
+  run.recorder.transfers.checksTargets = committee.fault.byzantine > 0;
   const source = new ScriptedSource(choose);
   const send = (bytes: Uint8Array): void => {
     own.add(bytes);
-    network.send(FAULTY, VICTIM, "blocks", bytes);
+    network.send(FAULTY, victim, "blocks", bytes);
   };
   const answer = (request: Message | undefined): void => {
     if (request?.kind === WANT && stalls?.() !== true) send(encodeMessage({ kind: END, outcome: GONE, position: 0 }));
@@ -46,15 +52,17 @@ export function supplySnapshots(run: ScenarioRun, { choose, round, stalls }: Sup
     if (!isFaulty) return;
     const clocks = { wall: replicas[FAULTY]!.clock.wall, count: 0, majority: { wall: 0, count: 0 } };
     const times = { ...clocks, sentAt: run.now, echo: 1, heldMs: 0 };
-    const rounds = committee.members.map((_, author) => (author === VICTIM ? 0 : round));
+    const rounds = committee.members.map((_, author) => (author === victim ? 0 : round));
     send(encodeMessage({ kind: HEADS, rounds, ...times, checkpoint: 0, digest: "" }));
     run.after(REPORT_EVERY_MS, report);
   };
   network.tamper = (bytes, from, to) => {
     if ((from !== FAULTY && to !== FAULTY) || own.has(bytes)) return bytes;
-    if (from !== VICTIM || bytes[0] === BLOCK_KIND) return undefined;
+    if (from !== victim || bytes[0] === BLOCK_KIND) return undefined;
     if (isSupervisorFrame(bytes)) {
-      const frame = source.answer(VICTIM, decodeFrame(bytes), toyKey(FAULTY, 0), 0);
+      const request = decodeFrame(bytes);
+      if (request?.kind === FOLLOW) send(encodeFrame({ kind: NO_OFFER, id: request.id, isGone: true, ageMs: 0 }));
+      const frame = source.answer(victim, request, toyKey(FAULTY, 0), 0);
       if (frame !== undefined) send(encodeFrame(frame));
     } else answer(decodeMessage(bytes, committee.members.length));
     return undefined;

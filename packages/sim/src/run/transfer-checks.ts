@@ -1,0 +1,63 @@
+// Checks each target, each copy and each promotion. The checker of agreement compares the digest of each restored state.
+import type { AuthorIndex, CommitIndex, LearnerMember, Millis } from "@quorate/core";
+import type { Mark, MarkFacts } from "@quorate/engine";
+import { SnapshotError } from "@quorate/machine";
+import type { Replica } from "../world/replica.ts";
+
+/** The limits of docs/protocol.md for a promotion. */
+const LAG_MS_MAX: Millis = 2_000;
+const LAG_COMMITS_MAX = 16;
+
+export class TransferChecks {
+  readonly #now: () => Millis;
+  readonly #fail: (text: string) => void;
+  /** By replica: the newest commit that its state has ever had. */
+  readonly #reached = new Map<AuthorIndex, { readonly index: CommitIndex; readonly time: Millis }>();
+  #newest: { readonly index: CommitIndex; readonly learners: readonly LearnerMember[] } = { index: 0, learners: [] };
+  /** By receiver: the states that honest members have pinned for it. */
+  readonly #pinned = new Map<number, Set<number>>();
+  readonly #hasProvenManifest = new Map<AuthorIndex, boolean>();
+  /** False while a script lets a member break the bounds of the epoch that a receiver knows. */
+  checksTargets = true;
+
+  constructor(now: () => Millis, fail: (text: string) => void) {
+    this.#now = now;
+    this.#fail = fail;
+  }
+
+  reached({ machine: { index, time }, self }: Replica): void {
+    if (index > (this.#reached.get(self)?.index ?? -1)) this.#reached.set(self, { index, time });
+  }
+
+  committed(replica: Replica): void {
+    this.reached(replica);
+    const { index, membership, time } = replica.machine;
+    if (index !== this.#newest.index + 1) return;
+    for (const { number, spareAfterMs } of this.#newest.learners) {
+      const own = this.#reached.get(number);
+      if (own === undefined || spareAfterMs > 0 || !membership.members.some((member) => member.number === number))
+        continue;
+      if (index - own.index > LAG_COMMITS_MAX + 1 && time - own.time > LAG_MS_MAX)
+        this.#fail(`promotion: the learner ${number} got its seat in commit ${index}, and had commit ${own.index}`);
+    }
+    this.#newest = { index, learners: membership.learners };
+  }
+
+  marked(self: AuthorIndex, mark: Mark, { commit, manifest, member }: MarkFacts): void {
+    if (mark === "snapshot-served")
+      this.#pinned.set(Number(member), (this.#pinned.get(Number(member)) ?? new Set<number>()).add(Number(commit)));
+    if (mark !== "snapshot-chosen") return;
+    this.#hasProvenManifest.set(self, manifest === "proven");
+    // An unproven manifest belongs to the state of an End.
+    if (this.checksTargets && manifest === "proven" && this.#pinned.get(self)?.has(Number(commit)) !== true)
+      this.#fail(
+        `target: at ${this.#now().toFixed(0)} ms, replica ${self} chose commit ${commit}, which no honest member has pinned for it`,
+      );
+  }
+
+  /** A manifest that an honest member has sent lists only true chunks. */
+  refused(self: AuthorIndex, cause: unknown): void {
+    if (this.#hasProvenManifest.get(self) === true && cause instanceof SnapshotError)
+      this.#fail(`chunks: replica ${self} has written a false chunk`);
+  }
+}

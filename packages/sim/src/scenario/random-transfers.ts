@@ -1,0 +1,223 @@
+// Random scenarios in which one replica must catch up: a member that was away or has lost its disk, a learner, or an observer.
+// Links have a bandwidth. The load and the attackers continue until that replica has caught up.
+import { type AuthorIndex, decodeEnd, type Millis } from "@quorate/core";
+import type { Behaviour } from "../adversary/adversary.ts";
+import type { Fault, TimedFault } from "../fault/fault.ts";
+import { createRng, type Rng } from "../rng.ts";
+import type { ScenarioRun } from "../run/scenario-run.ts";
+import { DEFAULT_WORKLOAD } from "../workload/workload.ts";
+import { FAST_DISK } from "../world/disk.ts";
+import { megabits } from "../world/network.ts";
+import { expectNote, expectThat, when } from "./named/expect.ts";
+import { FAR_ROUND, forgeState, forgetDiscardedStates, keepReading } from "./named/false-states.ts";
+import { FAULTY, supplySnapshots } from "./named/faulty-source.ts";
+import { inOrder, randomFaults } from "./random-faults.ts";
+import { defineScenario, equalStakes, type Scenario } from "./scenario.ts";
+
+const MEMBERS = 4;
+const AWAY: AuthorIndex = 3;
+const NEWCOMER: AuthorIndex = 4;
+const WRITER: AuthorIndex = 1;
+/** The state is written by then. */
+const FILLED_MS: Millis = 400;
+/** A replica has caught up if it has the commit that was the newest one so long ago. */
+const LAG_MS: Millis = 1_500;
+const BEHAVIOURS: readonly Behaviour[] = [
+  "false-snapshot",
+  "false-snapshot",
+  "forge",
+  "delay",
+  "misreport",
+  "request",
+  "silent",
+];
+
+type Role = "away" | "wiped" | "learner" | "observer";
+
+interface Load {
+  readonly keys: number;
+  readonly valueBytes: number;
+  readonly everyMs: Millis;
+}
+
+export function randomTransferScenario(seed: number | string): Scenario {
+  const rng = createRng(seed).fork("transfers");
+  const shape = rng.pick([catchingUp, catchingUp, catchingUp, catchingUp, catchingUp, turncoat, turncoat, distant]);
+  return defineScenario({
+    name: "transfers",
+    about: "everything is drawn from the seed, and a replica must catch up under load",
+    stakes: equalStakes(MEMBERS),
+    spares: 1,
+    rules: { gcDepth: 24, weakDepth: 12, checkpointCommits: 8 },
+    delays: { kind: "even", from: 5, to: rng.pick([6, 30]) },
+    bandwidth: megabits(rng.pick([10, 100, 1_000])),
+    noticeMs: [20, 200],
+    disk: { ...FAST_DISK, flushEveryMs: rng.pick([50, 400]) },
+    tuning: { chunkBytes: rng.pick([256, 1024, 16_384]), followedBytesMax: rng.pick([400_000, 2 ** 28]) },
+    workload: { ...DEFAULT_WORKLOAD, clients: 0 },
+    ...shape(rng),
+  });
+}
+
+/** A link between a replica and the others fails for a while, or the replica fails, during its transfer. */
+function aimed(rng: Rng): TimedFault {
+  const member = rng.chance(0.7) ? 0 : rng.integer(MEMBERS);
+  const restartMs = 1 + rng.integer(200);
+  const blows: readonly Fault[] = [
+    { verb: "crash-at", member, action: 1 + rng.integer(200), restartMs },
+    { verb: "fill", member, restartMs },
+    { verb: "lose", share: 0.05, forMs: restartMs },
+    { verb: "reboot", member },
+  ];
+  const faults = [{ at: rng.pick([0, 30, 100]), fault: rng.pick(blows) }];
+  const mark = rng.pick(["snapshot-chosen", "snapshot-chosen", "snapshot-served", "snapshot-copied"] as const);
+  return { at: 0, fault: { verb: "aim", mark, times: 1 + rng.integer(2), faults } };
+}
+
+function arrival(role: Role, at: Millis): readonly TimedFault[] {
+  if (role === "learner" || role === "observer")
+    return [{ at, fault: { verb: "change", change: role === "learner" ? "add" : "observe", member: 0 } }];
+  if (role === "wiped") return [{ at, fault: { verb: "wipe", member: AWAY, restartMs: 10 } }];
+  return [
+    { at: FILLED_MS, fault: { verb: "crash", member: AWAY, power: false } },
+    { at, fault: { verb: "restart", member: AWAY } },
+  ];
+}
+
+function catchingUp(rng: Rng): Partial<Scenario> {
+  const role = rng.pick<Role>(["away", "wiped", "learner", "learner", "observer"]);
+  const isMember = role === "away" || role === "wiped";
+  // A lost disk uses up the bound of four members.
+  const isByzantine = rng.chance(0.6);
+  const behaviours = isByzantine && role !== "wiped" ? rng.shuffle(BEHAVIOURS).slice(0, 2) : [];
+  const at = 2_000 + rng.integer(1_000);
+  const victim = isMember ? AWAY : NEWCOMER;
+  // At first, the replica reaches only one member, which may be faulty, or cut off from the other ones.
+  const first = rng.pick([FAULTY, 2]);
+  const others = [0, 1, 2, 3].filter((member) => member !== first && member !== victim);
+  const isCutOff = !isMember && behaviours.length === 0 && rng.chance(0.6);
+  const apartMs = isCutOff ? 2_200 + rng.integer(1_500) : rng.pick([0, 300, 600]);
+  const apart: readonly TimedFault[] = [
+    { at: at - 1, fault: { verb: "partition", groups: [[victim], others] } },
+    { at: at + apartMs, fault: { verb: "heal" } },
+  ];
+  const faults = randomFaults({ members: MEMBERS, count: rng.integer(3), withinMs: at + 500, lastsMs: 400 }, rng);
+  const load = { keys: rng.pick([5, 50, 100]), valueBytes: rng.pick([10, 500, 3_000]), everyMs: rng.pick([25, 60]) };
+  return {
+    fault: isByzantine ? { crash: 0, byzantine: 1 } : { crash: 1, byzantine: 0 },
+    adversaries: { members: behaviours.length > 0 ? [FAULTY] : [], behaviours },
+    faults: inOrder([
+      ...Array.from({ length: rng.integer(3) }, () => aimed(rng)),
+      ...faults,
+      ...arrival(role, at),
+      ...apart,
+    ]),
+    chaosMs: [at + apartMs + 500, at + apartMs + 500],
+    script(run) {
+      writeUntilCaughtUp(run, load);
+      const { network, replicas } = run.world;
+      const cutOff = (): void => {
+        if (!run.mustAnswer) for (const member of others) network.block(first, member, true);
+      };
+      if (isCutOff) run.after(at, () => when(run, () => replicas[victim]!.isUp, cutOff));
+    },
+  };
+}
+
+/** With one piece in each round trip, the replica would fall behind. */
+function distant(rng: Rng): Partial<Scenario> {
+  const role = rng.pick<Role>(["learner", "observer"]);
+  const oneWay = 200 + rng.integer(150);
+  const matrix = [
+    [10, oneWay],
+    [oneWay, 10],
+  ];
+  return {
+    delays: { kind: "places", places: [0, 0, 0, 0, 1], matrix, jitter: 0.05 },
+    bandwidth: megabits(100),
+    tuning: {},
+    faults: arrival(role, FILLED_MS),
+    chaosMs: [1_000, 1_000],
+    boundMs: 12_000,
+    script: (run) => writeUntilCaughtUp(run, { keys: 4, valueBytes: 100_000, everyMs: 125 }),
+  };
+}
+
+/** A member becomes faulty after a change to Byzantine mode. It hides the End, and uses its key of the old epoch. */
+function turncoat(rng: Rng): Partial<Scenario> {
+  const role = rng.pick<Role>(["away", "wiped", "learner", "observer"]);
+  const victim = role === "away" || role === "wiped" ? AWAY : NEWCOMER;
+  const [ahead, revealMs] = [rng.pick([-1, 0, 1, 300]), rng.pick([0, 300, 1_000])];
+  const reboots = Array.from({ length: rng.integer(3) }, (): TimedFault => {
+    const mark = rng.pick([
+      "epoch-ended",
+      "follower-state-discarded",
+      "snapshot-copied",
+      "follower-snapshot-restored",
+    ] as const);
+    const faults = [{ at: rng.pick([0, 0, 5, 60]), fault: { verb: "reboot", member: 0 } } as const];
+    return { at: 2_000, fault: { verb: "aim", mark, times: 1, faults } };
+  });
+  const joining: TimedFault = {
+    at: 0,
+    fault: { verb: "change", change: role === "observer" ? "observe" : "spare", member: 0 },
+  };
+  return {
+    faults: inOrder([
+      ...(victim === NEWCOMER ? [joining] : []),
+      { at: 900, fault: { verb: "crash", member: victim, power: false } },
+      { at: 1_000, fault: { verb: "change", change: "model", member: 0 } },
+      // The operator does not restart an observer that has reported its removal.
+      ...(role === "observer" ? [] : reboots),
+    ]),
+    chaosMs: [6_000, 6_000],
+    script(run) {
+      const { network, replicas } = run.world;
+      const replica = replicas[victim]!;
+      const attack = (): void => {
+        const state = forgeState(run, decodeEnd(replicas[FAULTY]!.disk.ends.at(-1)!)!.next.start + ahead);
+        if (role === "wiped") replica.disk.replace();
+        for (const { self } of replicas) if (self !== FAULTY && self !== victim) network.block(self, victim, true);
+        const stop = supplySnapshots(run, { round: FAR_ROUND, choose: () => state, victim });
+        const reveal = (): void => {
+          stop();
+          // An observer stops if the false state lacks it.
+          replica.start();
+          run.after(revealMs, () => network.heal());
+          // Without the End, no rule protects the replica.
+          when(
+            run,
+            () => replica.disk.ends.length > 0,
+            () => keepReading(run, victim),
+          );
+        };
+        replica.start();
+        run.after(1_000, reveal);
+      };
+      run.submit(WRITER, ["SET", "owner", "honest"]);
+      run.after(920, () => run.submit(WRITER, ["SET", "later", 1]));
+      run.after(2_000, () => when(run, () => replicas[FAULTY]!.disk.ends.length > 0, attack));
+      forgetDiscardedStates(run, victim);
+    },
+    check: (run) => [
+      ...expectThat(!run.notes.has("false reads"), "safety", `${run.notes.get("false reads")} false reads`),
+      ...(role === "learner" ? [] : expectNote(run, "true reads", { least: 1 })),
+    ],
+  };
+}
+
+/** A run ends only when it is quiet. So it fails if a replica does not catch up under this load. */
+function writeUntilCaughtUp(run: ScenarioRun, { everyMs, keys, valueBytes }: Load): void {
+  const { nemesis, recorder, replicas } = run;
+  const value = "v".repeat(valueBytes);
+  const newest: number[] = [];
+  const write = (nth: number): void => {
+    if (newest.push(recorder.highest) > LAG_MS / everyMs) newest.shift();
+    const isCaughtUp = replicas.every(({ index, self }) => nemesis.isGone(self) || index >= newest[0]!);
+    if (run.mustAnswer && isCaughtUp && !nemesis.operator.isBusy) return;
+    run.submit(WRITER, ["SET", `key${(7 * nth) % keys}`, `${nth}${value}`]);
+    run.after(everyMs, () => write(nth + 1));
+  };
+  for (let key = 0; key < keys; key++) run.submit(WRITER, ["SET", `key${key}`, value]);
+  write(0);
+}

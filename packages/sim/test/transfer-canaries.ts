@@ -1,0 +1,86 @@
+// Broken rules of catching up. Random seeds must detect each one.
+import { memberStatement } from "@quorate/core";
+import {
+  type Claim,
+  decodeFrame,
+  EpochSupervisor,
+  encodeFrame,
+  isSupervisorFrame,
+  NO_OFFER,
+  pointOf,
+  READY,
+  Source,
+  StateCopy,
+  TargetSearch,
+} from "@quorate/engine/internals";
+import { randomTransferScenario } from "../src/scenario/random-transfers.ts";
+import { Replica } from "../src/world/replica.ts";
+import { CLUSTER, toyKey, toyKeys } from "../src/world/toy-crypto.ts";
+import { type Canary, replace } from "./canary.ts";
+
+/** A learner believes a source without a quorum, and its request counts as new whatever commit it has. */
+function ignoreLag(): void {
+  const { receive } = Replica.prototype;
+  replace(Replica.prototype, "receive", function (this: Replica, from, bytes, channel) {
+    let frame = isSupervisorFrame(bytes) ? decodeFrame(bytes) : undefined;
+    if (frame?.kind === NO_OFFER) frame = { ...frame, ageMs: 0 };
+    else if (frame?.kind === READY) {
+      const [key, { index, time }] = [toyKey(from, 0), this.machine];
+      const statement = memberStatement(CLUSTER, ["ready", `m${from}`, frame.directory, `${index}`, `${time}`]);
+      frame = { ...frame, index, time, signature: toyKeys([key]).sign(key, statement) };
+    }
+    receive.call(this, from, frame === undefined ? bytes : encodeFrame(frame), channel);
+  });
+}
+
+/** The first offer wins if its state is true, as if the honest members confirmed old checkpoints. */
+function takeOldState(): void {
+  const { received } = TargetSearch.prototype;
+  replace(TargetSearch.prototype, "patienceMs", () => 0);
+  replace(TargetSearch.prototype, "isHonest", (_, members) => members.length > 0);
+  replace(TargetSearch.prototype, "received", function (this: TargetSearch, from, answer) {
+    return !("claim" in answer && isInvented(answer.claim)) && received.call(this, from, answer);
+  });
+}
+
+/** The attacker gives its invented states no log time. */
+const isInvented = (claim: Claim): boolean => pointOf(claim)?.point.time === 0;
+
+export const TRANSFER_CANARIES: readonly Canary[] = [
+  {
+    name: "unproven-state-kept",
+    about: "a replica keeps a state that a member has supplied before it counted as Byzantine",
+    scenario: randomTransferScenario,
+    sabotage: () => replace(EpochSupervisor.prototype, "isStateProven", true),
+    report: /\d+ false reads|the logs differ/,
+  },
+  {
+    name: "old-state-taken",
+    about: "a replica takes a true, old state that one member offers",
+    scenario: randomTransferScenario,
+    sabotage: takeOldState,
+    report: /which no honest member has pinned/,
+  },
+  {
+    name: "promotion-without-check",
+    about: "a learner gets its seat however far it is behind",
+    scenario: randomTransferScenario,
+    sabotage: ignoreLag,
+    report: /promotion: the learner/,
+  },
+  {
+    name: "no-window",
+    about: "a follower gets one piece in each round trip",
+    scenario: randomTransferScenario,
+    sabotage: () => replace(Source.prototype, "windowPieces", 1),
+    verdict: "no-progress",
+    report: /not quiet/,
+  },
+  {
+    name: "chunk-not-checked",
+    about: "a replica writes the chunks of a source without their check",
+    scenario: randomTransferScenario,
+    sabotage: () => replace(StateCopy.prototype, "isChunk", () => true),
+    report: /has written a false chunk/,
+  },
+];
