@@ -11,8 +11,8 @@ import type {
 import { useEffect } from "preact/hooks";
 import { RequestError, remove, request } from "../cluster/api.ts";
 import { status } from "../cluster/live.ts";
-import { timeOfDay } from "../format.ts";
 import { transferText } from "../cluster/transfer-text.ts";
+import { timeOfDay } from "../format.ts";
 import { t } from "../preferences.ts";
 import { Level } from "./level.tsx";
 import { Plan, quorumText } from "./plan.tsx";
