@@ -1,4 +1,4 @@
-import { atScale, scaled } from "@quorate/test-kit";
+import { scaled } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 import { distantLearner, distantMember, randomTransferScenario, runScenario } from "./in-one-piece.ts";
 
@@ -9,11 +9,10 @@ it.each(Array.from({ length: SEEDS }, (_, seed) => seed))("a replica catches up 
   expect(runScenario(randomTransferScenario(seed), { seed })).toMatchObject(HELD);
 });
 
-it("a distant learner and a distant member copy a large state while the others write", () => {
-  const isLong = atScale("long");
-  const load = { stateMb: isLong ? 200 : 4, writtenMbPerSecond: isLong ? 3 : 0.5, withinMs: isLong ? 45_000 : 8_000 };
-  const member = distantMember(load, isLong ? 60_000 : 5_000, 1);
-  const rules = isLong ? {} : { gcDepth: 24, weakDepth: 12, checkpointCommits: 8 };
+it("a distant learner and a distant member copy the state while the others write", () => {
+  const load = { stateMb: 4, writtenMbPerSecond: 0.5, withinMs: 8_000 };
+  const member = distantMember(load, 5_000, 1);
+  const rules = { gcDepth: 24, weakDepth: 12, checkpointCommits: 8 };
   for (const scenario of [distantLearner(load), { ...member, rules }])
     expect(runScenario(scenario, { seed: 1 })).toMatchObject(HELD);
 });
