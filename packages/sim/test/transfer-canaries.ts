@@ -18,7 +18,7 @@ import { Replica } from "../src/world/replica.ts";
 import { CLUSTER, toyKey, toyKeys } from "../src/world/toy-crypto.ts";
 import { type Canary, replace } from "./canary.ts";
 
-/** A learner believes a source without a quorum, and its request counts as new whatever commit it has. */
+/** Each learner treats an empty reply of one source as proof that it has caught up. Members ignore the lag in its request for promotion. */
 function ignoreLag(): void {
   const { receive } = Replica.prototype;
   replace(Replica.prototype, "receive", function (this: Replica, from, bytes, channel) {
