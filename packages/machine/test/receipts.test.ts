@@ -56,4 +56,16 @@ describe("the hash chain", () => {
     for (const line of ["USER.GET root", "RECEIPT.RUN b PING"])
       expect(driver.cli(`RECEIPT.RUN a ${line}`)).toMatch(/cannot be run inside/);
   });
+
+  it("hides an entry from a later user of the same name", () => {
+    const driver = open();
+    const create = `USER.SET ada HASH ${HASH} ALLOW receipt`;
+    for (const line of [`USER.SET root HASH ${HASH} ALLOW all`, create]) driver.cli(line);
+    driver.user = "ada";
+    driver.cli("RECEIPT.RUN secret PING");
+    driver.user = "root";
+    for (const line of ["USER.DROP ada", create]) driver.cli(line);
+    driver.user = "ada";
+    expect(driver.cli("RECEIPT.ENTRY 1")).toMatch(/belongs to another user/);
+  });
 });

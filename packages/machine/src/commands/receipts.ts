@@ -1,5 +1,5 @@
 // Commands that enter the hash chain. docs/receipts.md specifies the bytes of an entry.
-import { joined, utf8 } from "../bytes/byte-string.ts";
+import { joined, textOf, utf8 } from "../bytes/byte-string.ts";
 import { packList, sized, U48_MAX, Unpacker, varint } from "../bytes/packing.ts";
 import { HASHED_BYTES_PER_STEP } from "../polls/signature.ts";
 import { packReply } from "../reply/pack-reply.ts";
@@ -34,7 +34,7 @@ function run(context: CommandContext, [tag, ...words]: Arguments): Reply {
   const entry = joined(varint(number) + sized(utf8(user)) + place + sized(tag!) + packList(words) + packReply(reply));
   checkSize(entry.length);
   state.budget.step(APPEND_STEPS + Math.ceil(entry.length / HASHED_BYTES_PER_STEP));
-  state.receipts.append(entry);
+  state.receipts.append(entry, state.owners.idOf(user));
   return array([integer(number), reply]);
 }
 
@@ -42,7 +42,8 @@ function get({ isAdministrator, state, user }: CommandContext, [word]: Arguments
   const number = rangedInteger(word!, 1, U48_MAX);
   const entry = state.receipts.entry(number);
   if (entry === undefined) return NULL;
-  if (new Unpacker(entry, varint(number).length).sized() !== utf8(user) && !isAdministrator)
+  const name = textOf(new Unpacker(entry, varint(number).length).sized()) ?? "";
+  if (!state.owners.is({ name, id: state.receipts.userIdOf(number) }, user) && !isAdministrator)
     throw errors.receiptForeign(number);
   return bulk(entry);
 }

@@ -1,7 +1,7 @@
 // The hash chain of the commands that have asked for a receipt. The state keeps its newest entries.
 //
 //   h            numbers of the first and the last entry, and the weight of the entries between them
-//   h l number   head before the entry, hash of the entry, head after it, and its weight
+//   h l number   head before the entry, hash of the entry, head after it, its weight, and the id of its user
 //   h e number   the entry
 import { sha256 } from "@noble/hashes/sha2.js";
 import { CHAIN_HASH_BYTES, type Chain, type ChainLink, headInput, leafInput } from "@quorate/core";
@@ -47,8 +47,15 @@ export class Receipts implements Chain {
     return this.#batch.get(entryKey(number));
   }
 
+  /** An entry has only the name of its user, and a later user may have the same name. */
+  userIdOf(number: number): number {
+    const from = new Unpacker(this.#batch.get(linkKey(number))!, 3 * CHAIN_HASH_BYTES);
+    from.varint();
+    return from.varint();
+  }
+
   /** The entry must begin with the number `length + 1`. */
-  append(entry: ByteString): void {
+  append(entry: ByteString, userId: number): void {
     const batch = this.#batch;
     let { first, last, weight } = this.#bounds;
     const previous = this.link(last)?.head ?? new Uint8Array(CHAIN_HASH_BYTES);
@@ -56,7 +63,7 @@ export class Receipts implements Chain {
     const added = Math.max(WEIGHT_MIN, entry.length);
     batch.put(
       linkKey(++last),
-      [previous, leaf, sha256(headInput(previous, leaf))].map(byteString).join("") + varint(added),
+      [previous, leaf, sha256(headInput(previous, leaf))].map(byteString).join("") + varint(added) + varint(userId),
     );
     batch.put(entryKey(last), entry);
     for (weight += added; weight > WEIGHT_MAX; first++) {
