@@ -74,16 +74,7 @@ async function startGuarded(): Promise<(member: number) => Promise<RespClient>> 
   const admin = connect(urls, keyUser({ user: "admin", key }));
   const tokenOf = (member: number): string => String(member).repeat(32);
   for (let at = 0; at < MEMBERS; at++)
-    await admin.command(
-      "USER.SET",
-      `user${at}`,
-      "MEMBER",
-      `r${at + 1}`,
-      "TOKENHASH",
-      tokenHash(tokenOf(at)),
-      "ALLOW",
-      "all",
-    );
+    await admin.command("USER.SET", `user${at}`, "MEMBER", `r${at + 1}`, "TOKENHASH", tokenHash(tokenOf(at)), "+@all");
   await admin.close();
   return async (member) => {
     const client = await RespClient.connect(7001 + offset + member);

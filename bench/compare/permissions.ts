@@ -5,7 +5,7 @@ import { type System, warmUp } from "./compare.ts";
 import { compare, small, start } from "./versions.ts";
 
 const TOKEN = "0".repeat(32);
-const ROOT = [`USER.SET root TOKEN ${TOKEN} ALLOW all`, `AUTH ${TOKEN}`];
+const ROOT = [`USER.SET root TOKEN ${TOKEN} +@all`, `AUTH ${TOKEN}`];
 /** The keys of the load match only the last pattern. */
 const PATTERNS = "~session:* ~cart:* ~user:*:name %R~config:* ~[a-z]*";
 
@@ -15,7 +15,7 @@ const SETUPS: Readonly<Record<string, readonly string[]>> = {
   "a tenant with all quotas": [
     ...ROOT,
     "TENANT.SET shop KEYS 100000000 BYTES 100000000000 CONNECTIONS 1000 STEPS 1000000000",
-    "USER.SET default ALLOW all TENANT shop",
+    "USER.SET default +@all TENANT shop",
     "ACL SETUSER default nopass",
   ],
 };

@@ -24,10 +24,10 @@ async function prepare(port: number): Promise<RespClient> {
   for (const line of [
     "TENANT.SET tested",
     "TENANT.SET noisy KEYS 20 BYTES 100000",
-    `USER.SET root TOKEN root${TOKEN} ALLOW all`,
+    `USER.SET root TOKEN root${TOKEN} +@all`,
     `AUTH root${TOKEN}`,
-    `USER.SET noisy TOKEN noisy${TOKEN} ALLOW all TENANT noisy`,
-    "USER.SET default ALLOW all TENANT tested",
+    `USER.SET noisy TOKEN noisy${TOKEN} +@all TENANT noisy`,
+    "USER.SET default +@all TENANT tested",
     "ACL SETUSER default nopass",
     `AUTH noisy${TOKEN}`,
   ]) {

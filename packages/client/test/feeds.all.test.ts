@@ -116,12 +116,12 @@ it("a read-only user reads the mark STOP and then gets STOPPED when the owner of
     atEnd(() => client.close());
     return client;
   };
-  const words = ["USER.SET", "root", "TOKEN", tokenOf("root"), "ALLOW", "all"];
+  const words = ["USER.SET", "root", "TOKEN", tokenOf("root"), "+@all"];
   const request = { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify({ words }) };
   expect((await fetch(`${own.httpUrl(0)}/v1/commands`, request)).status).toBe(200);
   const root = as("root");
-  await root.command("USER.SET", "owner", "TOKEN", tokenOf("owner"), "ALLOW", "all");
-  await root.command("USER.SET", "reader", "TOKEN", tokenOf("reader"), "ALLOW", "read");
+  await root.command("USER.SET", "owner", "TOKEN", tokenOf("owner"), "+@all");
+  await root.command("USER.SET", "reader", "TOKEN", tokenOf("reader"), "+@read");
   await feedsOf(as("owner")).create("owned", { prefix: "a" });
   await root.command("USER.DROP", "owner");
   await root.set("a", "1");
@@ -133,7 +133,7 @@ it("a read-only user reads the mark STOP and then gets STOPPED when the owner of
   // The mark does not complete the transaction of a deferred key, which waits for steps of its tenant.
   await root.command("TENANT.SET", "shop");
   for (const name of ["ann", "web"])
-    await root.command("USER.SET", name, "TOKEN", tokenOf(name), "ALLOW", "all", "TENANT", "shop");
+    await root.command("USER.SET", name, "TOKEN", tokenOf(name), "+@all", "TENANT", "shop");
   const web = as("web");
   await feedsOf(as("ann")).create("owned", { prefix: "a" });
   await web.command("SETRANGE", "large", 1_000_000, "x");

@@ -1,7 +1,7 @@
 export { accessErrors } from "./access/errors.ts";
 export { type Denial, denialReply, Permissions } from "./access/permissions.ts";
 export { type KeyAccess, type RuleFacts, ruleCategories } from "./access/rule-facts.ts";
-export { ALL_CHANNELS_RULE, ALL_KEYS_RULE, NO_RULES, ruleNamesIn, type Selector, selectorOf } from "./access/rules.ts";
+export { ALL_CHANNELS_RULE, ALL_KEYS_RULE, ruleNamesIn, type Selector, selectorOf } from "./access/rules.ts";
 export type { User } from "./access/user.ts";
 export { DEFAULT_USER, OPEN as OPEN_USER, SHA256 } from "./access/user-rules.ts";
 export { type Attempt, attemptIn, attemptOf, REFUSAL_WINDOW_MS, REFUSALS_MAX } from "./audit/attempts.ts";
@@ -39,7 +39,6 @@ export {
   strtod,
   word,
 } from "./commands/arguments.ts";
-export { categoriesIn } from "./commands/categories.ts";
 export {
   ALL_KEYS,
   type Arguments,
@@ -113,7 +112,6 @@ export { guardModules } from "./modules/guard.ts";
 export type { DeadlineKind, JournalCounts, JournalHooks, Module, Records } from "./modules/module.ts";
 export { type EntriesOptions, type Json, type ModuleState, Refusal } from "./modules/module-state.ts";
 export { isApprovedBy } from "./polls/authority.ts";
-export { foundPanel, type SystemPanel } from "./polls/panels.ts";
 export { ballotMessage } from "./polls/signature.ts";
 export { verbatimReply } from "./reply/error-words.ts";
 export { packReply, unpackReply } from "./reply/pack-reply.ts";

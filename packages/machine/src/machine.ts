@@ -30,6 +30,7 @@ import type { Message, ScriptObserver } from "./commands/command.ts";
 import { errors } from "./commands/errors.ts";
 import { takeReport } from "./commands/eviction.ts";
 import { createFirstUsers } from "./commands/first-users.ts";
+import { lacksKeyAdministrator } from "./commands/guard.ts";
 import { type CommandTable, commandTable } from "./commands/table.ts";
 import { type Digester, fastDigester } from "./digest/digester.ts";
 import { type Digesters, Digests } from "./digest/digests.ts";
@@ -286,13 +287,18 @@ export class Machine {
 
   /** The allowance of bytes of all members together; undefined if the cluster has none. */
   get bytesPerSecond(): number | undefined {
-    const { allowances, guard } = this.#state;
-    return guard.isNeeded ? allowances.bytesPerSecondInForce : undefined;
+    const { allowances, isByzantine } = this.#state;
+    return isByzantine ? allowances.bytesPerSecondInForce : undefined;
   }
 
   /** The genesis has users, and the commit that creates them is not complete. No client can sign in to cause that commit. */
   get awaitsFirstUsers(): boolean {
     return this.#index === 0 && this.#options.cluster?.users !== undefined;
+  }
+
+  /** The state has users, and none of them could administer a cluster in Byzantine mode. */
+  get lacksKeyAdministrator(): boolean {
+    return lacksKeyAdministrator(this.#reader);
   }
 
   /** Number of changes of users. */

@@ -37,8 +37,8 @@ const summaries = (driver: Driver, trail: string): string[] =>
 /** root may do everything, and ann everything but administration. */
 function withUsers(options: DriveOptions = {}): Driver {
   const driver = new Driver({ cluster: clusterOf(3), ...options });
-  driver.cli(`USER.SET root HASH ${HASH} ALLOW all`);
-  driver.cli(`USER.SET ann TOKENHASH ${TOKEN} ALLOW all DENY admin`);
+  driver.cli(`USER.SET root HASH ${HASH} +@all`);
+  driver.cli(`USER.SET ann TOKENHASH ${TOKEN} +@all -@admin`);
   driver.user = "root";
   return driver;
 }
@@ -66,7 +66,7 @@ describe("the audit log", () => {
       "TXN THEN 3 EVICTION.SET 5 noeviction 2 INCRBY a",
       "TXN THEN 3 EVICTION.SET 5 noeviction 3 INCRBY a b",
       "PANEL.SET ops VOTERS ann",
-      "PANEL.GRANT ops 1 THRESHOLD ALL OPENER ann ALLOW admin",
+      "PANEL.GRANT ops 1 THRESHOLD ALL OPENER ann +@admin",
       "MEMBER.SET r3 STAKE 2 FORCE",
     );
     pass(driver, 10);
@@ -74,10 +74,10 @@ describe("the audit log", () => {
     runAs(driver, "ann", "VOTE.OPEN ops voters 1000 THEN 5 PANEL.SET ops VOTERS ann bob", "VOTE.CAST 2 ann yes");
     const key = "03".repeat(32);
     expect(summaries(driver, "admin")).toEqual([
-      "- client 0 USER.SET root HASH (hidden) ALLOW all ok",
-      "- client 0 USER.SET ann TOKENHASH (hidden) ALLOW all DENY admin ok",
+      "- client 0 USER.SET root HASH (hidden) +@all ok",
+      "- client 0 USER.SET ann TOKENHASH (hidden) +@all -@admin ok",
       "root client 0 STEPS.SET 0 ok",
-      "root client 0 PANEL.GRANT ops 1 THRESHOLD ALL OPENER ann ALLOW admin ok",
+      "root client 0 PANEL.GRANT ops 1 THRESHOLD ALL OPENER ann +@admin ok",
       "root client 0 MEMBER.SET r3 STAKE 2 FORCE ok",
       `- cluster 0 MEMBERS - member r3 stake 1 key ${key} + member r3 stake 2 key ${key} ok`,
       "root timer 0 EVICTION.SET 0 noeviction ok",
@@ -171,7 +171,7 @@ describe("the audit log", () => {
 
   it("records refusals, also inside commands that are undone, and no secret", () => {
     const driver = withUsers();
-    runAs(driver, "root", "AUDIT.RULE ADD p:*", `USER.SET bob HASH ${HASH} ALLOW hash HASH ${HASH} ALLOW scripting`);
+    runAs(driver, "root", "AUDIT.RULE ADD p:*", `USER.SET bob HASH ${HASH} +@hash HASH ${HASH} +@scripting`);
     runAs(
       driver,
       "root",
@@ -180,7 +180,7 @@ describe("the audit log", () => {
       "USER.DROP root",
       "AUDIT.REFUSED ann 0 SET",
     );
-    runAs(driver, "ann", `USER.SET ann HASH ${HASH} ALLOW admin`, "TIMER.SET t 1 EVICTION.SET 1 noeviction");
+    runAs(driver, "ann", `USER.SET ann HASH ${HASH} +@admin`, "TIMER.SET t 1 EVICTION.SET 1 noeviction");
     runAs(driver, "ann", `EVAL "redis.call('SET', 'p:1', 1) redis.call('EVICTION.SET', 1, 'noeviction')" 0`);
     runAs(driver, "bob", "SET p:2 SECRET", "SET other SECRET", `EVAL "redis.call('SET', 'p:3', 1)" 0`);
     expect(summaries(driver, "refused").map((line) => line.replace(/ \w+\.\w+$/, ""))).toEqual([

@@ -36,10 +36,10 @@ const OPEN: Cluster = {
     key[0]! > 100 ? equalBytes(signature, sign(key, message)) : four.verify(key, message, signature),
 };
 const USERS = [
-  `admin KEY ${hex(ADMIN_KEY)} ALLOW all`,
-  `app KEY ${hex(APP_KEY)} ALLOW read ALLOW write`,
-  `ann HASH ${HASH} MEMBER r1 ALLOW all`,
-  `eve HASH ${HASH} MEMBER r4 ALLOW read ALLOW write DENY dangerous`,
+  `admin KEY ${hex(ADMIN_KEY)} +@all`,
+  `app KEY ${hex(APP_KEY)} +@read +@write`,
+  `ann HASH ${HASH} MEMBER r1 +@all`,
+  `eve HASH ${HASH} MEMBER r4 +@read +@write +@scripting -@dangerous`,
 ];
 const GUARDED: Cluster = { ...OPEN, users: USERS.map(splitLine) };
 
@@ -131,7 +131,7 @@ describe("a Byzantine member", () => {
     expect(driver.by(EVIL, "eve", "SET a 1")).toBe("OK");
     expect(driver.by(EVIL, "eve", "FLUSHALL")).toMatch(/NOPERM/);
     const end = "SESSION.END 1";
-    for (const line of [`USER.SET mallory KEY ${hex(103)} ALLOW all`, `TXN THEN 2 ${end}`, `TIMER.SET t 1 ${end}`])
+    for (const line of [`USER.SET mallory KEY ${hex(103)} +@all`, `TXN THEN 2 ${end}`, `TIMER.SET t 1 ${end}`])
       expect(driver.by(R1, "ann", line)).toMatch(/only a user with a key or a vote/);
     expect(driver.by(R1, "ann", `EVAL "return redis.call('SESSION.END', '1')" 0`)).toMatch(/error/);
     expect(driver.admin(`USER.SET default KEY ${hex(103)}`)).toMatch(/cannot have a key/);
@@ -192,7 +192,7 @@ describe("a signed command", () => {
 
   it("counts for no other words, database, session, time, user, key or cluster", () => {
     const driver = new Members();
-    driver.admin(`USER.SET twin KEY ${hex(APP_KEY)} ALLOW all`);
+    driver.admin(`USER.SET twin KEY ${hex(APP_KEY)} +@all`);
     const open = (): string => JSON.parse(driver.log(R1, encodeCommand(driver.signed("app", APP_KEY, "SESSION.OPEN"))));
     const session = { id: open(), sequence: 1, acknowledgedUpTo: 0 };
     const command = driver.signed("app", APP_KEY, "INCR n", { session });
@@ -253,37 +253,51 @@ describe("a binding", () => {
       "OK",
       expect.stringMatching(/not bound/),
     ]);
-    for (const line of ["USER.DROP ann", "USER.SET ann ALLOW all"]) driver.admin(line);
+    for (const line of ["USER.DROP ann", "USER.SET ann +@all"]) driver.admin(line);
     expect(driver.by(3, "ann", "SET a 1")).toMatch(/not bound/);
   });
 });
 
 it("the first administrator of a restored cluster replaces a tenant's user of its name", () => {
   const source = new Driver();
-  for (const line of [`USER.SET root HASH ${HASH} ALLOW all`, "TENANT.SET shop", "USER.SET admin TENANT shop"])
+  for (const line of [`USER.SET root HASH ${HASH} +@all`, "TENANT.SET shop", "USER.SET admin TENANT shop"])
     expect(source.cli(line)).toBe("OK");
   const store = new MemoryStore();
   restoreAsNew(store, fastDigester, source.snapshot().pieces);
-  const driver = new Members({ ...OPEN, users: [splitLine(`admin RESET KEY ${hex(ADMIN_KEY)} ALLOW all`)] }, { store });
+  const driver = new Members({ ...OPEN, users: [splitLine(`admin RESET KEY ${hex(ADMIN_KEY)} +@all`)] }, { store });
   expect([driver.admin("USER.SET root MEMBER r1"), driver.read("USER.GUARDED")]).toEqual(["OK", "(integer) 1"]);
 });
 
 describe("the guard", () => {
   const FIRST = `USER.SET ${USERS[0]}`;
 
-  it("begins in an open cluster only by a vote, and voids what a member has stored before", () => {
+  const restored = (source: Driver, cluster: Cluster): Members => {
+    const store = new MemoryStore();
+    restoreAsNew(store, fastDigester, source.snapshot().pieces);
+    return new Members({ ...cluster, id: "c2" }, { store, time: source.time });
+  };
+
+  it("never begins in an open cluster, not even by a vote", () => {
     const driver = new Members(OPEN);
     const run = (line: string): string => driver.by(EVIL, "", line);
     run("PANEL.SET p VOTERS eve");
-    for (const line of [FIRST, "PANEL.GRANT p 2 THRESHOLD 1 OPENER * ALLOW all"])
-      expect(run(line)).toMatch(/only a vote/);
-    expect(driver.log(EVIL, encoded([databasePrefix(1), ...splitLine(FIRST)]))).toMatch(/only a vote/);
-    expect(run(`VOTE.OPEN p s 1000 THEN 6 ${FIRST}`)).toMatch(/error/);
-    for (const user of ["", "admin"]) {
-      expect(driver.by(EVIL, user, `TIMER.SET t${user} 1000 SET planted 1`)).not.toMatch(/error/);
-      expect(driver.by(EVIL, user, "VOTE.OPEN p s 1000 ELSE 3 SET planted 1")).toMatch(/integer/);
+    const grant = "PANEL.GRANT p 2 THRESHOLD 1 OPENER * +@all";
+    for (const line of [FIRST, grant, "USER.RULES eve on nopass +@all", "TENANT.SET shop"]) {
+      expect(run(line)).toMatch(/is open.*quorate init --secure/);
+      expect(driver.log(EVIL, encoded([databasePrefix(1), ...splitLine(line)]))).toMatch(/is open/);
+      expect(driver.vote(run, line)).toBe("failed");
     }
-    expect(driver.vote(run, FIRST)).toBe("approved");
+    expect(driver.read("USER.REVISION")).toBe("(integer) 0");
+  });
+
+  it("voids what a member has stored in the open cluster of a backup", () => {
+    const open = new Members(OPEN);
+    open.by(EVIL, "", "PANEL.SET p VOTERS eve");
+    for (const user of ["", "admin"]) {
+      expect(open.by(EVIL, user, `TIMER.SET t${user} 1000 SET planted 1`)).not.toMatch(/error/);
+      expect(open.by(EVIL, user, "VOTE.OPEN p s 1000 ELSE 3 SET planted 1")).toMatch(/integer/);
+    }
+    const driver = restored(open, GUARDED);
     driver.admin("TIMER.SET own 1000 SET signed 1");
     driver.pass(2000);
     expect(["USER.GUARDED", "EXISTS planted", "EXISTS signed"].map((line) => driver.read(line))).toEqual([
@@ -291,7 +305,6 @@ describe("the guard", () => {
       "(integer) 0",
       "(integer) 1",
     ]);
-    expect(new Members({ ...OPEN, operators: undefined }).cli(FIRST)).toMatch(/quorate init --secure/);
   });
 
   it("cannot be ended by a change of users, and the operators can replace a lost key", () => {
@@ -305,22 +318,20 @@ describe("the guard", () => {
     expect(driver.admin("USER.LIST")).toMatch(/no valid signature/);
   });
 
-  it("keeps password users until a vote has bound them all", () => {
-    const driver = new Members(OPEN);
-    const run = (line: string): string => driver.by(R1, "root", line);
-    expect(driver.cli(FIRST)).toMatch(/error/);
-    expect(driver.vote((line) => driver.cli(line), `USER.SET root HASH ${HASH} ALLOW all`)).toBe("approved");
-    expect([run("SET a 1"), run(FIRST)]).toEqual(["OK", expect.stringMatching(/only a vote/)]);
-    expect(driver.vote(run, FIRST)).toBe("failed");
-    expect(driver.read("VOTE.GET 2")).toContain("root could sign in nowhere");
-    expect(driver.vote(run, "USER.SET root MEMBER r1", FIRST)).toBe("approved");
-    expect([run("SET a 2"), driver.by(EVIL, "root", "SET a 3")]).toEqual(["OK", expect.stringMatching(/not bound/)]);
+  it("covers the password users of a backup, until the administrator binds them", () => {
+    const source = new Driver();
+    source.cli(`USER.SET root HASH ${HASH} +@all`);
+    expect(source.machine.lacksKeyAdministrator).toBe(true);
+    expect(restored(source, OPEN).by(R1, "root", "SET a 1")).toMatch(/not bound/);
+    const driver = restored(source, GUARDED);
+    expect([driver.admin("USER.SET root MEMBER r1"), driver.machine.lacksKeyAdministrator]).toEqual(["OK", false]);
+    expect([R1, EVIL].map((member) => driver.by(member, "root", "SET a 1"))).toEqual(["OK", expect.stringMatching(/not bound/)]);
   });
 
   it("must be prepared before a cluster with users enters Byzantine mode, and signatures of crash mode stay used", () => {
     const driver = new Members({ ...OPEN, operators: undefined, first: clusterOf(4).first });
     const enter = (): string => driver.cli(`MEMBER.FAULTS 0 1 FORCE OPERATORS 1 ${OPERATOR}`);
-    driver.cli(`USER.SET root HASH ${HASH} ALLOW all`);
+    driver.cli(`USER.SET root HASH ${HASH} +@all`);
     expect(enter()).toMatch(/an administrator needs a key/);
     driver.cli(FIRST);
     expect(enter()).toMatch(/root could sign in nowhere/);
@@ -393,7 +404,7 @@ describe("rules and tenants in Byzantine mode", () => {
     const driver = new Members();
     for (const line of [
       "TENANT.SET shop",
-      "USER.SET web MEMBER r1 ALLOW all TENANT shop",
+      "USER.SET web MEMBER r1 +@all TENANT shop",
       "USER.RULES eve resetkeys ~eve:*",
     ])
       expect(driver.admin(line)).toBe("OK");
@@ -408,7 +419,7 @@ describe("rules and tenants in Byzantine mode", () => {
 
   it("put the signed command of a tenant's key user into its database, and let WATCH work there", () => {
     const driver = new Members();
-    for (const line of ["TENANT.SET shop", `USER.SET till KEY ${hex(103)} ALLOW all TENANT shop`]) driver.admin(line);
+    for (const line of ["TENANT.SET shop", `USER.SET till KEY ${hex(103)} +@all TENANT shop`]) driver.admin(line);
     expect(driver.log(EVIL, encodeCommand(driver.signed("till", 103, "SET a 1")))).toBe("OK");
     expect([driver.read("DBSIZE"), driver.machine.census.tenants[0]!.keys]).toEqual(["(integer) 0", 1]);
     expect(driver.log(R1, encoded([databasePrefix(16), "CHANGES.RANGE"]))).not.toContain("NOPERM");
@@ -422,10 +433,7 @@ describe("rules and tenants in Byzantine mode", () => {
     expect(driver.by(R1, "default", "USER.RULES ann +@all")).toContain("only a user with a key");
   });
 
-  it("need a vote before the cluster is guarded, and cannot take the last key administrator its permission", () => {
-    const open = new Members(OPEN);
-    for (const line of ["USER.RULES eve on nopass +@all", "TENANT.SET shop"])
-      expect(open.by(EVIL, "", line)).toContain("only a vote");
+  it("cannot take the last key administrator its permission", () => {
     for (const rule of ["-acl", "reset"])
       expect(new Members().admin(`USER.RULES admin ${rule}`)).toContain("needs a key");
   });

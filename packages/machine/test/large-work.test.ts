@@ -140,8 +140,8 @@ describe("the limit of steps", () => {
     const driver = new Driver();
     const endless = ["EVAL_RO", "while true do end", "0"];
     driver.run("STEPS.SET", "50000");
-    driver.run("USER.SET", "root", "HASH", HASH, "ALLOW", "all", "STEPS", "90000");
-    driver.run("USER.SET", "ann", "ALLOW", "all", "STEPS", "20000");
+    driver.run("USER.SET", "root", "HASH", HASH, "+@all", "STEPS", "90000");
+    driver.run("USER.SET", "ann", "+@all", "STEPS", "20000");
     driver.user = "ann";
     for (const reply of [driver.run(...endless), driver.query(endless) as Reply])
       expect(printReply(reply)).toMatch(/limit of 20000 steps for this user.*USER\.SET/);

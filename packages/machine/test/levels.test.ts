@@ -174,7 +174,7 @@ describe("a build without the level", () => {
       "CHANGED x",
       "ADDED.GET",
       "TIMER.SET t 1 ADDED.GET",
-      "USER.SET u ALLOW added",
+      "USER.SET u +@added",
       "LEVEL.GET",
       RAISE,
     ];

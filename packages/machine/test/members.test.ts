@@ -173,11 +173,11 @@ describe("a change of the members", () => {
     expect(describeEpoch(driver)).toBe("0: r1#0 r2#1 r3#2; 1 0");
   });
 
-  it("needs the category admin or member, and no script can make it", () => {
+  it("needs the category admin or a rule for the command, and no script can make it", () => {
     const driver = three();
-    driver.cli(`USER.SET root HASH ${HASH} ALLOW all`);
-    driver.cli("USER.SET ann ALLOW read ALLOW write");
-    driver.cli("USER.SET bob ALLOW member");
+    driver.cli(`USER.SET root HASH ${HASH} +@all`);
+    driver.cli("USER.SET ann +@read +@write");
+    driver.cli("USER.SET bob +member.remove");
     expect(driver.cli(`EVAL "return redis.call('MEMBER.REMOVE', 'r1', 'FORCE')" 0`)).toMatch(/not allowed from script/);
     driver.user = "ann";
     expect(driver.cli("MEMBER.REMOVE r1 FORCE")).toMatch(/NOPERM/);
@@ -298,7 +298,7 @@ describe("in Byzantine mode", () => {
     expect(driver.cli(line)).toMatch(/only a vote of the operators/);
     expect(vote(driver, "system:operators", line, ann)).toBe("open");
     driver.cli(`PANEL.SET mine VOTERS ${eve.voter}`);
-    driver.cli("PANEL.GRANT mine 2 THRESHOLD ALL OPENER * ALLOW all");
+    driver.cli("PANEL.GRANT mine 2 THRESHOLD ALL OPENER * +@all");
     expect(vote(driver, "mine", line, eve)).toBe("failed");
     expect(driver.machine.membership.epoch).toBe(0);
     expect(vote(driver, "system:operators", line, ann, bob)).toBe("approved");

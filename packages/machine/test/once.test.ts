@@ -15,7 +15,7 @@ function withUsers(options: DriveOptions = {}): { driver: Driver; as: (user: str
     return driver.cli(line);
   };
   as("", "TENANT.SET shop");
-  for (const user of [`root HASH ${HASH} ALLOW all`, "ann ALLOW all", "bob ALLOW all", "cat ALLOW all TENANT shop"])
+  for (const user of [`root HASH ${HASH} +@all`, "ann +@all", "bob +@all", "cat +@all TENANT shop"])
     expect(as("", `USER.SET ${user}`)).toBe("OK");
   return { driver, as };
 }
@@ -74,7 +74,7 @@ describe("ONCE", () => {
     const driver = new Driver();
     for (const line of ["ONCE a TXN THEN 2 INCR n", "ONCE b EVAL \"return redis.call('INCR', 'n')\" 0"])
       expect(driver.cli(line)).toBe(driver.cli(line));
-    for (const line of ["TXN THEN 4 ONCE c INCR n", "ONCE d ONCE d INCR n", "ONCE e USER.SET ann ALLOW all"])
+    for (const line of ["TXN THEN 4 ONCE c INCR n", "ONCE d ONCE d INCR n", "ONCE e USER.SET ann +@all"])
       expect(driver.cli(line)).toContain("cannot be run inside");
     expect(driver.cli("GET n")).toBe('"2"');
   });
@@ -90,7 +90,7 @@ describe("ONCE", () => {
     as("root", "SET secret classified");
     as("ann", "ONCE a GET secret");
     as("root", "USER.DROP ann");
-    as("root", "USER.SET ann ALLOW session");
+    as("root", "USER.SET ann +@session");
     expect(as("ann", "ONCE a GET secret")).toContain("NOPERM");
   });
 

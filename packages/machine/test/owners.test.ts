@@ -4,9 +4,9 @@ import { describe, expect, it } from "vitest";
 import { printReply } from "../src/index.ts";
 import { VoteDriver, withUsers } from "./polls/fixtures.ts";
 
-const ROOT = "USER.SET root HASH scrypt$15$8$1$c2FsdHNhbHRzYWx0$aGFzaGhhc2hoYXNo ALLOW all";
+const ROOT = "USER.SET root HASH scrypt$15$8$1$c2FsdHNhbHRzYWx0$aGFzaGhhc2hoYXNo +@all";
 
-const REPLACE_ANN = ["USER.DROP ann", "USER.SET ann ALLOW read ALLOW write DENY dangerous"].map((line) =>
+const REPLACE_ANN = ["USER.DROP ann", "USER.SET ann +@read +@write -@dangerous"].map((line) =>
   encoded(line.split(" ")),
 );
 
@@ -60,7 +60,7 @@ describe("a new user with the name of a dropped one", () => {
   it("is neither the opener nor the voter of a grant", () => {
     const driver = withUsers();
     driver.as("root", "PANEL.SET ops VOTERS ann");
-    driver.as("root", "PANEL.GRANT ops 1 THRESHOLD ALL OPENER ann OPENER bob ALLOW dangerous");
+    driver.as("root", "PANEL.GRANT ops 1 THRESHOLD ALL OPENER ann OPENER bob +@dangerous");
     driver.apply(REPLACE_ANN);
     const open = "VOTE.OPEN ops flush 1000 THEN 1 FLUSHALL";
     expect([driver.as("ann", open), driver.as("bob", open)]).toEqual([
@@ -94,7 +94,7 @@ it("a dropped user leaves no timer, vote, session, kept reply or deadline", () =
 
 it("the replies that sessions keep count for the quota of their tenant", () => {
   const driver = new VoteDriver();
-  for (const line of [ROOT, "TENANT.SET shop BYTES 100000", "USER.SET ann ALLOW all TENANT shop"]) driver.cli(line);
+  for (const line of [ROOT, "TENANT.SET shop BYTES 100000", "USER.SET ann +@all TENANT shop"]) driver.cli(line);
   const bytes = () => driver.machine.census.tenants[0]!.bytes;
   const ids = [0, 1, 2, 3, 4].map(() => JSON.parse(driver.as("ann", "SESSION.OPEN")));
   const large = ["EVAL", "return string.rep('x', 80000)", "0"];

@@ -44,8 +44,8 @@ describe("the hash chain", () => {
 
   it("shows an entry to its user and to administrators, and gives no further permission", () => {
     const driver = open();
-    driver.cli(`USER.SET root HASH ${HASH} ALLOW all`);
-    for (const name of ["ada", "bob"]) driver.cli(`USER.SET ${name} HASH ${HASH} ALLOW receipt`);
+    driver.cli(`USER.SET root HASH ${HASH} +@all`);
+    for (const name of ["ada", "bob"]) driver.cli(`USER.SET ${name} HASH ${HASH} +@receipt`);
     driver.user = "ada";
     expect(driver.cli("RECEIPT.RUN a SET k v")).toMatch(/^1\) \(integer\) 1\n2\) \(error\) NOPERM/);
     const entryFor = (user: string): string => {
@@ -59,8 +59,8 @@ describe("the hash chain", () => {
 
   it("hides an entry from a later user of the same name", () => {
     const driver = open();
-    const create = `USER.SET ada HASH ${HASH} ALLOW receipt`;
-    for (const line of [`USER.SET root HASH ${HASH} ALLOW all`, create]) driver.cli(line);
+    const create = `USER.SET ada HASH ${HASH} +@receipt`;
+    for (const line of [`USER.SET root HASH ${HASH} +@all`, create]) driver.cli(line);
     driver.user = "ada";
     driver.cli("RECEIPT.RUN secret PING");
     driver.user = "root";

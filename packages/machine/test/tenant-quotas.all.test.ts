@@ -6,7 +6,7 @@ import { tenantPrefix } from "../src/index.ts";
 /** The commands come from `ann` of the tenant `shop`. */
 function withTenant(quotas: string, options?: DriveOptions): Driver {
   const driver = new Driver(options);
-  for (const line of [`TENANT.SET shop ${quotas}`, "USER.RULES root", "USER.SET ann ALLOW all TENANT shop"])
+  for (const line of [`TENANT.SET shop ${quotas}`, "USER.RULES root", "USER.SET ann +@all TENANT shop"])
     expect(driver.cli(line)).toBe("OK");
   driver.user = "ann";
   return driver;

@@ -9,8 +9,8 @@ function withTenant(quotas = ""): Driver {
   const driver = new Driver();
   for (const line of [
     `TENANT.SET shop ${quotas}`,
-    `USER.SET root HASH ${HASH} ALLOW all`,
-    "USER.SET ann ALLOW all TENANT shop",
+    `USER.SET root HASH ${HASH} +@all`,
+    "USER.SET ann +@all TENANT shop",
   ])
     expect(driver.cli(line)).toBe("OK");
   driver.user = "ann";
@@ -48,7 +48,7 @@ describe("a tenant", () => {
     for (const line of ["USER.LIST", "TENANT.SET shop KEYS 0", "STEPS.SET 0", "SESSION.LIST", "EVICTION.GET"])
       expect(driver.cli(line)).toContain("NOPERM");
     expect(asRoot(driver, "USER.SET root TENANT shop")).toContain("cannot change its tenant");
-    asRoot(driver, "USER.SET ann RESET ALLOW all");
+    asRoot(driver, "USER.SET ann RESET +@all");
     asRoot(driver, "USER.RULES ann reset on +@all");
     expect(driver.cli("USER.LIST")).toContain("NOPERM");
   });
@@ -178,7 +178,7 @@ it("timers that set themselves again for a past time do not stop the deadlines o
   const driver = withTenant();
   for (const line of ["TIMER.SET job 1000 SET done 1", "LOCK.TRY lock first 1000", "LOCK.WAIT lock second 60000 60000"])
     driver.cli(line);
-  for (const line of ["TENANT.SET noisy", "USER.SET eve ALLOW all TENANT noisy"]) asRoot(driver, line);
+  for (const line of ["TENANT.SET noisy", "USER.SET eve +@all TENANT noisy"]) asRoot(driver, line);
   driver.user = "eve";
   const again = "redis.call('TIMER.AT', ARGV[1], 1, 'EVAL', ARGV[2], 0, ARGV[1], ARGV[2])";
   const names = Array.from({ length: driver.machine.config.deadlinesPerCommit + 100 }, (_, at) => `t${at}`);

@@ -7,7 +7,7 @@ import type { CommandFamily } from "../src/index.ts";
 import { bulk, integer } from "../src/reply/reply.ts";
 
 const HASH = "scrypt$15$8$1$c2FsdHNhbHRzYWx0$aGFzaGhhc2hoYXNo";
-const ROOT = `USER.SET root HASH ${HASH} ALLOW all`;
+const ROOT = `USER.SET root HASH ${HASH} +@all`;
 
 describe("a timer", () => {
   it("runs with the name of the user that set it", () => {
@@ -29,7 +29,7 @@ describe("a timer", () => {
     };
     const driver = new Driver({ time: 1000, modules: [moduleOf(whoami)] });
     driver.cli(ROOT);
-    driver.run("USER.SET", utf8("ann@example.com"), "ALLOW", "all");
+    driver.run("USER.SET", utf8("ann@example.com"), "+@all");
     driver.user = "ann@example.com";
     driver.cli("TIMER.SET note 100 WHO.NOTE");
     driver.user = "";
@@ -41,7 +41,7 @@ describe("a timer", () => {
   it("does not run commands that its user may no longer run, also inside of others", () => {
     const driver = new Driver({ time: 1000 });
     driver.cli(ROOT);
-    driver.cli("USER.SET ann ALLOW all");
+    driver.cli("USER.SET ann +@all");
     driver.user = "ann";
     driver.cli("TIMER.SET plain 100 SET a 1");
     driver.cli("TIMER.SET nested 100 TXN.EXEC 0 3 SET b 1");
@@ -49,12 +49,12 @@ describe("a timer", () => {
     driver.run("\0\x01", "TIMER.SET", "elsewhere", "100", "SET", "a", "1");
     driver.user = "root";
     driver.cli("SET c 1");
-    driver.cli("USER.SET ann DENY string");
+    driver.cli("USER.SET ann -@string");
     driver.time = 1100;
     driver.commit([]);
     expect(driver.cli("EXISTS a b c")).toBe("(integer) 0");
     expect(driver.run("\0\x01", "DBSIZE")).toEqual(integer(0));
-    driver.cli("USER.SET ann ALLOW string");
+    driver.cli("USER.SET ann +@string");
     driver.user = "ann";
     expect(driver.cli("TIMER.SET late 100 INCR n")).toBe("OK");
     driver.user = "root";

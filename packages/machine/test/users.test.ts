@@ -2,12 +2,12 @@ import { redisModule } from "@quorate/redis/module";
 import { Driver } from "@quorate/test-kit/driver";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { permits } from "../src/commands/categories.ts";
-import { categoriesIn, commandTable, defineModule, userChanges } from "../src/index.ts";
+import { rulesPermit } from "../src/access/permissions.ts";
+import { commandTable, defineModule, ruleNamesIn, userChanges } from "../src/index.ts";
 
 const HASH = "scrypt$15$8$1$c2FsdHNhbHRzYWx0$aGFzaGhhc2hoYXNo";
 const TOKEN = "6b86b273ff34fce19d6b804eff5a3f5747ada4eaa22f1d49c01e52ddb7875b4b";
-const ROOT = `USER.SET root HASH ${HASH} ALLOW all`;
+const ROOT = `USER.SET root HASH ${HASH} +@all`;
 
 describe("a user", () => {
   it("rejects plain secrets", () => {
@@ -23,7 +23,7 @@ describe("a user", () => {
   it("is not part of the change log", () => {
     const driver = new Driver();
     driver.cli(ROOT);
-    driver.cli("USER.SET ann ALLOW read");
+    driver.cli("USER.SET ann +@read");
     expect(driver.cli("CHANGES.READ 1")).not.toMatch(/root|ann/);
   });
 
@@ -38,7 +38,7 @@ describe("a user", () => {
     const driver = new Driver();
     driver.cli(ROOT);
     for (const line of [
-      "TXN THEN 4 USER.SET root ALLOW all",
+      "TXN THEN 4 USER.SET root +@all",
       "TIMER.SET t 1000 USER.DROP root",
       "TXN.EXEC 0 2 USER.DROP root",
     ])
@@ -64,19 +64,19 @@ describe("a user", () => {
   it("rejects an unknown category", () => {
     const driver = new Driver();
     driver.cli(ROOT);
-    expect(driver.cli("USER.SET ann DENY wirte")).toMatch(/unknown category; the categories are admin, all,/);
+    expect(driver.cli("USER.SET ann -@wirte")).toMatch(/Unknown command or category name/);
     const bid = defineModule({ name: "auction", commands: { bid: () => "ok" } });
     const withModule = new Driver({ modules: [bid] });
     withModule.cli(ROOT);
-    expect(withModule.cli("USER.SET ann ALLOW auction")).toBe("OK");
+    expect(withModule.cli("USER.SET ann +@auction")).toBe("OK");
   });
 
   it("is rejected if the maximum number of users is reached", () => {
     const driver = new Driver({ config: { usersMax: 2 } });
     driver.cli(ROOT);
-    expect(driver.cli("USER.SET ann ALLOW read")).toBe("OK");
-    expect(driver.cli("USER.SET bob ALLOW read")).toMatch(/the maximum of 2 users is reached/);
-    expect(driver.cli("USER.SET ann DENY read")).toBe("OK");
+    expect(driver.cli("USER.SET ann +@read")).toBe("OK");
+    expect(driver.cli("USER.SET bob +@read")).toMatch(/the maximum of 2 users is reached/);
+    expect(driver.cli("USER.SET ann -@read")).toBe("OK");
   });
 
   it("increases the revision with every successful change", () => {
@@ -98,11 +98,11 @@ describe("the set of users", () => {
     "NOPASSWORDS",
     "NOTOKENS",
     `HASH ${HASH}`,
-    "ALLOW all",
-    "ALLOW admin",
-    "DENY admin",
-    "ALLOW read",
-    "DENY all",
+    "+@all",
+    "+@admin",
+    "-@admin",
+    "+@read",
+    "-@all",
   );
   const set = fc
     .tuple(name, fc.array(option, { maxLength: 4 }))
@@ -120,7 +120,7 @@ describe("the set of users", () => {
           closed ||= users.length > 0;
           expect(driver.cli("USER.REVISION") === "(integer) 0").toBe(!closed);
           const administrators = users.filter(
-            (user) => user.state === "on" && user.secrets > 0 && permits(user, ["admin"]),
+            (user) => user.state === "on" && user.secrets > 0 && user.rules.findLast((rule) => /^.@(all|admin|dangerous)$/.test(rule))?.[0] === "+",
           );
           expect(administrators.length > 0).toBe(closed);
         }
@@ -139,17 +139,16 @@ describe("categories", () => {
       const categories = command.categories;
       expect(categories.length, command.name).toBeGreaterThan(0);
       expect(categories.includes("admin"), command.name).toBe(administrative.test(command.name));
-      // A panel can hold the permission to change members without that of an administrator.
       if (categories.includes("admin"))
-        expect([["admin"], ["admin", "member"], ["admin", "audit"]]).toContainEqual(categories);
+        expect([["admin"], ["admin", "audit"]]).toContainEqual(categories);
       else expect(categories.length, command.name).toBeGreaterThan(1);
     }
   });
 
   it("have the names of Redis", () => {
-    const known = categoriesIn(table);
+    const known = ruleNamesIn(table);
     const wanted = "admin connection dangerous hash keyspace list read set sortedset string transaction write";
-    expect(wanted.split(" ").filter((category) => !known.includes(category))).toEqual([]);
+    expect(wanted.split(" ").filter((category) => !known.has(`@${category}`))).toEqual([]);
     const of = (command: string): readonly string[] => table.get(command)!.categories;
     expect(of("zadd")).toEqual(["write", "sortedset"]);
     expect(of("flushall")).toEqual(["write", "dangerous", "keyspace"]);
@@ -158,12 +157,10 @@ describe("categories", () => {
     expect(of("lock.try")).toEqual(["write", "lease", "lock"]);
   });
 
-  it("are denied if one of them is denied", () => {
-    const set = ["write", "string"];
-    expect(permits({ allow: [], deny: [] }, set)).toBe(false);
-    expect(permits({ allow: ["read", "string"], deny: [] }, set)).toBe(true);
-    expect(permits({ allow: ["all"], deny: ["write"] }, set)).toBe(false);
-    expect(permits({ allow: ["all"], deny: ["all"] }, set)).toBe(false);
+  it("are permitted by the last rule that covers them", () => {
+    const permits = (rules: string): boolean => rulesPermit(rules.split(" "), table.get("set")!);
+    expect(["+@read +@string", "-@write +@all", "-@write +set"].map(permits)).toEqual([true, true, true]);
+    expect(["+@read", "+@all -@write", "+set -@all"].map(permits)).toEqual([false, false, false]);
   });
 });
 
@@ -251,7 +248,7 @@ function userOf(
 }
 
 describe("a script that an administrator calls", () => {
-  const GRANT = "PANEL.GRANT mine 1 THRESHOLD 1 OPENER eve ALLOW all";
+  const GRANT = "PANEL.GRANT mine 1 THRESHOLD 1 OPENER eve +@all";
   const counted = (line: string): string => `${line.split(" ").length} ${line}`;
   function asRoot(): Driver {
     const driver = new Driver();

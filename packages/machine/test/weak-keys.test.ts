@@ -28,7 +28,7 @@ it("no user, voter or session gets a key of small order, in any encoding", () =>
   const driver = new Driver();
   for (const key of POINTS.flatMap(encodingsOf))
     for (const words of [
-      ["USER.SET", "root", "KEY", toHex(key), "ALLOW", "all"],
+      ["USER.SET", "root", "KEY", toHex(key), "+@all"],
       ["PANEL.SET", "p", "VOTERS", `key:${toHex(key)}`],
       ["SESSION.OPEN", "KEY", byteString(key)],
     ])

@@ -451,7 +451,7 @@ class OpenReplica implements OpenedReplica {
     const isEmpty = machine.index === 0 && this.genesis.initialState === undefined;
     // Scheduled backups of such a state would displace the good ones.
     const snapshot = isEmpty || !this.#knowsUsers || mode !== "normal" ? undefined : consensus.snapshot();
-    return snapshot && openBackup(snapshot, this.genesis, this.#encryption?.keys);
+    return snapshot && openBackup(snapshot, machine, this.genesis, this.#encryption?.keys);
   }
 
   async rotateEncryptionKey(keys: EncryptionKeys): Promise<void> {
@@ -515,7 +515,6 @@ class OpenReplica implements OpenedReplica {
       epochStart: this.epoch.start,
       isOpening: this.#instance === undefined,
       isOpenBesideUsers: this.census()?.isOpenBesideUsers === true,
-      hasUnguardedUsers: (this.usersRevision ?? 0) > 0 && this.census()?.refusedCommands === undefined,
       suspendedWork: this.census()?.suspended ?? 0,
       stoppedFeeds: this.census()?.journals?.filter(({ isStopped }) => isStopped).length ?? 0,
       since: this.#statusHistory?.durations() ?? {},

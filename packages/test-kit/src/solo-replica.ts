@@ -268,7 +268,7 @@ class Solo implements SoloReplica {
   }
 
   backup(): ReturnType<RunningReplica["backup"]> {
-    return openBackup(this.machine.snapshot(), this.genesis);
+    return openBackup(this.machine.snapshot(), this.machine, this.genesis);
   }
 
   status(): StatusReport {

@@ -45,9 +45,9 @@ describe("POST /v1/faults", () => {
     const { caused, faults } = controls([{ name: "solo-1", ...running }]);
     const { command, fetch } = await openServer({ faults });
     const [root, ann] = ["r".repeat(32), "a".repeat(32)];
-    expect((await command("USER.SET", "root", "TOKEN", root, "ALLOW", "all")).status).toBe(200);
+    expect((await command("USER.SET", "root", "TOKEN", root, "+@all")).status).toBe(200);
     const as = (token: string) => ({ authorization: `Bearer ${token}` });
-    const words = ["USER.SET", "ann", "TOKEN", ann, "ALLOW", "read"];
+    const words = ["USER.SET", "ann", "TOKEN", ann, "+@read"];
     expect((await fetch("/v1/commands", { method: "POST", json: { words }, headers: as(root) })).status).toBe(200);
     expect((await fetch("/v1/faults", kill)).status).toBe(401);
     expect((await fetch("/v1/faults", { ...kill, headers: as(ann) })).status).toBe(403);

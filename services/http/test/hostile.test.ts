@@ -110,7 +110,7 @@ describe("authentication", () => {
     const token = "t".repeat(40);
     const password = "correct horse";
     const set = (words: string[]) => fetch("/v1/commands", { method: "POST", json: { words } });
-    expect((await set(["USER.SET", "root", "TOKEN", token, "PASSWORD", password, "ALLOW", "all"])).status).toBe(200);
+    expect((await set(["USER.SET", "root", "TOKEN", token, "PASSWORD", password, "+@all"])).status).toBe(200);
     for (const path of ["/v1/status", "/v1/kv/a", "/metrics", "/v1/watch", "/v1/explain"]) {
       const response = await fetch(path);
       expect([path, response.status]).toEqual([path, 401]);
@@ -154,9 +154,9 @@ describe("authentication", () => {
       fetch(path, { method: "POST", headers: { authorization: `Bearer ${token}` }, json: { words, ...more } });
     await fetch("/v1/commands", {
       method: "POST",
-      json: { words: ["USER.SET", "root", "TOKEN", root, "ALLOW", "all"] },
+      json: { words: ["USER.SET", "root", "TOKEN", root, "+@all"] },
     });
-    await as(root, ["USER.SET", "ann", "TOKEN", ann, "ALLOW", "read", "ALLOW", "transaction"]);
+    await as(root, ["USER.SET", "ann", "TOKEN", ann, "+@read", "+@transaction"]);
     const written = await as(ann, ["SET", "a", "1"]);
     expect([written.status, written.json.code]).toEqual([403, "NOPERM"]);
     expect((await as(ann, ["GET", "a"])).status).toBe(200);

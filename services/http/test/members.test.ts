@@ -5,8 +5,8 @@ it("every user may list the members, and only administrators may change them", a
   const { command, fetch } = await openServer({ name: "r1" });
   const [root, ann] = ["r".repeat(32), "a".repeat(32)];
   const as = (token: string) => ({ headers: { authorization: `Bearer ${token}` } });
-  await command("USER.SET", "root", "TOKEN", root, "ALLOW", "all");
-  const words = ["USER.SET", "ann", "TOKEN", ann, "ALLOW", "read", "ALLOW", "write"];
+  await command("USER.SET", "root", "TOKEN", root, "+@all");
+  const words = ["USER.SET", "ann", "TOKEN", ann, "+@read", "+@write"];
   expect((await fetch("/v1/commands", { method: "POST", json: { words }, ...as(root) })).status).toBe(200);
   const change = { method: "POST", json: { kind: "set", name: "r1", address: "db1:9001" } };
   expect((await fetch("/v1/members")).status).toBe(401);

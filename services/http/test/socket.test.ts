@@ -119,7 +119,7 @@ describe("/v1/ws", () => {
     const server = await openServer();
     const idle = await open(server);
     const secret = "s".repeat(32);
-    await idle.run("USER.SET", "root", "TOKEN", secret, "PASSWORD", "open sesame", "ALLOW", "all");
+    await idle.run("USER.SET", "root", "TOKEN", secret, "PASSWORD", "open sesame", "+@all");
     const client = await open(server);
     expect(await client.run("GET", "a")).toMatchObject({ outcome: "rejected", code: "NOAUTH" });
     client.send({ id: 1, kind: "auth", secret: "wrong" });
@@ -142,7 +142,7 @@ describe("/v1/ws", () => {
   it("closes the WebSockets that have signed in with a removed secret, and no others", async () => {
     const server = await openServer();
     const [old, token, first] = ["o".repeat(32), "t".repeat(32), await open(server)];
-    await first.run("USER.SET", "root", "TOKEN", old, "TOKEN", token, "PASSWORD", "old password", "ALLOW", "all");
+    await first.run("USER.SET", "root", "TOKEN", old, "TOKEN", token, "PASSWORD", "old password", "+@all");
     const bearer = (secret: string) => open(server, { authorization: `Bearer ${secret}` });
     const [leaked, byPassword, changed, kept] = [
       await bearer(old),
@@ -162,7 +162,7 @@ describe("/v1/ws", () => {
   it("keeps more WebSockets of one password than a sign-in queue holds, when their user loses a token", async () => {
     const server = await openServer();
     const [token, first] = ["t".repeat(32), await open(server)];
-    await first.run("USER.SET", "root", "TOKEN", token, "PASSWORD", "open sesame", "ALLOW", "all");
+    await first.run("USER.SET", "root", "TOKEN", token, "PASSWORD", "open sesame", "+@all");
     const basic = () => open(server, { authorization: `Basic ${btoa("root:open sesame")}` });
     const [leaked, kept] = [await open(server, { authorization: `Bearer ${token}` }), [await basic()]];
     while (kept.length < 40) kept.push(await basic());
@@ -177,7 +177,7 @@ describe("/v1/ws", () => {
     const server = await openServer({ limits: { headTimeoutMs: 100 } });
     const secret = "s".repeat(32);
     const early = await open(server);
-    await early.run("USER.SET", "root", "TOKEN", secret, "ALLOW", "all");
+    await early.run("USER.SET", "root", "TOKEN", secret, "+@all");
     const [stranger, root] = [await open(server), await open(server, { authorization: `Bearer ${secret}` })];
     await waitUntil(() => stranger.closed !== undefined);
     expect(stranger.closed?.code).toBe(1008);

@@ -11,7 +11,7 @@ describe("a watch of a tenant", () => {
     for (const line of [
       "TENANT.SET shop STEPS 1000",
       "USER.RULES root",
-      "USER.SET ann PASSWORD secret ALLOW all TENANT shop",
+      "USER.SET ann PASSWORD secret +@all TENANT shop",
     ])
       expect((await open.command(...line.split(" "))).status).toBe(200);
     const stream = await watch(open, "?values=true", headers);

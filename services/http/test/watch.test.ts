@@ -215,15 +215,15 @@ describe("/v1/watch", () => {
 
   it("ends when the user loses the permission", async () => {
     const open = await openServer();
-    await open.command("USER.SET", "root", "TOKEN", "r".repeat(32), "ALLOW", "all");
+    await open.command("USER.SET", "root", "TOKEN", "r".repeat(32), "+@all");
     const root = { authorization: `Bearer ${"r".repeat(32)}` };
     const as = (words: string[]) => open.fetch("/v1/commands", { method: "POST", headers: root, json: { words } });
-    await as(["USER.SET", "ann", "TOKEN", "a".repeat(32), "ALLOW", "read"]);
+    await as(["USER.SET", "ann", "TOKEN", "a".repeat(32), "+@read"]);
     expect((await open.fetch("/v1/watch")).status).toBe(401);
     const stream = await watch(open, "", { authorization: `Bearer ${"a".repeat(32)}` });
     await as(["SET", "a", "1"]);
     await waitUntil(() => stream.changes.length === 1);
-    expect((await as(["USER.SET", "ann", "DENY", "read"])).status).toBe(200);
+    expect((await as(["USER.SET", "ann", "-@read"])).status).toBe(200);
     await as(["SET", "a", "2"]);
     await waitUntil(() => stream.isOver);
     expect(stream.events.at(-1)).toMatchObject({ kind: "end", code: "not-allowed" });
@@ -235,10 +235,10 @@ describe("/v1/watch", () => {
 
   it("ends when a token of the user is removed, and has no values that the user may not read", async () => {
     const open = await openServer();
-    await open.command("USER.SET", "root", "TOKEN", "r".repeat(32), "ALLOW", "all");
+    await open.command("USER.SET", "root", "TOKEN", "r".repeat(32), "+@all");
     const root = { authorization: `Bearer ${"r".repeat(32)}` };
     const as = (words: string[]) => open.fetch("/v1/commands", { method: "POST", headers: root, json: { words } });
-    await as(["USER.SET", "ann", "TOKEN", "a".repeat(32), "ALLOW", "read", "DENY", "string"]);
+    await as(["USER.SET", "ann", "TOKEN", "a".repeat(32), "+@read", "-@string"]);
     const stream = await watch(open, "?values", { authorization: `Bearer ${"a".repeat(32)}` });
     await as(["SET", "a", "classified"]);
     await waitUntil(() => stream.changes.length === 1);

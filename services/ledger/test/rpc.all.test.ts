@@ -155,8 +155,8 @@ it("the guard and the permissions of users apply", async () => {
   const read = request("eth_chainId");
   expect((await post(url, read, { origin: "https://other.example" })).status).toBe(403);
   expect((await post(url, read, { "content-type": "text/plain" })).status).toBe(415);
-  await call(cluster.replica(0), "USER.SET", "root", "PASSWORD", "a long secret", "ALLOW", "all");
-  await call(cluster.replica(0), "USER.SET", "reader", "PASSWORD", "a long secret", "ALLOW", "read");
+  await call(cluster.replica(0), "USER.SET", "root", "PASSWORD", "a long secret", "+@all");
+  await call(cluster.replica(0), "USER.SET", "reader", "PASSWORD", "a long secret", "+@read");
   expect((await post(url, read)).status).toBe(401);
   await expect(openSocket(url)).rejects.toThrow("401");
   const authorization = `Basic ${btoa("reader:a long secret")}`;

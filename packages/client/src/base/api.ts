@@ -588,7 +588,6 @@ export type FindingKind =
   | "level-mixed"
   | "encryption-pending"
   | "encryption-incomplete"
-  | "unguarded"
   | "default-user-open"
   | "work-suspended"
   | "feed-stopped";

@@ -1,4 +1,4 @@
-// The feature level of the cluster. The user needs the category `member`.
+// The feature level of the cluster. The user needs the category `admin`.
 import { type Command, read, write } from "../base/command.ts";
 import { integer, nothing, record } from "../base/reply.ts";
 import { Family } from "./family.ts";

@@ -14,7 +14,7 @@ export async function generateUserKey(): Promise<UserKey & { readonly pem: strin
   return { ...userKeyOf(key), pem: key.pem };
 }
 
-/** Reads a key of `generateUserKey`, `quorate user key` or `openssl genpkey -algorithm ed25519`. */
+/** Reads a key of `generateUserKey`, `quorate key make` or `openssl genpkey -algorithm ed25519`. */
 export async function importUserKey(pem: string): Promise<UserKey> {
   return userKeyOf(await importVoterKey(pem));
 }

@@ -20,10 +20,7 @@ function panel(reply: JsonReply): Panel {
     voters: integer(fields["voters"]!),
     total: integer(fields["total"]!),
     self: orNull(threshold)(fields["self"]!),
-    grant:
-      least === null
-        ? null
-        : { threshold: least, openers: names("openers"), allow: names("allow"), deny: names("deny") },
+    grant: least === null ? null : { threshold: least, openers: names("openers"), rules: names("rules") },
   };
 }
 
@@ -52,10 +49,9 @@ export const panelCmd: PanelCommands = {
   panel: (name) => read(orNull(panel), "PANEL.GET", name),
   voters: (name) => read(record(integer), "PANEL.VOTERS", name),
   panels: ({ after } = {}) => read(list(text), "PANEL.LIST", ...option("AFTER", after)),
-  grant(name, revision, { threshold, openers, allow, deny = [] }) {
-    const each = (keyword: string, values: readonly string[]): string[] => values.flatMap((value) => [keyword, value]);
-    const rules = [...each("OPENER", openers), ...each("ALLOW", allow), ...each("DENY", deny)];
-    return write(integer, "PANEL.GRANT", name, revision, "THRESHOLD", threshold, ...rules);
+  grant(name, revision, { threshold, openers, rules }) {
+    const named = openers.flatMap((opener) => ["OPENER", opener]);
+    return write(integer, "PANEL.GRANT", name, revision, "THRESHOLD", threshold, ...named, ...rules);
   },
   revoke: (name) => write(flag, "PANEL.REVOKE", name),
 };

@@ -28,7 +28,7 @@ export async function generateVoterKey(): Promise<VoterKey & { readonly pem: str
   return { ...(await importVoterKey(pem)), pem };
 }
 
-/** Reads a key of `generateVoterKey`, `quorate vote key` or `openssl genpkey -algorithm ed25519`. */
+/** Reads a key of `generateVoterKey`, `quorate key make` or `openssl genpkey -algorithm ed25519`. */
 export async function importVoterKey(pem: string): Promise<VoterKey> {
   const { subtle } = globalThis.crypto;
   try {

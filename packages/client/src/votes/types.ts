@@ -36,9 +36,8 @@ export interface Grant {
   readonly threshold: Threshold;
   /** Users, or `*` for all. */
   readonly openers: readonly string[];
-  /** Categories of commands. */
-  readonly allow: readonly string[];
-  readonly deny?: readonly string[];
+  /** Rules for commands, as a user has them: `+flushall`, `+@write`. They never permit administration. */
+  readonly rules: readonly string[];
 }
 
 export interface Panel {

@@ -170,8 +170,6 @@ const USERS: List = {
   columns: [
     ["Name", "名称"],
     ["State", "状态"],
-    ["Allowed", "允许"],
-    ["Denied", "拒绝"],
     ["Rules", "规则"],
     ["Tenant", "租户"],
     ["Keys or members", "密钥或成员"],
@@ -180,7 +178,7 @@ const USERS: List = {
     const names = (await run("USER.LIST")) as readonly string[];
     return await Promise.all(
       names.map(async (name) => {
-        const { allow, deny, keys, members = "", nopass, rules, state, tenant } = fieldsOf(await run("USER.GET", name));
+        const { keys, members = "", nopass, rules, state, tenant } = fieldsOf(await run("USER.GET", name));
         const trust = Array.isArray(keys)
           ? keys.map((key) => `${String(key).slice(0, 8)}…`).join(", ")
           : String(members);
@@ -196,7 +194,7 @@ const USERS: List = {
           ...first,
           ...selectors.map((each) => `(${each.join(" ")})`),
         ];
-        const cells = [name, String(state), String(allow), String(deny), words.join(" "), String(tenant ?? ""), trust];
+        const cells = [name, String(state), words.join(" "), String(tenant ?? ""), trust];
         return { id: name, cells, actions: [toggle, remove] };
       }),
     );
@@ -334,15 +332,15 @@ async function tokenWords(token: string, members: string): Promise<readonly stri
 const wordsIn = (text: string): readonly string[] => text.split(/[\s,]+/).filter((word) => word !== "");
 
 function NewUser() {
-  const fields = useSignal({ name: "", password: "", allow: "read write", members: "" });
+  const fields = useSignal({ name: "", password: "", rules: "+@read +@write -@dangerous", members: "" });
   const isSigned = signingFetch.value !== undefined;
   const problem = useSignal("");
   const submit = async (event: Event) => {
     event.preventDefault();
-    const { allow, members, name, password } = fields.value;
+    const { members, name, password, rules } = fields.value;
     try {
       const secret = isSigned ? await tokenWords(password, members) : ["PASSWORD", password];
-      await run("USER.SET", name, ...secret, ...wordsIn(allow).flatMap((category) => ["ALLOW", category]));
+      await run("USER.SET", name, ...secret, ...wordsIn(rules));
       fields.value = { ...fields.value, name: "", password: "" };
       problem.value = "";
     } catch (error) {
@@ -367,8 +365,8 @@ function NewUser() {
         <input type="password" {...bound("password")} />
       </label>
       <label>
-        {t("Allowed categories", "允许的类别")}
-        <input {...bound("allow")} />
+        {t("Rules", "规则")}
+        <input {...bound("rules")} />
       </label>
       {isSigned && (
         <label>

@@ -144,7 +144,6 @@ export function inChinese({ amount = 0, kind, members = [] }: Finding, status: S
       `${self} 的这些文件可能含有明文，或需要旧的加密密钥：${files}`,
       "保留旧密钥，排除副本日志中记录的原因，然后向它发送 SIGHUP",
     ],
-    unguarded: ["每个成员都能冒充任何用户", "让运维人员批准一个持有密钥的管理员；参见 docs/byzantine-access.md"],
     "default-user-open": [
       "集群已有用户，但客户端无需登录：用户 default 没有密码",
       "所有客户端都改为登录之后，以管理员身份运行 ACL SETUSER default off",

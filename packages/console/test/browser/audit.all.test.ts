@@ -11,7 +11,7 @@ it.skipIf(chromium === undefined)("the console lists the audit log, and searches
   const other = await cluster.connect(1);
   const run = (line: string): Promise<string> => other.run(...line.split(" "));
   const token = "a".repeat(32);
-  await run(`USER.SET root TOKEN ${token} ALLOW all`);
+  await run(`USER.SET root TOKEN ${token} +@all`);
   await run(`AUTH ${token}`);
   await run("AUDIT.RULE ADD price:*");
   await run("SET price:tea 3");
@@ -23,7 +23,7 @@ it.skipIf(chromium === undefined)("the console lists the audit log, and searches
   await console.go("#/audit");
   await page.getByLabel("Password or token").fill(token);
   await page.getByRole("button", { name: "Sign in" }).click();
-  await page.getByText("USER.SET root TOKENHASH (hidden) ALLOW all").waitFor();
+  await page.getByText("USER.SET root TOKENHASH (hidden) +@all").waitFor();
   await page.getByRole("button", { name: "Refused" }).click();
   await page.getByText("USER.DROP root").waitFor();
   await page.getByRole("button", { name: "Keys" }).click();

@@ -256,7 +256,7 @@ describe.skipIf(chromium === undefined)("the console", () => {
 
   it("asks for credentials when the cluster has users", async () => {
     const token = "t".repeat(32);
-    await cluster.redis(1, "USER.SET", "root", "TOKEN", token, "PASSWORD", "open sesame", "ALLOW", "all");
+    await cluster.redis(1, "USER.SET", "root", "TOKEN", token, "PASSWORD", "open sesame", "+@all");
     const console = await visit("");
     const { page } = console;
     await page.getByLabel("User").fill("root");

@@ -28,9 +28,9 @@ it.skipIf(chromium === undefined)("the console shows the progress of votes, and 
   expect(phone.problems).toEqual([]);
 
   const [annToken, bobToken] = ["a", "b"].map((letter) => letter.repeat(32)) as [string, string];
-  await run(`USER.SET bob TOKEN ${bobToken} ALLOW all`);
+  await run(`USER.SET bob TOKEN ${bobToken} +@all`);
   await run(`AUTH ${bobToken}`);
-  await run(`USER.SET ann TOKEN ${annToken} ALLOW vote`);
+  await run(`USER.SET ann TOKEN ${annToken} +@vote`);
   await run("VOTE.OPEN release ship 600000 THEN 3 SET version 1.4");
   const console = await ConsolePage.open(browser, cluster.url(1));
   const { page } = console;

@@ -1,14 +1,13 @@
 // Decides whether the running work may run a command. `Runner` asks it for each command, whether that comes from a block, a query,
 // a timer, a vote, a script or another command. No other code of the machine enforces the permissions of a user.
 import type { ByteString } from "../bytes/byte-string.ts";
-import { permits } from "../commands/categories.ts";
 import type { Authority, CommandContext } from "../commands/command.ts";
 import { DeclaredError } from "../commands/command-error.ts";
 import { errors } from "../commands/errors.ts";
-import { guardErrors } from "../commands/guard.ts";
+import { guardErrors, isOperators } from "../commands/guard.ts";
 import type { TableEntry } from "../commands/table.ts";
 import { accessErrors } from "./errors.ts";
-import { type Denial, denialReply, type Permissions } from "./permissions.ts";
+import { type Denial, denialReply, type Permissions, rulesPermit } from "./permissions.ts";
 
 type Subject = Pick<CommandContext, "authority" | "find" | "state" | "user">;
 type Words = readonly ByteString[];
@@ -39,14 +38,14 @@ export function denialOf(
   const denial: Denial | undefined = isBarred(subject, command.categories)
     ? { reason: "command", object: command.name.toLowerCase() }
     : permissionsOf(subject)?.denialOf(command, words, subject.state.budget);
-  return denial === undefined || isGranted(authority, command.categories) ? undefined : denial;
+  return denial === undefined || isGranted(authority, command, words) ? undefined : denial;
 }
 
 /** A script is none, because another user may have replaced the function that an administrator calls. */
 export function isAdministrator(subject: Subject, isInScript: boolean): boolean {
   if (isInScript) return subject.state.users.revision === 0;
   const permissions = permissionsOf(subject);
-  if (permissions === undefined || isGranted(subject.authority, ["admin"])) return true;
+  if (permissions === undefined || isOperators(subject.authority)) return true;
   if (isBarred(subject, ["admin"])) return false;
   // An administrator can act as any user. Rules such as `+@all -acl` must not allow that.
   return permissions.isAdministrator && permissions.denialOf(subject.find("user.set")!) === undefined;
@@ -63,9 +62,9 @@ const permissionsOf = ({ state, user }: Subject): Permissions | undefined =>
   user === "" ? undefined : state.users.permissionsOf(user);
 
 /** The permissions of a panel cover all keys and channels. */
-const isGranted = (authority: Authority, categories: readonly string[]): boolean =>
-  authority.kind === "panel" && permits(authority, categories);
+const isGranted = (authority: Authority, command: TableEntry, words: Words | undefined): boolean =>
+  authority.kind === "panel" && rulesPermit(authority.rules, command, words);
 
 /** In a guarded cluster, only key users administer. */
 const isBarred = ({ state, user }: Subject, categories: readonly string[]): boolean =>
-  state.isByzantine && user !== "" && categories.includes("admin") && state.guard.isBarredFromAdministration(user);
+  user !== "" && state.isByzantine && categories.includes("admin") && state.guard.isBarredFromAdministration(user);

@@ -1,6 +1,5 @@
 // Decides whether a user may run a command with its keys and channels. The machine and the servers use the same code.
 import type { ByteString } from "../bytes/byte-string.ts";
-import { permits } from "../commands/categories.ts";
 import type { Arguments } from "../commands/command.ts";
 import { keysOf } from "../commands/command.ts";
 import { errors } from "../commands/errors.ts";
@@ -32,13 +31,13 @@ const NO_WORDS: Arguments = [];
 
 export class Permissions {
   readonly user: User;
-  /** Whether the keys and channels of a command can decide. */
+  /** Whether the words of a command can decide, besides its name. */
   readonly dependsOnArguments: boolean;
   readonly #selectors: readonly CompiledSelector[];
 
   constructor(user: User) {
     this.user = user;
-    this.#selectors = user.selectors.map((selector) => new CompiledSelector(selector, user));
+    this.#selectors = user.selectors.map((selector) => new CompiledSelector(selector));
     this.dependsOnArguments = this.#selectors.some((selector) => selector.dependsOnArguments);
   }
 
@@ -54,7 +53,7 @@ export class Permissions {
         if (furthest === undefined || progress.at > furthest.at) furthest = progress;
       }
     }
-    return furthest ?? { reason: "command", object: this.#nameOf(command, words) };
+    return furthest ?? { reason: "command", object: nameOf(command, words) };
   }
 
   /** Whether the user has the category `admin`. A rule for single commands does not count. */
@@ -64,10 +63,8 @@ export class Permissions {
   }
 
   get mayRunEverything(): boolean {
-    const { allow, deny, selectors, tenant } = this.user;
-    const { commands } = selectors[0]!;
-    const hasAll = commands.length > 0 ? commands.join() === "+@all" : allow.includes("all") && deny.length === 0;
-    return hasAll && tenant === 0;
+    const { selectors, tenant } = this.user;
+    return selectors[0]!.commands.join() === "+@all" && tenant === 0;
   }
 
   /** Whether a selector has this permission for the key. */
@@ -78,14 +75,24 @@ export class Permissions {
   get readsAllKeys(): boolean {
     return this.#selectors.some((selector) => selector.permitsAllKeys("read"));
   }
-
-  #nameOf(command: TableEntry, words: Arguments): string {
-    const name = command.name.toLowerCase();
-    if (this.user.selectors[0]!.commands.length === 0) return name;
-    const subcommand = subcommandOf(command, words);
-    return command.rules?.alias ?? (subcommand === "" ? name : `${name}|${subcommand}`);
-  }
 }
+
+function nameOf(command: TableEntry, words: Arguments): string {
+  const [name, subcommand] = [command.name.toLowerCase(), subcommandOf(command, words)];
+  return command.rules?.alias ?? (subcommand === "" ? name : `${name}|${subcommand}`);
+}
+
+/** Whether these rules for commands permit the command. Users and panels have such rules. */
+export function rulesPermit(rules: readonly ByteString[], command: TableEntry, words: Arguments = NO_WORDS): boolean {
+  const name = command.name.toLowerCase();
+  const categories = ruleCategories(command, subcommandOf(command, words)).map((category) => `@${category}`);
+  const alias = command.rules?.alias;
+  const aliases = alias === undefined ? [] : [alias, alias.split("|")[0]!];
+  return lastRulePermits(rules, [name, `${name}|${firstArgument(words)}`, ...categories, ...aliases]);
+}
+
+const lastRulePermits = (rules: readonly ByteString[], names: readonly string[]): boolean =>
+  rules.findLast((rule) => rule.slice(1) === "@all" || names.includes(rule.slice(1)))?.[0] === "+";
 
 /** `at` is the number of keys or channels that were permitted. */
 interface Progress extends Denial {
@@ -140,7 +147,6 @@ class CompiledSelector {
   readonly dependsOnArguments: boolean;
   readonly permitsAdministration: boolean;
   readonly #selector: Selector;
-  readonly #user: User;
   #compiled: Patterns | undefined;
   readonly #hasAllKeys: boolean;
   /** The commands that a rule names with a first argument. */
@@ -148,14 +154,13 @@ class CompiledSelector {
   /** For the commands whose arguments do not count. */
   readonly #decided = new WeakMap<TableEntry, boolean>();
 
-  constructor(selector: Selector, user: User) {
+  constructor(selector: Selector) {
     const { channels, commands, keys } = selector;
     this.#selector = selector;
-    this.#user = user;
     this.#hasAllKeys = keys.includes(ALL_KEYS_RULE);
     this.#withArgument = new Set(commands.flatMap((rule) => /^.(.*?)\|/.exec(rule)?.[1] ?? []));
-    this.dependsOnArguments = commands.length > 0 || !this.#hasAllKeys || !channels.includes(ALL_CHANNELS_RULE);
-    this.permitsAdministration = this.#lastRule(["@admin", "@dangerous", "@slow"]) ?? permits(user, ["admin"]);
+    this.dependsOnArguments = commands.join() !== "+@all" || !this.#hasAllKeys || !channels.includes(ALL_CHANNELS_RULE);
+    this.permitsAdministration = lastRulePermits(commands, ["@admin", "@dangerous", "@slow"]);
   }
 
   /** Compiled at the first use, because each change of users looks at all of them. */
@@ -167,22 +172,10 @@ class CompiledSelector {
   permitsCommand(command: TableEntry, words: Arguments): boolean {
     let isPermitted = this.#decided.get(command);
     if (isPermitted !== undefined) return isPermitted;
-    const name = command.name.toLowerCase();
-    const { categories, rules, subcommands } = command;
-    const names = [name, ...ruleCategories(command, subcommandOf(command, words)).map((category) => `@${category}`)];
-    if (this.#withArgument.has(name)) names.push(`${name}|${firstArgument(words)}`);
-    if (rules?.alias !== undefined) names.push(rules.alias, rules.alias.split("|")[0]!);
-    // ALLOW and DENY do not restrict the commands of a server that have no category, such as PING.
-    isPermitted = this.#lastRule(names) ?? (categories.length === 0 || permits(this.#user, categories));
-    if (this.#selector.commands.length === 0 || (subcommands === undefined && !this.#withArgument.has(name)))
-      this.#decided.set(command, isPermitted);
+    isPermitted = rulesPermit(this.#selector.commands, command, words);
+    const isNamedInParts = command.subcommands !== undefined || this.#withArgument.has(command.name.toLowerCase());
+    if (!isNamedInParts) this.#decided.set(command, isPermitted);
     return isPermitted;
-  }
-
-  /** Undefined if no rule has one of these names. */
-  #lastRule(names: readonly string[]): boolean | undefined {
-    const rule = this.#selector.commands.findLast((each) => each.slice(1) === "@all" || names.includes(each.slice(1)));
-    return rule === undefined ? undefined : rule[0] === "+";
   }
 
   checkArguments(command: TableEntry, words: Arguments, steps: Steps | undefined): Progress | undefined {

@@ -1,7 +1,6 @@
 // What the rules of users see of a command: its names, its categories, and how it uses keys and channels.
 //
-// Rules have the categories of Redis, so that a rule means here what it means there. They differ a little from the categories of
-// ALLOW and DENY (commands/categories.ts): for example, `dangerous` includes `admin`.
+// Rules have the categories of Redis, so that a rule means here what it means there.
 import type { ByteString } from "../bytes/byte-string.ts";
 import type { Arguments } from "../commands/command.ts";
 import type { TableEntry } from "../commands/table.ts";

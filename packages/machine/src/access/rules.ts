@@ -7,7 +7,7 @@ import { RULE_NAME_BYTES_MAX, ruleCategories } from "./rule-facts.ts";
 
 /** A command is permitted if one selector permits it with all its keys and channels. */
 export interface Selector {
-  /** `+get`, `-@admin`, `+client|id`, in lower case. The last rule that covers a command decides. */
+  /** `+get`, `-@admin`, `+client|id`, in lower case. The last rule that covers a command decides; without one, the command is denied. */
   readonly commands: readonly ByteString[];
   /** `~pattern`, `%R~pattern` or `%W~pattern`. */
   readonly keys: readonly ByteString[];
@@ -15,12 +15,14 @@ export interface Selector {
   readonly channels: readonly ByteString[];
 }
 
+/** A new rule is compared with all earlier ones. */
+export const RULE_STEPS = 15;
+
 export const ALL_KEYS_RULE = "~*";
 export const ALL_CHANNELS_RULE = "&*";
 
 export const NOTHING: Selector = { commands: ["-@all"], keys: [], channels: [] };
-/** The first selector of a user without rules. ALLOW and DENY decide about its commands. */
-export const NO_RULES: Selector = { commands: [], keys: [ALL_KEYS_RULE], channels: [ALL_CHANNELS_RULE] };
+export const EVERYTHING: Selector = { commands: ["+@all"], keys: [ALL_KEYS_RULE], channels: [ALL_CHANNELS_RULE] };
 
 export const rulesOf = ({ channels, commands, keys }: Selector): readonly ByteString[] => [
   ...keys,
@@ -53,6 +55,11 @@ const LONG_FORMS: ReadonlyMap<string, ByteString> = new Map([
   ["allcommands", "+@all"],
   ["nocommands", "-@all"],
 ]);
+
+/** Whether the word is a rule about commands, keys or channels. */
+export const isRule = (word: ByteString): boolean =>
+  /^(?:[-+~%&]|reset(?:keys|channels)$)/i.test(word) ||
+  LONG_FORMS.has(word.slice(0, RULE_NAME_BYTES_MAX).toLowerCase());
 
 /** `shown` is the text for errors. */
 export function withRule(selector: Selector, word: ByteString, table: CommandTable, shown: ByteString): Selector {
@@ -87,7 +94,7 @@ function withChannels(rules: readonly ByteString[], rule: ByteString, shown: Byt
 }
 
 /** Removes the rules that the new one overrides completely. */
-export function withCommands(rules: readonly ByteString[], rule: ByteString): readonly ByteString[] {
+function withCommands(rules: readonly ByteString[], rule: ByteString): readonly ByteString[] {
   const name = rule.slice(1);
   if (name === "@all") return [rule];
   if (rules.length === 1 && rules[0] === `${rule[0]}@all`) return rules;

@@ -4,7 +4,7 @@ import type { Arguments } from "../commands/command.ts";
 import { errors, shown } from "../commands/errors.ts";
 import type { CommandTable } from "../commands/table.ts";
 import { accessErrors } from "./errors.ts";
-import { NO_RULES, NOTHING, type Selector, withRule } from "./rules.ts";
+import { EVERYTHING, NOTHING, type Selector, withRule } from "./rules.ts";
 import { isPasswordHash, type User } from "./user.ts";
 
 const RULES_MAX = 512;
@@ -15,7 +15,7 @@ const PATTERNS_BYTES_MAX = 32 * 1024;
 /** Clients that have not signed in act as this user, if it needs no password. */
 export const DEFAULT_USER = "default";
 
-type Rules = Pick<User, "enabled" | "nopass" | "passwords" | "tokens" | "allow" | "deny" | "selectors">;
+type Rules = Pick<User, "enabled" | "nopass" | "passwords" | "tokens" | "selectors">;
 
 /** A new user, and one after `reset`. */
 export const CLOSED: Rules = {
@@ -23,8 +23,6 @@ export const CLOSED: Rules = {
   nopass: false,
   passwords: [],
   tokens: [],
-  allow: [],
-  deny: [],
   selectors: [NOTHING],
 };
 
@@ -33,7 +31,7 @@ export const OPEN: Rules = {
   ...CLOSED,
   enabled: true,
   nopass: true,
-  selectors: [{ ...NO_RULES, commands: ["+@all"] }],
+  selectors: [EVERYTHING],
 };
 
 export function withRules<Changed extends User>(before: Changed, words: Arguments, table: CommandTable): Changed {
@@ -48,7 +46,7 @@ export function withRules<Changed extends User>(before: Changed, words: Argument
   return user;
 }
 
-export function checkRuleCount({ selectors }: User): void {
+function checkRuleCount({ selectors }: User): void {
   const count = selectors.reduce(
     (sum, { channels, commands, keys }) => sum + channels.length + commands.length + keys.length,
     0,
@@ -97,11 +95,8 @@ function changeOf({ passwords, selectors }: User, rule: ByteString, table: Comma
       return { passwords: passwords.filter((hash) => hash !== hashIn(rule)) };
     case "(":
       return { selectors: [...selectors, selectorIn(rule, table)] };
-    default: {
-      const first = withRule(selectors[0]!, rule, table, shown(rule));
-      const isComplete = first.commands[0]?.slice(1) === "@all";
-      return { selectors: selectors.with(0, first), ...(isComplete ? { allow: [], deny: [] } : undefined) };
-    }
+    default:
+      return { selectors: selectors.with(0, withRule(selectors[0]!, rule, table, shown(rule))) };
   }
 }
 

@@ -9,15 +9,11 @@ export interface User {
   readonly passwords: readonly ByteString[];
   /** SHA-256 of each token, in hex. Tokens are long and random, so they need no salt. */
   readonly tokens: readonly ByteString[];
-  /** Command categories, or `all`. */
-  readonly allow: readonly ByteString[];
-  /** Denied categories. They take precedence over `allow`. */
-  readonly deny: readonly ByteString[];
   /** The steps that one command may use, if the cluster allows more; 0: no limit of its own. */
   readonly stepsMax: number;
   /** Every password is accepted. */
   readonly nopass: boolean;
-  /** At least one. If no rule of the first covers a command, `allow` and `deny` decide. */
+  /** At least one. */
   readonly selectors: readonly Selector[];
   /** The database of its tenant; 0: it has none. It never changes. */
   readonly tenant: number;

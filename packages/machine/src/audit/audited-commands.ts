@@ -36,7 +36,7 @@ export function auditedRun(command: CommandDefinition, family: string, isOfKerne
     const reply = command.run(context, args);
     const { authority, state } = context;
     // A panel with permissions changes its voters by its own vote. The arguments of a service can be values.
-    if (isAlways || (authority.kind === "panel" && authority.allow.length > 0))
+    if (isAlways || (authority.kind === "panel" && authority.rules.length > 0))
       state.audit.recordCommand(command.name, isOfKernel ? withoutSecrets(command.name, args) : []);
     return reply;
   };

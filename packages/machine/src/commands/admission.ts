@@ -4,17 +4,15 @@
 // - The command of a key user needs that user's signature, and counts once.
 // - The command of another user needs an author to which that user is bound.
 // - Without a user, a member can write only the commands that replicas write for themselves.
-//
-// Before a cluster in Byzantine mode is guarded, only a vote of the operators changes its users.
 
 import { encodeCommand, fromHex, type MemberNumber, userCommandStatement } from "@quorate/core";
 import { byteString, bytesOf } from "../bytes/byte-string.ts";
 import type { LoggedCommand } from "../bytes/logged-command.ts";
 import { type Reply, replyBytes } from "../reply/reply.ts";
 import { SIGNATURE_STEPS } from "../state/budget.ts";
-import { databaseOf, withoutLocation } from "../state/databases.ts";
+import { withoutLocation } from "../state/databases.ts";
 import type { State } from "../state/state.ts";
-import { guardErrors as errors, USER_CHANGES, voteNeeded } from "./guard.ts";
+import { guardErrors as errors } from "./guard.ts";
 import type { TableEntry } from "./table.ts";
 
 /** Each of them changes only what concerns its author, or checks a signature in its words. */
@@ -48,7 +46,8 @@ export function admit(
   found: TableEntry | undefined,
 ): Admission {
   const { guard } = state;
-  if (!guard.isOn) return admitUnguarded(state, author, command, found);
+  // Signatures count once in crash mode too. Otherwise a member could repeat them as soon as the cluster is guarded.
+  if (!guard.isOn) return isSigned(state, author, command) ? unlessUsed(state, command) : "unsigned";
   const admission = admitGuarded(state, author, command, found);
   if (admission === "signed") return unlessUsed(state, command);
   if (admission === "unsigned") return admission;
@@ -67,16 +66,8 @@ function admitGuarded(state: State, author: MemberNumber, command: LoggedCommand
     return session === undefined && isOfReplica ? "unsigned" : errors.guardNoUser.reply();
   }
   if (state.guard.isBound(user, author)) return "unsigned";
-  if (state.guard.trustOf(user).keys.length === 0) return errors.guardUnbound.reply();
+  if (!state.guard.hasKeys(user)) return errors.guardUnbound.reply();
   return isSigned(state, author, command) ? "signed" : errors.guardSignature.reply();
-}
-
-/** Signatures count once here too. Otherwise a member could repeat them as soon as the cluster is guarded. */
-function admitUnguarded(state: State, author: MemberNumber, command: LoggedCommand, found?: TableEntry): Admission {
-  const { words } = command;
-  const name = found?.name ?? words[databaseOf(words[0]) === 0 ? 0 : 1]?.toUpperCase() ?? "";
-  if (state.isByzantine && USER_CHANGES.has(name)) return voteNeeded(state).reply();
-  return isSigned(state, author, command) ? unlessUsed(state, command) : "unsigned";
 }
 
 function isSigned(state: State, author: MemberNumber, command: LoggedCommand): boolean {

@@ -185,7 +185,7 @@ export function arityFits({ arity }: Pick<CommandDefinition, "arity">, words: nu
 export interface CommandFamily {
   /** The group in COMMAND DOCS: `string`, `hash`, ... */
   readonly name: string;
-  /** The category by which users are allowed or denied these commands. Default: the name. */
+  /** The category by which rules name these commands. Default: the name. */
   readonly category?: string;
   readonly title: string;
   /**
@@ -207,12 +207,7 @@ export interface Message {
 export type Authority =
   | { readonly kind: "user" }
   /** A panel has approved the command. It has the permissions of the panel, besides those of its user. */
-  | {
-      readonly kind: "panel";
-      readonly panel: ByteString;
-      readonly allow: readonly ByteString[];
-      readonly deny: readonly ByteString[];
-    };
+  | { readonly kind: "panel"; readonly panel: ByteString; readonly rules: readonly ByteString[] };
 
 export const USER_AUTHORITY: Authority = { kind: "user" };
 
@@ -238,6 +233,7 @@ export interface CommandContext {
   readonly author: MemberNumber;
   /** Empty for commands of a replica or of the application that embeds it. They have all permissions. */
   readonly user: string;
+  readonly via: Via;
   /** The commands that a script calls never have the authority of a panel: its voters have not seen them. */
   readonly authority: Authority;
   /** The hash of the cluster's first genesis, in hexadecimal. */
@@ -249,8 +245,6 @@ export interface CommandContext {
   readonly random: Random;
   /** All commands by lower-case name. */
   readonly commands: CommandTable;
-  /** All categories that users can be allowed or denied. */
-  readonly categories: ReadonlySet<string>;
   /** For eviction: the reads of this commit; in a query, those that the replica has not reported. */
   readonly reads: ReadCounts;
   /** The running script may add data although the state is full. */

@@ -117,7 +117,7 @@ const WORDS = {
 
   // Users
   lastAdministrator:
-    "ERR no user could administer users after this change; first give another user ALLOW all and a password or token",
+    "ERR no user could administer users after this change; first give another user +@all and a password or token",
   unknownUserOption: "ERR word {0} is not an option of USER.SET",
   userOptionValue: "ERR {0} needs a value",
   userName: "ERR a user name must have 1 to 64 letters, digits, '.', '_', '@' and '-'",
@@ -126,7 +126,6 @@ const WORDS = {
   noSuchToken: "ERR the user has no token with this hash",
   tooManySecrets: "ERR a user has at most {0} passwords and {1} tokens; remove some first",
   tokenHash: "ERR a token hash must be 64 hexadecimal digits in lower case",
-  unknownCategory: "ERR unknown category; the categories are {0}",
   tooManyUsers: "ERR the maximum of {0} users is reached; remove one first",
   foreignToken: "ERR the token belongs to another user; create a new one",
 

@@ -2,7 +2,6 @@
 import { fromHex, isWeakKey, OPERATORS_PANEL, PUBLIC_KEY_BYTES } from "@quorate/core";
 import { mayChangeUsers } from "../access/permissions.ts";
 import type { ByteString } from "../bytes/byte-string.ts";
-import { readPanel } from "../polls/panels.ts";
 import { array, bulk, integer, type Reply } from "../reply/reply.ts";
 import { type Binding, NO_TRUST, type Trust } from "../state/guard.ts";
 import type { State } from "../state/state.ts";
@@ -21,15 +20,13 @@ const WORDS = {
   guardUnbound:
     "NOPERM the user is not bound to the member that has written the command; use another replica, or ask an administrator for USER.SET name MEMBER member",
   guardAdministration: "NOPERM in a guarded cluster, only a user with a key or a vote can run '{0}'",
-  guardNeedsVote:
-    "NOPERM in Byzantine mode, only a vote of the operators gives permissions until an administrator has a key; attach the command to a vote of the panel 'system:operators'",
-  guardNoOperators:
-    "NOPERM in Byzantine mode, permissions need operators or an administrator with a key, and this cluster has neither; create it with quorate init --secure or quorate local --admin, or restore its backup with --secure",
+  guardOpenCluster:
+    "NOPERM this cluster in Byzantine mode is open, and each member could undo permissions; restore its backup with --secure, or create a cluster with quorate init --secure or quorate local --admin",
   guardNoAdministrator:
-    "ERR in Byzantine mode, an administrator needs a key; first run USER.SET name KEY public-key ALLOW all",
+    "ERR in Byzantine mode, an administrator needs a key; first run USER.SET name KEY public-key +@all",
   guardUnboundUsers:
     "ERR {0} could sign in nowhere in a guarded cluster; first run USER.SET name MEMBER member for each, or give it a KEY, or turn it OFF",
-  userKey: "ERR give the public key as 32 bytes in lower-case hex, as quorate user key prints it",
+  userKey: "ERR give the public key as 32 bytes in lower-case hex, as quorate key make prints it",
   userKeyOfDefault: "ERR the user 'default' cannot have a key; choose another name",
   userKeysAndMembers: "ERR a user has keys or is bound to members, not both; add NOKEYS or NOMEMBERS before the option",
   userTooManyKeys: "ERR a user has at most {0} keys; remove the old ones with NOKEYS",
@@ -41,15 +38,9 @@ export const guardErrors: DeclaredErrors<typeof WORDS> = declareErrors("kernel",
 /** A signature does not name its key, so a check may try all of them. */
 const KEYS_MAX = 4;
 
-export const USER_CHANGES: ReadonlySet<string> = new Set([
-  "TENANT.DROP",
-  "TENANT.SET",
-  "USER.DROP",
-  "USER.RULES",
-  "USER.SET",
-]);
+const USER_CHANGES: ReadonlySet<string> = new Set(["TENANT.DROP", "TENANT.SET", "USER.DROP", "USER.RULES", "USER.SET"]);
 
-const isOperators = (authority: Authority): boolean =>
+export const isOperators = (authority: Authority): boolean =>
   authority.kind === "panel" && authority.panel === OPERATORS_PANEL;
 
 /** No other command can contain a change of users. */
@@ -57,13 +48,10 @@ export function isVotedUserChange(name: string, authority: Authority): boolean {
   return isOperators(authority) && USER_CHANGES.has(name);
 }
 
-/** A grant to the keys of a member would outlast the time in which members can act as any user. */
-export function checkMayGivePermissions({ authority, state }: CommandContext): void {
-  if (state.guard.isNeeded && !state.guard.isOn && !isOperators(authority)) throw voteNeeded(state)();
+/** In an open cluster in Byzantine mode, each member could become the first administrator. So only the genesis creates users. */
+export function checkMayGivePermissions({ state, via }: CommandContext): void {
+  if (state.isByzantine && !state.guard.isOn && via !== "cluster") throw guardErrors.guardOpenCluster();
 }
-
-export const voteNeeded = (state: State): typeof guardErrors.guardNeedsVote =>
-  readPanel(state, OPERATORS_PANEL) === undefined ? guardErrors.guardNoOperators : guardErrors.guardNeedsVote;
 
 /** The replicas that a user can be bound to. A member precedes the learner that will replace it. */
 function seats({ guard, members: { roster } }: State): readonly Binding[] {
@@ -138,17 +126,14 @@ function checkAllBound(state: State, users: readonly StoredUser[]): void {
   if (names.length > 0) throw guardErrors.guardUnboundUsers(shown(names.join(", ")));
 }
 
-/** Call it after each change of users. Throws if the change would end the guard, or begin it and lock users out. */
-export function updateGuard(context: CommandContext, users: readonly StoredUser[]): void {
-  const { author, index, state } = context;
-  const { guard } = state;
-  const exists = hasKeyAdministrator(context, users);
-  if (guard.isOn && !exists) throw guardErrors.guardNoAdministrator();
-  // The genesis cannot report an error. Its administrator binds the users of a backup afterwards.
-  const isOfGenesis = index === 1 && author < 0;
-  if (guard.isNeeded && !guard.isOn && exists && !isOfGenesis) checkAllBound(state, users);
-  guard.setKeyAdministrator(exists);
+/** Call it after each change of users. Throws if a guarded cluster would have no administrator. */
+export function checkGuard(context: CommandContext, users: readonly StoredUser[]): void {
+  if (context.state.isByzantine && !hasKeyAdministrator(context, users)) throw guardErrors.guardNoAdministrator();
 }
+
+/** Whether the state has users, and none of them could administer a guarded cluster. */
+export const lacksKeyAdministrator = (context: CommandContext): boolean =>
+  context.state.users.revision > 0 && !hasKeyAdministrator(context, context.state.users.list(context.config.usersMax));
 
 /** A cluster with users enters Byzantine mode only as a guarded one. */
 export function mayEnterByzantineMode(context: CommandContext): boolean {
@@ -173,7 +158,7 @@ export const userGuarded: CommandDefinition = {
   flags: ["readonly", "no-multi", "admin", "when-diverged", "fast"],
   keys: NO_KEYS,
   summary:
-    "Returns 1 if the cluster is in Byzantine mode and has an administrator with a key. Then every replica checks that a member may speak for the user of a command.",
+    "Returns 1 if the cluster is in Byzantine mode and has users. Then every replica checks that a member may speak for the user of a command.",
   syntax: "USER.GUARDED",
   examples: [{ run: "USER.GUARDED", reply: "(integer) 0" }],
   run: ({ state }) => integer(state.guard.isOn ? 1 : 0),

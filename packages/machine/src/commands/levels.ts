@@ -84,7 +84,6 @@ function get({ state: { levels, members } }: CommandContext): Reply {
 }
 
 const FLAGS = ["write", "admin", "changes-no-keys"] as const;
-const CATEGORIES = ["admin", "member"];
 
 export const levelCommands: CommandFamily = {
   name: "level",
@@ -94,7 +93,6 @@ export const levelCommands: CommandFamily = {
       name: "LEVEL.GET",
       arity: 1,
       flags: ["readonly", "admin"],
-      categories: CATEGORIES,
       keys: NO_KEYS,
       summary:
         "Returns the feature level of the cluster, the highest level that all members support, and the level that each member has reported.",
@@ -112,7 +110,6 @@ export const levelCommands: CommandFamily = {
       name: "LEVEL.RAISE",
       arity: 2,
       flags: FLAGS,
-      categories: CATEGORIES,
       keys: NO_KEYS,
       summary:
         "Raises the feature level from the next commit on. It fails until each member has reported support, and while a learner catches up. It cannot be undone. `quorate level raise` also checks that all members run, and that all observers support the level.",

@@ -439,7 +439,6 @@ function list({ state, time, aheadMs }: CommandContext): Reply {
 const KEY = "3b6a27bcceb6a42d62a3a8d02a6f0d73653215771de243a63ac048a18b59da29";
 const DIRECTORY = "9f86d081884c7d659a2feaa0c55ad015";
 const FLAGS = ["write", "admin", "changes-no-keys"] as const;
-const CATEGORIES = ["admin", "member"];
 
 export const memberCommands: CommandFamily = {
   name: "member",
@@ -449,7 +448,6 @@ export const memberCommands: CommandFamily = {
       name: "MEMBER.CANCEL",
       arity: 2,
       flags: FLAGS,
-      categories: CATEGORIES,
       keys: NO_KEYS,
       summary: "Removes the invitation, the learner or the spare with this name. Returns 0 if there is none.",
       syntax: "MEMBER.CANCEL name",
@@ -500,7 +498,6 @@ export const memberCommands: CommandFamily = {
       name: "MEMBER.FAULTS",
       arity: -3,
       flags: FLAGS,
-      categories: CATEGORIES,
       keys: NO_KEYS,
       summary:
         "Sets the stake that may crash, and the stake that may be Byzantine besides. Returns the number of the new epoch. Each later change of the total stake sets the largest crash bound that fits. To enter Byzantine mode, name the public keys of the operators. The reply is `PREPARING` while the replicas hash the state again; repeat the command until it returns a number.",
@@ -519,7 +516,6 @@ export const memberCommands: CommandFamily = {
       name: "MEMBER.INVITE",
       arity: -3,
       flags: FLAGS,
-      categories: CATEGORIES,
       keys: NO_KEYS,
       summary:
         "Allows one replica to join. `key` is the public key of its token, which is valid for `TTL` milliseconds (default: one hour). With `REPLACE`, that member leaves when the new one is promoted. With `SPARE`, the replica waits until a member has been dead for so many milliseconds, and takes its seat. An `OBSERVER` never votes; `FROM` names the observers that feed it, with commas. Returns the number of the future member. `quorate member add` makes the token and runs this command.",
@@ -551,7 +547,6 @@ export const memberCommands: CommandFamily = {
       name: "MEMBER.LIST",
       arity: 1,
       flags: ["readonly", "admin", "when-diverged"],
-      categories: CATEGORIES,
       keys: NO_KEYS,
       summary:
         "Returns the epoch, the fault bounds, the members, the learners, the open invitations and the observers.",
@@ -586,7 +581,6 @@ export const memberCommands: CommandFamily = {
       name: "MEMBER.REMOVE",
       arity: -2,
       flags: FLAGS,
-      categories: CATEGORIES,
       keys: NO_KEYS,
       summary: "Removes a member or an observer. Returns the number of the epoch afterwards.",
       syntax: "MEMBER.REMOVE name [FORCE]",
@@ -602,7 +596,6 @@ export const memberCommands: CommandFamily = {
       name: "MEMBER.SET",
       arity: -4,
       flags: FLAGS,
-      categories: CATEGORIES,
       keys: NO_KEYS,
       summary:
         "Changes the stake, the address or the key of a member. The new key signs its change; `quorate key rotate` does that. Returns the number of the new epoch.",

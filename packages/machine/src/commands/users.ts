@@ -2,9 +2,9 @@
 
 import { accessErrors } from "../access/errors.ts";
 import { mayChangeUsers } from "../access/permissions.ts";
-import { NO_RULES, rulesOf, withCommands } from "../access/rules.ts";
+import { EVERYTHING, isRule, RULE_STEPS, rulesOf } from "../access/rules.ts";
 import { isPasswordHash } from "../access/user.ts";
-import { CLOSED, checkRuleCount, DEFAULT_USER, OPEN, withRules } from "../access/user-rules.ts";
+import { CLOSED, DEFAULT_USER, OPEN, withRules } from "../access/user-rules.ts";
 import type { ByteString } from "../bytes/byte-string.ts";
 import { array, bulk, bulkOrNull, integer, NULL, OK } from "../reply/reply.ts";
 import { release } from "../run/release.ts";
@@ -13,7 +13,15 @@ import { existingTenant } from "../tenants/tenant-commands.ts";
 import { word } from "./arguments.ts";
 import { type Arguments, type CommandContext, type CommandFamily, NO_KEYS } from "./command.ts";
 import { errors } from "./errors.ts";
-import { changeTrust, hasKey, removeTrust, trustFields, updateGuard, userGuarded } from "./guard.ts";
+import {
+  changeTrust,
+  checkGuard,
+  checkMayGivePermissions,
+  hasKey,
+  removeTrust,
+  trustFields,
+  userGuarded,
+} from "./guard.ts";
 import { stepLimitArgument } from "./step-limit.ts";
 
 /** Throws if no user can sign in and administer users. Called after a change, which is then undone. */
@@ -25,7 +33,7 @@ function checkAdministered(context: CommandContext, ...versions: readonly (Store
   const users = state.users.list(config.usersMax);
   const canSignIn = (user: StoredUser): boolean =>
     user.nopass || user.passwords.length + user.tokens.length > 0 || hasKey(state, user);
-  updateGuard(context, users);
+  checkGuard(context, users);
   const administers = (user: StoredUser): boolean =>
     canSignIn(user) && !state.guard.isBarredFromAdministration(user.name) && mayChangeUsers(user, commands);
   if (!users.some(administers)) throw errors.lastAdministrator();
@@ -43,6 +51,7 @@ function userBefore({ config, state }: CommandContext, name: ByteString): Stored
 function setRules(context: CommandContext, [name = "", ...rules]: Arguments): void {
   const { commands, state } = context;
   const { users } = state;
+  checkMayGivePermissions(context);
   checkUserName(name);
   state.budget.step(RULE_STEPS * rules.length);
   if (users.revision === 0) users.write({ ...newUser(DEFAULT_USER, 1), ...OPEN });
@@ -53,9 +62,6 @@ function setRules(context: CommandContext, [name = "", ...rules]: Arguments): vo
   users.write(user);
   checkAdministered(context, before, user);
 }
-
-/** A rule is compared with all earlier ones. */
-const RULE_STEPS = 15;
 
 function checkSecretCount({ passwords, tokens }: StoredUser): void {
   if (passwords.length > SECRETS_MAX || tokens.length > SECRETS_MAX)
@@ -72,8 +78,7 @@ export type UserChange =
         | "token"
         | "tokenhash"
         | "revoke"
-        | "allow"
-        | "deny"
+        | "rule"
         | "steps"
         | "key"
         | "member"
@@ -90,8 +95,6 @@ const WITH_VALUE: ReadonlySet<string> = new Set([
   "token",
   "tokenhash",
   "revoke",
-  "allow",
-  "deny",
   "steps",
   "key",
   "member",
@@ -111,6 +114,7 @@ export function userChanges(words: Arguments): readonly UserChange[] {
     const kind = word(words[at]);
     const value = words[at + 1];
     if (ALONE.has(kind)) changes.push({ kind } as UserChange);
+    else if (isRule(words[at]!)) changes.push({ kind: "rule", at, value: words[at]! });
     else if (!WITH_VALUE.has(kind)) throw errors.unknownUserOption(at + 1);
     else if (value === undefined) throw errors.userOptionValue(kind.toUpperCase());
     else {
@@ -129,7 +133,7 @@ function checkUserName(name: ByteString): void {
 function changeUser(
   before: StoredUser,
   changes: readonly UserChange[],
-  { categories, state }: CommandContext,
+  { commands, state }: CommandContext,
 ): StoredUser {
   let user = before;
   for (const change of changes) {
@@ -162,9 +166,9 @@ function changeUser(
         if (!user.tokens.includes(change.value)) throw errors.noSuchToken();
         user = { ...user, tokens: without(user.tokens, change.value) };
         break;
-      case "allow":
-      case "deny":
-        user = withCategory(user, change.kind, word(change.value), categories);
+      case "rule":
+        state.budget.step(RULE_STEPS);
+        user = withRules(user, [change.value], commands);
         break;
       case "steps":
         user = { ...user, stepsMax: stepLimitArgument(change.value) };
@@ -175,18 +179,19 @@ function changeUser(
     }
   }
   checkSecretCount(user);
-  checkRuleCount(user);
   return user;
 }
 
-/** A new user cannot sign in, and may only run connection commands. */
+/** `@connection` also has commands that disconnect other clients, and that report the names of changed keys. */
+const FIRST_RULES = ["-@all", "+@connection", "+@transaction", "-@dangerous", "-client|tracking"];
+
+/** A new user cannot sign in. Its rules cover all keys and channels, and only the commands of a connection. */
 function newUser(name: ByteString, id: number): StoredUser {
   return {
     ...CLOSED,
     name,
     enabled: true,
-    allow: ["connection"],
-    selectors: [NO_RULES],
+    selectors: [{ ...EVERYTHING, commands: FIRST_RULES }],
     stepsMax: 0,
     tenant: 0,
     id,
@@ -195,23 +200,6 @@ function newUser(name: ByteString, id: number): StoredUser {
 
 function checkTokenHash(hash: ByteString): void {
   if (!/^[0-9a-f]{64}$/.test(hash)) throw errors.tokenHash();
-}
-
-function withCategory(
-  user: StoredUser,
-  kind: "allow" | "deny",
-  category: string,
-  categories: ReadonlySet<string>,
-): StoredUser {
-  if (!categories.has(category)) throw errors.unknownCategory([...categories].join(", "));
-  // Rules take precedence over ALLOW and DENY, so the change must be a later rule.
-  const first = user.selectors[0]!;
-  if (first.commands.length > 0) {
-    const commands = withCommands(first.commands, `${kind === "allow" ? "+" : "-"}@${category}`);
-    return { ...user, selectors: user.selectors.with(0, { ...first, commands }) };
-  }
-  const other = kind === "allow" ? "deny" : "allow";
-  return { ...user, [kind]: withOne(user[kind], category), [other]: without(user[other], category) };
 }
 
 const withOne = (items: readonly ByteString[], item: ByteString): readonly ByteString[] =>
@@ -236,14 +224,14 @@ export const userCommands: CommandFamily = {
         "Removes a user. Later commits remove its timers, votes, sessions and ids of `ONCE`. Returns 0 if there is none. The last user that can administer users cannot be removed.",
       syntax: "USER.DROP name",
       examples: [
-        { run: `USER.SET root HASH ${EXAMPLE_HASH} ALLOW all`, reply: "OK" },
-        { run: `USER.SET ann HASH ${EXAMPLE_HASH} ALLOW read`, reply: "OK" },
+        { run: `USER.SET root HASH ${EXAMPLE_HASH} +@all`, reply: "OK" },
+        { run: `USER.SET ann HASH ${EXAMPLE_HASH} +@read`, reply: "OK" },
         { run: "USER.DROP ann", reply: "(integer) 1" },
         { run: "USER.DROP ann", reply: "(integer) 0" },
         {
           run: "USER.DROP root",
           reply:
-            "(error) ERR no user could administer users after this change; first give another user ALLOW all and a password or token",
+            "(error) ERR no user could administer users after this change; first give another user +@all and a password or token",
         },
       ],
       rules: { alias: "acl|deluser" },
@@ -264,22 +252,20 @@ export const userCommands: CommandFamily = {
       flags: ["readonly", "no-multi", "admin", "when-diverged"],
       keys: NO_KEYS,
       summary:
-        "Returns the state, password and token hashes, permissions, limit of steps, rules for each selector, and tenant of a user, and its keys or members if it has any. Null if there is none.",
+        "Returns the state, password and token hashes, limit of steps, rules for each selector, and tenant of a user, and its keys or members if it has any. Null if there is none.",
       syntax: "USER.GET name",
       examples: [
-        { run: `USER.SET root HASH ${EXAMPLE_HASH} ALLOW all DENY dangerous`, reply: "OK" },
+        { run: `USER.SET root HASH ${EXAMPLE_HASH} +@all -flushall`, reply: "OK" },
         {
           run: "USER.GET root",
           reply: [
             ' 1) "state"\n 2) "on"',
             ` 3) "passwords"\n 4) 1) "${EXAMPLE_HASH}"`,
             ' 5) "tokens"\n 6) (empty array)',
-            ' 7) "allow"\n 8) 1) "all"\n    2) "connection"',
-            ' 9) "deny"\n10) 1) "dangerous"',
-            '11) "steps"\n12) (integer) 0',
-            '13) "nopass"\n14) (integer) 0',
-            '15) "rules"\n16) 1) 1) "~*"\n       2) "&*"',
-            '17) "tenant"\n18) (nil)',
+            ' 7) "steps"\n 8) (integer) 0',
+            ' 9) "nopass"\n10) (integer) 0',
+            '11) "rules"\n12) 1) 1) "~*"\n       2) "&*"\n       3) "+@all"\n       4) "-flushall"',
+            '13) "tenant"\n14) (nil)',
           ].join("\n"),
         },
         { run: "USER.GET nobody", reply: "(nil)" },
@@ -288,7 +274,7 @@ export const userCommands: CommandFamily = {
       run({ state }, [name]) {
         const user = state.users.read(name!);
         if (user === undefined) return NULL;
-        const lists = (["passwords", "tokens", "allow", "deny"] as const).map(
+        const lists = (["passwords", "tokens"] as const).map(
           (field) => [bulk(field), array(user[field].map(bulk))] as const,
         );
         return {
@@ -315,7 +301,7 @@ export const userCommands: CommandFamily = {
       syntax: "USER.LIST",
       examples: [
         { run: "USER.LIST", reply: "(empty array)" },
-        { run: `USER.SET root HASH ${EXAMPLE_HASH} ALLOW all`, reply: "OK" },
+        { run: `USER.SET root HASH ${EXAMPLE_HASH} +@all`, reply: "OK" },
         { run: "USER.LIST", reply: '1) "root"' },
       ],
       rules: { alias: "acl|users" },
@@ -329,7 +315,7 @@ export const userCommands: CommandFamily = {
       summary: "Returns the user whose token has this SHA-256 hash; null if there is none.",
       syntax: "USER.OF sha256",
       examples: [
-        { run: `USER.SET root TOKENHASH ${EXAMPLE_TOKEN} ALLOW all`, reply: "OK" },
+        { run: `USER.SET root TOKENHASH ${EXAMPLE_TOKEN} +@all`, reply: "OK" },
         { run: `USER.OF ${EXAMPLE_TOKEN}`, reply: '"root"' },
       ],
       run({ state }, [hash]) {
@@ -346,7 +332,7 @@ export const userCommands: CommandFamily = {
       syntax: "USER.REVISION",
       examples: [
         { run: "USER.REVISION", reply: "(integer) 0" },
-        { run: `USER.SET root HASH ${EXAMPLE_HASH} ALLOW all`, reply: "OK" },
+        { run: `USER.SET root HASH ${EXAMPLE_HASH} +@all`, reply: "OK" },
         { run: "USER.REVISION", reply: "(integer) 1" },
       ],
       run: ({ state }) => integer(state.users.revision),
@@ -379,22 +365,23 @@ export const userCommands: CommandFamily = {
       flags: ["write", "no-multi", "admin"],
       keys: NO_KEYS,
       summary:
-        "Creates or changes a user. Servers replace plain secrets by hashes before the command enters the log. DENY takes precedence over ALLOW. STEPS limits the work of each command of the user; 0 selects the limit of the cluster. KEY adds an Ed25519 key, and MEMBER binds the user to a member. TENANT puts a new user into a tenant. A new user can only run connection commands. The first user must be allowed to administer users.",
+        "Creates or changes a user. Servers replace plain secrets by hashes before the command enters the log. A rule is one of `ACL SETUSER` for commands, keys or channels, such as `+@read`, `-flushall` or `resetkeys ~cart:*`. STEPS limits the work of each command of the user; 0 selects the limit of the cluster. KEY adds an Ed25519 key, and MEMBER binds the user to a member. TENANT puts a new user into a tenant. A new user has all keys and channels, and can only run connection commands. The first user must be allowed to administer users.",
       syntax:
-        "USER.SET name [RESET] [ON | OFF] [NOPASSWORDS] [PASSWORD secret | HASH hash] ... [NOTOKENS] [TOKEN secret | TOKENHASH sha256] ... [REVOKE sha256] ... [ALLOW category] ... [DENY category] ... [STEPS limit] [NOKEYS] [KEY public-key] ... [NOMEMBERS] [MEMBER name] ... [TENANT tenant]",
+        "USER.SET name [RESET] [ON | OFF] [NOPASSWORDS] [PASSWORD secret | HASH hash] ... [NOTOKENS] [TOKEN secret | TOKENHASH sha256] ... [REVOKE sha256] ... [rule] ... [STEPS limit] [NOKEYS] [KEY public-key] ... [NOMEMBERS] [MEMBER name] ... [TENANT tenant]",
       examples: [
-        { run: `USER.SET root HASH ${EXAMPLE_HASH} ALLOW all`, reply: "OK" },
-        { run: `USER.SET ann HASH ${EXAMPLE_HASH} ALLOW read ALLOW lock DENY dangerous`, reply: "OK" },
+        { run: `USER.SET root HASH ${EXAMPLE_HASH} +@all`, reply: "OK" },
+        { run: `USER.SET ann HASH ${EXAMPLE_HASH} +@read +@lock -@dangerous`, reply: "OK" },
         { run: "USER.LIST", reply: '1) "ann"\n2) "root"' },
         {
           run: "USER.SET root OFF",
           reply:
-            "(error) ERR no user could administer users after this change; first give another user ALLOW all and a password or token",
+            "(error) ERR no user could administer users after this change; first give another user +@all and a password or token",
         },
       ],
       rules: { alias: "acl|setuser" },
       run(context, args) {
         const { state } = context;
+        checkMayGivePermissions(context);
         const changes = userChanges(["", ...args]);
         const name = args[0]!;
         const before = userBefore(context, name);

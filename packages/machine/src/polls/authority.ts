@@ -14,10 +14,10 @@ export function authorityOf(poll: Pick<Poll, "revision" | "rule" | "threshold">,
   if (panel?.revision !== poll.revision || poll.rule !== "approve") return USER_AUTHORITY;
   const required = requiredWeight(panel);
   if (required === 0 || poll.threshold < required) return USER_AUTHORITY;
-  const { allow = [], deny = [] } = panel.grant ?? {};
-  // The operators can replace all members, so this gives them no further power.
-  const administers = panel.name === OPERATORS_PANEL;
-  return { kind: "panel", panel: panel.name, allow: administers ? [...allow, "admin"] : allow, deny };
+  const granted = panel.grant?.rules ?? [];
+  // Only the operators administer. They can replace all members, so their own grant cannot take that away.
+  const last = panel.name === OPERATORS_PANEL ? ["+@admin"] : granted.length === 0 ? [] : ["-@admin"];
+  return { kind: "panel", panel: panel.name, rules: [...granted, ...last] };
 }
 
 /** Whether the running command was attached to a vote that this panel has approved, with its least threshold or more. */

@@ -87,7 +87,7 @@ function runCommands(context: CommandContext, poll: Poll, motion: Motion, verdic
 /** A vote gives no user more steps than a command of that user has. No setting lowers the limit of a grant. */
 function limitOf({ config, state }: CommandContext, user: string, authority: Authority): StepLimit {
   const own = state.stepLimits.ofCommand(user, NO_MEMBER);
-  const isGranted = authority.kind === "panel" && authority.allow.length > 0;
+  const isGranted = authority.kind === "panel" && authority.rules.length > 0;
   if (!isGranted && own.steps < config.stepsPerVote) return own;
   return { steps: config.stepsPerVote, exceeded: pollErrors.voteSteps.reply };
 }

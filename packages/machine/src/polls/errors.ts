@@ -18,7 +18,10 @@ const WORDS = {
   voterTwice: "ERR the voter '{0}' is named twice",
   voterWeight: "ERR a weight must be an integer from 1 to {0}",
   threshold: "ERR a threshold must be MAJORITY, TWOTHIRDS, ALL or a weight from 1 to {0}",
-  grantIncomplete: "ERR a grant needs THRESHOLD, at least one OPENER and at least one ALLOW",
+  grantIncomplete: "ERR a grant needs THRESHOLD, at least one OPENER and at least one rule such as +flushall",
+  grantAdministers:
+    "ERR only the panel 'system:operators' administers, so a grant cannot permit '{0}'; name operators in the genesis",
+  tooManyGrantRules: "ERR a grant has at most {0} rules; use categories",
   tooManyOpeners: "ERR a panel may have {0} openers; use OPENER * for all users",
 
   // Votes

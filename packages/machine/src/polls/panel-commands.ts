@@ -1,9 +1,10 @@
 // Panel commands.
+import { NOTHING, RULE_STEPS, withRule } from "../access/rules.ts";
 import { ByteSet } from "../bytes/byte-map.ts";
 import type { ByteString } from "../bytes/byte-string.ts";
 import { afterArgument, integerArgument, LISTED_MAX, word } from "../commands/arguments.ts";
 import { type Arguments, type CommandContext, type CommandFamily, NO_KEYS } from "../commands/command.ts";
-import { errors, syntaxError } from "../commands/errors.ts";
+import { errors, shown, syntaxError } from "../commands/errors.ts";
 import { checkMayGivePermissions } from "../commands/guard.ts";
 import { array, bulk, integer, NULL } from "../reply/reply.ts";
 import { USER_NAME } from "../state/users.ts";
@@ -27,6 +28,7 @@ import { panelReply, votersReply } from "./replies.ts";
 import { thresholdArgument } from "./threshold.ts";
 
 const OPENERS_MAX = 100;
+const RULES_MAX = 100;
 
 function voterArgument(arg: ByteString): Voter {
   const at = arg.indexOf("=");
@@ -63,29 +65,37 @@ function setPanel(context: CommandContext, [name = "", ...args]: Arguments): num
   });
 }
 
-function grantArguments({ categories, state }: CommandContext, args: Arguments): Grant {
-  let threshold = "";
-  const lists = { opener: new ByteSet(), allow: new ByteSet(), deny: new ByteSet() };
-  for (let at = 0; at < args.length; at += 2) {
-    const [option, value] = [word(args[at]), args[at + 1]];
+function grantArguments({ commands, state }: CommandContext, args: Arguments): Grant {
+  let [threshold, selector] = ["", NOTHING];
+  const names = new ByteSet();
+  for (let at = 0; at < args.length; at++) {
+    const arg = args[at]!;
+    if (/^[+-]/.test(arg)) {
+      state.budget.step(RULE_STEPS);
+      selector = withRule(selector, arg, commands, shown(arg));
+      const name = arg.slice(1).toLowerCase();
+      if (arg[0] === "+" && (name === "@admin" || commands.get(name)?.categories.includes("admin")))
+        throw pollErrors.grantAdministers(name);
+      if (selector.commands.length > RULES_MAX) throw pollErrors.tooManyGrantRules(RULES_MAX);
+      continue;
+    }
+    const [option, value] = [word(arg), args[++at]];
     if (value === undefined) throw syntaxError();
     if (option === "threshold") threshold = thresholdArgument(value);
     else if (option === "opener") {
       if (value !== ANY_OPENER && !USER_NAME.test(value)) throw errors.userName();
-      lists.opener.add(value);
-      if (lists.opener.size > OPENERS_MAX) throw pollErrors.tooManyOpeners(OPENERS_MAX);
-    } else if (option === "allow" || option === "deny") {
-      if (!categories.has(word(value))) throw errors.unknownCategory([...categories].join(", "));
-      lists[option].add(word(value));
+      names.add(value);
+      if (names.size > OPENERS_MAX) throw pollErrors.tooManyOpeners(OPENERS_MAX);
     } else throw syntaxError();
   }
-  if (threshold === "" || lists.opener.size === 0 || lists.allow.size === 0) throw pollErrors.grantIncomplete();
-  const openers = [...lists.opener].map((name) => ({ name, id: state.owners.idOf(name) }));
-  return { threshold, openers, allow: [...lists.allow], deny: [...lists.deny] };
+  const rules = selector.commands;
+  if (threshold === "" || names.size === 0 || !rules.some((rule) => rule[0] === "+"))
+    throw pollErrors.grantIncomplete();
+  return { threshold, openers: [...names].map((name) => ({ name, id: state.owners.idOf(name) })), rules };
 }
 
 const CREATE = { run: "PANEL.SET ops VOTERS ann bob=2", reply: "(integer) 1" };
-const GRANT = { run: "PANEL.GRANT ops 1 THRESHOLD ALL OPENER ann ALLOW dangerous", reply: "(integer) 2" };
+const GRANT = { run: "PANEL.GRANT ops 1 THRESHOLD ALL OPENER ann +@dangerous", reply: "(integer) 2" };
 
 export const panelCommands: CommandFamily = {
   name: "panel",
@@ -131,7 +141,7 @@ export const panelCommands: CommandFamily = {
             ' 1) "revision"\n 2) (integer) 2\n 3) "owner"\n 4) ""',
             ' 5) "voters"\n 6) (integer) 2\n 7) "total"\n 8) (integer) 3',
             ' 9) "self"\n10) (nil)\n11) "threshold"\n12) "all"',
-            '13) "openers"\n14) 1) "ann"\n15) "allow"\n16) 1) "dangerous"\n17) "deny"\n18) (empty array)',
+            '13) "openers"\n14) 1) "ann"\n15) "rules"\n16) 1) "-@all"\n    2) "+@dangerous"',
           ].join("\n"),
         },
       ],
@@ -143,14 +153,13 @@ export const panelCommands: CommandFamily = {
     // Without the revision, the owner could replace the voters just before the grant.
     {
       name: "PANEL.GRANT",
-      arity: -9,
+      arity: -8,
       flags: ["write", "admin"],
       rules: { alias: "acl|setuser" },
       keys: NO_KEYS,
       summary:
-        "Gives a panel permissions for the commands that it approves, if it still has this revision. Replaces an earlier grant, and returns the new revision. The panel then changes only by its own vote.",
-      syntax:
-        "PANEL.GRANT panel revision THRESHOLD threshold OPENER {user | *} ... ALLOW category ... [DENY category] ...",
+        "Gives a panel permissions for the commands that it approves, if it still has this revision. The rules are those of users for commands, such as `+flushall` or `+@write`; they never permit administration. Replaces an earlier grant, and returns the new revision. The panel then changes only by its own vote.",
+      syntax: "PANEL.GRANT panel revision THRESHOLD threshold OPENER {user | *} ... rule ...",
       examples: [
         CREATE,
         GRANT,

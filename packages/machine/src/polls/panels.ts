@@ -3,7 +3,7 @@
 // The voters are a roster that never changes. Other voters make a new roster, and each vote keeps the roster with which it started.
 // Every change gives the panel a revision that no panel has had before.
 
-import { fromHex, invariant, isWeakKey } from "@quorate/core";
+import { fromHex, isWeakKey } from "@quorate/core";
 import type { ByteString } from "../bytes/byte-string.ts";
 import { packList, sized, Unpacker, varint } from "../bytes/packing.ts";
 import { errors, shown } from "../commands/errors.ts";
@@ -37,8 +37,8 @@ export const isListed = ({ owners }: State, listed: Listed, user: string): boole
 export interface Grant {
   readonly threshold: Threshold;
   readonly openers: readonly Listed[];
-  readonly allow: readonly ByteString[];
-  readonly deny: readonly ByteString[];
+  /** Rules for commands, as a user has them. They cover all keys and channels. */
+  readonly rules: readonly ByteString[];
 }
 
 export interface Roster {
@@ -57,7 +57,7 @@ export interface Panel extends Roster {
   readonly grant: Grant | undefined;
 }
 
-/** Only `foundPanel` creates such a panel, and administrators have no power over it. */
+/** Only `foundOperators` creates such a panel, and administrators have no power over it. */
 export const isSystemPanel = (name: ByteString): boolean => name.startsWith("system:");
 
 /** The least threshold of a vote that speaks for the panel; 0 if the panel has neither permissions nor `SELF`. */
@@ -65,25 +65,6 @@ export function requiredWeight({ grant, self, total }: Pick<Panel, "grant" | "se
   const weight = (threshold: Threshold | undefined): number =>
     threshold === undefined ? 0 : weightOf(threshold, total);
   return Math.max(weight(self), weight(grant?.threshold));
-}
-
-export interface SystemPanel {
-  /** Begins with `system:`. */
-  readonly name: string;
-  readonly voters: readonly Voter[];
-  readonly threshold: Threshold;
-  /** Categories of commands. */
-  readonly allow: readonly string[];
-}
-
-/**
- * Creates a panel of the cluster, or replaces the one of a restored backup. Every user may open its votes. The caller is code that
- * runs at the same point of the log on all replicas.
- */
-export function foundPanel(state: State, { name, voters, threshold, allow }: SystemPanel): void {
-  invariant(isSystemPanel(name), () => `the name of a panel of the cluster begins with system:, unlike ${name}`);
-  const grant = { threshold, openers: [{ name: ANY_OPENER, id: NO_USER }], allow, deny: [] };
-  writePanel(state, { name, owner: state.owners.of(""), self: threshold, grant, ...createRoster(state, voters) });
 }
 
 export function readPanel(state: State, name: ByteString): Panel | undefined {
@@ -173,7 +154,7 @@ function packPanel({ revision, roster, voters, total, owner, self = "", grant }:
   const head = [revision, roster, voters, total].map(varint).join("") + packOwner(owner) + sized(self);
   if (grant === undefined) return head;
   const openers = grant.openers.map(({ name, id }) => varint(id) + name);
-  return head + sized(grant.threshold) + [openers, grant.allow, grant.deny].map(packList).join("");
+  return head + sized(grant.threshold) + [openers, grant.rules].map(packList).join("");
 }
 
 function unpackPanel(state: State, name: ByteString, record: ByteString): Panel {
@@ -191,9 +172,7 @@ function unpackPanel(state: State, name: ByteString, record: ByteString): Panel 
     total: from.varint(),
     owner: unpackOwner(from),
     self: from.sized() || undefined,
-    grant: from.done
-      ? undefined
-      : { threshold: from.sized(), openers: list().map(unpackOpener), allow: list(), deny: list() },
+    grant: from.done ? undefined : { threshold: from.sized(), openers: list().map(unpackOpener), rules: list() },
   };
 }
 

@@ -80,8 +80,7 @@ export function panelReply({ revision, owner, voters, total, self, grant }: Pane
     self: bulkOrNull(self),
     threshold: bulkOrNull(grant?.threshold),
     openers: wordsOf(grant?.openers.map(({ name }) => name)),
-    allow: wordsOf(grant?.allow),
-    deny: wordsOf(grant?.deny),
+    rules: wordsOf(grant?.rules),
   });
 }
 

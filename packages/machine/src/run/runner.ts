@@ -12,7 +12,6 @@ import {
 import { authorize, denialOf, isAdministrator, keyFilterOf } from "../access/authorize.ts";
 import type { ByteString } from "../bytes/byte-string.ts";
 import { decodeLogged } from "../bytes/logged-command.ts";
-import { categoriesIn } from "../commands/categories.ts";
 import {
   type Authority,
   arityFits,
@@ -106,7 +105,6 @@ export class Runner implements Executor {
   /** The current command was called by a script, directly or through other commands. */
   #isInScript = false;
   #random: Random | undefined;
-  #categories: ReadonlySet<string> | undefined;
 
   constructor({ commands, state, stages, skipped = new Set(), observer = {} }: RunnerOptions) {
     this.cluster = state.members.cluster.id;
@@ -208,11 +206,6 @@ export class Runner implements Executor {
   get random(): Random {
     this.#random ??= new Random(`${this.#chainDigest}/${this.#ordinal}`);
     return this.#random;
-  }
-
-  get categories(): ReadonlySet<string> {
-    this.#categories ??= new Set(categoriesIn(this.commands));
-    return this.#categories;
   }
 
   #execute(work: Work): Outcome {

@@ -10,7 +10,6 @@ import { Unpacker, varint } from "../bytes/packing.ts";
 import type { Batch } from "../store/batch.ts";
 import { COMPILED_BYTES_MAX, COMPILED_MAX } from "./budget.ts";
 import type { MachineConfig } from "./config.ts";
-import type { Guard } from "./guard.ts";
 import { ALLOWANCES_KEY, BYTE_ALLOWANCES_KEY, BYTE_RATE_KEY, PAID_SCRIPTS_KEY } from "./layout.ts";
 import type { Members } from "./members.ts";
 import type { Meta } from "./meta.ts";
@@ -33,7 +32,7 @@ const OVERTAKES_MAX = 8;
 interface AllowanceParts {
   readonly batch: Batch;
   readonly config: MachineConfig;
-  readonly guard: Guard;
+  readonly isByzantine: boolean;
   readonly members: Members;
   readonly meta: Meta;
 }
@@ -155,7 +154,7 @@ export class Allowances {
 
   /** Counts the bytes of one command: its size in the log, or the growth of the state if that is larger. */
   spendBytes(author: MemberNumber, bytes: number): void {
-    if (!this.#state.guard.isNeeded) return;
+    if (!this.#state.isByzantine) return;
     const payer = this.#payerFor(author);
     // Only `RESUME` and reports run then. If they counted, a small allowance would never recover.
     if (this.#bytesReadyAt(payer) > this.#state.meta.time) return;
@@ -166,7 +165,7 @@ export class Allowances {
   takeOvertake(author: MemberNumber, { session, user, words }: LoggedCommand): boolean {
     // With a user or a session, `RESUME` could cause the check of a signature.
     const isPlainResume = words[0] === RESUME && user === "" && session === undefined;
-    if (isPlainResume || !this.#state.guard.isNeeded) return true;
+    if (isPlainResume || !this.#state.isByzantine) return true;
     const count = (this.#overtakes.get(author) ?? 0) + 1;
     this.#overtakes.set(author, count);
     return count <= OVERTAKES_MAX;

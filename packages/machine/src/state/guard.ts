@@ -1,11 +1,10 @@
 // The keys of users, and the members to which users are bound. `commands/admission.ts` enforces both.
 //
-// A cluster is guarded if it is in Byzantine mode and has an administrator with a key. Only leaving Byzantine mode ends that.
+// A cluster is guarded if it is in Byzantine mode and has users. Only leaving Byzantine mode ends that.
 //
 // A binding names a seat. The seat of a member is its number, or the seat of the member of the same name that it has replaced. So a
 // member that only takes the name of a removed one gets none of its users.
 import type { MemberNumber, Millis } from "@quorate/core";
-import { DEFAULT_USER } from "../access/user-rules.ts";
 import { type ByteString, utf8 } from "../bytes/byte-string.ts";
 import { packList, sized, Unpacker, varint } from "../bytes/packing.ts";
 import { packReply, unpackReply } from "../reply/pack-reply.ts";
@@ -13,6 +12,7 @@ import type { Reply } from "../reply/reply.ts";
 import type { Batch } from "../store/batch.ts";
 import type { Deadlines } from "./deadlines.ts";
 import type { Members } from "./members.ts";
+import type { Users } from "./users.ts";
 
 export interface Binding {
   readonly name: ByteString;
@@ -33,6 +33,7 @@ interface GuardParts {
   readonly deadlines: Deadlines;
   readonly isByzantine: boolean;
   readonly members: Members;
+  readonly users: Users;
 }
 
 /** The kind of the deadline of a used signature. It belongs to the cluster, because it must outlast a dropped user. */
@@ -41,7 +42,6 @@ export const USED_SIGNATURE = "signature";
 const TRUST = "ak";
 const USED = "ao";
 const SEAT = "as";
-const KEY_ADMINISTRATOR = "ag";
 
 export class Guard {
   /** The commands that this process has refused, by the name of their author. */
@@ -54,13 +54,8 @@ export class Guard {
     this.#state = state;
   }
 
-  get isNeeded(): boolean {
-    return this.#state.isByzantine;
-  }
-
-  /** It counts from the command on that has created the administrator, so no member can act for that user in between. */
   get isOn(): boolean {
-    return this.isNeeded && this.#state.batch.peek(KEY_ADMINISTRATOR) !== undefined;
+    return this.#state.isByzantine && this.#state.users.revision > 0;
   }
 
   /** Costs no steps, because the record has a small limit. */
@@ -83,21 +78,14 @@ export class Guard {
     else if (batch.peek(TRUST + user) !== undefined) batch.delete(TRUST + user);
   }
 
-  setKeyAdministrator(exists: boolean): void {
-    const { batch } = this.#state;
-    if (exists === (batch.peek(KEY_ADMINISTRATOR) !== undefined)) return;
-    if (exists) batch.put(KEY_ADMINISTRATOR, "");
-    else batch.delete(KEY_ADMINISTRATOR);
-  }
-
   /** Whether the user must not use the category `admin`, although its permissions may include it. */
   isBarredFromAdministration(user: string): boolean {
-    return this.isOn ? this.trustOf(user).keys.length === 0 : this.isNeeded && user === DEFAULT_USER;
+    return this.isOn && !this.hasKeys(user);
   }
 
   /** Whether a member in Byzantine mode needs a signature of this user to write a command in its name. */
-  checksKeysOf(user: string): boolean {
-    return this.#state.batch.peek(KEY_ADMINISTRATOR) !== undefined && this.trustOf(user).keys.length > 0;
+  hasKeys(user: string): boolean {
+    return this.trustOf(user).keys.length > 0;
   }
 
   /** Undefined unless a command with this signature has run. */

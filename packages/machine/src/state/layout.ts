@@ -19,7 +19,6 @@
 //   a k name                       keys of a user, or the members to which it is bound (guard.ts)
 //   a s member cluster             seat of a member that has replaced one of its name
 //   a o signature                  reply of a signed command without a session, until the command expires
-//   a g                            present while an administrator has a key
 //   b                              the feature level, and the levels of members and observers (levels.ts)
 //   c                              the committee, learners and invitations (members.ts)
 //   d ...                          records that modules derive from keys (projections.ts)

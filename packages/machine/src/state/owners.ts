@@ -40,7 +40,7 @@ export class Owners {
   /** The owner of work that this user stores now. */
   of(name: string): Owner {
     if (name === "") return { name, id: NO_USER, isProven: this.#users.revision > 0 };
-    return { name, id: this.idOf(name), isProven: this.#guard.checksKeysOf(name) };
+    return { name, id: this.idOf(name), isProven: this.#guard.hasKeys(name) };
   }
 
   idOf(name: string): number {
@@ -55,8 +55,8 @@ export class Owners {
   /** The user whose permissions the stored work has now; `DROPPED` if it has none. */
   userOf(owner: Owner): string {
     const { isProven, name } = owner;
-    // Before the cluster was guarded, a member could store work without a user, or for a later key user.
-    if (this.#guard.isOn && (name === "" || (!isProven && this.#guard.checksKeysOf(name)))) return DROPPED;
+    // A member could store work without a user in an open cluster, and for a password user that has a key now.
+    if (this.#guard.isOn && (name === "" || (!isProven && this.#guard.hasKeys(name)))) return DROPPED;
     if (name !== "") return this.is(owner, name) ? name : DROPPED;
     if (isProven || this.#users.revision === 0) return name;
     // The work came from an anonymous client, and such a client is now the user `default`, or cannot sign in.

@@ -137,8 +137,8 @@ export class Users {
 }
 
 function packUser(user: StoredUser): ByteString {
-  const { enabled, passwords, tokens, allow, deny, stepsMax, id, nopass, selectors, tenant } = user;
-  const lists = [passwords, tokens, allow, deny].map(packList).join("");
+  const { enabled, passwords, tokens, stepsMax, id, nopass, selectors, tenant } = user;
+  const lists = [passwords, tokens].map(packList).join("");
   const record = varint(enabled ? 1 : 0) + lists + varint(stepsMax) + varint(id);
   return record + varint(nopass ? 1 : 0) + varint(tenant) + selectors.map(rulesOf).map(packList).join("");
 }
@@ -146,8 +146,8 @@ function packUser(user: StoredUser): ByteString {
 function unpackUser(name: ByteString, record: ByteString): StoredUser {
   const from = new Unpacker(record);
   const enabled = from.varint() === 1;
-  const [passwords, tokens, allow, deny] = [from.list(), from.list(), from.list(), from.list()];
-  const user = { name, enabled, passwords, tokens, allow, deny, stepsMax: from.varint(), id: from.varint() };
+  const [passwords, tokens] = [from.list(), from.list()];
+  const user = { name, enabled, passwords, tokens, stepsMax: from.varint(), id: from.varint() };
   const [nopass, tenant] = [from.varint() === 1, from.varint()];
   const selectors = [];
   while (!from.done) selectors.push(selectorOf(from.list()));

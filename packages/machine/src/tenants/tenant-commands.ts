@@ -6,6 +6,7 @@ import { U48_MAX } from "../bytes/packing.ts";
 import { rangedInteger, word } from "../commands/arguments.ts";
 import { type Arguments, type CommandFamily, NO_KEYS } from "../commands/command.ts";
 import { syntaxError } from "../commands/errors.ts";
+import { checkMayGivePermissions } from "../commands/guard.ts";
 import { array, bulk, integer, NULL, OK, type Reply } from "../reply/reply.ts";
 import { release } from "../run/release.ts";
 import type { State } from "../state/state.ts";
@@ -123,7 +124,9 @@ export const tenantCommands: CommandFamily = {
         "Creates a tenant, or changes its quotas; 0 stands for no quota. CONNECTIONS count on each replica. STEPS are those of a second. `USER.SET name TENANT tenant` creates a user of the tenant.",
       syntax: "TENANT.SET name [KEYS count] [BYTES count] [CONNECTIONS count] [STEPS count]",
       examples: [CREATE, { run: "TENANT.SET shop CONNECTIONS 200 STEPS 500000", reply: "OK" }],
-      run({ state: { tenants } }, [name, ...args]) {
+      run(context, [name, ...args]) {
+        checkMayGivePermissions(context);
+        const { tenants } = context.state;
         const before = tenants.named(checkedName(name!)) ?? tenants.create(name!);
         const tenant = withQuotas(before, args);
         if (tenant.steps !== before.steps) tenants.forgive(tenant);

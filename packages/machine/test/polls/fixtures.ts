@@ -35,8 +35,8 @@ export class VoteDriver extends Driver {
 /** `root` is an administrator. The others may read and write, but not run FLUSHALL. The key `precious` exists. */
 export function withUsers(options: DriveOptions = {}): VoteDriver {
   const driver = new VoteDriver(options);
-  driver.cli(`USER.SET root HASH ${HASH} ALLOW all`);
-  for (const name of ["ann", "bob", "cy", "eve"]) driver.cli(`USER.SET ${name} ALLOW read ALLOW write DENY dangerous`);
+  driver.cli(`USER.SET root HASH ${HASH} +@all`);
+  for (const name of ["ann", "bob", "cy", "eve"]) driver.cli(`USER.SET ${name} +@read +@write +@scripting -@dangerous`);
   driver.cli("SET precious 1");
   return driver;
 }

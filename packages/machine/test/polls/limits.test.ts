@@ -83,7 +83,7 @@ describe("attached commands", () => {
     driver.cli("PANEL.SET plain VOTERS eve");
     driver.cli("PANEL.SET own SELF 1 VOTERS eve");
     driver.cli("PANEL.SET granted VOTERS eve");
-    driver.cli("PANEL.GRANT granted 3 THRESHOLD 1 OPENER eve ALLOW read");
+    driver.cli("PANEL.GRANT granted 3 THRESHOLD 1 OPENER eve +@read");
     const states = ["eve plain", "eve own", "eve granted", "ann plain"].map((line, at) => {
       const [opener, panel] = line.split(" ");
       driver.as(opener!, `VOTE.OPEN ${panel} s 1000 THEN ${COUNTING}`);

@@ -3,7 +3,7 @@ import { moduleOf } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 import { type CommandDefinition, NO_KEYS } from "../../src/commands/command.ts";
 import { isApprovedBy } from "../../src/polls/authority.ts";
-import { foundPanel } from "../../src/polls/panels.ts";
+import { foundOperators } from "../../src/polls/operators.ts";
 import { integer, OK } from "../../src/reply/reply.ts";
 import { Key, type VoteDriver, withUsers } from "./fixtures.ts";
 
@@ -16,7 +16,7 @@ const approve = (driver: VoteDriver, id: number, ...voters: string[]): string | 
 function guarded(): VoteDriver {
   const driver = withUsers();
   driver.as("eve", "PANEL.SET ops VOTERS ann bob cy");
-  driver.as("root", "PANEL.GRANT ops 1 THRESHOLD 2 OPENER ann OPENER eve ALLOW dangerous");
+  driver.as("root", "PANEL.GRANT ops 1 THRESHOLD 2 OPENER ann OPENER eve +@dangerous");
   return driver;
 }
 
@@ -109,7 +109,7 @@ describe("a panel with a grant", () => {
   it.each([
     ["new voters", "THEN 5 PANEL.SET ops VOTERS ann eve", undefined],
     ["a revoked grant", "", "PANEL.REVOKE ops"],
-    ["a new grant", "", "PANEL.GRANT ops 2 THRESHOLD 3 OPENER ann ALLOW dangerous"],
+    ["a new grant", "", "PANEL.GRANT ops 2 THRESHOLD 3 OPENER ann +@dangerous"],
   ])("takes its permissions from open votes after %s", (_, attached, line) => {
     const driver = guarded();
     driver.as("eve", `VOTE.OPEN ops s 1000 THEN ${FLUSH}`);
@@ -122,7 +122,7 @@ describe("a panel with a grant", () => {
 });
 
 describe("a grant", () => {
-  const GRANT = "THRESHOLD 1 OPENER eve ALLOW dangerous";
+  const GRANT = "THRESHOLD 1 OPENER eve +@dangerous";
 
   it("needs an administrator, also in the vote of an own panel", () => {
     const driver = withUsers();
@@ -169,7 +169,7 @@ describe("a panel without a grant", () => {
     expect(approve(driver, 1, "eve")).toBe("failed");
   });
 
-  it.each(["USER.SET ann DENY string", "USER.SET ann OFF", "USER.DROP ann"])("runs no command after %s", (line) => {
+  it.each(["USER.SET ann -@string", "USER.SET ann OFF", "USER.DROP ann"])("runs no command after %s", (line) => {
     const driver = withUsers();
     driver.as("ann", "PANEL.SET p VOTERS root");
     driver.as("ann", "VOTE.OPEN p s 1000 THEN 2 GETDEL precious");
@@ -195,14 +195,13 @@ describe("a panel of the cluster", () => {
 
   function founded(): { driver: VoteDriver; approvals: boolean[] } {
     const approvals: boolean[] = [];
-    const voters = keys.map(({ voter }) => ({ name: voter, weight: 1 }));
     const found: CommandDefinition["run"] = ({ state }) => {
-      foundPanel(state, { name: NAME, voters, threshold: "all", allow: ["member"] });
+      foundOperators(state, keys.map(({ voter }) => voter.slice("key:".length)), "all");
       return OK;
     };
     const commands: CommandDefinition[] = [
       { ...base, name: "FOUND", run: found },
-      { ...base, name: "PROBE", categories: ["member"], run: (it) => integer(approvals.push(isApprovedBy(it, NAME))) },
+      { ...base, name: "PROBE", categories: ["admin"], run: (it) => integer(approvals.push(isApprovedBy(it, NAME))) },
     ];
     const driver = withUsers({ modules: [moduleOf({ name: "probe", title: "", commands })] });
     driver.cli("FOUND");
@@ -217,7 +216,7 @@ describe("a panel of the cluster", () => {
       `PANEL.SET ${NAME} VOTERS eve`,
       `PANEL.DROP ${NAME}`,
       `PANEL.REVOKE ${NAME}`,
-      `PANEL.GRANT ${NAME} 1 THRESHOLD 1 OPENER * ALLOW all`,
+      `PANEL.GRANT ${NAME} 1 THRESHOLD 1 OPENER * +@all`,
       `VOTE.OPEN ${NAME} s 1000 THRESHOLD 1 THEN 1 PROBE`,
       `VOTE.CAST 1 ${keys[0]!.voter} yes`,
     ])
@@ -238,6 +237,18 @@ describe("a panel of the cluster", () => {
   });
 });
 
+describe("a grant", () => {
+  it("never permits administration", () => {
+    const driver = withUsers();
+    driver.as("root", "PANEL.SET ops VOTERS ann");
+    for (const rule of ["+@admin", "+audit.rule"])
+      expect(driver.as("root", `PANEL.GRANT ops 1 THRESHOLD 1 OPENER ann ${rule}`)).toContain("system:operators");
+    driver.as("root", "PANEL.GRANT ops 1 THRESHOLD 1 OPENER ann +@all");
+    expect(driver.as("ann", "VOTE.OPEN ops s 1000 THEN 3 AUDIT.RULE ADD *")).toContain("NOPERM");
+    expect(driver.as("ann", "VOTE.OPEN ops s 1000 THEN 1 FLUSHALL")).toBe("(integer) 1");
+  });
+});
+
 describe("a stored command", () => {
   it.each([
     ["a vote", `PANEL.SET own VOTERS eve`, `VOTE.OPEN own s 1000 ELSE 3 EVAL "return redis.call('FLUSHALL')" 0`],
@@ -247,7 +258,7 @@ describe("a stored command", () => {
       const driver = withUsers();
       for (const line of lines) driver.as("eve", line);
       driver.as("root", change);
-      driver.as("root", "USER.SET eve ALLOW all ALLOW dangerous");
+      driver.as("root", "USER.SET eve +@all +@dangerous");
       driver.pass(1000);
       driver.user = "root";
       return isIntact(driver);

@@ -133,7 +133,7 @@ async function copyStopped(
       throw new StorageError(code, `${directory} contains no usable data; run the command on another member`);
     }
     const { machine, store } = await openStopped(best.path, cluster);
-    const backup = openBackup(machine.snapshot(), genesis, encryptionKeys);
+    const backup = openBackup(machine.snapshot(), machine, genesis, encryptionKeys);
     try {
       await write(Readable.from(backup.bytes), path, context);
       return encryptionKeys;

@@ -94,6 +94,10 @@ Example:
         encryption && (await readEncryptionKeys(encryption, context.env)),
       );
       checkLevel(facts.level);
+      if (options.byzantine > 0 && facts.lacksKeyAdministrator === true && options.secure !== true)
+        throw new UsageError(
+          "the backup has users, but no administrator with a key, which Byzantine mode needs; add --secure",
+        );
       context.stderr(`${path}: ${(bytes / 2 ** 20).toFixed(1)} MiB of ${facts.time}\n`);
       await createCluster(options, context, {
         backup: { path, hash, level: facts.level },
@@ -112,7 +116,11 @@ function withClusterOptions<Args extends unknown[]>(command: Command<Args>) {
     .option("--hosts <name,...>", "with --secure: further names of all members, as of a load balancer", list(hostName))
     .option("--crash <stake>", "stake that may crash (default: the most that --byzantine allows)", wholeStake)
     .option("--byzantine <stake>", "stake that may be Byzantine", wholeStake, 0)
-    .option("--operators <key,...>", "with --byzantine: the keys whose vote changes the members", list(operatorKey))
+    .option(
+      "--operators <key,...>",
+      "the keys whose vote administers; with --byzantine, only it changes the members",
+      list(operatorKey),
+    )
     .option("--operator-threshold <keys>", "how many of them must approve (default: a majority)", wholeNumber(1, 100))
     .option("--stakes <3,1,1>", "stake of each member (default: 1 each)", list(wholeNumber(1, STAKE_TOTAL_MAX)))
     .addOption(
@@ -213,7 +221,7 @@ function connectLines(
     return [
       `When a quorum runs, connect as the administrator ${admin}, and give each member a user for its Redis programs:`,
       `  export QUORATE_URL=${word(url)} QUORATE_CACERT=${word(caFile)} QUORATE_USER=${admin} QUORATE_USER_KEY=${word(keyFile)}`,
-      `  quorate call USER.SET ${name}-app MEMBER ${name} PASSWORD SECRET ALLOW read ALLOW write DENY dangerous`,
+      `  quorate call USER.SET ${name}-app MEMBER ${name} PASSWORD SECRET +@read +@write -@dangerous`,
       `Keep ${ADMIN_KEY_FILE} and ${AUTHORITY_FILES}.key of ${directory} secret, and give them to no member.`,
     ];
   return [

@@ -1,4 +1,4 @@
-// `quorate key rotate`: gives a member a new key. The next key is on disk before the cluster learns it, and the replica
+// `quorate key`: makes the key of a user, a voter or an operator, and gives a member a new key. The next key is on disk before the cluster learns it, and the replica
 // replaces its key file. So a repetition after a crash continues with the same key.
 import type { KeyObject } from "node:crypto";
 import { existsSync } from "node:fs";
@@ -6,7 +6,15 @@ import { setTimeout } from "node:timers/promises";
 import type { Command } from "@commander-js/extra-typings";
 import type { MembersReport } from "@quorate/client/api";
 import { genesisHash, operatorsVote, toHex } from "@quorate/core";
-import { createNodeCrypto, nextKeyPath, publicKeyOf, readPrivateKey, rotationWords } from "@quorate/replica";
+import {
+  createNodeCrypto,
+  makeKeyPair,
+  nextKeyPath,
+  publicKeyOf,
+  readPrivateKey,
+  rotationWords,
+  writePrivateKey,
+} from "@quorate/replica";
 import { printAddress } from "@quorate/server";
 import { loadConfig, type ReplicaConfig } from "../config/load-config.ts";
 import { CONFIG_FILE } from "../config/new-cluster.ts";
@@ -20,14 +28,45 @@ import { bodyOf } from "./member.ts";
 import { JSON_HELP, text } from "./options.ts";
 import { Remote, RemoteError } from "./remote.ts";
 import { TOKEN_HELP, USER_HELP } from "./remote-commands.ts";
+import { readKey } from "./user.ts";
 
 const ADOPT_MS = 30_000;
 const POLL_MS = 20;
 
 export function addKey(program: Command, context: Context): void {
-  program
+  const key = program
     .command("key")
-    .description("give a member a new key")
+    .description("make a key for a user, a voter or an operator, or rotate that of a member");
+  addMake(key, context);
+  addRotate(key, context);
+}
+
+function addMake(key: Command, context: Context): void {
+  key
+    .command("make")
+    .description("print the public key of a user, a voter or an operator; creates the file if it is missing")
+    .argument("<file>", "the private key", text)
+    .option("--json", JSON_HELP)
+    .addHelpText(
+      "after",
+      `
+--json prints one object:
+  { key, isNew }
+
+Examples:
+  quorate call USER.SET ann KEY "$(quorate key make ann.key)" +@read +@write
+  quorate vote panel auditors key:$(quorate key make ann.key) key:$(quorate key make bob.key)`,
+    )
+    .action(async (path, { json }) => {
+      const isNew = !existsSync(path);
+      if (isNew) await writePrivateKey(path, makeKeyPair().privateKey);
+      const publicKey = hexOf(readKey(path));
+      context.stdout(`${json ? JSON.stringify({ key: publicKey, isNew }) : publicKey}\n`);
+    });
+}
+
+function addRotate(key: Command, context: Context): void {
+  key
     .command("rotate")
     .description("give this member a new key, without a restart; run it on the member's machine")
     .option("--config <file>", `configuration of the member (QUORATE_CONFIG; default: ${CONFIG_FILE})`, text)

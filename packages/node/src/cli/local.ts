@@ -164,7 +164,7 @@ function printCluster({ directory, genesis, isExisting }: LocalClusterFiles, tex
       : [
           "  The cluster is closed. Sign as admin, and create a user for Redis programs:",
           `    export QUORATE_USER_KEY=${join(directory, ADMIN_KEY_FILE)}`,
-          `    ${command} call${target} USER.SET app MEMBER ${first.name} PASSWORD SECRET ALLOW read ALLOW write`,
+          `    ${command} call${target} USER.SET app MEMBER ${first.name} PASSWORD SECRET +@read +@write`,
           "",
         ]),
     "  Try:",

@@ -34,10 +34,10 @@ export function list<Item>(parse: (value: string) => Item): (value: string) => r
   return (value) => value.split(",").map((item) => parse(item.trim()));
 }
 
-/** A public key in hex, with or without the prefix that `quorate vote key` prints. */
+/** A public key in hex, with or without the prefix that it has as a voter. */
 export function operatorKey(value: string): string {
   const key = /^(?:key:)?([0-9a-f]{64})$/.exec(value)?.[1];
-  if (key === undefined) throw new InvalidArgumentError("Give keys as quorate vote key FILE prints them.");
+  if (key === undefined) throw new InvalidArgumentError("Give keys as quorate key make FILE prints them.");
   return key;
 }
 

@@ -24,7 +24,7 @@ import { addS3 } from "./s3.ts";
 import { addStake } from "./stake.ts";
 import { addStart } from "./start.ts";
 import { columns } from "./text.ts";
-import { addUser, addUserKeyOptions } from "./user.ts";
+import { addUserKeyOptions } from "./user.ts";
 import { addVote } from "./vote.ts";
 
 /** Runs the command line and resolves to the exit code. Never rejects. */
@@ -72,7 +72,6 @@ export function createProgram(context: Context): Command {
     addStatus,
     addExplain,
     addCall,
-    addUser,
     addVote,
     addMember,
     addJoin,

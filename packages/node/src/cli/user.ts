@@ -1,48 +1,19 @@
-// `quorate user key`, and signing for the verbs that talk to a replica.
+// Signing for the verbs that talk to a replica.
 import { createPrivateKey, type KeyObject, sign } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { parse } from "node:path";
-import type { Command, CommandUnknownOpts } from "@commander-js/extra-typings";
+import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { keyUser } from "@quorate/client/keys";
-import { toHex } from "@quorate/core";
 import { CommandError, textOf, USER_NAME, utf8 } from "@quorate/machine";
-import { makeKeyPair, publicKeyOf, writePrivateKey } from "@quorate/replica";
 import { hashPassword, hashSecrets, sealRules } from "@quorate/server";
 import { UsageError } from "./exit-code.ts";
 import type { Context } from "./io.ts";
-import { JSON_HELP, text } from "./options.ts";
 
 export interface UserKeyOptions {
   readonly user?: string | undefined;
   readonly token?: string | undefined;
   readonly userKey?: string | undefined;
   readonly genesisHash?: string | undefined;
-}
-
-export function addUser(program: Command, context: Context): void {
-  program
-    .command("user")
-    .description("make the key of a user")
-    .command("key")
-    .description("print the public key for USER.SET name KEY; creates the file if it is missing")
-    .argument("<file>", "the private key", text)
-    .option("--json", JSON_HELP)
-    .addHelpText(
-      "after",
-      `
---json prints one object:
-  { key, isNew }
-
-Examples:
-  quorate call USER.SET ann KEY "$(quorate user key ann.key)" ALLOW read ALLOW write
-  quorate call --user-key ann.key SET a 1`,
-    )
-    .action(async (path, { json }) => {
-      const isNew = !existsSync(path);
-      if (isNew) await writePrivateKey(path, makeKeyPair().privateKey);
-      const key = toHex(publicKeyOf(readKey(path)));
-      context.stdout(`${json ? JSON.stringify({ key, isNew }) : key}\n`);
-    });
 }
 
 /** Adds the options to each verb that signs in at a replica. */
@@ -78,9 +49,10 @@ export function signing(send: typeof fetch, options: UserKeyOptions, env: Contex
   return keyUser({ user: named.user, key, cluster, fetch: send }).fetch;
 }
 
-function readKey(path: string): KeyObject {
+/** Users, voters and operators have the same kind of file. */
+export function readKey(path: string): KeyObject {
   if (!existsSync(path))
-    throw new UsageError(`the key ${path} does not exist; create it with quorate user key ${path}`);
+    throw new UsageError(`the key ${path} does not exist; create it with quorate key make ${path}`);
   try {
     const key = createPrivateKey(readFileSync(path));
     if (key.asymmetricKeyType === "ed25519") return key;
@@ -88,7 +60,7 @@ function readKey(path: string): KeyObject {
     if ((error as NodeJS.ErrnoException).syscall !== undefined)
       throw new UsageError(`the key ${path} cannot be read (${(error as NodeJS.ErrnoException).code})`);
   }
-  throw new UsageError(`${path} is no unencrypted Ed25519 private key in PEM; make one with quorate user key`);
+  throw new UsageError(`${path} is no unencrypted Ed25519 private key in PEM; make one with quorate key make`);
 }
 
 /** A replica cannot hash the secrets of a signed or attached change of a user, and a Byzantine one must not see them. */

@@ -1,14 +1,11 @@
-// `quorate vote`: panels, votes and the keys of voters.
-import { existsSync } from "node:fs";
 import { type Command, InvalidArgumentError } from "@commander-js/extra-typings";
 import { importVoterKey, type Threshold, type Vote, type VoterKey, type Votes } from "@quorate/client/votes";
-import { makeKeyPair, readPrivateKey, writePrivateKey } from "@quorate/replica";
 import { EXIT, UsageError } from "./exit-code.ts";
 import type { Context } from "./io.ts";
 import { JSON_HELP, text, wholeNumber } from "./options.ts";
 import { credentialsOf, RemoteError } from "./remote.ts";
 import { TOKEN_HELP, USER_HELP } from "./remote-commands.ts";
-import { withHashedSecrets } from "./user.ts";
+import { readKey, withHashedSecrets } from "./user.ts";
 import { TRUST_HELP, withVotes } from "./vote/connect.ts";
 import { printBallots, printVote, printVotes, toJson } from "./vote/print.ts";
 
@@ -36,11 +33,8 @@ function commandLine(line: string, earlier: readonly { words: string[] }[] = [])
   return [...earlier, { words: matches.map(([, double, single, bare]) => double ?? single ?? bare!) }];
 }
 
-async function readKey(path: string): Promise<VoterKey> {
-  if (!existsSync(path))
-    throw new UsageError(`the key ${path} does not exist; create it with quorate vote key ${path}`);
-  return await importVoterKey(String((await readPrivateKey(path)).export({ format: "pem", type: "pkcs8" })));
-}
+const readVoterKey = (path: string): Promise<VoterKey> =>
+  importVoterKey(String(readKey(path).export({ format: "pem", type: "pkcs8" })));
 
 async function existingVote(votes: Votes, id: number): Promise<Vote> {
   const vote = await votes.get(id);
@@ -77,21 +71,7 @@ Examples:
   quorate vote cast 1 yes --as ann
   quorate vote wait 1`,
     );
-  for (const add of [addKey, addPanel, addOpen, addCast, addReads, addCancel]) add(vote, context);
-}
-
-function addKey(vote: Command, context: Context): void {
-  vote
-    .command("key")
-    .description("print the voter name of a private key; creates the file if it is missing")
-    .argument("<file>", "the private key", text)
-    .option("--json", JSON_HELP)
-    .action(async (path, options) => {
-      const isNew = !existsSync(path);
-      if (isNew) await writePrivateKey(path, makeKeyPair().privateKey);
-      const { voter } = await readKey(path);
-      answer(context, options, { voter, isNew }, voter);
-    });
+  for (const add of [addPanel, addOpen, addCast, addReads, addCancel]) add(vote, context);
 }
 
 function addPanel(vote: Command, context: Context): void {
@@ -150,7 +130,7 @@ function addCast(vote: Command, context: Context): void {
       const voter =
         options.key === undefined
           ? (options.as ?? credentialsOf(options, context.env).user)
-          : await readKey(options.key);
+          : await readVoterKey(options.key);
       if (voter === undefined) throw new UsageError("the voter is missing: give --as, --user or --key");
       const state = await withVotes(options, context, async (votes) =>
         typeof voter === "string"

@@ -42,8 +42,7 @@ export const keyAdministrator = (name: string, { publicKey }: KeyPair): readonly
   "RESET",
   "KEY",
   toHex(publicKey),
-  "ALLOW",
-  "all",
+  "+@all",
 ];
 
 export async function makeCredentials({ admin, hosts }: SecureOptions, isByzantine: boolean): Promise<Credentials> {
@@ -54,7 +53,7 @@ export async function makeCredentials({ admin, hosts }: SecureOptions, isByzanti
   const authority = makeAuthority(`Quorate authority ${randomBytes(4).toString("hex")}`, AUTHORITY_DAYS);
   return {
     // A backup may have a user of this name.
-    users: [key ? keyAdministrator(admin, key) : [admin, "RESET", "TOKENHASH", tokenHash(token), "ALLOW", "all"]],
+    users: [key ? keyAdministrator(admin, key) : [admin, "RESET", "TOKENHASH", tokenHash(token), "+@all"]],
     async write(directory) {
       if (key) await writePrivateKey(join(directory, ADMIN_KEY_FILE), key.privateKey);
       else await writeFile(join(directory, TOKEN_FILE), `${token}\n`, { flag: "wx", mode: 0o600 });

@@ -38,7 +38,7 @@ export function newGenesis(
   backup?: { readonly hash: string; readonly level: Level },
 ): Genesis {
   createCommittee({ members, fault });
-  checkOperators({ fault, operators });
+  checkOperators(operators);
   const limits = { ...DEFAULT_LIMITS, ...chosen };
   checkLimits(limits);
   checkServices({ services });
@@ -62,18 +62,16 @@ export function newGenesis(
 const OPERATORS_MAX = 100;
 
 /** The first commit could not be applied with invalid operators. */
-function checkOperators({ fault, operators }: Pick<Genesis, "fault" | "operators">): void {
+function checkOperators(operators: Genesis["operators"]): void {
   if (operators === undefined) return;
   const { keys, threshold } = operators;
-  if (fault.byzantine === 0)
-    throw new ConfigurationError("only a Byzantine-tolerant cluster has operators", ["leave them out"]);
   if (
     keys.length > OPERATORS_MAX ||
     new Set(keys).size < keys.length ||
     !keys.every((key) => /^[0-9a-f]{64}$/.test(key) && !isWeakKey(fromHex(key)))
   )
     throw new ConfigurationError("the keys of the operators are invalid", [
-      `name up to ${OPERATORS_MAX} different keys, as quorate vote key prints them`,
+      `name up to ${OPERATORS_MAX} different keys, as quorate key make prints them`,
     ]);
   if (!Number.isInteger(threshold) || threshold < 1 || threshold > keys.length)
     throw new ConfigurationError(`the threshold of the operators is ${threshold}`, [`give 1 to ${keys.length}`]);
@@ -142,7 +140,7 @@ export function readGenesis(text: string, name: string): Genesis {
     members: members.map((member) => ({ ...member, publicKey: fromHex(member.publicKey) })),
   };
   createCommittee(genesis);
-  checkOperators(genesis);
+  checkOperators(genesis.operators);
   checkServices(genesis);
   try {
     checkLimits(genesis.limits);

@@ -25,10 +25,10 @@ it("an export verifies offline, and not with a changed, removed, added or reorde
   const { cluster, folder, genesis, verifier } = await open(3);
   await cluster.replace(0);
   const root = await RespClient.connect(cluster.redisPort(1));
-  await root.run("USER.SET", "root", "TOKEN", ROOT, "ALLOW", "all");
+  await root.run("USER.SET", "root", "TOKEN", ROOT, "+@all");
   await root.run("AUTH", ROOT);
-  await root.run("USER.SET", "ann", "TOKEN", ANN, "ALLOW", "read");
-  await root.run("USER.SET", "auditor", "TOKEN", AUDITOR, "ALLOW", "audit", "ALLOW", "receipt", "ALLOW", "session");
+  await root.run("USER.SET", "ann", "TOKEN", ANN, "+@read");
+  await root.run("USER.SET", "auditor", "TOKEN", AUDITOR, "+@audit", "+@receipt", "+@session");
   const client = connect(cluster.httpUrl(2), { token: ROOT });
   atEnd(() => client.close());
   const audit = auditOf(client);

@@ -148,7 +148,7 @@ describe("call", () => {
 
   it("exits 6 without the token of a user, and takes it from the environment", async () => {
     const { replica, url, ask } = await place();
-    const words = ["USER.SET", "admin", "ALLOW", "all", "TOKENHASH"].map((word) => bytesOf(word as never));
+    const words = ["USER.SET", "admin", "+@all", "TOKENHASH"].map((word) => bytesOf(word as never));
     const { createHash } = await import("node:crypto");
     words.push(bytesOf(createHash("sha256").update("secret-token").digest("hex") as never));
     await new Promise((resolve) => replica.submit({ words, notAfter: replica.now() + 60_000, user: "" }, resolve));

@@ -61,7 +61,7 @@ describe("a cluster of quorate init --secure", () => {
 
   it("is restored with its users, and with --secure gets a new administrator", async () => {
     const old = await startSecure(["a"]);
-    await old.admin("USER.SET", "web", "TOKEN", "w".repeat(32), "ALLOW", "read");
+    await old.admin("USER.SET", "web", "TOKEN", "w".repeat(32), "+@read");
     const file = join(old.root, "backup");
     expect((await run("backup", file, ...old.remote, "--token", old.token)).code).toBe(0);
     const { remote, token } = await startSecure(["x"], ["restore", file]);
@@ -75,7 +75,7 @@ describe("a cluster of quorate init --secure", () => {
 describe("a client certificate", () => {
   it("signs in only if the authority has issued it for an enabled user", async () => {
     const { admin, authority, client, dir, http, open, reads, redis, remote } = await startSecure(["a"]);
-    await admin("USER.SET", "ann", "ALLOW", "read");
+    await admin("USER.SET", "ann", "+@read");
     const ann = client("ann");
     expect(await reads(ann)).toEqual(SERVED);
     const stranger = issueCertificate(makeAuthority("other", 1), { kind: "client", user: "ann" }, 1);

@@ -114,7 +114,7 @@ it(
     expect(await quorate("stake list")).toContain("QUORATE_TOKEN");
     env["QUORATE_USER_KEY"] = join(directory, "admin.key");
     const token = "7c1f0e9a52d84b36".repeat(2);
-    expect(await quorate(`call USER.SET shop MEMBER r4 TOKEN ${token} ALLOW read ALLOW write`)).toBe("OK");
+    expect(await quorate(`call USER.SET shop MEMBER r4 TOKEN ${token} +@read +@write`)).toBe("OK");
     const atR4 = { QUORATE_URL: urlOf(4) };
     const asShop = { ...atR4, QUORATE_USER_KEY: "", QUORATE_USER: "shop", QUORATE_TOKEN: token };
     await prints("call SET a 1", /^OK$/, asShop);

@@ -124,7 +124,7 @@ describe("a receipt", () => {
     const password = "a long password";
     const { client, urls, verifier } = await open({ replicas: 1 });
     await client.set("k", "v");
-    await client.command("USER.SET", "root", "PASSWORD", password, "ALLOW", "all");
+    await client.command("USER.SET", "root", "PASSWORD", password, "+@all");
     const asEve: typeof fetch = (url, init) => {
       const headers = { ...init?.headers, authorization: `Basic ${btoa(`eve:${password}`)}` };
       return fetch(url, { ...init, headers });
@@ -186,7 +186,7 @@ describe("a receipt", () => {
     const { client, cluster, urls, verifier } = await open();
     await client.command("RECEIPT.RUN", "tag", "PING");
     await cluster.rotateKey(0);
-    await client.command("USER.SET", "root", "PASSWORD", "a long password", "ALLOW", "all");
+    await client.command("USER.SET", "root", "PASSWORD", "a long password", "+@all");
     await expect.poll(async () => (await fetch(`${urls[0]}/v1/receipts/1`)).status).toBe(401);
     await verifier.takeEnds(((await (await fetch(`${urls[0]}/v1/ends`)).json()) as EndsReport).ends);
     expect(verifier.epoch).toBe(1);

@@ -59,7 +59,7 @@ describe("the client", () => {
 
   it("manages panels, and lists votes in pages", async () => {
     const { client, votes } = await open(1);
-    const grant = { threshold: 2, openers: ["ann"], allow: ["dangerous"], deny: ["admin"] };
+    const grant = { threshold: 2, openers: ["ann"], rules: ["-@all", "+@dangerous", "-keys"] };
     const revision = await votes.grant("p", await votes.setPanel("p", { voters: { a: 2 }, self: "all" }), grant);
     expect(await votes.panel("p")).toEqual({ revision, owner: "", voters: 1, total: 2, self: "all", grant });
     const id = await votes.open({ ...TERMS, onApproval: [panelCmd.setPanel("p", { voters: ["a", "b"] })] });

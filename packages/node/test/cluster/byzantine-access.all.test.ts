@@ -32,10 +32,10 @@ async function open(hasUsers = true) {
   const keyFile = join(directory, "admin.key");
   writeFileSync(keyFile, admin.pem, { mode: 0o600 });
   const users = [
-    `admin KEY ${admin.publicKey} ALLOW all`,
-    `app KEY ${app.publicKey} ALLOW read ALLOW write`,
-    `shop MEMBER r1 TOKENHASH ${tokenHash(SHOP_TOKEN)} ALLOW all`,
-    `eve MEMBER r4 TOKENHASH ${tokenHash(EVE_TOKEN)} ALLOW hash`,
+    `admin KEY ${admin.publicKey} +@all`,
+    `app KEY ${app.publicKey} +@read +@write`,
+    `shop MEMBER r1 TOKENHASH ${tokenHash(SHOP_TOKEN)} +@all`,
+    `eve MEMBER r4 TOKENHASH ${tokenHash(EVE_TOKEN)} +@hash`,
   ].map(splitLine);
   const operators = { keys: [admin.publicKey], threshold: 1 };
   const cluster = await openRealCluster({
@@ -88,7 +88,7 @@ it("a member's key and process create no user, act for no other user, repeat not
   const adversary = cluster.replica(3);
   for (const submission of seen) await log(adversary, { ...submission, origin: undefined });
   const attacks = [
-    `USER.SET mallory KEY ${app.publicKey} ALLOW all`,
+    `USER.SET mallory KEY ${app.publicKey} +@all`,
     "USER.SET shop MEMBER r4",
     "MEMBER.REMOVE r1 FORCE",
     "SET n 0",
@@ -225,7 +225,7 @@ it("the commands of the page work, a key user changes the members by a vote, and
   const quorate = commandAt(urls, keyFile);
   const annFile = join(directory, "ann.key");
   for (const [, line, output] of PAGE.matchAll(/^quorate (call .*?) +# (.*)$/gm)) {
-    const expanded = line!.replace('"$(quorate user key ann.key)"', await quorate(["user", "key", annFile]));
+    const expanded = line!.replace('"$(quorate key make ann.key)"', await quorate(["key", "make", annFile]));
     expect(await quorate(expanded.replace("ann.key", annFile).split(" "))).toBe(output);
   }
   const key = await importUserKey(readFileSync(annFile, "utf8"));
@@ -307,12 +307,12 @@ it("quorate init --secure gives a cluster in Byzantine mode an administrator wit
     await quorate(["init", "--members", members, "--dir", directory, "--byzantine", "1", "--secure", "--json"]),
   );
   const { users } = JSON.parse(readFileSync(join(directory, "genesis.json"), "utf8"));
-  expect(users).toEqual([["admin", "RESET", "KEY", await quorate(["user", "key", keyFile]), "ALLOW", "all"]]);
+  expect(users).toEqual([["admin", "RESET", "KEY", await quorate(["key", "make", keyFile]), "+@all"]]);
 });
 
 it("an open cluster gets its first administrator by a vote of the operators", async () => {
   const { admin, cluster, quorate } = await open(false);
-  const first = `USER.SET admin KEY ${admin.publicKey} ALLOW all`;
+  const first = `USER.SET admin KEY ${admin.publicKey} +@all`;
   expect(await quorate(["call", ...first.split(" ")], {})).toContain("only a vote of the operators");
   const id = await quorate(["vote", "open", "system:operators", "guard", "--for", "1d", "--on-approval", first], {});
   const [client, key] = [connect(cluster.urls), await importVoterKey(admin.pem)];

@@ -8,8 +8,8 @@ import { createLocalCluster, type LocalClusterOptions } from "../../src/local-cl
 
 const TOKEN = "a".repeat(64);
 const hashOf = (token: string): string => createHash("sha256").update(token).digest("hex");
-const ADMIN = ["admin", "TOKENHASH", hashOf(TOKEN), "ALLOW", "all"];
-const users = [ADMIN, ["web", "ALLOW", "read"]];
+const ADMIN = ["admin", "TOKENHASH", hashOf(TOKEN), "+@all"];
+const users = [ADMIN, ["web", "+@read"]];
 
 /** Starts a cluster, and records how its replicas would answer an anonymous client in each turn of the event loop. */
 async function startWatched(options: LocalClusterOptions = {}) {
@@ -80,9 +80,9 @@ describe("a new genesis", () => {
   it.each([
     [[], /has 0 users/],
     [[[]], /user 1 is invalid/],
-    [[["web", "ALLOW", "read"], ADMIN], /user web is invalid .*administer/],
-    [[ADMIN, ["web", "ALLOW", "reed"]], /user web is invalid .*categor/],
-    [[["admin", "PASSWORD", "swordfish", "ALLOW", "all"]], /^(?!.*swordfish).*user admin is invalid/s],
+    [[["web", "+@read"], ADMIN], /user web is invalid .*administer/],
+    [[ADMIN, ["web", "+@reed"]], /user web is invalid .*categor/],
+    [[["admin", "PASSWORD", "swordfish", "+@all"]], /^(?!.*swordfish).*user admin is invalid/s],
     [Array.from({ length: 65 }, () => ADMIN), /has 65 users/],
   ])("refuses users that the first commit cannot create: %#", (users, message) => {
     expect(() => newGenesis({ ...base, users })).toThrow(message);

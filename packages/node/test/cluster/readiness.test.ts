@@ -82,7 +82,7 @@ it("a replica that recovers admits no client without a sign-in while it applies 
   await write(cluster.replica(1), "SET secret 42");
   expect(
     replyValue(
-      await write(cluster.replica(1), "USER.SET admin HASH scrypt$15$8$1$c2FsdHNhbHRzYWx0$aGFzaGhhc2hoYXNo ALLOW all"),
+      await write(cluster.replica(1), "USER.SET admin HASH scrypt$15$8$1$c2FsdHNhbHRzYWx0$aGFzaGhhc2hoYXNo +@all"),
     ),
   ).toBe("OK");
   await cluster.stop(0);

@@ -120,7 +120,7 @@ describe("call", () => {
 
   it("keeps passwords out of the log and needs no permissions", async () => {
     const replica = createSoloReplica();
-    await call(replica, "USER.SET", "ann", "ALLOW", "all", "PASSWORD", "a swordfish of silver");
+    await call(replica, "USER.SET", "ann", "+@all", "PASSWORD", "a swordfish of silver");
     const [submission, ...more] = replica.submissions;
     expect(more).toEqual([]);
     expect(Buffer.concat(submission!.words as Uint8Array[]).toString("latin1")).not.toContain("swordfish");

@@ -78,7 +78,7 @@ it.each(["%R~a1* ~quorate:*", "%R~a*"])("a feed stops when its owner has only %s
 
 it("a feed stays inside its tenant, and ends with it", () => {
   const driver = new FeedDriver();
-  for (const line of ["USER.RULES root on nopass +@all ~*", "TENANT.SET shop", "USER.SET web ALLOW all TENANT shop"])
+  for (const line of ["USER.RULES root on nopass +@all ~*", "TENANT.SET shop", "USER.SET web +@all TENANT shop"])
     driver.cli(line);
   driver.user = "web";
   for (const line of ['FEED.CREATE f PREFIX ""', "SET a 1"]) driver.cli(line);
@@ -94,7 +94,7 @@ it("a feed stays inside its tenant, and ends with it", () => {
 
 it.each(["TRIM", "REFUSE"])("a feed with %s stops growing at twice a quota or maxmemory", (policy) => {
   const limits = [
-    ["USER.RULES root on nopass +@all ~*", "TENANT.SET shop BYTES 20000", "USER.SET web ALLOW all TENANT shop"],
+    ["USER.RULES root on nopass +@all ~*", "TENANT.SET shop BYTES 20000", "USER.SET web +@all TENANT shop"],
     ["EVICTION.SET 20000 noeviction"],
   ];
   for (const lines of limits) {
@@ -112,7 +112,7 @@ it.each(["TRIM", "REFUSE"])("a feed with %s stops growing at twice a quota or ma
   }
 });
 
-const SHOP = ["USER.RULES root on nopass +@all ~*", "TENANT.SET shop", "USER.SET web ALLOW all TENANT shop"];
+const SHOP = ["USER.RULES root on nopass +@all ~*", "TENANT.SET shop", "USER.SET web +@all TENANT shop"];
 const numbers = (count: number): string[] => Array.from({ length: count }, (_, at) => String(at));
 
 function addFeeds(driver: FeedDriver, count: number): void {

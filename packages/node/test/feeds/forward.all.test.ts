@@ -118,7 +118,7 @@ it("a connector keeps back the transaction of a deferred key if the feed stops b
     for (const line of [`AUTH ${user} any`, ...lines]) await source.run(...line.split(" "));
   };
   const forward = () => run(...argv.with(1, argv[1]!.replace("//", "//web:any@")), "--catch-up");
-  const users = ["ann", "web"].map((name) => `USER.SET ${name} PASSWORD any ALLOW all TENANT shop`);
+  const users = ["ann", "web"].map((name) => `USER.SET ${name} PASSWORD any +@all TENANT shop`);
   await send("default", "USER.RULES default on nopass +@all ~*", "TENANT.SET shop", ...users);
   await send("ann", "SET a:big old", "SETRANGE big 1000000 x", "FEED.CREATE f PREFIX a:");
   await forward();

@@ -247,7 +247,7 @@ it.each(Array.from({ length: scaled({ small: 1, all: 2, long: 600 }) }, (_, at) 
         : [
             "USER.RULES root on nopass +@all ~*",
             `TENANT.SET shop BYTES ${LIMIT} KEYS 10 STEPS ${chance.pick([0, 100_000])}`,
-            "USER.SET web ALLOW all TENANT shop",
+            "USER.SET web +@all TENANT shop",
           ];
     for (const line of setup) commit("", [line.split(" ")]);
     const home = user === "" ? [] : [databasePrefix(DATABASES)];

@@ -41,15 +41,15 @@ export class World extends Driver {
   constructor(config: Partial<MachineConfig> = {}, store = new MemoryStore()) {
     super({ config, store, modules: MODULES, cluster: { ...clusterOf(1), verify: () => true } });
     if (this.machine.index > 0) return;
-    this.must("", `USER.SET root HASH ${HASH} ALLOW all`);
-    for (const line of ["TENANT.SET shop", "TENANT.SET noisy", "USER.SET ann ALLOW all TENANT shop"])
+    this.must("", `USER.SET root HASH ${HASH} +@all`);
+    for (const line of ["TENANT.SET shop", "TENANT.SET noisy", "USER.SET ann +@all TENANT shop"])
       this.must("root", line);
     for (const user of ["eve", "mallory"]) this.create(user);
   }
 
   create(user: string): string {
     const tenant = user === "eve" ? "TENANT noisy" : "";
-    return this.as("root", `USER.SET ${user} ALLOW all DENY admin KEY ${new Key(1).voter.slice(4)} ${tenant}`);
+    return this.as("root", `USER.SET ${user} +@all -@admin KEY ${new Key(1).voter.slice(4)} ${tenant}`);
   }
 
   as(user: string, line: string): string {

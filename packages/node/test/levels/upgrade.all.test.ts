@@ -212,7 +212,7 @@ it("in Byzantine mode, clients get equal answers of both builds, and a vote of t
   const cluster = await startProcessCluster({ replicas: 4 });
   const urls = [0, 1, 2, 3].map((replica) => cluster.httpUrl(replica));
   const keyFile = join(temporaryDirectory("operator"), "key.pem");
-  const key = /key:(\w+)/.exec((await run("vote", "key", keyFile)).stdout)![1]!;
+  const key = (await run("key", "make", keyFile)).stdout.trim();
   const enter = async () => (await ask(cluster, 0, `MEMBER.FAULTS 0 1 OPERATORS MAJORITY ${key}`))[0] === ":1";
   await waitUntil(enter, "Byzantine mode", 60_000);
   for (const replica of [0, 1]) await install(cluster, replica, next);

@@ -100,7 +100,7 @@ it("a cluster enters Byzantine mode, replaces a member by a vote of its operator
   await startLocal("--replicas", "4", "--port-offset", String(offset));
   const urls = [1, 2, 3].map((place) => `http://127.0.0.1:${8_000 + place + offset}`).join(",");
   const keyFile = join(temporaryDirectory("operator"), "key.pem");
-  const key = /key:(\w+)/.exec((await run("vote", "key", keyFile)).stdout)![1]!;
+  const key = (await run("key", "make", keyFile)).stdout.trim();
   const approve = async (vote: string) =>
     (await run("vote", "cast", vote, "yes", "--key", keyFile, "--url", urls)).stdout;
   // On a busy machine, this replica may not serve yet.

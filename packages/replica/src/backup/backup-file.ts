@@ -21,16 +21,25 @@ export interface BackupFacts {
   readonly services?: Genesis["services"];
   /** A cluster that is restored from the backup begins with this feature level. */
   readonly level: Level;
+  /** The state has users, and none of them could administer a cluster in Byzantine mode. */
+  readonly lacksKeyAdministrator?: boolean;
 }
 
 /** The first key encrypts the bytes. Closing the backup closes the snapshot. */
 export function openBackup(
   snapshot: MachineSnapshot,
+  { lacksKeyAdministrator }: { readonly lacksKeyAdministrator: boolean },
   { clusterId: cluster, services }: Pick<Genesis, "clusterId" | "services">,
   keys?: EncryptionKeys,
 ): OpenBackup {
   const { index } = snapshot;
-  const bytes = backupBytes(snapshot, { cluster, index, time: new Date().toISOString(), services });
+  const bytes = backupBytes(snapshot, {
+    cluster,
+    index,
+    time: new Date().toISOString(),
+    services,
+    lacksKeyAdministrator,
+  });
   return { index, bytes: keys === undefined ? bytes : encryptBackup(bytes, keys[0]), close: () => snapshot.close() };
 }
 

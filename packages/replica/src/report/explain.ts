@@ -5,7 +5,6 @@
 import type { ExplainReport, Finding, StatusReport } from "@quorate/client/api";
 import { findInLearners, findInSpares, findOutsideEpoch, findSuccessor } from "./explain-change.ts";
 import { findInEncryption } from "./explain-encryption.ts";
-import { findInGuard } from "./explain-guard.ts";
 import { findInLevel } from "./explain-level.ts";
 import { findInMembers } from "./explain-members.ts";
 import { findInObserver } from "./explain-observer.ts";
@@ -23,8 +22,6 @@ export interface ExplainInput {
   readonly epochStart?: number;
   /** The user `default` needs no password, and there are other users. */
   readonly isOpenBesideUsers?: boolean;
-  /** The cluster has users, and is not guarded. */
-  readonly hasUnguardedUsers?: boolean;
   /** The number of units of work that have failed, and wait for an administrator. */
   readonly suspendedWork?: number;
   /** The number of feeds that have stopped, in all databases. */
@@ -75,7 +72,7 @@ function findInOwnCluster(input: ExplainInput): Finding[] {
   const outside = findOutsideEpoch(input);
   if (outside !== undefined) return [outside, ...explainSpace(input)];
   const inCluster = [findInReplica, findInMembers, findInLearners, findInSpares, findInLevel];
-  return [...inCluster, findInGuard, findInUsers, findInWork, findInFeeds].flatMap((findIn) => findIn(input));
+  return [...inCluster, findInUsers, findInWork, findInFeeds].flatMap((findIn) => findIn(input));
 }
 
 /** A note without names: a tenant can stop its own feed, and must not make the cluster unhealthy for other users. */

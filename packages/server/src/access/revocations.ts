@@ -69,9 +69,7 @@ const isWithin = (part: readonly string[], whole: readonly string[]): boolean =>
 function hasLost(before: User | undefined, after: User | undefined): boolean {
   if (after?.enabled !== true) return true;
   if (before === undefined) return false;
-  const mayRunAll = after.selectors[0]!.commands.join() === "+@all";
   return !(
-    (mayRunAll || (isWithin(before.allow, after.allow) && isWithin(after.deny, before.deny))) &&
     (after.nopass || (!before.nopass && isWithin(before.passwords, after.passwords))) &&
     isWithin(before.tokens, after.tokens) &&
     before.tenant === after.tenant &&

@@ -1,6 +1,6 @@
 // The users in this replica's state. Users are cached until the state counts another change of users, so that a permission
 // check needs no query.
-import { bytesOf, NO_RULES, Permissions, type Reply, selectorOf, type User, utf8 } from "@quorate/machine";
+import { bytesOf, Permissions, type Reply, selectorOf, type User, utf8 } from "@quorate/machine";
 import type { RunningReplica } from "../running-replica.ts";
 import { costOf, decoyOf } from "./secrets.ts";
 
@@ -93,11 +93,9 @@ export class UserDirectory {
       enabled: textIn(fields.get("state")) === "on",
       passwords: textsIn(fields.get("passwords")),
       tokens: textsIn(fields.get("tokens")),
-      allow: textsIn(fields.get("allow")),
-      deny: textsIn(fields.get("deny")),
       stepsMax: integerIn(fields.get("steps")),
       nopass: integerIn(fields.get("nopass")) === 1,
-      selectors: rules?.kind === "array" ? rules.items.map(textsIn).map(selectorOf) : [NO_RULES],
+      selectors: rules?.kind === "array" ? rules.items.map(textsIn).map(selectorOf) : [],
       tenant,
     };
     const replica = this.#replica;

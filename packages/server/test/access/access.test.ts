@@ -56,7 +56,7 @@ describe("access without users", () => {
     const fixture = await start();
     expect(fixture.access.open).toBe(true);
     expect(mayRun(fixture, "", "SET a 1")).toBeUndefined();
-    await ok(fixture, "USER.SET root PASSWORD swordfish ALLOW all");
+    await ok(fixture, "USER.SET root PASSWORD swordfish +@all");
     expect(fixture.access.open).toBe(false);
     expect(mayRun(fixture, "", "GET a")).toBe("NOAUTH Authentication required.");
     await run(fixture, "USER.DROP root");
@@ -89,8 +89,8 @@ describe("signIn", () => {
   it("accepts the user's passwords and tokens, and without a name those of the default user", async () => {
     const fixture = await start();
     const { access } = fixture;
-    await ok(fixture, "USER.SET root PASSWORD swordfish PASSWORD halibut ALLOW all");
-    await ok(fixture, `USER.SET default PASSWORD plaice TOKEN ${TOKEN} ALLOW read`);
+    await ok(fixture, "USER.SET root PASSWORD swordfish PASSWORD halibut +@all");
+    await ok(fixture, `USER.SET default PASSWORD plaice TOKEN ${TOKEN} +@read`);
     expect(await access.signIn("root", "swordfish")).toBe("root");
     expect(await access.signIn("root", "halibut")).toBe("root");
     expect(await access.signIn(undefined, "plaice")).toBe("default");
@@ -112,8 +112,8 @@ describe("signIn", () => {
   it("refuses a remembered password after it is replaced, or the user is disabled or deleted", async () => {
     const fixture = await start();
     const { access } = fixture;
-    await ok(fixture, "USER.SET root PASSWORD swordfish ALLOW all");
-    await ok(fixture, `USER.SET ann PASSWORD one TOKEN ${TOKEN} ALLOW all`);
+    await ok(fixture, "USER.SET root PASSWORD swordfish +@all");
+    await ok(fixture, `USER.SET ann PASSWORD one TOKEN ${TOKEN} +@all`);
     expect(await access.signIn("ann", "one")).toBe("ann");
     expect(await access.signIn("ann", "one")).toBe("ann");
     await ok(fixture, "USER.SET ann NOPASSWORDS PASSWORD two");
@@ -129,7 +129,7 @@ describe("signIn", () => {
 
   it("refuses a password that is replaced during the check", async () => {
     const fixture = await start();
-    await ok(fixture, "USER.SET root PASSWORD swordfish ALLOW all");
+    await ok(fixture, "USER.SET root PASSWORD swordfish +@all");
     const words = await fixture.access.seal(bytes("USER.SET root NOPASSWORDS PASSWORD halibut"));
     // The replacement is submitted first, so it is applied while the thread pool checks the old password.
     const replaced = new Promise((answer) => {
@@ -145,7 +145,7 @@ describe("signIn", () => {
     // With this key, the two names use different queues.
     const fixture = await start({ key: new Uint8Array(32) });
     const { access } = fixture;
-    await ok(fixture, "USER.SET root PASSWORD swordfish ALLOW all");
+    await ok(fixture, "USER.SET root PASSWORD swordfish +@all");
     const order: string[] = [];
     const flood = Array.from({ length: 60 }, (_, at) =>
       access.signIn("guest", `guess ${at}`).then(
@@ -162,7 +162,7 @@ describe("signIn", () => {
 
   it("answers alike for existing and unknown names while many attempts wait", async () => {
     const fixture = await start({ key: new Uint8Array(32) });
-    await ok(fixture, "USER.SET root PASSWORD swordfish ALLOW all");
+    await ok(fixture, "USER.SET root PASSWORD swordfish +@all");
     const attempt = (name: string): Promise<string> =>
       fixture.access.signIn(name, "wrong").then(
         (found) => found ?? "refused",
@@ -182,7 +182,7 @@ describe("signIn", () => {
     await fc.assert(
       fc.asyncProperty(fc.array(user, { maxLength: 4 }), async (users) => {
         const fixture = await start();
-        await ok(fixture, `USER.SET root TOKEN ${TOKEN} ALLOW all`);
+        await ok(fixture, `USER.SET root TOKEN ${TOKEN} +@all`);
         for (const [at, { hashes, isOn }] of users.entries()) {
           const printed = hashes.map(({ cost, salt }) => ` HASH scrypt$${cost}$${salt}$${"h".repeat(22)}`).join("");
           await ok(fixture, `USER.SET user-${at}${printed} ${isOn ? "ON" : "OFF"}`);
@@ -204,9 +204,9 @@ describe("signIn", () => {
 describe("refusal", () => {
   it("depends on the categories of the command", async () => {
     const fixture = await start();
-    await ok(fixture, "USER.SET root PASSWORD swordfish ALLOW all");
-    await ok(fixture, "USER.SET ann PASSWORD x ALLOW read ALLOW lock");
-    await ok(fixture, "USER.SET bob PASSWORD x ALLOW all DENY dangerous DENY admin");
+    await ok(fixture, "USER.SET root PASSWORD swordfish +@all");
+    await ok(fixture, "USER.SET ann PASSWORD x +@read +@lock");
+    await ok(fixture, "USER.SET bob PASSWORD x +@all -@dangerous -@admin");
     expect(mayRun(fixture, "ann", "GET a")).toBeUndefined();
     expect(mayRun(fixture, "ann", "MULTI")).toBeUndefined();
     expect(mayRun(fixture, "ann", "LOCK.TRY server ann 5")).toBeUndefined();
@@ -214,16 +214,16 @@ describe("refusal", () => {
     expect(mayRun(fixture, "ann", "USER.LIST")).toMatch(/^NOPERM/);
     expect(mayRun(fixture, "bob", "SET a 1")).toBeUndefined();
     expect(mayRun(fixture, "bob", "FLUSHALL")).toMatch(/^NOPERM/);
-    expect(mayRun(fixture, "bob", "USER.SET bob ALLOW admin")).toMatch(/^NOPERM/);
-    expect(mayRun(fixture, "root", "USER.SET bob ALLOW admin")).toBeUndefined();
+    expect(mayRun(fixture, "bob", "USER.SET bob +@admin")).toMatch(/^NOPERM/);
+    expect(mayRun(fixture, "root", "USER.SET bob +@admin")).toBeUndefined();
     expect(mayRun(fixture, "mallory", "GET a")).toMatch(/^NOAUTH/);
   });
 
   it("covers commands inside other commands at any depth", async () => {
     const fixture = await start();
-    await ok(fixture, "USER.SET root PASSWORD swordfish ALLOW all");
-    await ok(fixture, "USER.SET ann PASSWORD x ALLOW all DENY dangerous");
-    await ok(fixture, "USER.SET bob PASSWORD x ALLOW read");
+    await ok(fixture, "USER.SET root PASSWORD swordfish +@all");
+    await ok(fixture, "USER.SET ann PASSWORD x +@all -@dangerous");
+    await ok(fixture, "USER.SET bob PASSWORD x +@read");
     for (const line of [
       "TXN THEN 1 FLUSHALL",
       "TXN IF EXISTS a THEN 2 GET a ELSE 1 FLUSHALL",
@@ -244,10 +244,10 @@ describe("refusal", () => {
 
   it("changes with the commit that changes the user", async () => {
     const fixture = await start();
-    await ok(fixture, "USER.SET root PASSWORD swordfish ALLOW all");
-    await ok(fixture, "USER.SET ann PASSWORD x ALLOW read");
+    await ok(fixture, "USER.SET root PASSWORD swordfish +@all");
+    await ok(fixture, "USER.SET ann PASSWORD x +@read");
     expect(mayRun(fixture, "ann", "SET a 1")).toMatch(/^NOPERM/);
-    await ok(fixture, "USER.SET ann ALLOW write");
+    await ok(fixture, "USER.SET ann +@write");
     expect(mayRun(fixture, "ann", "SET a 1")).toBeUndefined();
     await ok(fixture, "USER.SET ann RESET");
     expect(mayRun(fixture, "ann", "GET a")).toMatch(/^NOPERM/);
@@ -257,7 +257,7 @@ describe("refusal", () => {
 describe("seal", () => {
   it("keeps plain secrets out of the log and the state", async () => {
     const fixture = await start();
-    await ok(fixture, `user.set root password swordfish Token ${TOKEN} ALLOW all`);
+    await ok(fixture, `user.set root password swordfish Token ${TOKEN} +@all`);
     await fixture.access.signIn("root", "swordfish");
     const stored = JSON.stringify([
       fixture.replica.submissions.map(({ words }) => words.map((word) => Buffer.from(word).toString("latin1"))),

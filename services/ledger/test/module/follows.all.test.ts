@@ -6,7 +6,7 @@ import { COUNTER, LOGGER, word } from "../wallet.ts";
 import { LedgerDriver } from "./driver.ts";
 
 const HASH = "scrypt$15$8$1$c2FsdA$U0VDUkVU";
-const USERS = [`USER.SET root HASH ${HASH} ALLOW all`, "USER.RULES ann on +@all ~ann:*"];
+const USERS = [`USER.SET root HASH ${HASH} +@all`, "USER.RULES ann on +@all ~ann:*"];
 
 /** Returns the length of the stream after one more event. */
 function emit(ledger: LedgerDriver, stream: string, user = ""): string {
@@ -39,7 +39,7 @@ it("a follow without a user writes nothing in a guarded cluster", () => {
   expect(emit(open, "planted")).toBe("(integer) 1");
   const store = new MemoryStore();
   restoreAsNew(store, fastDigester, open.snapshot().pieces);
-  const users = [`admin KEY ${"65".repeat(32)} ALLOW all`, "eve MEMBER r1 ALLOW all"].map(splitLine);
+  const users = [`admin KEY ${"65".repeat(32)} +@all`, "eve MEMBER r1 +@all"].map(splitLine);
   const guarded = new LedgerDriver({}, { cluster: { ...cluster, users }, store });
   guarded.alice.sign({ to: LOGGER });
   expect(emit(guarded, "planted", "eve")).toBe("(integer) 1");

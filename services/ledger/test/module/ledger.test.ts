@@ -267,7 +267,7 @@ describe("parked transactions", () => {
     ["if its user may send it", "USER.SET ann ON", 2],
   ])("a parked transaction runs %s", (_, change, nonce) => {
     const ledger = new LedgerDriver();
-    for (const line of ["USER.RULES root on nopass +@all ~*", "USER.SET ann ALLOW all DENY admin"]) ledger.cli(line);
+    for (const line of ["USER.RULES root on nopass +@all ~*", "USER.SET ann +@all -@admin"]) ledger.cli(line);
     const [first, slow] = [{ to: CAROL }, { to: SLOWEST, gas: 500_000 }].map((fields) => ledger.alice.sign(fields));
     ledger.user = "ann";
     expect(ledger.send(slow!)).toEqual(["parked"]);
@@ -281,7 +281,7 @@ describe("parked transactions", () => {
     "a user cannot hold back a transaction by parking it first, with %s",
     (line) => {
       const ledger = new LedgerDriver();
-      for (const line of ["USER.RULES root on nopass +@all ~*", "USER.SET ann ALLOW all DENY admin"]) ledger.cli(line);
+      for (const line of ["USER.RULES root on nopass +@all ~*", "USER.SET ann +@all -@admin"]) ledger.cli(line);
       const [first, second] = [0, 1].map(() => ledger.alice.sign({ to: CAROL, value: 1 }));
       ledger.user = "ann";
       ledger.send(second!);

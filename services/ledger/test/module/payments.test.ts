@@ -75,9 +75,9 @@ describe("the payment script", () => {
 
   it("leaves no unpaid order if its user may not remove one", () => {
     const shop = new Shop();
-    shop.cli(`USER.SET root TOKENHASH ${"1".repeat(64)} ALLOW all`);
+    shop.cli(`USER.SET root TOKENHASH ${"1".repeat(64)} +@all`);
     shop.user = "root";
-    shop.cli(`USER.SET shop TOKENHASH ${"2".repeat(64)} ALLOW all`);
+    shop.cli(`USER.SET shop TOKENHASH ${"2".repeat(64)} +@all`);
     expect(shop.cli("USER.RULES shop -rpop")).toBe("OK");
     shop.user = "shop";
     expect(shop.order(shop.alice.sign({ ...PAYMENT, nonce: 1 }))).toContain("can't run this command");

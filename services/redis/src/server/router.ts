@@ -64,9 +64,9 @@ export function createRouter(commands: CommandTable, before?: Router): Router {
 }
 
 function routeOf(serverCommand: ServerCommand): Route {
-  const { isAdmin, isForTenants, isRead } = serverCommand;
+  const { isAdmin, isForTenants } = serverCommand;
   const free = definitionOf(serverCommand, []);
-  const [read, admin] = [definitionOf(serverCommand, ["read"]), definitionOf(serverCommand, ["admin"])];
+  const admin = definitionOf(serverCommand, ["admin"]);
   const ofCluster = { ...admin, isForTenants: false };
   return {
     name: serverCommand.name.toLowerCase(),
@@ -74,13 +74,13 @@ function routeOf(serverCommand: ServerCommand): Route {
     machineCommand: undefined,
     permissionFor(args) {
       if (isAdmin?.(args) === true) return isForTenants?.(args) === true ? admin : ofCluster;
-      return isRead?.(args) === true ? read : free;
+      return free;
     },
     statistics: newCallStatistics(),
   };
 }
 
-/** `categories` are those for ALLOW and DENY. */
+/** With `admin` in `categories`, the user `default` of a cluster in Byzantine mode cannot run the command. */
 function definitionOf(
   { name, arity, channels, group, summary, syntax }: ServerCommand,
   categories: readonly string[],

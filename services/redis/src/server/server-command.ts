@@ -37,8 +37,6 @@ export interface ServerCommand extends LocalOptions {
   isForTenants?(args: readonly ByteString[]): boolean;
   /** Its arguments are channels, or patterns of channels, for which the user needs a permission. */
   readonly channels?: "all" | "patterns";
-  /** Whether these arguments need the permission `read`. */
-  isRead?(args: readonly ByteString[]): boolean;
   /** Clients may run it before they sign in. */
   readonly isPublic?: boolean;
   /** In RESP2, a client with subscriptions may run only these. */

@@ -44,9 +44,9 @@ function prepare({ intruder, rules, victim }: Case, command: TableEntry, modules
   const run = (words: Words): void =>
     expect(driver.run(...words), words.join(" ")).not.toMatchObject({ kind: "error" });
   for (const tenant of ["shop", "blog"]) run(["TENANT.SET", tenant]);
-  run(["USER.SET", "root", "HASH", HASH, "ALLOW", "all"]);
+  run(["USER.SET", "root", "HASH", HASH, "+@all"]);
   for (const [name, tenant] of Object.entries({ victim, intruder }))
-    run(["USER.SET", name, "ALLOW", "all", ...(tenant === undefined ? [] : ["TENANT", tenant])]);
+    run(["USER.SET", name, "+@all", ...(tenant === undefined ? [] : ["TENANT", tenant])]);
   driver.user = "intruder";
   run(["LOCK.TRY", "lock", "intruder", "1000000000"]);
   run(["PANEL.SET", "panel", "VOTERS", "intruder"]);
@@ -198,7 +198,7 @@ describe("an intruder", () => {
     driver.user = "intruder";
     for (const words of [
       ["PART", "id", "0", "1", byteString(encoded(["GET", "a"]))],
-      ["PANEL.GRANT", "panel", "1", "THRESHOLD", "1", "OPENER", "intruder", "ALLOW", "all"],
+      ["PANEL.GRANT", "panel", "1", "THRESHOLD", "1", "OPENER", "intruder", "+@all"],
       ["RECEIPT.ENTRY", "1"],
     ])
       expect(printReply(driver.run(...words)), words[0]).toContain("NOPERM");

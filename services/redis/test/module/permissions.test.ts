@@ -16,7 +16,7 @@ function withUser(rules: string, ...probes: readonly CommandDefinition[]): Drive
     ["PANEL.SET", "panel", "VOTERS", "ann"],
     ["SCRIPT", "LOAD", SCRIPT],
     ["FUNCTION", "LOAD", LIBRARY],
-    ["USER.SET", "root", "HASH", HASH, "ALLOW", "all"],
+    ["USER.SET", "root", "HASH", HASH, "+@all"],
     ["USER.SET", "ann", ...rules.split(" ")],
   ])
     expect(driver.run(...words).kind).not.toBe("error");
@@ -54,9 +54,9 @@ describe("permissions", () => {
       );
     };
     const open = [...Object.keys(ENTRANCES), ...NAMES.map((name) => `log ${name}`), "query EVAL_RO", "log EVAL FENCE"];
-    expect(reached("ALLOW all")).toEqual(expect.arrayContaining(open));
-    expect(reached("ALLOW all DENY secret")).toEqual([]);
-    expect(reached("ALLOW all OFF")).toEqual([]);
+    expect(reached("+@all")).toEqual(expect.arrayContaining(open));
+    expect(reached("+@all -@secret")).toEqual([]);
+    expect(reached("+@all OFF")).toEqual([]);
   });
 
   it("hold for every command on every path", () => {
@@ -67,10 +67,11 @@ describe("permissions", () => {
         ...command,
         name: `TWIN-${command.name}`,
         categories: [...command.categories, "secret"],
+        rules: {},
         run: () => ({ kind: "integer", value: ran.push(command.name) }),
       }),
     );
-    const driver = withUser("ALLOW all DENY secret", ...twins);
+    const driver = withUser("+@all -@secret", ...twins);
     const paths = scaled({
       small: [[], ["EVAL_RO"], ["EVAL", "FENCE"]],
       all: [...single, ...NAMES.map((inner) => ["EVAL", inner])],
@@ -86,7 +87,7 @@ describe("permissions", () => {
   });
 
   it("keep a script from running FLUSHALL through FENCE, and KEYS in a query", () => {
-    const driver = withUser("ALLOW read ALLOW write DENY dangerous");
+    const driver = withUser("+@read +@write +@scripting -@dangerous");
     const refusal = "The user executing the script can't run this command";
     expect(textOf(driver.run(...wrapped(["EVAL", "FENCE"], ["FLUSHALL"])))).toContain(refusal);
     expect(textOf(driver.query(wrapped(["EVAL_RO"], ["KEYS", "*"])))).toContain(refusal);
@@ -94,18 +95,18 @@ describe("permissions", () => {
   });
 
   it("allow only administrators to send parts, because parts name their own user", () => {
-    const driver = withUser("ALLOW read ALLOW write");
+    const driver = withUser("+@read +@write");
     expect(textOf(driver.run("PART", "id", "0", "1", byteString(encoded(["FLUSHALL"]))))).toContain("NOPERM");
   });
 
   it("hide the values in CHANGES.VALUES that the user may not read", () => {
-    const driver = withUser("ALLOW all DENY hash");
+    const driver = withUser("+@all -@hash");
     driver.apply([encoded(["HSET", "h", "field", "classified"])]);
     expect(driver.cli("CHANGES.VALUES h")).toContain('2) "hash"\n   3) (nil)');
   });
 
   it("hide the sizes in CHANGES.SIZES that the user may not read", () => {
-    const driver = withUser("ALLOW all DENY list");
+    const driver = withUser("+@all -@list");
     driver.apply([encoded(["RPUSH", "l", "a", "b"]), encoded(["ZADD", "z", "1", "a"])]);
     expect(driver.cli("CHANGES.SIZES l z")).toBe('1) 1) "list"\n   2) (nil)\n2) 1) "zset"\n   2) (integer) 1');
   });
@@ -114,7 +115,7 @@ describe("permissions", () => {
 describe("a script", () => {
   it("starts no other script through any wrapper, but may set a timer for one", () => {
     const scripts = COMMANDS.filter(({ runsScript }) => runsScript === true).map(({ name }) => name);
-    const driver = withUser("ALLOW all");
+    const driver = withUser("+@all");
     for (const outer of ["EVAL", "FCALL"])
       for (const between of [[], ["FENCE"], ["module.call"], ["FENCE", "FENCE"]])
         for (const inner of scripts) {
@@ -128,7 +129,7 @@ describe("a script", () => {
 
 describe("a timer", () => {
   it("is cancelled or replaced only by its user or an administrator", () => {
-    const driver = withUser("ALLOW read ALLOW write");
+    const driver = withUser("+@read +@write");
     driver.cli("TIMER.SET own 1000 DEL a");
     driver.user = "root";
     driver.cli("TIMER.SET rotate 1000 DEL a");

@@ -8,7 +8,7 @@ const SMALL = Array.from({ length: 3000 }, (_, at) => String(at));
 
 describe.each([
   ["maxmemory", "", [`EVICTION.SET ${LIMIT} noeviction`]],
-  ["a tenant", "ann", [`TENANT.SET shop BYTES ${LIMIT}`, "USER.RULES root", "USER.SET ann ALLOW all TENANT shop"]],
+  ["a tenant", "ann", [`TENANT.SET shop BYTES ${LIMIT}`, "USER.RULES root", "USER.SET ann +@all TENANT shop"]],
 ])("the limit of %s", (_, user, lines) => {
   function limited(): Driver {
     const driver = new Driver();

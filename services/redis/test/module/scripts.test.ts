@@ -84,8 +84,8 @@ redis.register_function('count', function() calls = calls + 1 return calls end)`
   it("runs only commands that its user may run", () => {
     const driver = new Driver();
     const hash = "scrypt$15$8$1$c2FsdHNhbHRzYWx0$aGFzaGhhc2hoYXNo";
-    driver.run("USER.SET", "root", "HASH", hash, "ALLOW", "all");
-    driver.run("USER.SET", "ann", "HASH", hash, "ALLOW", "read", "ALLOW", "scripting");
+    driver.run("USER.SET", "root", "HASH", hash, "+@all");
+    driver.run("USER.SET", "ann", "HASH", hash, "+@read", "+@scripting");
     driver.user = "ann";
     expect(errorOf(driver, "EVAL", "return redis.call('SET', 'a', 'b')", "0")).toMatch(
       /^ERR The user executing the script/,

@@ -10,8 +10,8 @@ it("ioredis signs in with a client certificate until its user is disabled", asyn
   const authority = makeAuthority("test", 1);
   const tls = { ...issueCertificate(authority, { kind: "server", hosts: ["127.0.0.1"] }, 1), ca: authority.cert };
   const { port, replica } = await openTestServer({ tls, makeAccess: createTestAccess });
-  await call(replica, "USER.SET", "root", "TOKEN", "r".repeat(32), "ALLOW", "all");
-  await call(replica, "USER.SET", "ann", "ALLOW", "read", "ALLOW", "write");
+  await call(replica, "USER.SET", "root", "TOKEN", "r".repeat(32), "+@all");
+  await call(replica, "USER.SET", "ann", "+@read", "+@write");
   const ann = issueCertificate(authority, { kind: "client", user: "ann" }, 1);
   const redis = new Redis({ host: "127.0.0.1", port, tls: { ...ann, ca: authority.cert } });
   atEnd(() => redis.disconnect());

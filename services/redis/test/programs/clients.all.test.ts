@@ -56,7 +56,7 @@ describe.runIf(has("redis-cli"))("redis-cli", () => {
   it("signs in with a user's password", async () => {
     const { port } = await openTestServer({ makeAccess: createTestAccess });
     const cli = (...args: string[]) => run("redis-cli", ["-p", String(port), ...args]);
-    await cli("USER.SET", "ann", "PASSWORD", "ann-secret", "ALLOW", "all");
+    await cli("USER.SET", "ann", "PASSWORD", "ann-secret", "+@all");
     expect(await cli("--user", "ann", "-a", "ann-secret", "--no-auth-warning", "SET", "a", "1")).toBe("OK\n");
     expect(await cli("GET", "a")).toBe("NOAUTH Authentication required.\n\n");
   });

@@ -9,8 +9,8 @@ import { openTestServer } from "../server/open-server.ts";
 it("BullMQ and the cache of node-redis work for a tenant with quotas", async () => {
   const { port, replica } = await openTestServer({ makeAccess: createTestAccess });
   await call(replica, "TENANT.SET", "shop", "KEYS", "100", "BYTES", "1000000", "CONNECTIONS", "10", "STEPS", "1000000");
-  await call(replica, "USER.SET", "root", "TOKEN", "r".repeat(32), "ALLOW", "all");
-  await call(replica, "USER.SET", "ann", "PASSWORD", "secret", "ALLOW", "all", "TENANT", "shop");
+  await call(replica, "USER.SET", "root", "TOKEN", "r".repeat(32), "+@all");
+  await call(replica, "USER.SET", "ann", "PASSWORD", "secret", "+@all", "TENANT", "shop");
   const connection = { host: "127.0.0.1", port, username: "ann", password: "secret" };
   const [queue, events] = [new Queue("mail", { connection }), new QueueEvents("mail", { connection })];
   const worker = new Worker("mail", async ({ data }) => data.number + 1, { connection });

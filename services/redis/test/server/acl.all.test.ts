@@ -117,7 +117,7 @@ describe("rules", () => {
     ]);
     for (const client of [await as("ann"), await as("bob")])
       for (const line of [
-        "USER.SET eve ALLOW all",
+        "USER.SET eve +@all",
         "USER.RULES eve +@all",
         "USER.DROP default",
         "USER.GET default",
@@ -213,7 +213,7 @@ describe("the user default", () => {
 
   it("is not created by USER.SET, nor by a later ACL SETUSER", async () => {
     const { connect } = await open([
-      "USER.SET root PASSWORD secret ALLOW all",
+      "USER.SET root PASSWORD secret +@all",
       "AUTH root secret",
       "ACL SETUSER ann on nopass",
     ]);
@@ -233,8 +233,8 @@ describe("the user default", () => {
 
 describe("the clients of a tenant", () => {
   const TENANTS = [
-    ...["USER.SET root PASSWORD secret ALLOW all", "AUTH root secret", "TENANT.SET shop", "TENANT.SET blog"],
-    ...["USER.SET ann PASSWORD secret ALLOW all TENANT shop", "USER.SET bob PASSWORD secret ALLOW all TENANT blog"],
+    ...["USER.SET root PASSWORD secret +@all", "AUTH root secret", "TENANT.SET shop", "TENANT.SET blog"],
+    ...["USER.SET ann PASSWORD secret +@all TENANT shop", "USER.SET bob PASSWORD secret +@all TENANT blog"],
   ];
 
   it("get only its messages, notifications and invalidations, and see only its clients", async () => {
@@ -326,7 +326,7 @@ describe("the clients of a tenant", () => {
     expect(await say(second, "AUTH ann secret")).toMatch(/^-QUOTA the tenant may have 1 connections/);
     await say(first, "RESET");
     expect(await say(second, "AUTH ann secret")).toBe("OK");
-    for (const line of ["USER.DROP ann", "USER.SET ann PASSWORD secret ALLOW all TENANT blog"]) await say(root, line);
+    for (const line of ["USER.DROP ann", "USER.SET ann PASSWORD secret +@all TENANT blog"]) await say(root, line);
     expect(await say(second, "DBSIZE")).toMatch(/^-NOAUTH/);
   });
 });

@@ -74,7 +74,7 @@ describe("the durations of commands", () => {
     const client = await connect();
     await client.run("CONFIG", "SET", "slowlog-log-slower-than", "0");
     await client.run("AUTH", "ann", "first-secret");
-    await client.run("USER.SET", "root", "PASSWORD", "second-secret", "ALLOW", "all", "ALLOW", "admin");
+    await client.run("USER.SET", "root", "PASSWORD", "second-secret", "+@all", "+@admin");
     await client.run("AUTH", "root", "second-secret");
     await client.run("ACL", "SETUSER", "ann", ">third-secret");
     const log = await client.run("SLOWLOG", "GET", "-1");

@@ -80,7 +80,7 @@ class World {
       this.#listeners.add(listener);
       return () => void this.#listeners.delete(listener);
     };
-    for (const [at, rules] of ["root ALLOW all", "ann ALLOW all DENY list", "bob ALLOW all"].entries())
+    for (const [at, rules] of ["root +@all", "ann +@all -@list", "bob +@all"].entries())
       this.foreign(`USER.SET ${rules} TOKENHASH ${String(at).repeat(64)}`);
     this.access = createTestAccess(replica);
   }

@@ -19,7 +19,7 @@ async function signedIn(connecting: Promise<RespClient>, name: string): Promise<
 
 async function withAnn(rules: string) {
   const { connect } = await openTestServer({ makeAccess: createTestAccess });
-  await (await connect()).run(...setUser("root", "ALLOW all"));
+  await (await connect()).run(...setUser("root", "+@all"));
   const root = await signedIn(connect(), "root");
   await root.run(...setUser("ann", rules));
   return { connect, root, ann: await signedIn(connect(), "ann") };
@@ -42,9 +42,9 @@ describe("a cluster with users", () => {
   it("checks the scripts of reads, and ends the streams and waits of a user whom another replica removes", async () => {
     const cluster = await startCluster({ durability: "memory", redis: {} });
     const connect = (index: number): Promise<RespClient> => RespClient.connect(cluster.redisPort(index));
-    await (await connect(1)).run(...setUser("root", "ALLOW all"));
+    await (await connect(1)).run(...setUser("root", "+@all"));
     const near = await signedIn(connect(1), "root");
-    await near.run(...setUser("ann", "ALLOW all DENY dangerous"));
+    await near.run(...setUser("ann", "+@all -keys"));
     const reader = await signedIn(connect(1), "ann");
     for (const consistency of ["READWRITE", "READONLY"]) {
       await reader.run(consistency);
@@ -70,8 +70,8 @@ describe("a cluster with users", () => {
 });
 
 describe("a subscriber", () => {
-  it.each(["OFF", "RESET", "DENY read", "NOTOKENS"])("is disconnected by USER.SET %s", async (change) => {
-    const { ann, root } = await withAnn("ALLOW read");
+  it.each(["OFF", "RESET", "-@pubsub", "NOTOKENS"])("is disconnected by USER.SET %s", async (change) => {
+    const { ann, root } = await withAnn("+@pubsub");
     await ann.run("SUBSCRIBE", "news");
     root.send(["USER.SET", "ann", ...change.split(" ")], ["PUBLISH", "news", "classified"]);
     await root.replies(2);
@@ -79,18 +79,18 @@ describe("a subscriber", () => {
   });
 
   it("stays connected if its user gains a permission and a token, and if another user is removed", async () => {
-    const { ann, root } = await withAnn("ALLOW read");
+    const { ann, root } = await withAnn("+@pubsub");
     await ann.run("SUBSCRIBE", "news");
-    await root.run("USER.SET", "ann", "ALLOW", "write", "TOKEN", tokenOf("new"));
-    await root.run(...setUser("bob", "ALLOW read"));
+    await root.run("USER.SET", "ann", "+@write", "TOKEN", tokenOf("new"));
+    await root.run(...setUser("bob", "+@read"));
     await root.run("USER.DROP", "bob");
     await root.run("PUBLISH", "news", "hello");
     expect(await ann.reply()).toContain("hello");
   });
 
   it("is disconnected with the user of its subscription, also after AUTH as another user", async () => {
-    const { ann, root } = await withAnn("ALLOW read");
-    await root.run(...setUser("bob", "ALLOW connection"));
+    const { ann, root } = await withAnn("+@pubsub");
+    await root.run(...setUser("bob", "+@connection"));
     await ann.run("SUBSCRIBE", "news");
     await ann.run("AUTH", tokenOf("bob"));
     await root.run("USER.DROP", "ann");
@@ -102,7 +102,7 @@ describe("a subscriber", () => {
     const { connect } = await openTestServer({ makeAccess: createTestAccess });
     const [stranger, root] = [await connect(), await connect()];
     await stranger.run("SUBSCRIBE", "news");
-    await root.run(...setUser("root", "ALLOW all"));
+    await root.run(...setUser("root", "+@all"));
     await root.run("AUTH", tokenOf("root"));
     await writeClassified(root);
     await expectDisconnected(stranger);
@@ -110,14 +110,15 @@ describe("a subscriber", () => {
 });
 
 describe("CLIENT TRACKING", () => {
-  it("needs the category read", async () => {
-    const { ann } = await withAnn("ALLOW write");
+  it("is not among the first rules of a user", async () => {
+    const { ann, root } = await withAnn("+@write");
     expect(await ann.run("CLIENT", "TRACKING", "ON", "BCAST")).toMatch(/^-NOPERM/);
-    expect(await ann.run("CLIENT", "TRACKING", "OFF")).toBe("OK");
+    await root.run("USER.SET", "ann", "+client|tracking");
+    expect(await ann.run("CLIENT", "TRACKING", "ON", "BCAST")).toBe("OK");
   });
 
   it("sends nothing to the target of a redirection after its user is removed", async () => {
-    const { ann, connect, root } = await withAnn("ALLOW read");
+    const { ann, connect, root } = await withAnn("+@read");
     const tracker = await signedIn(connect(), "root");
     await tracker.run("CLIENT", "TRACKING", "ON", "BCAST", "REDIRECT", (await ann.run("CLIENT", "ID")).slice(1));
     await root.run("USER.DROP", "ann");
@@ -128,7 +129,7 @@ describe("CLIENT TRACKING", () => {
 
 describe("WATCH", () => {
   it("needs no permission for the change log", async () => {
-    const { ann } = await withAnn("ALLOW string");
+    const { ann } = await withAnn("+@string");
     ann.send(["SET", "a", "1"], ["WATCH", "a"], ["MULTI"], ["INCR", "a"], ["EXEC"], ["WATCH", "a"]);
     expect(await ann.replies(6)).toEqual(["OK", "OK", "OK", "QUEUED", "[:2]", "OK"]);
   });

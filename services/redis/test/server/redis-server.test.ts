@@ -359,11 +359,11 @@ describe("Redis server", () => {
     const { connect } = await openTestServer({ makeAccess: createTestAccess });
     const admin = await connect();
     expect(await admin.run("AUTH", "x")).toMatch(/^-ERR AUTH <password> called without any password/);
-    expect(await admin.run("USER.SET", "root", "PASSWORD", "r00t-secret", "ALLOW", "all", "ALLOW", "admin")).toBe("OK");
+    expect(await admin.run("USER.SET", "root", "PASSWORD", "r00t-secret", "+@all", "+@admin")).toBe("OK");
     expect(await admin.run("GET", "a")).toBe("-NOAUTH Authentication required.");
     const root = await connect();
     root.send(["PING"], ["AUTH", "root", "wrong"], ["AUTH", "root", "r00t-secret"], ["SET", "a", "1"]);
-    root.send(["USER.SET", "ann", "PASSWORD", "ann-secret", "ALLOW", "read"], ["ACL", "WHOAMI"]);
+    root.send(["USER.SET", "ann", "PASSWORD", "ann-secret", "+@read"], ["ACL", "WHOAMI"]);
     expect(await root.replies(6)).toEqual([
       "-NOAUTH Authentication required.",
       "-WRONGPASS invalid username-password pair or user is disabled.",
@@ -395,19 +395,19 @@ describe("Redis server", () => {
     const { connect } = await openTestServer({ makeAccess: createTestAccess });
     const admin = await connect();
     await admin.run("SET", "secret", "x".repeat(1000));
-    await admin.run("USER.SET", "root", "PASSWORD", "r00t-secret", "ALLOW", "all", "ALLOW", "admin");
+    await admin.run("USER.SET", "root", "PASSWORD", "r00t-secret", "+@all", "+@admin");
     const root = await connect();
     await root.run("AUTH", "root", "r00t-secret");
-    await root.run("USER.SET", "mute", "PASSWORD", "mute-secret");
-    await root.run("USER.SET", "ann", "PASSWORD", "ann-secret", "ALLOW", "read");
+    await root.run("USER.SET", "mute", "PASSWORD", "mute-secret", "+info", "+memory|doctor");
+    await root.run("USER.SET", "ann", "PASSWORD", "ann-secret", "+@read", "+info", "+memory|stats");
     const [mute, ann] = [await connect(), await connect()];
     expect(await mute.run("AUTH", "mute", "mute-secret")).toBe("OK");
     expect(await ann.run("AUTH", "ann", "ann-secret")).toBe("OK");
-    const noPermission = "-NOPERM this user has no permissions to run the 'memory' command";
+    const noPermission = "-NOPERM this user has no permissions to run the 'memory|usage' command";
     expect(await mute.run("MEMORY", "USAGE", "secret")).toBe(noPermission);
     mute.send(["MULTI"], ["memory", "usage", "secret"], ["EXEC"]);
     expect((await mute.replies(3)).slice(1)).toEqual([noPermission, expect.stringContaining("EXECABORT")]);
-    expect(await mute.run("MEMORY", "STATS")).toBe(noPermission);
+    expect(await mute.run("MEMORY", "STATS")).toBe(noPermission.replace("usage", "stats"));
     expect(await ann.run("MEMORY", "STATS")).toMatch(/"keys.count" :1 "dataset.bytes" :1\d{3}]/);
     expect(await mute.run("MEMORY", "DOCTOR")).toMatch(/metrics/);
     expect(await mute.run("INFO")).toMatch(/redis_version:.*# Keyspace\\r\\n\\r\\n# Quorate/);

@@ -267,7 +267,7 @@ describe("permissions", () => {
     driver.do("FT.CREATE i SCHEMA t TEXT g TAG n NUMERIC v VECTOR FLAT 6 TYPE INT8 DIM 1 DISTANCE_METRIC L2");
     for (const line of ["HSET my:1 t word g mine v z", "HSET secret:1 t word g hidden v a", "HSET secret:2 n bad"])
       driver.do(line);
-    driver.do(`USER.SET root TOKENHASH ${"a".repeat(64)} ALLOW all`);
+    driver.do(`USER.SET root TOKENHASH ${"a".repeat(64)} +@all`);
     expect(driver.run("USER.RULES", "ada", "on", ...rules.split(","))).toEqual({
       kind: "simple",
       text: "OK",
@@ -323,7 +323,7 @@ describe("permissions", () => {
   });
 
   it.each([
-    "USER.SET ada ALLOW search",
+    "USER.SET ada +@search",
     "USER.RULES ada resetkeys %R~* +@all -@admin",
     "USER.RULES ada resetkeys %R~* ~other:* +@all -@admin",
   ])("a user that may not write the keys cannot make their writes expensive, after %s", (line) => {
@@ -346,9 +346,9 @@ describe("permissions", () => {
   it("a tenant has its own indexes, which count for its quota and end with it", () => {
     const driver = library();
     for (const line of [
-      `USER.SET root TOKENHASH ${"a".repeat(64)} ALLOW all`,
+      `USER.SET root TOKENHASH ${"a".repeat(64)} +@all`,
       "TENANT.SET shop BYTES 3000",
-      "USER.SET web ALLOW all TENANT shop",
+      "USER.SET web +@all TENANT shop",
     ])
       driver.do(line);
     driver.user = "web";

@@ -95,8 +95,8 @@ it("a hash that needs too many steps after a field has expired counts as a failu
 
 it("fields that expire do not take a tenant far beyond its quota, also with a search in the log", () => {
   const driver = new SearchDriver();
-  driver.do(`USER.SET root TOKENHASH ${"a".repeat(64)} ALLOW all`);
-  for (const line of ["TENANT.SET shop BYTES 5000", "USER.SET web ALLOW all TENANT shop"]) driver.do(line);
+  driver.do(`USER.SET root TOKENHASH ${"a".repeat(64)} +@all`);
+  for (const line of ["TENANT.SET shop BYTES 5000", "USER.SET web +@all TENANT shop"]) driver.do(line);
   driver.user = "web";
   driver.do("FT.CREATE i FILTER !exists(@gate) SCHEMA t TEXT");
   driver.do("HSET large gate 1 t", words(600));

@@ -23,7 +23,7 @@ export async function firstGenesis(
   // Such data are derived from the private keys of all members, and no founder has those.
   if (!isDeepStrictEqual(await completeServices(services, []), services))
     throw configProblem("join.restore", "the backup is of a cluster whose members stake selects; use quorate restore");
-  const users = [...(await userOf("admin", join.admin, "ALLOW", "all")), ...(await userOf("monitor", join.monitor))];
+  const users = [...(await userOf("admin", join.admin, "+@all")), ...(await userOf("monitor", join.monitor))];
   return newGenesis(
     {
       members: founders.map(({ key, name }) => ({ name, stake: 1, publicKey: fromHex(key) })),

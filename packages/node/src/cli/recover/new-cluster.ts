@@ -78,7 +78,7 @@ export async function writeSuccessor(member: Member, survivor: Survivor, directo
 }
 
 async function writeBackup(path: string, { encryptionKeys, genesis }: Member, { machine }: Survivor): Promise<void> {
-  const backup = openBackup(machine.snapshot(), genesis, encryptionKeys);
+  const backup = openBackup(machine.snapshot(), machine, genesis, encryptionKeys);
   await viaDraft(path, (draft) =>
     pipeline(backup.bytes, createWriteStream(draft, { mode: 0o600, flush: true })),
   ).finally(() => backup.close());

@@ -14,12 +14,12 @@ import { expectNote, expectThat } from "./expect.ts";
 const FORGER = 3;
 const HONEST = [0, 1, 2];
 const [ADMIN_KEY, APP_KEY, FORGER_KEY] = [toyKey(200, 0), toyKey(201, 0), toyKey(FORGER, 0)];
-const WRITES = ["ALLOW", "read", "ALLOW", "write", "DENY", "dangerous"];
+const WRITES = ["+@read", "+@write", "-@dangerous"];
 const USERS = [
-  ["admin", "KEY", toHex(ADMIN_KEY), "ALLOW", "all"],
+  ["admin", "KEY", toHex(ADMIN_KEY), "+@all"],
   ["app", "KEY", toHex(APP_KEY), ...WRITES],
   ["ann", "MEMBER", "m0", ...WRITES],
-  ["eve", "MEMBER", `m${FORGER}`, "ALLOW", "string", "ALLOW", "scripting"],
+  ["eve", "MEMBER", `m${FORGER}`, "+@string", "+@scripting"],
 ];
 const VICTIMS = ["app", "ann"];
 /** The forger also floods from this time on. */
@@ -118,7 +118,7 @@ class Users {
       () => signed(commandOf(anyUser, append), FORGER_KEY),
       () => commandOf(anyUser, append),
       () => commandOf(anyUser, ["TIMER.SET", "t", 1, ...append]),
-      () => commandOf(anyUser, ["USER.SET", "mallory", "KEY", toHex(FORGER_KEY), "ALLOW", "all"]),
+      () => commandOf(anyUser, ["USER.SET", "mallory", "KEY", toHex(FORGER_KEY), "+@all"]),
       () => commandOf(anyUser, ["FLUSHALL"]),
     ])();
   }

@@ -241,17 +241,17 @@ describe("users", () => {
       for (let round = 0; round < 2; round++) driver.select();
       return driver.machine.membership.fault.byzantine > 0;
     };
-    expect(isByzantine(`USER.SET app ON ALLOW all TOKENHASH ${KEY}`)).toBe(false);
+    expect(isByzantine(`USER.SET app ON +@all TOKENHASH ${KEY}`)).toBe(false);
     expect(driver.report.awaitsUsers).toBe(true);
-    expect(isByzantine(`USER.SET admin KEY ${KEY} ALLOW all`)).toBe(false);
+    expect(isByzantine(`USER.SET admin KEY ${KEY} +@all`)).toBe(false);
     expect(isByzantine("USER.SET app MEMBER r1")).toBe(true);
     expect(printReply(driver.query(["USER.GUARDED"]) as Reply)).toBe("(integer) 1");
   });
 
   it("stay bound to a candidate that gets a seat, loses it, or replaces its replica", () => {
     const driver = new StakeDriver({ cluster: clusterOf(4) });
-    for (const line of [`USER.SET admin KEY ${KEY} ALLOW all`, "USER.SET default OFF"]) driver.cli(line);
-    expect(driver.cli("USER.SET app ON ALLOW all MEMBER r1 MEMBER r4 MEMBER r5")).not.toContain("error");
+    for (const line of [`USER.SET admin KEY ${KEY} +@all`, "USER.SET default OFF"]) driver.cli(line);
+    expect(driver.cli("USER.SET app ON +@all MEMBER r1 MEMBER r4 MEMBER r5")).not.toContain("error");
     driver.sender = "app";
     const writers = () =>
       driver.machine.membership.members.flatMap(({ name, number }) => {
@@ -272,7 +272,7 @@ describe("users", () => {
 
   it("are not needed for the two commands that replicas sign, but for all others", () => {
     const driver = new StakeDriver({ cluster: clusterOf(4) });
-    for (const line of [`USER.SET admin KEY ${KEY} ALLOW all`, "USER.SET default OFF"]) driver.cli(line);
+    for (const line of [`USER.SET admin KEY ${KEY} +@all`, "USER.SET default OFF"]) driver.cli(line);
     for (let round = 0; round < 2; round++) driver.select();
     driver.openRollCall();
     const [answer, other] = driver.duties() as [string[], string[]];

@@ -46,15 +46,6 @@ function userNames(server: ServerView): readonly ByteString[] {
   return outcome.reply.items.flatMap((item) => (item.kind === "bulk" ? [item.value] : []));
 }
 
-/** The categories of ALLOW and DENY are shown as the first rules. */
-function selectorsOf({ allow, deny, selectors }: User): readonly Selector[] {
-  const granted = allow.includes("all") ? ["all"] : allow;
-  const before = [...granted.map((category) => `+@${category}`), ...deny.map((category) => `-@${category}`)];
-  const commands = [...before, ...selectors[0]!.commands];
-  const isComplete = commands[0]?.slice(1) === "@all";
-  return selectors.with(0, { ...selectors[0]!, commands: isComplete ? commands : ["-@all", ...commands] });
-}
-
 const flagsOf = ({ enabled, nopass }: User): readonly string[] => [
   enabled ? "on" : "off",
   ...(nopass ? ["nopass"] : []),
@@ -68,7 +59,7 @@ function describeSelector({ channels, commands, keys }: Selector): ByteString {
 }
 
 function describeUser(user: User): Reply {
-  const [first, ...others] = selectorsOf(user).map(describeSelector);
+  const [first, ...others] = user.selectors.map(describeSelector);
   const secrets = hashesOf(user).map((hash) => `#${hash}`);
   return bulk(["user", user.name, ...flagsOf(user), ...secrets, first, ...others.map((each) => `(${each})`)].join(" "));
 }
@@ -82,7 +73,7 @@ const fieldsOf = ({ channels, commands, keys }: Selector): Record<string, Reply>
 function getUser(server: ServerView, name: ByteString): Reply {
   const user = permissionsOf(server, name)?.user;
   if (user === undefined) return NULL;
-  const [first, ...others] = selectorsOf(user).map(fieldsOf);
+  const [first, ...others] = user.selectors.map(fieldsOf);
   return map({
     flags: array(flagsOf(user).map(bulk)),
     passwords: array(hashesOf(user).map(bulk)),

@@ -197,7 +197,6 @@ export const client: ServerCommand = {
   subcommands: [...SUBCOMMANDS.keys()],
   isAdmin: ([subcommand]) => ADMIN_SUBCOMMANDS.has(subcommand?.toLowerCase() ?? ""),
   isForTenants: ([subcommand]) => /^(list|kill|unblock)$/i.test(subcommand!),
-  isRead: ([subcommand, mode]) => subcommand?.toLowerCase() === "tracking" && mode?.toLowerCase() === "on",
   run(call) {
     const [word, ...args] = call.args;
     const found = SUBCOMMANDS.get(word!.toLowerCase());

@@ -75,7 +75,6 @@ function serverCommandInfo({
   isPublic,
   inTransaction,
   isAdmin,
-  isRead,
   keys = NO_KEYS,
   subcommands = [],
 }: ServerCommand): CommandInfo {
@@ -86,7 +85,6 @@ function serverCommandInfo({
     ...(isPublic === true ? ["no_auth"] : []),
     ...(inTransaction === "refuse" ? ["no_multi"] : []),
     ...(isAdmin === undefined ? [] : ["admin"]),
-    ...(isRead === undefined ? [] : ["readonly"]),
   ];
   return { name, arity, flags, categories: ["connection"], group, summary, syntax, keys, subcommands };
 }

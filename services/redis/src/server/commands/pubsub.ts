@@ -46,7 +46,6 @@ function subscriptionCommands(kind: SubscriptionKind, argument: string): readonl
       arity: -2,
       summary: `Sends the client the messages of ${kind === "pattern" ? "all channels that match a pattern" : `a ${argument}`}.`,
       syntax: `${prefix}SUBSCRIBE ${argument} [${argument} ...]`,
-      isRead: () => true,
       channels: kind === "pattern" ? "patterns" : "all",
       run: (call) => change(call, kind, true),
     },
@@ -67,7 +66,6 @@ const pubsub: ServerCommand = {
   group: "pubsub",
   summary: "Returns channels with subscribers, and their numbers, on all replicas.",
   syntax: "PUBSUB subcommand [argument ...]",
-  isRead: () => true,
   run({ args: [word, ...args], client, server: { subscriptions } }) {
     const { tenant } = client.connection;
     const subcommand = word!.toLowerCase();

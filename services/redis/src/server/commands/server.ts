@@ -190,7 +190,6 @@ const memory: ServerCommand = {
   syntax: "MEMORY subcommand [argument ...]",
   subcommands: ["usage", "doctor", "purge", "stats", "malloc-stats", "help"],
   keys: { first: 2, last: 2, step: 1 },
-  isRead: ([subcommand]) => /^(usage|stats)$/i.test(subcommand ?? ""),
   when: "answered",
   translate: (args) => (args[0]?.toLowerCase() === "usage" ? ["MEMORY", ...args] : undefined),
   run(call) {
