@@ -2,7 +2,7 @@
 // imports that load a file (noImportCycles). In the client and the benchmarks, imports of types must not form cycles either.
 const inside = (path) => `^packages/${path}`;
 const API_TYPES = inside("client/src/base/api\\.ts");
-const ACYCLIC = "^(packages/client/src|bench)/";
+const ACYCLIC = "^(packages/(client|replica|node)/src|bench)/";
 
 /** Of the workspace, the source files at `path` may import only the files at `allowed`. */
 const only = (name, path, allowed) => ({

@@ -4,7 +4,7 @@ import { basename, dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { atScale } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
-import { EXIT } from "../packages/node/src/cli/exit-code.ts";
+import { EXIT } from "../packages/node/src/cli/base/exit-code.ts";
 import { createProgram, runCommand } from "../packages/node/src/cli/program.ts";
 import { blocksOf } from "../packages/node/test/cli/console-examples.ts";
 import { main as runSim } from "../packages/sim/src/cli/main.ts";

@@ -66,23 +66,25 @@ describe("the audit log", () => {
       "TXN THEN 3 EVICTION.SET 5 noeviction 2 INCRBY a",
       "TXN THEN 3 EVICTION.SET 5 noeviction 3 INCRBY a b",
       "PANEL.SET ops VOTERS ann",
-      "PANEL.GRANT ops 1 THRESHOLD ALL OPENER ann +@admin",
+      "PANEL.GRANT ops 1 THRESHOLD ALL OPENER ann +@write",
       "MEMBER.SET r3 STAKE 2 FORCE",
     );
     pass(driver, 10);
-    runAs(driver, "ann", "VOTE.OPEN ops rule 1000 THEN 3 AUDIT.RULE ADD é*", "VOTE.CAST 1 ann yes");
-    runAs(driver, "ann", "VOTE.OPEN ops voters 1000 THEN 5 PANEL.SET ops VOTERS ann bob", "VOTE.CAST 2 ann yes");
+    runAs(driver, "root", "VOTE.OPEN ops rule 1000 THEN 3 AUDIT.RULE ADD é*");
+    runAs(driver, "ann", "VOTE.CAST 1 ann yes");
+    runAs(driver, "root", "VOTE.OPEN ops voters 1000 THEN 5 PANEL.SET ops VOTERS ann bob");
+    runAs(driver, "ann", "VOTE.CAST 2 ann yes");
     const key = "03".repeat(32);
     expect(summaries(driver, "admin")).toEqual([
       "- client 0 USER.SET root HASH (hidden) +@all ok",
       "- client 0 USER.SET ann TOKENHASH (hidden) +@all -@admin ok",
       "root client 0 STEPS.SET 0 ok",
-      "root client 0 PANEL.GRANT ops 1 THRESHOLD ALL OPENER ann +@admin ok",
+      "root client 0 PANEL.GRANT ops 1 THRESHOLD ALL OPENER ann +@write ok",
       "root client 0 MEMBER.SET r3 STAKE 2 FORCE ok",
       `- cluster 0 MEMBERS - member r3 stake 1 key ${key} + member r3 stake 2 key ${key} ok`,
       "root timer 0 EVICTION.SET 0 noeviction ok",
-      "ann vote 0 AUDIT.RULE ADD é* ok",
-      "ann vote 0 PANEL.SET ops VOTERS ann bob ok",
+      "root vote 0 AUDIT.RULE ADD é* ok",
+      "root vote 0 PANEL.SET ops VOTERS ann bob ok",
     ]);
     expect(summaries(driver, "refused")).toContainEqual(expect.stringMatching(/^root script 0 EVICTION.SET 0 ERR/));
     const entries = entriesOf(driver, "admin");

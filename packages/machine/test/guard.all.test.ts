@@ -325,7 +325,10 @@ describe("the guard", () => {
     expect(restored(source, OPEN).by(R1, "root", "SET a 1")).toMatch(/not bound/);
     const driver = restored(source, GUARDED);
     expect([driver.admin("USER.SET root MEMBER r1"), driver.machine.lacksKeyAdministrator]).toEqual(["OK", false]);
-    expect([R1, EVIL].map((member) => driver.by(member, "root", "SET a 1"))).toEqual(["OK", expect.stringMatching(/not bound/)]);
+    expect([R1, EVIL].map((member) => driver.by(member, "root", "SET a 1"))).toEqual([
+      "OK",
+      expect.stringMatching(/not bound/),
+    ]);
   });
 
   it("must be prepared before a cluster with users enters Byzantine mode, and signatures of crash mode stay used", () => {

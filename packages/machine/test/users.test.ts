@@ -3,7 +3,7 @@ import { Driver } from "@quorate/test-kit/driver";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { rulesPermit } from "../src/access/permissions.ts";
-import { commandTable, defineModule, ruleNamesIn, userChanges } from "../src/index.ts";
+import { commandTable, defineModule, type Reply, ruleNamesIn, userChanges } from "../src/index.ts";
 
 const HASH = "scrypt$15$8$1$c2FsdHNhbHRzYWx0$aGFzaGhhc2hoYXNo";
 const TOKEN = "6b86b273ff34fce19d6b804eff5a3f5747ada4eaa22f1d49c01e52ddb7875b4b";
@@ -120,7 +120,10 @@ describe("the set of users", () => {
           closed ||= users.length > 0;
           expect(driver.cli("USER.REVISION") === "(integer) 0").toBe(!closed);
           const administrators = users.filter(
-            (user) => user.state === "on" && user.secrets > 0 && user.rules.findLast((rule) => /^.@(all|admin|dangerous)$/.test(rule))?.[0] === "+",
+            (user) =>
+              user.state === "on" &&
+              user.secrets > 0 &&
+              user.rules.findLast((rule) => /^.@(all|admin|dangerous)$/.test(rule))?.[0] === "+",
           );
           expect(administrators.length > 0).toBe(closed);
         }
@@ -139,8 +142,7 @@ describe("categories", () => {
       const categories = command.categories;
       expect(categories.length, command.name).toBeGreaterThan(0);
       expect(categories.includes("admin"), command.name).toBe(administrative.test(command.name));
-      if (categories.includes("admin"))
-        expect([["admin"], ["admin", "audit"]]).toContainEqual(categories);
+      if (categories.includes("admin")) expect([["admin"], ["admin", "audit"]]).toContainEqual(categories);
       else expect(categories.length, command.name).toBeGreaterThan(1);
     }
   });
@@ -229,21 +231,17 @@ function namesOf(driver: Driver): readonly string[] {
   return reply.kind === "array" ? reply.items.map((item) => (item.kind === "bulk" ? item.value : "")) : [];
 }
 
-function userOf(
-  driver: Driver,
-  name: string,
-): { readonly state: string; readonly secrets: number; readonly allow: string[]; readonly deny: string[] } {
+function userOf(driver: Driver, name: string): { state: string; secrets: number; rules: string[] } {
   const reply = driver.run("USER.GET", name);
   if (reply.kind !== "map") throw new Error(`no user ${name}`);
-  const fields = reply.entries.map(([, value]) =>
-    value.kind === "array" ? value.items.map((item) => (item.kind === "bulk" ? item.value : "")) : value,
-  );
-  const [state, passwords, tokens, allow, deny] = fields;
+  const textsOf = (value: Reply): string[] =>
+    value.kind === "array" ? value.items.flatMap(textsOf) : value.kind === "bulk" ? [value.value] : [];
+  const field = (wanted: string): string[] =>
+    textsOf(reply.entries.find(([label]) => textsOf(label)[0] === wanted)![1]);
   return {
-    state: state !== undefined && "kind" in state && state.kind === "bulk" ? state.value : "",
-    secrets: (passwords as string[]).length + (tokens as string[]).length,
-    allow: allow as string[],
-    deny: deny as string[],
+    state: field("state")[0]!,
+    secrets: field("passwords").length + field("tokens").length,
+    rules: field("rules"),
   };
 }
 

@@ -2,7 +2,7 @@
 // The `quorate` command: connects `cli/` to the process.
 import { fileURLToPath } from "node:url";
 import { setFlagsFromString } from "node:v8";
-import type { HostEvent } from "./cli/io.ts";
+import type { HostEvent } from "./cli/base/io.ts";
 import { runCommand } from "./cli/program.ts";
 
 // Few young objects survive in a replica. To share their collection among threads takes more CPU time than it saves.

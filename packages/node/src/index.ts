@@ -70,13 +70,13 @@ export {
   openServers,
   type ReplicaOptions,
   whenReady,
-} from "./create-replica.ts";
+} from "./run/create-replica.ts";
 export {
   type ChangeOptions,
   createLocalCluster,
   type LocalCluster,
   type LocalClusterOptions,
   type StartOptions,
-} from "./local-cluster.ts";
-export { SERVICES } from "./services.ts";
-export type { ServerOptions, ServersOptions } from "./start-servers.ts";
+} from "./run/local-cluster.ts";
+export type { ServerOptions, ServersOptions } from "./run/start-servers.ts";
+export { SERVICES } from "./services/services.ts";

@@ -5,7 +5,7 @@ import { createMetrics } from "@quorate/replica/open";
 import { SILENT } from "@quorate/server";
 import { temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { expect, it } from "vitest";
-import { createLocalCluster } from "../src/local-cluster.ts";
+import { createLocalCluster } from "../src/run/local-cluster.ts";
 import { write } from "./power/requests.ts";
 
 it("a replica makes a backup when the last one is old enough, and keeps the newest ones", async () => {

@@ -5,7 +5,7 @@ import { redisModule } from "@quorate/redis/module";
 import { Driver } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
 import { commandPages } from "../../../scripts/command-pages.ts";
-import { allModules, EXAMPLE_GENESIS } from "../src/services.ts";
+import { allModules, EXAMPLE_GENESIS } from "../src/services/services.ts";
 
 const MODULES = await allModules(EXAMPLE_GENESIS);
 const FAMILIES = [...MODULES, kernelModule].flatMap(({ families }) => families);

@@ -17,7 +17,7 @@ import { Driver, moduleOf } from "@quorate/test-kit/driver";
 import { expect, it } from "vitest";
 import { Chance } from "../../../services/redis/test/module/compare/chance.ts";
 import { HostileCommands } from "../../../services/redis/test/module/hostile-commands.ts";
-import { allModules, EXAMPLE_GENESIS } from "../src/services.ts";
+import { allModules, EXAMPLE_GENESIS } from "../src/services/services.ts";
 
 const MODULES = await allModules(EXAMPLE_GENESIS);
 const COMMITS = 60;

@@ -24,6 +24,11 @@ export {
   type S3Options,
 } from "./backup/s3/location.ts";
 export { type S3Object, S3Objects } from "./backup/s3/objects.ts";
+export { viaDraft } from "./base/draft.ts";
+export { StorageError, type StorageErrorCode } from "./base/storage-error.ts";
+export { syncPath } from "./base/sync-path.ts";
+export type { Cipher } from "./crypto/cipher.ts";
+export { type EncryptionKeys, makeEncryptionKey, parseEncryptionKeys } from "./crypto/encryption-key.ts";
 export {
   KeyError,
   type KeyErrorCode,
@@ -35,17 +40,12 @@ export {
   writePrivateKey,
 } from "./crypto/keys.ts";
 export { createNodeCrypto } from "./crypto/node-crypto.ts";
-export { viaDraft } from "./disk/draft.ts";
 export { createDataDirectory, type Durability, statePaths } from "./disk/log/data-directory.ts";
 export { readCipher } from "./disk/log/directory-keys.ts";
 export { type KillableFiles, killableFiles } from "./disk/log/killable-files.ts";
 export { nodeFiles } from "./disk/log/node-files.ts";
-export { StorageError, type StorageErrorCode } from "./disk/log/storage-error.ts";
 export { SUPERSEDED_FILE, successorOf } from "./disk/log/superseded.ts";
 export { bestState, openStopped, type StoppedState, verifyStates } from "./disk/state/stopped-states.ts";
-export { syncPath } from "./disk/sync-path.ts";
-export type { Cipher } from "./encryption/cipher.ts";
-export { type EncryptionKeys, makeEncryptionKey, parseEncryptionKeys } from "./encryption/encryption-key.ts";
 export type { NextKey } from "./members/key-ring.ts";
 export { nextKeyFile, nextKeyPath } from "./members/next-key-file.ts";
 export { joinWords, type NewKey, rotationWords } from "./members/signed-words.ts";

@@ -1,12 +1,12 @@
 export { send as sendToS3 } from "./backup/s3/request.ts";
-export { SYSTEM_CLOCK } from "./clock.ts";
+export { SYSTEM_CLOCK } from "./base/clock.ts";
 export { certificateKey, makeCertificate } from "./crypto/certificate.ts";
 export { openDataDirectory } from "./disk/log/data-directory.ts";
 export type { LogRecord } from "./disk/log/entry.ts";
 export type { Files, OpenFile } from "./disk/log/files.ts";
 export { LmdbStore } from "./disk/state/lmdb-store.ts";
 export { machineOf, removeSuperseded } from "./disk/state/stopped-states.ts";
-export { replayStopped } from "./disk/survivor.ts";
+export { replayStopped } from "./survivor.ts";
 export { newPeerCounters, newRefusalCounters } from "./transport/facts.ts";
 export { inquire } from "./transport/inquiry.ts";
 export { LinkedPeers } from "./transport/peers.ts";

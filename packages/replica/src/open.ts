@@ -1,7 +1,6 @@
 // Opens a replica. These modules and their libraries load slowly, so the verbs that run no replica do not import them.
 
 export { type Certified, issueCertificate, makeAuthority, type Subject } from "./crypto/authority.ts";
-export { openSurvivor, type Survivor } from "./disk/survivor.ts";
 export { fetchEnds, keepEnds } from "./members/first-ends.ts";
 export {
   type ClusterDescription,
@@ -12,6 +11,7 @@ export {
   requestJoin,
 } from "./members/join.ts";
 export { type OpenedReplica, openReplica, type ReplicaOptions } from "./replica.ts";
+export { openSurvivor, type Survivor } from "./survivor.ts";
 export { createMetrics, type Metrics } from "./telemetry/metrics.ts";
 export { peersByName } from "./transport/facts.ts";
 export { InquiryError } from "./transport/inquiry.ts";

@@ -196,7 +196,11 @@ describe("a panel of the cluster", () => {
   function founded(): { driver: VoteDriver; approvals: boolean[] } {
     const approvals: boolean[] = [];
     const found: CommandDefinition["run"] = ({ state }) => {
-      foundOperators(state, keys.map(({ voter }) => voter.slice("key:".length)), "all");
+      foundOperators(
+        state,
+        keys.map(({ voter }) => voter.slice("key:".length)),
+        "all",
+      );
       return OK;
     };
     const commands: CommandDefinition[] = [

@@ -8,11 +8,11 @@ import { createVerifier, type Verifier } from "@quorate/client/receipts";
 import { StorageError, viaDraft } from "@quorate/replica";
 import { readGenesis } from "../config/genesis-file.ts";
 import { GENESIS_FILE } from "../config/new-cluster.ts";
-import { EXIT, UsageError } from "./exit-code.ts";
-import type { Context } from "./io.ts";
-import { JSON_HELP, text } from "./options.ts";
+import { EXIT, UsageError } from "./base/exit-code.ts";
+import type { Context } from "./base/io.ts";
+import { JSON_HELP, text } from "./base/options.ts";
+import { columns } from "./base/text.ts";
 import { withRemoteOptions } from "./remote-commands.ts";
-import { columns } from "./text.ts";
 import { TRUST_HELP, withClient } from "./vote/connect.ts";
 
 const GENESIS_HELP = "genesis of the cluster, from a source that you trust";

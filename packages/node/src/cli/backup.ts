@@ -26,11 +26,11 @@ import {
 } from "@quorate/replica";
 import { loadConfig } from "../config/load-config.ts";
 import { readReplicaFiles } from "../config/replica-files.ts";
+import { UsageError } from "./base/exit-code.ts";
+import type { Context } from "./base/io.ts";
+import { text } from "./base/options.ts";
+import { Remote } from "./base/remote.ts";
 import { keysOf, withKeyOptions, withoutSettings } from "./encryption.ts";
-import { UsageError } from "./exit-code.ts";
-import type { Context } from "./io.ts";
-import { text } from "./options.ts";
-import { Remote } from "./remote.ts";
 import { TOKEN_HELP, URL_HELP, USER_HELP } from "./remote-commands.ts";
 
 const PROGRESS_MS = 1000;

@@ -1,8 +1,8 @@
 // `quorate bridge`, `relay` and `reconcile`: messages between two ledgers with stake. The actions load the EVM only when they run.
 import { type Command, InvalidArgumentError } from "@commander-js/extra-typings";
 import type { Address } from "@quorate/evm";
-import type { Context } from "./io.ts";
-import { hostAndPort, JSON_HELP, list, METRICS_HELP, text, wholeNumber } from "./options.ts";
+import type { Context } from "./base/io.ts";
+import { hostAndPort, JSON_HELP, list, METRICS_HELP, text, wholeNumber } from "./base/options.ts";
 
 const CLUSTERS_HELP = `
 A and B are URLs of replicas, with commas: http://10.0.0.1:8001,http://10.0.0.2:8001. See docs/bridge.md.

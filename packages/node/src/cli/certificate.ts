@@ -14,9 +14,9 @@ import {
   withLoopback,
   writeCertified,
 } from "../config/credentials.ts";
-import { UsageError } from "./exit-code.ts";
-import type { Context } from "./io.ts";
-import { list, text, wholeNumber } from "./options.ts";
+import { UsageError } from "./base/exit-code.ts";
+import type { Context } from "./base/io.ts";
+import { list, text, wholeNumber } from "./base/options.ts";
 
 export function hostName(input: string): string {
   if (!isHost(input)) throw new InvalidArgumentError("Give host names or IP addresses, without a port.");

@@ -13,9 +13,9 @@ import {
 } from "@quorate/replica";
 import { type KeySource, keySources, readEncryptionKeys } from "../config/encryption-keys.ts";
 import { variableOf } from "../config/settings.ts";
-import { UsageError } from "./exit-code.ts";
-import type { Context } from "./io.ts";
-import { text } from "./options.ts";
+import { UsageError } from "./base/exit-code.ts";
+import type { Context } from "./base/io.ts";
+import { text } from "./base/options.ts";
 
 export function addEncryption(program: Command, context: Context): void {
   const encryption = program

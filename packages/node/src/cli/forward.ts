@@ -3,10 +3,10 @@ import type { Command } from "@commander-js/extra-typings";
 import { utf8 } from "@quorate/machine";
 import { type Endpoint, type ForwardCounts, forward } from "@quorate/redis";
 import { type Address, type Instruments, parseAddress } from "@quorate/server";
-import { EXIT, UsageError } from "./exit-code.ts";
-import type { Context } from "./io.ts";
-import { hostAndPort, list, METRICS_HELP, text, wholeNumber } from "./options.ts";
-import { untilStopped } from "./until-stopped.ts";
+import { EXIT, UsageError } from "./base/exit-code.ts";
+import type { Context } from "./base/io.ts";
+import { hostAndPort, list, METRICS_HELP, text, wholeNumber } from "./base/options.ts";
+import { untilStopped } from "./base/until-stopped.ts";
 
 const PROGRESS_MS = 5000;
 const SASL = ["plain", "scram-sha-256", "scram-sha-512"];

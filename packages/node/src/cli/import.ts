@@ -1,9 +1,9 @@
 // `quorate import`: copies a running Redis server into a running cluster.
 import type { Command } from "@commander-js/extra-typings";
 import { ConnectionLost, type ImportCounts, importRedis, type RespAddress, RespError } from "@quorate/redis";
-import { EXIT, UsageError } from "./exit-code.ts";
-import type { Context } from "./io.ts";
-import { text } from "./options.ts";
+import { EXIT, UsageError } from "./base/exit-code.ts";
+import type { Context } from "./base/io.ts";
+import { text } from "./base/options.ts";
 
 const PROGRESS_MS = 1000;
 const DEFAULT_TARGET = "redis://127.0.0.1:7001";

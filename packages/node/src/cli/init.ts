@@ -17,14 +17,23 @@ import {
   printServers,
 } from "../config/new-cluster.ts";
 import { isMemberName } from "../config/settings.ts";
-import { SERVERS } from "../services.ts";
+import { SERVERS } from "../services/services.ts";
+import { UsageError } from "./base/exit-code.ts";
+import type { Context } from "./base/io.ts";
+import { servicesWithLedger } from "./base/ledger-option.ts";
+import {
+  JSON_HELP,
+  list,
+  operatorKey,
+  operatorsOf,
+  text,
+  VALUE_MIB_HELP,
+  valueMib,
+  wholeNumber,
+} from "./base/options.ts";
+import { memberColumns } from "./base/text.ts";
 import { hostName, userName } from "./certificate.ts";
 import { keySourceOf, withKeyOptions } from "./encryption.ts";
-import { UsageError } from "./exit-code.ts";
-import type { Context } from "./io.ts";
-import { servicesWithLedger } from "./ledger-option.ts";
-import { JSON_HELP, list, operatorKey, operatorsOf, text, VALUE_MIB_HELP, valueMib, wholeNumber } from "./options.ts";
-import { memberColumns } from "./text.ts";
 
 const SERVER_NAMES = SERVERS.map(({ name }) => name);
 

@@ -5,9 +5,9 @@ import { parseJoinToken } from "@quorate/server";
 import { loadConfig } from "../config/load-config.ts";
 import { CONFIG_FILE } from "../config/new-cluster.ts";
 import { variableOf } from "../config/settings.ts";
-import { UsageError } from "./exit-code.ts";
-import type { Context } from "./io.ts";
-import { hostAndPort, text } from "./options.ts";
+import { UsageError } from "./base/exit-code.ts";
+import type { Context } from "./base/io.ts";
+import { hostAndPort, text } from "./base/options.ts";
 import { addSettingOptions, runConfigured } from "./start.ts";
 
 /** The token and the folder determine these settings. */

@@ -16,19 +16,19 @@ import {
   writePrivateKey,
 } from "@quorate/replica";
 import { printAddress } from "@quorate/server";
-import { loadConfig, type ReplicaConfig } from "../config/load-config.ts";
+import { loadConfig } from "../config/load-config.ts";
 import { CONFIG_FILE } from "../config/new-cluster.ts";
 import { ConfigProblems } from "../config/problem.ts";
+import type { ReplicaConfig } from "../config/replica-config.ts";
 import { readReplicaFiles } from "../config/replica-files.ts";
 import { readOrMakeKey } from "../config/whole-file.ts";
-import { UsageError } from "./exit-code.ts";
-import { type Context, commandName } from "./io.ts";
+import { UsageError } from "./base/exit-code.ts";
+import { type Context, commandName } from "./base/io.ts";
+import { JSON_HELP, text } from "./base/options.ts";
+import { bodyOf, Remote, RemoteError } from "./base/remote.ts";
+import { readKey } from "./base/user-key.ts";
 import { printVote } from "./member/print.ts";
-import { bodyOf } from "./member.ts";
-import { JSON_HELP, text } from "./options.ts";
-import { Remote, RemoteError } from "./remote.ts";
 import { TOKEN_HELP, USER_HELP } from "./remote-commands.ts";
-import { readKey } from "./user.ts";
 
 const ADOPT_MS = 30_000;
 const POLL_MS = 20;

@@ -2,14 +2,13 @@
 import type { Command } from "@commander-js/extra-typings";
 import type { LevelReport, StatusReport } from "@quorate/client/api";
 import { operatorsVote } from "@quorate/core";
-import { EXIT } from "./exit-code.ts";
-import { type Context, commandName } from "./io.ts";
+import { EXIT } from "./base/exit-code.ts";
+import { type Context, commandName } from "./base/io.ts";
+import { JSON_HELP, wholeNumber } from "./base/options.ts";
+import { bodyOf, Remote, RemoteError, type RemoteOptions } from "./base/remote.ts";
+import { columns } from "./base/text.ts";
 import { printVote } from "./member/print.ts";
-import { bodyOf } from "./member.ts";
-import { JSON_HELP, wholeNumber } from "./options.ts";
-import { Remote, RemoteError, type RemoteOptions } from "./remote.ts";
 import { withRemoteOptions } from "./remote-commands.ts";
-import { columns } from "./text.ts";
 
 interface Options extends RemoteOptions {
   readonly json?: true;

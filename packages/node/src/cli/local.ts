@@ -11,9 +11,17 @@ import { ADMIN_KEY_FILE } from "../config/credentials.ts";
 import { loadConfig } from "../config/load-config.ts";
 import { printServers } from "../config/new-cluster.ts";
 import { readReplicaFiles } from "../config/replica-files.ts";
-import { SERVERS } from "../services.ts";
-import { type Context, commandName, type Io } from "./io.ts";
-import { describeLedger, hasStake, servicesWithCandidates, servicesWithLedger, withChainId } from "./ledger-option.ts";
+import { SERVERS } from "../services/services.ts";
+import { type Context, commandName, type Io } from "./base/io.ts";
+import {
+  describeLedger,
+  hasStake,
+  servicesWithCandidates,
+  servicesWithLedger,
+  withChainId,
+} from "./base/ledger-option.ts";
+import { JSON_HELP, text, VALUE_MIB_HELP, valueMib, wholeNumber } from "./base/options.ts";
+import { columns } from "./base/text.ts";
 import {
   checkPorts,
   flagsOf,
@@ -23,8 +31,6 @@ import {
   PEER_PORT,
 } from "./local/cluster-files.ts";
 import { type RunningCluster, type StopRequests, Supervisor } from "./local/supervisor.ts";
-import { JSON_HELP, text, VALUE_MIB_HELP, valueMib, wholeNumber } from "./options.ts";
-import { columns } from "./text.ts";
 
 const PORT_OFFSET_MAX = 50_000;
 const SECONDS_MAX = 7 * 24 * 3_600;

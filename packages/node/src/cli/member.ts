@@ -1,20 +1,13 @@
 // `quorate member`: lists and changes the members through the HTTP API of a replica.
 import { type Command, Option } from "@commander-js/extra-typings";
-import type {
-  MemberChange,
-  MemberChanged,
-  MemberChangeRequest,
-  MemberPlan,
-  MembersReport,
-  Problem,
-} from "@quorate/client/api";
+import type { MemberChange, MemberChanged, MemberChangeRequest, MemberPlan, MembersReport } from "@quorate/client/api";
 import { operatorsVote, STAKE_TOTAL_MAX } from "@quorate/core";
 import { newSeed, parseJoinToken, printJoinToken, tokenKeyOf } from "@quorate/server";
-import { EXIT, UsageError } from "./exit-code.ts";
-import { type Context, commandName } from "./io.ts";
+import { EXIT, UsageError } from "./base/exit-code.ts";
+import { type Context, commandName } from "./base/io.ts";
+import { hostAndPort, JSON_HELP, text, wholeNumber } from "./base/options.ts";
+import { bodyOf, Remote, RemoteError, type RemoteOptions } from "./base/remote.ts";
 import { printChanged, printMembers, printPlan, printVote } from "./member/print.ts";
-import { hostAndPort, JSON_HELP, text, wholeNumber } from "./options.ts";
-import { problemError, Remote, RemoteError, type RemoteOptions, type RemoteResponse } from "./remote.ts";
 import { withRemoteOptions } from "./remote-commands.ts";
 
 const MINUTES_MAX = 30 * 24 * 60;
@@ -173,15 +166,4 @@ function withSeed(invitation: NonNullable<MemberChanged["invitation"]>, seed: Ui
   const token = parseJoinToken(invitation.token);
   if (token === undefined) throw new RemoteError("failed", "the replica sent an invalid token; ask another one");
   return { ...invitation, token: printJoinToken({ ...token, seed }) };
-}
-
-/** Throws if the response is a problem, in the words of the command line. */
-export function bodyOf<Body>(response: RemoteResponse): Body {
-  if (response.status === 200) return response.body as Body;
-  const { code, message } = problemError(response);
-  const word = (response.body as Partial<Problem> | null)?.code;
-  if (word === "NEEDSFORCE")
-    throw new RemoteError("needs-force", `${message}. Nothing has changed. If it is intended, repeat it with --force`);
-  const translated = message.replace("MEMBER.CANCEL", "quorate member cancel").replace("with FORCE", "with --force");
-  throw new RemoteError(word === "NOTFOUND" ? "not-found" : code, translated);
 }

@@ -3,7 +3,7 @@ import { thresholds } from "@quorate/core";
 import { atScale } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 import { run as runCommand } from "../../test/cli/run.ts";
-import { EXIT } from "./exit-code.ts";
+import { EXIT } from "./base/exit-code.ts";
 import type { Plan } from "./plan/plan.ts";
 
 const run = (...argv: readonly string[]) => runCommand("plan", ...argv);

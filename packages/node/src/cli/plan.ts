@@ -10,9 +10,9 @@ import {
   totalStake,
 } from "@quorate/core";
 import { nearest } from "../config/nearest.ts";
-import { EXIT, UsageError } from "./exit-code.ts";
-import type { Context } from "./io.ts";
-import { JSON_HELP, list, wholeNumber } from "./options.ts";
+import { EXIT, UsageError } from "./base/exit-code.ts";
+import type { Context } from "./base/io.ts";
+import { JSON_HELP, list, wholeNumber } from "./base/options.ts";
 import { makePlan, type PlanRequest, QUORUMS_LIST_MAX } from "./plan/plan.ts";
 import { printPlan } from "./plan/print.ts";
 import { planTakeover, printTakeover } from "./plan/takeover.ts";

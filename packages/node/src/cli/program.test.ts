@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { run } from "../../test/cli/run.ts";
-import { EXIT, EXIT_MEANINGS, exitCodeOf } from "./exit-code.ts";
+import { EXIT, EXIT_MEANINGS, exitCodeOf } from "./base/exit-code.ts";
 import { runCommand } from "./program.ts";
 
 const VERBS = ["local", "init", "start", "status", "explain", "call", "plan"];

@@ -7,14 +7,14 @@ import { createNodeCrypto, nodeFiles, readCipher, StorageError } from "@quorate/
 import { loadConfig } from "../config/load-config.ts";
 import { CONFIG_FILE } from "../config/new-cluster.ts";
 import { readReplicaFiles } from "../config/replica-files.ts";
+import { EXIT } from "./base/exit-code.ts";
+import { type Context, commandName } from "./base/io.ts";
+import { JSON_HELP, text } from "./base/options.ts";
+import { RemoteError } from "./base/remote.ts";
 import { withoutSettings } from "./encryption.ts";
-import { EXIT } from "./exit-code.ts";
-import { type Context, commandName } from "./io.ts";
-import { JSON_HELP, text } from "./options.ts";
 import type { Member } from "./recover/examine.ts";
 import { claim, isClaimed, writeSuccessor } from "./recover/new-cluster.ts";
 import { printPlan } from "./recover/plan.ts";
-import { RemoteError } from "./remote.ts";
 
 export function addRecover(program: Command, context: Context): void {
   const recover = program

@@ -13,12 +13,12 @@ import type {
 import { printTolerance, stakeWords } from "@quorate/core";
 import { byteString, printReply, type Reply, utf8 } from "@quorate/machine";
 import { isUndecided, printDuration, printTransfer } from "@quorate/replica";
-import { EXIT, exitCodeOf } from "./exit-code.ts";
-import type { Context } from "./io.ts";
-import { JSON_HELP } from "./options.ts";
-import { problemError, Remote } from "./remote.ts";
-import { columns, memberColumns } from "./text.ts";
-import { withHashedSecrets } from "./user.ts";
+import { EXIT, exitCodeOf } from "./base/exit-code.ts";
+import type { Context } from "./base/io.ts";
+import { JSON_HELP } from "./base/options.ts";
+import { problemError, Remote } from "./base/remote.ts";
+import { columns, memberColumns } from "./base/text.ts";
+import { withHashedSecrets } from "./base/user-key.ts";
 
 export const URL_HELP = "HTTP API of a replica (QUORATE_URL; default: the local cluster, ports 8001 to 8009)";
 export const USER_HELP = "user name, for a password or a key (QUORATE_USER)";

@@ -4,9 +4,9 @@ import { type Command, InvalidArgumentError } from "@commander-js/extra-typings"
 import { loadConfig } from "../config/load-config.ts";
 import { CONFIG_FILE } from "../config/new-cluster.ts";
 import { isMemberName } from "../config/settings.ts";
-import { EXIT } from "./exit-code.ts";
-import type { Context } from "./io.ts";
-import { hostAndPort, JSON_HELP, text } from "./options.ts";
+import { EXIT } from "./base/exit-code.ts";
+import type { Context } from "./base/io.ts";
+import { hostAndPort, JSON_HELP, text } from "./base/options.ts";
 import { withRemoteOptions } from "./remote-commands.ts";
 import type { Options, Result } from "./stake/actions.ts";
 import { addSettingOptions } from "./start.ts";

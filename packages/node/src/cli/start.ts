@@ -4,10 +4,10 @@ import { readS3Credentials } from "@quorate/replica";
 import { type EffectiveSetting, type LoadedConfig, loadConfig } from "../config/load-config.ts";
 import { readReplicaFiles } from "../config/replica-files.ts";
 import { configJsonSchema, flagOf, SETTINGS } from "../config/settings.ts";
-import { EXIT } from "./exit-code.ts";
-import type { Context } from "./io.ts";
-import { JSON_HELP, text } from "./options.ts";
-import { columns } from "./text.ts";
+import { EXIT } from "./base/exit-code.ts";
+import type { Context } from "./base/io.ts";
+import { JSON_HELP, text } from "./base/options.ts";
+import { columns } from "./base/text.ts";
 
 export function addStart(program: Command, context: Context): void {
   const command = program

@@ -1,11 +1,11 @@
 import { type Command, InvalidArgumentError } from "@commander-js/extra-typings";
 import { importVoterKey, type Threshold, type Vote, type VoterKey, type Votes } from "@quorate/client/votes";
-import { EXIT, UsageError } from "./exit-code.ts";
-import type { Context } from "./io.ts";
-import { JSON_HELP, text, wholeNumber } from "./options.ts";
-import { credentialsOf, RemoteError } from "./remote.ts";
+import { EXIT, UsageError } from "./base/exit-code.ts";
+import type { Context } from "./base/io.ts";
+import { JSON_HELP, text, wholeNumber } from "./base/options.ts";
+import { credentialsOf, RemoteError } from "./base/remote.ts";
+import { readKey, withHashedSecrets } from "./base/user-key.ts";
 import { TOKEN_HELP, USER_HELP } from "./remote-commands.ts";
-import { readKey, withHashedSecrets } from "./user.ts";
 import { TRUST_HELP, withVotes } from "./vote/connect.ts";
 import { printBallots, printVote, printVotes, toJson } from "./vote/print.ts";
 

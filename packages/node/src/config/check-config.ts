@@ -3,8 +3,8 @@ import { isAbsolute, relative } from "node:path";
 import { MEMBERS_MAX } from "@quorate/core";
 import { type Address, isLoopback, printAddress } from "@quorate/server";
 import type { JoinConfig } from "./join-config.ts";
-import type { ReplicaConfig } from "./load-config.ts";
 import type { ConfigProblem } from "./problem.ts";
+import type { ReplicaConfig } from "./replica-config.ts";
 import { isMemberName } from "./settings.ts";
 
 /** `where` returns the source of a setting's value. */

@@ -19,7 +19,7 @@ import {
 } from "@quorate/core";
 import { checkFirstUsers } from "@quorate/machine";
 import { z } from "zod";
-import { checkServices, SERVICES } from "../services.ts";
+import { checkServices, SERVICES } from "../services/services.ts";
 import { type ConfigProblem, ConfigProblems } from "./problem.ts";
 
 /** Creates the genesis of a new cluster. Throws a `ConfigurationError` if the fault bounds are impossible, or a user is invalid. */

@@ -4,7 +4,7 @@ import { isLoopback, parseAddress, printAddress } from "@quorate/server";
 import { temporaryDirectory } from "@quorate/test-kit";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { SERVERS } from "../services.ts";
+import { SERVERS } from "../services/services.ts";
 import { type LoadedConfig, loadConfig } from "./load-config.ts";
 import { ConfigProblems } from "./problem.ts";
 import { configJsonSchema, flagOf, SETTINGS, variableOf } from "./settings.ts";

@@ -2,56 +2,18 @@
 // setting. All problems are reported together, and unknown keys and variables are refused.
 import { readFile } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
-import { type BackupScheduleOptions, type Durability, parseS3Url } from "@quorate/replica";
+import { type Durability, parseS3Url } from "@quorate/replica";
 import type { Address, Setting } from "@quorate/server";
 import { isMap, isNode, LineCounter, parseDocument } from "yaml";
 import type { z } from "zod";
-import { SERVERS } from "../services.ts";
+import { SERVERS } from "../services/services.ts";
 import { checkConfig } from "./check-config.ts";
-import { type KeySource, keySources } from "./encryption-keys.ts";
-import { type JoinConfig, joinConfigOf, type ParsedJoin } from "./join-config.ts";
+import { keySources } from "./encryption-keys.ts";
+import { joinConfigOf, type ParsedJoin } from "./join-config.ts";
 import { nearest } from "./nearest.ts";
 import { type ConfigProblem, ConfigProblems } from "./problem.ts";
+import type { LogLevel, ReplicaConfig, ServerConfig, TlsFiles } from "./replica-config.ts";
 import { CONFIG_SCHEMA, flagOf, keysAt, SETTINGS, variableOf } from "./settings.ts";
-
-export interface TlsFiles {
-  readonly certificate: string;
-  readonly key: string;
-  readonly ca?: string | undefined;
-}
-
-export interface ServerConfig {
-  readonly listen: Address;
-  readonly tls: TlsFiles | undefined;
-  /** The settings of the service. */
-  readonly settings: object;
-}
-
-type LogLevel = "debug" | "info" | "warn" | "error";
-
-/** Paths are absolute. */
-export interface ReplicaConfig {
-  readonly member: string;
-  readonly genesis: string;
-  readonly key: string;
-  readonly data: string;
-  readonly durability: Durability;
-  readonly peers: { readonly listen: Address; readonly addresses: ReadonlyMap<string, Address> };
-  /** Undefined if no setting of the group is given. */
-  readonly join: JoinConfig | undefined;
-  /** The servers that are on, by the name of their service. */
-  readonly servers: ReadonlyMap<string, ServerConfig>;
-  readonly skip: readonly string[];
-  readonly snapshotBytesPerSecond: number;
-  readonly byzantineMin: number;
-  /** `users`: clients must sign in. */
-  readonly access: "open" | "users";
-  readonly insecure: boolean;
-  /** At most one. */
-  readonly encryption: readonly KeySource[];
-  readonly backup: BackupScheduleOptions | undefined;
-  readonly log: { readonly level: LogLevel };
-}
 
 export interface ConfigSources {
   /** Default: the file that QUORATE_CONFIG names, or none. */

@@ -16,7 +16,7 @@ import {
   writePrivateKey,
 } from "@quorate/replica";
 import { type Address, isLoopback, printAddress } from "@quorate/server";
-import { completeServices, SERVERS } from "../services.ts";
+import { completeServices, SERVERS } from "../services/services.ts";
 import { AUTHORITY_FILES, makeCredentials, SERVER_FILES, type SecureOptions } from "./credentials.ts";
 import type { KeySource } from "./encryption-keys.ts";
 import { newGenesis, printGenesis } from "./genesis-file.ts";

@@ -10,8 +10,8 @@ import { createSoloReplica } from "@quorate/test-kit/solo-replica";
 import { describe, expect, it } from "vitest";
 import { parseDocument } from "yaml";
 import { statusReport } from "../../../replica/test/status-report.ts";
-import { EXIT_MEANINGS } from "../cli/exit-code.ts";
-import { EXAMPLE_GENESIS, SERVERS, SERVICES } from "../services.ts";
+import { EXIT_MEANINGS } from "../cli/base/exit-code.ts";
+import { EXAMPLE_GENESIS, SERVERS, SERVICES } from "../services/services.ts";
 import { CONFIG_SCHEMA, flagOf, SETTINGS, variableOf } from "./settings.ts";
 
 const page = (name: string) => readFileSync(new URL(`../../../../docs/${name}.md`, import.meta.url), "utf8");

@@ -6,8 +6,9 @@ import { type EncryptionKeys, KeyError, publicKeyOf, readPrivateKey, StorageErro
 import { authorityProblem, certificateProblem, type ServerTls } from "@quorate/server";
 import { readEncryptionKeys } from "./encryption-keys.ts";
 import { readGenesis } from "./genesis-file.ts";
-import type { LoadedConfig, TlsFiles } from "./load-config.ts";
+import type { LoadedConfig } from "./load-config.ts";
 import { type ConfigProblem, ConfigProblems } from "./problem.ts";
+import type { TlsFiles } from "./replica-config.ts";
 
 export interface ReplicaFiles {
   readonly genesis: Genesis;

@@ -4,7 +4,7 @@
 import { isS3Endpoint, isS3Region, parseS3Url } from "@quorate/replica";
 import { addressSchema, commaList, listenSchema, MEMBER_ADDRESSES, type Setting } from "@quorate/server";
 import { z } from "zod";
-import { type NamedServer, SERVERS } from "../services.ts";
+import { type NamedServer, SERVERS } from "../services/services.ts";
 import { JOIN_SETTINGS } from "./join-config.ts";
 import { nearest } from "./nearest.ts";
 

@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 import { freeOffset, RespClient, scaled } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 import { RedisServer, redisVersion } from "../../../../services/redis/test/module/compare/redis-server.ts";
-import { EXIT } from "../../src/cli/exit-code.ts";
+import { EXIT } from "../../src/cli/base/exit-code.ts";
 import { blocksOf, consoleExamples } from "./console-examples.ts";
 import { openShell, readPage, type Shell } from "./page-shell.ts";
 

@@ -14,7 +14,7 @@ import {
 } from "@quorate/test-kit";
 import { quorateCommand } from "@quorate/test-kit/process-cluster";
 import { describe, expect, it } from "vitest";
-import { SERVERS } from "../../src/services.ts";
+import { SERVERS } from "../../src/services/services.ts";
 import { run, start } from "./run.ts";
 
 interface Shown {

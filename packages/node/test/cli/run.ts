@@ -1,6 +1,6 @@
 // Runs the command in this process, records its output, and sends it signals.
 
-import type { Host, HostEvent } from "../../src/cli/io.ts";
+import type { Host, HostEvent } from "../../src/cli/base/io.ts";
 import { runCommand } from "../../src/cli/program.ts";
 
 export interface Run {

@@ -5,7 +5,7 @@ import * as light from "@quorate/client/light";
 import type { StakeReport } from "@quorate/ledger/stake";
 import { freeOffset, freePorts, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { expect, it, onTestFinished } from "vitest";
-import { EXIT } from "../../src/cli/exit-code.ts";
+import { EXIT } from "../../src/cli/base/exit-code.ts";
 import { consoleExamples, outputPattern } from "./console-examples.ts";
 import { start } from "./run.ts";
 

@@ -8,8 +8,8 @@ import * as votes from "@quorate/client/votes";
 import { temporaryDirectory } from "@quorate/test-kit";
 import { splitLine } from "@quorate/test-kit/driver";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { openServers } from "../../src/create-replica.ts";
-import { createLocalCluster } from "../../src/local-cluster.ts";
+import { openServers } from "../../src/run/create-replica.ts";
+import { createLocalCluster } from "../../src/run/local-cluster.ts";
 import { consoleExamples, outputPattern } from "./console-examples.ts";
 import { start } from "./run.ts";
 

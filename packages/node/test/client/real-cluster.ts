@@ -2,8 +2,8 @@
 
 import type { ClientServer, RunningReplica } from "@quorate/server";
 import { onTestFinished } from "vitest";
-import { openServers } from "../../src/create-replica.ts";
-import { createLocalCluster, type LocalCluster, type LocalClusterOptions } from "../../src/local-cluster.ts";
+import { openServers } from "../../src/run/create-replica.ts";
+import { createLocalCluster, type LocalCluster, type LocalClusterOptions } from "../../src/run/local-cluster.ts";
 
 export interface RealCluster extends LocalCluster {
   readonly urls: readonly string[];

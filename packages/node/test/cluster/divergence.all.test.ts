@@ -9,7 +9,7 @@ import { expect, it } from "vitest";
 import { loadConfig } from "../../src/config/load-config.ts";
 import { INITIAL_STATE_FILE } from "../../src/config/new-cluster.ts";
 import { readReplicaFiles } from "../../src/config/replica-files.ts";
-import { allModules } from "../../src/services.ts";
+import { allModules } from "../../src/services/services.ts";
 import { run } from "../cli/run.ts";
 import { read, replyValue, wordsOf, write } from "../power/requests.ts";
 

@@ -5,7 +5,7 @@ import type { Files, OpenFile } from "@quorate/replica/internals";
 import { type ClientServer, type RunningReplica, SILENT } from "@quorate/server";
 import { expect, it, onTestFinished } from "vitest";
 import { overridden } from "../../../replica/test/transport/overridden.ts";
-import { createLocalCluster, type LocalCluster } from "../../src/local-cluster.ts";
+import { createLocalCluster, type LocalCluster } from "../../src/run/local-cluster.ts";
 import { write } from "../power/requests.ts";
 
 /** Files with a hook before each sync. */

@@ -4,7 +4,7 @@ import { createAccess, type RunningReplica } from "@quorate/server";
 import { waitUntil } from "@quorate/test-kit";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { call, makeKeyPair, newGenesis } from "../../src/index.ts";
-import { createLocalCluster, type LocalClusterOptions } from "../../src/local-cluster.ts";
+import { createLocalCluster, type LocalClusterOptions } from "../../src/run/local-cluster.ts";
 
 const TOKEN = "a".repeat(64);
 const hashOf = (token: string): string => createHash("sha256").update(token).digest("hex");

@@ -4,7 +4,7 @@
 import { decodeMessage, encodeMessage, HEADS } from "@quorate/engine";
 import { afterEach, describe, expect, it } from "vitest";
 import { overridden } from "../../../replica/test/transport/overridden.ts";
-import { createLocalCluster, type LocalCluster } from "../../src/local-cluster.ts";
+import { createLocalCluster, type LocalCluster } from "../../src/run/local-cluster.ts";
 import { replyValue, within, write } from "../power/requests.ts";
 
 const READY_MS = 60_000;

@@ -1,7 +1,7 @@
 import { waitUntil } from "@quorate/test-kit";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { overridden } from "../../../replica/test/transport/overridden.ts";
-import { createLocalCluster } from "../../src/local-cluster.ts";
+import { createLocalCluster } from "../../src/run/local-cluster.ts";
 import { write } from "../power/requests.ts";
 
 it("a replica sleeps before the commits of other members only while a peer on loopback is linked", async () => {

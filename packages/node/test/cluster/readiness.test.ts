@@ -3,8 +3,8 @@ import { EpochSupervisor } from "@quorate/engine/internals";
 import { createAccess } from "@quorate/server";
 import { waitUntil } from "@quorate/test-kit";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { openServers } from "../../src/create-replica.ts";
-import { createLocalCluster } from "../../src/local-cluster.ts";
+import { openServers } from "../../src/run/create-replica.ts";
+import { createLocalCluster } from "../../src/run/local-cluster.ts";
 import { replyValue, wordsOf, write } from "../power/requests.ts";
 
 it("a replica that has stopped reads no figures from its state", async () => {

@@ -6,7 +6,7 @@ import { nodeFiles } from "@quorate/replica";
 import { pause } from "@quorate/test-kit";
 import { expect, it, onTestFinished } from "vitest";
 import { volatileFiles } from "../../../replica/test/disk/log/volatile-files.ts";
-import { createLocalCluster } from "../../src/local-cluster.ts";
+import { createLocalCluster } from "../../src/run/local-cluster.ts";
 import { replyValue, within, write } from "../power/requests.ts";
 
 /** Open files and mappings in a folder, and active timers and handles. */

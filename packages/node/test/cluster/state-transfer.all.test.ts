@@ -14,7 +14,7 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import { volatileFiles } from "../../../replica/test/disk/log/volatile-files.ts";
 import { stateOf } from "../../../replica/test/disk/state/state-copies.ts";
 import { overridden } from "../../../replica/test/transport/overridden.ts";
-import { createLocalCluster, type LocalCluster } from "../../src/local-cluster.ts";
+import { createLocalCluster, type LocalCluster } from "../../src/run/local-cluster.ts";
 import { read, replyValue, within, write } from "../power/requests.ts";
 
 const READY_MS = 60_000;

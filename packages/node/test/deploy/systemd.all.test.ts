@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { temporaryDirectory } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
-import { EXIT } from "../../src/cli/exit-code.ts";
+import { EXIT } from "../../src/cli/base/exit-code.ts";
 
 const UNIT = readFileSync(new URL("../../../../deploy/systemd/quorate.service", import.meta.url), "utf8");
 const analyze = (...args: string[]) => spawnSync("systemd-analyze", args, { encoding: "utf8" });

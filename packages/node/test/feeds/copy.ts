@@ -2,7 +2,7 @@
 import { printReply, type Reply } from "@quorate/machine";
 import { type DriveOptions, Driver } from "@quorate/test-kit/driver";
 import { type Plain, plain } from "../../../../services/search/test/module/oracle.ts";
-import { SERVICES } from "../../src/services.ts";
+import { SERVICES } from "../../src/services/services.ts";
 
 const search = SERVICES.find(({ name }) => name === "search")!.module!;
 

@@ -3,7 +3,7 @@ import { basename, dirname, join } from "node:path";
 import { backupBytes, backupKeyId, checkBackup, scheduledName } from "@quorate/replica";
 import { atEnd, waitUntil } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
-import { EXIT } from "../../src/cli/exit-code.ts";
+import { EXIT } from "../../src/cli/base/exit-code.ts";
 import { run, start } from "../cli/run.ts";
 import { createFounders, type Founders, formed, TOKENS, valueAt } from "./founders.ts";
 

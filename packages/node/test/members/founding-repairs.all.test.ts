@@ -1,7 +1,7 @@
 import { chmodSync, cpSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { waitUntil } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
-import { EXIT } from "../../src/cli/exit-code.ts";
+import { EXIT } from "../../src/cli/base/exit-code.ts";
 import { run } from "../cli/run.ts";
 import { createFounders, formed, valueAt } from "./founders.ts";
 

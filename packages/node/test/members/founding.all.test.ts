@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
-import { EXIT } from "../../src/cli/exit-code.ts";
+import { EXIT } from "../../src/cli/base/exit-code.ts";
 import { createFounders, formed, TOKENS, valueAt } from "./founders.ts";
 
 describe("replicas with a join secret", () => {

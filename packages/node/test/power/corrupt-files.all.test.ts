@@ -7,7 +7,7 @@ import { createRng, type Rng } from "@quorate/sim";
 import { waitUntil } from "@quorate/test-kit";
 import { expect, it, onTestFinished } from "vitest";
 import { stateOf } from "../../../replica/test/disk/state/state-copies.ts";
-import { createLocalCluster, type LocalCluster } from "../../src/local-cluster.ts";
+import { createLocalCluster, type LocalCluster } from "../../src/run/local-cluster.ts";
 import { read, replyValue, within, wordsOf, write } from "./requests.ts";
 
 const READY_MS = 30_000;

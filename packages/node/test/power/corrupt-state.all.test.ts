@@ -23,7 +23,7 @@ import { LmdbStore } from "@quorate/replica/internals";
 import { waitUntil } from "@quorate/test-kit";
 import { expect, it, onTestFinished } from "vitest";
 import { stateOf } from "../../../replica/test/disk/state/state-copies.ts";
-import { createLocalCluster, type LocalCluster } from "../../src/local-cluster.ts";
+import { createLocalCluster, type LocalCluster } from "../../src/run/local-cluster.ts";
 import { read, replyValue, within, write } from "./requests.ts";
 
 const FLIPS = 150;

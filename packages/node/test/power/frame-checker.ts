@@ -6,7 +6,7 @@ import { BLOCK_KIND, Block, DIGEST_BYTES, decodeMessage, FRONTIER, RECOVERY, SIG
 import { isSupervisorFrame } from "@quorate/engine/internals";
 import { createNodeCrypto, type Transport } from "@quorate/replica";
 import { overridden } from "../../../replica/test/transport/overridden.ts";
-import type { LocalCluster } from "../../src/local-cluster.ts";
+import type { LocalCluster } from "../../src/run/local-cluster.ts";
 
 export class FrameChecker {
   readonly problems: string[] = [];

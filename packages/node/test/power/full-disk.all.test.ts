@@ -8,7 +8,7 @@ import { SILENT } from "@quorate/server";
 import { createRng } from "@quorate/sim";
 import { waitUntil } from "@quorate/test-kit";
 import { expect, it, onTestFinished } from "vitest";
-import { createLocalCluster, type LocalCluster, type LocalClusterOptions } from "../../src/local-cluster.ts";
+import { createLocalCluster, type LocalCluster, type LocalClusterOptions } from "../../src/run/local-cluster.ts";
 import { Load } from "./load.ts";
 import { replyValue, write } from "./requests.ts";
 

@@ -6,7 +6,7 @@
 
 import type { Outcome, RunningReplica } from "@quorate/server";
 import { HistoryRecorder, judgeHistory, pairOperations, type Rng } from "@quorate/sim";
-import type { LocalCluster } from "../../src/local-cluster.ts";
+import type { LocalCluster } from "../../src/run/local-cluster.ts";
 import { plain, read, replyValue, write } from "./requests.ts";
 
 export interface LoadCounts {

@@ -8,7 +8,7 @@ import type { Outcome, RunningReplica } from "@quorate/server";
 import { createRng } from "@quorate/sim";
 import { pause, scaled, waitUntil } from "@quorate/test-kit";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { createLocalCluster, type LocalCluster, type LocalClusterOptions } from "../../src/local-cluster.ts";
+import { createLocalCluster, type LocalCluster, type LocalClusterOptions } from "../../src/run/local-cluster.ts";
 import { FrameChecker } from "./frame-checker.ts";
 import { Load } from "./load.ts";
 import { read, replyValue, within, wordsOf, write } from "./requests.ts";

@@ -9,7 +9,7 @@ import { pause, scaled } from "@quorate/test-kit";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { volatileFiles } from "../../../replica/test/disk/log/volatile-files.ts";
 import { StateCopies } from "../../../replica/test/disk/state/state-copies.ts";
-import { createLocalCluster, type LocalCluster, type LocalClusterOptions } from "../../src/local-cluster.ts";
+import { createLocalCluster, type LocalCluster, type LocalClusterOptions } from "../../src/run/local-cluster.ts";
 import { Load } from "./load.ts";
 import { POWER_KINDS, runPowerRounds } from "./power-rounds.ts";
 import { read, replyValue, within, write } from "./requests.ts";

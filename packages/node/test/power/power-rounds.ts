@@ -9,7 +9,7 @@ import { type Log, SILENT } from "@quorate/server";
 import { createRng, type Rng } from "@quorate/sim";
 import { type VolatileFiles, volatileFiles } from "../../../replica/test/disk/log/volatile-files.ts";
 import { StateCopies, type StateLeft } from "../../../replica/test/disk/state/state-copies.ts";
-import { createLocalCluster, type LocalCluster } from "../../src/local-cluster.ts";
+import { createLocalCluster, type LocalCluster } from "../../src/run/local-cluster.ts";
 import { Load } from "./load.ts";
 import { within } from "./requests.ts";
 import { type Slowness, slowFiles } from "./slow-files.ts";

@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import { stat } from "node:fs/promises";
 import type { CommitIndex, Genesis, Level, MachineSnapshot } from "@quorate/core";
 import type { OpenBackup } from "@quorate/server";
-import type { EncryptionKeys } from "../encryption/encryption-key.ts";
+import type { EncryptionKeys } from "../crypto/encryption-key.ts";
 import { ByteReader } from "./byte-reader.ts";
 import { type BackupTrust, encryptBackup, plainChunks } from "./encrypted-backup.ts";
 import { checkHash, corrupt, frameOf, HEAD_BYTES_MAX, LENGTH_BYTES, parseHead, takeFrame } from "./framing.ts";

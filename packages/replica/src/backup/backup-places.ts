@@ -4,7 +4,7 @@ import { mkdir, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import { DRAFT, viaDraft } from "../disk/draft.ts";
+import { DRAFT, viaDraft } from "../base/draft.ts";
 import { printS3Url, type S3Location, type S3Options } from "./s3/location.ts";
 import { S3Objects } from "./s3/objects.ts";
 

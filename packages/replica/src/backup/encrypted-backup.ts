@@ -5,10 +5,10 @@
 import { createHash } from "node:crypto";
 import { createWriteStream } from "node:fs";
 import { pipeline } from "node:stream/promises";
+import { viaDraft } from "../base/draft.ts";
+import { StorageError } from "../base/storage-error.ts";
+import { type EncryptionKey, type EncryptionKeys, findKey } from "../crypto/encryption-key.ts";
 import { sodium } from "../crypto/sodium.ts";
-import { viaDraft } from "../disk/draft.ts";
-import { StorageError } from "../disk/log/storage-error.ts";
-import { type EncryptionKey, type EncryptionKeys, findKey } from "../encryption/encryption-key.ts";
 import { ByteReader, fileChunks } from "./byte-reader.ts";
 import { changed, checkHash, corrupt, frameOf, HASH_BYTES, parseHead, takeFrame } from "./framing.ts";
 

@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { setImmediate } from "node:timers/promises";
 import { SERVICES_BYTES_MAX } from "@quorate/core";
-import { StorageError } from "../disk/log/storage-error.ts";
+import { StorageError } from "../base/storage-error.ts";
 import type { ByteReader } from "./byte-reader.ts";
 
 export const LENGTH_BYTES = 4;

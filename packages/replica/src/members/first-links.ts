@@ -4,7 +4,7 @@
 // the next member, and the two that remain would have no link.
 import type { Epoch, MemberNumber, Millis } from "@quorate/core";
 import type { Peers } from "@quorate/server";
-import type { Clock } from "../clock.ts";
+import type { Clock } from "../base/clock.ts";
 
 const SERVICE = "links";
 /** A broken link must not keep a member from serving for good. */

@@ -1,8 +1,8 @@
 // The next key of a rotation waits in a file beside the key file, and replaces that file when an epoch names it.
 import { existsSync, renameSync } from "node:fs";
 import { dirname } from "node:path";
+import { syncPath } from "../base/sync-path.ts";
 import { readPrivateKeyNow } from "../crypto/keys.ts";
-import { syncPath } from "../disk/sync-path.ts";
 import type { NextKey } from "./key-ring.ts";
 
 export function nextKeyPath(keyPath: string): string {

@@ -41,13 +41,13 @@ import {
 import type { BlockLog } from "../disk/log/block-log.ts";
 import type { EndFile } from "../disk/log/end-file.ts";
 import type { LmdbStore } from "../disk/state/index.ts";
-import type { InstanceOptions } from "../instance-options.ts";
 import { answerEnds, type EndHolder, endsMessage, exchangeEnds } from "../members/exchange-ends.ts";
 import { linkPeers } from "../members/place.ts";
 import { limitLines } from "../telemetry/limited-log.ts";
 import type { Transport, TransportEvents } from "../transport/transport.ts";
 import { DivergenceError } from "./divergence.ts";
 import { outcomeOf } from "./forwarding.ts";
+import type { InstanceOptions } from "./instance-options.ts";
 import { DiskLog, MemoryLog } from "./log.ts";
 import { NodeLoop } from "./loop.ts";
 import { type CommandTicket, machineHooks, type ReplicaHooks } from "./machine.ts";

@@ -1,7 +1,7 @@
 // The event loop as the engine uses it: one turn for each pass.
 import type { MemberNumber } from "@quorate/core";
 import type { Loop } from "@quorate/engine";
-import type { Clock } from "../clock.ts";
+import type { Clock } from "../base/clock.ts";
 
 /** Longer waits would overflow a timer. */
 const TIMER_MS_MAX = 2 ** 31 - 1;

@@ -15,9 +15,9 @@ import { type DataDirectory, DEFAULT_LOG_TUNING } from "../disk/log/data-directo
 import { keepLevel } from "../disk/log/level-file.ts";
 import { nodeFiles } from "../disk/log/node-files.ts";
 import { type OpenedState, StateLost } from "../disk/state/open-state.ts";
-import type { InstanceOptions } from "../instance-options.ts";
 import type { ConsensusOptions } from "./consensus.ts";
 import { DivergenceError, describeDivergence } from "./divergence.ts";
+import type { InstanceOptions } from "./instance-options.ts";
 
 /** Throws `StateLost` if the log does not reach back to the state, or if a diverged replica is to be rebuilt. */
 export async function prepareConsensus(

@@ -4,7 +4,7 @@ import type { Millis } from "@quorate/core";
 import type { Read, Supervisor } from "@quorate/engine";
 import type { Machine } from "@quorate/machine";
 import type { Outcome, Words } from "@quorate/server";
-import type { Clock } from "../clock.ts";
+import type { Clock } from "../base/clock.ts";
 import type { ReplicaObserver } from "../telemetry/observer.ts";
 import type { CommandTicket } from "./machine.ts";
 import type { ReadReports } from "./read-reports.ts";

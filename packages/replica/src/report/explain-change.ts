@@ -3,7 +3,7 @@
 import type { Finding } from "@quorate/client/api";
 import { stakeWords } from "@quorate/core";
 import { RECOVERED, RECOVERED_TODO } from "../transport/facts.ts";
-import type { ExplainInput } from "./explain.ts";
+import type { ExplainInput } from "./explain-input.ts";
 import { downMembers } from "./explain-members.ts";
 import { printTransfer } from "./print-transfer.ts";
 

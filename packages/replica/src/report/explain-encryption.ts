@@ -1,6 +1,6 @@
 // The finding about files that the present encryption key does not protect.
 import type { Finding } from "@quorate/client/api";
-import type { ExplainInput } from "./explain.ts";
+import type { ExplainInput } from "./explain-input.ts";
 
 export function findInEncryption({ status }: ExplainInput): readonly Finding[] {
   const { remaining = [] } = status.storage.encryption ?? {};

@@ -1,6 +1,6 @@
 // The finding about an upgrade that has begun, and has not ended with a higher feature level.
 import type { Finding } from "@quorate/client/api";
-import type { ExplainInput } from "./explain.ts";
+import type { ExplainInput } from "./explain-input.ts";
 
 export function findInLevel({ status }: ExplainInput): readonly Finding[] {
   const { current, members, possible } = status.level;

@@ -1,7 +1,7 @@
 // Findings about the other members: those that are missing, behind, slow or Byzantine, or whose clocks differ.
 import type { Finding, MemberReport, StatusReport } from "@quorate/client/api";
 import { type StakeWords, stakeWords } from "@quorate/core";
-import type { ExplainInput } from "./explain.ts";
+import type { ExplainInput } from "./explain-input.ts";
 import { printDuration } from "./print-duration.ts";
 
 const BEHIND_ROUNDS = 64;

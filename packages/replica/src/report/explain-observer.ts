@@ -1,6 +1,6 @@
 // Findings of an observer. It has no quorum and no rounds: it is healthy while a source keeps it up to date.
 import type { Finding } from "@quorate/client/api";
-import type { ExplainInput } from "./explain.ts";
+import type { ExplainInput } from "./explain-input.ts";
 import { printDuration } from "./print-duration.ts";
 
 export function findInObserver({ linkProblems = {}, status }: ExplainInput): readonly Finding[] {

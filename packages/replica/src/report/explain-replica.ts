@@ -5,7 +5,7 @@ import { stakeWords, thresholds } from "@quorate/core";
 import { catchUpMs } from "@quorate/engine";
 import { CONTINUE_FROM_ONE } from "../ports/divergence.ts";
 import { TOO_WEAK } from "../ports/status.ts";
-import type { ExplainInput } from "./explain.ts";
+import type { ExplainInput } from "./explain-input.ts";
 import { downMembers } from "./explain-members.ts";
 import { printDuration } from "./print-duration.ts";
 import { printTransfer } from "./print-transfer.ts";

@@ -5,7 +5,8 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { statusReport as status } from "../../test/status-report.ts";
 import { RECOVERED } from "../transport/facts.ts";
-import { type ExplainInput, explainReport } from "./explain.ts";
+import { explainReport } from "./explain.ts";
+import type { ExplainInput } from "./explain-input.ts";
 
 const down = (silentMs: number): Partial<MemberReport> => ({ up: false, silentMs });
 

@@ -5,46 +5,11 @@
 import type { ExplainReport, Finding, StatusReport } from "@quorate/client/api";
 import { findInLearners, findInSpares, findOutsideEpoch, findSuccessor } from "./explain-change.ts";
 import { findInEncryption } from "./explain-encryption.ts";
+import type { ExplainInput } from "./explain-input.ts";
 import { findInLevel } from "./explain-level.ts";
 import { findInMembers } from "./explain-members.ts";
 import { findInObserver } from "./explain-observer.ts";
 import { explainSpace, findInReplica } from "./explain-replica.ts";
-
-export interface ExplainInput {
-  readonly status: StatusReport;
-  /** The oldest undecided rounds, and the core's description of their slots. */
-  readonly waiting?: ExplainReport["waiting"];
-  /** Why the replica cannot serve linearizable operations. */
-  readonly notReadyBecause?: string;
-  /** Names of the members that recover from a lost disk. */
-  readonly recovering?: readonly string[];
-  /** The last commit of the epoch before. */
-  readonly epochStart?: number;
-  /** The user `default` needs no password, and there are other users. */
-  readonly isOpenBesideUsers?: boolean;
-  /** The number of units of work that have failed, and wait for an administrator. */
-  readonly suspendedWork?: number;
-  /** The number of feeds that have stopped, in all databases. */
-  readonly stoppedFeeds?: number;
-  /** The replica still opens its log and its state. */
-  readonly isOpening?: boolean;
-  /** How long each condition has lasted, if known. */
-  readonly since?: {
-    readonly modeMs?: number;
-    readonly notReadyMs?: number;
-    readonly withoutQuorumMs?: number;
-    /** Counts only while commands are waiting: idle clusters leave slots undecided. */
-    readonly undecidedMs?: number;
-    readonly pressureMs?: number;
-  };
-  /** The reason why the replica has halted or suspects its state. */
-  readonly dump?: string;
-  /** How far log time is ahead of the members' clocks after a jump. */
-  readonly logTimeAheadMs?: number;
-  readonly eventLoopLagMs?: { readonly p99: number; readonly max: number };
-  /** Why there is no link, by member. */
-  readonly linkProblems?: Readonly<Record<string, string>>;
-}
 
 const ORDER: Readonly<Record<Finding["severity"], number>> = { critical: 0, warning: 1, note: 2 };
 

@@ -2,7 +2,7 @@
 // is looked at every second; who asks why something is stuck wants to know for how long.
 import type { StatusReport } from "@quorate/client/api";
 import type { SpacePressure } from "@quorate/server";
-import type { Clock } from "../clock.ts";
+import type { Clock } from "../base/clock.ts";
 
 export interface Observation {
   readonly mode: StatusReport["mode"];

@@ -6,7 +6,7 @@ import { temporaryDirectory } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 import { backupBytes, backupPieces, checkBackup } from "../../src/backup/backup-file.ts";
 import { encryptBackup, encryptDownload, onlyEncrypted, reencryptBackup } from "../../src/backup/encrypted-backup.ts";
-import { parseEncryptionKeys } from "../../src/encryption/encryption-key.ts";
+import { parseEncryptionKeys } from "../../src/crypto/encryption-key.ts";
 
 const [old, fresh] = ["a", "b"].map((digit) => parseEncryptionKeys(digit.repeat(64))[0]);
 const fileOf = (bytes: Iterable<Uint8Array>): string => {

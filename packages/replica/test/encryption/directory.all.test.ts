@@ -1,9 +1,9 @@
 // The log and the keys of a data directory, with a power loss at each step.
 import { describe, expect, it } from "vitest";
+import { type EncryptionKeys, parseEncryptionKeys } from "../../src/crypto/encryption-key.ts";
 import { createDataDirectory, type DataDirectory, openDataDirectory } from "../../src/disk/log/data-directory.ts";
 import { ENTRY_HEADER_BYTES, readEntryHeader, writeEntry } from "../../src/disk/log/entry.ts";
 import { SEGMENT_HEADER_BYTES, saltOf } from "../../src/disk/log/segment.ts";
-import { type EncryptionKeys, parseEncryptionKeys } from "../../src/encryption/encryption-key.ts";
 import { MemoryFiles } from "../disk/log/memory-files.ts";
 import { IDENTITY, recordsOf, SEGMENT_BYTES } from "../disk/log/open-log.ts";
 

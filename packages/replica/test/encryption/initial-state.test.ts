@@ -3,8 +3,8 @@ import { join } from "node:path";
 import { temporaryDirectory } from "@quorate/test-kit";
 import { expect, it, vi } from "vitest";
 import { backupBytes, backupPieces, checkBackup } from "../../src/backup/backup-file.ts";
-import { parseEncryptionKeys } from "../../src/encryption/encryption-key.ts";
-import { ReplicaEncryption } from "../../src/encryption/replica-encryption.ts";
+import { parseEncryptionKeys } from "../../src/crypto/encryption-key.ts";
+import { ReplicaEncryption } from "../../src/replica-encryption.ts";
 
 function backupOf(text: string): Buffer {
   const snapshot = {

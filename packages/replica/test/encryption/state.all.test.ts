@@ -8,8 +8,8 @@ import { scaled, temporaryDirectory } from "@quorate/test-kit";
 import fc from "fast-check";
 import { open } from "lmdb";
 import { describe, expect, it } from "vitest";
+import { Cipher } from "../../src/crypto/cipher.ts";
 import { ENVIRONMENT, LmdbStore } from "../../src/disk/state/lmdb-store.ts";
-import { Cipher } from "../../src/encryption/cipher.ts";
 
 const genesisHash = new Uint8Array(32).fill(3);
 const cipher = new Cipher([randomBytes(32)]);

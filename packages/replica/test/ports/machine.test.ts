@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { SILENT } from "@quorate/server";
 import { temporaryDirectory } from "@quorate/test-kit";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { SYSTEM_CLOCK } from "../../src/clock.ts";
+import { SYSTEM_CLOCK } from "../../src/base/clock.ts";
 import { type MachineOptions, machineHooks } from "../../src/ports/machine.ts";
 
 /** A start that is not closed before the next one has ended as after a fatal fault. */

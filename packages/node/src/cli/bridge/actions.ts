@@ -10,10 +10,10 @@ import {
   resendFormer,
   type TokenTransfer,
 } from "@quorate/ledger/bridge";
-import { type Context, commandName } from "../io.ts";
-import { readSigner } from "../ledger-remote.ts";
-import { columns } from "../text.ts";
-import { untilStopped } from "../until-stopped.ts";
+import { type Context, commandName } from "../base/io.ts";
+import { readSigner } from "../base/ledger-remote.ts";
+import { columns } from "../base/text.ts";
+import { untilStopped } from "../base/until-stopped.ts";
 import { measure } from "./metrics.ts";
 import { ledgerBehind } from "./replicas.ts";
 

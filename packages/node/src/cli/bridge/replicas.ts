@@ -1,9 +1,9 @@
 // A ledger behind several replicas. They take turns, because a replica can lie, and each member has its own allowance of steps.
 import { randomInt } from "node:crypto";
 import { type Chain, revertOf } from "@quorate/ledger/bridge";
-import type { Context } from "../io.ts";
-import { ledgerOf } from "../ledger-remote.ts";
-import { Remote, RemoteError } from "../remote.ts";
+import type { Context } from "../base/io.ts";
+import { ledgerOf } from "../base/ledger-remote.ts";
+import { Remote, RemoteError } from "../base/remote.ts";
 
 /** A delivery needs ten true answers in a row. With a turn for each request, one false replica would spoil each delivery. */
 const TURN_MS = 1000;

@@ -16,7 +16,7 @@ import { readEncryptionKeys } from "../../config/encryption-keys.ts";
 import type { FirstBackup } from "../../config/join-config.ts";
 import type { LoadedConfig } from "../../config/load-config.ts";
 import { INITIAL_STATE_FILE } from "../../config/new-cluster.ts";
-import { findBackup } from "../s3.ts";
+import { findBackup } from "../base/s3.ts";
 import { configProblem } from "./problem.ts";
 
 export interface FirstBackupOptions extends Pick<LoadedConfig, "config" | "env"> {

@@ -5,7 +5,7 @@ import type { FoundingReport } from "@quorate/engine";
 import { tokenHash } from "@quorate/server";
 import { newGenesis } from "../../config/genesis-file.ts";
 import type { JoinConfig } from "../../config/join-config.ts";
-import { completeServices } from "../../services.ts";
+import { completeServices } from "../../services/services.ts";
 import { copyFirstBackup, type FirstBackupOptions } from "./first-backup.ts";
 import { configProblem } from "./problem.ts";
 import { readSecret } from "./secret-file.ts";

@@ -11,7 +11,7 @@ import { JoinSecret } from "@quorate/replica/open";
 import type { RunningReplica } from "@quorate/server";
 import type { JoinConfig } from "../../config/join-config.ts";
 import type { LoadedConfig } from "../../config/load-config.ts";
-import type { Io } from "../io.ts";
+import type { Io } from "../base/io.ts";
 import { type RunOptions, runReplica } from "../start/run-replica.ts";
 import { answerWithSecret } from "./admit-with-secret.ts";
 import { type EntryOptions, enterCluster } from "./enter-cluster.ts";

@@ -9,8 +9,8 @@ import { KeyError, nextKeyPath, readPrivateKey, syncPath } from "@quorate/replic
 import type { Log } from "@quorate/server";
 import { z } from "zod";
 import { printGenesis, readGenesis } from "../../config/genesis-file.ts";
-import type { ReplicaConfig } from "../../config/load-config.ts";
 import { makeDataDirectory } from "../../config/new-cluster.ts";
+import type { ReplicaConfig } from "../../config/replica-config.ts";
 import { readOrMakeKey, writeWholeFile } from "../../config/whole-file.ts";
 import { configProblem, EMPTY_VOLUME } from "./problem.ts";
 

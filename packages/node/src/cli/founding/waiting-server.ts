@@ -4,7 +4,7 @@ import { readFile } from "node:fs/promises";
 import { createServer, type RequestListener, type Server } from "node:http";
 import { createServer as createTlsServer } from "node:https";
 import { listenAt } from "@quorate/server";
-import type { ServerConfig, TlsFiles } from "../../config/load-config.ts";
+import type { ServerConfig, TlsFiles } from "../../config/replica-config.ts";
 import type { Obstacle } from "./founders.ts";
 import { configProblem } from "./problem.ts";
 

@@ -24,17 +24,18 @@ import {
   tokenKeyOf,
 } from "@quorate/server";
 import { printGenesis, readGenesis } from "../../config/genesis-file.ts";
-import type { LoadedConfig, ReplicaConfig } from "../../config/load-config.ts";
+import { PROGRESS_FILE, type Progress, readProgress, writeProgress } from "../../config/join-progress.ts";
+import type { LoadedConfig } from "../../config/load-config.ts";
 import { CONFIG_FILE, GENESIS_FILE, KEY_FILE, localServers } from "../../config/new-cluster.ts";
 import { ConfigProblems } from "../../config/problem.ts";
+import type { ReplicaConfig } from "../../config/replica-config.ts";
 import { readReplicaFiles } from "../../config/replica-files.ts";
 import { readOrMakeKey, writeWholeFile } from "../../config/whole-file.ts";
-import type { Io } from "../io.ts";
+import type { Io } from "../base/io.ts";
+import { RemoteError } from "../base/remote.ts";
 import { PEER_PORT } from "../local/cluster-files.ts";
-import { RemoteError } from "../remote.ts";
 import { HeldPorts, listenFor, localHostFor } from "./addresses.ts";
 import { printJoinConfig } from "./config-file.ts";
-import { PROGRESS_FILE, type Progress, readProgress, writeProgress } from "./progress.ts";
 
 export interface JoinRequest {
   readonly token: JoinToken;

@@ -9,10 +9,10 @@ import { type Durability, makeKeyPair, writePrivateKey } from "@quorate/replica"
 import { type Address, printAddress } from "@quorate/server";
 import { ADMIN_KEY_FILE, keyAdministrator } from "../../config/credentials.ts";
 import { readGenesis } from "../../config/genesis-file.ts";
+import { readProgress, writeProgress } from "../../config/join-progress.ts";
 import { CONFIG_FILE, GENESIS_FILE, localServers, makeCluster, type NewMember } from "../../config/new-cluster.ts";
 import { type ConfigProblem, ConfigProblems } from "../../config/problem.ts";
-import { SERVERS } from "../../services.ts";
-import { readProgress, writeProgress } from "../join/progress.ts";
+import { SERVERS } from "../../services/services.ts";
 
 export const PEER_PORT = 9_000;
 

@@ -7,8 +7,9 @@ import { closeSync, mkdirSync, openSync, readFileSync, renameSync, statSync } fr
 import type { FaultBounds } from "@quorate/core";
 import { NO_LINK_FAULTS, printDuration } from "@quorate/replica";
 import { flagOf } from "../../config/settings.ts";
-import { EXIT } from "../exit-code.ts";
-import { type Context, commandName } from "../io.ts";
+import { EXIT } from "../base/exit-code.ts";
+import { type Context, commandName } from "../base/io.ts";
+import type { CancelMessage, ClusterMessage, FaultMessage, JoinMessage } from "../start/local-faults.ts";
 import type { ReplicaMessage } from "../start/run-replica.ts";
 import {
   flagsOf,
@@ -18,7 +19,6 @@ import {
   markRemoved,
   placeOf,
 } from "./cluster-files.ts";
-import type { CancelMessage, ClusterMessage, FaultMessage, JoinMessage } from "./faults.ts";
 
 export interface StopRequests {
   /** Resolves when the cluster must stop. */

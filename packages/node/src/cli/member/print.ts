@@ -9,7 +9,7 @@ import type {
   PlanStage,
 } from "@quorate/client/api";
 import { printTransfer } from "@quorate/replica";
-import { columns, counted, memberColumns, printTime } from "../text.ts";
+import { columns, counted, memberColumns, printTime } from "../base/text.ts";
 
 export function printMembers({ epoch, joining, members, observers, tolerance }: MembersReport): string {
   const hasStakes = tolerance.quorum.unit === "stake";

@@ -1,6 +1,6 @@
 // Prints a plan as text.
 import type { MemberCount } from "@quorate/core";
-import { columns, counted } from "../text.ts";
+import { columns, counted } from "../base/text.ts";
 import type { ExpectedLatency } from "./expected-latency.ts";
 import { countsMembers, type Plan, type PlannedMember } from "./plan.ts";
 

@@ -1,7 +1,7 @@
 // What an attacker gets from a selection by stake. The honest candidates have equal weights, and the attacker splits its own weight
 // into candidates of about that size.
-import { UsageError } from "../exit-code.ts";
-import { columns } from "../text.ts";
+import { UsageError } from "../base/exit-code.ts";
+import { columns } from "../base/text.ts";
 
 export interface TakeoverRequest {
   /** Of all weight. */

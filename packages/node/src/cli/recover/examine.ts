@@ -7,8 +7,8 @@ import { isAnswering, openSurvivor, type Survivor } from "@quorate/replica/open"
 import { parseAddress, printAddress } from "@quorate/server";
 import type { LoadedConfig } from "../../config/load-config.ts";
 import type { ReplicaFiles } from "../../config/replica-files.ts";
-import { allModules } from "../../services.ts";
-import { UsageError } from "../exit-code.ts";
+import { allModules } from "../../services/services.ts";
+import { UsageError } from "../base/exit-code.ts";
 import { makePlan, type Plan, SHARED_PLAN, type SurvivorReport } from "./plan.ts";
 
 /** The stopped member on this machine. */

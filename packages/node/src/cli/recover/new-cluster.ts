@@ -30,7 +30,7 @@ import {
 } from "../../config/new-cluster.ts";
 import { ConfigProblems } from "../../config/problem.ts";
 import { writeWholeFile } from "../../config/whole-file.ts";
-import { completeServices } from "../../services.ts";
+import { completeServices } from "../../services/services.ts";
 import type { Member } from "./examine.ts";
 
 /** The new folder has its own files and peers, and its commits begin at 1. */

@@ -1,6 +1,6 @@
 // The plan of a recovery: which survivor has the newest data, what may be lost, and what speaks against it.
 import { z } from "zod";
-import { columns, printTime } from "../text.ts";
+import { columns, printTime } from "../base/text.ts";
 
 export interface SurvivorReport {
   readonly name: string;

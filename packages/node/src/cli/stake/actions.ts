@@ -9,12 +9,11 @@ import { hashOfEnds, type JoinToken, parseAddress } from "@quorate/server";
 import { loadConfig } from "../../config/load-config.ts";
 import { CONFIG_FILE } from "../../config/new-cluster.ts";
 import { readReplicaFiles } from "../../config/replica-files.ts";
-import { UsageError } from "../exit-code.ts";
-import { type Context, commandName } from "../io.ts";
+import { UsageError } from "../base/exit-code.ts";
+import { type Context, commandName } from "../base/io.ts";
+import { bodyOf, RemoteError, type RemoteOptions } from "../base/remote.ts";
+import { columns, printTime } from "../base/text.ts";
 import { type JoinRequest, joinCluster } from "../join/join-cluster.ts";
-import { bodyOf } from "../member.ts";
-import { RemoteError, type RemoteOptions } from "../remote.ts";
-import { columns, printTime } from "../text.ts";
 import { ether, printStake } from "./print.ts";
 import { Validators } from "./validators.ts";
 

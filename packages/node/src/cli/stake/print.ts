@@ -1,6 +1,6 @@
 // The texts of `quorate stake`.
 import type { CandidateReport, StakeAlert, StakeReport } from "@quorate/ledger/stake";
-import { columns, counted, printTime } from "../text.ts";
+import { columns, counted, printTime } from "../base/text.ts";
 
 const AWAITS_USERS =
   "No selection changes the seats until an administrator has a key, and each other user has a key or is bound to a member; see docs/stake.md";

@@ -10,9 +10,9 @@ import {
   toHex,
 } from "@quorate/evm";
 import { errorIn, readArtifact, type StakeReport, VALIDATORS } from "@quorate/ledger/stake";
-import type { Context } from "../io.ts";
-import { ledgerOf, RevertError, readSigner } from "../ledger-remote.ts";
-import { Remote, RemoteError, type RemoteOptions } from "../remote.ts";
+import type { Context } from "../base/io.ts";
+import { ledgerOf, RevertError, readSigner } from "../base/ledger-remote.ts";
+import { Remote, RemoteError, type RemoteOptions } from "../base/remote.ts";
 
 /** What to do about the errors that a user of the command line can meet. */
 const REMEDIES: Readonly<Record<string, string>> = {

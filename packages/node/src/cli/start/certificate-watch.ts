@@ -4,7 +4,7 @@
 // applies when two checks in a row have read the same. If the files are invalid, the server keeps its certificate.
 import { readFile } from "node:fs/promises";
 import { type Log, type ServerTls, validUntil } from "@quorate/server";
-import type { ReplicaConfig, TlsFiles } from "../../config/load-config.ts";
+import type { ReplicaConfig, TlsFiles } from "../../config/replica-config.ts";
 
 const CHECK_MS = 1000;
 const DAY_MS = 86_400_000;

@@ -4,13 +4,13 @@ import type { FaultBounds } from "@quorate/core";
 import { createLogger, type Logger, nextKeyFile, type StartStep, StartSteps, scheduleBackups } from "@quorate/replica";
 import type { SecretServer } from "@quorate/replica/open";
 import { type Log, type RunningReplica, type ServerTls, validUntil } from "@quorate/server";
-import type { ReplicaConfig } from "../../config/load-config.ts";
 import { INITIAL_STATE_FILE } from "../../config/new-cluster.ts";
+import type { ReplicaConfig } from "../../config/replica-config.ts";
 import type { ReplicaFiles } from "../../config/replica-files.ts";
-import { createReplica, type DeployedReplica } from "../../create-replica.ts";
-import type { HostEvent, Io } from "../io.ts";
-import { LocalFaults } from "../local/faults.ts";
+import { createReplica, type DeployedReplica } from "../../run/create-replica.ts";
+import type { HostEvent, Io } from "../base/io.ts";
 import { watchCertificates } from "./certificate-watch.ts";
+import { LocalFaults } from "./local-faults.ts";
 
 export interface ReplicaOptions {
   readonly config: ReplicaConfig;

@@ -1,11 +1,11 @@
 // Connects the verbs of `quorate vote` and `quorate audit`. They use the client, because it compares the answers of a Byzantine-tolerant cluster.
 import { type Client, connect, IndeterminateError, QuorateError } from "@quorate/client";
 import { type Votes, votesOf } from "@quorate/client/votes";
-import { UsageError } from "../exit-code.ts";
-import type { Context } from "../io.ts";
-import { credentialsOf, LOCAL_URLS, RemoteError, type RemoteOptions, readUrl } from "../remote.ts";
-import { fetchFor } from "../remote-tls.ts";
-import { signing } from "../user.ts";
+import { UsageError } from "../base/exit-code.ts";
+import type { Context } from "../base/io.ts";
+import { credentialsOf, LOCAL_URLS, RemoteError, type RemoteOptions, readUrl } from "../base/remote.ts";
+import { fetchFor } from "../base/remote-tls.ts";
+import { signing } from "../base/user-key.ts";
 
 const CODES: Readonly<Record<string, RemoteError["code"]>> = {
   USAGE: "usage",

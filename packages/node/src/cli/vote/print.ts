@@ -1,7 +1,7 @@
 // Votes as text. A voter decides by this text, so every control character of an opener is escaped.
 import type { Ballot, Vote, VoteSummary } from "@quorate/client/votes";
 import { byteString, quote } from "@quorate/machine";
-import { columns, printTime } from "../text.ts";
+import { columns, printTime } from "../base/text.ts";
 
 type Bytes = string | Uint8Array;
 

@@ -8,12 +8,12 @@
 import { performance } from "node:perf_hooks";
 import { invariant, type Round } from "@quorate/core";
 import type { SpacePressure } from "@quorate/server";
-import { CIPHER_BYTES, scratch } from "../../encryption/cipher.ts";
+import { deviceError } from "../../base/storage-error.ts";
+import { CIPHER_BYTES, scratch } from "../../crypto/cipher.ts";
 import { ENTRY_HEADER_BYTES, type Entry, type EntryKind, type LogRecord, SEQUENCE_MAX, writeEntry } from "./entry.ts";
 import type { LogScan } from "./scan.ts";
 import { CLOSING_BYTES, SEGMENT_HEADER_BYTES, type Segment } from "./segment.ts";
 import { type SpareOptions, Spares } from "./spares.ts";
-import { deviceError } from "./storage-error.ts";
 
 export interface BlockLogOptions extends SpareOptions {
   /** With `os`, only an orderly close waits for the device. */

@@ -16,8 +16,9 @@ import { readFileSync } from "node:fs";
 import { uptime } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import type { SpacePressure } from "@quorate/server";
-import { Cipher } from "../../encryption/cipher.ts";
-import { type EncryptionKeys, findKey } from "../../encryption/encryption-key.ts";
+import { deviceError, StorageError } from "../../base/storage-error.ts";
+import { Cipher } from "../../crypto/cipher.ts";
+import { type EncryptionKeys, findKey } from "../../crypto/encryption-key.ts";
 import { BlockLog } from "./block-log.ts";
 import { cipherOf, type KeyedDirectory, readCipher, useFirstKey } from "./directory-keys.ts";
 import { encryptLog, hasPlainFiles } from "./encrypt-log.ts";
@@ -27,7 +28,6 @@ import { checkLevelFile } from "./level-file.ts";
 import { type ClusterIdentity, type Meta, readMeta, writeMeta } from "./meta.ts";
 import { nodeFiles } from "./node-files.ts";
 import { type LogScan, scanLog } from "./scan.ts";
-import { deviceError, StorageError } from "./storage-error.ts";
 import { checkNotSuperseded } from "./superseded.ts";
 
 /** How far a write reaches before it is acknowledged: device, operating system or process. */

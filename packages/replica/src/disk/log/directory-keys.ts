@@ -1,10 +1,11 @@
 // The keys of a data directory: reads them, and moves the directory to the operator's first key.
-import { Cipher } from "../../encryption/cipher.ts";
-import { addDataKey, readDataKeys } from "../../encryption/data-keys.ts";
-import type { EncryptionKeys } from "../../encryption/encryption-key.ts";
+
+import { StorageError } from "../../base/storage-error.ts";
+import { Cipher } from "../../crypto/cipher.ts";
+import { addDataKey, readDataKeys } from "../../crypto/data-keys.ts";
+import type { EncryptionKeys } from "../../crypto/encryption-key.ts";
 import type { Files } from "./files.ts";
 import { type ClusterIdentity, type Meta, readMeta, writeMeta } from "./meta.ts";
-import { StorageError } from "./storage-error.ts";
 
 export interface KeyedDirectory extends ClusterIdentity {
   readonly directory: string;

@@ -11,7 +11,7 @@ import { closeSync, openSync } from "node:fs";
 import { link, rm, stat } from "node:fs/promises";
 import { connect, createServer, type Server } from "node:net";
 import { join } from "node:path";
-import { StorageError } from "./storage-error.ts";
+import { StorageError } from "../../base/storage-error.ts";
 
 const NAME = "lock";
 const ATTEMPTS_MAX = 50;

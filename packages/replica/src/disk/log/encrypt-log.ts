@@ -2,7 +2,7 @@
 // start after a crash finds the same log, and continues.
 import { join } from "node:path";
 import { invariant } from "@quorate/core";
-import { CIPHER_BYTES } from "../../encryption/cipher.ts";
+import { CIPHER_BYTES } from "../../crypto/cipher.ts";
 import { ENTRY_HEADER_BYTES, readEntryHeader, readPayload, writeEntry } from "./entry.ts";
 import { type Files, readAll } from "./files.ts";
 import type { LogScan } from "./scan.ts";

@@ -4,8 +4,8 @@
 // peers supply them again.
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
+import { deviceError } from "../../base/storage-error.ts";
 import { type Files, type OpenFile, readAll } from "./files.ts";
-import { deviceError } from "./storage-error.ts";
 
 const NAME = "ends";
 const HEADER_BYTES = 8;

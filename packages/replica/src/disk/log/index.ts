@@ -1,3 +1,4 @@
+export { StorageError } from "../../base/storage-error.ts";
 export { BlockLog, type BlockLogOptions } from "./block-log.ts";
 export {
   createDataDirectory,
@@ -9,4 +10,3 @@ export {
 export type { LogRecord } from "./entry.ts";
 export type { Files, OpenFile } from "./files.ts";
 export { nodeFiles } from "./node-files.ts";
-export { StorageError } from "./storage-error.ts";

@@ -3,8 +3,8 @@
 import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { checkLevel, type Level } from "@quorate/core";
-import { syncPath } from "../sync-path.ts";
-import { deviceError } from "./storage-error.ts";
+import { deviceError } from "../../base/storage-error.ts";
+import { syncPath } from "../../base/sync-path.ts";
 
 const NAME = "level";
 

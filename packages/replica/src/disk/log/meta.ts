@@ -5,9 +5,9 @@
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
 import { FORMAT_VERSION, toHex } from "@quorate/core";
-import type { StoredKeys } from "../../encryption/data-keys.ts";
+import { StorageError } from "../../base/storage-error.ts";
+import type { StoredKeys } from "../../crypto/data-keys.ts";
 import { type Files, readAll } from "./files.ts";
-import { StorageError } from "./storage-error.ts";
 
 export interface ClusterIdentity {
   readonly genesisHash: Uint8Array;

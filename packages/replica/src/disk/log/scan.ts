@@ -6,6 +6,7 @@
 // them says that the invalid one was durable. Corruption of the very last write before a crash is not detected; the
 // replica then gets the lost records from its peers.
 import { join } from "node:path";
+import { StorageError } from "../../base/storage-error.ts";
 import { ENTRY_HEADER_BYTES, findStrayEntries, readEntryHeader, readPayload } from "./entry.ts";
 import { type Files, type OpenFile, readAll } from "./files.ts";
 import {
@@ -16,7 +17,6 @@ import {
   segmentName,
   segmentNumber,
 } from "./segment.ts";
-import { StorageError } from "./storage-error.ts";
 
 export interface LogScan {
   /** Segments with entries, in order. */

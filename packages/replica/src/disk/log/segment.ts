@@ -3,10 +3,10 @@
 import { randomBytes } from "node:crypto";
 import { crc32 } from "node:zlib";
 import { FORMAT_VERSION, fromHex, type Round } from "@quorate/core";
-import type { Cipher } from "../../encryption/cipher.ts";
+import { StorageError } from "../../base/storage-error.ts";
+import type { Cipher } from "../../crypto/cipher.ts";
 import { ENTRY_HEADER_BYTES, type LogRecord, readEntryHeader, readPayload } from "./entry.ts";
 import type { OpenFile } from "./files.ts";
-import { StorageError } from "./storage-error.ts";
 
 /** A log can only be opened with the identity that it was created with. */
 export interface LogIdentity {

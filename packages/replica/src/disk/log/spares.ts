@@ -6,9 +6,9 @@
 //
 // A segment gets its name after its header is durable, and is used after its name is durable.
 import { join } from "node:path";
+import { deviceError, FULL_TODO, isDiskFull, StorageError } from "../../base/storage-error.ts";
 import type { Files } from "./files.ts";
 import { encodeSegmentHeader, type LogIdentity, Segment, segmentName } from "./segment.ts";
-import { deviceError, FULL_TODO, isDiskFull, StorageError } from "./storage-error.ts";
 
 export interface SpareOptions {
   readonly files: Files;

@@ -1,8 +1,8 @@
 // The file `superseded` names the folder in which `quorate recover` continues the data of this directory as a new cluster. While it
 // exists, the replica does not start: with members that return, it would serve a second history.
 import { join } from "node:path";
+import { StorageError } from "../../base/storage-error.ts";
 import { type Files, readAll } from "./files.ts";
-import { StorageError } from "./storage-error.ts";
 
 export const SUPERSEDED_FILE = "superseded";
 

@@ -4,7 +4,7 @@
 // keys that do not enclose the wanted one. So the reader checks the neighbours of each missing key and of each range.
 import type { ByteString, Entry, Range, StoreReader } from "@quorate/machine";
 import type { Database, RangeOptions, Transaction } from "lmdb";
-import { StorageError } from "../log/storage-error.ts";
+import { StorageError } from "../../base/storage-error.ts";
 import { corruptRecord, unseal } from "./stored-record.ts";
 
 export type Content = Database<Buffer, ByteString>;

@@ -4,8 +4,8 @@ import { rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import { pagesOf } from "@quorate/machine";
+import { deviceError, StorageError } from "../../base/storage-error.ts";
 import { nodeFiles } from "../log/node-files.ts";
-import { deviceError, StorageError } from "../log/storage-error.ts";
 import { LmdbStore, type LmdbStoreOptions, replaceStateFile } from "./lmdb-store.ts";
 
 const COPY = "encrypting";

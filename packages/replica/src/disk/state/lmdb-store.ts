@@ -22,9 +22,9 @@ import {
   type Write,
 } from "@quorate/machine";
 import { type Database, open, type RootDatabase, type Transaction, TransactionFlags } from "lmdb";
-import type { Cipher } from "../../encryption/cipher.ts";
+import { StorageError } from "../../base/storage-error.ts";
+import type { Cipher } from "../../crypto/cipher.ts";
 import { encryptedVersion } from "../log/meta.ts";
-import { StorageError } from "../log/storage-error.ts";
 import { type Content, reading } from "./content-reader.ts";
 import { KeyFilter } from "./key-filter.ts";
 import { encryptedFormat, entryCount, plainFormat, type RecordFormat } from "./record-format.ts";

@@ -6,7 +6,9 @@
 import { existsSync } from "node:fs";
 import { setImmediate } from "node:timers/promises";
 import { getHeapStatistics } from "node:v8";
-import { firstEpoch, type Genesis, toHex } from "@quorate/core";
+import type { Genesis } from "@quorate/core";
+import { firstEpoch, toHex } from "@quorate/core";
+import type { Module } from "@quorate/machine";
 import {
   type Cluster,
   configOf,
@@ -17,11 +19,12 @@ import {
   type Machine,
   restoreAsNew,
 } from "@quorate/machine";
+import type { Log } from "@quorate/server";
 import { backupPieces, checkBackup } from "../../backup/backup-file.ts";
+import { StorageError } from "../../base/storage-error.ts";
+import type { EncryptionKeys } from "../../crypto/encryption-key.ts";
 import { createNodeCrypto, keyStream, verifySignature } from "../../crypto/node-crypto.ts";
-import type { InstanceOptions } from "../../instance-options.ts";
 import type { DataDirectory } from "../log/data-directory.ts";
-import { StorageError } from "../log/storage-error.ts";
 import { encryptState } from "./encrypt-state.ts";
 import { compactState, LmdbStore } from "./lmdb-store.ts";
 import type { StateTrial } from "./state-trial.ts";
@@ -40,11 +43,26 @@ const SMALL_STATE_BYTES = 16 * 1024 * 1024;
 const CACHE_BYTES_MAX = 128 * 1024 * 1024;
 const CACHE_SHARE = 0.15;
 
+export interface StateOptions {
+  readonly genesis: Genesis;
+  readonly genesisHash: Uint8Array;
+  readonly cluster: Cluster;
+  readonly keys: { owns(publicKey: Uint8Array): boolean };
+  readonly encryptionKeys: EncryptionKeys | undefined;
+  readonly initialState: string | undefined;
+  /** See `ReplicaOptions`. */
+  readonly skip: readonly string[] | undefined;
+  readonly modules: readonly Module[];
+  readonly log: Log;
+  readonly onStep: (step: "state" | "verify") => void;
+  readonly onFailure: (failure: Error) => void;
+}
+
 /** Throws `StateLost` if the state is corrupt. */
 export async function openState(
   data: DataDirectory,
   trial: StateTrial,
-  options: InstanceOptions,
+  options: StateOptions,
   flushed: (index: number) => void,
 ): Promise<OpenedState> {
   const { cluster, modules, genesis } = options;
@@ -90,7 +108,7 @@ export async function openState(
 async function encrypt(
   store: LmdbStore,
   { cipher, statePath: path }: DataDirectory,
-  options: InstanceOptions,
+  options: StateOptions,
 ): Promise<void> {
   options.log.warn({ path, bytes: store.usedBytes }, "the state is not encrypted; encrypting it");
   await encryptState(store, { path, cipher, genesisHash: options.genesisHash }).catch((error: unknown) => {
@@ -98,7 +116,7 @@ async function encrypt(
   });
 }
 
-export function clusterOf({ genesis, genesisHash }: Pick<InstanceOptions, "genesis" | "genesisHash">): Cluster {
+export function clusterOf({ genesis, genesisHash }: Pick<StateOptions, "genesis" | "genesisHash">): Cluster {
   const { level, operators, users } = genesis;
   return { id: toHex(genesisHash), first: firstEpoch(genesis), operators, users, level, verify: verifySignature };
 }
@@ -111,7 +129,7 @@ export function digestersOf({ fault }: Genesis): { readonly digester: Digester; 
 }
 
 /** The cluster began with the content of a backup, and this replica has no state yet. */
-async function fillState(store: LmdbStore, digester: Digester, options: InstanceOptions): Promise<void> {
+async function fillState(store: LmdbStore, digester: Digester, options: StateOptions): Promise<void> {
   const { encryptionKeys, genesis, initialState: path } = options;
   const todo = "copy the file that quorate restore wrote beside genesis.json";
   if (path === undefined || !existsSync(path))
@@ -131,7 +149,7 @@ async function fillState(store: LmdbStore, digester: Digester, options: Instance
 
 function openStore(
   data: DataDirectory,
-  { genesisHash, onFailure }: InstanceOptions,
+  { genesisHash, onFailure }: StateOptions,
   flushed: (index: number) => void,
 ): LmdbStore {
   try {

@@ -2,14 +2,11 @@
 import { setImmediate } from "node:timers/promises";
 import type { ByteString, Entry, StoreReader, Write } from "@quorate/machine";
 import type { Transaction } from "lmdb";
-import type { Cipher } from "../../encryption/cipher.ts";
+import type { Cipher } from "../../crypto/cipher.ts";
 import { type Content, ContentReader, reading } from "./content-reader.ts";
 import { corruptRecord, RecordArena, seal } from "./stored-record.ts";
 import { TreeReader } from "./tree-reader.ts";
-import { updateTree } from "./tree-update.ts";
-
-/** A change of LMDB. Undefined removes the key. */
-export type Change = readonly [key: ByteString, stored: Buffer | undefined];
+import { type Change, updateTree } from "./tree-update.ts";
 
 export interface RecordFormat {
   reader(content: Content, transaction?: Transaction): StoreReader;

@@ -3,8 +3,8 @@
 import { rm } from "node:fs/promises";
 import { type CommitIndex, type Genesis, LevelError } from "@quorate/core";
 import { configOf, createMachine, type Machine, type Module, type Store } from "@quorate/machine";
-import type { Cipher } from "../../encryption/cipher.ts";
-import { StorageError } from "../log/storage-error.ts";
+import { StorageError } from "../../base/storage-error.ts";
+import type { Cipher } from "../../crypto/cipher.ts";
 import { LmdbStore } from "./lmdb-store.ts";
 import { clusterOf, digestersOf, type OpenedState, StateLost, verifyState } from "./open-state.ts";
 import { examineState } from "./state-trial.ts";

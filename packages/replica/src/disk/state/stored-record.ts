@@ -1,7 +1,7 @@
 // A record in LMDB: the value, then a checksum of key and value. LMDB itself does not detect corrupt pages.
 import { crc32 } from "node:zlib";
 import type { ByteString } from "@quorate/machine";
-import { StorageError } from "../log/storage-error.ts";
+import { StorageError } from "../../base/storage-error.ts";
 
 const CHECKSUM_BYTES = 4;
 

@@ -4,7 +4,7 @@
 //
 // The length `LINK` stands for the id of a child, or in a leaf for the id of a large value.
 import type { ByteString } from "@quorate/machine";
-import { CIPHER_BYTES } from "../../encryption/cipher.ts";
+import { CIPHER_BYTES } from "../../crypto/cipher.ts";
 
 /** An encrypted node of this size fills one page of LMDB. */
 export const NODE_BYTES: number = 4096 - 32 - CIPHER_BYTES;

@@ -4,8 +4,8 @@
 // So a reader notices each node that is missing, changed, moved or old.
 import type { ByteString, Entry, Range, StoreReader } from "@quorate/machine";
 import type { Transaction } from "lmdb";
-import { type Allocate, type Cipher, scratch } from "../../encryption/cipher.ts";
-import { StorageError } from "../log/storage-error.ts";
+import { StorageError } from "../../base/storage-error.ts";
+import { type Allocate, type Cipher, scratch } from "../../crypto/cipher.ts";
 import { type Content, reading } from "./content-reader.ts";
 import { ID_BYTES, NODE_BYTES, TreeNode } from "./tree-node.ts";
 

@@ -1,9 +1,11 @@
 // Computes the changes of LMDB for writes to an encrypted tree. Each node on the path to a written key is replaced once.
 import { type ByteString, compareByteStrings, type Write } from "@quorate/machine";
-import { type Allocate, type Cipher, scratch } from "../../encryption/cipher.ts";
-import type { Change } from "./record-format.ts";
+import { type Allocate, type Cipher, scratch } from "../../crypto/cipher.ts";
 import { NODE_BYTES, NodeBuilder, type TreeNode } from "./tree-node.ts";
 import { HEAD_ID, keyOfId, packHead, type TreeReader } from "./tree-reader.ts";
+
+/** A change of LMDB. Undefined removes the key. */
+export type Change = readonly [key: ByteString, stored: Buffer | undefined];
 
 /** A longer value is encrypted alone, so that writes of its neighbours do not copy it. */
 const INLINE_BYTES_MAX = 2048;

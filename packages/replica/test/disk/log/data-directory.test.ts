@@ -9,6 +9,7 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import { temporaryDirectory } from "@quorate/test-kit";
 import { createLocalCluster } from "quorate";
 import { describe, expect, it, onTestFinished } from "vitest";
+import { deviceError, FULL_TODO } from "../../../src/base/storage-error.ts";
 import {
   createDataDirectory,
   type DataDirectory,
@@ -19,7 +20,6 @@ import {
   StorageError,
   statePaths,
 } from "../../../src/disk/log/index.ts";
-import { deviceError, FULL_TODO } from "../../../src/disk/log/storage-error.ts";
 import { MemoryFiles } from "./memory-files.ts";
 import { IDENTITY, record, recordsOf } from "./open-log.ts";
 

@@ -4,16 +4,16 @@
 // Nothing is sent before the data are checked. If the state is corrupt, or the log does not reach back to it, the instance
 // starts as after a lost disk.
 
-import { type DataDirectory, openDataDirectory, statePaths } from "./disk/log/data-directory.ts";
-import { nodeFiles } from "./disk/log/node-files.ts";
-import { StorageError } from "./disk/log/storage-error.ts";
-import { type OpenedState, openState, StateLost } from "./disk/state/open-state.ts";
-import { Scrubber } from "./disk/state/scrubber.ts";
-import { StateTrial } from "./disk/state/state-trial.ts";
-import { removeSuperseded } from "./disk/state/stopped-states.ts";
+import { StorageError } from "../base/storage-error.ts";
+import { type DataDirectory, openDataDirectory, statePaths } from "../disk/log/data-directory.ts";
+import { nodeFiles } from "../disk/log/node-files.ts";
+import { type OpenedState, openState, StateLost } from "../disk/state/open-state.ts";
+import { Scrubber } from "../disk/state/scrubber.ts";
+import { StateTrial } from "../disk/state/state-trial.ts";
+import { removeSuperseded } from "../disk/state/stopped-states.ts";
+import { Consensus } from "./consensus.ts";
 import type { InstanceOptions } from "./instance-options.ts";
-import { Consensus } from "./ports/consensus.ts";
-import { prepareConsensus } from "./ports/prepare.ts";
+import { prepareConsensus } from "./prepare.ts";
 
 export interface Instance extends OpenedState {
   readonly data: DataDirectory;

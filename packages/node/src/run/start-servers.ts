@@ -11,7 +11,7 @@ import {
   type ServerTls,
   type Service,
 } from "@quorate/server";
-import { SERVICES, serversOf } from "./services.ts";
+import { SERVICES, serversOf } from "../services/services.ts";
 
 /** The other fields are the settings of the service. */
 export interface ServerOptions {

@@ -1,6 +1,6 @@
 // The keys that the operator supplies. They encrypt the data keys of a directory, and backups.
 import { hkdfSync, randomBytes } from "node:crypto";
-import { StorageError } from "../disk/log/storage-error.ts";
+import { StorageError } from "../base/storage-error.ts";
 
 export const KEY_BYTES = 32;
 const ID_BYTES = 8;

@@ -18,7 +18,7 @@ import {
   S3Objects,
   scheduledName,
 } from "@quorate/replica";
-import { variableOf } from "../config/settings.ts";
+import { variableOf } from "../../config/settings.ts";
 import { UsageError } from "./exit-code.ts";
 import type { Context } from "./io.ts";
 

@@ -25,8 +25,8 @@ import {
   type ReplicaOptions,
 } from "@quorate/replica/open";
 import { CallError, call, type RunningReplica, type Word } from "@quorate/server";
-import { newGenesis } from "./config/genesis-file.ts";
-import { type AdditionalModules, allModules, EXTENSIONS } from "./services.ts";
+import { newGenesis } from "../config/genesis-file.ts";
+import { type AdditionalModules, allModules, EXTENSIONS } from "../services/services.ts";
 
 export interface LocalClusterOptions
   extends AdditionalModules,

@@ -22,8 +22,8 @@ import {
   type ServerTls,
   SILENT,
 } from "@quorate/server";
-import { printGenesis } from "./config/genesis-file.ts";
-import { type AdditionalModules, allModules, EXTENSIONS } from "./services.ts";
+import { printGenesis } from "../config/genesis-file.ts";
+import { type AdditionalModules, allModules, EXTENSIONS } from "../services/services.ts";
 import { type ServersOptions, startServers } from "./start-servers.ts";
 
 export interface ReplicaOptions

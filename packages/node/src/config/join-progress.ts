@@ -1,7 +1,7 @@
 // How far `quorate join` has come in a folder. It is written before each step that others can see.
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { writeWholeFile } from "../../config/whole-file.ts";
+import { writeWholeFile } from "./whole-file.ts";
 
 export const PROGRESS_FILE = "join.json";
 

@@ -1,7 +1,6 @@
 // Writes a file so that a crash leaves it complete or unchanged.
-import { rename, rm } from "node:fs/promises";
+import { open, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
-import { nodeFiles } from "./log/node-files.ts";
 
 /** A killed process can leave a file with this ending. */
 export const DRAFT = ".draft";
@@ -13,7 +12,8 @@ export async function viaDraft<Result>(path: string, write: (draft: string) => P
   try {
     const result = await write(draft);
     await rename(draft, path);
-    await nodeFiles.syncDirectory(dirname(path));
+    const directory = await open(dirname(path), "r");
+    await directory.sync().finally(() => directory.close());
     return result;
   } finally {
     await rm(draft, { force: true });

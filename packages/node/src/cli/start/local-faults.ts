@@ -5,7 +5,7 @@
 import type { Fault, MemberCondition } from "@quorate/client/api";
 import type { FaultControls } from "@quorate/http";
 import { BreakableTransport, type LinkFaults, NO_LINK_FAULTS, type Transport } from "@quorate/replica";
-import type { Host } from "../io.ts";
+import type { Host } from "../base/io.ts";
 
 /** Sent by the supervisor to each replica, and again after each change. */
 export interface ClusterMessage {

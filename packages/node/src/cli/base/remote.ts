@@ -8,7 +8,7 @@ import type { Problem } from "@quorate/client/api";
 import { UsageError } from "./exit-code.ts";
 import type { Context } from "./io.ts";
 import { certificateRemedy, fetchFor, type RemoteTlsOptions } from "./remote-tls.ts";
-import { keyUserOf, signing, type UserKeyOptions } from "./user.ts";
+import { keyUserOf, signing, type UserKeyOptions } from "./user-key.ts";
 
 export const LOCAL_URLS: readonly string[] = Array.from(
   { length: 9 },
@@ -197,4 +197,15 @@ function reasonOf(error: unknown): string {
   const code = causeCode(error);
   if (code !== "") return ` (${code})`;
   return (error as Error | undefined)?.name === "TimeoutError" ? ` (${TIMEOUT_MS / 1000} s)` : "";
+}
+
+/** Throws if the response is a problem, in the words of the command line. */
+export function bodyOf<Body>(response: RemoteResponse): Body {
+  if (response.status === 200) return response.body as Body;
+  const { code, message } = problemError(response);
+  const word = (response.body as Partial<Problem> | null)?.code;
+  if (word === "NEEDSFORCE")
+    throw new RemoteError("needs-force", `${message}. Nothing has changed. If it is intended, repeat it with --force`);
+  const translated = message.replace("MEMBER.CANCEL", "quorate member cancel").replace("with FORCE", "with --force");
+  throw new RemoteError(word === "NOTFOUND" ? "not-found" : code, translated);
 }

@@ -3,9 +3,9 @@ import { existsSync } from "node:fs";
 import { basename } from "node:path";
 import type { StatusReport } from "@quorate/client/api";
 import type { Log } from "@quorate/server";
-import { reencryptBackup } from "../backup/encrypted-backup.ts";
-import type { DataDirectory } from "../disk/log/data-directory.ts";
-import { type EncryptionKeys, findKey } from "./encryption-key.ts";
+import { reencryptBackup } from "./backup/encrypted-backup.ts";
+import { type EncryptionKeys, findKey } from "./crypto/encryption-key.ts";
+import type { DataDirectory } from "./disk/log/data-directory.ts";
 
 /** The backup with which the cluster began, and its hash in the genesis. */
 interface InitialState {

@@ -4,7 +4,7 @@
 //
 // Each nonce has 192 random bits. So no crash, copied directory or recycled segment repeats a nonce.
 import { randomFillSync } from "node:crypto";
-import { sodium } from "../crypto/sodium.ts";
+import { sodium } from "./sodium.ts";
 
 const NONCE_AT = 2;
 const NONCE_BYTES = 24;

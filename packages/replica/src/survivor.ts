@@ -4,17 +4,17 @@ import { basename, join } from "node:path";
 import { type CommitIndex, concatBytes, decodeEnd, type Epoch } from "@quorate/core";
 import { divergenceIn, type LogRecord, MachineAdapter, type Replayed, replayLog } from "@quorate/engine";
 import type { Machine, Module } from "@quorate/machine";
-import { sha256 } from "../crypto/node-crypto.ts";
-import { rulesOf } from "../ports/prepare.ts";
-import { statePaths } from "./log/data-directory.ts";
-import { EndFile } from "./log/end-file.ts";
-import { checkLevelFile } from "./log/level-file.ts";
-import { readMeta } from "./log/meta.ts";
-import { nodeFiles } from "./log/node-files.ts";
-import { scanLog } from "./log/scan.ts";
-import { StorageError } from "./log/storage-error.ts";
-import { clusterOf, type OpenedState } from "./state/open-state.ts";
-import { type Cluster, openStopped, verifyStates } from "./state/stopped-states.ts";
+import { StorageError } from "./base/storage-error.ts";
+import { sha256 } from "./crypto/node-crypto.ts";
+import { statePaths } from "./disk/log/data-directory.ts";
+import { EndFile } from "./disk/log/end-file.ts";
+import { checkLevelFile } from "./disk/log/level-file.ts";
+import { readMeta } from "./disk/log/meta.ts";
+import { nodeFiles } from "./disk/log/node-files.ts";
+import { scanLog } from "./disk/log/scan.ts";
+import { clusterOf, type OpenedState } from "./disk/state/open-state.ts";
+import { type Cluster, openStopped, verifyStates } from "./disk/state/stopped-states.ts";
+import { rulesOf } from "./ports/prepare.ts";
 
 export interface SurvivorOptions extends Cluster {
   readonly directory: string;

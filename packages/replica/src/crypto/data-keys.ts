@@ -2,7 +2,7 @@
 //
 // A rotation adds a data key for all later writes, and encrypts the list again. So it replaces one small file.
 import { randomBytes } from "node:crypto";
-import { StorageError } from "../disk/log/storage-error.ts";
+import { StorageError } from "../base/storage-error.ts";
 import { Cipher, DATA_KEYS_MAX } from "./cipher.ts";
 import { type EncryptionKey, type EncryptionKeys, findKey, KEY_BYTES } from "./encryption-key.ts";
 

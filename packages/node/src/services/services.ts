@@ -6,7 +6,7 @@ import { guardModules, type Module } from "@quorate/machine";
 import { redisService } from "@quorate/redis";
 import { searchService } from "@quorate/search";
 import type { ConnectionExtension, Founder, ServerDefinition, Service } from "@quorate/server";
-import { CONSOLE_DIRECTORY } from "./config/console-directory.ts";
+import { CONSOLE_DIRECTORY } from "./console-directory.ts";
 
 /** Modules run their hooks in this order, and servers start in it. */
 export const SERVICES: readonly Service[] = [
